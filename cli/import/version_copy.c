@@ -5,15 +5,13 @@
 #include "base/mem.h"
 #include "base/text.h"
 #include "drive_source.h"
+#include "gateway/remote_upload.h"
 #include "origin.h"
 #include "properties.h"
-#include "s3/xml.h"
 
 #include <inttypes.h>
 
 enum {
-    PARTS_MAX = 10000,
-    PART_BYTES_MIN = 5 << 20,
     PART_BYTES_DEFAULT = 256 << 20,
     INLINE_DIGEST_BYTES_MAX = 64 << 10,
     READS_MAX = 3, /* of data that a witness contradicts */
@@ -185,7 +183,8 @@ static bool parse_etag(const char *etag, uint32_t *out_part_count)
     uint64_t count = 0;
     if (text_parse_hex(slice_first(text, 2 * MD5_BYTES), md5, sizeof md5) != OK ||
         (suffix.bytes > 0 &&
-         (suffix.data[0] != '-' || text_parse_u64(slice_skip(suffix, 1), PARTS_MAX, &count) != OK)))
+         (suffix.data[0] != '-' ||
+          text_parse_u64(slice_skip(suffix, 1), REMOTE_PARTS_MAX, &count) != OK)))
         return false;
     *out_part_count = (uint32_t)count;
     return true;
@@ -211,7 +210,7 @@ static enum err read_part_sizes(struct io *io, struct transfer *transfer, uint32
         uint64_t *size = &transfer->part_sizes[i];
         if (text_parse_u64(remote_header(&worker->source, "Content-Length"), S3_BODY_BYTES_MAX,
                            size) != OK ||
-            (i + 1 < count && *size < PART_BYTES_MIN))
+            (i + 1 < count && *size < REMOTE_PART_BYTES_MIN))
             return ERR_UNSUPPORTED;
         total += *size;
         if (total > version->bytes)
@@ -223,8 +222,8 @@ static enum err read_part_sizes(struct io *io, struct transfer *transfer, uint32
 static void divide_evenly(struct transfer *transfer)
 {
     uint64_t total = transfer->version->bytes;
-    uint64_t size =
-        total / PARTS_MAX < PART_BYTES_DEFAULT ? PART_BYTES_DEFAULT : total / PARTS_MAX + 1;
+    uint64_t size = total / REMOTE_PARTS_MAX < PART_BYTES_DEFAULT ? PART_BYTES_DEFAULT
+                                                                  : total / REMOTE_PARTS_MAX + 1;
     transfer->part_count = (uint32_t)((total + size - 1) / size);
     transfer->part_sizes = mem_alloc_array(transfer->part_count, sizeof *transfer->part_sizes);
     for (uint32_t i = 0; i < transfer->part_count; i++)
@@ -257,9 +256,11 @@ static enum err choose_layout(struct io *io, struct transfer *transfer)
 /* --- writing --- */
 
 /* A repair also finds copies under other keys. */
-static const char *destination_key(const struct transfer *transfer)
+static enum err send_request(struct io *io, void *context, struct remote_request request)
 {
-    return transfer->latest != NULL ? transfer->latest->key : transfer->version->key;
+    struct transfer *transfer = context;
+    request.key = transfer->latest != NULL ? transfer->latest->key : transfer->version->key;
+    return worker_call(io, transfer->worker, &transfer->worker->destination, request);
 }
 
 static struct slice repair_header(const struct transfer *transfer)
@@ -273,52 +274,39 @@ static void append_origin(const struct transfer *transfer, struct bytes *headers
     bytes_append(headers, repair_header(transfer));
 }
 
-static enum err send_range(struct io *io, struct transfer *transfer, const char *query,
+static enum err send_range(struct io *io, struct transfer *transfer, struct remote_upload *upload,
                            struct slice headers)
 {
     struct worker *worker = transfer->worker;
     struct remote_stream stream = {
         .bytes = transfer->bytes, .read = read_piece, .context = transfer};
-    struct remote_request request = {
-        .method = "PUT", .key = destination_key(transfer), .query = query, .headers = headers};
+    struct remote_request request = {.headers = headers};
     transfer->read_failed = false;
     if (transfer->bytes > REMOTE_PIECE_BYTES)
         request.stream = &stream;
     else
         TRY(read_piece(io, transfer, 0, &request.body));
-    enum err err = worker_call(io, worker, &worker->destination, request);
+    enum err err = remote_upload_put(io, upload, request);
     if (err != OK && !transfer->read_failed)
         worker->cause = worker->destination.cause;
     return err;
 }
 
-static enum err send_parts(struct io *io, struct transfer *transfer, const char *upload)
+static enum err send_parts(struct io *io, struct transfer *transfer, struct remote_upload *upload)
 {
-    struct worker *worker = transfer->worker;
-    AUTO_VALUE(bytes) completion = {.max = REMOTE_DOCUMENT_BYTES_MAX};
-    struct xml_writer xml = xml_document(&completion, "CompleteMultipartUpload", true);
     transfer->start = 0;
     for (uint32_t i = 0; i < transfer->part_count; i++) {
-        AUTO_STRING query = mem_format("partNumber=%" PRIu32 "&%s", i + 1, upload);
         transfer->bytes = transfer->part_sizes[i];
-        TRY(send_range(io, transfer, query, repair_header(transfer)));
+        TRY(send_range(io, transfer, upload, repair_header(transfer)));
         transfer->start += transfer->bytes;
         witness_end_part(&transfer->witness);
-        xml_open(&xml, "Part");
-        xml_element_u64(&xml, "PartNumber", i + 1);
-        xml_element(&xml, "ETag", remote_header(&worker->destination, "ETag"));
-        xml_close(&xml);
     }
-    xml_finish(&xml);
     TRY(judge(transfer));
     AUTO_VALUE(bytes) headers = {.max = REMOTE_HEADERS_BYTES_MAX};
     append_origin(transfer, &headers);
-    return worker_call(io, worker, &worker->destination,
-                       (struct remote_request){.method = "POST",
-                                               .key = destination_key(transfer),
-                                               .query = upload,
-                                               .headers = bytes_slice(&headers),
-                                               .body = bytes_slice(&completion)});
+    transfer->worker->cause = upload->remote->cause;
+    return remote_upload_complete(io, upload,
+                                  (struct remote_request){.headers = bytes_slice(&headers)});
 }
 
 /* An upload that fails is aborted when the bucket is done. */
@@ -336,18 +324,15 @@ static enum err send_version(struct io *io, struct transfer *transfer)
         bytes_append_text(&headers, "\r\n");
     }
     TRY(properties_to_headers(worker, &transfer->properties, &headers));
+    AUTO_VALUE(remote_upload)
+    upload = {.remote = &worker->destination, .send = send_request, .context = transfer};
     if (transfer->part_count == 0) {
         transfer->bytes = transfer->version->bytes;
-        return send_range(io, transfer, NULL, bytes_slice(&headers));
+        return send_range(io, transfer, &upload, bytes_slice(&headers));
     }
-    TRY(worker_call(io, worker, &worker->destination,
-                    (struct remote_request){.method = "POST",
-                                            .key = destination_key(transfer),
-                                            .query = "uploads=",
-                                            .headers = bytes_slice(&headers)}));
-    AUTO_STRING upload =
-        s3_call_parameter("uploadId", s3_reply_text(worker->destination.reply.root, "UploadId"));
-    return send_parts(io, transfer, upload);
+    worker->cause = upload.remote->cause;
+    TRY(remote_upload_begin(io, &upload, bytes_slice(&headers)));
+    return send_parts(io, transfer, &upload);
 }
 
 static enum err copy_object(struct io *io, struct transfer *transfer)
@@ -374,13 +359,10 @@ static enum err copy_object(struct io *io, struct transfer *transfer)
 
 static enum err copy_marker(struct io *io, struct transfer *transfer)
 {
-    struct worker *worker = transfer->worker;
     AUTO_VALUE(bytes) headers = {.max = REMOTE_HEADERS_BYTES_MAX};
     append_origin(transfer, &headers);
-    return worker_call(io, worker, &worker->destination,
-                       (struct remote_request){.method = "DELETE",
-                                               .key = destination_key(transfer),
-                                               .headers = bytes_slice(&headers)});
+    struct remote_request request = {.method = "DELETE", .headers = bytes_slice(&headers)};
+    return send_request(io, transfer, request);
 }
 
 static void report_digests(const struct transfer *transfer, const struct listed *copy)

@@ -15,6 +15,6 @@ shale_library(s3_call
 
 # The client of another S3 service: signing, sending, retrying and explaining failures.
 shale_library(s3_remote
-    SOURCES remote.c
-    HEADERS gateway/remote.h
+    SOURCES remote.c remote_upload.c
+    HEADERS gateway/remote.h gateway/remote_upload.h
     EXPORTS http_client s3_call)

@@ -11,6 +11,8 @@
 
 enum {
     FAILURES_MAX = 10,
+    BACKOFF_MS_MIN = 250,
+    DOUBLINGS_MAX = 6,
     CHUNK_BYTES = 1 << 20,
     GATHERED_BYTES_MAX = 256 << 10, /* a stream that is no longer does not wait for 100 Continue */
     TIMEOUT_MS_DEFAULT = 120 * 1000,
@@ -78,6 +80,7 @@ enum err remote_fail(struct remote *remote, enum err err, const char *format, ..
 struct attempt {
     struct remote *remote;
     const struct remote_request *request;
+    struct bytes headers; /* to be signed */
     char payload_hash[S3_CALL_HASH_CHARS + 1];
     struct s3_chunk_signing signing;
     uint64_t offset;    /* of the next chunk */
@@ -88,6 +91,7 @@ struct attempt {
 
 static void attempt_deinit(struct attempt *attempt)
 {
+    bytes_deinit(&attempt->headers);
     bytes_deinit(&attempt->frame);
 }
 
@@ -104,6 +108,8 @@ static void hash_body(struct lane *lane, void *argument)
     (void)lane;
     struct attempt *attempt = argument;
     s3_call_hash(attempt->request->body, attempt->payload_hash);
+    if (attempt->request->with_md5)
+        s3_call_md5(attempt->request->body, &attempt->headers);
 }
 
 static uint64_t frame_bytes(uint64_t payload_bytes)
@@ -172,7 +178,8 @@ static enum err open_stream(struct io *io, struct attempt *attempt, struct http_
         call->upload = upload;
         return OK;
     }
-    stream->begin(stream->context, &attempt->signing);
+    if (stream->begin != NULL)
+        stream->begin(stream->context, &attempt->signing);
     if (stream->bytes > GATHERED_BYTES_MAX) {
         *upload = (struct http_upload){stream->bytes, next_piece, attempt};
         call->upload = upload;
@@ -207,16 +214,15 @@ static enum err sign(struct io *io, struct attempt *attempt, const char *target,
 {
     const struct service *service = attempt->remote->service;
     const struct remote_request *request = attempt->request;
-    AUTO_VALUE(bytes) headers = {.max = out->max};
-    bytes_append(&headers, request->headers);
+    struct bytes *headers = &attempt->headers;
+    headers->max = out->max;
+    bytes_append(headers, request->headers);
     if (request->range_bytes > 0)
-        bytes_append_format(&headers, "range: bytes=%" PRIu64 "-%" PRIu64 "\r\n",
+        bytes_append_format(headers, "range: bytes=%" PRIu64 "-%" PRIu64 "\r\n",
                             request->range_offset,
                             request->range_offset + request->range_bytes - 1);
-    if (request->with_md5)
-        s3_call_md5(request->body, &headers);
     if (is_chunked(request))
-        bytes_append_format(&headers, "x-amz-decoded-content-length: %" PRIu64 "\r\n",
+        bytes_append_format(headers, "x-amz-decoded-content-length: %" PRIu64 "\r\n",
                             request->stream->bytes);
     const char *payload_hash = attempt->payload_hash;
     if (request->stream == NULL)
@@ -231,12 +237,12 @@ static enum err sign(struct io *io, struct attempt *attempt, const char *target,
     struct s3_call call = {.method = request->method,
                            .host = slice_of_text(service->address),
                            .target = target,
-                           .headers = bytes_slice(&headers),
+                           .headers = bytes_slice(headers),
                            .session_token = service->session_token,
                            .payload_hash = payload_hash};
-    if (!headers.overflow)
+    if (!headers->overflow)
         s3_call_sign(&signer, &call, out, &attempt->signing);
-    return headers.overflow || out->overflow ? FAIL(ERR_LIMIT, "headers too long") : OK;
+    return headers->overflow || out->overflow ? FAIL(ERR_LIMIT, "headers too long") : OK;
 }
 
 static enum err exchange(struct io *io, struct attempt *attempt, struct bytes *response)
@@ -255,9 +261,11 @@ static enum err exchange(struct io *io, struct attempt *attempt, struct bytes *r
                              .is_sent_once = request->is_sent_once};
     if (request->stream != NULL)
         TRY(open_stream(io, attempt, &upload, &call));
-    uint64_t timeout_ms = attempt->remote->service->timeout_ms;
-    uint64_t former_ns = io_set_deadline(
-        io, io_now_ns(io) + (timeout_ms != 0 ? timeout_ms : TIMEOUT_MS_DEFAULT) * IO_NS_PER_MS);
+    const struct service *service = attempt->remote->service;
+    uint64_t timeout_ms = service->timeout_ms != 0 ? service->timeout_ms : TIMEOUT_MS_DEFAULT;
+    uint64_t former_ns = io_deadline(io), end_ns = io_now_ns(io) + timeout_ms * IO_NS_PER_MS;
+    if (!service->fails_fast || former_ns == 0 || end_ns < former_ns)
+        (void)io_set_deadline(io, end_ns);
     struct http_result result;
     enum err err = channel->call(io, channel, &call, &result);
     (void)io_set_deadline(io, former_ns);
@@ -274,7 +282,7 @@ static bool adopt_region(struct remote *remote)
     size_t length = strlen(region);
     if (strcmp(remote->code, "AuthorizationHeaderMalformed") != 0 || length == 0 ||
         length >= sizeof service->region || strpbrk(region, "/, \t\r\n") != NULL ||
-        strcmp(region, service->region) == 0)
+        strcmp(region, service->region) == 0 || service->is_region_fixed)
         return false;
     memcpy(service->region, region, length + 1);
     return true;
@@ -349,10 +357,11 @@ static enum err send_once(struct io *io, struct attempt *attempt)
     struct bytes *response = request->data != NULL ? request->data : &remote->body;
     bytes_clear(response);
     forget_response(remote);
-    enum err err = exchange(io, attempt, response);
+    enum err err = remote->transport_error = exchange(io, attempt, response);
     if (err == OK)
         return check_response(remote, request, bytes_slice(response));
-    bool permanent = err == ERR_INVALID || err == ERR_LIMIT || err == ERR_CORRUPT;
+    bool permanent = err == ERR_INVALID || err == ERR_LIMIT || err == ERR_CORRUPT ||
+                     (remote->service->fails_fast && err != ERR_CLOSED && err != ERR_NOT_FOUND);
     const char *cause = err == ERR_LIMIT ? "the request or its response is too long"
                                          : remote->channel->failure(remote->channel);
     return remote_fail(remote, permanent ? ERR_IO : ERR_BUSY,
@@ -380,6 +389,7 @@ enum err remote_call(struct io *io, struct remote *remote, const struct remote_r
             service->failures++;
             return ERR_IO;
         }
-        TRY(io_sleep_ms(io, s3_call_backoff_ms(retry)));
+        TRY(io_sleep_ms(io, (uint64_t)BACKOFF_MS_MIN
+                                << (retry < DOUBLINGS_MAX ? retry : DOUBLINGS_MAX)));
     }
 }

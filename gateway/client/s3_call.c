@@ -81,12 +81,6 @@ bool s3_call_is_transient(unsigned status)
     return status == 408 || status == 429 || (status >= 500 && status != 501 && status != 507);
 }
 
-uint64_t s3_call_backoff_ms(uint32_t retry)
-{
-    enum { BACKOFF_MS_MIN = 250, DOUBLINGS_MAX = 6 };
-    return (uint64_t)BACKOFF_MS_MIN << (retry < DOUBLINGS_MAX ? retry : DOUBLINGS_MAX);
-}
-
 struct s3_reply s3_reply_parse(struct slice text)
 {
     xmlInitParser();

@@ -4,19 +4,14 @@
 #include "s3_upload.h"
 
 #include "base/md5.h"
-#include "base/mem.h"
 #include "base/text.h"
-#include "s3/xml.h"
+#include "gateway/remote_upload.h"
 #include "source_read.h"
 
-#include <inttypes.h>
-
 enum {
-    PART_BYTES_MIN = 16 << 20, /* a larger object has parts */
-    PARTS_MAX = 10000,
+    PART_BYTES_MIN = 16 << 20,          /* a larger object has parts */
     KEPT_BYTES_MAX = 256 << 10,         /* so much is read only once */
     INLINE_DIGEST_BYTES_MAX = 64 << 10, /* hashing less is cheaper than a change of threads */
-    COMPLETION_BYTES_MAX = PARTS_MAX * 256,
 };
 
 struct transfer {
@@ -25,6 +20,7 @@ struct transfer {
     const struct object *object;
     struct encryption encryption;
     struct bytes headers;
+    struct remote_upload upload;
     bool is_unknown;
 
     /* Of one body. */
@@ -40,18 +36,20 @@ static void transfer_deinit(struct transfer *transfer)
 {
     encryption_deinit(&transfer->encryption);
     bytes_deinit(&transfer->headers);
+    remote_upload_deinit(&transfer->upload);
     bytes_deinit(&transfer->kept);
 }
 
-/* Send the request that creates the version. */
-static enum err commit(struct io *io, struct transfer *transfer, struct remote_request request)
+/* The request that creates the version is sent once, because a repetition would make another. */
+static enum err send_request(struct io *io, void *context, struct remote_request request)
 {
-    request.is_sent_once = true;
+    struct transfer *transfer = context;
     enum err err = remote_key_call(io, transfer->key, request);
     unsigned status = transfer->key->remote->status;
     bool is_rejected = status / 100 == 3 || status / 100 == 4 || status == 501 || status == 507 ||
                        strcmp(transfer->key->remote->code, "SlowDown") == 0;
-    transfer->is_unknown = err != OK && !is_rejected && transfer->read_error == OK;
+    transfer->is_unknown =
+        request.is_sent_once && err != OK && !is_rejected && transfer->read_error == OK;
     return err;
 }
 
@@ -96,11 +94,6 @@ static enum err digest_range(struct io *io, struct transfer *transfer)
     return OK;
 }
 
-static void begin_body(void *context, const struct s3_chunk_signing *signing)
-{
-    (void)context, (void)signing;
-}
-
 static enum err read_piece(struct io *io, struct transfer *transfer, uint64_t offset,
                            struct slice *out_piece)
 {
@@ -121,9 +114,9 @@ static enum err read_body(struct io *io, void *context, uint64_t offset, struct 
     return transfer->read_error;
 }
 
-/* `query` names a part; NULL: the range is the whole object. */
-static enum err put_range(struct io *io, struct transfer *transfer, const char *query)
+static enum err put_range(struct io *io, struct transfer *transfer)
 {
+    bool is_whole = transfer->upload.query == NULL;
     TRY(digest_range(io, transfer));
     close_source(io, transfer);
     if (transfer->range.bytes > KEPT_BYTES_MAX)
@@ -131,7 +124,7 @@ static enum err put_range(struct io *io, struct transfer *transfer, const char *
     uint8_t md5[MD5_BYTES];
     md5_value(&transfer->md5, md5);
     AUTO_VALUE(bytes) headers = {.max = 2 * REMOTE_HEADERS_BYTES_MAX};
-    if (query == NULL)
+    if (is_whole)
         bytes_append(&headers, bytes_slice(&transfer->headers));
     bytes_append_text(&headers, "content-md5: ");
     text_base64(&headers, slice_of(md5, sizeof md5));
@@ -139,51 +132,40 @@ static enum err put_range(struct io *io, struct transfer *transfer, const char *
     struct remote_stream stream = {.bytes = transfer->range.bytes,
                                    .read = read_body,
                                    .context = transfer,
-                                   .payload_hash = "UNSIGNED-PAYLOAD",
-                                   .begin = begin_body};
+                                   .payload_hash = "UNSIGNED-PAYLOAD"};
     struct remote_request request = {
-        .method = "PUT", .query = query, .headers = bytes_slice(&headers), .stream = &stream};
-    enum err err =
-        query == NULL ? commit(io, transfer, request) : remote_key_call(io, transfer->key, request);
+        .headers = bytes_slice(&headers), .stream = &stream, .is_sent_once = is_whole};
+    enum err err = remote_upload_put(io, &transfer->upload, request);
     return transfer->read_error != OK ? transfer->read_error : err;
 }
 
-static enum err send_range(struct io *io, struct transfer *transfer, struct range range,
-                           const char *query)
+static enum err send_range(struct io *io, struct transfer *transfer, struct range range)
 {
     transfer->range = range;
-    enum err err = put_range(io, transfer, query);
+    enum err err = put_range(io, transfer);
     close_source(io, transfer);
     return err;
 }
 
 /* --- parts --- */
 
-static enum err send_parts(struct io *io, struct transfer *transfer, const char *upload)
+static enum err explain_upload(struct remote_key *key, enum err err)
+{
+    return err == ERR_LIMIT ? remote_key_refuse(key, explanation_of("%s", key->remote->cause))
+                            : err;
+}
+
+static enum err send_parts(struct io *io, struct transfer *transfer)
 {
     uint64_t total = transfer->object->bytes;
-    uint64_t size = total / PARTS_MAX < PART_BYTES_MIN ? PART_BYTES_MIN : total / PARTS_MAX + 1;
-    AUTO_VALUE(bytes) completion = {.max = COMPLETION_BYTES_MAX};
-    struct xml_writer xml = xml_document(&completion, "CompleteMultipartUpload", true);
-    for (uint64_t offset = 0, number = 1; offset < total; offset += size, number++) {
-        AUTO_STRING query = mem_format("partNumber=%" PRIu64 "&%s", number, upload);
-        TRY(send_range(io, transfer,
-                       (struct range){.offset = offset,
-                                      .bytes = total - offset < size ? total - offset : size},
-                       query));
-        xml_open(&xml, "Part");
-        xml_element_u64(&xml, "PartNumber", number);
-        xml_element(&xml, "ETag", remote_header(transfer->key->remote, "ETag"));
-        xml_close(&xml);
+    uint64_t size =
+        total / REMOTE_PARTS_MAX < PART_BYTES_MIN ? PART_BYTES_MIN : total / REMOTE_PARTS_MAX + 1;
+    for (uint64_t offset = 0; offset < total; offset += size) {
+        uint64_t bytes = total - offset < size ? total - offset : size;
+        TRY(send_range(io, transfer, (struct range){.offset = offset, .bytes = bytes}));
     }
-    xml_finish(&xml);
-    if (completion.overflow)
-        return remote_key_refuse(
-            transfer->key,
-            explanation_of("the target's ETags of the parts are too long; use another service"));
-    return commit(io, transfer,
-                  (struct remote_request){
-                      .method = "POST", .query = upload, .body = bytes_slice(&completion)});
+    struct remote_request request = {.is_sent_once = true};
+    return explain_upload(transfer->key, remote_upload_complete(io, &transfer->upload, request));
 }
 
 struct abortion {
@@ -205,24 +187,17 @@ static void abort_upload(struct io *io, void *argument)
 static enum err send_multipart(struct io *io, struct transfer *transfer)
 {
     struct remote_key *key = transfer->key;
-    TRY(remote_key_call(
-        io, key,
-        (struct remote_request){
-            .method = "POST", .query = "uploads=", .headers = bytes_slice(&transfer->headers)}));
-    const char *id = s3_reply_text(key->remote->reply.root, "UploadId");
-    if (id[0] == '\0' || strlen(id) > HISTORY_TEXT_BYTES_MAX)
-        return remote_key_refuse(
-            key,
-            explanation_of(
-                "the target has begun no multipart upload; check that the service supports them"));
-    AUTO_STRING upload = s3_call_parameter("uploadId", id);
-    enum err err = send_parts(io, transfer, upload);
+    struct remote_upload *upload = &transfer->upload;
+    TRY(explain_upload(key, remote_upload_begin(io, upload, bytes_slice(&transfer->headers))));
+    enum err err = send_parts(io, transfer);
     if (err == OK)
         return OK;
     /* On a fiber of its own, because this one may have been canceled. */
-    struct abortion abortion = {
-        key->remote,
-        {.method = "DELETE", .bucket = key->target->bucket, .key = key->key, .query = upload}};
+    struct abortion abortion = {key->remote,
+                                {.method = "DELETE",
+                                 .bucket = key->target->bucket,
+                                 .key = key->key,
+                                 .query = upload->query}};
     struct fiber_group group;
     fiber_group_init(&group);
     if (fiber_group_spawn(io, &group, abort_upload, &abortion) == OK)
@@ -262,7 +237,8 @@ static enum err send_version(struct io *io, struct transfer *transfer)
                                  explanation_of("MinIO would drop the slash that its key starts "
                                                 "with, and overwrite another key; rename it"));
     if (object->is_marker)
-        return commit(io, transfer, (struct remote_request){.method = "DELETE"});
+        return send_request(io, transfer,
+                            (struct remote_request){.method = "DELETE", .is_sent_once = true});
     TRY(plaintext_unlock(io, transfer->job->context, object, transfer->job->target,
                          &transfer->encryption, &obstacle));
     if (obstacle.text[0] != '\0')
@@ -270,7 +246,7 @@ static enum err send_version(struct io *io, struct transfer *transfer)
     TRY(prepare_headers(io, transfer));
     if (object->bytes > PART_BYTES_MIN)
         return send_multipart(io, transfer);
-    return send_range(io, transfer, (struct range){.bytes = object->bytes}, NULL);
+    return send_range(io, transfer, (struct range){.bytes = object->bytes});
 }
 
 enum err s3_upload(struct io *io, struct send_job *job, struct remote_key *key,
@@ -281,6 +257,7 @@ enum err s3_upload(struct io *io, struct send_job *job, struct remote_key *key,
                 .key = key,
                 .object = object,
                 .headers = {.max = REMOTE_HEADERS_BYTES_MAX},
+                .upload = {.remote = key->remote, .send = send_request, .context = &transfer},
                 .kept = {.max = KEPT_BYTES_MAX}};
     enum err err = send_version(io, &transfer);
     *out_is_unknown = transfer.is_unknown;

@@ -3,43 +3,32 @@
 #include "backup_store.h"
 
 #include "base/mem.h"
-#include "base/text.h"
-#include "gateway/http_client.h"
-#include "gateway/s3_call.h"
-#include "s3/uri.h"
-#include "s3/xml.h"
+#include "gateway/remote_upload.h"
 
 #include <assert.h>
-#include <inttypes.h>
 #include <openssl/crypto.h>
 
 enum {
-    PARTS_MAX = 10000,
-    PART_BYTES_MIN = 5 << 20,
     PART_BYTES_MAX = 27 << 20, /* for files of about 260 GiB */
     GROWTH_MAX = 4,            /* of a file beyond its estimate */
-    TEXT_BYTES_MAX = 8192,
-    DOCUMENT_BYTES_MAX = 4 << 20,
     LIST_PAGES_MAX = 64,
     RETRIES_MAX = 2,
+    TIMEOUT_MS = 60 * 1000,
 };
-#define REQUEST_NS (60 * IO_NS_PER_S)
 
 struct s3_store {
     struct backup_store store;
     struct backup_destination destination;
-    struct store_s3_url url;
-    char *address, *key_prefix;
+    char *bucket, *key_prefix;
     struct lane *lane;
-    struct http_trust *trust;
     const char *trust_cause;
-    struct http_client *client;
+    struct service service;
+    struct remote remote; /* zeroed until the first request */
     /* The file being written. */
-    char *name, *upload_query;
+    char *name;
     size_t part_bytes;
-    struct bytes part, completion;
-    struct xml_writer xml;
-    uint32_t part_count;
+    struct bytes part;
+    struct remote_upload upload;
 };
 
 static struct s3_store *self_of(struct backup_store *store)
@@ -69,188 +58,106 @@ bool store_s3_parse_url(const char *location, struct store_s3_url *out_url)
 
 /* --- requests --- */
 
-struct request {
-    const char *method;
-    const char *name;  /* NULL: the bucket */
-    const char *query; /* encoded, or NULL */
-    const char *range; /* or NULL */
-    struct slice body;
-    char body_hash[S3_CALL_HASH_CHARS + 1];
-    struct bytes headers; /* to be signed */
-    struct bytes response;
-    unsigned status;
-};
-
-static void request_deinit(struct request *request)
-{
-    bytes_deinit(&request->headers);
-    bytes_deinit(&request->response);
-}
-
-static char *target_of(const struct s3_store *self, const struct request *request)
-{
-    AUTO_VALUE(bytes) target = {.max = TEXT_BYTES_MAX};
-    bytes_append_byte(&target, '/');
-    s3_uri_encode(&target, self->url.bucket, false);
-    if (request->name != NULL) {
-        AUTO_STRING key = mem_format("/%s%s", self->key_prefix, request->name);
-        s3_uri_encode(&target, slice_of_text(key), true);
-    }
-    if (request->query != NULL)
-        bytes_append_format(&target, "?%s", request->query);
-    return slice_to_text(bytes_slice(&target));
-}
-
-static void prepare_request(struct lane *lane, void *argument)
-{
-    (void)lane;
-    struct request *request = argument;
-    s3_call_hash(request->body, request->body_hash);
-    request->headers.max = TEXT_BYTES_MAX;
-    if (strcmp(request->method, "PUT") == 0) /* a bucket with Object Lock requires it */
-        s3_call_md5(request->body, &request->headers);
-    if (request->range != NULL)
-        bytes_append_format(&request->headers, "Range: %s\r\n", request->range);
-}
-
-static void sign(const struct s3_store *self, const struct request *request, const char *target,
-                 uint64_t now_ms, struct bytes *out)
-{
-    struct s3_call call = {.method = request->method,
-                           .host = self->url.address,
-                           .target = target,
-                           .headers = bytes_slice(&request->headers),
-                           .session_token = self->destination.session_token,
-                           .payload_hash = request->body_hash};
-    struct s3_signer signer = {.access_key = slice_of_text(self->destination.access_key),
-                               .secret = slice_of_text(self->destination.secret_key),
-                               .region = slice_of_text(self->destination.region),
-                               .now_ms = now_ms};
-    s3_call_sign(&signer, &call, out, NULL);
-}
-
 static void load_trust(struct lane *lane, void *argument)
 {
     (void)lane;
     struct s3_store *self = argument;
-    (void)http_trust_load_authorities(self->destination.ca_path, &self->trust,
+    (void)http_trust_load_authorities(self->destination.ca_path, &self->service.trust,
                                       &self->trust_cause); /* the caller looks at the result */
 }
 
-static enum err open_client(struct io *io, struct s3_store *self)
+static enum err open_remote(struct io *io, struct s3_store *self)
 {
-    if (self->client != NULL)
+    if (self->remote.service != NULL)
         return OK;
     if (self->destination.ca_path[0] != '\0') {
         TRY(lane_run(io, self->lane, load_trust, self));
-        if (self->trust == NULL)
+        if (self->service.trust == NULL)
             return backup_store_fail(&self->store, ERR_INVALID, "cannot use %s: %s",
                                      self->destination.ca_path, self->trust_cause);
     }
-    self->client =
-        http_client_new(&(struct http_client_options){.address = self->address,
-                                                      .https = self->url.https,
-                                                      .trust = self->trust,
-                                                      .uses_proxy = !self->destination.is_direct,
-                                                      .lane = self->lane});
+    self->remote = remote_of(&self->service, self->lane);
+    self->remote.body.max = BACKUP_READ_BYTES_MAX;
     return OK;
 }
 
-static enum err send_once(struct io *io, struct s3_store *self, struct request *request)
+/* ERR_NOT_FOUND: status 404. ERR_IO: any other status. Without one, the transport's error. */
+static enum err explain(struct s3_store *self, const char *method)
 {
-    AUTO_STRING target = target_of(self, request);
-    AUTO_VALUE(bytes) headers = {.max = TEXT_BYTES_MAX};
-    sign(self, request, target, io_wall_ms(io), &headers);
-    bytes_clear(&request->response);
-    struct http_call call = {.method = request->method,
-                             .target = target,
-                             .headers = bytes_slice(&headers),
-                             .body = request->body,
-                             .response_body = &request->response};
-    struct http_result result = {0};
-    uint64_t former_ns = io_deadline(io);
-    uint64_t deadline_ns = io_now_ns(io) + REQUEST_NS;
-    (void)io_set_deadline(io, former_ns != 0 && former_ns < deadline_ns ? former_ns : deadline_ns);
-    enum err err = http_client_call(io, self->client, &call, &result);
-    (void)io_set_deadline(io, former_ns);
-    request->status = result.status;
+    const struct remote *remote = &self->remote;
+    const char *address = self->service.address;
+    enum err err = remote->transport_error;
     if (err != OK) /* ERR_NOT_FOUND is about the host here, not about a file */
         return backup_store_fail(&self->store, err == ERR_NOT_FOUND ? ERR_CLOSED : err,
-                                 "cannot reach %s: %s", self->address,
-                                 http_client_failure(self->client));
-    return OK;
-}
-
-static enum err fail_response(struct s3_store *self, const struct request *request)
-{
-    AUTO_VALUE(s3_reply) error = s3_reply_parse(bytes_slice(&request->response));
-    const char *code = s3_reply_text(error.root, "Code");
-    AUTO_STRING misdirected = s3_reply_misdirection(
-        &error, request->status, http_client_header(self->client, "x-amz-bucket-region"),
-        self->destination.region);
+                                 "cannot reach %s: %s", address,
+                                 remote->channel->failure(remote->channel));
+    AUTO_STRING misdirected =
+        s3_reply_misdirection(&remote->reply, remote->status,
+                              remote_header(remote, "x-amz-bucket-region"), self->service.region);
     if (misdirected != NULL)
         return backup_store_fail(&self->store, ERR_IO,
                                  "%s responded with status %u: %s; check SHALE_BACKUP_REGION",
-                                 self->address, request->status, misdirected);
-    const char *message = strcmp(code, "ExpiredToken") == 0
+                                 address, remote->status, misdirected);
+    const char *message = strcmp(remote->code, "ExpiredToken") == 0
                               ? "the session token has expired; give new credentials"
-                              : s3_reply_text(error.root, "Message");
-    return backup_store_fail(&self->store, request->status == 404 ? ERR_NOT_FOUND : ERR_IO,
-                             "%s responded to %s with status %u %.64s%s%s", self->address,
-                             request->method, request->status, code, message[0] != '\0' ? ": " : "",
-                             message);
+                              : s3_reply_text(remote->reply.root, "Message");
+    return backup_store_fail(&self->store, remote->status == 404 ? ERR_NOT_FOUND : ERR_IO,
+                             "%s responded to %s with status %u %s%s%s", address, method,
+                             remote->status, remote->code, message[0] != '\0' ? ": " : "", message);
 }
 
-/* ERR_NOT_FOUND: status 404. ERR_IO: any other status of failure. */
-static enum err send_request(struct io *io, struct s3_store *self, struct request *request)
+/* request.key is the name of a file. `root` is NULL, or the element that the response must have. */
+static enum err send_request(struct io *io, struct s3_store *self, struct remote_request request,
+                             const char *root)
 {
-    request->response.max = DOCUMENT_BYTES_MAX;
-    static_assert((int)BACKUP_READ_BYTES_MAX <= (int)DOCUMENT_BYTES_MAX);
-    TRY(open_client(io, self));
-    TRY(lane_run(io, self->lane, prepare_request, request));
-    enum err err = send_once(io, self, request);
-    for (uint32_t retry = 0; retry < RETRIES_MAX; retry++) {
-        if (err != ERR_CLOSED && !s3_call_is_transient(request->status))
-            break;
-        TRY(io_sleep_ms(io, s3_call_backoff_ms(retry)));
-        err = send_once(io, self, request);
-    }
-    TRY(err);
-    return request->status < 300 ? OK : fail_response(self, request);
-}
-
-/* CompleteMultipartUpload can report an error with status 200, so the root element decides. */
-static enum err send_for_document(struct io *io, struct s3_store *self, struct request *request,
-                                  const char *root, struct s3_reply *out_document)
-{
-    TRY(send_request(io, self, request));
-    *out_document = s3_reply_parse(bytes_slice(&request->response));
-    if (!s3_reply_is(out_document->root, root))
-        return backup_store_fail(&self->store, ERR_IO, "%s did not respond with a %s %.64s",
-                                 self->address, root, s3_reply_text(out_document->root, "Code"));
-    return OK;
+    struct remote *remote = &self->remote;
+    TRY(open_remote(io, self));
+    AUTO_STRING key =
+        request.key != NULL ? mem_format("%s%s", self->key_prefix, request.key) : NULL;
+    request.bucket = self->bucket;
+    request.key = key;
+    self->service.failures = 0; /* every request gets its retries */
+    enum err err = remote_call(io, remote, &request);
+    enum err explained = err != OK ? explain(self, request.method) : OK;
+    if (root != NULL && remote->status / 100 == 2 && !s3_reply_is(remote->reply.root, root))
+        explained = backup_store_fail(&self->store, ERR_IO, "%s did not respond with a %s %s",
+                                      self->service.address, root, remote->code);
+    return err == ERR_CANCELED || err == ERR_TIMEOUT ? err : explained;
 }
 
 /* --- writing --- */
 
+static enum err send_for_upload(struct io *io, void *context, struct remote_request request)
+{
+    struct s3_store *self = context;
+    bool is_put = strcmp(request.method, "PUT") == 0;
+    const char *root = self->upload.query == NULL ? "InitiateMultipartUploadResult"
+                                                  : "CompleteMultipartUploadResult";
+    request.key = self->name;
+    request.with_md5 = is_put; /* a bucket with Object Lock requires it */
+    return send_request(io, self, request, is_put ? NULL : root);
+}
+
+static enum err explain_upload(struct s3_store *self, enum err err)
+{
+    return err == ERR_LIMIT ? backup_store_fail(&self->store, err, "%s", self->remote.cause) : err;
+}
+
 static void end_file(struct s3_store *self)
 {
     mem_free(TAKE(self->name));
-    mem_free(TAKE(self->upload_query));
+    remote_upload_deinit(&self->upload);
     bytes_deinit(&self->part);
-    bytes_deinit(&self->completion);
-    self->part = (struct bytes){.max = PART_BYTES_MAX + PART_BYTES_MIN};
-    self->completion = (struct bytes){.max = DOCUMENT_BYTES_MAX};
-    self->part_count = 0;
+    self->part = (struct bytes){.max = PART_BYTES_MAX + REMOTE_PART_BYTES_MIN};
 }
 
 /* Cloudflare R2 requires parts of one size, so that is chosen in advance. */
 size_t store_s3_part_bytes(uint64_t expected_bytes)
 {
-    uint64_t bytes = expected_bytes / (PARTS_MAX / GROWTH_MAX);
-    return bytes < PART_BYTES_MIN   ? PART_BYTES_MIN
-           : bytes > PART_BYTES_MAX ? PART_BYTES_MAX
-                                    : bytes;
+    uint64_t bytes = expected_bytes / (REMOTE_PARTS_MAX / GROWTH_MAX);
+    return bytes < REMOTE_PART_BYTES_MIN ? REMOTE_PART_BYTES_MIN
+           : bytes > PART_BYTES_MAX      ? PART_BYTES_MAX
+                                         : bytes;
 }
 
 static enum err begin(struct io *io, struct backup_store *store, const char *name)
@@ -261,36 +168,14 @@ static enum err begin(struct io *io, struct backup_store *store, const char *nam
     end_file(self);
     self->name = mem_format("%s", name);
     self->part_bytes = store_s3_part_bytes(store->expected_bytes);
-    store->file_bytes_max = (uint64_t)PARTS_MAX * self->part_bytes;
+    store->file_bytes_max = (uint64_t)REMOTE_PARTS_MAX * self->part_bytes;
     return OK;
 }
 
-static enum err create_upload(struct io *io, struct s3_store *self)
+static enum err put_buffered(struct io *io, struct s3_store *self, size_t bytes)
 {
-    AUTO_VALUE(request) request = {.method = "POST", .name = self->name, .query = "uploads="};
-    AUTO_VALUE(s3_reply) result = {0};
-    TRY(send_for_document(io, self, &request, "InitiateMultipartUploadResult", &result));
-    self->upload_query = s3_call_parameter("uploadId", s3_reply_text(result.root, "UploadId"));
-    self->xml = xml_document(&self->completion, "CompleteMultipartUpload", true);
-    return OK;
-}
-
-static enum err upload_part(struct io *io, struct s3_store *self, size_t bytes)
-{
-    if (self->upload_query == NULL)
-        TRY(create_upload(io, self));
-    assert(self->part_count < PARTS_MAX);
-    AUTO_STRING query = mem_format("partNumber=%u&%s", ++self->part_count, self->upload_query);
-    AUTO_VALUE(request)
-    request = {.method = "PUT",
-               .name = self->name,
-               .query = query,
-               .body = slice_first(bytes_slice(&self->part), bytes)};
-    TRY(send_request(io, self, &request));
-    xml_open(&self->xml, "Part");
-    xml_element_u64(&self->xml, "PartNumber", self->part_count);
-    xml_element(&self->xml, "ETag", http_client_header(self->client, "ETag"));
-    xml_close(&self->xml);
+    struct remote_request request = {.body = slice_first(bytes_slice(&self->part), bytes)};
+    TRY(remote_upload_put(io, &self->upload, request));
     bytes_consume(&self->part, bytes);
     return OK;
 }
@@ -298,38 +183,30 @@ static enum err upload_part(struct io *io, struct s3_store *self, size_t bytes)
 static enum err append(struct io *io, struct backup_store *store, struct slice data)
 {
     struct s3_store *self = self_of(store);
-    assert(data.bytes <= PART_BYTES_MIN);
+    assert(data.bytes <= REMOTE_PART_BYTES_MIN);
     bytes_append(&self->part, data);
-    return self->part.bytes > self->part_bytes ? upload_part(io, self, self->part_bytes) : OK;
-}
-
-static enum err complete_upload(struct io *io, struct s3_store *self)
-{
-    TRY(upload_part(io, self, self->part.bytes));
-    xml_finish(&self->xml);
-    AUTO_VALUE(request)
-    request = {.method = "POST",
-               .name = self->name,
-               .query = self->upload_query,
-               .body = bytes_slice(&self->completion)};
-    AUTO_VALUE(s3_reply) result = {0};
-    return send_for_document(io, self, &request, "CompleteMultipartUploadResult", &result);
+    if (self->part.bytes <= self->part_bytes)
+        return OK;
+    if (self->upload.query == NULL)
+        TRY(explain_upload(self, remote_upload_begin(io, &self->upload, slice_of(NULL, 0))));
+    return put_buffered(io, self, self->part_bytes);
 }
 
 static enum err commit(struct io *io, struct backup_store *store)
 {
     struct s3_store *self = self_of(store);
-    AUTO_VALUE(request)
-    whole = {.method = "PUT", .name = self->name, .body = bytes_slice(&self->part)};
-    TRY(self->upload_query != NULL ? complete_upload(io, self) : send_request(io, self, &whole));
+    TRY(put_buffered(io, self, self->part.bytes));
+    if (self->upload.query != NULL)
+        TRY(explain_upload(self,
+                           remote_upload_complete(io, &self->upload, (struct remote_request){0})));
     end_file(self);
     return OK;
 }
 
 static enum err delete_at(struct io *io, struct s3_store *self, const char *name, const char *query)
 {
-    AUTO_VALUE(request) request = {.method = "DELETE", .name = name, .query = query};
-    enum err err = send_request(io, self, &request);
+    struct remote_request request = {.method = "DELETE", .key = name, .query = query};
+    enum err err = send_request(io, self, request, NULL);
     return err == ERR_NOT_FOUND ? OK : err;
 }
 
@@ -337,8 +214,8 @@ static void abandon(struct io *io, struct backup_store *store)
 {
     struct s3_store *self = self_of(store);
     struct backup_store before = *store; /* the cause of the first failure is the useful one */
-    if (self->upload_query != NULL)
-        (void)delete_at(io, self, self->name, self->upload_query); /* or the next sweep does */
+    if (self->upload.query != NULL)
+        (void)delete_at(io, self, self->name, self->upload.query); /* or the next sweep does */
     *store = before;
     end_file(self);
 }
@@ -348,16 +225,20 @@ static void abandon(struct io *io, struct backup_store *store)
 static enum err read_piece(struct io *io, struct backup_store *store, const char *name,
                            uint64_t offset, struct bytes *out)
 {
-    AUTO_STRING range =
-        mem_format("bytes=%" PRIu64 "-%" PRIu64, offset, offset + BACKUP_READ_BYTES_MAX - 1);
-    AUTO_VALUE(request) request = {.method = "GET", .name = name, .range = range};
-    enum err err = send_request(io, self_of(store), &request);
-    if (request.status == 416) /* the range begins at the end */
+    struct remote *remote = &self_of(store)->remote;
+    AUTO_VALUE(bytes) data = {.max = BACKUP_READ_BYTES_MAX};
+    struct remote_request request = {.method = "GET",
+                                     .key = name,
+                                     .data = &data,
+                                     .range_offset = offset,
+                                     .range_bytes = data.max};
+    enum err err = send_request(io, self_of(store), request, NULL);
+    if (remote->status == 416) /* the range begins at the end */
         return OK;
     TRY(err);
-    if (request.status != 206 && offset > 0)
+    if (remote->status != 206 && offset > 0)
         return backup_store_fail(store, ERR_IO, "the endpoint ignores the Range header");
-    bytes_append(out, bytes_slice(&request.response));
+    bytes_append(out, bytes_slice(&data));
     return OK;
 }
 
@@ -378,20 +259,20 @@ static enum err list(struct io *io, struct backup_store *store, const char *pref
     for (unsigned page = 0; page < LIST_PAGES_MAX; page++) {
         AUTO_STRING query = mem_format("%s%slist-type=2&%s", token != NULL ? token : "",
                                        token != NULL ? "&" : "", selection);
-        AUTO_VALUE(request) request = {.method = "GET", .query = query};
-        AUTO_VALUE(s3_reply) result = {0};
-        TRY(send_for_document(io, self, &request, "ListBucketResult", &result));
-        for (const xmlNode *node = result.root->children; node != NULL; node = node->next) {
+        struct remote_request request = {.method = "GET", .query = query};
+        TRY(send_request(io, self, request, "ListBucketResult"));
+        const xmlNode *root = self->remote.reply.root;
+        for (const xmlNode *node = root->children; node != NULL; node = node->next) {
             const char *name =
                 s3_reply_is(node, "Contents") ? name_in(self, node, key_prefix) : NULL;
             if (name != NULL)
                 bytes_append(out_names, slice_of(name, strlen(name) + 1));
         }
-        if (strcmp(s3_reply_text(result.root, "IsTruncated"), "true") != 0)
+        if (strcmp(s3_reply_text(root, "IsTruncated"), "true") != 0)
             return OK;
         mem_free(token);
-        token = s3_call_parameter("continuation-token",
-                                  s3_reply_text(result.root, "NextContinuationToken"));
+        token =
+            s3_call_parameter("continuation-token", s3_reply_text(root, "NextContinuationToken"));
     }
     return backup_store_fail(store, ERR_LIMIT, "the destination has too many objects");
 }
@@ -408,9 +289,10 @@ static enum err sweep(struct io *io, struct backup_store *store, const char *pre
     AUTO_STRING key_prefix = mem_format("%s%s", self->key_prefix, prefix);
     AUTO_STRING selection = s3_call_parameter("prefix", key_prefix);
     AUTO_STRING query = mem_format("%s&uploads=", selection);
-    AUTO_VALUE(request) request = {.method = "GET", .query = query};
-    AUTO_VALUE(s3_reply) result = {0};
-    TRY(send_for_document(io, self, &request, "ListMultipartUploadsResult", &result));
+    struct remote_request request = {.method = "GET", .query = query};
+    TRY(send_request(io, self, request, "ListMultipartUploadsResult"));
+    AUTO_VALUE(s3_reply) result = self->remote.reply; /* the next request would free it */
+    self->remote.reply = (struct s3_reply){0};
     for (const xmlNode *node = result.root->children; node != NULL; node = node->next) {
         const char *name = s3_reply_is(node, "Upload") ? name_in(self, node, key_prefix) : NULL;
         struct backup_entry entry;
@@ -428,9 +310,10 @@ static void free_store(struct backup_store *store)
 {
     struct s3_store *self = self_of(store);
     end_file(self);
-    http_client_free(self->client);
-    http_trust_free(self->trust);
-    mem_free(self->address);
+    remote_deinit(&self->remote);
+    http_trust_free(self->service.trust);
+    mem_free(self->service.address);
+    mem_free(self->bucket);
     mem_free(self->key_prefix);
     OPENSSL_cleanse(&self->destination, sizeof self->destination);
     mem_free(self);
@@ -451,10 +334,28 @@ struct backup_store *store_s3_new(const struct backup_destination *destination, 
     self->store.ops = &ops;
     self->destination = *destination;
     self->lane = lane;
-    bool valid = store_s3_parse_url(self->destination.location, &self->url);
+    struct store_s3_url url;
+    bool valid = store_s3_parse_url(self->destination.location, &url);
     assert(valid);
-    self->address = slice_to_text(self->url.address);
+    self->service = (struct service){.role = "destination",
+                                     .address = slice_to_text(url.address),
+                                     .transport = &HTTP_TRANSPORT,
+                                     .https = url.https,
+                                     .uses_proxy = !destination->is_direct,
+                                     .access_key = self->destination.access_key,
+                                     .secret_key = self->destination.secret_key,
+                                     .session_token = self->destination.session_token,
+                                     .is_region_fixed = true,
+                                     .writable = true,
+                                     .timeout_ms = TIMEOUT_MS,
+                                     .retries = RETRIES_MAX,
+                                     .fails_fast = true};
+    static_assert(sizeof self->service.region == sizeof destination->region);
+    memcpy(self->service.region, destination->region, sizeof destination->region);
+    self->upload =
+        (struct remote_upload){.remote = &self->remote, .send = send_for_upload, .context = self};
+    self->bucket = slice_to_text(url.bucket);
     self->key_prefix =
-        mem_format("%.*s%s", SLICE_PRINT(self->url.prefix), self->url.prefix.bytes > 0 ? "/" : "");
+        mem_format("%.*s%s", SLICE_PRINT(url.prefix), url.prefix.bytes > 0 ? "/" : "");
     return &self->store;
 }

@@ -63,6 +63,21 @@ def test_a_wrong_region_is_named(server, response, message):
     assert message in output and "SHALE_BACKUP_REGION" in output
 
 
+@pytest.mark.parametrize(
+    ("response", "attempts", "message"),
+    [
+        (error(503, "SlowDown", "<Message>Wait.</Message>"), 3, "with status 503 SlowDown: Wait."),
+        (error(403, "AccessDenied"), 1, "with status 403 AccessDenied"),
+        (error(400, "ExpiredToken"), 1, "the session token has expired"),
+    ],
+)
+def test_a_backup_repeats_only_what_can_succeed(server, response, attempts, message):
+    seen = []
+    with proxy(server.port, lambda method, path, _: seen.append((method, path)) or response) as url:
+        assert message in admin(server, "backup", "schedule", f"{url}/backups", status=1, **S3_KEYS)
+    assert seen.count(seen[0]) == attempts
+
+
 def test_temporary_credentials_serve_backups_and_imports(server, s3, bucket, new_server):
     keys = {"aws_access_key_id": ACCESS_KEY, "aws_secret_access_key": SECRET_KEY}
     sts = boto3.client("sts", endpoint_url=server.url, region_name="us-east-1", **keys)

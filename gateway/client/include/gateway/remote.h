@@ -31,12 +31,15 @@ struct service {
     struct http_trust *trust;
     const char *access_key, *secret_key;
     const char *session_token; /* or NULL */
-    char region[64];           /* replaced by the one that the server asks for */
-    bool writable;             /* false: anything but GET and HEAD fails an assertion */
-    bool is_minio, is_shale;   /* by the Server header */
-    uint32_t timeout_ms;       /* of a request, renewed by each piece of a stream; 0: two minutes */
-    uint32_t retries;          /* of one request */
-    uint32_t failures;         /* consecutive requests that used up their retries */
+    char region[64]; /* replaced by the one that the server asks for, unless it is fixed */
+    bool is_region_fixed;
+    bool writable;           /* false: anything but GET and HEAD fails an assertion */
+    bool is_minio, is_shale; /* by the Server header */
+    uint32_t timeout_ms;     /* of a request, renewed by each piece of a stream; 0: two minutes */
+    uint32_t retries;        /* of one request */
+    uint32_t failures;       /* consecutive requests that used up their retries */
+    /* The fiber's deadline applies too, and a timeout or a failed TLS handshake is final. */
+    bool fails_fast;
     /* NULL, or sets remote->cause after a 403 and returns ERR_INVALID. `reason` can be empty. */
     enum err (*explain_denial)(struct remote *remote, const struct remote_request *request,
                                const char *reason);
@@ -51,6 +54,7 @@ struct remote {
     struct lane *lane;            /* for TLS and digests; NULL: they run on the calling fiber */
     struct http_channel *channel; /* NULL with a stand-in */
     unsigned status;              /* 0: no response */
+    enum err transport_error;     /* why there is none, as from http_client_call */
     char code[64];                /* of an S3 error */
     char cause[REMOTE_CAUSE_BYTES_MAX];
     struct bytes body;
@@ -71,8 +75,8 @@ struct remote_stream {
     enum err (*read)(struct io *io, void *context, uint64_t offset, struct slice *out_piece);
     void *context;
     /* Both NULL: it is sent as signed chunks. Otherwise it authenticates itself, and is sent as it
-     * is with this x-amz-content-sha256. `begin` then precedes the reads of each attempt, with its
-     * signature, and pieces may have any size. */
+     * is with this x-amz-content-sha256. `begin`, if set, precedes the reads of each attempt, with
+     * its signature, and pieces may have any size. */
     const char *payload_hash;
     void (*begin)(void *context, const struct s3_chunk_signing *signing);
 };

@@ -30,8 +30,6 @@ char *s3_call_parameter(const char *name, const char *value);
 
 /* Whether a request that failed with this HTTP status may succeed when it is repeated. */
 bool s3_call_is_transient(unsigned status);
-/* The pause before a retry, counted from 0. It doubles from 250 ms to 16 s. */
-uint64_t s3_call_backoff_ms(uint32_t retry);
 
 struct s3_reply {
     xmlDoc *xml;

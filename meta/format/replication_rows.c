@@ -128,7 +128,8 @@ void codec_replication_item(struct codec *codec, struct replication_item *item)
 static bool counts_deletions(const struct links_row *row)
 {
     for (uint32_t i = 0; i < row->count; i++) {
-        if (row->of[i].backlog.deletions != 0 || row->of[i].unsent_deleted != 0)
+        if (row->of[i].backlog.deletions != 0 || row->of[i].unsent_deleted != 0 ||
+            row->of[i].ended_skip_ms != 0)
             return true;
     }
     return false;
@@ -155,6 +156,7 @@ static void walk_links_row(struct codec *codec, struct links_row *row)
         if (has_counts) {
             codec_number(codec, &link->backlog.deletions, UINT64_MAX);
             codec_number(codec, &link->unsent_deleted, UINT64_MAX);
+            codec_number(codec, &link->ended_skip_ms, UINT64_MAX);
         }
     }
     if (has_counts && !counts_deletions(row))

@@ -35,6 +35,7 @@ struct link_state {
     struct slice error;
     uint64_t error_ms;
     uint64_t unsent_deleted; /* as in struct link_report */
+    uint64_t ended_skip_ms;  /* a `skipped_ms` of the link that no longer applies here */
 };
 struct links_row {
     uint64_t sequence; /* the last counter given */

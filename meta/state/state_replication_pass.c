@@ -1,5 +1,5 @@
-/* What a range does for its links by itself: installing them, passes, and dropping rows; see
- * state_replication.h. */
+/* What a range does for its links by itself: installing them, passes, redating and dropping rows;
+ * see state_replication.h. */
 #include "state_replication.h"
 
 #include "state_range_work.h"
@@ -229,6 +229,59 @@ static enum err advance_tombstones(struct links *links, struct link_state *link,
     return links->change->broken;
 }
 
+/* --- redating (I261) --- */
+
+/* A mark from a fast clock would pass for a recent one once its time is reached. Its true age is
+ * unknown, so it gets the time 0. An earlier skip would then cover it, and therefore ends. */
+static enum err redate_mark(struct links *links, struct link_state *link,
+                            const struct change_scan *scan)
+{
+    struct queued_row queued;
+    TRY(change_check(links->change, queued_row_decode(scan->value, &queued)));
+    AUTO_VALUE(pending) pending;
+    TRY(pending_open(&pending, links, queued.key, queued.id));
+    struct pending_mark *mark = pending_find(&pending, link->id);
+    const struct replication_link *configured = replication_link_find(&links->config, link->id);
+    change_delete_at(links->change, scan->key);
+    if (mark != NULL)
+        pending_requeue(&pending, mark, mark->position.queued_ms & QUEUE_BACK, mark->reason);
+    if (configured != NULL)
+        link->ended_skip_ms = configured->skipped_ms;
+    pending_store(&pending);
+    range_work_note_replication(links->change, links->bucket_id);
+    return OK;
+}
+
+/* `end` is 0 or QUEUE_BACK. Counts the marks in *rows. */
+static enum err redate_queue(struct links *links, struct link_state *link, bool has_failed,
+                             uint64_t end, uint32_t *rows)
+{
+    struct change *change = links->change;
+    struct queue_position future = {(change->wall_ms + REPLICATION_TOLERANCE_MS) | end, 0};
+    struct row_key after = row_key_queued(links->bucket_id, link->id, has_failed, future);
+    struct row_key prefix = after;
+    prefix.bytes -= sizeof future - 1; /* the first byte of a time has only QUEUE_BACK */
+    AUTO_VALUE(change_scan) scan;
+    change_scan_init(&scan, change, &prefix);
+    change_scan_after(&scan, &after);
+    for (; *rows < STEP_ROWS_MAX && change_scan_next(&scan); ++*rows)
+        TRY(redate_mark(links, link, &scan));
+    return change->broken;
+}
+
+static enum err redate_future_marks(struct links *links)
+{
+    uint32_t rows = 0;
+    for (uint32_t i = 0; i < links->row.count; i++) {
+        struct link_state *link = &links->row.of[i];
+        TRY(redate_queue(links, link, false, 0, &rows));
+        TRY(redate_queue(links, link, false, QUEUE_BACK, &rows));
+        TRY(redate_queue(links, link, true, 0, &rows));
+        TRY(redate_queue(links, link, true, QUEUE_BACK, &rows));
+    }
+    return OK;
+}
+
 /* --- dropping --- */
 
 static void drop_all(struct pending *pending)
@@ -329,6 +382,8 @@ static enum err apply_step(struct change *change, uint64_t bucket_id)
     if (!links.has_row)
         return OK;
     links.is_changed = true;
+    if (change_has_feature(change, FEATURE_ORDERED_DELETIONS))
+        TRY(redate_future_marks(&links));
     for (uint32_t i = 0; i < links.row.count; i++) {
         struct link_state *link = &links.row.of[(change->index + i) % links.row.count];
         if (!pass_can_advance(link))

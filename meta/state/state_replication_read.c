@@ -112,7 +112,9 @@ static uint64_t skipped_ms_of(struct slice value, const struct link_state *link)
     if (link->backlog.failed == 0 || replication_config_decode(value, &config) != OK)
         return 0;
     const struct replication_link *configured = replication_link_find(&config, link->id);
-    return configured != NULL ? configured->skipped_ms : 0;
+    return configured != NULL && configured->skipped_ms != link->ended_skip_ms
+               ? configured->skipped_ms
+               : 0;
 }
 
 static void describe_link(const struct link_state *link, uint64_t renamed_ms,
@@ -169,6 +171,7 @@ enum err state_replication_find(struct lane *lane, struct state *state, uint64_t
         TRY(find_times(&view, (struct queue_id){bucket_id, report->id, true},
                        skipped_ms_of(bytes_slice(&replication->config), &row.of[i]), now_ms,
                        report));
+        replication->needs_step |= report->is_ahead && replication->orders_deletions;
     }
     replication->link_count = row.count;
     return OK;

@@ -12,6 +12,7 @@ static struct {
     uint64_t incarnations[2];
     bool is_pair;
     bool is_rejoining; /* B is a former primary */
+    uint64_t skipped_ms;
     unsigned contents_sent;
     uint64_t random;
 } sites;
@@ -62,6 +63,7 @@ static enum err try_link(unsigned site, const struct replication_rule *rule)
     if (rule != NULL)
         config.rules[0] = *rule;
     config.rules[0].link_id = LINK;
+    config.links[0].skipped_ms = sites.skipped_ms;
     AUTO_VALUE(bytes) value = {.max = META_BUCKET_CONFIG_BYTES_MAX};
     EXPECT_OK(replication_config_encode(&value, &config));
     return meta_bucket_config_put(NULL, the.client, sites.buckets[site].id,
@@ -386,6 +388,61 @@ static void a_refused_version_is_reported_and_holds_back_time_and_lifecycle(void
     for (enum row_table table = TABLE_PENDING; table <= TABLE_LINKS; table++)
         assert_int_equal(total_rows(table), 0);
     EXPECT_OK(meta_expire(NULL, the.client, &expire));
+    close_world();
+}
+
+/* The ranges do their steps, but nothing is sent until the former time has passed. */
+static void set_clock_back_for_a_while(void)
+{
+    the.cluster.wall_ms -= DAY_MS;
+    for (uint32_t i = 0; i < the.cluster.count; i++) {
+        AUTO_VALUE(send) send;
+        (void)read_item(A, the.cluster.stores[i].group, false, &send);
+    }
+    the.cluster.wall_ms += 2 * DAY_MS;
+}
+
+static void changes_under_a_fast_clock_hold_back_the_time_until_they_arrive(void **state)
+{
+    (void)state;
+    for (unsigned deletes = 0; deletes < 2; deletes++) {
+        open_sites(true);
+        EXPECT_OK(try_link(A, &EVERYTHING));
+        put_object("a", LAYOUT_INLINE);
+        converge();
+        uint64_t true_ms = the.cluster.wall_ms;
+        the.cluster.wall_ms += DAY_MS;
+        if (deletes)
+            EXPECT_OK(delete_version(TEXT("a"), stamp_of("a"), false));
+        for (unsigned i = 0; !deletes && i < 600; i++) /* more than one step takes */
+            put_object("a", LAYOUT_INLINE);
+        set_clock_back_for_a_while();
+        assert_int_equal(status_of(A).sum.backlog.deletions, deletes);
+        assert_true(status_of(A).up_to_ms < true_ms);
+        converge();
+        assert_true(status_of(A).is_drained);
+        close_world();
+    }
+}
+
+static void a_failed_write_under_a_fast_clock_needs_its_own_skip(void **state)
+{
+    (void)state;
+    open_sites(false);
+    set_versioning(VERSIONING_ENABLED);
+    sites.skipped_ms = the.cluster.wall_ms;
+    EXPECT_OK(try_link(A, &EVERYTHING));
+    converge();
+    the.cluster.wall_ms += DAY_MS;
+    put_object("a", LAYOUT_INLINE);
+    converge(); /* the target keeps no versions */
+    set_clock_back_for_a_while();
+    assert_int_equal(status_of(A).sum.backlog.failed, 1);
+    assert_int_equal(status_of(A).sum.oldest_write_ms, 0);
+    sites.skipped_ms = the.cluster.wall_ms;
+    EXPECT_OK(try_link(A, &EVERYTHING));
+    assert_int_equal(status_of(A).sum.oldest_write_ms, UINT64_MAX);
+    assert_int_equal(status_of(A).up_to_ms, 0);
     close_world();
 }
 
@@ -752,6 +809,8 @@ int main(void)
         cmocka_unit_test(existing_and_new_versions_arrive_and_the_status_follows),
         cmocka_unit_test(a_rule_selects_by_prefix_and_tags_and_keeps_deletions_at_home),
         cmocka_unit_test(a_refused_version_is_reported_and_holds_back_time_and_lifecycle),
+        cmocka_unit_test(changes_under_a_fast_clock_hold_back_the_time_until_they_arrive),
+        cmocka_unit_test(a_failed_write_under_a_fast_clock_needs_its_own_skip),
         cmocka_unit_test(a_committed_rename_holds_back_the_time_until_its_source_is_deleted),
         cmocka_unit_test(a_late_duplicate_does_not_bring_back_a_deleted_version),
         cmocka_unit_test(a_null_version_of_the_target_is_not_replaced),

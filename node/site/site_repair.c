@@ -1,8 +1,11 @@
 /* Asking the other site for versions whose data is lost; see site.h. They travel like any other. */
 #include "site_copy.h"
 
+#include "base/log.h"
 #include "meta/replication_receive.h"
 #include "site_links.h"
+
+#include <inttypes.h>
 
 static_assert(SITE_RESEND_MAX * (2 * META_KEY_BYTES_MAX) < SITE_REQUEST_BYTES_MAX);
 
@@ -46,20 +49,17 @@ static enum err revive(struct site_run *run, const struct object *object)
     return err == ERR_WOULD_BLOCK || err == ERR_STALE ? OK : err; /* it has just been deleted */
 }
 
-static enum err resend(struct site_run *run, const json_t *version)
+static enum err resend(struct site_run *run, const json_t *version, struct slice key)
 {
     const struct site_options *options = &run->site->options;
-    AUTO_VALUE(bytes) key = {.max = META_KEY_BYTES_MAX};
     AUTO(object) object = NULL;
     struct version_ref ref = {VERSION_STAMPED, site_id(version, "stamp")};
     struct bucket bucket;
     struct site_link link;
     bool is_lost = false;
-    TRY(site_bytes(version, "key", &key));
     TRY(meta_bucket_find(run->io, run->meta, slice_of_text(site_text(version, "bucket")), &bucket));
     TRY(site_link_read(run->io, run, &bucket, &link, NULL));
-    TRY(meta_version_find(run->io, options->meta, bucket.id, bytes_slice(&key), &ref, false,
-                          &object));
+    TRY(meta_version_find(run->io, options->meta, bucket.id, key, &ref, false, &object));
     if (link.state != LINK_ACTIVE || object->is_marker)
         return OK;
     /* Changing a version that is queued would only restart its transfer. */
@@ -76,6 +76,8 @@ static enum err resend(struct site_run *run, const json_t *version)
     return is_lost ? OK : revive(run, object);
 }
 
+/* A version that fails is left to the peer's next pass. An error would end its present one, so the
+ * versions after that one would never be sent. */
 enum err site_serve_resend(struct site_run *run, const json_t *request, json_t *response)
 {
     (void)response;
@@ -83,8 +85,17 @@ enum err site_serve_resend(struct site_run *run, const json_t *request, json_t *
     if (json_array_size(versions) > SITE_RESEND_MAX)
         return site_refuse(run, "the request is malformed");
     for (size_t i = 0; i < json_array_size(versions); i++) {
-        enum err err = resend(run, json_array_get(versions, i));
-        TRY(err == ERR_NOT_FOUND ? OK : err);
+        const json_t *version = json_array_get(versions, i);
+        AUTO_VALUE(bytes) key = {.max = META_KEY_BYTES_MAX};
+        TRY(site_bytes(version, "key", &key));
+        enum err err = resend(run, version, bytes_slice(&key));
+        if (err == OK || err == ERR_NOT_FOUND)
+            continue;
+        if (io_canceled(run->io) || io_now_ns(run->io) >= io_deadline(run->io))
+            return err;
+        log_warn("site: cannot resend a version that the other site has lost; it will ask again: "
+                 "stamp=%" PRIu64 " cause=%s",
+                 site_id(version, "stamp"), err_text(err));
     }
     return OK;
 }

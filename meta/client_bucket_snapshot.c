@@ -113,7 +113,24 @@ enum err meta_snapshot_list(struct io *io, struct meta_client *client, uint64_t 
     return snapshot_list_decode(bytes_slice(&value), out_list);
 }
 
-/* ERR_NOT_FOUND unless the bucket has a complete snapshot of this name, with this alias. */
+/* ERR_NOT_FOUND unless it names a recovery point that this site has. */
+static enum err find_point(struct io *io, struct meta_client *client, struct slice name,
+                           struct bucket_snapshot *out_point)
+{
+    struct point_settings settings;
+    uint64_t time_ms = 0;
+    if (!point_name_parse(name, &time_ms))
+        return ERR_NOT_FOUND;
+    TRY(meta_point_settings_find(io, client, &settings));
+    if (settings.oldest_ms == 0 || time_ms < settings.oldest_ms)
+        return ERR_NOT_FOUND;
+    *out_point = (struct bucket_snapshot){
+        .generation = point_generation(time_ms), .created_ms = time_ms, .is_complete = true};
+    memcpy(out_point->name, name.data, name.bytes);
+    return OK;
+}
+
+/* ERR_NOT_FOUND unless the bucket has a complete snapshot or a point with this name and alias. */
 static enum err try_bucket(struct io *io, struct meta_client *client, struct slice bucket_name,
                            struct slice name, struct slice alias, struct bucket *out_bucket,
                            struct bucket_snapshot *out_snapshot)
@@ -125,11 +142,12 @@ static enum err try_bucket(struct io *io, struct meta_client *client, struct sli
     TRY(meta_bucket_find(io, client, bucket_name, &bucket));
     TRY(meta_snapshot_list(io, client, bucket.id, &list));
     const struct bucket_snapshot *snapshot = snapshot_list_find(list, name);
-    if (snapshot == NULL || !snapshot->is_complete)
-        return ERR_NOT_FOUND;
+    if (snapshot != NULL && snapshot->is_complete)
+        *out_snapshot = *snapshot;
+    else
+        TRY(find_point(io, client, name, out_snapshot));
     *out_bucket = bucket;
-    out_bucket->snapshot = snapshot->generation;
-    *out_snapshot = *snapshot;
+    out_bucket->snapshot = out_snapshot->generation;
     return OK;
 }
 

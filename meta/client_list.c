@@ -211,6 +211,13 @@ enum err meta_version_list(struct io *io, struct meta_client *client,
     return list(io, client, LIST_VERSIONS, query, NULL, out_page);
 }
 
+enum err meta_preserved_list(struct io *io, struct meta_client *client,
+                             const struct list_query *query, struct list_page **out_page)
+{
+    TRY(client_require_level(io, client, FEATURE_SITE_HISTORY));
+    return list(io, client, LIST_PRESERVED, query, NULL, out_page);
+}
+
 enum err meta_upload_list(struct io *io, struct meta_client *client, const struct list_query *query,
                           struct list_page **out_page)
 {

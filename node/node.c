@@ -38,6 +38,7 @@
 #include "site.h"
 #include "snapshot_scheduler.h"
 #include "storaged/catalog.h"
+#include "storaged/locate.h"
 #include "upgrade.h"
 
 #include <openssl/crypto.h>
@@ -291,6 +292,29 @@ static enum err start_snapshot_scheduler(struct io *io, struct node *node)
     return node->reads_only ? OK : snapshot_scheduler_start(io, &options);
 }
 
+/* Somewhat before writes fail, because freeing space takes time. */
+static bool lacks_space(struct io *io, void *context)
+{
+    enum { MARGIN_SHARE = 50, OTHERS_MAX = META_HOSTS_MAX * STORAGE_DRIVES_MAX };
+    const struct node *node = context;
+    struct drive_status own[STORAGE_DRIVES_MAX];
+    struct other_drive *others = mem_alloc_array(OTHERS_MAX, sizeof *others);
+    uint64_t free_bytes = 0, wanted_bytes = 0;
+    for (uint32_t i = storage_drives(io, node->storage, own, STORAGE_DRIVES_MAX); i-- > 0;) {
+        free_bytes += own[i].free_bytes;
+        wanted_bytes += own[i].reserve_bytes + own[i].total_bytes / MARGIN_SHARE;
+    }
+    for (uint32_t i = storage_other_drives(io, node->storage, others, OTHERS_MAX, &(uint32_t){0});
+         i-- > 0;) {
+        free_bytes += others[i].metadata_only ? 0 : others[i].free_bytes;
+        wanted_bytes += others[i].metadata_only
+                            ? 0
+                            : others[i].reserve_bytes + others[i].total_bytes / MARGIN_SHARE;
+    }
+    mem_free(others);
+    return free_bytes < wanted_bytes || storage_check_space(node->storage_client) != OK;
+}
+
 static enum err start_site(struct io *io, const struct node_options *options, struct node *node)
 {
     struct site_options site = {.gateway = node->gateway,
@@ -300,6 +324,8 @@ static enum err start_site(struct io *io, const struct node_options *options, st
                                 .metrics = node->metrics,
                                 .is_coordinator = is_steward,
                                 .find_lost = node_find_lost,
+                                .may_delete = may_delete_snapshots,
+                                .lacks_space = lacks_space,
                                 .context = node};
     memcpy(site.cluster_id, storage_identity_of(node->storage)->cluster_id, sizeof site.cluster_id);
     if (node->reads_only || site.transport == NULL)

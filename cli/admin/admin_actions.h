@@ -20,6 +20,7 @@ enum {
     TARGET = 1 << 7,
     BACKUP = 1 << 8,
     SITE_ADD = 1 << 9,
+    SITE_PROMOTE = 1 << 10,
     PREFIX = 1 << 20,
     LOCK_UNTIL = 1 << 21,
     LINK_ADD = 1 << 22,

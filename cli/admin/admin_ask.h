@@ -26,7 +26,7 @@ struct admin_run {
     struct target_flags target;
     struct replication_flags replication;
     struct {
-        const char *own_url, *own_ca_path;
+        const char *own_url, *own_ca_path, *to;
         bool allow_http;
     } site;
     struct http_client *client;

@@ -129,6 +129,12 @@ static const struct flag flags[] = {
     {.name = "allow-http",
      FIELD(run.site.allow_http),
      .help = "Accept `http://` URLs, over which objects and secret keys travel unencrypted."},
+    {.name = "to",
+     .value = "TIME",
+     FIELD(run.site.to),
+     .scope = SITE_PROMOTE,
+     .help = "Make `site promote` return to a recovery point: a time such as 2027-01-31T14:05:00Z, "
+             "or an age such as 15m."},
     {.heading = "Environment"},
     {.variable = "SHALE_ROOT_USER",
      FIELD(connect.user),

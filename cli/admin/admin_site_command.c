@@ -62,6 +62,8 @@ static int show_status(const json_t *site, FILE *out)
     if (number_of(site, "unsent_by_standby") > 0)
         fprintf(out, "the standby has yet to send %" PRIu64 " versions\n",
                 number_of(site, "unsent_by_standby"));
+    if (json_object_get(site, "recovery_points") != NULL)
+        site_show_retention(json_object_get(site, "recovery_points"), out);
     show_list(site, "replaced_settings", "replaced_count", "taken from the primary", out);
     show_list(site, "problems", "problem_count", "problem", out);
     return number_of(site, "problem_count") > 0 || up_to[0] == '\0' ? ADMIN_CARE : 0;
@@ -89,7 +91,8 @@ static bool is_changing(const json_t *site, bool awaits_switch)
 {
     bool is_switching =
         has_role(site, "switching") || json_is_true(json_object_get(site, "handing_over"));
-    return !json_is_true(json_object_get(site, "settled")) || (awaits_switch && is_switching);
+    return !json_is_true(json_object_get(site, "settled")) || (awaits_switch && is_switching) ||
+           text_of(json_object_get(site, "recovery_points"), "restoring")[0] != '\0';
 }
 
 static void report_problems(const json_t *site, json_t **reported)
@@ -176,8 +179,30 @@ int admin_site_add(struct admin_run *run)
     return status;
 }
 
+static int show_unshared(const json_t *answer, FILE *out)
+{
+    const json_t *buckets = json_object_get(answer, "buckets");
+    for (size_t i = 0; i < json_array_size(buckets); i++) {
+        const json_t *bucket = json_array_get(buckets, i);
+        fprintf(out,
+                "stays behind in %s: %" PRIu64 " incomplete uploads, %" PRIu64
+                " snapshots, %" PRIu64 " replication targets\n",
+                text_of(bucket, "name"), number_of(bucket, "uploads"),
+                number_of(bucket, "snapshots"), number_of(bucket, "targets"));
+    }
+    if (json_array_size(buckets) == 0)
+        fputs("no uploads, snapshots or replication targets stay behind\n", out);
+    return 0;
+}
+
 int admin_site_switch(struct admin_run *run)
 {
+    if (run->dry_run)
+        return admin_get(run, "/site/unshared", show_unshared);
+    /* An older server has no such list, and the switch explains any other refusal. */
+    json_auto_t *unshared = admin_try_get(run, "/site/unshared", &(unsigned){0});
+    if (json_array_size(json_object_get(unshared, "buckets")) > 0)
+        (void)show_unshared(unshared, stderr);
     return change(run, "/site/switch", "standby");
 }
 
@@ -208,15 +233,20 @@ static void warn_of_promotion(const json_t *site)
 int admin_site_promote(struct admin_run *run)
 {
     json_auto_t *site = NULL;
+    AUTO_STRING point = NULL;
     int status = admin_ask(run, "GET", "/site", &site);
+    if (status == 0 && run->site.to != NULL)
+        status = site_explain_restore(run, &point);
     if (status != 0)
         return status;
     if (has_role(site, "standby"))
         warn_of_promotion(site);
     else if (!run->accept_loss)
         show_list(site, "problems", "problem_count", "problem", stderr);
-    return change(run, run->accept_loss ? "/site/promote?accept_loss=true" : "/site/promote",
-                  "primary");
+    AUTO_STRING target =
+        mem_format("/site/promote?accept_loss=%s%s%s", run->accept_loss ? "true" : "false",
+                   point != NULL ? "&to=" : "", point != NULL ? point : "");
+    return change(run, target, "primary");
 }
 
 int admin_site_resume(struct admin_run *run)
@@ -232,7 +262,9 @@ int admin_site_remove(struct admin_run *run)
 static int show_discarded(const json_t *site, FILE *out)
 {
     (void)site;
-    fputs("the bucket is being emptied; it is removed once it has no snapshots or locks\n", out);
+    fputs("the bucket is discarded; it is deleted once no snapshot, lock or recovery point keeps "
+          "it\n",
+          out);
     return 0;
 }
 

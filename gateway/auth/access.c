@@ -14,6 +14,7 @@
 #include "gateway/permissions.h"
 #include "gateway/revocations.h"
 #include "gateway/source_counts.h"
+#include "meta/retained.h"
 #include "meta/settings.h"
 #include "s3/sigv4.h"
 
@@ -569,6 +570,9 @@ enum s3_error access_find_secret(struct io *io, struct context *context,
 enum s3_error access_bucket_policy(struct io *io, struct context *context,
                                    const struct bucket *bucket, struct s3_policy **out_policy)
 {
+    *out_policy = NULL;
+    if (bucket_is_hidden(bucket)) /* its policy is valid only under its former name */
+        return S3_OK;
     AUTO_VALUE(bytes) text = {.max = META_BUCKET_CONFIG_BYTES_MAX};
     enum err err = context_bucket_config(io, context, bucket->id, BUCKET_CONFIG_POLICY, &text);
     if (err == ERR_NOT_FOUND)

@@ -6,22 +6,28 @@
 #include "gateway/permissions.h"
 #include "grants.h"
 #include "meta/lost_found_bucket.h"
+#include "meta/retained.h"
 #include "policy_claims.h"
 #include "public_access.h"
 #include "s3/policy_operation.h"
 
 enum { SHOWN_BYTES_MAX = 512 }; /* of a key in a response */
 
+static bool is_for_root(const struct bucket *bucket)
+{
+    return bucket_is_lost_found(bucket) || bucket_is_hidden(bucket);
+}
+
 bool decision_is_foregone(const struct context *context, const struct bucket *bucket)
 {
     return context->is_root && !bucket->has_policy && context->session_policy == NULL &&
-           !bucket_is_lost_found(bucket);
+           !is_for_root(bucket);
 }
 
 bool decision_hides_bucket(const struct context *context, const struct bucket *bucket)
 {
     bool is_limited = context->session_policy != NULL || context->key_expires_ms != 0;
-    return bucket_is_lost_found(bucket) && (!context->is_root || is_limited);
+    return is_for_root(bucket) && (!context->is_root || is_limited);
 }
 
 /* Otherwise a rescued legal hold could never end. */
@@ -33,14 +39,15 @@ static bool manages_lock(const char *action)
 }
 
 /* Lost-and-found has objects of all buckets without their policies, so no policy opens it
- * (I127). */
+ * (I127). A hidden bucket's policy names it by its former name. */
 static bool is_ruled_out(const struct context *context, const struct bucket *bucket,
                          const char *action)
 {
-    if (!bucket_is_lost_found(bucket))
+    if (!is_for_root(bucket))
         return false;
     bool reads = slice_starts_with(slice_of_text(action), SLICE_LITERAL("s3:Get")) ||
-                 slice_starts_with(slice_of_text(action), SLICE_LITERAL("s3:List"));
+                 slice_starts_with(slice_of_text(action), SLICE_LITERAL("s3:List")) ||
+                 strcmp(action, S3_READ_SNAPSHOT) == 0;
     return (!reads && !manages_lock(action)) || decision_hides_bucket(context, bucket);
 }
 

@@ -4,6 +4,7 @@
 #include "decision.h"
 #include "gateway/cluster_dialect.h"
 #include "gateway/permissions.h"
+#include "meta/retained.h"
 #include "s3/policy_operation.h"
 
 enum { FOLDER_DEPTH_MAX = 16 }; /* of the prefixes that are tried for a missing key */
@@ -148,8 +149,9 @@ enum s3_error bucket_filter_shows(struct io *io, struct context *context,
 {
     struct bucket bucket;
     struct request_details details = {0};
-    *out_shown = filter->shows_all && !decision_hides_bucket(context, listed);
-    if (filter->shows_all)
+    *out_shown =
+        filter->shows_all && !decision_hides_bucket(context, listed) && !bucket_is_hidden(listed);
+    if (filter->shows_all || bucket_is_hidden(listed))
         return S3_OK;
     /* A listed bucket does not tell whether it has a policy. */
     enum err err =

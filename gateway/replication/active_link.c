@@ -132,6 +132,8 @@ static enum err find_origin(struct io *io, struct active_link *link)
     if (link->bucket.id == 0)
         err = meta_bucket_of_id(io, gateway->options.meta, replicator->names, link->bucket_id,
                                 &link->bucket);
+    if (link->is_site) /* the cached name can be that of a hidden bucket that has returned */
+        memcpy(link->bucket.name, link->target.bucket, sizeof link->bucket.name);
     if (err == OK)
         err = replication_peer_find(io, gateway, &link->bucket, &link->origin);
     (void)io_set_deadline(io, former_ns);

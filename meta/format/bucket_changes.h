@@ -12,5 +12,5 @@ static inline bool command_changes_live_buckets(unsigned type)
            type == COMMAND_BUCKET_FORGET || type == COMMAND_DELETION_BEGIN ||
            type == COMMAND_DELETION_COMMIT || type == COMMAND_CATALOG_MERGE ||
            type == COMMAND_ACCESS_MERGE || type == COMMAND_BUCKET_CONFIG_REPLACE ||
-           type == COMMAND_SNAPSHOT;
+           type == COMMAND_SNAPSHOT || type == COMMAND_BUCKET_RENAME;
 }

@@ -194,6 +194,9 @@ enum err entry_decode(struct slice entry, struct entry_header *out_header,
     X(SNAPSHOT, 220, snapshot, ROOT, 11, DELETE_IF(removes_snapshot))                              \
     X(SNAPSHOT_SWEEP, 221, bucket_id, GROUP, 11, DELETE)                                           \
     X(SNAPSHOT_RESTORE, 222, restore, KEY(restore), 11, METADATA)                                  \
+    X(RETAINED_RESTORE, 232, restore, KEY(restore), 12, METADATA)                                  \
+    X(RETAINED_EXPIRE, 233, expire_retained, GROUP, 12, DELETE)                                    \
+    X(BUCKET_RENAME, 234, bucket_rename, ROOT, 12, DELETE)                                         \
     X(BUCKET_CONFIG_REPLACE, 223, config_replace, ROOT, 11, DELETE_IF(may_restrict_bucket))        \
     X(REPLICATION_RECEIVE, 224, receive, KEY(receive), 11, DATA)                                   \
     X(REPLICATION_UPDATE, 225, receive, KEY(receive), 11, DELETE_IF(receives_deletion))            \
@@ -248,6 +251,7 @@ struct command_tick {
 struct command_bucket {
     struct slice name, owner, region;
     uint64_t id, attempt, group;
+    struct slice new_name; /* COMMAND_BUCKET_RENAME */
 };
 struct command_repair {
     uint64_t volume, repair; /* COMMAND_REPAIR_START: no repair, but slots and drives */
@@ -574,6 +578,7 @@ struct command {
         uint64_t bucket_id;
         struct command_snapshot snapshot;
         struct command_restore restore;
+        struct command_expire_retained expire_retained;
         struct command_receive receive;
         struct replication_report report; /* owns its results after decoding */
     };

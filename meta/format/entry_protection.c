@@ -20,6 +20,18 @@ void walk_restore(struct codec *codec, struct command *command)
     CODEC_NUMBER(codec, restore->drops_acl, 1);
 }
 
+void walk_expire_retained(struct codec *codec, struct command *command)
+{
+    codec_number(codec, &command->expire_retained.bucket_id, UINT64_MAX);
+    codec_number(codec, &command->expire_retained.before_ms, UINT64_MAX);
+}
+
+void walk_bucket_rename(struct codec *codec, struct command *command)
+{
+    walk_bucket(codec, command);
+    codec_slice(codec, &command->bucket.new_name, META_BUCKET_NAME_BYTES_MAX);
+}
+
 void walk_bucket_id(struct codec *codec, struct command *command)
 {
     codec_number(codec, &command->bucket_id, UINT64_MAX);

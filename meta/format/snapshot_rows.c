@@ -212,6 +212,8 @@ static void walk_preserved_index_row(struct codec *codec, struct preserved_index
 {
     codec_number(codec, &row->born, STAMP_PRESERVED - 1);
     codec_slice(codec, &row->key, META_KEY_BYTES_MAX);
+    if (row->born >= GENERATION_RETAINED)
+        codec_u64(codec, &row->source_stamp);
 }
 
 static void walk_sweep_row(struct codec *codec, struct sweep_row *row)

@@ -12,6 +12,7 @@
  * row has STAMP_PRESERVED | born as its stamp, and `died` as its generation. */
 #pragma once
 #include "meta/bucket_snapshots.h"
+#include "meta/retained.h"
 #include "rows.h"
 
 /* --- the root's list --- */
@@ -77,8 +78,9 @@ static inline struct row_key row_key_preserved_index(uint64_t bucket_id, uint64_
 }
 
 struct preserved_index_row {
-    uint64_t born;
+    uint64_t born; /* of a retained copy: the rest of its stamp */
     struct slice key;
+    uint64_t source_stamp; /* only of a retained copy */
 };
 struct preserved_size_row {
     uint64_t objects, bytes;
@@ -113,5 +115,8 @@ struct command_restore {
     struct slice key;
     uint64_t generation, backup;
     bool drops_acl;
+};
+struct command_expire_retained {
+    uint64_t bucket_id, before_ms;
 };
 void codec_bucket_snapshot(struct codec *codec, struct bucket_snapshot *snapshot);

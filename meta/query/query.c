@@ -138,6 +138,7 @@ static const struct query_type *const types[] = {
     [222] = &swept_links_query,
     [223] = &own_queue_query,
     [224] = &swept_queue_query,
+    [228] = &retained_usage_query,
 };
 enum { KIND_END = sizeof types / sizeof types[0] };
 static_assert(KIND_END <= UINT8_MAX + 1);

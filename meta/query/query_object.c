@@ -301,6 +301,8 @@ static enum err key_list_run(struct lane *lane, struct state *state, void *argum
         return state_list(lane, state, list, TABLE_UPLOAD, &query->page);
     if (query->subject == LIST_OPEN_FILES)
         return state_list(lane, state, list, TABLE_OPEN_FILE, &query->page);
+    if (query->subject == LIST_PRESERVED)
+        return state_preserved_list(lane, state, list, &query->page);
     query->list.with_preserved = query->subject == LIST_STORED;
     struct prefix_locks *locks = state_prefix_locks(state);
     uint64_t begun = prefix_locks_begin_read(locks);
@@ -322,7 +324,7 @@ static enum err key_list_run(struct lane *lane, struct state *state, void *argum
 static void key_list_arguments(struct codec *codec, void *argument)
 {
     struct key_list_query *query = argument;
-    CODEC_NUMBER(codec, query->subject, LIST_CHANGES);
+    CODEC_NUMBER(codec, query->subject, LIST_PRESERVED);
     codec_number(codec, &query->list.bucket_id, UINT64_MAX);
     query_slice(codec, &query->list.prefix);
     query_slice(codec, &query->list.delimiter);

@@ -47,6 +47,7 @@ enum list_subject {
     LIST_STORED = 4,   /* LIST_VERSIONS with `with_preserved` */
     LIST_SNAPSHOT = 5, /* meta/bucket_snapshots.h, as is the next */
     LIST_CHANGES = 6,
+    LIST_PRESERVED = 7, /* meta/retained.h */
 };
 
 /* meta_object_list, meta_upload_list, meta_version_list and meta_open_file_list. ERR_LOCKED as

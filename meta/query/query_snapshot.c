@@ -44,3 +44,35 @@ const struct query_type snapshot_usage_query = {
     .results = usage_results,
     .release = usage_release,
 };
+
+static enum err retained_run(struct lane *lane, struct state *state, void *argument)
+{
+    struct retained_usage_query *query = argument;
+    return state_retained_usage(lane, state, query->bucket_id, &query->usage);
+}
+
+static void retained_arguments(struct codec *codec, void *argument)
+{
+    struct retained_usage_query *query = argument;
+    codec_number(codec, &query->bucket_id, UINT64_MAX);
+    codec_number(codec, &query->usage.from_ms, UINT64_MAX);
+    codec_number(codec, &query->usage.period_ms, UINT64_MAX);
+}
+
+static void retained_results(struct codec *codec, void *argument)
+{
+    struct retained_usage *usage = &((struct retained_usage_query *)argument)->usage;
+    codec_number(codec, &usage->oldest_ms, RETAINED_MS_MAX);
+    codec_quota(codec, &usage->total);
+    for (unsigned i = 0; i < RETAINED_PERIODS; i++)
+        codec_quota(codec, &usage->periods[i]);
+}
+
+const struct query_type retained_usage_query = {
+    .bytes = sizeof(struct retained_usage_query),
+    .is_scan = true,
+    .is_swept = true,
+    .run = retained_run,
+    .arguments = retained_arguments,
+    .results = retained_results,
+};

@@ -1,4 +1,5 @@
-/* The query behind meta_snapshot_usage. Objects are read with those of query_object.h. */
+/* The queries behind meta_snapshot_usage and meta_retained_usage. Objects are read with those of
+ * query_object.h. */
 #pragma once
 #include "query.h"
 #include "state_snapshot.h"
@@ -9,3 +10,9 @@ struct snapshot_usage_query {
     struct range_snapshots report;
 };
 extern const struct query_type snapshot_usage_query;
+
+struct retained_usage_query {
+    uint64_t bucket_id;
+    struct retained_usage usage;
+};
+extern const struct query_type retained_usage_query;

@@ -112,6 +112,7 @@ struct change {
     bool continues_rename; /* change_continue_rename */
     struct rename_commit_point rename_commit;
     bool mutes_events; /* they are not queued for notification targets */
+    bool retains;      /* what it removes or replaces (meta/retained.h) */
 };
 
 /* False: no bucket has this kind of configuration, nor the rows that go with it. */

@@ -14,6 +14,7 @@
 
 #include "apply.h"
 #include "state_events.h"
+#include "state_install.h"
 #include "state_replication.h"
 #include "state_site.h"
 #include "state_snapshot.h"
@@ -110,6 +111,27 @@ enum err apply_bucket_forget(struct change *change, const struct command_bucket 
     struct row_key key = row_key_bytes(TABLE_BUCKET_NAME, command->name);
     change_delete(change, &key);
     return OK;
+}
+
+/* See meta_bucket_rename. A deletion finds its bucket by name, so none may be under way. */
+static enum err apply_bucket_rename(struct change *change, const struct command_bucket *command)
+{
+    struct bucket_row row, other;
+    struct scope_row scope;
+    struct slice name = command->new_name;
+    if (name.bytes == 0 || slice_find(name, 0) < name.bytes)
+        return FAIL(ERR_INVALID, "invalid name of a bucket");
+    TRY(bucket_name_read(change, command->name, &row));
+    TRY(scope_read(change, command->id, &scope));
+    if (row.bucket.id != command->id)
+        return FAIL(ERR_NOT_FOUND, "another bucket has the name");
+    if (row.state != BUCKET_LIVE || scope.deletion != 0)
+        return FAIL(ERR_BUSY, "the bucket is being created or deleted");
+    if (bucket_name_read(change, name, &other) == OK)
+        return FAIL(ERR_EXISTS, "bucket name is taken");
+    text_set(row.bucket.name, name);
+    name_write(change, name, &row);
+    return apply_bucket_forget(change, command);
 }
 
 /* --- object role --- */
@@ -406,6 +428,7 @@ DEFINE_APPLY(BUCKET_TAKE, apply_bucket_take(change, &command->bucket, result))
 DEFINE_APPLY(BUCKET_SETTLE, apply_bucket_settle(change, &command->bucket))
 DEFINE_APPLY(BUCKET_MARK, apply_bucket_mark(change, &command->bucket, result))
 DEFINE_APPLY(BUCKET_FORGET, apply_bucket_forget(change, &command->bucket))
+DEFINE_APPLY(BUCKET_RENAME, apply_bucket_rename(change, &command->bucket))
 DEFINE_APPLY(BUCKET_OPEN, apply_bucket_open(change, &command->bucket))
 DEFINE_APPLY(BUCKET_CLOSE, apply_bucket_close(change, &command->bucket))
 DEFINE_APPLY(BUCKET_CONFIG, put_config(change, &command->config))

@@ -15,15 +15,19 @@ enum { SWEEP_ROWS_MAX = 512, SWEEP_WRITES_MAX = 2048 };
 static enum err count(struct change *change, uint64_t bucket_id, const struct version_row *row,
                       enum usage_effect effect)
 {
-    struct row_key key = row_key_2(TABLE_PRESERVED_SIZE, bucket_id, row->generation);
+    struct retained_stamp stamp;
+    bool is_retained = retained_stamp_decode(row->stamp, &stamp);
+    uint64_t bytes = is_retained && stamp.is_shared ? 0 : row->bytes;
+    uint64_t died = row->generation - (is_retained ? stamp.time_ms % RETAINED_COUNT_MS : 0);
+    struct row_key key = row_key_2(TABLE_PRESERVED_SIZE, bucket_id, died);
     AUTO_VALUE(bytes) value = {.max = ROW_VALUE_BYTES_MAX};
     struct preserved_size_row size = {0};
     if (CHANGE_READ(change, &key, preserved_size_row, &value, &size) != OK)
         TRY(change->broken);
     if (effect == USAGE_ADD) {
-        size = (struct preserved_size_row){size.objects + 1, size.bytes + row->bytes};
+        size = (struct preserved_size_row){size.objects + 1, size.bytes + bytes};
     } else if (size.objects > 1) {
-        size = (struct preserved_size_row){size.objects - 1, size.bytes - row->bytes};
+        size = (struct preserved_size_row){size.objects - 1, size.bytes - bytes};
     } else {
         change_delete(change, &key);
         return OK;
@@ -32,8 +36,8 @@ static enum err count(struct change *change, uint64_t bucket_id, const struct ve
     return OK;
 }
 
-static enum err copy_within_key(struct change *change, uint64_t bucket_id, struct slice key,
-                                const struct version_row *source, const struct version_row *copy)
+enum err copy_within_key(struct change *change, uint64_t bucket_id, struct slice key,
+                         const struct version_row *source, const struct version_row *copy)
 {
     struct command_copy command = {
         .source_bucket_id = bucket_id, .source_key = key, .bucket_id = bucket_id, .key = key};
@@ -42,23 +46,29 @@ static enum err copy_within_key(struct change *change, uint64_t bucket_id, struc
 
 /* --- preserving (I250) --- */
 
+enum err preserved_add(struct change *change, uint64_t bucket_id, struct slice key,
+                       const struct version_row *source, struct version_row row)
+{
+    row.serial = change_stamp(change);
+    row.has_rename_lock = false;
+    struct row_key at = row_key_preserved(bucket_id, key, row.stamp);
+    struct row_key index = row_key_preserved_index(bucket_id, row.generation, row.serial);
+    struct preserved_index_row indexed = {row.stamp & ~STAMP_PRESERVED, key, source->stamp};
+    CHANGE_WRITE(change, &at, version_row, &row);
+    CHANGE_WRITE(change, &index, preserved_index_row, &indexed);
+    TRY(copy_within_key(change, bucket_id, key, source, &row));
+    TRY(pack_enqueue_inline(change, bucket_id, key, &row));
+    return count(change, bucket_id, &row, USAGE_ADD);
+}
+
 static enum err preserve(struct change *change, uint64_t bucket_id, struct slice key,
                          const struct version_row *current, uint64_t died)
 {
     struct version_row row = *current;
     row.stamp = STAMP_PRESERVED | current->generation;
-    row.serial = change_stamp(change);
     row.generation = died;
-    row.has_rename_lock = false;
     version_row_detach(&row);
-    struct row_key at = row_key_preserved(bucket_id, key, row.stamp);
-    struct row_key index = row_key_preserved_index(bucket_id, died, row.serial);
-    struct preserved_index_row indexed = {.born = current->generation, .key = key};
-    CHANGE_WRITE(change, &at, version_row, &row);
-    CHANGE_WRITE(change, &index, preserved_index_row, &indexed);
-    TRY(copy_within_key(change, bucket_id, key, current, &row));
-    TRY(pack_enqueue_inline(change, bucket_id, key, &row));
-    return count(change, bucket_id, &row, USAGE_ADD);
+    return preserved_add(change, bucket_id, key, current, row);
 }
 
 /* Returns the generation of the entry's writes. `current` may be NULL. */
@@ -94,9 +104,11 @@ static bool looks_alike(const struct version_row *a, const struct version_row *b
 void snapshots_note_write(struct change *change, uint64_t bucket_id, struct slice key,
                           const struct version_row *before, struct version_row *after)
 {
-    uint64_t generation = before != NULL && after != NULL && looks_alike(before, after)
-                              ? before->generation
-                              : preserve_if_needed(change, bucket_id, key, before);
+    bool is_alike = before != NULL && after != NULL && looks_alike(before, after);
+    uint64_t generation =
+        is_alike ? before->generation : preserve_if_needed(change, bucket_id, key, before);
+    if (before != NULL && !is_alike)
+        retain_current(change, bucket_id, key, before);
     if (after != NULL)
         after->generation = generation;
 }
@@ -112,6 +124,17 @@ enum err preserved_drop(struct change *change, uint64_t bucket_id, struct slice 
     change_delete(change, &index);
     TRY(count(change, bucket_id, row, USAGE_REMOVE));
     return version_release(change, bucket_id, key, row);
+}
+
+enum err preserved_drop_indexed(struct change *change, uint64_t bucket_id,
+                                const struct preserved_index_row *indexed)
+{
+    AUTO_VALUE(bytes) value = {.max = ROW_VALUE_BYTES_MAX};
+    struct row_key at = row_key_preserved(bucket_id, indexed->key, STAMP_PRESERVED | indexed->born);
+    struct version_row row;
+    if (CHANGE_READ(change, &at, version_row, &value, &row) != OK)
+        return FAIL(ERR_CORRUPT, "the index names a missing preserved row");
+    return preserved_drop(change, bucket_id, indexed->key, &row);
 }
 
 enum err sweep_schedule(struct change *change, uint64_t bucket_id, uint64_t from, uint64_t end)
@@ -150,16 +173,12 @@ static enum err sweep_one(struct sweeper *sweeper, const struct change_scan *sca
     sweep->died = decode_key_u64(&in);
     sweep->serial = decode_key_u64(&in);
     TRY(preserved_index_row_decode(scan->value, &indexed));
+    if (sweeper->is_open && sweep->died >= GENERATION_RETAINED) /* these expire by their age */
+        sweep->end = sweep->died;
     if (sweep->died >= sweep->end || !change_owns(change, sweeper->bucket_id, indexed.key) ||
         (sweeper->is_open && snapshots_need(&sweeper->snapshots, indexed.born, sweep->died)))
         return OK;
-    AUTO_VALUE(bytes) value = {.max = ROW_VALUE_BYTES_MAX};
-    struct row_key at =
-        row_key_preserved(sweeper->bucket_id, indexed.key, STAMP_PRESERVED | indexed.born);
-    struct version_row row;
-    if (CHANGE_READ(change, &at, version_row, &value, &row) != OK)
-        return FAIL(ERR_CORRUPT, "the index names a missing preserved row");
-    return preserved_drop(change, sweeper->bucket_id, indexed.key, &row);
+    return preserved_drop_indexed(change, sweeper->bucket_id, &indexed);
 }
 
 /* One bounded step. ERR_NOT_FOUND: the bucket has nothing to sweep. */

@@ -434,6 +434,7 @@ static enum err apply_receive(struct change *change, const struct command_receiv
     result->deleted = false;
     if (sent->is_void && (sent->is_deletion || sent->version.is_marker))
         TRY(undo_at_sender(&receipt, &result->deleted));
+    change->retains = sent->is_from_site && change_has_feature(change, FEATURE_SITE_HISTORY);
     if (!result->deleted)
         TRY(sent->is_deletion ? receive_deletion(&receipt)
                               : receive_version(&receipt, command, &result->deleted));

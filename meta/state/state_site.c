@@ -28,7 +28,8 @@ static enum effect effect_of(const struct command *command)
                    : EFFECT_NONE;
     if (type == COMMAND_BUCKET_TAKE || type == COMMAND_BUCKET_MARK ||
         type == COMMAND_DELETION_BEGIN || type == COMMAND_QUOTA_PUT || type == COMMAND_TARGET_PUT ||
-        type == COMMAND_TARGET_REMOVE || type == COMMAND_TARGET_REMOVE_SWEPT)
+        type == COMMAND_TARGET_REMOVE || type == COMMAND_TARGET_REMOVE_SWEPT ||
+        type == COMMAND_BUCKET_RENAME)
         return EFFECT_FENCED;
     if (type == COMMAND_BUCKET_OPEN || type == COMMAND_BUCKET_SETTLE ||
         type == COMMAND_BUCKET_FORGET || type == COMMAND_DELETION_COMMIT ||

@@ -152,7 +152,8 @@ enum err snapshots_install(struct change *change, uint64_t bucket_id, struct sli
 enum err snapshots_close(struct change *change, uint64_t bucket_id)
 {
     struct row_key key = row_key_1(TABLE_SNAPSHOTS, bucket_id);
-    if (change_has(change, &key) != OK)
+    uint64_t first = 0;
+    if (change_has(change, &key) != OK && !retained_find_first(change, bucket_id, &first))
         return change->broken;
     change_delete(change, &key);
     /* Without its row the sweep could not tell these from rows of unknown generations. */

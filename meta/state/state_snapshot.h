@@ -55,13 +55,35 @@ void snapshots_note_write(struct change *change, uint64_t bucket_id, struct slic
 /* Preserve a current row ahead of version_store, which then needs this same `current`. */
 void snapshots_preserve(struct change *change, uint64_t bucket_id, struct slice key,
                         struct version_row *current);
+/* copy_contents between two rows of a key. */
+enum err copy_within_key(struct change *change, uint64_t bucket_id, struct slice key,
+                         const struct version_row *source, const struct version_row *copy);
+/* Store `row`, which is `source` with the stamp and the generation of a preserved row. */
+enum err preserved_add(struct change *change, uint64_t bucket_id, struct slice key,
+                       const struct version_row *source, struct version_row row);
 /* Delete a preserved row, and release its contents. */
 enum err preserved_drop(struct change *change, uint64_t bucket_id, struct slice key,
                         const struct version_row *row);
+enum err preserved_drop_indexed(struct change *change, uint64_t bucket_id,
+                                const struct preserved_index_row *indexed);
 /* Have the rows with from <= died < end examined, besides those of an unfinished sweep. */
 enum err sweep_schedule(struct change *change, uint64_t bucket_id, uint64_t from, uint64_t end);
 
+/* --- state_retain.c --- */
+
+/* If change->retains: keep a copy of a row that ceases to be current, or that is removed for good.
+ * Its contents must not have been released yet. */
+void retain_current(struct change *change, uint64_t bucket_id, struct slice key,
+                    const struct version_row *row);
+void retain_removed(struct change *change, uint64_t bucket_id, struct slice key,
+                    const struct version_row *row, bool is_current);
+/* No retained copy of the bucket has a lower generation. False: it has none. */
+bool retained_find_first(struct change *change, uint64_t bucket_id, uint64_t *out_generation);
+
 /* --- state_snapshot_read.c --- */
+
+/* As meta_snapshot_diff compares them. */
+bool objects_are_equal(const struct version_row *a, const struct version_row *b);
 
 /* The row of VERSION_IN_SNAPSHOT, which borrows from *value. With `lane` NULL, ERR_WOULD_BLOCK
  * unless that is the current row. ERR_NOT_FOUND, ERR_COMPACTED. */
@@ -71,6 +93,8 @@ enum err state_snapshot_version(struct lane *lane, struct state *state, struct k
 /* The rest needs a lane. The pages can end with KEY_SKIPPED. */
 enum err state_snapshot_list(struct lane *lane, struct state *state, const struct list_query *query,
                              struct list_page **out_page);
+enum err state_preserved_list(struct lane *lane, struct state *state,
+                              const struct list_query *query, struct list_page **out_page);
 enum err state_snapshot_diff(struct lane *lane, struct state *state, const struct list_query *query,
                              uint64_t compared, struct list_page **out_page);
 
@@ -86,3 +110,6 @@ struct range_snapshots {
 };
 enum err state_snapshot_usage(struct lane *lane, struct state *state, uint64_t bucket_id,
                               struct range_snapshots *report);
+/* Replaces the results in *usage. */
+enum err state_retained_usage(struct lane *lane, struct state *state, uint64_t bucket_id,
+                              struct retained_usage *usage);

@@ -12,11 +12,12 @@
 /* For one page, since any number of keys may have been written after the snapshot. */
 enum { KEYS_EXAMINED_MAX = 16384 };
 
-/* The generation 0 stands for the current objects. */
+/* The generation 0 stands for the current objects. Only the root knows which points have
+ * expired. */
 static enum err check_snapshot(struct lane *lane, struct state *state, uint64_t bucket_id,
                                uint64_t generation)
 {
-    if (generation == 0)
+    if (generation == 0 || generation >= GENERATION_RETAINED)
         return OK;
     struct row_key key = row_key_1(TABLE_SNAPSHOTS, bucket_id);
     AUTO_VALUE(bytes) value = {.max = ROW_VALUE_BYTES_MAX};
@@ -32,8 +33,11 @@ static enum err seek_preserved(struct kv_iterator *iterator, struct key_position
                                uint64_t generation, struct bytes *value,
                                struct version_row *out_row)
 {
+    struct retained_stamp point = {.time_ms = generation & RETAINED_MS_MAX};
     struct row_key first =
-        row_key_preserved(at.bucket_id, at.key, STAMP_PRESERVED + generation - 1);
+        row_key_preserved(at.bucket_id, at.key,
+                          generation >= GENERATION_RETAINED ? retained_stamp_encode(point)
+                                                            : STAMP_PRESERVED + generation - 1);
     struct slice all = slice_first(row_key_slice(&first), first.bytes - sizeof(uint64_t));
     kv_iterator_seek(iterator, row_key_slice(&first));
     TRY(kv_iterator_error(iterator));
@@ -65,12 +69,33 @@ static enum err read_version(struct lane *lane, struct state *state, struct key_
     return seek_preserved(iterator, at, generation, value, out_row);
 }
 
+/* Here too, but a copy takes precedence. */
+static enum err read_at_point(struct lane *lane, struct state *state, struct key_position at,
+                              uint64_t generation, struct bytes *value, struct version_row *out_row)
+{
+    struct row_key key = row_key_current(at.bucket_id, at.key);
+    AUTO_VALUE(bytes) current = {.max = ROW_VALUE_BYTES_MAX};
+    enum err found = lane == NULL ? ERR_WOULD_BLOCK : read_row(lane, state, &key, &current);
+    TRY(found == ERR_NOT_FOUND ? OK : found);
+    key.data[0] = TABLE_PRESERVED;
+    AUTO(kv_iterator) iterator = read_prefix(lane, state, NULL, &key);
+    enum err err = seek_preserved(iterator, at, generation, value, out_row);
+    if (err != ERR_NOT_FOUND)
+        return err == OK && out_row->is_marker ? ERR_NOT_FOUND : err;
+    TRY(found);
+    bytes_clear(value);
+    bytes_append(value, bytes_slice(&current));
+    return version_row_decode(bytes_slice(value), out_row);
+}
+
 enum err state_snapshot_version(struct lane *lane, struct state *state, struct key_position at,
                                 uint64_t generation, struct bytes *value,
                                 struct version_row *out_row)
 {
     if (generation == 0 || generation >= STAMP_PRESERVED)
         return FAIL(ERR_COMPACTED, "not the generation of a snapshot");
+    if (generation >= GENERATION_RETAINED)
+        return read_at_point(lane, state, at, generation, value, out_row);
     enum err err = read_version(lane, state, at, generation, value, out_row);
     if (err == OK || err == ERR_NOT_FOUND)
         TRY(check_snapshot(lane, state, at.bucket_id, generation));
@@ -168,11 +193,16 @@ static enum err walk_find(struct walk *walk, uint64_t generation, struct bytes *
         walk->builder.has_rename_lock |= row->has_rename_lock;
         out_version->exists = generation == 0 || row->generation < generation;
     }
-    if (out_version->exists || generation == 0 || !walk->is_preserved)
+    if ((out_version->exists && generation < GENERATION_RETAINED) || generation == 0 ||
+        !walk->is_preserved)
         return OK;
+    struct version_row copy;
     enum err err =
-        seek_preserved(walk->preserved, key_bound_position(&walk->at), generation, value, row);
-    out_version->exists = err == OK;
+        seek_preserved(walk->preserved, key_bound_position(&walk->at), generation, value, &copy);
+    if (err == OK) {
+        *row = copy;
+        out_version->exists = !copy.is_marker;
+    }
     return err == ERR_NOT_FOUND ? OK : err;
 }
 
@@ -243,11 +273,33 @@ enum err state_snapshot_list(struct lane *lane, struct state *state, const struc
     return list_keys(lane, state, query, list_object, 0, out_page);
 }
 
+enum err state_preserved_list(struct lane *lane, struct state *state,
+                              const struct list_query *query, struct list_page **out_page)
+{
+    struct row_key prefix = row_key_1(TABLE_PRESERVED, query->bucket_id);
+    struct row_key next =
+        row_key_preserved(query->bucket_id, slice_first(query->after, META_KEY_BYTES_MAX),
+                          query->after_stamp - (query->after_stamp != 0));
+    AUTO_VALUE(list_builder) builder = list_builder_for(state);
+    AUTO(kv_iterator) iterator = read_owned(lane, state, NULL, &prefix);
+    kv_iterator_seek(iterator, row_key_slice(&next));
+    for (; kv_iterator_valid(iterator) && builder.count < query->max; kv_iterator_next(iterator)) {
+        struct slice key;
+        struct version_row row;
+        TRY(list_name_under(iterator, TABLE_PRESERVED, &key));
+        TRY(version_row_decode_head(kv_iterator_value(iterator), &row));
+        list_add_object(&builder, key, &row)->is_marker = row.is_marker;
+    }
+    TRY(kv_iterator_error(iterator));
+    *out_page = list_build(&builder, query->max > 0 && kv_iterator_valid(iterator));
+    return OK;
+}
+
 /* --- comparing --- */
 
 /* The envelope counts, because an object that has been encrypted with somebody else's key can have
  * kept its ETag. */
-static bool are_equal(const struct version_row *a, const struct version_row *b)
+bool objects_are_equal(const struct version_row *a, const struct version_row *b)
 {
     return a->bytes == b->bytes && object_etag_equal(&a->etag, &b->etag) &&
            slice_equal(slice_of(a->checksum.value, a->checksum.bytes),
@@ -262,7 +314,8 @@ static enum err list_change(struct walk *walk, uint64_t compared)
     struct version after;
     TRY(walk_find(walk, walk->query.snapshot, &walk->values[0], &before));
     TRY(walk_find(walk, compared, &walk->values[1], &after));
-    if (before.exists != after.exists || (after.exists && !are_equal(&before.row, &after.row))) {
+    if (before.exists != after.exists ||
+        (after.exists && !objects_are_equal(&before.row, &after.row))) {
         struct list_entry *entry = list_add_object(&walk->builder, walk_key(walk),
                                                    after.exists ? &after.row : &before.row);
         entry->change = !after.exists ? KEY_REMOVED : before.exists ? KEY_MODIFIED : KEY_ADDED;
@@ -310,11 +363,52 @@ enum err state_snapshot_usage(struct lane *lane, struct state *state, uint64_t b
         uint64_t numbers[2];
         struct preserved_size_row size;
         TRY(row_key_read_numbers(kv_iterator_key(iterator), TABLE_PRESERVED_SIZE, 2, numbers));
+        if (numbers[1] >= GENERATION_RETAINED)
+            break;
         TRY(preserved_size_row_decode(kv_iterator_value(iterator), &size));
         uint32_t later = known_snapshot_seek(&row, numbers[1] + 1);
         add_size(&report->total, &size);
         if (later > 0)
             add_size(&report->of[later - 1].held, &size);
+    }
+    return kv_iterator_error(iterator);
+}
+
+static enum err find_oldest_retained(struct lane *lane, struct state *state, uint64_t bucket_id,
+                                     uint64_t from, uint64_t *out_ms)
+{
+    struct row_key prefix = row_key_1(TABLE_PRESERVED_INDEX, bucket_id);
+    struct row_key first = row_key_preserved_index(bucket_id, from, 0);
+    uint64_t numbers[3] = {0};
+    AUTO(kv_iterator) iterator = read_prefix(lane, state, NULL, &prefix);
+    kv_iterator_seek(iterator, row_key_slice(&first));
+    if (kv_iterator_valid(iterator))
+        TRY(row_key_read_numbers(kv_iterator_key(iterator), TABLE_PRESERVED_INDEX, 3, numbers));
+    *out_ms = numbers[1] & RETAINED_MS_MAX;
+    return kv_iterator_error(iterator);
+}
+
+enum err state_retained_usage(struct lane *lane, struct state *state, uint64_t bucket_id,
+                              struct retained_usage *usage)
+{
+    struct row_key prefix = row_key_1(TABLE_PRESERVED_SIZE, bucket_id);
+    struct row_key first = row_key_2(TABLE_PRESERVED_SIZE, bucket_id, GENERATION_RETAINED);
+    *usage = (struct retained_usage){.from_ms = usage->from_ms, .period_ms = usage->period_ms};
+    AUTO(kv_iterator) iterator = read_prefix(lane, state, NULL, &prefix);
+    kv_iterator_seek(iterator, row_key_slice(&first));
+    for (; kv_iterator_valid(iterator); kv_iterator_next(iterator)) {
+        uint64_t numbers[2];
+        struct preserved_size_row size;
+        TRY(row_key_read_numbers(kv_iterator_key(iterator), TABLE_PRESERVED_SIZE, 2, numbers));
+        TRY(preserved_size_row_decode(kv_iterator_value(iterator), &size));
+        if (usage->total.objects == 0)
+            TRY(find_oldest_retained(lane, state, bucket_id, numbers[1], &usage->oldest_ms));
+        add_size(&usage->total, &size);
+        uint64_t last_ms = (numbers[1] & RETAINED_MS_MAX) + RETAINED_COUNT_MS - 1;
+        if (usage->period_ms == 0 || last_ms < usage->from_ms)
+            continue;
+        uint64_t period = (last_ms - usage->from_ms) / usage->period_ms;
+        add_size(&usage->periods[period < RETAINED_PERIODS ? period : RETAINED_PERIODS - 1], &size);
     }
     return kv_iterator_error(iterator);
 }

@@ -151,6 +151,7 @@ static enum err drop_kept_null(struct change *change, uint64_t bucket_id, struct
     TRY(kept_read(change, bucket_id, key, stamp, &kept));
     if (!kept.exists)
         return OK;
+    retain_removed(change, bucket_id, key, &kept.row, false);
     forget(change, bucket_id, key, &kept.row);
     return version_release(change, bucket_id, key, &kept.row);
 }
@@ -304,6 +305,7 @@ enum err version_remove(struct change *change, uint64_t bucket_id, struct slice 
 {
     struct row_key current = row_key_current(bucket_id, key);
     bool was_current = slice_equal(row_key_slice(at), row_key_slice(&current));
+    retain_removed(change, bucket_id, key, row, was_current);
     if (was_current)
         version_store(change, bucket_id, key, at, row, NULL);
     else

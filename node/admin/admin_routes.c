@@ -23,6 +23,7 @@
 #include "admin_tenants.h"
 #include "admin_upgrade.h"
 #include "admin_usage.h"
+#include "site.h"
 
 /* clang-format off */
 #define GET(route, handler) .method = "GET", .path = (route), .run = (handler)
@@ -244,10 +245,17 @@ const struct admin_route ADMIN_ROUTES[] = {
     {POST("/site/add", admin_add_site), .needs = NEEDS_ALL, .timeout_s = 55,
      .lasting_act = "pair sites", TAKES({SWITCH("allow_http")}),
      FIELDS("url", "own_url", "access_key", "secret_key", "ca", "own_ca")},
+    {GET("/site/unshared", admin_list_site_unshared), .needs = NEEDS_ALL, .timeout_s = 20},
     {POST("/site/switch", admin_switch_site), .needs = NEEDS_ALL, .timeout_s = 15},
     {POST("/site/cancel", admin_cancel_site_switch), .needs = NEEDS_ALL, .timeout_s = 15},
     {POST("/site/promote", admin_promote_site), .needs = NEEDS_ALL, .timeout_s = 15,
-     TAKES({SWITCH("accept_loss")})},
+     TAKES({SWITCH("accept_loss")}, {TEXT("to")})},
+    {GET("/site/points", admin_list_site_points), .needs = NEEDS_ALL, .timeout_s = 100,
+     TAKES({TEXT("since")})},
+    {GET("/site/changes", admin_list_site_changes), .needs = NEEDS_ALL, .timeout_s = 20,
+     TAKES(BUCKET, {TEXT("since")}, {TEXT("after")}, {NUMBER("after_stamp", 1, INT64_MAX)})},
+    {POST("/site/keep", admin_keep_site_points), .needs = NEEDS_ALL, .timeout_s = 15,
+     TAKES({NUMBER("seconds", 1, SITE_KEEP_S_MAX), REQUIRED})},
     {POST("/site/resume", admin_resume_site), .needs = NEEDS_ALL, .timeout_s = 15},
     {POST("/site/remove", admin_remove_site), .needs = NEEDS_ALL, .timeout_s = 15},
     {POST("/site/discard", admin_discard_site_bucket), .needs = NEEDS_ALL, .timeout_s = 15,

@@ -3,8 +3,10 @@
 
 #include "admin_json.h"
 #include "admin_request.h"
+#include "base/duration.h"
 #include "base/mem.h"
 #include "meta/site_fence.h"
+#include "s3/date.h"
 #include "site.h"
 
 enum { BODY_BYTES_MAX = 32 << 10 };
@@ -71,10 +73,89 @@ static bool is_accepted(struct io *io, struct exchange *exchange, const char *ac
     return accepts;
 }
 
+/* A time, or a duration that ends now. *out_ms stays 0 if it is absent. False: it has responded. */
+static bool read_time(struct io *io, struct exchange *exchange, struct slice value,
+                      uint64_t *out_ms)
+{
+    AUTO_STRING text = slice_to_text(value);
+    uint64_t seconds = 0;
+    if (duration_parse(text, &seconds) == OK && seconds * 1000 < io_wall_ms(io))
+        *out_ms = io_wall_ms(io) - seconds * 1000;
+    else if (value.data == NULL)
+        return true;
+    else if (!s3_date_parse_extended(value, out_ms) || *out_ms == 0) {
+        admin_refuse(io, exchange, 400, "read the time",
+                     "it must be like 2027-01-31T14:05:00Z, or an age such as 15m");
+        return false;
+    }
+    return true;
+}
+
 void admin_promote_site(struct io *io, const struct admin *admin, struct exchange *exchange)
 {
-    if (is_accepted(io, exchange, "promote the site"))
-        change(io, admin, exchange, "promote the site", site_promote);
+    AUTO_VALUE(admin_query) query = admin_query_of(exchange);
+    AUTO_STRING cause = NULL;
+    uint64_t point_ms = 0;
+    struct site *site = site_of(io, admin, exchange);
+    if (site == NULL || !read_time(io, exchange, admin_query_text(&query, "to"), &point_ms) ||
+        !is_accepted(io, exchange, "promote the site"))
+        return;
+    enum err err = site_promote(io, site, point_ms, &cause);
+    respond(io, site, exchange, "promote the site", err, cause);
+}
+
+static void list(struct io *io, const struct admin *admin, struct exchange *exchange,
+                 const char *action, site_query_fn *command, struct site_query query)
+{
+    AUTO_STRING cause = NULL;
+    json_auto_t *response = query.response = json_object();
+    struct site *site = site_of(io, admin, exchange);
+    if (site == NULL)
+        return;
+    enum err err = command(io, site, &query, &cause);
+    if (err == OK)
+        admin_respond_json(io, exchange, 200, json_incref(response));
+    else
+        respond(io, site, exchange, action, err, cause);
+}
+
+void admin_list_site_unshared(struct io *io, const struct admin *admin, struct exchange *exchange)
+{
+    list(io, admin, exchange, "list what stays behind", site_list_unshared, (struct site_query){0});
+}
+
+void admin_list_site_points(struct io *io, const struct admin *admin, struct exchange *exchange)
+{
+    AUTO_VALUE(admin_query) query = admin_query_of(exchange);
+    struct site_query points = {0};
+    if (read_time(io, exchange, admin_query_text(&query, "since"), &points.since_ms))
+        list(io, admin, exchange, "read the recovery points", site_list_points, points);
+}
+
+void admin_list_site_changes(struct io *io, const struct admin *admin, struct exchange *exchange)
+{
+    AUTO_VALUE(admin_query) query = admin_query_of(exchange);
+    struct site_query changes = {.bucket = admin_query_text(&query, "bucket"),
+                                 .after = admin_query_text(&query, "after"),
+                                 .after_stamp = admin_query_number(&query, "after_stamp")};
+    if (read_time(io, exchange, admin_query_text(&query, "since"), &changes.since_ms))
+        list(io, admin, exchange, "list the changes", site_list_changes, changes);
+}
+
+void admin_keep_site_points(struct io *io, const struct admin *admin, struct exchange *exchange)
+{
+    AUTO_VALUE(admin_query) query = admin_query_of(exchange);
+    AUTO_STRING cause = NULL;
+    uint64_t seconds = admin_query_number(&query, "seconds");
+    struct site *site = site_of(io, admin, exchange);
+    if (site == NULL)
+        return;
+    enum err err = site_keep_points(io, site, seconds, &cause);
+    if (err == OK)
+        admin_respond_json(io, exchange, 200,
+                           json_pack("{s:o}", "keep_seconds", admin_json_number(seconds)));
+    else
+        respond(io, site, exchange, "set the life of recovery points", err, cause);
 }
 
 void admin_resume_site(struct io *io, const struct admin *admin, struct exchange *exchange)

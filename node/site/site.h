@@ -22,6 +22,9 @@ struct site_options {
     /* As in struct gateway_options. */
     enum err (*find_lost)(struct io *io, void *context, const char *bucket,
                           const struct object *version, bool *out_is_lost);
+    /* For the recovery points: whether they may expire, and whether they must make room. */
+    bool (*may_delete)(void *context);
+    bool (*lacks_space)(struct io *io, void *context);
     void *context;
 };
 
@@ -71,11 +74,25 @@ enum err site_add(struct io *io, struct site *site, const struct site_pairing *p
 /* Begin a planned switch, on the primary. */
 enum err site_switch(struct io *io, struct site *site, char **out_cause);
 enum err site_cancel_switch(struct io *io, struct site *site, char **out_cause);
-/* Become the primary of a new epoch, without contact. */
-enum err site_promote(struct io *io, struct site *site, char **out_cause);
+/* Become the primary of a new epoch, without contact. Unless `point_ms` is 0, begin to return to
+ * that recovery point, also at a primary. */
+enum err site_promote(struct io *io, struct site *site, uint64_t point_ms, char **out_cause);
 /* At the standby: accept the users of a promoted primary (site_review.h). */
 enum err site_resume(struct io *io, struct site *site, char **out_cause);
 /* End the pair on this side, without contact. */
 enum err site_remove(struct io *io, struct site *site, char **out_cause);
 /* Give up a bucket of the standby that the primary does not have. */
 enum err site_discard(struct io *io, struct site *site, struct slice bucket, char **out_cause);
+
+enum { SITE_KEEP_S_MAX = 30 * 86400 };
+enum err site_keep_points(struct io *io, struct site *site, uint64_t seconds, char **out_cause);
+/* GET /site/points, /site/changes and /site/unshared, which fill the object `response`. */
+struct site_query {
+    uint64_t since_ms; /* or 0 */
+    struct slice bucket, after;
+    uint64_t after_stamp;
+    json_t *response;
+};
+typedef enum err site_query_fn(struct io *io, struct site *site, const struct site_query *query,
+                               char **out_cause);
+site_query_fn site_list_points, site_list_changes, site_list_unshared;

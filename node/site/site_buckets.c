@@ -5,7 +5,7 @@
 #include "meta/lost_found_bucket.h"
 #include "s3/name.h"
 #include "site_bucket_settings.h"
-#include "site_links.h"
+#include "site_removal.h"
 
 /* Of a bucket that the primary has created for the standby. No access key has a '/'. */
 #define ADOPTED_OWNER "shale/site"
@@ -84,14 +84,16 @@ static enum err keep_bucket(struct site_copy *copy, const struct bucket *bucket,
     TRY(site_link_write(run->io, run, bucket, LINK_ABSENT, 0));
     TRY(site_link_read(run->io, run, bucket, &link, NULL));
     bool is_wanted = item->wanted == NULL && site_copy_may_lose(copy);
-    enum err err = is_wanted ? ERR_NOT_EMPTY
-                             : meta_bucket_delete(run->io, run->meta, slice_of_text(bucket->name));
-    if (err != ERR_NOT_EMPTY)
-        return err;
-    if (!site_copy_may_lose(copy) &&
-        !site_flags(&run->record).has_unsent) /* the primary has missed nothing */
+    bool has_contents = false;
+    TRY(site_find_contents(run, bucket, &has_contents));
+    if (!is_wanted && !has_contents) { /* recovery points may still have some */
+        TRY(site_discard_bucket(run, bucket, link.id));
+        return site_remove_bucket(run->io, run, bucket, true);
+    }
+    /* Otherwise the primary may have missed it. */
+    if (!site_copy_may_lose(copy) && !site_flags(&run->record).has_unsent)
         return report_conflict(run, item);
-    err = ask_adoption(run, bucket, link.id, item->own);
+    enum err err = ask_adoption(run, bucket, link.id, item->own);
     if (err == ERR_INVALID && item->wanted != NULL)
         return report_conflict(run, item);
     return err == OK ? ERR_WOULD_BLOCK : err;
@@ -118,7 +120,7 @@ static enum err vacate(struct site_copy *copy, const struct bucket *bucket, stru
         return keep_bucket(copy, bucket, item);
     if (link.state == LINK_ACTIVE)
         TRY(site_discard_bucket(run, bucket, link.id));
-    enum err err = site_remove_bucket(run->io, run, bucket);
+    enum err err = site_remove_bucket(run->io, run, bucket, item->wanted != NULL);
     if (err == ERR_LOCKED && item->wanted != NULL) {
         site_problem(run,
                      "cannot copy bucket %s: the standby has yet to remove a discarded bucket "

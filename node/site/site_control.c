@@ -2,8 +2,10 @@
 #include "site_control.h"
 
 #include "meta/lost_found_bucket.h"
-#include "site_links.h"
+#include "site_points.h"
+#include "site_removal.h"
 #include "site_review.h"
+#include "site_role.h"
 
 enum { ATTEMPTS_MAX = 10, SETTLE_MS_MAX = 3000, OBSTACLE_MS_MAX = 10000, OBSTACLE_POLL_MS = 250 };
 
@@ -88,6 +90,7 @@ static enum err begin_switch(struct site_run *run, const void *argument)
         return site_refuse(run, "this site's metadata was recovered or restored; run `shale admin "
                                 "site promote` on the site that is to be the primary");
     TRY(await_standby(run));
+    TRY(site_require_restored(run, STAGE_NONE));
     return site_run_apply(run, ON_SWITCH, NULL);
 }
 
@@ -129,21 +132,22 @@ static enum err apply_and_settle(struct site_run *run, enum site_event event,
 
 static enum err promote(struct site_run *run, const void *argument)
 {
-    (void)argument;
+    uint64_t point_ms = *(const uint64_t *)argument;
     struct site_record *record = &run->record;
     struct site_report report;
     TRY(require_pair(run));
     if (site_role(record) == SITE_SWITCHING && !run->own.is_recovered)
         return site_refuse(run, "a switch is in progress; run `shale admin site cancel`");
     if (site_role(record) == SITE_PRIMARY && !run->own.is_recovered)
-        return OK;
+        return site_restore_request(run, point_ms, record->since_ms);
     TRY(site_report_load(run, &report));
+    TRY(site_restore_request(run, point_ms, site_next_since_ms(record, &run->own)));
     return apply_and_settle(run, ON_PROMOTE, &(struct site_view){.epoch = report.peer_epoch});
 }
 
-enum err site_promote(struct io *io, struct site *site, char **out_cause)
+enum err site_promote(struct io *io, struct site *site, uint64_t point_ms, char **out_cause)
 {
-    return site_command(io, site, promote, NULL, out_cause);
+    return site_command(io, site, promote, &point_ms, out_cause);
 }
 
 static enum err resume(struct site_run *run, const void *argument)
@@ -188,6 +192,7 @@ static enum err leave(struct site_run *run, const void *argument)
         TRY(site_visit_all(run, find_remains, &has_remains));
     if (!has_remains || site_role(&run->record) == SITE_LEAVING)
         return OK;
+    TRY(site_require_restored(run, STAGE_WAITING));
     return apply_and_settle(run, ON_REMOVE, NULL);
 }
 

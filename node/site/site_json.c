@@ -4,6 +4,7 @@
 #include "base/encode.h"
 #include "base/mem.h"
 #include "base/text.h"
+#include "s3/date.h"
 
 const char *site_text(const json_t *object, const char *name)
 {
@@ -37,6 +38,15 @@ uint64_t site_id(const json_t *object, const char *name)
     return text_parse_hex(slice_of_text(site_text(object, name)), raw, sizeof raw) == OK
                ? load_u64(raw)
                : 0;
+}
+
+json_t *site_time_json(uint64_t ms)
+{
+    char text[S3_DATE_EXTENDED_CHARS + 1];
+    if (ms == 0)
+        return json_null();
+    s3_date_format_extended(ms, text);
+    return json_string(text);
 }
 
 json_t *site_bytes_json(struct slice value)

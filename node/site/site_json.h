@@ -14,6 +14,8 @@ bool site_flag(const json_t *object, const char *name);
 json_t *site_id_json(uint64_t id);
 uint64_t site_id(const json_t *object, const char *name);
 
+/* ISO 8601, or null for 0. */
+json_t *site_time_json(uint64_t ms);
 /* Any bytes, in base64. */
 json_t *site_bytes_json(struct slice value);
 /* Append them to *out. ERR_INVALID: malformed, or too many. */

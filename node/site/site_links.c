@@ -3,6 +3,7 @@
 
 #include "base/encode.h"
 #include "meta/bucket_snapshots.h"
+#include "meta/retained.h"
 
 #define ROOT_ONLY_POLICY                                                                           \
     "{\"Version\":\"2012-10-17\",\"Statement\":[{\"Sid\":\"KeptBySite\",\"Effect\":\"Deny\","      \
@@ -46,6 +47,8 @@ enum err site_link_read(struct io *io, struct site_run *run, const struct bucket
                            .is_origin = id == own_id(run, bucket),
                            .is_paused = target.is_paused,
                            .is_held = target.is_held};
+    if (bucket_is_hidden(bucket)) /* also after `site remove` */
+        out_link->state = LINK_DISCARDED;
     if (out_draft != NULL)
         *out_draft = TAKE(draft);
     return OK;

@@ -52,13 +52,3 @@ enum err site_restrict_bucket(struct io *io, struct site_run *run, const struct 
 
 /* Make all buckets agree with the record, and store that they do. */
 enum err site_settle(struct site_run *run);
-
-/* --- site_removal.c --- */
-
-/* Irrevocably mark the bucket for removal. */
-enum err site_discard_bucket(struct site_run *run, const struct bucket *bucket, uint64_t link_id);
-/* A bounded step towards removing a discarded bucket. ERR_NOT_EMPTY: it needs further steps.
- * ERR_LOCKED: snapshots or versions under COMPLIANCE retention remain. */
-enum err site_remove_bucket(struct io *io, struct site_run *run, const struct bucket *bucket);
-/* One such step for each. *out_remaining counts those that still exist. */
-enum err site_remove_discarded(struct site_run *run, uint32_t *out_remaining);

@@ -1,16 +1,102 @@
-/* Removing the buckets that the primary has deleted; see site_links.h. */
-#include "site_links.h"
+/* See site_removal.h. */
+#include "site_removal.h"
 
+#include "base/codec.h"
 #include "base/log.h"
+#include "base/mem.h"
 #include "meta/bucket_snapshots.h"
+#include "meta/features.h"
 #include "meta/replication_receive.h"
+#include "meta/retained.h"
+#include "meta/settings.h"
 #include "runtime/fan_out.h"
 
-enum { DELETIONS_PER_STEP = 2000, DELETIONS_AT_ONCE = 32 };
+#include <assert.h>
+
+enum { DELETIONS_PER_STEP = 2000, DELETIONS_AT_ONCE = 32, RECORD_VERSION = 1 };
+
+/* --- the record --- */
+
+static void walk_discarded(struct codec *codec, struct discarded_bucket *discarded)
+{
+    codec_version(codec, RECORD_VERSION);
+    codec_u64(codec, &discarded->time_ms);
+    codec_text(codec, discarded->name, sizeof discarded->name);
+}
+
+static enum err record_discard(struct io *io, struct site_run *run, const struct bucket *bucket,
+                               struct discarded_bucket *out_discarded)
+{
+    AUTO_VALUE(bytes) value = {.max = META_SETTING_BYTES_MAX};
+    struct codec codec = codec_writer(&value);
+    out_discarded->time_ms = io_wall_ms(io);
+    memcpy(out_discarded->name, bucket->name, sizeof bucket->name);
+    walk_discarded(&codec, out_discarded);
+    return meta_setting_put(io, run->meta, SETTING_SITE_DISCARD, bucket->id, NULL,
+                            bytes_slice(&value));
+}
+
+static enum err forget_discard(struct io *io, struct site_run *run, const struct bucket *bucket)
+{
+    return meta_setting_put(io, run->meta, SETTING_SITE_DISCARD, bucket->id, NULL,
+                            slice_of(NULL, 0));
+}
+
+/* The link decides. The record is missing after an upgrade or a recovery. */
+enum err site_discarded_find(struct io *io, struct site_run *run, const struct bucket *bucket,
+                             struct discarded_bucket *out_discarded)
+{
+    AUTO_VALUE(bytes) value = {.max = META_SETTING_BYTES_MAX};
+    struct site_link link;
+    *out_discarded = (struct discarded_bucket){0};
+    TRY(site_link_read(io, run, bucket, &link, NULL));
+    if (link.state != LINK_DISCARDED)
+        return OK;
+    enum err err = meta_setting_find(io, run->meta, SETTING_SITE_DISCARD, bucket->id, &value);
+    if (err != OK)
+        return err == ERR_NOT_FOUND ? record_discard(io, run, bucket, out_discarded) : err;
+    struct codec codec = codec_reader(bytes_slice(&value));
+    walk_discarded(&codec, out_discarded);
+    return codec_finish(&codec, "record of a discarded bucket");
+}
+
+/* --- discarding --- */
+
+struct prospects {
+    bool has_points, has_snapshots;
+};
+
+static enum err find_prospects(struct io *io, struct site_run *run, const struct bucket *bucket,
+                               struct prospects *out_prospects)
+{
+    AUTO(snapshot_list) snapshots = NULL;
+    TRY(meta_snapshot_list(io, run->meta, bucket->id, &snapshots));
+    *out_prospects =
+        (struct prospects){level_has(run->level, FEATURE_SITE_HISTORY), snapshots->count > 0};
+    return OK;
+}
+
+/* The versions come first, because removing one retains it. */
+static enum err find_data(struct io *io, struct site_run *run, const struct bucket *bucket,
+                          bool *out_has_any)
+{
+    struct retained_usage usage = {0};
+    TRY(site_find_contents(run, bucket, out_has_any));
+    enum err err = meta_retained_usage(io, run->site->options.meta, bucket->id, &usage);
+    *out_has_any |= usage.total.objects > 0 || usage.has_skipped;
+    return err == ERR_UNSUPPORTED ? OK : err;
+}
 
 enum err site_discard_bucket(struct site_run *run, const struct bucket *bucket, uint64_t link_id)
 {
-    TRY(site_restrict_bucket(run->io, run, bucket));
+    struct prospects prospects;
+    TRY(find_prospects(run->io, run, bucket, &prospects));
+    if (bucket_is_hidden(bucket))
+        return OK;
+    if (prospects.has_points)
+        TRY(record_discard(run->io, run, bucket, &(struct discarded_bucket){0}));
+    if (!prospects.has_points || prospects.has_snapshots) /* a hidden one keeps its policy */
+        TRY(site_restrict_bucket(run->io, run, bucket));
     /* Its schedules would replace the snapshots that have its objects by empty ones. */
     TRY(meta_bucket_config_put(run->io, run->meta, bucket->id, BUCKET_CONFIG_SNAPSHOT_SCHEDULE,
                                slice_of(NULL, 0)));
@@ -18,6 +104,8 @@ enum err site_discard_bucket(struct site_run *run, const struct bucket *bucket, 
     log_info("site: removing a bucket that the primary does not have bucket=%s", bucket->name);
     return OK;
 }
+
+/* --- deleting --- */
 
 struct emptying {
     struct site_run *run;
@@ -52,7 +140,8 @@ static enum err delete_version(struct io *io, struct emptying *emptying,
                                      .version = replicated_version_of(object),
                                      .is_deletion = true,
                                      .read_ms = emptying->read_ms,
-                                     .sender = emptying->run->record.pair_id,
+                                     .sender = emptying->run->record.pair_id |
+                                               1, /* the pair may have ended */
                                      .site = replication_site(options->gateway),
                                      .may_unlock = true,
                                      .is_from_site = true};
@@ -107,13 +196,46 @@ static enum err empty_bucket(struct io *io, const struct bucket *bucket, struct 
 }
 
 /* The token keeps a replaced worker from deleting a later bucket of that name. */
-enum err site_remove_bucket(struct io *io, struct site_run *run, const struct bucket *bucket)
+static enum err delete_bucket(struct io *io, struct site_run *run, const struct bucket *bucket)
 {
     AUTO(snapshot_list) snapshots = NULL;
     TRY(empty_bucket(io, bucket, &(struct emptying){.run = run, .bucket_id = bucket->id}));
     TRY(meta_snapshot_list(io, run->meta, bucket->id, &snapshots));
-    return snapshots->count > 0 ? ERR_LOCKED
-                                : meta_bucket_delete(io, run->meta, slice_of_text(bucket->name));
+    if (snapshots->count > 0)
+        return ERR_LOCKED;
+    TRY(meta_bucket_delete(io, run->meta, slice_of_text(bucket->name)));
+    return forget_discard(io, run, bucket);
+}
+
+enum err site_expire_bucket(struct io *io, struct site_run *run, const struct bucket *bucket,
+                            uint64_t before_ms)
+{
+    struct discarded_bucket discarded;
+    assert(bucket_is_hidden(bucket));
+    TRY(site_discarded_find(io, run, bucket, &discarded));
+    return discarded.time_ms < before_ms ? delete_bucket(io, run, bucket) : OK;
+}
+
+enum err site_remove_bucket(struct io *io, struct site_run *run, const struct bucket *bucket,
+                            bool needs_name)
+{
+    struct prospects prospects;
+    bool has_data = false;
+    if (bucket_is_hidden(bucket))
+        return ERR_LOCKED;
+    TRY(find_prospects(io, run, bucket, &prospects));
+    TRY(find_data(io, run, bucket, &has_data));
+    if (!prospects.has_points || !has_data)
+        return delete_bucket(io, run, bucket);
+    if (prospects.has_snapshots && !needs_name) {
+        TRY(empty_bucket(io, bucket, &(struct emptying){.run = run, .bucket_id = bucket->id}));
+        return ERR_LOCKED;
+    }
+    struct hidden_name name = bucket_hidden_name(bucket);
+    TRY(site_discarded_find(io, run, bucket, &(struct discarded_bucket){0})); /* saves its name */
+    log_info("site: keeping a removed bucket for the recovery points bucket=%s name=%s",
+             bucket->name, name.text);
+    return meta_bucket_rename(io, run->meta, bucket, slice_of_text(name.text));
 }
 
 static enum err remove_if_discarded(struct io *io, struct site_run *run,
@@ -122,9 +244,9 @@ static enum err remove_if_discarded(struct io *io, struct site_run *run,
     uint32_t *remaining = context;
     struct site_link link;
     TRY(site_link_read(io, run, bucket, &link, NULL));
-    if (link.state != LINK_DISCARDED)
+    if (link.state != LINK_DISCARDED || bucket_is_hidden(bucket))
         return OK;
-    enum err err = site_remove_bucket(io, run, bucket);
+    enum err err = site_remove_bucket(io, run, bucket, false);
     *remaining += err != OK;
     if (err == ERR_LOCKED)
         site_problem(run,
@@ -140,4 +262,26 @@ enum err site_remove_discarded(struct site_run *run, uint32_t *out_remaining)
     TRY(site_visit_all(run, remove_if_discarded, &remaining));
     *out_remaining = remaining;
     return OK;
+}
+
+/* --- returning --- */
+
+/* It counts as discarded until the last change, so every step can be repeated. Its policy names
+ * the bucket, and would deny nothing under another name. */
+enum err site_return_bucket(struct io *io, struct site_run *run, const struct bucket *bucket,
+                            const char *name)
+{
+    AUTO_STRING other = mem_format("restored%s", strchr(bucket_hidden_name(bucket).text, '-'));
+    TRY(meta_bucket_read_only_put(io, run->meta, bucket->id, false));
+    TRY(site_link_write(io, run, bucket, LINK_ABSENT, 0));
+    enum err err = bucket_is_hidden(bucket)
+                       ? meta_bucket_rename(io, run->meta, bucket, slice_of_text(name))
+                       : OK;
+    if (err == ERR_EXISTS) {
+        TRY(site_restrict_bucket(io, run, bucket));
+        err = meta_bucket_rename(io, run->meta, bucket, slice_of_text(name = other));
+    }
+    TRY(err);
+    log_warn("site: restored a removed bucket bucket=%s", name);
+    return forget_discard(io, run, bucket);
 }

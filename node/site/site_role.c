@@ -77,10 +77,15 @@ static void unsettle(struct site_record *record)
     record->is_settled = record->is_renewing = false;
 }
 
+uint64_t site_next_since_ms(const struct site_record *record, const struct site_view *own)
+{
+    return own->now_ms > record->since_ms ? own->now_ms : record->since_ms + 1;
+}
+
 static void begin_epoch(struct site_record *record, uint64_t epoch, const struct site_view *own)
 {
     record->epoch = epoch;
-    record->since_ms = own->now_ms > record->since_ms ? own->now_ms : record->since_ms + 1;
+    record->since_ms = site_next_since_ms(record, own);
     unsettle(record);
 }
 

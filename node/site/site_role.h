@@ -23,5 +23,7 @@ enum site_event site_role_event(const struct site_record *record,
 void site_role_apply(struct site_record *record, enum site_event event,
                      const struct site_contact *contact);
 
+/* The `since_ms` of the role that the site would take now. */
+uint64_t site_next_since_ms(const struct site_record *record, const struct site_view *own);
 /* Whether a standby may review or copy the settings of this peer. */
 bool site_role_follows(const struct site_record *record, const struct site_view *peer);

@@ -7,6 +7,7 @@
 #include "meta/lost_found_bucket.h"
 #include "runtime/fan_out.h"
 #include "site_history.h"
+#include "site_points.h"
 #include "site_role.h"
 
 #include <inttypes.h>
@@ -145,7 +146,10 @@ enum err site_run_react(struct site_run *run, const struct site_view *peer, bool
                                        strcmp(run->site->cluster, run->record.peer_cluster) > 0,
                                    .level = run->level};
     enum site_event event = site_role_event(&run->record, &contact);
-    return event != ON_NOTHING ? apply(run, event, &contact) : OK;
+    bool is_held = false;
+    if (event == ON_PROMOTION_CONFIRMED)
+        TRY(site_restore_holds_peer(run, &is_held));
+    return event != ON_NOTHING && !is_held ? apply(run, event, &contact) : OK;
 }
 
 /* --- messages --- */

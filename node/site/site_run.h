@@ -17,6 +17,7 @@ struct site {
     char cluster[SITE_CLUSTER_CHARS + 1];
     struct site_worker *worker; /* site_task.c */
     struct site_data data;
+    uint64_t rejoined_epoch; /* in which the peer was last seen as a standby with nothing unsent */
     /* Of site_serve_removal. The barrier counts versions of the settings. */
     struct deletion_barrier barrier;
     struct pending_writes writes; /* of the last sweep */

@@ -5,6 +5,7 @@
 #include "meta/bucket_snapshots.h"
 #include "meta/install.h"
 #include "site_copy.h"
+#include "site_points.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -69,6 +70,8 @@ static enum err settle_bucket(struct io *io, struct site_run *run, const struct 
         TRY(save_bucket(io, run, bucket));
     TRY(site_link_write(io, run, bucket, link.state, link.id));
     bool is_writable = site_phase_may_write(phase) && link.state != LINK_DISCARDED;
+    if (is_writable)
+        TRY(site_restore_prepare(io, run, bucket));
     return is_writable ? set_read_only(io, run, bucket, false) : OK;
 }
 

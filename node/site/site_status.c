@@ -1,19 +1,10 @@
 /* The status of a site; see site.h. It comes from the root, so every host reports the same. */
 #include "site_run.h"
 
-#include "s3/date.h"
+#include "site_points.h"
 
 /* Several times the longest pause between two rounds. */
 enum { OUTDATED_MS = 120000 };
-
-static json_t *time_json(uint64_t ms)
-{
-    char text[S3_DATE_EXTENDED_CHARS + 1];
-    if (ms == 0)
-        return json_null();
-    s3_date_format_extended(ms, text);
-    return json_string(text);
-}
 
 static json_t *number_json(uint64_t number)
 {
@@ -27,7 +18,7 @@ static json_t *describe_peer(const struct site_run *run, const struct site_repor
     return json_pack("{s:s, s:s?, s:o?, s:o}", "url", url, "role",
                      contact_ms != 0 ? site_role_name(report->peer_role) : NULL, "epoch",
                      contact_ms != 0 ? number_json(report->peer_epoch) : NULL, "last_contact",
-                     time_json(contact_ms));
+                     site_time_json(contact_ms));
 }
 
 static void collect_problems(struct site_run *run, const struct site_report *report)
@@ -52,15 +43,16 @@ static enum err describe_pair(struct site_run *run, json_t *status)
     json_auto_t *replaced = NULL;
     TRY(site_report_load(run, &report));
     TRY(site_row_load(run, SITE_ROW_REPLACED, &replaced));
+    TRY(site_points_status(run, status));
     collect_problems(run, &report);
     uint64_t up_to_ms = report.lag.up_to_ms;
     uint64_t lag_ms = run->own.now_ms > up_to_ms ? run->own.now_ms - up_to_ms : 0;
     json_t *items = json_object_get(replaced, "items");
     site_set_number(status, "epoch", run->record.epoch);
-    site_set(status, "since", time_json(run->record.since_ms));
+    site_set(status, "since", site_time_json(run->record.since_ms));
     site_set(status, "handing_over", json_boolean(run->record.phase == PHASE_HANDING_OVER));
     site_set(status, "peer", describe_peer(run, &report));
-    site_set(status, "replicated_up_to", time_json(up_to_ms));
+    site_set(status, "replicated_up_to", site_time_json(up_to_ms));
     site_set(status, "lag_seconds",
              up_to_ms != 0 ? json_integer((json_int_t)(lag_ms / 1000)) : json_null());
     site_set(status, "buckets", number_json(report.lag.buckets));

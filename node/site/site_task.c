@@ -4,8 +4,9 @@
 #include "base/text.h"
 #include "site_copy.h"
 #include "site_history.h"
-#include "site_links.h"
+#include "site_points.h"
 #include "site_progress.h"
+#include "site_removal.h"
 #include "site_review.h"
 #include "site_role.h"
 #include "site_rounds.h"
@@ -271,6 +272,8 @@ static enum err work(struct site_run *run, struct tenure *tenure, struct site_vi
     else
         TRY(note(run, "read the backlog",
                  work_as_primary(run, tenure, peer, json_object_get(response, "progress"))));
+    if (peer->role == SITE_STANDBY && !run->own.is_forced && !site_flag(response, "has_unsent"))
+        run->site->rejoined_epoch = peer->epoch;
     report_unreadable(run, tenure);
     /* Every problem so far would hold a switch. */
     memcpy(tenure->report.obstacle, run->problems.listed[0], sizeof tenure->report.obstacle);
@@ -405,6 +408,7 @@ enum err site_start(struct io *io, const struct site_options *options, struct si
     text_hex(slice_of(options->cluster_id, sizeof options->cluster_id), site->cluster);
     for (unsigned i = 0; i < GAUGE_COUNT; i++)
         site->worker->gauges[i] = metrics_gauge(options->metrics, GAUGES[i][0], NULL, GAUGES[i][1]);
+    TRY(site_points_start(io, site));
     return task_start(io, &SITE_TASK, site, NULL);
 }
 

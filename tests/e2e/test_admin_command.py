@@ -183,9 +183,13 @@ def test_there_is_a_command_for_each_route(cluster, tmp_path, monkeypatch):
         "/provision": f"provision apply {tmp_path}/shale.yaml",
         "/site": "site status",
         "/site/add": "site add nobody --own-url nobody",
+        "/site/unshared": "site switch --dry-run",
         "/site/switch": "site switch",
         "/site/cancel": "site cancel",
         "/site/promote": "site promote",
+        "/site/points": "site points nobody",
+        "/site/changes": "site changes nobody",
+        "/site/keep": "site keep 1d",
         "/site/resume": "site resume",
         "/site/remove": "site remove",
         "/site/discard": "site discard nobody",
@@ -209,6 +213,7 @@ def test_there_is_a_command_for_each_route(cluster, tmp_path, monkeypatch):
     for path, command in commands.items():
         is_refused = "drain" in path or "nobody" in command or path in ("/ranges/recover", "/imports/acknowledge")
         is_refused |= path in ("/site/switch", "/site/cancel", "/site/promote", "/site/resume")  # it has no peer
+        is_refused |= path == "/site/unshared"
         assert admin(cluster.hosts[0], *command.split(), status=int(is_refused)) or path in quiet
 
 

@@ -44,6 +44,11 @@ def test_a_deletion_waits_for_a_failed_write_to_another_bucket_until_that_is_ski
     wait(lambda: (contents(b, "old"), contents(b, "gone")) == ({}, None), a, b)
     assert "moved" in admin(a, "replication", "status", "new", status=1)
 
+    s3.create_multipart_upload(Bucket="later", Key="open")
+    admin(a, "snapshot", "create", "later", "own")
+    listed = "stays behind in later: 1 incomplete uploads, 1 snapshots, 0 replication targets\n"
+    assert admin(a, "site", "switch", "--dry-run") == listed
+
     admin(a, "replication", "set", "old", "--pause")
     add(a, b)
     assert links(a, "old")[0]["state"] == "paused"

@@ -40,8 +40,8 @@ enum err meta_range_buckets(struct io *io, struct meta_client *client, uint64_t 
 enum err meta_range_list(struct io *io, struct meta_client *client, const struct key_range *range,
                          bool uploads, const struct list_query *query, struct list_page **out_page);
 
-/* Only the root knows the names of buckets. A name never changes, so they are cached, for the
- * fibers of one reactor. */
+/* Only the root knows the names of buckets. They are cached, for the fibers of one reactor, so a
+ * bucket that was hidden or has returned (meta/retained.h) can appear under its former name. */
 struct bucket_names;
 struct bucket_names *bucket_names_new(void);
 /* Accepts NULL. */

@@ -50,6 +50,7 @@ enum setting_kind {
     SETTING_MISSED_FREES = 120,       /* id: part of a drive id; storaged/repair/missed_frees.h */
     SETTING_SITE = 130,               /* id: enum site_row; meta/site_fence.h */
     SETTING_SITE_REMOVAL = 131,       /* id: the bucket's link; meta/site_fence.h */
+    SETTING_SITE_DISCARD = 132,       /* id: bucket; node/site/site_removal.h */
     SETTING_IMPORT_NOTICE = 140,      /* id: a hash, or 0; gateway/import_notices.h */
 };
 

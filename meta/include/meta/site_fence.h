@@ -17,6 +17,7 @@ enum site_row {
     SITE_ROW_PEER_CA = 4,
     SITE_ROW_CONTACTS = 5, /* changes only after the other site has confirmed this one's history */
     SITE_ROW_ROLLBACK = 6, /* a random u64, drawn when it has not; outlasts the pair */
+    SITE_ROW_POINTS = 10,  /* meta/retained.h; outlasts the pair */
 };
 
 enum { SITE_URL_BYTES_MAX = 264 };

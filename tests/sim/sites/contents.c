@@ -5,6 +5,7 @@
 #include "run.h"
 #include "s3_calls.h"
 
+#include <jansson.h>
 #include <stdio.h>
 
 enum { PAUSE_MS_MAX = 600 };
@@ -52,9 +53,8 @@ static void add_holding(struct holdings *holdings, struct holding holding,
 }
 
 static void read_object(struct io *io, struct sim_site *site, const struct contents *contents,
-                        struct holding holding, struct holdings *holdings)
+                        const char *path, struct holding holding, struct holdings *holdings)
 {
-    AUTO_STRING path = path_of(&holding);
     AUTO_VALUE(response) response = {0};
     s3_send(io, site, (struct request){.method = "GET", .target = path}, &response);
     if (!response_is_ok(&response)) {
@@ -80,12 +80,39 @@ struct holdings *contents_survey(struct io *io, struct sim_site *site,
         holdings->has_bucket[bucket] = response.status == 200;
         struct slice rest = response_body(&response);
         for (struct slice key; (key = element_of(rest, "Key")).data != NULL;) {
-            read_object(io, site, contents,
-                        (struct holding){.bucket = bucket, .key = number_of(key)}, holdings);
+            struct holding holding = {.bucket = bucket, .key = number_of(key)};
+            AUTO_STRING path = path_of(&holding);
+            read_object(io, site, contents, path, holding, holdings);
             rest = slice_skip(rest, (size_t)(key.data - rest.data));
         }
     }
     return holdings;
+}
+
+static const char *text_at(const json_t *array, size_t index, const char *name)
+{
+    return json_string_value(json_object_get(json_array_get(array, index), name));
+}
+
+static bool is_in_an_alias(struct io *io, struct sim_site *site, const struct contents *contents,
+                           unsigned number)
+{
+    AUTO(holdings) holdings = mem_new(struct holdings);
+    json_auto_t *points = pair_get(io, site, "/site/points");
+    const json_t *buckets = json_object_get(points, "buckets");
+    for (size_t i = 0; i < json_array_size(buckets); i++) {
+        AUTO_STRING target = mem_format("/site/changes?bucket=%s", text_at(buckets, i, "name"));
+        json_auto_t *page = pair_get(io, site, target);
+        const json_t *changes = json_object_get(page, "changes");
+        for (size_t j = 0; j < json_array_size(changes); j++) {
+            if (text_at(changes, j, "alias") == NULL)
+                continue;
+            AUTO_STRING path =
+                mem_format("/%s/%s", text_at(changes, j, "alias"), text_at(changes, j, "key"));
+            read_object(io, site, contents, path, (struct holding){0}, holdings);
+        }
+    }
+    return holdings->has_content[number];
 }
 
 void contents_expect(struct io *io, struct sim_site *site, const struct contents *contents,
@@ -96,7 +123,9 @@ void contents_expect(struct io *io, struct sim_site *site, const struct contents
         const struct content *content = &contents->of[i];
         if (content->is_given_up || content->written_ms >= before_ms)
             continue;
-        if (!holdings->has_content[i])
+        bool may_be_retained = content->is_displaced && before_ms != UINT64_MAX;
+        if (!holdings->has_content[i] &&
+            !(may_be_retained && is_in_an_alias(io, site, contents, i)))
             run_fail(site->run, "%s site=%s number=%u", violation, site->name, i);
         site->run->totals[TOTAL_COMPARED]++;
     }
@@ -151,10 +180,10 @@ static void create_bucket(struct io *io, struct client *client)
             &client->response);
 }
 
-static void put(struct io *io, struct client *client, unsigned bucket, unsigned number)
+static void put(struct io *io, struct client *client, unsigned bucket, unsigned key,
+                unsigned number)
 {
-    struct holding holding = {
-        .bucket = bucket, .key = client->contents->key_count++, .content = number};
+    struct holding holding = {.bucket = bucket, .key = key, .content = number};
     AUTO_STRING path = path_of(&holding);
     AUTO_STRING body = body_of(client->contents, number);
     AUTO_STRING text = mem_format("%u", number);
@@ -166,18 +195,17 @@ static void put(struct io *io, struct client *client, unsigned bucket, unsigned 
     add_holding(client->holdings, holding, &client->response);
 }
 
-static void write_content(struct io *io, struct client *client)
+static void write_content(struct io *io, struct client *client, unsigned bucket, unsigned key)
 {
     struct run *run = client->site->run;
-    unsigned number = client->contents->count++, bucket = choose_bucket(client);
+    unsigned number = client->contents->count++;
     assert(number < CONTENTS_MAX);
     struct content *content = &client->contents->of[number];
     content->bytes = 1 + run_choose(run, run_choose(run, 4) == 0 ? 2000 : 80000);
     content->is_locked = has_object_lock(bucket) && run_choose(run, 3) == 0;
-    put(io, client, bucket, number);
+    put(io, client, bucket, key, number);
     content->written_ms = io_wall_ms(io);
-    AUTO_STRING hold =
-        mem_format("/bucket%u/%u?legal-hold", bucket, client->contents->key_count - 1);
+    AUTO_STRING hold = mem_format("/bucket%u/%u?legal-hold", bucket, key);
     if (content->is_locked)
         s3_send_document(io, client->site, hold, "<LegalHold><Status>ON</Status></LegalHold>",
                          &client->response);
@@ -198,7 +226,7 @@ static void erase(struct io *io, struct client *client, struct holding *holding)
 static void move(struct io *io, struct client *client, struct holding *holding, unsigned bucket)
 {
     if (bucket != holding->bucket || !is_unversioned(bucket)) {
-        put(io, client, bucket, holding->content);
+        put(io, client, bucket, client->contents->key_count++, holding->content);
         erase(io, client, holding);
         return;
     }
@@ -212,6 +240,20 @@ static void move(struct io *io, struct client *client, struct holding *holding, 
                .target = target,
                .headers = {{"x-amz-rename-source", source}, {"x-amz-client-token", token}}});
     client->site->run->totals[TOTAL_RENAMES]++;
+}
+
+/* As in the rotation of a log, with or without a deletion. */
+static void reuse_key(struct io *io, struct client *client, struct holding *holding)
+{
+    struct holding former = *holding;
+    client->contents->of[former.content].is_displaced = true;
+    if (run_choose(client->site->run, 2) == 0) {
+        move(io, client, holding, former.bucket);
+    } else {
+        put(io, client, choose_bucket(client), client->contents->key_count++, former.content);
+        *holding = client->holdings->of[--client->holdings->count];
+    }
+    write_content(io, client, former.bucket, former.key);
 }
 
 static void retire_bucket(struct io *io, struct client *client, unsigned bucket)
@@ -253,10 +295,12 @@ static void take_step(struct io *io, struct client *client)
         encrypt_by_default(io, client);
     } else if (choice < 8 || at == client->holdings->count ||
                contents->of[holding->content].is_locked) {
-        write_content(io, client);
+        write_content(io, client, choose_bucket(client), contents->key_count++);
     } else if (choice == 8) {
         contents->of[holding->content].is_given_up = true;
         erase(io, client, holding);
+    } else if (choice < 12 && !has_object_lock(holding->bucket)) {
+        reuse_key(io, client, holding);
     } else {
         move(io, client, holding, choice % 2 == 0 ? holding->bucket : choose_bucket(client));
     }
@@ -292,5 +336,24 @@ void contents_wipe(struct io *io, struct sim_site *site, const struct contents *
             demand(io, &client, (struct request){.method = "DELETE", .target = path});
         else
             erase(io, &client, holding);
+    }
+}
+
+void contents_destroy(struct io *io, struct sim_site *site, struct contents *contents)
+{
+    AUTO_VALUE(client)
+    client = {.site = site, .contents = contents, .holdings = contents_survey(io, site, contents)};
+    unsigned garbage = contents->count++;
+    contents->of[garbage] = (struct content){.bytes = 1, .is_given_up = true};
+    for (unsigned i = client.holdings->count; i-- > 0;) {
+        if (run_choose(site->run, 3) == 0)
+            put(io, &client, client.holdings->of[i].bucket, client.holdings->of[i].key, garbage);
+    }
+    if (run_choose(site->run, 4) != 0)
+        contents_wipe(io, site, contents);
+    for (unsigned bucket = 1; bucket < contents->bucket_count; bucket++) {
+        AUTO_STRING target = mem_format("/bucket%u", bucket);
+        s3_insist(io, site, (struct request){.method = "DELETE", .target = target},
+                  &client.response); /* if it is empty */
     }
 }

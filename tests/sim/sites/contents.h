@@ -12,6 +12,7 @@ struct contents {
         uint64_t written_ms; /* the true wall time of its acknowledgement */
         bool is_given_up;    /* a client has deleted it without writing it elsewhere */
         bool is_locked;
+        bool is_displaced; /* it has moved, and another body has taken its key */
     } of[CONTENTS_MAX];
     unsigned count, key_count, bucket_count;
 };
@@ -33,11 +34,14 @@ DEFINE_AUTO(holdings, holdings_free)
 /* Read every object, and check its bytes. */
 struct holdings *contents_survey(struct io *io, struct sim_site *site,
                                  const struct contents *contents);
-/* Fail unless the site has every body from before this time that was not given up. */
+/* Fail unless the site has every body from before this time that was not given up. Unless the
+ * time is UINT64_MAX, a displaced one may be in an alias that `site changes` lists. */
 void contents_expect(struct io *io, struct sim_site *site, const struct contents *contents,
                      uint64_t before_ms, const char *violation);
-/* Create and remove buckets, and write, rename, move and delete objects. */
+/* Create and remove buckets, and write, rename, move, replace and delete objects. */
 void contents_change(struct io *io, struct sim_site *site, struct contents *contents,
                      unsigned steps);
 /* Delete whatever is not locked, by requests or lifecycle rules, without giving it up. */
 void contents_wipe(struct io *io, struct sim_site *site, const struct contents *contents);
+/* Overwrite some objects, wipe the others, and remove buckets, without giving anything up. */
+void contents_destroy(struct io *io, struct sim_site *site, struct contents *contents);

@@ -37,6 +37,12 @@ static struct admin_response ask(struct io *io, struct sim_site *site, const cha
     return request.response;
 }
 
+json_t *pair_get(struct io *io, struct sim_site *site, const char *target)
+{
+    AUTO_VALUE(admin_response) response = ask(io, site, "GET", target, NULL);
+    return response.status == 200 ? json_incref(response.body) : NULL;
+}
+
 unsigned pair_post(struct io *io, struct sim_site *site, const char *target, const char *body)
 {
     log_info("operator: POST %s at %s", target, site->name);

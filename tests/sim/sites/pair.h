@@ -22,6 +22,8 @@ struct pair_status {
 struct pair_status pair_status_of(struct io *io, struct sim_site *site);
 /* A request to the admin API. Returns its status, or 0. `body` may be NULL. */
 unsigned pair_post(struct io *io, struct sim_site *site, const char *target, const char *body);
+/* The body of a successful GET, or NULL. The caller owns it. */
+struct json_t *pair_get(struct io *io, struct sim_site *site, const char *target);
 /* Repeat it until it succeeds. */
 void pair_insist(struct io *io, struct sim_site *site, const char *target, const char *body);
 

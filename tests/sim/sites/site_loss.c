@@ -8,6 +8,7 @@
 #include "meta/bucket_snapshots.h"
 #include "readers.h"
 #include "run.h"
+#include "s3/date.h"
 #include "sim_split_steps.h"
 
 #include <stdio.h>
@@ -198,6 +199,30 @@ static void lose_primary(struct io *io, struct drill *drill)
     settle(io, drill, "the return of the former primary has lost a body");
 }
 
+static void undo_mistake(struct io *io, struct drill *drill)
+{
+    struct run *run = drill->run;
+    struct sim_site *former = drill->primary;
+    char point[S3_DATE_EXTENDED_CHARS + 1];
+    s3_date_format_extended(io_wall_ms(io), point);
+    AUTO_STRING target = mem_format("/site/promote?accept_loss=true&to=%s", point);
+    network_set_route(former, run_choose(run, 4) == 0 ? ROUTE_DOWN : ROUTE_OPEN);
+    contents_destroy(io, former, &drill->contents);
+    run_sleep(io, run_choose(run, 4 * NOTICE_MS));
+    network_set_routes(run, run_choose(run, 2) == 0 ? ROUTE_DOWN : ROUTE_OPEN);
+    drill->primary = site_peer(former);
+    drill->replaced = 0;
+    pair_insist(io, drill->primary, target, NULL);
+    if (run_choose(run, 3) == 0) {
+        run_sleep(io, run_choose(run, POLL_MS));
+        site_crash(drill->primary);
+        restart(io, drill->primary);
+    }
+    run_sleep(io, NOTICE_MS);
+    settle(io, drill, "a recovery point lacks a body");
+    run->totals[TOTAL_PROMOTIONS]++;
+}
+
 static void set_aside(struct drill *drill, struct host *host, const char *path)
 {
     AUTO_STRING aside = mem_format("/lost%u", drill->serial++);
@@ -292,7 +317,7 @@ static enum err split(struct io *io, struct host *host, void *argument)
 static void script_fiber(struct io *io, void *argument)
 {
     static void (*const episodes[])(struct io * io, struct drill * drill) = {
-        lose_primary, lose_primary, jump_clock, roll_back, lose_shards, switch_sites};
+        lose_primary, lose_primary, jump_clock, roll_back, lose_shards, switch_sites, undo_mistake};
     struct run *run = argument;
     struct drill drill = {.run = run, .primary = &run->sites[0]};
     (void)io_set_deadline(io, UINT64_MAX);

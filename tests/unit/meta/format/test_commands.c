@@ -475,6 +475,17 @@ static void replicate(struct history *history)
     assert_int_equal(PIN(REPLICATION_UPDATE, .receive = receive).err, OK);
 }
 
+static void retain_copies(struct history *history)
+{
+    history->level = FEATURE_LEVEL_12;
+    struct command_restore restore = {1, KEY, GENERATION_RETAINED, .drops_acl = true};
+    assert_int_equal(PIN(RETAINED_RESTORE, .restore = restore).err, ERR_COMPACTED);
+    assert_int_equal(PIN(RETAINED_EXPIRE, .expire_retained = {1, 300}).err, OK);
+    uint64_t id = PIN(BUCKET_TAKE, .bucket = {KEY}).bucket.bucket.id;
+    PIN(BUCKET_SETTLE, .bucket = {KEY, .id = id});
+    assert_int_equal(PIN(BUCKET_RENAME, .bucket = {KEY, .id = id, .new_name = TEXT}).err, OK);
+}
+
 static void run_released_commands(struct history *history)
 {
     assert_non_null(history->expected);
@@ -522,6 +533,7 @@ static void commands_keep_their_bytes_and_effects(void **unused)
     rename_prefix_across(&history);
     take_snapshots(&history);
     replicate(&history);
+    retain_copies(&history);
     end_history(&history);
 
     for (unsigned type = 0; type <= UINT8_MAX; type++) {

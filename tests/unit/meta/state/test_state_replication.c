@@ -2,8 +2,8 @@
  * ranges stand for two sites, and the test is the worker. */
 #include "meta/expire.h"
 #include "meta/replication_receive.h"
-#include "object_fixture.h"
 #include "seeds.h"
+#include "snapshot_fixture.h"
 
 enum { A, B, LINK = 77, DAY_MS = 86400 * 1000, IN_FLIGHT_MAX = 16 };
 
@@ -207,6 +207,14 @@ static bool send_all(unsigned site)
         }
     }
     return has_sent;
+}
+
+static void expire_copies(uint64_t before_ms)
+{
+    for (unsigned site = A; site <= B; site++)
+        for (bool has_more = true; has_more;)
+            EXPECT_OK(meta_retained_expire(NULL, the.client, sites.buckets[site].id, before_ms,
+                                           &has_more));
 }
 
 static void converge(void)
@@ -674,6 +682,7 @@ static void the_deletions_of_a_former_primary_are_undone(void **state)
             EXPECT_OK(delete_version(page->entries[i].key,
                                      page->entries[i].has_id ? page->entries[i].stamp : 0, false));
         converge();
+        expire_copies(UINT64_MAX);
         expect_nothing_left();
         close_world();
     }
@@ -803,6 +812,112 @@ static void sites_converge_whatever_the_order_of_messages(void **state)
     }
 }
 
+/* --- recovery points (I278) --- */
+
+/* The tags tell the objects apart. */
+static void change_the_primary(unsigned steps, bool has_versions)
+{
+    static const char *const keys[] = {"a", "n", "z"};
+    for (; steps > 0; steps--) {
+        const char *key = keys[draw(3)];
+        unsigned choice = draw(10), versioning = 1 + draw(2);
+        for (unsigned site = A; choice == 9 && has_versions && site <= B; site++) {
+            at(site);
+            set_versioning((uint8_t)versioning);
+        }
+        at(A);
+        if (choice < 4) {
+            put_object(key, choice < 2 ? LAYOUT_INLINE : LAYOUT_BLOCKS);
+            EXPECT_OK(meta_object_tag(NULL, the.client, the.bucket.id, TEXT(key),
+                                      slice_of(&sites.random, sizeof sites.random)));
+        } else if (choice == 4) {
+            remove_key(key);
+        } else {
+            change_a_version(A, false);
+        }
+        the.cluster.wall_ms += draw(2) * draw(90000);
+        if (steps == 1 || draw(2) == 0)
+            converge();
+    }
+}
+
+static void return_to(uint64_t point_ms)
+{
+    struct key_bound after;
+    for (struct list_query query = {.bucket_id = at(B), .max = 1};;) {
+        AUTO(list_page) page = NULL;
+        struct retained_stamp stamp;
+        EXPECT_OK(meta_preserved_list(NULL, the.client, &query, &page));
+        if (page->count == 0)
+            return;
+        key_bound_set(&after, (struct key_position){.key = page->entries[0].key});
+        query.after = key_bound_position(&after).key;
+        query.after_stamp = page->entries[0].stamp;
+        if (!retained_stamp_decode(query.after_stamp, &stamp) || stamp.time_ms < point_ms)
+            continue;
+        EXPECT_OK(meta_retained_restore(NULL, the.client, query.bucket_id, query.after,
+                                        query.after_stamp, false));
+        query.after_stamp = stamp.is_removed ? query.after_stamp : 0;
+    }
+}
+
+/* `generation` 0: the current objects. */
+static void expect_objects_of(uint64_t snapshot, uint64_t generation)
+{
+    AUTO(list_page) page = NULL;
+    struct list_query query = {.bucket_id = at(B), .snapshot = snapshot, .max = 10};
+    EXPECT_OK(meta_snapshot_diff(NULL, the.client, &query, generation, &page));
+    for (uint32_t i = 0; i < page->count; i++)
+        assert_int_equal(page->entries[i].change, KEY_ADDED);
+    AUTO(object) wanted = find_in(snapshot, "n");
+    AUTO(object) found = generation != 0 ? find_in(generation, "n") : find("n");
+    assert_true(wanted == NULL || (found != NULL && slice_equal(wanted->tags, found->tags)));
+}
+
+static void a_point_has_what_a_snapshot_has_and_every_version(void **state)
+{
+    (void)state;
+    for (uint64_t seed = seeds_first(); seed < seeds_end(100); seed++) {
+        print_message("\rseed %llu ", (unsigned long long)seed);
+        open_sites(false);
+        sites.random = seed;
+        sites.is_pair = true;
+        EXPECT_OK(try_link(A, &EVERYTHING));
+        EXPECT_OK(try_link(B, &EVERYTHING));
+        change_the_primary(20, seed % 4 != 0);
+        AUTO(list_page) versions = versions_at(B);
+        at(B);
+        uint64_t snapshot = take_snapshot("oracle"), other = take_snapshot("other");
+        uint64_t point_ms = ++the.cluster.wall_ms;
+        change_the_primary(30, seed % 4 != 0);
+        at(B);
+        split("m");
+        delete_snapshot(other);
+        sweep_all();
+        expire_copies(point_ms);
+        expect_objects_of(snapshot, point_generation(point_ms));
+        return_to(point_ms);
+        expect_objects_of(snapshot, 0);
+        for (uint32_t i = 0; i < versions->count; i++) {
+            const struct list_entry *entry = &versions->entries[i];
+            struct version_ref ref = {VERSION_STAMPED, entry->stamp};
+            AUTO(object) object = NULL;
+            if (entry->has_id)
+                EXPECT_OK(meta_version_find(NULL, the.client, the.bucket.id, entry->key, &ref, true,
+                                            &object));
+        }
+        converge();
+        assert_true(status_of(A).is_drained && status_of(B).is_drained);
+        expect_same_versions();
+        expect_objects_of(snapshot, 0);
+        delete_snapshot(snapshot);
+        (void)total_rows(TABLE_PRESERVED); /* runs the cleanups */
+        expire_copies(UINT64_MAX);
+        expect_nothing_preserved();
+        close_world();
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -820,6 +935,7 @@ int main(void)
         cmocka_unit_test(the_first_version_of_a_cluster_is_accepted),
         cmocka_unit_test(a_recovery_repeats_no_id_while_the_stamps_are_ahead_of_the_clock),
         cmocka_unit_test(a_lock_prevails_over_a_deletion_that_has_not_seen_it),
+        cmocka_unit_test(a_point_has_what_a_snapshot_has_and_every_version),
         cmocka_unit_test(a_read_only_bucket_only_receives),
         cmocka_unit_test(sites_converge_whatever_the_order_of_messages),
     };

@@ -1,0 +1,220 @@
+/* The commands for recovery points; see admin_site_command.h. */
+#include "admin_site_command.h"
+
+#include "admin_fields.h"
+#include "admin_snapshot_command.h"
+#include "base/duration.h"
+#include "base/mem.h"
+#include "s3/request.h"
+#include "table.h"
+
+#include <inttypes.h>
+#include <string.h>
+
+enum { TIMEOUT_S = 120, LISTED_MAX = 10000 };
+
+static int ask_points(struct admin_run *run, const char *since, json_t **out_points)
+{
+    AUTO_VALUE(bytes) target = {.max = S3_TARGET_BYTES_MAX};
+    bytes_append_text(&target, "/site/points");
+    snapshot_target_add(&target, "since", since);
+    run->call_timeout_s = TIMEOUT_S;
+    return snapshot_ask(run, "GET", &target, out_points);
+}
+
+static bool has_changes(const json_t *points)
+{
+    const json_t *buckets = json_object_get(points, "buckets");
+    for (size_t i = 0; i < json_array_size(buckets); i++) {
+        const json_t *bucket = json_array_get(buckets, i);
+        if (number_of(bucket, "changes") > 0 || text_of(bucket, "removed")[0] != '\0')
+            return true;
+    }
+    return false;
+}
+
+/* --- site points, site keep --- */
+
+void site_show_retention(const json_t *points, FILE *out)
+{
+    char size[TABLE_SIZE_BYTES];
+    const char *oldest = text_of(points, "oldest");
+    fprintf(out, "recovery points: kept for %s%s%s, holding %s\n",
+            duration_format(number_of(points, "keep_seconds")).text,
+            oldest[0] != '\0' ? ", from " : "", oldest,
+            table_size(number_of(points, "held_bytes"), size));
+}
+
+static void show_counts(const json_t *rows, const char *title, const char *name, const char *bytes,
+                        FILE *out)
+{
+    AUTO_VALUE(table) table = {.columns = 3};
+    char size[TABLE_SIZE_BYTES];
+    table_add(&table, "%s", title);
+    table_add(&table, "CHANGES");
+    table_add(&table, "HELD");
+    for (size_t i = 0; i < json_array_size(rows); i++) {
+        const json_t *row = json_array_get(rows, i);
+        if (text_of(row, "removed")[0] == '\0')
+            table_add(&table, "%s", text_of(row, name));
+        else
+            table_add(&table, "%s (%s until %s)", text_of(row, name), text_of(row, "former_name"),
+                      text_of(row, "removed"));
+        table_add(&table, "%" PRIu64, number_of(row, "changes"));
+        table_add(&table, "%s", table_size(number_of(row, bytes), size));
+    }
+    fputc('\n', out);
+    table_print(&table, out);
+}
+
+static int show_points(const json_t *points, FILE *out)
+{
+    const json_t *buckets = json_object_get(points, "buckets");
+    bool is_complete = json_is_true(json_object_get(points, "complete"));
+    site_show_retention(points, out);
+    if (has_changes(points)) {
+        show_counts(json_object_get(points, "periods"), "FROM", "from", "bytes", out);
+        show_counts(buckets, "BUCKET", "name", "held_bytes", out);
+    } else if (is_complete) {
+        fputs("the other site has removed or replaced nothing in this time\n", out);
+    }
+    if (!is_complete)
+        fputs("problem: a key range is unavailable, and is not counted\n", out);
+    return is_complete ? 0 : ADMIN_CARE;
+}
+
+int admin_site_points(struct admin_run *run)
+{
+    json_t *points = NULL;
+    int status = ask_points(run, run->words[2], &points);
+    return status != 0 ? status : admin_show(run, points, show_points);
+}
+
+static int show_kept(const json_t *answer, FILE *out)
+{
+    fprintf(out, "this site keeps recovery points for %s\n",
+            duration_format(number_of(answer, "keep_seconds")).text);
+    return 0;
+}
+
+int admin_site_keep(struct admin_run *run)
+{
+    uint64_t seconds = 0;
+    json_t *answer = NULL;
+    if (duration_parse(run->words[2], &seconds) != OK) {
+        run->usage_error = "DURATION must be a duration such as 15m, 6h or 7d";
+        return ADMIN_USAGE;
+    }
+    AUTO_STRING target = mem_format("/site/keep?seconds=%" PRIu64, seconds);
+    int status = admin_ask(run, "POST", target, &answer);
+    return status != 0 ? status : admin_show(run, answer, show_kept);
+}
+
+/* --- site changes --- */
+
+/* Adds "keys" to the bucket. If `listed` is not NULL, it gets the first changes. */
+static int read_changes(struct admin_run *run, const char *since, json_t *bucket, json_t *listed)
+{
+    json_auto_t *page = NULL;
+    json_auto_t *last_key = NULL;
+    json_int_t keys = 0;
+    do {
+        AUTO_VALUE(bytes) target = {.max = S3_TARGET_BYTES_MAX};
+        bytes_append_text(&target, "/site/changes");
+        snapshot_target_add(&target, "bucket", text_of(bucket, "name"));
+        snapshot_target_add(&target, "since", since);
+        snapshot_target_add(&target, "after", page != NULL ? text_of(page, "next") : NULL);
+        snapshot_target_add(&target, "after_stamp",
+                            page != NULL ? text_of(page, "next_stamp") : NULL);
+        json_decref(TAKE(page));
+        int status = snapshot_ask(run, "GET", &target, &page);
+        if (status != 0)
+            return status;
+        json_t *changes = json_object_get(page, "changes");
+        for (size_t i = 0; i < json_array_size(changes); i++) {
+            json_t *key = json_object_get(json_array_get(changes, i), "key");
+            keys += !json_equal(key, last_key);
+            json_decref(last_key);
+            last_key = json_incref(key);
+        }
+        (void)json_array_extend(listed, changes); /* it can be NULL */
+    } while (text_of(page, "next")[0] != '\0' && json_array_size(listed) < LISTED_MAX);
+    (void)json_object_set_new(bucket, "keys", json_integer(keys)); /* only memory can fail */
+    (void)json_object_set_new(bucket, "truncated", json_boolean(text_of(page, "next")[0] != '\0'));
+    return 0;
+}
+
+static int show_changes(const json_t *bucket, FILE *out)
+{
+    static const char *const titles[] = {"UNTIL", "KIND", "SIZE", "ALIAS", "KEY"};
+    const json_t *changes = json_object_get(bucket, "changes");
+    AUTO_VALUE(table) table = {.columns = sizeof titles / sizeof titles[0]};
+    char size[TABLE_SIZE_BYTES];
+    for (unsigned i = 0; i < table.columns; i++)
+        table_add(&table, "%s", titles[i]);
+    for (size_t i = 0; i < json_array_size(changes); i++) {
+        const json_t *change = json_array_get(changes, i);
+        const char *alias = text_of(change, "alias");
+        table_add(&table, "%s", text_of(change, "time"));
+        table_add(&table, "%s", text_of(change, "kind"));
+        table_add(&table, "%s", table_size(number_of(change, "bytes"), size));
+        table_add(&table, "%s", alias[0] != '\0' ? alias : "-");
+        table_add(&table, "%s", text_of(change, "key"));
+    }
+    table_print(&table, out);
+    if (json_is_true(json_object_get(bucket, "truncated")))
+        fputs("later keys are not listed; name a later time, or use GET /site/changes\n", out);
+    return 0;
+}
+
+int admin_site_changes(struct admin_run *run)
+{
+    json_auto_t *bucket = json_pack("{s:s, s:[]}", "name", run->words[2], "changes");
+    int status = read_changes(run, run->words[3], bucket, json_object_get(bucket, "changes"));
+    return status != 0 ? status : admin_show(run, TAKE(bucket), show_changes);
+}
+
+/* --- site promote --to --- */
+
+static void show_effect(const json_t *bucket)
+{
+    bool is_removed = text_of(bucket, "removed")[0] != '\0';
+    fprintf(stderr, "  %s:", text_of(bucket, is_removed ? "former_name" : "name"));
+    if (is_removed)
+        fprintf(stderr, " the bucket, as restored-... if its name is taken");
+    else if (json_object_get(bucket, "keys") != NULL)
+        fprintf(stderr, " %" PRIu64 " keys", number_of(bucket, "keys"));
+    else
+        fputs(" its changed keys", stderr);
+    if (number_of(bucket, "expiration_rules") > 0)
+        fprintf(stderr, "; disables %" PRIu64 " lifecycle rules",
+                number_of(bucket, "expiration_rules"));
+    fputc('\n', stderr);
+}
+
+/* Counting keys takes long, so only the dry run does. */
+int site_explain_restore(struct admin_run *run, char **out_time)
+{
+    json_auto_t *points = NULL;
+    int status = ask_points(run, run->site.to, &points);
+    if (status != 0)
+        return status;
+    json_t *buckets = json_object_get(points, "buckets");
+    const char *since = text_of(points, "since");
+    if (!has_changes(points) && json_is_true(json_object_get(points, "complete"))) {
+        fprintf(stderr,
+                "shale: the other site has removed or replaced nothing here since %s; see "
+                "`shale admin site points` at the standby, or leave out --to\n",
+                since);
+        return ADMIN_CARE;
+    }
+    fprintf(stderr, "Returning to %s restores what the other site has removed or replaced since:\n",
+            since);
+    for (size_t i = 0; status == 0 && i < json_array_size(buckets); i++) {
+        if (!run->accept_loss)
+            status = read_changes(run, since, json_array_get(buckets, i), NULL);
+        show_effect(json_array_get(buckets, i));
+    }
+    *out_time = mem_format("%s", since);
+    return status;
+}

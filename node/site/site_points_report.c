@@ -1,0 +1,258 @@
+/* What an operator sees and sets of the recovery points; see site_points.h and site.h. */
+#include "site_points.h"
+
+#include "base/duration.h"
+#include "base/mem.h"
+#include "meta/bucket_snapshots.h"
+#include "meta/features.h"
+#include "meta/quota.h"
+#include "s3/date.h"
+#include "site_control.h"
+#include "site_removal.h"
+
+enum { SHORTENED_MS = 3600 * 1000 /* so long, dropping points early is a problem */ };
+
+enum err site_held_by_bucket(struct io *io, struct site_run *run, const struct bucket *bucket,
+                             struct retained_usage *usage)
+{
+    struct meta_client *meta = run->site->options.meta;
+    struct discarded_bucket discarded;
+    struct bucket_report report;
+    TRY(meta_retained_usage(io, meta, bucket->id, usage));
+    if (!bucket_is_hidden(bucket))
+        return OK;
+    TRY(site_discarded_find(io, run, bucket, &discarded));
+    TRY(meta_bucket_usage_find(io, meta, bucket, &report));
+    struct retained_usage own = {.oldest_ms = discarded.time_ms,
+                                 .total = {.bytes = bucket_usage_total_bytes(&report.usage),
+                                           .objects = bucket_usage_total_objects(&report.usage)}};
+    if (usage->period_ms != 0 && discarded.time_ms >= usage->from_ms) {
+        uint64_t period = (discarded.time_ms - usage->from_ms) / usage->period_ms;
+        own.periods[period < RETAINED_PERIODS ? period : RETAINED_PERIODS - 1] = own.total;
+    }
+    retained_usage_add(usage, &own);
+    return OK;
+}
+
+static enum err require_points(struct site_run *run)
+{
+    if (!level_has(run->level, FEATURE_SITE_HISTORY))
+        return site_refuse(run, "recovery points need format version 12; finish the upgrade");
+    return OK;
+}
+
+enum err site_check_point(struct site_run *run, const struct point_settings *settings,
+                          uint64_t time_ms)
+{
+    char text[S3_DATE_EXTENDED_CHARS + 1];
+    TRY(require_points(run));
+    if (settings->oldest_ms == 0 && run->own.role != SITE_STANDBY)
+        return site_refuse(run, "this site has no recovery points; run the command on the standby");
+    s3_date_format_extended(time_ms > run->own.now_ms ? run->own.now_ms : settings->oldest_ms,
+                            text);
+    if (time_ms > run->own.now_ms)
+        return site_refuse(run, "the time is in the future; this site's clock shows %s", text);
+    if (time_ms < settings->oldest_ms)
+        return site_refuse(run, "the oldest recovery point is %s; name a later time", text);
+    return OK;
+}
+
+static json_t *describe_settings(const struct site_run *run, const struct point_settings *settings)
+{
+    json_t *json =
+        json_pack("{s:o, s:o, s:o}", "oldest",
+                  site_time_json(settings->oldest_ms > 1 ? settings->oldest_ms : 0), "shortened",
+                  site_time_json(settings->shortened_ms), "restoring",
+                  site_time_json(site_is_restoring(run, settings) ? settings->restore_ms : 0));
+    site_set_number(json, "keep_seconds", points_keep_ms(settings) / 1000);
+    site_set_number(json, "held_bytes", settings->held_bytes);
+    return json;
+}
+
+enum err site_points_status(struct site_run *run, json_t *status)
+{
+    struct point_settings settings;
+    TRY(meta_point_settings_find(run->io, run->meta, &settings));
+    if (settings.oldest_ms != 0)
+        site_set(status, "recovery_points", describe_settings(run, &settings));
+    if (site_restore_stage(run, &settings) == STAGE_WAITING)
+        site_problem(run, "the return to a recovery point ends once the former primary has sent "
+                          "its remaining writes, which can replace objects until then");
+    else if (site_restore_stage(run, &settings) != STAGE_NONE)
+        site_problem(run, "the return to a recovery point is not complete; if that lasts, see "
+                          "`shale admin tasks` on the leader");
+    if (settings.shortened_ms + SHORTENED_MS > run->own.now_ms)
+        site_problem(run,
+                     "recovery points are dropped before they are %s old, because this site lacks "
+                     "space; add drives, or run `shale admin site keep` with a shorter time",
+                     duration_format(points_keep_ms(&settings) / 1000).text);
+    return OK;
+}
+
+/* --- GET /site/points --- */
+
+struct survey {
+    uint64_t since_ms;
+    struct retained_usage usage;
+    json_t *buckets;
+};
+
+static enum err count_bucket(struct io *io, struct site_run *run, const struct bucket *bucket,
+                             void *usage)
+{
+    return site_held_by_bucket(io, run, bucket, usage);
+}
+
+static enum err describe_bucket(struct io *io, struct site_run *run, const struct bucket *bucket,
+                                void *context)
+{
+    struct survey *survey = context;
+    struct retained_usage usage = {.from_ms = survey->usage.from_ms,
+                                   .period_ms = survey->usage.period_ms};
+    struct discarded_bucket discarded;
+    uint64_t changes = 0;
+    uint32_t expirations = 0;
+    TRY(site_held_by_bucket(io, run, bucket, &usage));
+    TRY(site_discarded_find(io, run, bucket, &discarded));
+    retained_usage_add(&survey->usage, &usage);
+    for (unsigned i = 0; i < RETAINED_PERIODS; i++)
+        changes += usage.periods[i].objects;
+    TRY(site_count_expirations(io, run, bucket, &expirations));
+    if (discarded.time_ms != 0 ? discarded.time_ms < survey->since_ms : changes + expirations == 0)
+        return OK;
+    json_t *item = json_pack("{s:s, s:s?, s:o}", "name", bucket->name, "former_name",
+                             discarded.time_ms != 0 ? discarded.name : NULL, "removed",
+                             site_time_json(discarded.time_ms));
+    site_set_number(item, "changes", changes);
+    site_set_number(item, "held_bytes", usage.total.bytes);
+    site_set_number(item, "expiration_rules", expirations);
+    (void)json_array_append_new(survey->buckets, item); /* only memory can fail */
+    return OK;
+}
+
+static json_t *describe_periods(const struct retained_usage *usage)
+{
+    json_t *periods = json_array();
+    for (unsigned i = 0; i < RETAINED_PERIODS; i++) {
+        if (usage->periods[i].objects == 0)
+            continue;
+        json_t *period =
+            json_pack("{s:o}", "from", site_time_json(usage->from_ms + i * usage->period_ms));
+        site_set_number(period, "changes", usage->periods[i].objects);
+        site_set_number(period, "bytes", usage->periods[i].bytes);
+        (void)json_array_append_new(periods, period); /* only memory can fail */
+    }
+    return periods;
+}
+
+static enum err list_points(struct site_run *run, const void *argument)
+{
+    const struct site_query *query = argument;
+    struct point_settings settings;
+    struct retained_usage all = {0};
+    uint64_t now_ms = run->own.now_ms;
+    TRY(meta_point_settings_find(run->io, run->meta, &settings));
+    TRY(site_check_point(run, &settings, query->since_ms != 0 ? query->since_ms : now_ms));
+    TRY(site_visit_all(run, count_bucket, &all));
+    uint64_t from_ms = all.oldest_ms > query->since_ms ? all.oldest_ms : query->since_ms;
+    uint64_t minutes = (now_ms > from_ms ? now_ms - from_ms : 0) / RETAINED_COUNT_MS;
+    json_auto_t *buckets = json_array();
+    struct survey survey = {
+        .since_ms = query->since_ms,
+        .usage = {.from_ms = from_ms - from_ms % RETAINED_COUNT_MS,
+                  .period_ms = (minutes / RETAINED_PERIODS + 1) * RETAINED_COUNT_MS},
+        .buckets = buckets};
+    TRY(site_visit_all(run, describe_bucket, &survey));
+    settings.held_bytes = survey.usage.total.bytes;
+    (void)json_object_update_new(query->response, describe_settings(run, &settings));
+    site_set(query->response, "since", site_time_json(query->since_ms));
+    site_set(query->response, "complete", json_boolean(!survey.usage.has_skipped));
+    site_set(query->response, "periods", describe_periods(&survey.usage));
+    site_set(query->response, "buckets", json_incref(buckets));
+    return OK;
+}
+
+enum err site_list_points(struct io *io, struct site *site, const struct site_query *query,
+                          char **out_cause)
+{
+    return site_command(io, site, list_points, query, out_cause);
+}
+
+/* --- GET /site/changes --- */
+
+static json_t *describe_change(const struct bucket *bucket, const struct list_entry *entry,
+                               struct retained_stamp stamp)
+{
+    struct point_name name = point_name_of(stamp.time_ms);
+    struct snapshot_alias alias =
+        snapshot_alias_of(slice_of_text(bucket->name), slice_of_text(name.text));
+    json_t *item = json_pack("{s:o?, s:o, s:s, s:s?}", "key",
+                             json_stringn((const char *)entry->key.data, entry->key.bytes), "time",
+                             site_time_json(stamp.time_ms), "kind",
+                             !stamp.is_removed  ? "object"
+                             : entry->is_marker ? "marker"
+                                                : "version",
+                             "alias", stamp.is_removed ? NULL : alias.text);
+    site_set_number(item, "bytes", entry->bytes);
+    return item;
+}
+
+static enum err list_changes(struct site_run *run, const void *argument)
+{
+    const struct site_query *query = argument;
+    AUTO(list_page) page = NULL;
+    struct bucket bucket;
+    TRY(require_points(run));
+    enum err err = meta_bucket_find(run->io, run->meta, query->bucket, &bucket);
+    TRY(err == ERR_NOT_FOUND
+            ? site_refuse(run, "no such bucket; `shale admin site points` lists the removed ones")
+            : err);
+    struct list_query list = {.bucket_id = bucket.id,
+                              .after = query->after,
+                              .after_stamp = query->after_stamp,
+                              .max = META_LIST_MAX};
+    TRY(meta_preserved_list(run->io, run->site->options.meta, &list, &page));
+    json_t *changes = json_array();
+    site_set(query->response, "changes", changes);
+    for (uint32_t i = 0; i < page->count; i++) {
+        const struct list_entry *entry = &page->entries[i];
+        struct retained_stamp stamp;
+        if (retained_stamp_decode(entry->stamp, &stamp) && stamp.time_ms >= query->since_ms &&
+            (stamp.is_removed || !entry->is_marker))
+            (void)json_array_append_new(changes, describe_change(&bucket, entry, stamp));
+    }
+    if (!page->truncated)
+        return OK;
+    const struct list_entry *last = &page->entries[page->count - 1];
+    site_set(query->response, "next", json_stringn((const char *)last->key.data, last->key.bytes));
+    site_set(query->response, "next_stamp", json_sprintf("%llu", (unsigned long long)last->stamp));
+    return OK;
+}
+
+enum err site_list_changes(struct io *io, struct site *site, const struct site_query *query,
+                           char **out_cause)
+{
+    return site_command(io, site, list_changes, query, out_cause);
+}
+
+/* --- POST /site/keep --- */
+
+/* An operator with a duty to erase cannot wait until the time of an outage has been made up. */
+static enum err keep_points(struct site_run *run, const void *seconds)
+{
+    struct point_settings before;
+    TRY(require_points(run));
+    TRY(meta_point_settings_find(run->io, run->meta, &before));
+    struct point_settings after = before;
+    after.keep_s = *(const uint64_t *)seconds;
+    after.clock_ms = run->own.now_ms;
+    after.shortened_ms = 0;
+    if (after.oldest_ms > after.clock_ms) /* the clock has been corrected */
+        after.oldest_ms = after.clock_ms;
+    return meta_point_settings_replace(run->io, run->meta, before, after);
+}
+
+enum err site_keep_points(struct io *io, struct site *site, uint64_t seconds, char **out_cause)
+{
+    return site_command(io, site, keep_points, &seconds, out_cause);
+}

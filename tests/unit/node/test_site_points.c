@@ -1,0 +1,81 @@
+/* When recovery points end, and their names (docs/reference/sites.md#recovery-points). */
+#include "site_points.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+
+#include <cmocka.h>
+
+#define HOUR_MS UINT64_C(3600000)
+#define NOW_MS UINT64_C(1800000000000) /* 2027-01-15 08:00:00 */
+
+static struct point_settings advanced(struct point_facts facts)
+{
+    struct point_settings settings = {.oldest_ms = 1, .clock_ms = NOW_MS};
+    facts.now_ms = facts.now_ms != 0 ? facts.now_ms : NOW_MS;
+    points_advance(&settings, &facts);
+    return settings;
+}
+#define ADVANCED(...) advanced((struct point_facts){__VA_ARGS__})
+
+static void points_last_a_day_unless_they_are_held(void **state)
+{
+    (void)state;
+    assert_int_equal(ADVANCED(.oldest_ms = NOW_MS - 23 * HOUR_MS).oldest_ms, 1);
+    assert_int_equal(ADVANCED(.oldest_ms = NOW_MS - 25 * HOUR_MS).oldest_ms, NOW_MS - 24 * HOUR_MS);
+    assert_int_equal(ADVANCED(.oldest_ms = NOW_MS - 25 * HOUR_MS, .is_held = true).oldest_ms, 1);
+}
+
+static void a_jump_of_the_clock_ends_none(void **state)
+{
+    (void)state;
+    struct point_facts facts = {
+        .now_ms = NOW_MS + 720 * HOUR_MS, .elapsed_ms = HOUR_MS, .oldest_ms = NOW_MS - HOUR_MS};
+    assert_int_equal(advanced(facts).oldest_ms, 1);
+}
+
+static void lack_of_space_ends_the_oldest_but_never_the_last_hour(void **state)
+{
+    (void)state;
+    struct point_settings settings =
+        ADVANCED(.oldest_ms = NOW_MS - 9 * HOUR_MS, .lacks_space = true);
+    assert_int_equal(settings.oldest_ms, NOW_MS - 8 * HOUR_MS);
+    assert_int_equal(settings.shortened_ms, NOW_MS);
+    assert_int_equal(ADVANCED(.oldest_ms = NOW_MS - HOUR_MS - 5, .lacks_space = true).oldest_ms,
+                     NOW_MS - HOUR_MS);
+    settings = ADVANCED(.oldest_ms = NOW_MS - HOUR_MS, .lacks_space = true);
+    assert_int_equal(settings.oldest_ms, 1);
+    assert_int_equal(settings.shortened_ms, 0);
+}
+
+static void only_real_times_name_a_point(void **state)
+{
+    (void)state;
+    static const char *const wrong[] = {"",
+                                        "at-20270115",
+                                        "at-20270231-080000",
+                                        "at-20270115-250000",
+                                        "at-19690115-080000",
+                                        "at-99990115-080000",
+                                        "at-20270115-080000-12",
+                                        "at-20270115-080000-+12",
+                                        "to-20270115-080000"};
+    uint64_t ms = 0;
+    assert_true(point_name_parse(SLICE_LITERAL("at-20270115-080000"), &ms));
+    assert_int_equal(ms, NOW_MS);
+    assert_true(point_name_parse(SLICE_LITERAL("at-20270115-080001-012"), &ms));
+    assert_int_equal(ms, NOW_MS + 1012);
+    for (size_t i = 0; i < sizeof wrong / sizeof wrong[0]; i++)
+        assert_false(point_name_parse(slice_of_text(wrong[i]), &ms));
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(points_last_a_day_unless_they_are_held),
+        cmocka_unit_test(a_jump_of_the_clock_ends_none),
+        cmocka_unit_test(lack_of_space_ends_the_oldest_but_never_the_last_hour),
+        cmocka_unit_test(only_real_times_name_a_point),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

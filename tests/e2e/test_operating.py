@@ -71,11 +71,11 @@ def test_the_guides_to_versioning_lifecycle_and_object_lock(tmp_path):
 
 
 @pytest.mark.full
-@pytest.mark.parametrize("page", ["docs/use/snapshots.md", "docs/use/replication.md"])
+@pytest.mark.parametrize("page", ["docs/use/snapshots.md", "docs/use/replication.md", "docs/operate/standby-site.md"])
 def test_a_guide_prints_what_it_shows(tmp_path, page):
     def without_times(text):
         text = re.sub(r"\((version [\w.-]+|[0-9a-f]{16})\)", "(ID)", text)
-        return re.sub(r"\d{4}-\d\d-\d\dT[\d:.]+Z|\d{8}-\d{6}", "TIME", text)
+        return re.sub(r"\d{4}-\d\d-\d\dT[\d:.]+Z|\d{8}-\d{6}(-\d{3})?|\d+ s ago", "TIME", text)
 
     output = without_times(run_isolated(tmp_path, examples("docs/start/installation.md") + examples(page)))
     shown = re.findall(r"^```text\n(.*?)^```$", (ROOT / page).read_text(), re.M | re.S)

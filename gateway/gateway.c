@@ -16,6 +16,7 @@
 #include "meta/range_outage.h"
 #include "operations.h"
 #include "protocol.h"
+#include "replica_rights.h"
 #include "request_metrics.h"
 #include "request_record.h"
 #include "runtime/sync.h"
@@ -151,7 +152,8 @@ static enum s3_error admit(struct io *io, struct context *context)
     enum s3_operation operation = s3_request_operation(context->request);
     if (operation == S3_OP_POST_OBJECT || operation == S3_OP_SECURITY_TOKEN)
         return S3_OK;
-    return access_authenticate(io, context);
+    TRY(access_authenticate_or_site(io, context));
+    return context->is_site ? replica_admit_site(io, context) : S3_OK;
 }
 
 static enum s3_error handle_s3(struct io *io, struct context *context, void *state)

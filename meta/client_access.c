@@ -1,6 +1,7 @@
 /* People and what they may do: users, groups, policies, and the keys of users. */
 #include "base/aead.h"
 #include "base/encode.h"
+#include "base/hmac.h"
 #include "calls.h"
 #include "meta/features.h"
 #include "meta/key_options.h"
@@ -207,4 +208,13 @@ enum err meta_secret_open(const struct meta_client *client, struct slice name, s
                           struct bytes *out_secret)
 {
     return seal_open_value(client_seal_key(client), name, sealed, out_secret);
+}
+
+enum err meta_secret_derive(const struct meta_client *client, struct slice name,
+                            uint8_t out_secret[META_DERIVED_BYTES])
+{
+    if (client_seal_key(client) == NULL)
+        return FAIL(ERR_MISMATCH, "the seal key is missing");
+    hmac_sha256(slice_of(client_seal_key(client), META_SEAL_KEY_BYTES), name, out_secret);
+    return OK;
 }

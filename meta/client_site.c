@@ -15,8 +15,7 @@ struct meta_client *meta_client_with_token(struct meta_client *client, uint64_t 
     return child;
 }
 
-/* Zeros if the cluster is not paired. */
-static enum err find_fence(struct io *io, struct meta_client *client, struct site_fence *out_fence)
+enum err meta_site_fence(struct io *io, struct meta_client *client, struct site_fence *out_fence)
 {
     AUTO_VALUE(bytes) value = {.max = META_SETTING_BYTES_MAX};
     *out_fence = (struct site_fence){0};
@@ -49,7 +48,7 @@ enum err meta_site_standing(struct io *io, struct meta_client *client,
                             struct site_standing *out_standing)
 {
     struct site_fence fence;
-    TRY(find_fence(io, client, &fence));
+    TRY(meta_site_fence(io, client, &fence));
     uint64_t root = 0;
     TRY(meta_site_root(io, client, &root));
     *out_standing =
@@ -61,7 +60,7 @@ enum err meta_site_standing(struct io *io, struct meta_client *client,
 enum err meta_site_check_open(struct io *io, struct meta_client *client, char **out_cause)
 {
     struct site_fence fence;
-    enum err err = find_fence(io, client, &fence);
+    enum err err = meta_site_fence(io, client, &fence);
     if (err != OK) /* the root decides at commit, so only its own ERR_FENCED must not pass */
         return err == ERR_FENCED ? OK : err;
     if (!fence.is_closed)

@@ -13,9 +13,11 @@
 #include "gateway/login_limiter.h"
 #include "gateway/permissions.h"
 #include "gateway/revocations.h"
+#include "gateway/site_key.h"
 #include "gateway/source_counts.h"
 #include "meta/retained.h"
 #include "meta/settings.h"
+#include "meta/site_fence.h"
 #include "s3/sigv4.h"
 
 #include <openssl/crypto.h>
@@ -435,8 +437,20 @@ static enum s3_error identify(struct io *io, struct context *context,
     return S3_OK;
 }
 
+/* Not cached, so `site remove` revokes the key on all hosts at once. */
+static enum s3_error check_site_key(struct io *io, struct context *context)
+{
+    struct site_fence fence;
+    TRY(s3_error_from(meta_site_fence(io, context->gateway->options.meta, &fence), "site"));
+    return fence.key_id == context->key_id
+               ? S3_OK
+               : S3_FAIL_SAY(&context->failure, S3_ACCESS_DENIED, SITE_KEY_REVOKED_TEXT);
+}
+
 enum s3_error access_resume(struct io *io, struct context *context)
 {
+    if (context->is_site)
+        return check_site_key(io, context);
     bool is_session = context->session.kind != SESSION_NONE;
     assert(is_session || context->account[0] != '\0'); /* no proof matches an unknown key */
     if (is_session)
@@ -469,6 +483,23 @@ enum s3_error access_authenticate(struct io *io, struct context *context)
     TRY(s3_auth_verify(context->request, secret, &reactor_of(io, context)->signing, io_wall_ms(io),
                        &context->failure));
     return load_caller(io, context, key);
+}
+
+enum s3_error access_authenticate_or_site(struct io *io, struct context *context)
+{
+    const struct s3_credential *credential = s3_request_credential(context->request);
+    uint64_t id = site_key_id(credential->access_key);
+    if (id == 0 || credential->kind != S3_AUTH_V4_HEADER || credential->session_token.bytes > 0)
+        return access_authenticate(io, context);
+    AUTO_VALUE(site_key) key = {0};
+    TRY(s3_error_from(site_key_derive(context->gateway, id, &key), "key of the other site"));
+    TRY(s3_auth_verify(context->request, slice_of_text(key.secret_key),
+                       &reactor_of(io, context)->signing, io_wall_ms(io), &context->failure));
+    set_word(context->access_key, sizeof context->access_key, credential->access_key);
+    memcpy(context->account, context->access_key, sizeof context->account);
+    context->key_id = id;
+    context->is_site = true;
+    return S3_OK;
 }
 
 /* The same for an unknown key and for a wrong secret. */

@@ -19,6 +19,10 @@ void access_forget(struct access *access);
  * signatures and session tokens. */
 enum s3_error access_authenticate(struct io *io, struct context *context);
 
+/* The same, but it also accepts the signature of a site's key, and then sets `is_site` and grants
+ * nothing. access_resume checks that the key is in force. */
+enum s3_error access_authenticate_or_site(struct io *io, struct context *context);
+
 /* For credentials.h and ticket.h, which add the rules of the transport. */
 
 /* Authenticate by the secret itself, of a key or, with its token, of a session.

@@ -2,9 +2,10 @@
 #include "principal_private.h"
 
 #include "access.h"
+#include "gateway/site_key.h"
 #include "s3/admin_request.h"
 
-static enum s3_error authenticate(struct io *io, struct context *context)
+static enum s3_error authenticate(struct io *io, struct context *context, bool accepts_site)
 {
     TRY(s3_request_new_admin(&context->exchange->head, &context->failure, &context->request));
     if (s3_request_credential(context->request)->kind != S3_AUTH_V4_HEADER)
@@ -15,10 +16,26 @@ static enum s3_error authenticate(struct io *io, struct context *context)
     if (s3_request_credential(context->request)->region.bytes > 0)
         return S3_FAIL_SAY(&context->failure, S3_ACCESS_DENIED,
                            "An admin request must be signed with an empty region.");
-    TRY(access_authenticate(io, context));
+    TRY(accepts_site ? access_authenticate_or_site(io, context) : access_authenticate(io, context));
     if (s3_request_payload(context->request)->mode != S3_PAYLOAD_SIGNED)
         return S3_FAIL_SAY(&context->failure, S3_ACCESS_DENIED,
                            "An admin request must sign the SHA-256 of its body.");
+    return S3_OK;
+}
+
+static enum s3_error find_signer(struct io *io, struct gateway *gateway,
+                                 const struct exchange *exchange, bool accepts_site,
+                                 struct s3_failure *failure, struct principal **out_principal)
+{
+    AUTO(principal) principal = principal_new(gateway, exchange);
+    principal->exchange.head = exchange->head;
+    enum s3_error error = authenticate(io, &principal->context, accepts_site);
+    if (access_is_failed_login(error))
+        error = access_throttle(io, &principal->context, error);
+    if (error != S3_OK)
+        return S3_FAIL_SAY(failure, error, "%.*s",
+                           SLICE_PRINT(s3_failure_message(&principal->context.failure, error)));
+    *out_principal = TAKE(principal);
     return S3_OK;
 }
 
@@ -27,15 +44,16 @@ enum s3_error principal_of_admin_request(struct io *io, struct gateway *gateway,
                                          struct s3_failure *failure,
                                          struct principal **out_principal)
 {
-    AUTO(principal) principal = principal_new(gateway, exchange);
-    principal->exchange.head = exchange->head;
-    enum s3_error error = authenticate(io, &principal->context);
-    if (access_is_failed_login(error))
-        error = access_throttle(io, &principal->context, error);
-    if (error != S3_OK)
-        return S3_FAIL_SAY(failure, error, "%.*s",
-                           SLICE_PRINT(s3_failure_message(&principal->context.failure, error)));
-    *out_principal = TAKE(principal);
+    return find_signer(io, gateway, exchange, false, failure, out_principal);
+}
+
+enum s3_error principal_of_site_request(struct io *io, struct gateway *gateway,
+                                        const struct exchange *exchange, struct s3_failure *failure,
+                                        struct principal **out_principal, uint64_t *out_key_id)
+{
+    TRY(find_signer(io, gateway, exchange, true, failure, out_principal));
+    const struct context *context = &(*out_principal)->context;
+    *out_key_id = context->is_site ? context->key_id : 0;
     return S3_OK;
 }
 

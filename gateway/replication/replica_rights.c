@@ -1,8 +1,10 @@
 /* See replica_rights.h. */
 #include "replica_rights.h"
 
+#include "access.h"
 #include "base/mem.h"
 #include "decision.h"
+#include "gateway/replication_identity.h"
 #include "meta/storage_class.h"
 #include "s3/policy_operation.h"
 #include "sse_envelope.h"
@@ -107,11 +109,49 @@ static bool concerns_lock(const struct replicated_version *version)
            version->clocks.retention != 0;
 }
 
+static enum s3_error refuse_site(struct context *context)
+{
+    return S3_FAIL_SAY(&context->failure, S3_ACCESS_DENIED,
+                       "the key of a site can only replicate and verify the buckets of its pair");
+}
+
+static enum s3_error require_site_link(struct io *io, struct context *context)
+{
+    AUTO_VALUE(bytes) value = {.max = META_BUCKET_CONFIG_BYTES_MAX};
+    TRY(context_bucket(io, context));
+    enum err err =
+        context_bucket_config(io, context, context->bucket.id, BUCKET_CONFIG_REPLICATION, &value);
+    TRY(s3_error_from(err == ERR_NOT_FOUND ? OK : err, "bucket config lookup"));
+    struct replication_config *config = mem_new(struct replication_config);
+    bool is_linked = false;
+    err = replication_config_decode(bytes_slice(&value), config);
+    for (uint32_t i = 0; err == OK && i < config->link_count; i++)
+        is_linked |= replication_accepts_site(config, config->links[i].id);
+    mem_free(config);
+    return is_linked && context->bucket.snapshot == 0 ? S3_OK : refuse_site(context);
+}
+
+enum s3_error replica_admit_site(struct io *io, struct context *context)
+{
+    enum s3_operation operation = s3_request_operation(context->request);
+    assert(context->is_site);
+    TRY(access_resume(io, context));
+    if (operation == S3_OP_LIST_OBJECT_VERSIONS || operation == S3_OP_HEAD_OBJECT ||
+        operation == S3_OP_GET_OBJECT || operation == S3_OP_GET_OBJECT_TAGGING)
+        TRY(require_site_link(io, context));
+    else if (operation != S3_OP_REPLICATE_OBJECT && operation != S3_OP_GET_REPLICATION_PEER)
+        return refuse_site(context);
+    context->is_root = true;
+    return S3_OK;
+}
+
 enum s3_error replica_authorize(struct io *io, struct context *context,
                                 const struct descriptor *descriptor, struct slice acl,
                                 bool *out_may_unlock)
 {
     const struct replicated_version *version = &descriptor->version;
+    if (context->is_site && !descriptor->is_from_site)
+        return refuse_site(context);
     if (descriptor->is_from_site && (!context->is_root || context->session.kind != SESSION_NONE ||
                                      context->session_policy != NULL))
         return S3_FAIL_SAY(

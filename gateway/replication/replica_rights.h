@@ -14,3 +14,7 @@ enum s3_error replica_authorize(struct io *io, struct context *context,
  * it does not exist. */
 enum s3_error replica_find_rights(struct io *io, struct context *context,
                                   const struct bucket *bucket, struct heartbeat *heartbeat);
+
+/* For a request that the key of the other site has signed (I279). Refuses all but replicas,
+ * heartbeats and the reads of `replication verify`, and lets those proceed as root's. */
+enum s3_error replica_admit_site(struct io *io, struct context *context);

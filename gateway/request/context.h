@@ -112,6 +112,7 @@ struct context {
     struct context_session session;
     struct context_proof proof;
     bool is_root;
+    bool is_site;                     /* key_id is that of gateway/site_key.h */
     char account[129];                /* root's access key when root asks; see owner.h */
     struct permissions *permissions;  /* of the user, else NULL */
     struct s3_policy *session_policy; /* of the session and the key, which it limits; or NULL */

@@ -2,9 +2,11 @@
  * stored. The standby stores its record first, and accepts a repetition while it is still empty. */
 #include "site_control.h"
 
+#include "gateway/site_key.h"
 #include "gateway/url.h"
 #include "meta/events.h"
 #include "meta/features.h"
+#include "site_keys.h"
 
 #include <ctype.h>
 #include <stdio.h>
@@ -15,6 +17,7 @@ struct reached {
     struct replication_credentials credentials;
     struct site_peer *peer;
     json_t *identity;
+    uint64_t key_id; /* that it gets from this site; 0: it gets the root credentials */
 };
 
 static void reached_deinit(struct reached *reached)
@@ -67,10 +70,12 @@ static enum err reach(struct site_run *run, const char *failure, const char *acc
     TRY(site_peer_new(run->io, run->site->options.transport, &other->target, &other->credentials,
                       &other->peer));
     if (site_peer_call(run->io, other->peer, "identify", request, &other->identity) != OK)
-        return site_refuse(run,
-                           "%s: %s; it must be the S3 listener of a Shale with format version 11, "
-                           "and the credentials must be its root's",
-                           failure, other->peer->remote.cause);
+        return site_refuse(run, "%s: %s; %s", failure, other->peer->remote.cause,
+                           other->peer->remote.status == 403 &&
+                                   site_key_id(slice_of_text(access_key)) != 0
+                               ? "check whether it leads to another cluster"
+                               : "it must be the S3 listener of a Shale with format version 11, "
+                                 "and the credentials must be its root's");
     const char *region = site_text(other->identity, "region");
     if (strlen(site_text(other->identity, "cluster")) != SITE_CLUSTER_CHARS || region[0] == '\0' ||
         strlen(region) >= sizeof other->target.region)
@@ -85,14 +90,12 @@ static enum err store_peer(struct site_run *run, enum site_event event, uint64_t
     struct site_record *record = &run->record;
     if (event != ON_RENEW)
         *record = (struct site_record){.pair_id = pair_id, .paired_ms = run->own.now_ms};
-    AUTO_VALUE(bytes) sealed = {.max = sizeof record->sealed};
-    replication_credentials_seal(run->io, run->meta, &other->target, &other->credentials, &sealed);
-    memcpy(record->sealed, sealed.data, sealed.bytes);
-    record->sealed_bytes = (uint32_t)sealed.bytes;
+    record->key_id = other->key_id;
     record->https = other->target.https;
     memcpy(record->address, other->target.address, sizeof record->address);
     memcpy(record->region, other->target.region, sizeof record->region);
     memcpy(record->peer_cluster, site_text(other->identity, "cluster"), SITE_CLUSTER_CHARS);
+    site_keys_seal(run, &other->credentials);
     TRY(meta_setting_put(run->io, run->meta, SETTING_SITE, SITE_ROW_PEER_CA, NULL,
                          other->target.ca));
     return site_run_apply(run, event,
@@ -152,7 +155,6 @@ static enum err check_request(struct site_run *run, const json_t *request)
 
 enum err site_serve_pair(struct site_run *run, const json_t *request, json_t *response)
 {
-    (void)response;
     AUTO_VALUE(reached) other = {0};
     TRY(check_request(run, request));
     TRY(parse_url(run, site_text(request, "url"), site_text(request, "ca"),
@@ -161,30 +163,51 @@ enum err site_serve_pair(struct site_run *run, const json_t *request, json_t *re
               site_text(request, "access_key"), site_text(request, "secret_key"), &other));
     if (strcmp(site_text(other.identity, "cluster"), site_text(request, "cluster")) != 0)
         return site_refuse(run, "this site's own URL leads to another cluster; correct it");
+    /* With the id of the other site's key, a repeated request yields the same key. */
+    if (level_has(run->level, FEATURE_SITE_HISTORY))
+        other.key_id = site_key_id(slice_of_text(other.credentials.access_key));
+    if (other.key_id != 0)
+        TRY(site_keys_offer(run, other.key_id, response));
     return store_peer(run, site_flag(request, "renews") ? ON_RENEW : ON_ADD_BY_PEER,
                       site_id(request, "pair"), &other);
 }
 
 /* --- the site that asks --- */
 
-static enum err ask_to_pair(struct site_run *run, const struct site_pairing *pairing,
-                            uint64_t pair_id, struct reached *other)
+static enum err offer_root(struct site_run *run, json_t *request)
 {
     struct identity root;
     TRY(meta_identity_root(run->io, run->meta, &root));
-    json_auto_t *response = NULL;
-    json_auto_t *request = json_pack("{s:s, s:o, s:b, s:s, s:s*, s:b, s:s, s:s}", "cluster",
-                                     run->site->cluster, "pair", site_id_json(pair_id), "renews",
-                                     site_role(&run->record) != SITE_NONE, "url", pairing->own_url,
-                                     "ca", pairing->own_ca, "allows_http", pairing->allows_http,
-                                     "access_key", root.access_key, "secret_key", root.secret_key);
+    json_auto_t *fields =
+        json_pack("{s:s, s:s}", "access_key", root.access_key, "secret_key", root.secret_key);
     explicit_bzero(&root, sizeof root);
-    if (request == NULL)
+    if (json_object_update(request, fields) != 0)
         return site_refuse(run, "the root credentials of this site are not UTF-8; change them");
+    return OK;
+}
+
+/* A site of format 11 can use a key, but issues none. */
+static enum err ask_to_pair(struct site_run *run, const struct site_pairing *pairing,
+                            uint64_t pair_id, struct reached *other)
+{
+    json_auto_t *response = NULL;
+    json_auto_t *request =
+        json_pack("{s:s, s:o, s:b, s:s, s:s*, s:b}", "cluster", run->site->cluster, "pair",
+                  site_id_json(pair_id), "renews", run->record.phase != PHASE_UNPAIRED, "url",
+                  pairing->own_url, "ca", pairing->own_ca, "allows_http", pairing->allows_http);
+    if (request == NULL)
+        return site_refuse(run, "the URL or the CA of this site is not UTF-8");
+    if (level_has(run->level, FEATURE_SITE_HISTORY))
+        other->key_id = site_key_new_id(run->io);
+    TRY(other->key_id != 0 ? site_keys_offer(run, other->key_id, request)
+                           : offer_root(run, request));
     enum err err = site_peer_call(run->io, other->peer, "pair", request, &response);
-    return err == OK ? OK
-                     : site_refuse(run, "%s%s", other->peer->remote.cause,
-                                   err == ERR_INVALID ? "" : "; repeat the command");
+    if (err != OK)
+        return site_refuse(run, "%s%s", other->peer->remote.cause,
+                           err == ERR_INVALID ? "" : "; repeat the command");
+    return json_object_get(response, "access_key") != NULL
+               ? site_keys_read(run, response, &other->credentials)
+               : OK;
 }
 
 static enum err add(struct site_run *run, const void *argument)

@@ -39,7 +39,8 @@ struct site_fence site_record_fence(const struct site_record *record)
                                .is_closed = !site_phase_may_write(record->phase),
                                .has_old_users = flags.has_old_users,
                                .is_forced = flags.is_forced,
-                               .root = record->own_root};
+                               .root = record->own_root,
+                               .key_id = record->key_id};
     AUTO_STRING url = site_record_url(record);
     if (flags.role == SITE_STANDBY)
         (void)snprintf(fence.primary, sizeof fence.primary, "%s", url); /* it fits */
@@ -71,6 +72,7 @@ enum err site_record_decode(struct slice value, struct site_record *out_record)
         codec_fail(&codec);
     TRY(codec_finish(&codec, "site record"));
     record.token = fence.token;
+    record.key_id = fence.key_id;
     record.own_root = fence.root;
     *out_record = record;
     return OK;

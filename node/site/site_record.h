@@ -14,6 +14,7 @@ enum { SITE_CLUSTER_CHARS = 32 };
 struct site_record {
     uint64_t token; /* of the fence; changes whenever the record does */
     uint64_t pair_id, paired_ms;
+    uint64_t key_id; /* as in struct site_fence */
 
     enum site_phase phase;
     uint64_t epoch;
@@ -32,7 +33,7 @@ struct site_record {
     bool https;
     char address[256], region[64];
     uint32_t sealed_bytes;
-    uint8_t sealed[REPLICATION_SEALED_BYTES_MAX]; /* the peer's root credentials */
+    uint8_t sealed[REPLICATION_SEALED_BYTES_MAX]; /* the peer's key; in format 11, its root's */
 };
 
 static inline struct site_flags site_flags(const struct site_record *record)

@@ -119,6 +119,7 @@ static void take_effect(struct site_record *record, enum site_event event,
         break;
     case ON_REMOVE:
         take_role(record, record->epoch, own);
+        record->key_id = 0;
         break;
     case ON_SETTLED:
         record->is_settled = true;

@@ -2,8 +2,9 @@
 #include "site_control.h"
 
 #include "base/secret_file.h"
-#include "gateway/principal.h"
+#include "gateway/site_key.h"
 #include "s3/xml.h"
+#include "site_keys.h"
 #include "site_progress.h"
 
 enum { TIMEOUT_MS = 20000, MESSAGE_BYTES_MAX = 800, ERROR_BYTES_MAX = 8192 };
@@ -30,16 +31,19 @@ static const struct operation {
     const char *name;
     site_operation_fn *serve;
     enum { FOR_ANY_CLUSTER, FOR_PEER, FOR_STANDBY } audience;
+    /* Root can sign any. `site add` tries a key before it stores it. */
+    enum { BY_KEY, BY_NEW_KEY, BY_ROOT } signer;
 } OPERATIONS[] = {
-    {"identify", site_serve_identify, FOR_ANY_CLUSTER},
-    {"pair", site_serve_pair, FOR_ANY_CLUSTER},
-    {"hello", serve_hello, FOR_PEER},
-    {"resend", site_serve_resend, FOR_PEER},
-    {"removal", site_serve_removal, FOR_STANDBY},
-    {"page", site_serve_page, FOR_STANDBY},
-    {"progress", site_serve_progress, FOR_STANDBY},
-    {"link", site_serve_link, FOR_STANDBY},
-    {"adopt", site_serve_adopt, FOR_STANDBY},
+    {"identify", site_serve_identify, FOR_ANY_CLUSTER, BY_NEW_KEY},
+    {"pair", site_serve_pair, FOR_ANY_CLUSTER, BY_ROOT},
+    {"keys", site_serve_keys, FOR_PEER, BY_ROOT},
+    {"hello", serve_hello, FOR_PEER, BY_KEY},
+    {"resend", site_serve_resend, FOR_PEER, BY_KEY},
+    {"removal", site_serve_removal, FOR_STANDBY, BY_KEY},
+    {"page", site_serve_page, FOR_STANDBY, BY_KEY},
+    {"progress", site_serve_progress, FOR_STANDBY, BY_KEY},
+    {"link", site_serve_link, FOR_STANDBY, BY_KEY},
+    {"adopt", site_serve_adopt, FOR_STANDBY, BY_KEY},
 };
 
 struct call {
@@ -47,7 +51,18 @@ struct call {
     struct slice name;
     const json_t *request;
     json_t *response;
+    uint64_t key_id; /* 0: root has signed */
 };
+
+static enum err check_signer(struct site_run *run, const struct operation *operation,
+                             uint64_t key_id)
+{
+    if (key_id == 0 || (operation->signer == BY_NEW_KEY && site_key_is_new(run->io, key_id)))
+        return OK;
+    if (operation->signer == BY_ROOT)
+        return site_refuse(run, "only the root credentials can pair sites");
+    return key_id == run->record.key_id ? OK : site_refuse(run, SITE_KEY_REVOKED_TEXT);
+}
 
 static enum err check_audience(struct site_run *run, const struct operation *operation,
                                const json_t *request)
@@ -73,6 +88,7 @@ static enum err run_operation(struct site_run *run, const void *argument)
     for (size_t i = 0; i < sizeof OPERATIONS / sizeof OPERATIONS[0]; i++) {
         if (!slice_equal_text(call->name, OPERATIONS[i].name))
             continue;
+        TRY(check_signer(run, &OPERATIONS[i], call->key_id));
         TRY(check_audience(run, &OPERATIONS[i], call->request));
         return OPERATIONS[i].serve(run, call->request, call->response);
     }
@@ -95,13 +111,14 @@ static void call_at_home(struct io *io, void *argument)
 }
 
 static enum s3_error admit(struct io *io, struct site *site, struct exchange *exchange,
-                           struct s3_failure *failure, json_t **out_request)
+                           struct s3_failure *failure, json_t **out_request, uint64_t *out_key_id)
 {
     AUTO(principal) principal = NULL;
     AUTO_VALUE(bytes) body = {.max = SITE_REQUEST_BYTES_MAX};
-    TRY(principal_of_admin_request(io, site->options.gateway, exchange, failure, &principal));
-    if (!principal_is_root(principal) || principal_is_limited(principal) ||
-        principal_is_session(principal))
+    TRY(principal_of_site_request(io, site->options.gateway, exchange, failure, &principal,
+                                  out_key_id));
+    if (*out_key_id == 0 && (!principal_is_root(principal) || principal_is_limited(principal) ||
+                             principal_is_session(principal)))
         return S3_FAIL_SAY(failure, S3_ACCESS_DENIED, "only the root credentials can pair sites");
     if (exchange_read_all(io, exchange, &body) != OK || body.bytes == 0)
         return S3_FAIL_SAY(failure, S3_INVALID_REQUEST, "the body is missing or too long");
@@ -147,13 +164,14 @@ bool site_serve(struct io *io, struct site *site, struct exchange *exchange)
     json_auto_t *request = NULL;
     json_auto_t *response = json_object();
     io_set_request(io, exchange->request_id);
-    enum s3_error error = admit(io, site, exchange, &failure, &request);
+    uint64_t key_id = 0;
+    enum s3_error error = admit(io, site, exchange, &failure, &request, &key_id);
     if (error != S3_OK) {
         refuse(io, exchange, error, &failure);
         return true;
     }
     struct call call = {site, slice_skip(exchange->head.target, strlen(SITE_PATH)), request,
-                        response};
+                        response, key_id};
     io_call(io, io_reactor(io, 0), call_at_home, &call);
     char *text = json_dumps(response, JSON_COMPACT);
     exchange_header_text(exchange, "Content-Type", "application/json");

@@ -1,6 +1,7 @@
 /* The status of a site; see site.h. It comes from the root, so every host reports the same. */
 #include "site_run.h"
 
+#include "gateway/site_key.h"
 #include "site_points.h"
 
 /* Several times the longest pause between two rounds. */
@@ -15,7 +16,9 @@ static json_t *describe_peer(const struct site_run *run, const struct site_repor
 {
     AUTO_STRING url = site_record_url(&run->record);
     uint64_t contact_ms = report->contact_ms;
-    return json_pack("{s:s, s:s?, s:o?, s:o}", "url", url, "role",
+    const char *key = run->credentials.access_key;
+    return json_pack("{s:s, s:s?, s:s?, s:o?, s:o}", "url", url, "access_key",
+                     site_key_id(slice_of_text(key)) != 0 ? key : NULL, "role",
                      contact_ms != 0 ? site_role_name(report->peer_role) : NULL, "epoch",
                      contact_ms != 0 ? number_json(report->peer_epoch) : NULL, "last_contact",
                      site_time_json(contact_ms));

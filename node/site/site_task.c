@@ -4,6 +4,8 @@
 #include "base/text.h"
 #include "site_copy.h"
 #include "site_history.h"
+#include "site_keys.h"
+#include "site_links.h"
 #include "site_points.h"
 #include "site_progress.h"
 #include "site_removal.h"
@@ -267,6 +269,7 @@ static enum err work(struct site_run *run, struct tenure *tenure, struct site_vi
     TRY(note(run, "reach the other site", greet(run, tenure, peer, &response)));
     if (run->record.since_ms != since_ms)
         return OK;
+    TRY(note(run, "exchange keys", site_keys_upgrade(run, peer)));
     if (site_role(&run->record) == SITE_STANDBY)
         TRY(work_as_standby(run, tenure, peer));
     else

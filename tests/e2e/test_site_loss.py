@@ -155,4 +155,5 @@ def test_a_pair_of_format_11_upgrades_one_site_at_a_time_with_a_backlog(two, fir
         a.client().delete_bucket(Bucket="gone")
         catch_up(a, b)
         assert (contents(b, "data"), contents(b, "gone")) == ({f"key{step + 1}": BODY}, None)
+    assert all(status_of(host)["peer"]["access_key"] for host in two)
     admin(a, "site", "switch")

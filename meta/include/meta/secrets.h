@@ -12,3 +12,8 @@ void meta_secret_seal(struct io *io, const struct meta_client *client, struct sl
  * another key or name. ERR_LIMIT. */
 enum err meta_secret_open(const struct meta_client *client, struct slice name, struct slice sealed,
                           struct bytes *out_secret);
+
+enum { META_DERIVED_BYTES = 32 };
+/* A secret that every host can compute for `name`. ERR_MISMATCH: there is no seal key. */
+enum err meta_secret_derive(const struct meta_client *client, struct slice name,
+                            uint8_t out_secret[META_DERIVED_BYTES]);

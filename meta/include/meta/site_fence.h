@@ -28,6 +28,7 @@ struct site_fence {
     bool is_forced;     /* promoted, and the other site has not confirmed it */
     bool has_old_users; /* a standby that has not copied them since a recovery or a step-down */
     uint64_t root;      /* meta_site_root when the site took its role */
+    uint64_t key_id;    /* gateway/site_key.h; 0 below FEATURE_SITE_HISTORY */
     char primary[SITE_URL_BYTES_MAX + 1]; /* for messages; empty: a switch is in progress */
 };
 
@@ -56,6 +57,8 @@ bool site_shares_config(enum bucket_config_kind kind);
 /* A client for one reactor whose commands to the root carry `token`. It borrows `client`. */
 struct meta_client *meta_client_with_token(struct meta_client *client, uint64_t token);
 
+/* Zeros if the cluster is not paired. */
+enum err meta_site_fence(struct io *io, struct meta_client *client, struct site_fence *out_fence);
 /* SITE_ROW_ROLLBACK, or 0. */
 enum err meta_site_rollback(struct io *io, struct meta_client *client, uint64_t *out_rollback);
 /* A number that changes with that, and with each recovery or restore of the root. */

@@ -695,6 +695,13 @@ enum err meta_secret_open(const struct meta_client *client, struct slice name, s
     return ERR_UNSUPPORTED;
 }
 
+enum err meta_secret_derive(const struct meta_client *client, struct slice name,
+                            uint8_t out_secret[META_DERIVED_BYTES])
+{
+    memset(out_secret, 0, META_DERIVED_BYTES);
+    return ERR_MISMATCH;
+}
+
 bool class_name_is_valid(struct slice name)
 {
     return false;
@@ -1207,6 +1214,13 @@ enum err meta_site_check_open(struct io *io, struct meta_client *client, char **
 {
     (void)io, (void)client, (void)out_cause;
     return OK; /* it has no peer */
+}
+
+enum err meta_site_fence(struct io *io, struct meta_client *client, struct site_fence *out_fence)
+{
+    (void)io, (void)client;
+    *out_fence = (struct site_fence){0};
+    return OK;
 }
 
 enum err meta_site_rollback(struct io *io, struct meta_client *client, uint64_t *out_rollback)

@@ -33,6 +33,7 @@ static void across_init(struct across *across, struct context *context, const st
                                            .key = key,
                                            .storage_class = source->storage_class},
                               .copy = {.modified_ms = source->modified_ms,
+                                       .source_stamp = source->stamp,
                                        .source_has_id = source->has_id,
                                        .has_parts = source->layout == LAYOUT_PARTS,
                                        .put = {.bucket_id = source->bucket_id,

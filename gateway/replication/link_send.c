@@ -198,6 +198,7 @@ static void run_send(struct io *io, void *argument)
                            .is_site = link->is_site,
                            .origin = send->terms.origin,
                            .peer = send->terms.peer,
+                           .peer_version = link->peer_version,
                            .read_ms = send->terms.read_ms,
                            .items = &send->item,
                            .item_count = 1,
@@ -218,18 +219,28 @@ static void run_send(struct io *io, void *argument)
     link_queue_schedule(io, queue);
 }
 
+static void keep_text(uint8_t **room, struct slice *text)
+{
+    if (text->bytes > 0)
+        memcpy(*room, text->data, text->bytes);
+    text->data = *room;
+    *room += text->bytes;
+}
+
 enum err link_send_start(struct io *io, struct link_queue *queue, const struct send_terms *terms,
                          const struct replication_item *item)
 {
-    struct link_send *send = mem_alloc(sizeof *send + item->key.bytes + item->reason.bytes);
+    size_t text_bytes = item->key.bytes + item->reason.bytes;
+    for (uint32_t i = 0; i < item->bases.count; i++)
+        text_bytes += item->bases.of[i].key.bytes;
+    struct link_send *send = mem_alloc(sizeof *send + text_bytes);
     uint8_t *texts = (uint8_t *)(send + 1);
     *send = (struct link_send){
         .queue = queue, .terms = *terms, .item = *item, .key_hash = hash64_of(item->key)};
-    memcpy(texts, item->key.data, item->key.bytes);
-    if (item->reason.bytes > 0)
-        memcpy(texts + item->key.bytes, item->reason.data, item->reason.bytes);
-    send->item.key.data = texts;
-    send->item.reason.data = texts + item->key.bytes;
+    keep_text(&texts, &send->item.key);
+    keep_text(&texts, &send->item.reason);
+    for (uint32_t i = 0; i < item->bases.count; i++)
+        keep_text(&texts, &send->item.bases.of[i].key);
     enum err err = fiber_group_spawn(io, &queue->fibers, run_send, send);
     if (err != OK)
         mem_free(send);

@@ -8,6 +8,7 @@
 #include "meta/prefix_rename.h"
 #include "quota_check.h"
 #include "s3/sigv4.h"
+#include "transfer.h"
 
 /* --- admission --- */
 
@@ -156,6 +157,19 @@ static enum s3_error write_run(struct io *io, struct replica_contents *contents,
     return S3_OK;
 }
 
+/* A transfer_commit_fn. */
+static enum s3_error commit_part(struct io *io, void *argument, struct part *part,
+                                 struct object_writer *writer, struct object_put *put)
+{
+    const struct replica_contents *contents = argument;
+    uint32_t number = part->number == 0 && put->encryption.bytes == 0 ? 1 : part->number;
+    enum err err = meta_rename_part(io, contents->context->gateway->options.meta,
+                                    contents->copy.intent, number, put);
+    TRY(s3_error_from(err == ERR_OUTCOME_UNKNOWN ? ERR_TIMEOUT : err, "replica part"));
+    object_writer_committed(writer);
+    return S3_OK;
+}
+
 static enum s3_error write_part(struct io *io, struct replica_contents *contents,
                                 const struct part *part)
 {
@@ -167,14 +181,12 @@ static enum s3_error write_part(struct io *io, struct replica_contents *contents
                              .checksum = stored_checksum(contents, &part->etag, &part->checksum)};
     TRY(s3_error_from(storage_await_space(io, options->storage), "space"));
     TRY(write_run(io, contents, number, &put));
-    enum err err = meta_rename_part(io, options->meta, contents->copy.intent, number, &put);
-    TRY(s3_error_from(err == ERR_OUTCOME_UNKNOWN ? ERR_TIMEOUT : err, "replica part"));
-    object_writer_committed(contents->writer);
+    TRY(commit_part(io, contents, &(struct part){.number = number}, contents->writer, &put));
     object_writer_free(TAKE(contents->writer));
     return S3_OK;
 }
 
-static enum s3_error write_parts(struct io *io, struct replica_contents *contents)
+static enum s3_error begin_parts(struct io *io, struct replica_contents *contents)
 {
     struct context *context = contents->context;
     struct meta_client *meta = context->gateway->options.meta;
@@ -183,10 +195,15 @@ static enum s3_error write_parts(struct io *io, struct replica_contents *content
     enum err err =
         meta_prefix_begin_parts(io, meta, context->bucket.id, copy->put.key, &copy->intent);
     TRY(context_written(context, &copy->put.conditions, err, "replica parts"));
-    TRY(s3_error_from(intent_keeper_start(io, &context->fibers, meta, context->bucket.id,
-                                          copy->put.key, copy->intent, &contents->keeper),
-                      "intent renewal"));
-    for (uint32_t i = 0; i < contents->descriptor->part_count; i++)
+    return s3_error_from(intent_keeper_start(io, &context->fibers, meta, context->bucket.id,
+                                             copy->put.key, copy->intent, &contents->keeper),
+                         "intent renewal");
+}
+
+static enum s3_error write_parts(struct io *io, struct replica_contents *contents)
+{
+    TRY(begin_parts(io, contents));
+    for (uint32_t i = contents->descriptor->omitted_runs; i < contents->descriptor->part_count; i++)
         TRY(write_part(io, contents, &contents->descriptor->parts[i]));
     return S3_OK;
 }
@@ -203,13 +220,43 @@ enum s3_error replica_contents_receive(struct io *io, struct replica_contents *c
     put->checksum = stored_checksum(contents, &put->etag, &descriptor->checksum);
     put->encryption = bytes_slice(&contents->encryption.envelope);
     wire_tag_begin(&contents->tag, s3_request_chunk_signing(context->request), false);
-    TRY(descriptor->part_count > 0 ? write_parts(io, contents) : write_run(io, contents, 0, put));
+    if (descriptor->omitted_runs < descriptor_run_count(descriptor))
+        TRY(descriptor->part_count > 0 ? write_parts(io, contents)
+                                       : write_run(io, contents, 0, put));
     uint8_t tag[WIRE_TAG_BYTES];
     TRY(replica_read_body(io, context, tag, sizeof tag));
     if (!aead_verify(&contents->tag, tag))
         return S3_FAIL_SAY(&context->failure, S3_BAD_DIGEST,
                            "cannot store the replica: its data was altered on the way");
     return S3_OK;
+}
+
+enum s3_error replica_contents_copy_base(struct io *io, struct replica_contents *contents)
+{
+    AUTO(object) base = TAKE(contents->base);
+    struct object_put *put = &contents->copy.put;
+    struct transfer transfer = {.context = contents->context,
+                                .source_bucket_id = base->bucket_id,
+                                .source_stamp = base->stamp,
+                                .source_serial = object_serial(base),
+                                .source_key = base->key,
+                                .key = put->key,
+                                .storage_class = put->storage_class};
+    if (contents->descriptor->part_count == 0) {
+        TRY(transfer_whole(io, &transfer, base, put, &contents->writer));
+        put->encryption = bytes_slice(&contents->encryption.envelope);
+        return S3_OK;
+    }
+    struct part whole = {
+        .number = 1, .bytes = base->bytes, .etag = base->etag, .checksum = base->checksum};
+    struct part_page single = {.parts = &whole, .count = 1};
+    AUTO(part_page) page = NULL;
+    TRY(transfer_list_parts(io, &transfer, base, &page));
+    if (!contents->copy.has_parts)
+        TRY(begin_parts(io, contents));
+    transfer.keeper = contents->keeper;
+    return transfer_parts(io, &transfer, base, page->count > 0 ? page : &single,
+                          contents->copy.intent, commit_part, contents);
 }
 
 void replica_contents_end(struct io *io, struct replica_contents *contents, bool is_stored)
@@ -221,6 +268,7 @@ void replica_contents_end(struct io *io, struct replica_contents *contents, bool
     intent_keeper_free(contents->keeper);
     encryption_deinit(&contents->encryption);
     aead_deinit(&contents->tag);
+    object_free(contents->base);
     if (!is_stored && copy->intent != 0)
         (void)meta_intent_drop(io, contents->context->gateway->options.meta, copy->put.bucket_id,
                                copy->put.key, copy->intent); /* or it expires */

@@ -14,6 +14,8 @@ struct replica_contents {
     struct object_writer *writer;
     struct intent_keeper *keeper;
     struct aead tag;
+    struct object *base; /* replica_base.h; NULL: none */
+    uint32_t base_runs;
 };
 
 /* Whether this bucket takes such data: its storage class, encryption, quota and free space. Reads
@@ -22,6 +24,8 @@ enum s3_error replica_contents_admit(struct io *io, struct replica_contents *con
 /* Then read the data from the request, make it durable, and verify its tag. Fills `copy`.
  * S3_BAD_DIGEST: it was altered on its way. */
 enum s3_error replica_contents_receive(struct io *io, struct replica_contents *contents);
+/* Then, if the metadata cannot share the bytes of the base: write them again, and forget it. */
+enum s3_error replica_contents_copy_base(struct io *io, struct replica_contents *contents);
 /* Release everything. Unless `is_stored`, the blocks are given up. */
 void replica_contents_end(struct io *io, struct replica_contents *contents, bool is_stored);
 

@@ -13,7 +13,7 @@
 #include "meta/site_fence.h"
 #include "object_lock.h"
 #include "reauthorize.h"
-#include "replica_contents.h"
+#include "replica_base.h"
 #include "replica_rights.h"
 #include "s3/uri.h"
 #include "version_id.h"
@@ -64,10 +64,13 @@ static enum s3_error find_class(struct io *io, struct context *context, bool *ou
 enum s3_error op_get_replication_peer(struct io *io, struct context *context)
 {
     struct slice name = s3_request_bucket(context->request);
-    struct heartbeat heartbeat = {.version = WIRE_VERSION,
-                                  .peer.id = replication_peer_id(context->gateway, name)};
+    struct heartbeat heartbeat = {.peer.id = replication_peer_id(context->gateway, name)};
     struct bucket bucket = {0};
     TRY(context_require_feature(io, context, FEATURE_REPLICATION, FEATURE_TEXT));
+    uint32_t level = 0;
+    TRY(s3_error_from(meta_feature_level(io, context->gateway->options.meta, &level),
+                      "feature level"));
+    heartbeat.version = level_has(level, FEATURE_REPLICA_REPAIR) ? WIRE_VERSION : WIRE_VERSION_1;
     enum err err = meta_bucket_find(io, context->gateway->options.meta, name, &bucket);
     if (err == ERR_NOT_FOUND) {
         assert(name.bytes < sizeof bucket.name);
@@ -102,7 +105,7 @@ struct arrival {
     struct bytes acl; /* with the owner of this bucket */
     bool may_unlock, is_from_standby;
     struct replica_contents contents;
-    bool is_stored, needs_data, must_wait;
+    bool is_stored, is_lost, needs_data, must_wait;
 };
 
 static void arrival_deinit(struct arrival *arrival)
@@ -154,6 +157,8 @@ static enum s3_error read_descriptor(struct io *io, struct arrival *arrival)
                       "this release does not know its format; upgrade the target");
     if (err != OK)
         return refuse(context, S3_INVALID_REQUEST, "its descriptor is malformed");
+    if (descriptor->is_version_2)
+        TRY(context_require_feature(io, context, FEATURE_REPLICA_REPAIR, FEATURE_TEXT));
     if (descriptor->part_count > 0)
         TRY(context_charge(io, context, descriptor->part_count * sizeof *descriptor->parts));
     TRY(descriptor_check(descriptor, io_wall_ms(io), &context->failure));
@@ -324,7 +329,7 @@ static void log_protection(const struct context *context, const struct received_
              SLICE_PRINT(bytes_slice(&key)));
 }
 
-static enum s3_error commit(struct io *io, struct arrival *arrival)
+static enum s3_error commit(struct io *io, struct arrival *arrival, bool with_contents)
 {
     struct context *context = arrival->context;
     struct storage_client *storage = context->gateway->options.storage;
@@ -344,6 +349,12 @@ static enum s3_error commit(struct io *io, struct arrival *arrival)
         .is_from_site = descriptor->is_from_site,
     };
     TRY(s3_error_from(protect_data(io, arrival, &change), "state of the replica"));
+    const struct object *base = arrival->contents.base;
+    arrival->needs_data = arrival->is_lost = change.lost_serial != 0;
+    if (base != NULL && arrival->is_lost)
+        return S3_OK;
+    if (base != NULL)
+        change.base = (struct received_base){base->key, base->stamp, object_serial(base)};
     TRY(object_lock_check_time(io, context));
     TRY(check_incarnation(io, arrival));
     TRY(check_site_link(io, arrival));
@@ -351,14 +362,35 @@ static enum s3_error commit(struct io *io, struct arrival *arrival)
         storage_expect_space(io, storage);
     storage_demand_begin(io, storage);
     enum err err = meta_replication_receive(io, context_event_client(context), &change,
-                                            descriptor->has_data ? &arrival->contents.copy : NULL,
+                                            with_contents ? &arrival->contents.copy : NULL,
                                             &arrival->is_stored);
     storage_demand_end(io, storage);
     if (arrival->is_stored)
         log_protection(context, &change);
     arrival->needs_data =
-        (err == ERR_WOULD_BLOCK || (err == OK && change.lost_serial != 0)) && !descriptor->has_data;
+        err == ERR_WOULD_BLOCK || (err == OK && arrival->is_lost && !with_contents);
     return arrival->needs_data ? S3_OK : explain_verdict(context, err);
+}
+
+static enum s3_error commit_contents(struct io *io, struct arrival *arrival)
+{
+    TRY(reauthorize_write(io, arrival->context, slice_of(NULL, 0)));
+    TRY(authorize(io, arrival));
+    return commit(io, arrival, true);
+}
+
+/* If the base fails in any way, the response asks for the data. */
+static enum s3_error receive_on_base(struct io *io, struct arrival *arrival)
+{
+    struct replica_contents *contents = &arrival->contents;
+    TRY(replica_base_find(io, contents));
+    if (contents->base_runs != arrival->descriptor.omitted_runs)
+        return S3_OK;
+    TRY(replica_contents_receive(io, contents));
+    TRY(commit_contents(io, arrival));
+    if (!arrival->needs_data || replica_contents_copy_base(io, contents) != S3_OK)
+        return S3_OK;
+    return commit_contents(io, arrival);
 }
 
 static enum s3_error receive(struct io *io, struct arrival *arrival)
@@ -371,16 +403,27 @@ static enum s3_error receive(struct io *io, struct arrival *arrival)
     if (arrival->must_wait)
         return S3_OK;
     TRY(check_acl(io, arrival));
-    if (!arrival->descriptor.has_data) {
-        TRY(commit(io, arrival));
+    bool has_base = arrival->descriptor.omitted_runs > 0;
+    if (!arrival->descriptor.has_data || has_base) {
+        TRY(commit(io, arrival, false));
+        if (!arrival->needs_data)
+            return S3_OK;
         /* A refusal now spares the sender the data. */
-        return arrival->needs_data ? replica_contents_admit(io, &arrival->contents) : S3_OK;
+        TRY(replica_contents_admit(io, &arrival->contents));
+        return has_base && !arrival->is_lost ? receive_on_base(io, arrival) : S3_OK;
     }
     TRY(replica_contents_admit(io, &arrival->contents));
     TRY(replica_contents_receive(io, &arrival->contents));
-    TRY(reauthorize_write(io, arrival->context, slice_of(NULL, 0)));
-    TRY(authorize(io, arrival));
-    return commit(io, arrival);
+    return commit_contents(io, arrival);
+}
+
+static char *result_of(const struct arrival *arrival)
+{
+    if (arrival->needs_data && arrival->contents.base != NULL)
+        return mem_format(WIRE_HAS " %u", arrival->contents.base_runs);
+    return mem_format("%s", arrival->must_wait    ? WIRE_LATER
+                            : arrival->needs_data ? WIRE_NEEDS_DATA
+                                                  : WIRE_APPLIED);
 }
 
 enum s3_error op_replicate_object(struct io *io, struct context *context)
@@ -391,11 +434,9 @@ enum s3_error op_replicate_object(struct io *io, struct context *context)
     arrival.contents =
         (struct replica_contents){.context = context, .descriptor = &arrival.descriptor};
     enum s3_error error = receive(io, &arrival);
+    AUTO_STRING result = result_of(&arrival);
     replica_contents_end(io, &arrival.contents, arrival.is_stored);
     TRY(error);
-    exchange_header_text(context->exchange, WIRE_HEADER,
-                         arrival.must_wait    ? WIRE_LATER
-                         : arrival.needs_data ? WIRE_NEEDS_DATA
-                                              : WIRE_APPLIED);
+    exchange_header_text(context->exchange, WIRE_HEADER, result);
     return context_respond_empty(io, context, 200);
 }

@@ -136,6 +136,11 @@ bool job_wants_deletion(const struct send_job *job, const struct replication_ite
     return item->is_deletion && rule_for(job, item->key, slice_of(NULL, 0)).has_deletions;
 }
 
+bool job_selects(const struct send_job *job, struct slice key, struct slice tags)
+{
+    return rule_for(job, key, tags).is_enabled;
+}
+
 void job_storage_class(const struct send_job *job, const struct object *object,
                        char out_name[STORAGE_CLASS_NAME_BYTES_MAX + 1])
 {

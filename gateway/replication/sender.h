@@ -24,6 +24,7 @@ struct send_job {
     const char *bucket; /* the name at the source */
     bool is_site;
     struct replication_peer origin, peer; /* of both buckets, from before the items were read */
+    uint32_t peer_version;                /* of its last heartbeat */
     uint64_t read_ms;
     const struct replication_item *items;
     uint32_t item_count;
@@ -87,6 +88,8 @@ enum err job_explain_source(struct send_job *job, const struct replication_item 
 
 /* Whether the rules still replicate the permanent deletion that the item is. */
 bool job_wants_deletion(const struct send_job *job, const struct replication_item *item);
+/* Whether the rules send such a version, so that the target may learn its key. */
+bool job_selects(const struct send_job *job, struct slice key, struct slice tags);
 /* The storage class that the rule names for this version; "" if it names none. */
 void job_storage_class(const struct send_job *job, const struct object *object,
                        char out_name[STORAGE_CLASS_NAME_BYTES_MAX + 1]);

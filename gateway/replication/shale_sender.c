@@ -3,6 +3,7 @@
 
 #include "base/encode.h"
 #include "base/mem.h"
+#include "base/text.h"
 #include "context_class.h"
 #include "gateway/replication_identity.h"
 #include "grants.h"
@@ -59,11 +60,18 @@ static enum err probe(struct io *io, struct remote *remote, const struct replica
 
 /* --- one request --- */
 
+/* What a request is to carry. Its response updates this for the next one. */
+struct demand {
+    bool needs_data;
+    uint64_t known_runs; /* that the target is taken to have in a base */
+};
+
 struct shipment {
     struct send_job *job;
     const struct replication_item *item;
     struct version_source source;
-    struct descriptor descriptor; /* borrows from the source, and from the next three */
+    struct descriptor descriptor; /* borrows from the source, and from the next four */
+    struct replication_page *page;
     struct bytes acl;
     char storage_class[STORAGE_CLASS_NAME_BYTES_MAX + 1];
     struct kms_secret data_key;
@@ -73,7 +81,8 @@ struct shipment {
     struct aead tag;
     uint8_t tag_value[WIRE_TAG_BYTES];
     enum err read_error;
-    bool has_outcome, needs_data;
+    bool has_outcome;
+    struct demand next;
 };
 
 static void shipment_deinit(struct shipment *shipment)
@@ -82,6 +91,7 @@ static void shipment_deinit(struct shipment *shipment)
         explicit_bzero(shipment->head.data, shipment->head.bytes);
     bytes_deinit(&shipment->head);
     bytes_deinit(&shipment->acl);
+    replication_page_free(shipment->page);
     kms_secret_deinit(&shipment->data_key);
     descriptor_deinit(&shipment->descriptor);
     aead_deinit(&shipment->tag);
@@ -119,13 +129,23 @@ static enum err read_body(struct io *io, void *context, uint64_t offset, struct 
     return shipment->read_error;
 }
 
+/* Whether the result is `word` and a number. */
+static bool parse_result(struct slice result, const char *word, uint64_t max, uint64_t *out_number)
+{
+    return slice_equal_text(slice_take_field(&result, ' '), word) &&
+           text_parse_u64(result, max, out_number) == OK;
+}
+
 static enum err take_response(struct shipment *shipment)
 {
     struct send_job *job = shipment->job;
     struct slice result = remote_header(job->remote, WIRE_HEADER);
-    shipment->needs_data = !shipment->descriptor.has_data && !shipment->descriptor.is_deletion &&
-                           slice_equal_text(result, WIRE_NEEDS_DATA);
-    if (shipment->needs_data)
+    const struct descriptor *descriptor = &shipment->descriptor;
+    shipment->next.needs_data =
+        (!descriptor->has_data || descriptor->omitted_runs > 0) && !descriptor->is_deletion &&
+        (slice_equal_text(result, WIRE_NEEDS_DATA) ||
+         parse_result(result, WIRE_HAS, META_PARTS_MAX, &shipment->next.known_runs));
+    if (shipment->next.needs_data)
         return OK;
     if (slice_equal_text(result, WIRE_LATER)) {
         job->error =
@@ -227,25 +247,64 @@ static enum err describe_class(struct io *io, struct shipment *shipment)
     return OK;
 }
 
-static enum err describe_data(struct io *io, struct shipment *shipment)
+/* They also hold for the earlier appends of their version. */
+static bool are_bases_of(const struct version_bases *bases, const struct object *object)
+{
+    if (bases->count == 0)
+        return false;
+    const struct version_base *latest = &bases->of[bases->count - 1];
+    return bases->stamp == object->stamp ||
+           (slice_equal(latest->key, object->key) && latest->first <= object->stamp &&
+            object->stamp <= latest->last);
+}
+
+static enum err describe_bases(struct io *io, struct shipment *shipment)
+{
+    const struct send_job *job = shipment->job;
+    const struct object *object = shipment->source.object;
+    const struct version_bases *bases = &shipment->item->bases;
+    struct version_bases *named = &shipment->descriptor.bases;
+    if (bases->stamp != object->stamp) { /* the null version has changed since its item was read */
+        struct queue_query query = {
+            .bucket_id = job->bucket_id, .link_id = job->link_id, .key = object->key, .max = 1};
+        if (meta_replication_key_queue(io, job->context->gateway->options.meta, &query,
+                                       &shipment->page) != OK)
+            return ERR_BUSY;
+        bases = &shipment->page->items[0].bases;
+        if (shipment->page->count == 0 || !are_bases_of(bases, object))
+            return OK;
+    }
+    named->stamp = object->stamp;
+    for (uint32_t i = 0; i < bases->count; i++) {
+        if (job_selects(job, bases->of[i].key, object->tags))
+            named->of[named->count++] = bases->of[i];
+    }
+    return OK;
+}
+
+static enum err describe_data(struct io *io, struct shipment *shipment, uint64_t known_runs)
 {
     struct descriptor *descriptor = &shipment->descriptor;
     struct version_source *source = &shipment->source;
     const struct object *object = source->object;
-    descriptor->has_data = true;
-    descriptor->checksum = object->checksum;
-    TRY(version_source_select(io, source, NULL, (struct range){.bytes = object->bytes}));
-    if (object->layout != LAYOUT_PARTS)
-        return OK;
     AUTO(part_page) page = NULL;
     enum err err = meta_object_parts(io, shipment->job->context->gateway->options.meta, object, 0,
                                      META_PARTS_MAX, &page);
     if (err != OK)
         return err == ERR_STALE ? ERR_NOT_FOUND : ERR_BUSY;
+    descriptor->has_data = true;
+    descriptor->checksum = object->checksum;
     descriptor->part_count = page->count;
     descriptor->parts = TAKE(page->parts);
-    descriptor->has_unnumbered_part =
-        object->bytes > 0 && object_reader_part_number(source->reader) == 0;
+    uint64_t offset = 0;
+    while (descriptor->omitted_runs < known_runs &&
+           descriptor->omitted_runs < descriptor_run_count(descriptor))
+        offset += descriptor_run(descriptor, descriptor->omitted_runs++).bytes;
+    TRY(version_source_select(io, source, NULL,
+                              (struct range){.offset = offset, .bytes = object->bytes - offset}));
+    descriptor->has_unnumbered_part = object->layout == LAYOUT_PARTS && known_runs == 0 &&
+                                      object->bytes > 0 &&
+                                      object_reader_part_number(source->reader) == 0;
     return OK;
 }
 
@@ -278,7 +337,7 @@ static enum err describe_key(struct io *io, struct shipment *shipment)
     return OK;
 }
 
-static enum err describe_version(struct io *io, struct shipment *shipment, bool with_data)
+static enum err describe_version(struct io *io, struct shipment *shipment, struct demand demand)
 {
     struct send_job *job = shipment->job;
     struct descriptor *descriptor = &shipment->descriptor;
@@ -287,6 +346,9 @@ static enum err describe_version(struct io *io, struct shipment *shipment, bool 
     descriptor->version = replicated_version_of(object);
     descriptor->attributes = object->attributes;
     descriptor->tags = object->tags;
+    if (demand.known_runs > 0)
+        TRY(describe_bases(io, shipment));
+    bool with_data = demand.needs_data && (demand.known_runs == 0 || descriptor->bases.count > 0);
     if (!with_data || object->is_marker)
         version_source_release(io, &shipment->source);
     if (object->is_marker)
@@ -303,7 +365,7 @@ static enum err describe_version(struct io *io, struct shipment *shipment, bool 
         return OK;
     }
     if (with_data) {
-        TRY(describe_data(io, shipment));
+        TRY(describe_data(io, shipment, demand.known_runs));
         TRY(describe_key(io, shipment));
     }
     TRY(describe_class(io, shipment));
@@ -312,13 +374,14 @@ static enum err describe_version(struct io *io, struct shipment *shipment, bool 
 
 /* --- an item --- */
 
-static enum err ship(struct io *io, struct send_job *job, bool with_data, bool *out_needs_data)
+static enum err ship(struct io *io, struct send_job *job, struct demand *demand)
 {
     const struct replication_item *item = &job->items[0];
     AUTO_VALUE(shipment)
     shipment = {.job = job,
                 .item = item,
-                .descriptor = {.sender = job->origin,
+                .descriptor = {.is_version_2 = job->peer_version >= WIRE_VERSION,
+                               .sender = job->origin,
                                .incarnation = job->peer.incarnation,
                                .read_ms = job->read_ms,
                                .is_from_site = job->is_site,
@@ -327,13 +390,13 @@ static enum err ship(struct io *io, struct send_job *job, bool with_data, bool *
                                .version = item->deleted},
                 .acl = {.max = META_ACL_BYTES_MAX},
                 .head = {.max = WIRE_LENGTH_BYTES + WIRE_DESCRIPTOR_BYTES_MAX}};
-    enum err err = item->is_deletion ? OK : describe_version(io, &shipment, with_data);
+    enum err err = item->is_deletion ? OK : describe_version(io, &shipment, *demand);
     if (!shipment.has_outcome)
         err = err == OK ? transmit(io, &shipment) : job_explain_source(job, item, err);
     else
         err = OK;
     version_source_close(io, &shipment.source);
-    *out_needs_data = shipment.needs_data;
+    *demand = shipment.next;
     return err;
 }
 
@@ -344,9 +407,14 @@ static enum err send_item(struct io *io, struct send_job *job)
         job_drop(job, item);
         return OK;
     }
-    bool needs_data = false;
-    TRY(ship(io, job, !item->may_exist && item->bytes <= UNASKED_BYTES_MAX, &needs_data));
-    return needs_data ? ship(io, job, true, &needs_data) : OK;
+    struct demand demand = {.needs_data = !item->may_exist && item->bytes <= UNASKED_BYTES_MAX};
+    if (item->bases.count > 0 && item->bytes > 0 && job->peer_version >= WIRE_VERSION)
+        demand = (struct demand){.needs_data = true, .known_runs = META_PARTS_MAX};
+    TRY(ship(io, job, &demand));
+    if (demand.known_runs > 0)
+        TRY(ship(io, job, &demand));
+    demand.known_runs = 0;
+    return demand.needs_data ? ship(io, job, &demand) : OK;
 }
 
 const struct replication_sender SHALE_SENDER = {.probe = probe, .send = send_item};

@@ -103,11 +103,15 @@ static void walk_contents(struct codec *codec, struct descriptor *descriptor)
         CODEC_NUMBER(codec, part->etag.part_count, META_PARTS_MAX);
         walk_checksum(codec, &part->checksum);
     }
+    if (descriptor->is_version_2)
+        CODEC_NUMBER(codec, descriptor->omitted_runs, descriptor_run_count(descriptor));
+    if (descriptor->omitted_runs > 0)
+        codec_version_bases(codec, &descriptor->bases);
 }
 
 static void walk_descriptor(struct codec *codec, struct descriptor *descriptor)
 {
-    codec_version(codec, WIRE_VERSION);
+    codec_version(codec, descriptor->is_version_2 ? WIRE_VERSION : WIRE_VERSION_1);
     codec_raw(codec, descriptor->nonce, sizeof descriptor->nonce);
     codec_u64(codec, &descriptor->sender.id);
     codec_u64(codec, &descriptor->sender.incarnation);
@@ -141,21 +145,32 @@ enum err descriptor_encode(struct bytes *out, const struct descriptor *descripto
 enum err descriptor_decode(struct slice encoded, struct descriptor *descriptor)
 {
     struct codec codec = codec_reader(encoded);
+    descriptor->is_version_2 = encoded.bytes > 0 && encoded.data[0] == WIRE_VERSION;
     walk_descriptor(&codec, descriptor);
     return codec_finish(&codec, "replication descriptor");
+}
+
+struct part descriptor_run(const struct descriptor *descriptor, uint32_t index)
+{
+    assert(index < descriptor_run_count(descriptor));
+    if (descriptor->part_count > 0)
+        return descriptor->parts[index];
+    return (struct part){.number = 1,
+                         .bytes = descriptor->version.bytes,
+                         .etag = descriptor->version.etag,
+                         .checksum = descriptor->checksum};
 }
 
 uint64_t descriptor_data_bytes(const struct descriptor *descriptor)
 {
     if (!descriptor->has_data)
         return 0;
-    if (descriptor->encryption.mode == SSE_NONE)
-        return descriptor->version.bytes;
-    uint64_t bytes =
-        descriptor->part_count == 0 ? chunks_stored_bytes(descriptor->version.bytes) : 0;
-    for (uint32_t i = 0; i < descriptor->part_count; i++)
-        bytes += chunks_stored_bytes(descriptor->parts[i].bytes);
-    return bytes;
+    uint64_t sum = 0;
+    for (uint32_t i = descriptor->omitted_runs; i < descriptor_run_count(descriptor); i++) {
+        uint64_t bytes = descriptor_run(descriptor, i).bytes;
+        sum += descriptor->encryption.mode == SSE_NONE ? bytes : chunks_stored_bytes(bytes);
+    }
+    return sum;
 }
 
 enum err wire_rename_grantee(struct slice acl, struct slice from, struct slice to,

@@ -18,6 +18,7 @@
 #define WIRE_HEADER "x-shale-replication"
 #define WIRE_APPLIED "applied"
 #define WIRE_NEEDS_DATA "needs-data"
+#define WIRE_HAS "has"     /* followed by a number: a base has so many of the runs */
 #define WIRE_LATER "later" /* the access settings of the two sites differ */
 /* In a request: the deletion or delete marker came to its sender from another site. */
 #define WIRE_RECEIVED_HEADER "x-amz-shale-received"
@@ -25,7 +26,8 @@
 #define WIRE_DELETED_TEXT "this version has been deleted at the target"
 
 enum {
-    WIRE_VERSION = 1,
+    WIRE_VERSION_1 = 1,
+    WIRE_VERSION = 2, /* from FEATURE_REPLICA_REPAIR on */
     WIRE_LENGTH_BYTES = 4,
     WIRE_TAG_BYTES = AEAD_TAG_BYTES,
     WIRE_DESCRIPTOR_BYTES_MAX = (64 << 10) + 100 * META_PARTS_MAX,
@@ -50,6 +52,7 @@ enum err heartbeat_decode(struct slice text, struct heartbeat *out_heartbeat);
 /* --- changes --- */
 
 struct descriptor {
+    bool is_version_2;
     uint8_t nonce[16];
     struct replication_peer sender;
     uint64_t incarnation; /* that the sender expects of the target */
@@ -69,7 +72,16 @@ struct descriptor {
     bool has_unnumbered_part; /* part 1 was encrypted as an object without parts */
     uint32_t part_count;
     struct part *parts; /* owned; without `id` and `modified_ms` */
+    /* Only in version 2. The data lacks the first runs, which one of the bases is to supply. */
+    uint32_t omitted_runs;
+    struct version_bases bases;
 };
+/* A run is a part, or all of a version that has none. */
+static inline uint32_t descriptor_run_count(const struct descriptor *descriptor)
+{
+    return descriptor->part_count > 0 ? descriptor->part_count : 1;
+}
+struct part descriptor_run(const struct descriptor *descriptor, uint32_t index);
 /* Frees the parts. */
 void descriptor_deinit(struct descriptor *descriptor);
 /* `out` has room for WIRE_DESCRIPTOR_BYTES_MAX more. */
@@ -81,7 +93,7 @@ enum err descriptor_decode(struct slice encoded, struct descriptor *descriptor);
  * S3_INVALID_REQUEST. */
 enum s3_error descriptor_check(const struct descriptor *descriptor, uint64_t now_ms,
                                struct s3_failure *failure);
-/* The length of the data of a checked descriptor: the stored bytes of the version. */
+/* The length of the data of a checked descriptor: the stored bytes of the runs that it sends. */
 uint64_t descriptor_data_bytes(const struct descriptor *descriptor);
 
 /* Replace the id `from` by `to` in an encoded ACL, and append the result. ERR_CORRUPT. */

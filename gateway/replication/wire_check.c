@@ -165,6 +165,17 @@ static bool are_parts(const struct descriptor *descriptor)
     return bytes == version->bytes;
 }
 
+static bool are_bases(const struct version_bases *bases)
+{
+    for (uint32_t i = 0; i < bases->count; i++) {
+        const struct version_base *base = &bases->of[i];
+        if (base->key.bytes == 0 || s3_key_check(base->key) != S3_OK || base->first == 0 ||
+            stamp_is_preserved(base->first))
+            return false;
+    }
+    return true;
+}
+
 /* --- the whole --- */
 
 static bool has_valid_times(const struct descriptor *descriptor, uint64_t now_ms)
@@ -208,6 +219,8 @@ static const char *find_flaw(const struct descriptor *descriptor, uint64_t now_m
         return "an invalid data key";
     if (!is_checksum(&descriptor->checksum, descriptor->version.etag.part_count > 0))
         return "an invalid checksum";
+    if (!are_bases(&descriptor->bases))
+        return "an invalid base";
     return are_parts(descriptor) ? NULL : "invalid parts";
 }
 

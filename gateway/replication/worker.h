@@ -106,6 +106,7 @@ struct active_link {
     uint32_t running[2]; /* small and large ones */
 
     struct replication_peer origin, peer;
+    uint32_t peer_version;
     struct explanation error; /* of the last heartbeat */
     bool has_probed, is_probing;
     bool knows_peer; /* from the last heartbeat, even if the bucket is unusable */
@@ -195,7 +196,7 @@ struct link_send {
     struct link_queue *queue;
     struct fiber *fiber; /* NULL: it has ended */
     struct send_terms terms;
-    struct replication_item item; /* owns its key and reason */
+    struct replication_item item; /* owns its keys and reason */
     uint64_t key_hash;
     bool is_outdated; /* the queue has more of this key, so it must be read again afterwards */
     bool is_reported;

@@ -368,7 +368,7 @@ struct command_across {
     bool has_parts;
     struct command_put put;
     bool source_has_id;
-    uint64_t prefix_lock; /* COMMAND_PREFIX_STAGE, which has no `request` */
+    uint64_t prefix_lock; /* COMMAND_PREFIX_STAGE, whose `request` has only `source_stamp` */
 };
 /* The next page of a rename of a prefix (meta/prefix_rename.h). */
 struct command_prefix {

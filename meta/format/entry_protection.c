@@ -59,7 +59,13 @@ void walk_receive(struct codec *codec, struct command *command)
     if (!receive->has_contents)
         return;
     codec_number(codec, &receive->intent, UINT64_MAX);
-    CODEC_NUMBER(codec, receive->has_parts, 1);
+    bool has_base = !codec_reading(codec) && change->base.serial != 0;
+    CODEC_FLAGS(codec, &receive->has_parts, &has_base);
+    codec_nonzero_if(codec, has_base, &change->base.serial);
+    if (has_base) {
+        walk_key(codec, &change->base.key);
+        codec_number(codec, &change->base.stamp, INT64_MAX);
+    }
     walk_any_put_fields(codec, command, &receive->put);
 }
 

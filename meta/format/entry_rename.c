@@ -107,4 +107,5 @@ void walk_prefix_stage(struct codec *codec, struct command *command)
     codec_number(codec, &command->across.prefix_lock, UINT64_MAX);
     codec_number(codec, &command->across.intent, UINT64_MAX);
     walk_rename_copy(codec, command);
+    codec_last_number(codec, &command->across.request.source_stamp);
 }

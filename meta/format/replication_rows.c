@@ -81,6 +81,28 @@ void codec_replicated_version(struct codec *codec, struct replicated_version *ve
     codec_version_clocks(codec, &version->clocks);
 }
 
+void codec_version_bases(struct codec *codec, struct version_bases *bases)
+{
+    codec_number(codec, &bases->stamp, INT64_MAX);
+    codec_count(codec, &bases->count, VERSION_BASES_MAX, 4);
+    for (uint32_t i = 0; i < bases->count; i++) {
+        struct version_base *base = &bases->of[i];
+        codec_slice(codec, &base->key, META_KEY_BYTES_MAX);
+        codec_number(codec, &base->first, INT64_MAX);
+        codec_number(codec, &base->last, INT64_MAX);
+    }
+}
+
+static void walk_bases_if(struct codec *codec, bool are_present, struct version_bases *bases)
+{
+    if (are_present)
+        codec_version_bases(codec, bases);
+    else if (codec_reading(codec))
+        *bases = (struct version_bases){0};
+    if (are_present && bases->count == 0)
+        codec_fail(codec);
+}
+
 void codec_queue_position(struct codec *codec, struct queue_position *position)
 {
     codec_number(codec, &position->queued_ms, UINT64_MAX);
@@ -117,7 +139,9 @@ void codec_replication_item(struct codec *codec, struct replication_item *item)
     codec_number(codec, &item->bytes, UINT64_MAX);
     CODEC_NUMBER(codec, item->may_exist, 1);
     codec_slice(codec, &item->reason, REPLICATION_REASON_BYTES_MAX);
-    CODEC_FLAGS(codec, &item->is_deletion, &item->is_received);
+    bool has_bases = !codec_reading(codec) && item->bases.count > 0;
+    CODEC_FLAGS(codec, &item->is_deletion, &item->is_received, &has_bases);
+    walk_bases_if(codec, has_bases, &item->bases);
     if (item->is_deletion)
         codec_replicated_version(codec, &item->deleted);
 }
@@ -175,7 +199,9 @@ static void walk_pending_version_row(struct codec *codec, struct pending_version
         CODEC_NUMBER(codec, mark->may_exist, 1);
         codec_slice(codec, &mark->reason, REPLICATION_REASON_BYTES_MAX);
     }
-    CODEC_FLAGS(codec, &row->has_tombstone, &row->is_received);
+    bool has_bases = !codec_reading(codec) && row->bases.count > 0;
+    CODEC_FLAGS(codec, &row->has_tombstone, &row->is_received, &has_bases);
+    walk_bases_if(codec, has_bases, &row->bases);
     if (row->has_tombstone) {
         codec_replicated_version(codec, &row->tombstone);
         codec_queue_position(codec, &row->tombstone_position);

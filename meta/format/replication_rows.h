@@ -58,6 +58,7 @@ struct pending_version_row {
     bool is_received;   /* the tombstone; never below FEATURE_SITE_HISTORY */
     struct replicated_version tombstone;
     struct queue_position tombstone_position;
+    struct version_bases bases; /* none below FEATURE_REPLICA_REPAIR */
 };
 struct queued_row {
     struct slice key;

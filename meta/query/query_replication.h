@@ -20,7 +20,9 @@ struct queue_page_query {
 };
 extern const struct query_type own_queue_query, swept_queue_query;
 
-enum { REPLICATION_ITEM_BYTES_MAX = 2048 }; /* encoded */
+enum {
+    REPLICATION_ITEM_BYTES_MAX = 1024 + (1 + VERSION_BASES_MAX) * META_KEY_BYTES_MAX
+}; /* encoded */
 struct replication_page *replication_page_new(void);
 /* Set the items from `count` and `encoded`. ERR_CORRUPT. */
 enum err replication_page_decode(struct replication_page *page);

@@ -253,6 +253,7 @@ void pending_set_tombstone(struct pending *pending, const struct replicated_vers
     if (deleted == NULL)
         return;
     row->tombstone = *deleted;
+    row->bases.count = 0;
     row->tombstone_position =
         (struct queue_position){links->change->wall_ms, ++links->row.sequence};
     struct row_key key = tombstone_key(pending);

@@ -3,6 +3,7 @@
  * A manifest grows only while one version refers to it (I202). Otherwise the version first gets a
  * manifest of its own, whose id is the serial that it gives up. */
 #include "apply.h"
+#include "state_replication.h"
 #include "state_snapshot.h"
 
 /* The end of a manifest. */
@@ -56,13 +57,16 @@ static enum err share_part(struct change *change, const struct command_put *put,
 {
     row.part.id = change_stamp(change);
     struct row_key key = row_key_part(manifest, row.part.number);
+    if (change_has(change, &key) == OK)
+        return FAIL(ERR_INVALID, "repeated part number=%u", row.part.number);
     CHANGE_WRITE(change, &key, part_row, &row);
     return blocks_share(change, row.blocks, put->bucket_id, put->key,
                         (struct referrer){.kind = REFERRER_PART, .id = row.part.id});
 }
 
 static enum err share_segment(struct change *change, const struct command_put *put,
-                              const struct version_row *old, struct slice encoded)
+                              const struct version_row *old, uint64_t manifest,
+                              struct slice encoded)
 {
     struct manifest_row segment;
     TRY(manifest_row_decode(encoded, &segment));
@@ -71,14 +75,13 @@ static enum err share_segment(struct change *change, const struct command_put *p
         AUTO_VALUE(bytes) value = {.max = ROW_VALUE_BYTES_MAX};
         struct part_row row;
         TRY(CHANGE_READ(change, &key, part_row, &value, &row));
-        TRY(share_part(change, put, version_row_serial(old), row));
+        TRY(share_part(change, put, manifest, row));
     }
     return OK;
 }
 
-/* Store the contents of `old` as parts under its serial. */
-static enum err share_contents(struct change *change, const struct command_put *put,
-                               const struct version_row *old)
+enum err manifest_share_contents(struct change *change, const struct command_put *put,
+                                 const struct version_row *old, uint64_t manifest)
 {
     if (old->layout == LAYOUT_BLOCKS) {
         struct part_row first = {.part = {.number = 1,
@@ -88,15 +91,17 @@ static enum err share_contents(struct change *change, const struct command_put *
                                           .checksum = old->checksum},
                                  .blocks = old->blocks,
                                  .origin = put->encrypted ? PART_WAS_OBJECT : PART_UPLOADED};
-        return share_part(change, put, version_row_serial(old), first);
+        return share_part(change, put, manifest, first);
     }
     struct row_key prefix = row_key_1(TABLE_MANIFEST, old->manifest);
     struct change_scan scan;
     change_scan_init(&scan, change, &prefix);
-    while (change_scan_next(&scan))
-        (void)change_check(change, share_segment(change, put, old, scan.value)); /* ends the scan */
+    enum err err = OK;
+    while (err == OK && change_scan_next(&scan))
+        err = share_segment(change, put, old, manifest, scan.value);
     change_scan_deinit(&scan);
-    return change->broken;
+    TRY(change->broken);
+    return err == ERR_INVALID ? err : change_check(change, err);
 }
 
 /* --- the command --- */
@@ -114,7 +119,7 @@ static enum err add_part(struct change *change, const struct command_put *put,
     bool extends =
         old->layout == LAYOUT_PARTS && can_extend(change, old->manifest, put->part_number);
     if (!extends)
-        TRY(share_contents(change, put, old));
+        TRY(manifest_share_contents(change, put, old, version_row_serial(old)));
     struct part_row part = {.origin = PART_APPENDED};
     TRY(part_store(change, put, extends ? old->manifest : version_row_serial(old), &part));
     row->bytes += put->bytes;
@@ -172,7 +177,11 @@ static enum err apply_append(struct change *change, const struct command_append 
     row.etag = command->etag;
     row.checksum = command->checksum;
     row.upload_id = 0;
-    return version_replace(change, put->bucket_id, put->key, &old, &put->conditions, &row, result);
+    TRY(version_replace(change, put->bucket_id, put->key, &old, &put->conditions, &row, result));
+    if (put->part_number == 0)
+        return OK;
+    return replication_note_base(change, put->bucket_id, put->key, &result->written, put->key,
+                                 &old.row);
 }
 
 DEFINE_APPLY(APPEND, apply_append(change, &command->append, result))

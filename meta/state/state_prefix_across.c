@@ -142,6 +142,7 @@ static enum err apply_stage(struct change *change, const struct command_across *
     struct version_row row;
     AUTO_VALUE(bytes) blocks = {.max = META_OBJECT_BLOCKS_MAX * BLOCK_REF_BYTES};
     TRY(rename_claim_copy(change, command, &blocks, &row));
+    row.origin_sequence = command->request.source_stamp; /* until it is installed */
     CHANGE_WRITE(change, &at, version_row, &row);
     lock.staged++;
     prefix_lock_write(change, slot, &lock);
@@ -217,7 +218,14 @@ static enum err install_copy(struct step *step, struct slice key, const struct v
         .bucket_id = step->lock.request.bucket_id, .source_key = key, .key = key};
     AUTO_VALUE(version) old = {.exists = false};
     TRY(version_read(step->change, request.bucket_id, key, &old));
-    TRY(rename_copy_version(step->change, &request, &old, row, &(struct result){0}));
+    struct result result = {0};
+    TRY(rename_copy_version(step->change, &request, &old, row, &result));
+    AUTO_VALUE(bytes) source_key = {.max = META_KEY_BYTES_MAX};
+    bytes_append(&source_key, step->lock.request.source);
+    bytes_append(&source_key, slice_skip(key, step->lock.request.destination.bytes));
+    TRY(replication_note_base(step->change, request.bucket_id, key, &result.written,
+                              bytes_slice(&source_key),
+                              &(struct version_row){.stamp = row->origin_sequence}));
     return discard_copy(step, key, row);
 }
 

@@ -5,6 +5,7 @@
 #include "state_events.h"
 #include "state_pack.h"
 #include "state_rename.h"
+#include "state_split.h"
 #include "state_usage.h"
 
 enum { FORMAT_11_AHEAD_MS_MAX = 86400 * 1000 };
@@ -66,6 +67,9 @@ static enum err check_form(struct change *change, const struct command_receive *
         (version->is_marker || sent->is_deletion || put->bucket_id != sent->bucket_id ||
          !slice_equal(put->key, sent->key) || put->bytes != version->bytes))
         return FAIL(ERR_INVALID, "the contents are not those of the received version");
+    if (sent->base.serial != 0 && (sent->lost_serial != 0 || put->use_count > 0 ||
+                                   command->has_parts != (command->intent != 0)))
+        return FAIL(ERR_INVALID, "the received version cannot have a base");
     if (sent->read_ms + REPLICATION_WINDOW_MS < change->wall_ms) /* rule 8 */
         return FAIL(ERR_COMPACTED, "the change is older than the tombstones");
     return OK;
@@ -249,19 +253,75 @@ static struct version_row row_of(struct receipt *receipt, const struct command_r
                                 .replication = {.is_replica = true, .clocks = version->clocks}};
 }
 
+static enum err insert_row(struct receipt *receipt, struct version_row *row)
+{
+    const struct received_change *sent = receipt->sent;
+    pending_queue_version(receipt->pending, row, true, sent->sender);
+    event_note(receipt->change, row->is_marker ? EVENT_REMOVED_MARKER : EVENT_CREATED_PUT,
+               sent->bucket_id, sent->key, row);
+    return version_insert(receipt->change, sent->bucket_id, sent->key, row);
+}
+
 static enum err insert(struct receipt *receipt, const struct command_receive *command)
 {
-    struct change *change = receipt->change;
-    const struct received_change *sent = receipt->sent;
     struct version_row row = row_of(receipt, command);
     AUTO_VALUE(bytes) blocks = {.max = META_OBJECT_BLOCKS_MAX * BLOCK_REF_BYTES};
     if (command->has_contents)
-        TRY(copy_claim_contents(change, &command->put, command->intent, command->has_parts, &blocks,
-                                &row));
-    pending_queue_version(receipt->pending, &row, true, sent->sender);
-    event_note(change, row.is_marker ? EVENT_REMOVED_MARKER : EVENT_CREATED_PUT, sent->bucket_id,
-               sent->key, &row);
-    return version_insert(change, sent->bucket_id, sent->key, &row);
+        TRY(copy_claim_contents(receipt->change, &command->put, command->intent, command->has_parts,
+                                &blocks, &row));
+    return insert_row(receipt, &row);
+}
+
+/* I269: the storage that the gateway has examined, or ERR_WOULD_BLOCK. */
+static enum err find_base(struct change *change, const struct command_receive *command,
+                          struct version *out_base)
+{
+    const struct received_base *named = &command->change.base;
+    const struct command_put *put = &command->put;
+    const struct version_row *row = &out_base->row;
+    struct version_ref ref = {VERSION_STAMPED, named->stamp};
+    struct row_key at;
+    if (!change_owns(change, put->bucket_id, named->key)) /* I92 */
+        return ERR_WOULD_BLOCK;
+    TRY(version_find(change, put->bucket_id, named->key, &ref, out_base, &at));
+    if (!out_base->exists || version_row_serial(row) != named->serial ||
+        (version_row_has_blocks(row) && row->storage_class != put->storage_class))
+        return ERR_WOULD_BLOCK;
+    if (row->is_marker || put->encrypted != (row->encryption.bytes > 0) ||
+        (command->has_parts ? layout_is_small(row->layout) : row->bytes != put->bytes))
+        return FAIL(ERR_INVALID, "the base does not fit the received version");
+    return OK;
+}
+
+/* The base can be the null version that this one replaces, so its blocks are shared first. */
+static enum err insert_on_base(struct receipt *receipt, const struct command_receive *command)
+{
+    struct change *change = receipt->change;
+    const struct command_put *put = &command->put;
+    AUTO_VALUE(version) base = {.exists = false};
+    TRY(find_base(change, command, &base));
+    if (command->has_parts)
+        TRY(manifest_share_contents(change, put, &base.row, command->intent));
+    struct version_row row =
+        row_of(receipt, command); /* its serial is above the ids of its parts */
+    if (command->has_parts) {
+        TRY(copy_claim_contents(change, put, command->intent, true, NULL, &row));
+    } else {
+        struct command_copy copy = {.source_bucket_id = put->bucket_id,
+                                    .source_key = receipt->sent->base.key,
+                                    .bucket_id = put->bucket_id,
+                                    .key = put->key};
+        row.layout = base.row.layout;
+        row.manifest = base.row.manifest;
+        row.write_id = base.row.write_id;
+        row.blocks = base.row.blocks;
+        row.pack = base.row.pack;
+        row.body = base.row.body;
+        TRY(copy_contents(change, &copy, &base.row, &row));
+    }
+    if (receipt->own.exists)
+        TRY(remove_older_null(receipt));
+    return insert_row(receipt, &row);
 }
 
 /* I268. Everything but the storage stays, so a lock is no obstacle. */
@@ -305,11 +365,13 @@ static enum err receive_version(struct receipt *receipt, const struct command_re
         return FAIL(ERR_STALE, "the version has been deleted");
     if (!version->has_id)
         TRY(check_stamp_is_free(receipt));
+    *out_is_stored = command->has_contents;
+    if (receipt->sent->base.serial != 0)
+        return insert_on_base(receipt, command);
     if (own->exists)
         TRY(remove_older_null(receipt));
     if (!command->has_contents && !version->is_marker)
         return ERR_WOULD_BLOCK;
-    *out_is_stored = command->has_contents;
     return insert(receipt, command);
 }
 

@@ -81,6 +81,8 @@ enum err rename_version(struct change *change, const struct rename_request *requ
     AUTO_VALUE(version) old = {.exists = false};
     TRY(admit(change, request, &old));
     TRY(rename_copy_version(change, request, &old, source, result));
+    TRY(replication_note_base(change, request->bucket_id, request->key, &result->written,
+                              request->source_key, source));
     return delete_source(change, request->bucket_id, request->source_key);
 }
 
@@ -185,7 +187,9 @@ static enum err apply_commit(struct change *change, const struct command_across 
     TRY(arrive(change, request, &old, &row, result));
     if (result->written.versioning != VERSIONING_ENABLED && !command->source_has_id)
         usage_waive_quota(change, put->bucket_id);
-    return OK;
+    struct version_row source = {.stamp = request->source_stamp, .has_id = command->source_has_id};
+    return replication_note_base(change, put->bucket_id, put->key, &result->written,
+                                 request->source_key, &source);
 }
 
 static enum err apply_forget(struct change *change, const struct command_across *command)

@@ -164,6 +164,42 @@ enum err replication_note_new(struct change *change, uint64_t bucket_id, struct 
     return note_version(change, bucket_id, key, NULL, row);
 }
 
+static void add_base(struct version_bases *bases, struct slice key, uint64_t stamp)
+{
+    if (bases->count == 0 || !slice_equal(bases->of[bases->count - 1].key, key)) {
+        bases->count += bases->count < VERSION_BASES_MAX;
+        bases->of[bases->count - 1] = (struct version_base){.key = key, .first = stamp};
+    }
+    bases->of[bases->count - 1].last = stamp;
+}
+
+/* If the source is pending too, a target may have only one of its bases. */
+enum err replication_note_base(struct change *change, uint64_t bucket_id, struct slice key,
+                               const struct object_written *written, struct slice source_key,
+                               const struct version_row *source)
+{
+    if (!change_may_have(change, BUCKET_CONFIG_REPLICATION) || source->stamp == 0 ||
+        !change_has_feature(change, FEATURE_REPLICA_REPAIR))
+        return change->broken;
+    uint64_t id = written->versioning == VERSIONING_ENABLED ? written->stamp : 0;
+    struct row_key at = row_key_pending(bucket_id, key, id);
+    struct row_key from = row_key_pending(bucket_id, source_key, version_row_id(source));
+    AUTO_VALUE(bytes) value = {.max = ROW_VALUE_BYTES_MAX};
+    AUTO_VALUE(bytes) source_value = {.max = ROW_VALUE_BYTES_MAX};
+    struct pending_version_row row, earlier;
+    if (CHANGE_READ(change, &at, pending_version_row, &value, &row) != OK)
+        return change->broken;
+    row.bases.count = 0;
+    if (change_owns(change, bucket_id, source_key) &&
+        CHANGE_READ(change, &from, pending_version_row, &source_value, &earlier) == OK &&
+        earlier.bases.stamp == source->stamp)
+        row.bases = earlier.bases;
+    row.bases.stamp = written->stamp;
+    add_base(&row.bases, source_key, source->stamp);
+    CHANGE_WRITE(change, &at, pending_version_row, &row);
+    return change->broken;
+}
+
 static bool retains_alike(const struct object_lock *a, const struct object_lock *b)
 {
     return a->mode == b->mode && a->until_ms == b->until_ms;

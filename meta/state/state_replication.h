@@ -22,6 +22,11 @@ enum err replication_note_change(struct change *change, uint64_t bucket_id, stru
                                  const struct version_row *before, struct version_row *after);
 enum err replication_note_deletion(struct change *change, uint64_t bucket_id, struct slice key,
                                    const struct version_row *row);
+/* After a rename or an append has written a version of `key`, and before its source is deleted.
+ * Of `source`, only `stamp` and `has_id` count. */
+enum err replication_note_base(struct change *change, uint64_t bucket_id, struct slice key,
+                               const struct object_written *written, struct slice source_key,
+                               const struct version_row *source);
 /* ERR_FENCED, as above. */
 enum err bucket_check_writable(struct change *change, uint64_t bucket_id);
 /* ERR_LOCKED: a lifecycle rule must leave the version, because a target may still need it or
@@ -47,6 +52,13 @@ void pending_queue_deletion(struct pending *pending, const struct replicated_ver
                             uint64_t sender);
 /* Store the status of the pending row's version, if that exists. */
 enum err pending_store_status(const struct pending *pending, enum replication_status status);
+
+/* --- state_append.c --- */
+
+/* Store the blocks or parts of `old` as parts of `manifest`, for the key of `put`.
+ * ERR_INVALID: it has one of their numbers already. */
+enum err manifest_share_contents(struct change *change, const struct command_put *put,
+                                 const struct version_row *old, uint64_t manifest);
 
 /* --- state_replication_pass.c --- */
 

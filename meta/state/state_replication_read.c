@@ -198,7 +198,8 @@ static enum err add_item(struct replication_page *page, uint64_t link_id, struct
                                                                   .reason = mark->reason,
                                                                   .is_deletion = row.has_tombstone,
                                                                   .is_received = row.is_received,
-                                                                  .deleted = row.tombstone});
+                                                                  .deleted = row.tombstone,
+                                                                  .bases = row.bases});
         page->count++;
     }
     return OK;

@@ -363,7 +363,7 @@ def test_the_receiver_refuses_what_no_client_could_store(target):
     signer = Signer(*keys_of(site.user(allow(RIGHTS, f"{bucket}/*"))))
     stranger = Signer(*keys_of(site.user(allow("PutObject GetObject DeleteObject ListBucket"))))
     version, _, incarnation, flags = heartbeat(target, bucket, signer=signer)
-    assert (version, flags) == (1, 0b10011001)
+    assert (version, flags) == (2, 0b10011001)
     assert request(target, "GET", bucket, query=SUBRESOURCE, signer=stranger).status == 403
 
     def send(signer=signer, alter=lambda body: body, **fields):
@@ -394,7 +394,7 @@ def test_the_receiver_refuses_what_no_client_could_store(target):
         {"parts": b"\0\0trailing"},
     ):
         assert send(**fields) == "InvalidRequest", fields
-    assert send(format=b"\2") == "NotImplemented"
+    assert send(format=b"\3") == "NotImplemented"
     assert send(expected=incarnation ^ 1) == "PreconditionFailed"
     assert send(is_from_site=b"\1" + bytes(16)) == send(signer=stranger) == "AccessDenied"
     assert send(alter=flip(10)) == "XAmzContentSHA256Mismatch"

@@ -17,7 +17,8 @@ static void check_accepted(const struct descriptor *descriptor)
     assert(tags_decode(descriptor->tags, tags, &count) == OK && count <= TAG_OBJECT_COUNT_MAX);
     AUTO_VALUE(bytes) acl = {.max = 2 * META_ACL_BYTES_MAX};
     assert(wire_rename_grantee(descriptor->acl, slice_of(NULL, 0), SLICE_LITERAL("o"), &acl) == OK);
-    assert(!descriptor->has_data || descriptor_data_bytes(descriptor) >= descriptor->version.bytes);
+    assert(!descriptor->has_data || descriptor->omitted_runs > 0 ||
+           descriptor_data_bytes(descriptor) >= descriptor->version.bytes);
     uint64_t bytes = 0;
     for (uint32_t i = 0; i < descriptor->part_count; i++)
         bytes += descriptor->parts[i].bytes;

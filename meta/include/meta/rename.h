@@ -79,6 +79,7 @@ enum err meta_rename_part(struct io *io, struct meta_client *client, uint64_t in
 struct rename_copy {
     uint64_t intent;
     uint64_t modified_ms;  /* of the source */
+    uint64_t source_stamp; /* only for meta_prefix_stage */
     bool source_has_id;    /* so it stays as a version, and the copy needs quota */
     bool has_parts;        /* those under the intent; `put` then has no contents */
     struct object_put put; /* without conditions and protection */

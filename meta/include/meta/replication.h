@@ -158,6 +158,19 @@ struct codec;
 /* Encodes or decodes every field (meta/format/codec.h). */
 void codec_replicated_version(struct codec *codec, struct replicated_version *version);
 
+/* The versions from which renames and appends have made a version, and whose stored bytes are
+ * therefore the start of its own (I269). A target that has one needs only the rest. */
+enum { VERSION_BASES_MAX = 2 };
+struct version_bases {
+    uint64_t stamp; /* of the version; they say nothing about one that has replaced it */
+    uint32_t count;
+    struct version_base {
+        struct slice key;
+        uint64_t first, last; /* stamps; only appends lead from one to the other */
+    } of[VERSION_BASES_MAX];  /* under the first name and under the latest */
+};
+void codec_version_bases(struct codec *codec, struct version_bases *bases);
+
 struct queue_position {
     uint64_t queued_ms, sequence;
 };
@@ -181,6 +194,7 @@ struct replication_item {
     bool is_deletion;
     bool is_received; /* the deletion came from another site */
     struct replicated_version deleted;
+    struct version_bases bases;
 };
 struct replication_page {
     uint64_t read_ms; /* just before the items were read */

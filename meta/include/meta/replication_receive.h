@@ -29,6 +29,12 @@ struct received_change {
     /* If the version has this serial here, its data is lost, and the contents replace it (I268). 0
      * below FEATURE_REPLICA_REPAIR. */
     uint64_t lost_serial;
+    /* A version of this bucket whose stored bytes are shared as the start of the contents. These
+     * then have only the later parts, if any. Zero below FEATURE_REPLICA_REPAIR. */
+    struct received_base {
+        struct slice key;
+        uint64_t stamp, serial;
+    } base;
 };
 
 /* `contents` is NULL for a delete marker, a deletion, and a version that may be here already.
@@ -37,7 +43,8 @@ struct received_change {
  * were used. If not, the caller drops their intents. For a void change, it tells whether anything
  * was undone.
  *
- * ERR_WOULD_BLOCK: the version is not here, so its contents are needed.
+ * ERR_WOULD_BLOCK: the version is not here, so its contents are needed. With a base: that has
+ * changed, or is in another key range or storage class.
  * ERR_MISMATCH: another version of the key has this stamp, or is an unrelated null version.
  * ERR_STALE: the version has been deleted here.
  * ERR_LOCKED: object lock protects what it would replace or weaken.

@@ -1,6 +1,7 @@
 /* Replication in the state machine (meta/replication.h, I260 to I264). Two buckets in different
  * ranges stand for two sites, and the test is the worker. */
 #include "meta/expire.h"
+#include "meta/prefix_rename.h"
 #include "meta/replication_receive.h"
 #include "seeds.h"
 #include "snapshot_fixture.h"
@@ -576,6 +577,137 @@ static void only_the_examined_data_of_a_locked_version_is_replaced(void **state)
     close_world();
 }
 
+/* --- bases (I269) --- */
+
+static uint64_t rename_key(const char *from, const char *to)
+{
+    AUTO(object) source = find(from);
+    struct rename_request request = {
+        the.bucket.id, TEXT(from), TEXT(to), source->stamp,
+        .source_access = rename_access_hash(source->tags, source->acl, source->attributes)};
+    struct object_written written;
+    EXPECT_OK(meta_rename(NULL, the.client, &request, &written));
+    return source->stamp;
+}
+
+/* Returns the stamp of the version that they belong to. */
+static uint64_t expect_bases(const char *key, uint32_t count, const uint64_t *stamps)
+{
+    struct queue_query query = {
+        .bucket_id = the.bucket.id, .link_id = LINK, .key = TEXT(key), .max = 1};
+    AUTO(replication_page) page = NULL;
+    EXPECT_OK(meta_replication_key_queue(NULL, the.client, &query, &page));
+    const struct version_bases *bases = &page->items[0].bases;
+    assert_int_equal(bases->count, count);
+    for (uint32_t i = 0; i < count; i++)
+        assert_true(bases->of[i].first == stamps[i] && bases->of[i].last == stamps[i]);
+    return bases->stamp;
+}
+
+static void bases_follow_renames_but_no_overwrite(void **state)
+{
+    (void)state;
+    open_sites(false);
+    sites.is_pair = true;
+    EXPECT_OK(try_link(A, &EVERYTHING));
+    put_object("a", LAYOUT_BLOCKS);
+    uint64_t stamps[2] = {rename_key("a", "b")};
+    rename_key("b", "c");
+    stamps[1] = rename_key("c", "d");
+    AUTO(object) renamed = find("d");
+    assert_int_equal(expect_bases("d", 2, stamps), renamed->stamp);
+    expect_bases("c", 0, stamps);
+    put_object("d", LAYOUT_BLOCKS);
+    stamps[0] = rename_key("d", "e");
+    expect_bases("e", 1, stamps);
+    close_world();
+}
+
+/* With one more part of this number, unless that is 0. */
+static enum err receive_on(const struct object *base, const char *key, uint32_t part_number)
+{
+    struct received_change change = {.bucket_id = the.bucket.id,
+                                     .key = TEXT(key),
+                                     .version = replicated_version_of(base),
+                                     .read_ms = the.cluster.wall_ms,
+                                     .sender = 3,
+                                     .is_from_site = true,
+                                     .base = {base->key, base->stamp, object_serial(base)}};
+    struct rename_copy contents = {.has_parts = part_number != 0,
+                                   .put = {.bucket_id = the.bucket.id,
+                                           .key = change.key,
+                                           .storage_class = base->storage_class}};
+    if (contents.has_parts) {
+        struct block_ref block;
+        struct object_put part = block_put(key, BLOCK_BYTES, &block);
+        EXPECT_OK(
+            meta_prefix_begin_parts(NULL, the.client, the.bucket.id, change.key, &contents.intent));
+        EXPECT_OK(meta_rename_part(NULL, the.client, contents.intent, part_number, &part));
+        change.version.bytes += BLOCK_BYTES;
+    }
+    change.version.stamp++;
+    contents.put.bytes = change.version.bytes;
+    bool is_stored = false;
+    enum err err = meta_replication_receive(NULL, the.client, &change, &contents, &is_stored);
+    assert_int_equal(is_stored, err == OK);
+    EXPECT_OK(meta_intent_drop(NULL, the.client, the.bucket.id, change.key, contents.intent));
+    return err;
+}
+
+static void a_version_shares_the_storage_of_its_base_and_frees_it_last(void **state)
+{
+    (void)state;
+    for (enum object_layout layout = LAYOUT_INLINE; layout <= LAYOUT_PACKED; layout++) {
+        open_world();
+        put_object("a", layout);
+        AUTO(object) base = find("a");
+        EXPECT_OK(receive_on(base, "a", 0));
+        AUTO(object) replaced = find("a");
+        EXPECT_OK(receive_on(replaced, "b", 0));
+        remove_key("a");
+        AUTO(object) renamed = find("b");
+        assert_int_equal(renamed->layout, layout);
+        assert_true(slice_equal(renamed->inline_bytes, base->inline_bytes));
+        if (!layout_is_small(layout)) {
+            EXPECT_OK(receive_on(renamed, "b", 3));
+            AUTO(object) appended = find("b");
+            AUTO(extent_page) extents = extents_of(appended);
+            assert_int_equal(extents->count, the.blocks_written);
+            assert_true(block_id_equal(extents->extents[0].ref.id, base->write_id));
+        }
+        assert_int_equal(total_rows(TABLE_FREE), 0);
+        remove_key("b");
+        expect_nothing_left();
+        close_world();
+    }
+}
+
+static void only_the_examined_base_in_the_same_range_and_class_is_shared(void **state)
+{
+    (void)state;
+    open_world();
+    put_object("a", LAYOUT_PARTS);
+    put_object("small", LAYOUT_INLINE);
+    split("x");
+    AUTO(object) base = find("a");
+    AUTO(object) small = find("small");
+    struct object repaired = *base, moved = *base, shorter = *base;
+    repaired.serial = object_serial(base) + 1;
+    moved.storage_class = 1;
+    shorter.bytes--;
+    assert_int_equal(receive_on(base, "z", 0), ERR_WOULD_BLOCK);
+    assert_int_equal(receive_on(&repaired, "b", 0), ERR_WOULD_BLOCK);
+    assert_int_equal(receive_on(&moved, "b", 0), ERR_WOULD_BLOCK);
+    assert_int_equal(receive_on(&shorter, "b", 0), ERR_INVALID);
+    assert_int_equal(receive_on(&shorter, "b", 3), ERR_INVALID);
+    assert_int_equal(receive_on(base, "b", 2), ERR_INVALID);
+    assert_int_equal(receive_on(small, "b", 2), ERR_INVALID);
+    put_object("a", LAYOUT_PARTS);
+    assert_int_equal(receive_on(base, "b", 3), ERR_WOULD_BLOCK);
+    assert_false(exists("b"));
+    close_world();
+}
+
 static void the_first_version_of_a_cluster_is_accepted(void **state)
 {
     (void)state;
@@ -932,6 +1064,9 @@ int main(void)
         cmocka_unit_test(a_null_version_of_another_source_is_not_replaced),
         cmocka_unit_test(only_the_examined_data_of_a_locked_version_is_replaced),
         cmocka_unit_test(the_deletions_of_a_former_primary_are_undone),
+        cmocka_unit_test(bases_follow_renames_but_no_overwrite),
+        cmocka_unit_test(a_version_shares_the_storage_of_its_base_and_frees_it_last),
+        cmocka_unit_test(only_the_examined_base_in_the_same_range_and_class_is_shared),
         cmocka_unit_test(the_first_version_of_a_cluster_is_accepted),
         cmocka_unit_test(a_recovery_repeats_no_id_while_the_stamps_are_ahead_of_the_clock),
         cmocka_unit_test(a_lock_prevails_over_a_deletion_that_has_not_seen_it),

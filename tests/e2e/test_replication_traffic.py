@@ -1,0 +1,189 @@
+"""How much one Shale sends to another: docs/reference/replication.md#traffic."""
+
+import contextlib
+import shutil
+
+import pytest
+import test_site
+from access_site import Site, allow, deny
+from certificates import Authority
+from replicating import add, admin, assert_same, await_drained, links, new_bucket, replication, upload_parts
+from server import Server
+from slow_line import SlowLine
+from test_encryption import MODES, key_of
+from test_range_recovery import settle
+from test_rename import rename
+from test_site import contents, wait
+from webhdfs import LISTENER, WebHdfs
+
+KIB, MIB = 1 << 10, 1 << 20
+OPTIONS = {name: MODES[name] for name in ("none", "s3", "c")} | {"kms": {"ServerSideEncryption": "aws:kms"}}
+
+
+class Pair:
+    """A primary that reaches its standby through a line."""
+
+    def __init__(self, primary, standby):
+        self.primary, self.standby, self.line = primary, standby, SlowLine(standby)
+        self.s3 = primary.client()
+        trust = ["--target-ca", standby.ca, "--own-ca", primary.ca] if standby.ca else []
+        test_site.add(primary, self.line, *trust)
+
+    def close(self):
+        self.line.close()
+
+    def new_bucket(self):
+        bucket = new_bucket(self.primary)
+        wait(lambda: links(self.primary, bucket), self.primary)
+        await_drained(self.primary, bucket)
+        return bucket
+
+    def append(self, bucket, key, body, mode="none"):
+        named = {"Bucket": bucket, "Key": key} | key_of(mode)
+        self.s3.put_object(**named, Body=body, WriteOffsetBytes=self.s3.head_object(**named)["ContentLength"])
+
+    def assert_same(self, bucket, mode="none"):
+        await_drained(self.primary, bucket)
+        assert_same(self.primary, bucket, self.standby, customer_key=lambda _: key_of(mode))
+
+    @contextlib.contextmanager
+    def sending(self, bucket, data_bytes):
+        """Exactly so much data, and little else on the line."""
+        await_drained(self.primary, bucket)
+        carried, sent = self.line.carried, sent_bytes(self.primary)
+        yield
+        await_drained(self.primary, bucket)
+        assert sent_bytes(self.primary) - sent == data_bytes
+        assert self.line.carried - carried < data_bytes + 512 * KIB
+
+    @contextlib.contextmanager
+    def paused(self, bucket):
+        replication(self.primary, "set", bucket, "--pause")
+        yield
+        replication(self.primary, "set", bucket, "--resume")
+
+
+def sent_bytes(host):
+    lines = host.admin("/metrics")[1].splitlines()
+    return next(int(line.split()[1]) for line in lines if line.startswith("shale_replication_sent_bytes_total"))
+
+
+def stored(count, mode):
+    """The size of one chunk."""
+    return count if mode == "none" else count + 32
+
+
+@pytest.fixture(scope="module")
+def pair(tmp_path_factory):
+    folder = tmp_path_factory.mktemp("traffic")
+    authority, hosts = Authority(folder), []
+    for serial, name in enumerate(("primary", "standby"), 1):
+        certificate, key = authority.give(name, serial)
+        flags = ["--reactors", "2", "--tls-cert", str(certificate), "--tls-key", str(key), *LISTENER]
+        hosts.append(Server(folder / name, folder / f"{name}.log", flags))
+        hosts[-1].ca = authority.certificate
+    with contextlib.closing(Pair(*(host.start() for host in hosts))) as made:
+        yield made
+    for host in hosts:
+        host.stop()
+
+
+def write_layouts(pair, bucket, noise, mode):
+    for size in (0, 100, 10 * KIB, MIB):
+        pair.s3.put_object(Bucket=bucket, Key=f"a/{size}", Body=noise[:size], **OPTIONS[mode])
+    options = {} if mode == "c" else OPTIONS[mode]
+    upload_parts(pair.s3, bucket, "a/parts", {1: noise[: 5 * MIB], 7: b"end"}, key_of(mode), **options)
+
+
+@pytest.mark.parametrize("mode", ["none", "kms", *(pytest.param(mode, marks=pytest.mark.full) for mode in ("s3", "c"))])
+def test_renames_and_appends_send_only_the_new_bytes(pair, noise, mode):
+    bucket = pair.new_bucket()
+    write_layouts(pair, bucket, noise, mode)
+    with pair.sending(bucket, 0):
+        assert WebHdfs(pair.primary).call("RENAME", f"/{bucket}/a", destination=f"/{bucket}/b").outcome is True
+    with pair.sending(bucket, 20 * stored(1000, mode)):
+        for count in range(20):
+            pair.append(bucket, f"b/{MIB}", noise[count : count + 1000], mode)
+    with pair.sending(bucket, 3 * stored(4, mode)), pair.paused(bucket):
+        for source, key in (("b/parts", "c"), ("c", "d"), ("d", "b/parts")):
+            rename(pair.s3, bucket, source, key)
+            pair.append(bucket, key, b"more", mode)
+    pair.assert_same(bucket, mode)
+
+
+def test_a_base_that_was_replaced_is_not_used(pair, noise):
+    bucket = pair.new_bucket()
+    for key in ("log", "old"):
+        pair.s3.put_object(Bucket=bucket, Key=key, Body=noise[:MIB])
+    with pair.sending(bucket, 2 * MIB + 4), pair.paused(bucket):
+        for key in ("log", "old"):
+            pair.s3.put_object(Bucket=bucket, Key=key, Body=noise[1 : MIB + 1])
+        pair.append(bucket, "log", b"more")
+        rename(pair.s3, bucket, "old", "new")
+    pair.assert_same(bucket)
+
+
+@pytest.mark.full
+@pytest.mark.parametrize("flags", [[], ["--encrypt-by-default"]], ids=["plain", "encrypting"])
+def test_a_rename_between_key_ranges_sends_no_data(new_cluster, noise, flags):
+    clusters = [new_cluster(3, 1, ["--reactors", "1", *more]).start() for more in (LISTENER, flags)]
+    with contextlib.closing(Pair(*(cluster.hosts[0] for cluster in clusters))) as pair:
+        bucket = pair.new_bucket()
+        for host in (pair.primary, pair.standby):
+            settle(host, 1)
+            admin(host, "ranges", "split", f"{bucket}/m")
+            settle(host, 2)
+        write_layouts(pair, bucket, noise, "none")
+        await_drained(pair.primary, bucket)
+        before = pair.line.carried
+        assert WebHdfs(pair.primary).call("RENAME", f"/{bucket}/a", destination=f"/{bucket}/z").outcome is True
+        await_drained(pair.primary, bucket)
+        with pair.paused(bucket):
+            rename(pair.s3, bucket, f"z/{MIB}", "b")
+            for key in ("b", "z/parts"):
+                pair.append(bucket, key, b"more")
+        await_drained(pair.primary, bucket)
+        assert pair.line.carried - before < MIB / 2
+        assert contents(pair.standby, bucket) == contents(pair.primary, bucket)
+
+
+@pytest.mark.full
+@pytest.mark.parametrize("loser", [0, 1], ids=["primary", "standby"])
+def test_lost_data_returns_after_a_rename_or_an_append(new_server, noise, loser):
+    hosts = [new_server().start() for _ in range(2)]
+    with contextlib.closing(Pair(*hosts)) as pair:
+        bucket = pair.new_bucket()
+        test_site.fill(pair.primary, bucket, log=noise[:MIB], old=noise[1:MIB])
+        await_drained(pair.primary, bucket)
+        for host in hosts:
+            host.stop()
+        shutil.rmtree(hosts[loser].directories[0] / "segments")
+        pair.primary.start()
+        pair.append(bucket, "log", b"more")
+        rename(pair.s3, bucket, "old", "new")
+        pair.standby.start()
+        await_drained(pair.primary, bucket)
+        wait(lambda: all(test_site.up_to(host) and not test_site.problems(host) for host in hosts), *hosts)
+        for host in hosts:
+            assert contents(host, bucket) == {"log": noise[:MIB] + b"more", "new": noise[1:MIB]}
+
+
+def test_only_a_key_that_may_read_the_base_saves_the_data(new_server, noise):
+    source, target = (new_server().start() for _ in range(2))
+    bucket, s3 = new_bucket(source), source.client()
+    with contextlib.closing(Site([target])) as site:
+        user = site.user(
+            allow("ReplicateObject ReplicateDelete"),
+            allow("GetObjectVersion", f"{bucket}/read*"),
+            deny("GetObjectVersion", f"{bucket}/read-denied"),
+        )
+        add(source, bucket, target)
+        replication(source, "set", bucket, "--new-credentials", keys=(user.access_key, user.secret_key))
+        for key, expected in {"read": 0, "read-denied": MIB, "other": MIB}.items():
+            s3.put_object(Bucket=bucket, Key=key, Body=noise[:MIB])
+            await_drained(source, bucket)
+            before = sent_bytes(source)
+            rename(s3, bucket, key, f"read/{key}")
+            await_drained(source, bucket)
+            assert sent_bytes(source) - before == expected, key
+        assert_same(source, bucket, target)

@@ -79,6 +79,7 @@ struct gateway *gateway_new(struct io *io, const struct gateway_options *options
     uint32_t requests_max = gateway->options.requests_max;
     for (unsigned i = 0; i < gateway->reactor_count; i++) {
         semaphore_init(&gateway->reactors[i].slots, requests_max, QUEUE_SHARE * requests_max);
+        list_init(&gateway->reactors[i].replica_bodies);
         gateway->hash_pools[i] = hash_pool_new();
         gateway->lifecycles[i] = lifecycle_cache_new();
     }

@@ -96,17 +96,6 @@ enum s3_error replica_contents_admit(struct io *io, struct replica_contents *con
 
 /* --- the data --- */
 
-enum s3_error replica_read_body(struct io *io, struct context *context, uint8_t *out, size_t bytes)
-{
-    for (size_t done = 0, got = 0; done < bytes; done += got) {
-        TRY(body_transport_error(
-            exchange_read(io, context->exchange, out + done, bytes - done, &got)));
-        if (got == 0)
-            return S3_FAIL(S3_INCOMPLETE_BODY, "the body of a replica has ended early");
-    }
-    return S3_OK;
-}
-
 static enum s3_error append_body(struct io *io, struct replica_contents *contents, uint64_t bytes)
 {
     struct context *context = contents->context;
@@ -115,7 +104,7 @@ static enum s3_error append_body(struct io *io, struct replica_contents *content
         size_t piece_bytes = bytes < most ? (size_t)bytes : most;
         TRY(s3_error_from(intent_keeper_check(contents->keeper), "intent renewal"));
         AUTO(buf) buf = reserved_buf(context, piece_bytes);
-        TRY(replica_read_body(io, context, buf->data, piece_bytes));
+        TRY(replica_body_read(io, contents->body, buf->data, piece_bytes));
         aead_associate(&contents->tag, buf_slice(buf, 0, piece_bytes));
         TRY(object_writer_append(io, contents->writer, buf, 0, piece_bytes));
         bytes -= piece_bytes;
@@ -224,7 +213,7 @@ enum s3_error replica_contents_receive(struct io *io, struct replica_contents *c
         TRY(descriptor->part_count > 0 ? write_parts(io, contents)
                                        : write_run(io, contents, 0, put));
     uint8_t tag[WIRE_TAG_BYTES];
-    TRY(replica_read_body(io, context, tag, sizeof tag));
+    TRY(replica_body_read(io, contents->body, tag, sizeof tag));
     if (!aead_verify(&contents->tag, tag))
         return S3_FAIL_SAY(&context->failure, S3_BAD_DIGEST,
                            "cannot store the replica: its data was altered on the way");

@@ -3,11 +3,12 @@
 #include "intent_keeper.h"
 #include "meta/rename.h"
 #include "object_writer.h"
-#include "wire.h"
+#include "replica_body.h"
 
-/* Set the first two members, and zero the rest. */
+/* Set the first three members, and zero the rest. */
 struct replica_contents {
     struct context *context;
+    struct replica_body *body;
     const struct descriptor *descriptor; /* checked and authorized */
     struct rename_copy copy;             /* borrows from the following */
     struct encryption encryption;
@@ -28,6 +29,3 @@ enum s3_error replica_contents_receive(struct io *io, struct replica_contents *c
 enum s3_error replica_contents_copy_base(struct io *io, struct replica_contents *contents);
 /* Release everything. Unless `is_stored`, the blocks are given up. */
 void replica_contents_end(struct io *io, struct replica_contents *contents, bool is_stored);
-
-/* Read exactly `bytes` of the request's body. */
-enum s3_error replica_read_body(struct io *io, struct context *context, uint8_t *out, size_t bytes);

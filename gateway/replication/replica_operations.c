@@ -99,6 +99,7 @@ enum s3_error op_get_replication_peer(struct io *io, struct context *context)
 
 struct arrival {
     struct context *context;
+    struct replica_body body;
     struct buf *encoded;
     size_t encoded_bytes;
     struct descriptor descriptor;
@@ -131,13 +132,13 @@ static enum s3_error read_signed_bytes(struct io *io, struct arrival *arrival)
         return refuse(context, S3_ACCESS_DENIED,
                       "the request must sign its descriptor with Signature Version 4");
     uint8_t length[WIRE_LENGTH_BYTES];
-    TRY(replica_read_body(io, context, length, sizeof length));
+    TRY(replica_body_read(io, &arrival->body, length, sizeof length));
     uint32_t bytes = load_u32(length);
     if (bytes == 0 || bytes > WIRE_DESCRIPTOR_BYTES_MAX)
         return refuse(context, S3_INVALID_REQUEST, "the length of its descriptor is invalid");
     TRY(context_buf(io, context, bytes, &arrival->encoded));
     arrival->encoded_bytes = bytes;
-    TRY(replica_read_body(io, context, arrival->encoded->data, bytes));
+    TRY(replica_body_read(io, &arrival->body, arrival->encoded->data, bytes));
     uint8_t hash[sizeof payload->sha256];
     sha256_of(buf_slice(arrival->encoded, 0, bytes), hash);
     if (memcmp(hash, payload->sha256, sizeof hash) != 0)
@@ -397,6 +398,7 @@ static enum s3_error receive(struct io *io, struct arrival *arrival)
 {
     TRY(read_descriptor(io, arrival));
     TRY(authorize(io, arrival));
+    replica_body_publish(io, &arrival->body, &arrival->descriptor);
     if (arrival->context->bucket.is_read_only && !arrival->descriptor.is_from_site)
         return explain_verdict(arrival->context, ERR_FENCED);
     TRY(compare_access(io, arrival));
@@ -430,11 +432,15 @@ enum s3_error op_replicate_object(struct io *io, struct context *context)
 {
     TRY(context_bucket(io, context));
     TRY(context_require_feature(io, context, FEATURE_REPLICATION, FEATURE_TEXT));
-    AUTO_VALUE(arrival) arrival = {.context = context, .acl = {.max = META_ACL_BYTES_MAX}};
-    arrival.contents =
-        (struct replica_contents){.context = context, .descriptor = &arrival.descriptor};
+    if (s3_request_query(context->request, WIRE_RESUME_PARAMETER).bytes > 0)
+        return replica_body_continue(io, context);
+    AUTO_VALUE(arrival)
+    arrival = {.context = context, .body.context = context, .acl = {.max = META_ACL_BYTES_MAX}};
+    arrival.contents = (struct replica_contents){
+        .context = context, .body = &arrival.body, .descriptor = &arrival.descriptor};
     enum s3_error error = receive(io, &arrival);
     AUTO_STRING result = result_of(&arrival);
+    replica_body_end(io, &arrival.body, error, result);
     replica_contents_end(io, &arrival.contents, arrival.is_stored);
     TRY(error);
     exchange_header_text(context->exchange, WIRE_HEADER, result);

@@ -7,12 +7,20 @@
 #include "context_class.h"
 #include "gateway/replication_identity.h"
 #include "grants.h"
+#include "meta/chunks.h"
 #include "sse_envelope.h"
 #include "version_source.h"
+
+#include <inttypes.h>
 
 /* A server drops the connection rather than read this much of a body that it has refused, and the
  * reason can get lost with it. */
 enum { UNASKED_BYTES_MAX = EXCHANGE_DRAIN_BYTES_MAX / 2 };
+enum {
+    RESUME_PAUSE_MS = 100,
+    RESUME_PAUSE_MS_MAX = 2000,
+    RESUME_MISSES_MAX = 16, /* behind a load balancer, only one host knows the change */
+};
 
 /* --- heartbeats --- */
 
@@ -58,7 +66,7 @@ static enum err probe(struct io *io, struct remote *remote, const struct replica
     return ERR_UNSUPPORTED;
 }
 
-/* --- one request --- */
+/* --- the body of a change --- */
 
 /* What a request is to carry. Its response updates this for the next one. */
 struct demand {
@@ -70,7 +78,8 @@ struct shipment {
     struct send_job *job;
     const struct replication_item *item;
     struct version_source source;
-    struct descriptor descriptor; /* borrows from the source, and from the next four */
+    struct descriptor
+        descriptor; /* borrows from the next four, and from the source until it is rewound */
     struct replication_page *page;
     struct bytes acl;
     char storage_class[STORAGE_CLASS_NAME_BYTES_MAX + 1];
@@ -78,6 +87,10 @@ struct shipment {
 
     struct bytes head; /* the length and the descriptor */
     uint64_t data_bytes;
+    /* Offsets in what follows the head: of the present continuation, and of the first byte that no
+     * request has had. */
+    uint64_t resumed_at, tagged_bytes;
+    bool has_begun;
     struct aead tag;
     uint8_t tag_value[WIRE_TAG_BYTES];
     enum err read_error;
@@ -105,28 +118,45 @@ static void begin_body(void *context, const struct s3_chunk_signing *signing)
         wire_tag_begin(&shipment->tag, signing, true);
 }
 
-static enum err read_data(struct io *io, struct shipment *shipment, uint64_t rest,
+static enum err read_data(struct io *io, struct shipment *shipment, uint64_t offset,
                           struct slice *out_piece)
 {
     size_t most = job_piece_bytes(shipment->job);
+    uint64_t rest = shipment->data_bytes - offset;
     TRY(version_source_read(io, &shipment->source, rest < most ? (size_t)rest : most, out_piece));
-    aead_associate(&shipment->tag, *out_piece);
+    assert(offset <= shipment->tagged_bytes);
+    if (offset + out_piece->bytes > shipment->tagged_bytes) {
+        aead_associate(&shipment->tag, slice_skip(*out_piece, shipment->tagged_bytes - offset));
+        shipment->tagged_bytes = offset + out_piece->bytes;
+    }
     return job_pace(io, shipment->job, out_piece->bytes);
+}
+
+static enum err read_rest(struct io *io, void *context, uint64_t offset, struct slice *out_piece)
+{
+    struct shipment *shipment = context;
+    offset += shipment->resumed_at;
+    if (offset < shipment->data_bytes) {
+        shipment->read_error = read_data(io, shipment, offset, out_piece);
+        return shipment->read_error;
+    }
+    if (shipment->tagged_bytes == shipment->data_bytes) {
+        aead_finish(&shipment->tag, shipment->tag_value);
+        shipment->tagged_bytes += WIRE_TAG_BYTES;
+    }
+    *out_piece =
+        slice_skip(slice_of(shipment->tag_value, WIRE_TAG_BYTES), offset - shipment->data_bytes);
+    return OK;
 }
 
 static enum err read_body(struct io *io, void *context, uint64_t offset, struct slice *out_piece)
 {
     struct shipment *shipment = context;
-    uint64_t data_end = shipment->head.bytes + shipment->data_bytes;
-    if (offset == 0) {
-        *out_piece = bytes_slice(&shipment->head);
-    } else if (offset < data_end) {
-        shipment->read_error = read_data(io, shipment, data_end - offset, out_piece);
-    } else {
-        aead_finish(&shipment->tag, shipment->tag_value);
-        *out_piece = slice_of(shipment->tag_value, sizeof shipment->tag_value);
-    }
-    return shipment->read_error;
+    if (offset > 0)
+        return read_rest(io, shipment, offset - shipment->head.bytes, out_piece);
+    shipment->has_begun = true;
+    *out_piece = bytes_slice(&shipment->head);
+    return OK;
 }
 
 /* Whether the result is `word` and a number. */
@@ -135,6 +165,113 @@ static bool parse_result(struct slice result, const char *word, uint64_t max, ui
     return slice_equal_text(slice_take_field(&result, ' '), word) &&
            text_parse_u64(result, max, out_number) == OK;
 }
+
+/* --- continuations --- */
+
+/* Have the source go on at this offset of the data. Chunks are read from their start. */
+static enum err rewind_source(struct io *io, struct shipment *shipment, uint64_t offset)
+{
+    const struct descriptor *descriptor = &shipment->descriptor;
+    struct version_source *source = &shipment->source;
+    struct slice envelope = source->object->encryption;
+    uint64_t from = 0;
+    for (uint32_t i = 0;; i++) {
+        uint64_t bytes = descriptor_run(descriptor, i).bytes;
+        uint64_t sent = i < descriptor->omitted_runs ? 0 : chunks_bytes_of(bytes, envelope);
+        if (offset < sent)
+            break;
+        offset -= sent;
+        from += bytes;
+    }
+    from += offset / CHUNK_BYTES * (envelope.bytes > 0 ? CHUNK_PLAIN_BYTES : CHUNK_BYTES);
+    TRY(version_source_reopen(io, source, shipment->item));
+    TRY(version_source_select(
+        io, source, NULL,
+        (struct range){.offset = from, .bytes = descriptor->version.bytes - from}));
+    struct slice piece;
+    for (size_t rest = offset % CHUNK_BYTES; rest > 0; rest -= piece.bytes)
+        TRY(version_source_read(io, source, rest, &piece));
+    return OK;
+}
+
+/* The tag of the first request covers the body. */
+static void begin_rest(void *context, const struct s3_chunk_signing *signing)
+{
+    (void)context, (void)signing;
+}
+
+/* Without data, it only asks for the offset. */
+static enum err send_continuation(struct io *io, struct shipment *shipment, bool with_data)
+{
+    struct send_job *job = shipment->job;
+    if (with_data && shipment->resumed_at < shipment->data_bytes)
+        shipment->read_error = rewind_source(io, shipment, shipment->resumed_at);
+    TRY(shipment->read_error);
+    AUTO_STRING key = slice_to_text(shipment->item->key);
+    AUTO_STRING query =
+        mem_format(WIRE_RESUME_PARAMETER "=%" PRIu64 "-%" PRIu64 "&" WIRE_SUBRESOURCE "=",
+                   descriptor_id(&shipment->descriptor), shipment->resumed_at);
+    struct remote_stream stream = {.bytes =
+                                       shipment->data_bytes + WIRE_TAG_BYTES - shipment->resumed_at,
+                                   .read = read_rest,
+                                   .context = shipment,
+                                   .payload_hash = "UNSIGNED-PAYLOAD",
+                                   .begin = begin_rest};
+    return remote_call(io, job->remote,
+                       &(struct remote_request){.method = "PUT",
+                                                .bucket = job->target->bucket,
+                                                .key = key,
+                                                .query = query,
+                                                .stream = with_data ? &stream : NULL});
+}
+
+/* A response without a code comes from a proxy. */
+static bool is_interrupted(const struct shipment *shipment)
+{
+    const struct remote *remote = shipment->job->remote;
+    return shipment->read_error == OK &&
+           (remote->status == 0 || (remote->status >= 500 && remote->code[0] == '\0'));
+}
+
+/* Continue an interrupted change until the target gives its result. *out_err is then that of the
+ * last remote_call. False: the change has to begin again. */
+static bool resume(struct io *io, struct shipment *shipment, enum err *out_err)
+{
+    uint64_t begun_ns = io_now_ns(io), progress_ns = begun_ns;
+    bool with_data = false, has_advanced = false;
+    for (unsigned misses = 0, waits = 1; misses < RESUME_MISSES_MAX;) {
+        uint64_t pause_ms = (uint64_t)waits * RESUME_PAUSE_MS;
+        if (io_now_ns(io) - progress_ns > WIRE_RESUME_MS * IO_NS_PER_MS ||
+            io_now_ns(io) - begun_ns > REPLICATION_WINDOW_MS * IO_NS_PER_MS ||
+            io_sleep_ms(io, pause_ms < RESUME_PAUSE_MS_MAX ? pause_ms : RESUME_PAUSE_MS_MAX) != OK)
+            break;
+        *out_err = send_continuation(io, shipment, with_data);
+        struct slice result =
+            *out_err == OK ? remote_header(shipment->job->remote, WIRE_HEADER) : SLICE_LITERAL("");
+        bool is_busy = slice_equal_text(result, WIRE_BUSY);
+        uint64_t offset = 0;
+        if (is_busy || (with_data && has_advanced))
+            progress_ns = io_now_ns(io);
+        if (is_busy || is_interrupted(shipment)) {
+            with_data = false;
+            waits++;
+        } else if (slice_equal_text(result, WIRE_UNKNOWN)) {
+            misses++;
+            waits = 0;
+        } else if (parse_result(result, WIRE_AT, shipment->tagged_bytes, &offset)) {
+            has_advanced = offset > shipment->resumed_at;
+            shipment->resumed_at = offset;
+            with_data = true;
+            misses = 0;
+            waits = !has_advanced;
+        } else {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* --- a change --- */
 
 static enum err take_response(struct shipment *shipment)
 {
@@ -198,6 +335,13 @@ static enum err transmit(struct io *io, struct shipment *shipment)
                         .query = WIRE_SUBRESOURCE "=",
                         .headers = slice_of_text(is_received ? WIRE_RECEIVED_HEADER ": 1\r\n" : ""),
                         .stream = &stream});
+    if (shipment->has_begun && is_interrupted(shipment) && descriptor_is_resumable(descriptor)) {
+        struct explanation cause = explanation_of_remote(job->remote, job->target);
+        if (!resume(io, shipment, &err)) {
+            job->error = cause;
+            return ERR_IO;
+        }
+    }
     if (shipment->read_error != OK)
         return job_explain_source(job, shipment->item, shipment->read_error);
     if (err == ERR_PRECONDITION)

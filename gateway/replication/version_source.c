@@ -22,6 +22,22 @@ enum err version_source_open(struct io *io, struct version_source *source, struc
                                       &source->object));
 }
 
+enum err version_source_reopen(struct io *io, struct version_source *source,
+                               const struct replication_item *item)
+{
+    struct context *context = source->context;
+    AUTO(object) former = TAKE(source->object);
+    version_source_close(io, source);
+    *source = (struct version_source){0};
+    TRY(version_source_open(io, source, context, former->bucket_id, item));
+    const struct object *object = source->object;
+    bool is_same = object->stamp == former->stamp && object_serial(object) == object_serial(former);
+    bool has_grown = former->layout == LAYOUT_PARTS && object->manifest == former->manifest &&
+                     block_id_equal(object->write_id, former->write_id) &&
+                     object->bytes >= former->bytes; /* I202 */
+    return is_same || has_grown ? OK : ERR_BUSY;
+}
+
 void version_source_release(struct io *io, struct version_source *source)
 {
     if (source->is_guarded)

@@ -29,6 +29,10 @@ enum err version_source_open(struct io *io, struct version_source *source, struc
 /* Once: choose the bytes, as for object_reader_open. ERR_NOT_FOUND: the version is gone. */
 enum err version_source_select(struct io *io, struct version_source *source,
                                const struct encryption *encryption, struct range range);
+/* Look it up again for another selection, which replaces `object`. ERR_BUSY: it may have other
+ * stored bytes now, apart from appended ones. */
+enum err version_source_reopen(struct io *io, struct version_source *source,
+                               const struct replication_item *item);
 /* None of its bytes will be read. */
 void version_source_release(struct io *io, struct version_source *source);
 /* The next 1 to `bytes_max` bytes, which are valid until the next call. Some must be left. */

@@ -173,6 +173,17 @@ uint64_t descriptor_data_bytes(const struct descriptor *descriptor)
     return sum;
 }
 
+bool descriptor_is_resumable(const struct descriptor *descriptor)
+{
+    return descriptor->is_version_2 && descriptor->has_data &&
+           descriptor->version.bytes >= WIRE_RESUMABLE_BYTES_MIN;
+}
+
+uint64_t descriptor_id(const struct descriptor *descriptor)
+{
+    return load_u64(descriptor->nonce);
+}
+
 enum err wire_rename_grantee(struct slice acl, struct slice from, struct slice to,
                              struct bytes *out)
 {

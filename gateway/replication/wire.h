@@ -1,8 +1,9 @@
 /* The protocol between two Shale clusters, as pure functions
  * (docs/internals/formats.md#the-replication-protocol).
  *
- *     heartbeat   GET /BUCKET?shale-replication
- *     change      PUT /BUCKET/KEY?shale-replication     length u32 | descriptor | data | tag
+ *     heartbeat     GET /BUCKET?shale-replication
+ *     change        PUT /BUCKET/KEY?shale-replication     length u32 | descriptor | data | tag
+ *     continuation  PUT /BUCKET/KEY?resume=ID-OFFSET&shale-replication     the rest of data and tag
  *
  * The payload hash of a change is that of its descriptor, so the signature covers it. The tag is a
  * GMAC of the data, under a key that only the holders of the secret key can derive. */
@@ -14,12 +15,17 @@
 
 #define WIRE_SUBRESOURCE "shale-replication"
 #define WIRE_CLASS_PARAMETER "storage-class"
+#define WIRE_RESUME_PARAMETER "resume"
 /* In responses: the heartbeat, or one of the results of a change. */
 #define WIRE_HEADER "x-shale-replication"
 #define WIRE_APPLIED "applied"
 #define WIRE_NEEDS_DATA "needs-data"
 #define WIRE_HAS "has"     /* followed by a number: a base has so many of the runs */
 #define WIRE_LATER "later" /* the access settings of the two sites differ */
+/* Further results of a continuation. */
+#define WIRE_AT "at" /* followed by the offset at which the change waits */
+#define WIRE_BUSY "busy"
+#define WIRE_UNKNOWN "unknown"
 /* In a request: the deletion or delete marker came to its sender from another site. */
 #define WIRE_RECEIVED_HEADER "x-amz-shale-received"
 /* In the message of a refusal. Senders recognize it, so it must not change. */
@@ -32,6 +38,8 @@ enum {
     WIRE_TAG_BYTES = AEAD_TAG_BYTES,
     WIRE_DESCRIPTOR_BYTES_MAX = (64 << 10) + 100 * META_PARTS_MAX,
     WIRE_HEARTBEAT_BYTES_MAX = 128,
+    WIRE_RESUMABLE_BYTES_MIN = 256 << 10,
+    WIRE_RESUME_MS = 60000, /* an interrupted change waits so long for its next byte */
 };
 
 /* --- heartbeats --- */
@@ -95,6 +103,9 @@ enum s3_error descriptor_check(const struct descriptor *descriptor, uint64_t now
                                struct s3_failure *failure);
 /* The length of the data of a checked descriptor: the stored bytes of the runs that it sends. */
 uint64_t descriptor_data_bytes(const struct descriptor *descriptor);
+/* Whether continuations can complete its change, and what they call it. */
+bool descriptor_is_resumable(const struct descriptor *descriptor);
+uint64_t descriptor_id(const struct descriptor *descriptor);
 
 /* Replace the id `from` by `to` in an encoded ACL, and append the result. ERR_CORRUPT. */
 enum err wire_rename_grantee(struct slice acl, struct slice from, struct slice to,

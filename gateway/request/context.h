@@ -32,6 +32,7 @@ struct web_identity;
 struct gateway_reactor {
     _Atomic uint32_t active; /* those that wait for a slot, too */
     struct semaphore slots;
+    struct list replica_bodies; /* replica_body.h */
 };
 
 /* A CREATE of WebHDFS that the metadata does not show yet (webhdfs_open_file.c). */

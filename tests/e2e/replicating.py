@@ -226,17 +226,21 @@ def gmac(key, data):
     return subprocess.run(command, input=data, capture_output=True, check=True).stdout
 
 
+def signed_change(connection, bucket, key, encoded, data, signer):
+    """The head and the body of the request."""
+    body = struct.pack("<I", len(encoded)) + encoded + data
+    head, headers = connection.signed_head(
+        *("PUT", encode_path(bucket, key), SUBRESOURCE, {"content-length": str(len(body) + 16)}),
+        payload=hashlib.sha256(encoded).hexdigest(),
+        signer=signer,
+    )
+    label = b"shale-replication-data\0" + bytes.fromhex(headers["authorization"][-64:])
+    return head, body + gmac(hmac.digest(signer._key(headers["x-amz-date"][:8]), label, "sha256"), data)
+
+
 def send_change(host, bucket, key, encoded, data, signer=None, alter=lambda body: body):
     """`alter` changes the body after it has been signed."""
-    signer = signer or host.signer
-    body = struct.pack("<I", len(encoded)) + encoded + data
     with Connection(host) as connection:
-        head, headers = connection.signed_head(
-            *("PUT", encode_path(bucket, key), SUBRESOURCE, {"content-length": str(len(body) + 16)}),
-            payload=hashlib.sha256(encoded).hexdigest(),
-            signer=signer,
-        )
-        label = b"shale-replication-data\0" + bytes.fromhex(headers["authorization"][-64:])
-        tag = gmac(hmac.digest(signer._key(headers["x-amz-date"][:8]), label, "sha256"), data)
-        connection.send(head + alter(body + tag))
+        head, body = signed_change(connection, bucket, key, encoded, data, signer or host.signer)
+        connection.send(head + alter(body))
         return connection.read_answer("PUT")

@@ -7,7 +7,20 @@ import pytest
 import test_site
 from access_site import Site, allow, deny
 from certificates import Authority
-from replicating import add, admin, assert_same, await_drained, links, new_bucket, replication, upload_parts
+from replicating import (
+    SUBRESOURCE,
+    add,
+    admin,
+    assert_same,
+    await_drained,
+    descriptor,
+    heartbeat,
+    links,
+    new_bucket,
+    replication,
+    signed_change,
+    upload_parts,
+)
 from server import Server
 from slow_line import SlowLine
 from test_encryption import MODES, key_of
@@ -15,6 +28,7 @@ from test_range_recovery import settle
 from test_rename import rename
 from test_site import contents, wait
 from webhdfs import LISTENER, WebHdfs
+from wire import Connection, Signer, request
 
 KIB, MIB = 1 << 10, 1 << 20
 OPTIONS = {name: MODES[name] for name in ("none", "s3", "c")} | {"kms": {"ServerSideEncryption": "aws:kms"}}
@@ -111,6 +125,68 @@ def test_renames_and_appends_send_only_the_new_bytes(pair, noise, mode):
     pair.assert_same(bucket, mode)
 
 
+@pytest.mark.parametrize("mode", ["none", "kms"])
+def test_an_interrupted_transfer_continues(pair, noise, mode):
+    bucket = pair.new_bucket()
+    carried, drops = pair.line.carried, pair.line.drops
+    pair.line.drop_every_bytes, pair.line.bytes_per_second = 2_000_000, 8 * MIB
+    try:
+        upload_parts(pair.s3, bucket, "key", {1: noise[: 5 * MIB], 2: noise[1 : 3 * MIB]}, **OPTIONS[mode])
+        await_drained(pair.primary, bucket)
+        pair.append(bucket, "key", noise[2 : 3 * MIB])
+        pair.assert_same(bucket)
+    finally:
+        pair.line.drop_every_bytes = pair.line.bytes_per_second = 0
+    assert pair.line.drops - drops >= 5
+    assert pair.line.carried - carried < 1.3 * 11 * MIB
+
+
+@pytest.mark.full
+def test_a_version_that_is_replaced_during_an_interrupted_transfer_is_not_mixed(new_server, noise):
+    with contextlib.closing(Pair(new_server().start(), new_server().start())) as pair:
+        bucket = pair.new_bucket()
+        pair.line.bytes_per_second = MIB
+        pair.s3.put_object(Bucket=bucket, Key="key", Body=noise[: 4 * MIB])
+        wait(lambda: pair.line.carried > MIB)
+        pair.s3.put_object(Bucket=bucket, Key="key", Body=noise[1 : 4 * MIB + 1])
+        pair.line.drop()
+        pair.assert_same(bucket)
+        assert "altered" not in pair.primary.log()
+        pair.standby.stop()  # while the first transfer still waits
+
+
+def test_a_continuation_needs_the_key_and_the_data_of_its_change(server, s3, bucket, noise):
+    s3.put_bucket_versioning(Bucket=bucket, VersioningConfiguration={"Status": "Enabled"})
+    data = noise[:MIB]
+
+    def go_on(offset, body=b"", **more):
+        query = [("resume", f"0-{offset}"), *SUBRESOURCE]
+        answer = request(server, "PUT", bucket, "key", query=query, body=body, **more)
+        return answer.code or answer.headers["x-shale-replication"]
+
+    def interrupt():
+        """Returns the offset at which the change waits, and the rest of its body."""
+        encoded = descriptor(heartbeat(server, bucket)[2], data, format=b"\2", nonce=bytes(16), parts=bytes(3))
+        with Connection(server) as connection:
+            head, body = signed_change(connection, bucket, "key", encoded, data, server.signer)
+            connection.send(head + body[:100_000])
+            wait(lambda: go_on(0) == "busy")
+        wait(lambda: go_on(0).startswith("at "))
+        offset = int(go_on(0).split()[1])
+        return offset, body[4 + len(encoded) + offset :]
+
+    assert (go_on(0), go_on("x")) == ("unknown", "InvalidRequest")
+    offset, rest = interrupt()
+    with contextlib.closing(Site([server])) as site:
+        user = site.user(allow("ReplicateObject"))
+        assert go_on(offset, signer=Signer(user.access_key, user.secret_key)) == "unknown"
+    assert go_on(offset + 1, rest[1:100]) == f"at {offset}"
+    assert go_on(offset, bytes([rest[0] ^ 1]) + rest[1:]) == "BadDigest"
+    assert contents(server, bucket) == {}
+    assert go_on(*interrupt()) == "applied"
+    assert contents(server, bucket) == {"key": data}
+
+
 def test_a_base_that_was_replaced_is_not_used(pair, noise):
     bucket = pair.new_bucket()
     for key in ("log", "old"):
@@ -163,7 +239,7 @@ def test_lost_data_returns_after_a_rename_or_an_append(new_server, noise, loser)
         rename(pair.s3, bucket, "old", "new")
         pair.standby.start()
         await_drained(pair.primary, bucket)
-        wait(lambda: all(test_site.up_to(host) and not test_site.problems(host) for host in hosts), *hosts)
+        wait(lambda: all(test_site.up_to(host) and not test_site.status_of(host)["problems"] for host in hosts), *hosts)
         for host in hosts:
             assert contents(host, bucket) == {"log": noise[:MIB] + b"more", "new": noise[1:MIB]}
 

@@ -187,7 +187,7 @@ static bool mistreat(struct run *run, struct message *message)
         message->cut_at =
             message->body.bytes > 0 ? run_draw(run, (unsigned)message->body.bytes) : SIZE_MAX;
         run->totals[TOTAL_CUT_BODIES] += message->body.bytes > 0;
-        return false;
+        return message->body.bytes > 0; /* the sender notices, while the target may wait for more */
     case 1:
         return true;
     case 2:

@@ -10,6 +10,12 @@ enum {
     BACKOFF_MS_MIN = 250,
     METADATA_TIMEOUT_MS = 5000,
     LINK_SENDS_MAX = 32,
+    USUAL_SENDS_MAX = 64, /* of small items, to one endpoint */
+    WINDOW_BYTES = 4 << 20,
+    /* Of the host's body memory. A connection needs about a tenth of this, and each has its own copy
+     * of the system's authorities. */
+    BUDGET_PER_SEND = 2 << 20,
+    BUDGET_PER_SEND_WITH_AUTHORITIES = 8 << 20,
     LINK_LARGE_SENDS_MAX = 8,
     RESERVED_LARGE_SENDS = 8, /* of an endpoint, for links that have none */
     HOST_SENDS_MAX = 256,     /* beyond this, a link has one send of each size */
@@ -90,23 +96,39 @@ bool active_link_configure(struct active_link *link, const struct replication_li
 
 /* --- connections --- */
 
+/* A connection carries one version per round trip, so tiny ones need many to fill a long line.
+ * They count separately, so that they take nothing from other links, and grow with the confirmations, as in the slow start of TCP. */
+bool active_link_may_widen(const struct active_link *link)
+{
+    const struct endpoint *endpoint = link->endpoint;
+    size_t budget = endpoint->https && endpoint->trust == NULL ? BUDGET_PER_SEND_WITH_AUTHORITIES
+                                                               : BUDGET_PER_SEND;
+    return link->target.kind == REPLICATION_TO_SHALE && link->pace.bytes_per_second == 0 &&
+           link->wide_sends < link->confirmed && link->running_small_bytes < WINDOW_BYTES &&
+           link->running[false] * endpoint->turn_count < ENDPOINT_SENDS_MAX &&
+           endpoint->wide_sends < ENDPOINT_SENDS_MAX - USUAL_SENDS_MAX &&
+           endpoint->replicator->wide_sends <
+               endpoint->replicator->gateway->options.body_budget_bytes / budget;
+}
+
 bool active_link_may_send(const struct active_link *link, bool is_large)
 {
     const struct endpoint *endpoint = link->endpoint;
-    uint32_t running = link->running[is_large];
-    if (endpoint->sends[is_large] >= (is_large ? ENDPOINT_LARGE_SENDS_MAX : ENDPOINT_SENDS_MAX))
+    uint32_t running = link->running[is_large] - (is_large ? 0 : link->wide_sends);
+    if (is_large ? endpoint->sends[true] >= ENDPOINT_LARGE_SENDS_MAX
+                 : endpoint->sends[false] - endpoint->wide_sends >= USUAL_SENDS_MAX)
         return false;
     if (running == 0)
         return true;
     uint64_t rate = link->pace.bytes_per_second;
-    if (endpoint->replicator->send_count >= HOST_SENDS_MAX ||
+    if (endpoint->replicator->send_count - endpoint->replicator->wide_sends >= HOST_SENDS_MAX ||
         (rate != 0 && running >= rate / SEND_RATE_MIN))
         return false;
     if (is_large)
         return running < LINK_LARGE_SENDS_MAX &&
                endpoint->sends[true] < ENDPOINT_LARGE_SENDS_MAX - RESERVED_LARGE_SENDS;
     /* The queues that have a turn share the endpoint. */
-    return running < LINK_SENDS_MAX && running * endpoint->turn_count < ENDPOINT_SENDS_MAX;
+    return running < LINK_SENDS_MAX && running * endpoint->turn_count < USUAL_SENDS_MAX;
 }
 
 /* --- heartbeats --- */
@@ -120,6 +142,7 @@ static uint64_t heartbeat_ms(const struct active_link *link)
 void active_link_doubt(struct io *io, struct active_link *link)
 {
     link->is_usable = false;
+    link->confirmed = 0;
     link->probe_ns = earlier_ns(link->probe_ns, io_now_ns(io) + BACKOFF_MS_MIN * IO_NS_PER_MS);
 }
 
@@ -246,6 +269,8 @@ bool active_link_probe(struct io *io, struct active_link *link)
 {
     bool was_down = link->endpoint->error.text[0] != '\0';
     link->is_probing = true;
+    if (list_empty(&link->sends))
+        link->confirmed = 0;
     if (find_origin(io, link) != OK) {
         link->probe_ns = backoff_next_ns(io, &link->backoff_ms, BACKOFF_MS_MIN, heartbeat_ms(link));
     } else {

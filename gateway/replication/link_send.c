@@ -162,6 +162,7 @@ static void take_outcome(struct io *io, struct link_send *send, const struct sen
     } else if (job->sent_versions > 0) {
         queue->error = (struct explanation){0};
         queue->backoff_ms = 0;
+        queue->link->confirmed += !item_is_large(&send->item);
     }
     send->results = job->results;
     send->result_count = job->result_count;
@@ -172,13 +173,23 @@ static void take_outcome(struct io *io, struct link_send *send, const struct sen
         link_send_free(send);
 }
 
-static void count_send(struct link_queue *queue, bool is_large, uint32_t change)
+static void count_send(const struct link_send *send, uint32_t change)
 {
+    struct link_queue *queue = send->queue;
+    const struct replication_item *item = &send->item;
+    bool is_large = item_is_large(item);
     struct active_link *link = queue->link;
     queue->running_count += change;
     link->running[is_large] += change;
+    if (!is_large)
+        link->running_small_bytes += change == 1 ? item->bytes : -item->bytes;
     link->endpoint->sends[is_large] += change;
     link->endpoint->replicator->send_count += change;
+    if (!send->is_wide)
+        return;
+    link->wide_sends += change;
+    link->endpoint->wide_sends += change;
+    link->endpoint->replicator->wide_sends += change;
 }
 
 static void run_send(struct io *io, void *argument)
@@ -206,14 +217,15 @@ static void run_send(struct io *io, void *argument)
                            .pace = &link->pace};
     send->fiber = io_self(io);
     list_push_back(&link->sends, &send->node);
-    count_send(queue, is_large, 1);
+    send->is_wide = !is_large && !active_link_may_send(link, false);
+    count_send(send, 1);
     enum err err = run_job(io, send, &job);
     context_end_request(io, &context);
     send->fiber = NULL;
     /* If other links wait for a large send, this one has no head start on them. */
     if (is_large && endpoint->sends[true] < ENDPOINT_LARGE_SENDS_MAX)
         queue->scans[SCAN_LARGE].blocked_ns = queue->scans[SCAN_FAILED].blocked_ns = 0;
-    count_send(queue, is_large, -1U);
+    count_send(send, -1U);
     take_outcome(io, send, &job, err);
     signal_wake_all(io, &endpoint->send_ended);
     link_queue_schedule(io, queue);

@@ -103,7 +103,7 @@ static bool await_connection(struct io *io, struct page_run *run, bool is_large)
 {
     struct active_link *link = run->queue->link;
     while (may_go_on(io, run->queue)) {
-        if (active_link_may_send(link, is_large))
+        if (active_link_may_send(link, is_large) || (!is_large && active_link_may_widen(link)))
             return true;
         if (is_large || signal_wait(io, &link->endpoint->send_ended, run->until_ns) != OK) {
             if (is_large)

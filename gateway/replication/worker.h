@@ -19,7 +19,7 @@
 enum {
     LARGE_BYTES_MIN = 1 << 20, /* such items have connections of their own */
     ENDPOINT_TURNS_MAX = 8,
-    ENDPOINT_SENDS_MAX = 64, /* of small items */
+    ENDPOINT_SENDS_MAX = 256, /* of small items, with the wide ones */
     ENDPOINT_LARGE_SENDS_MAX = 24,
     ENDPOINT_CONNECTIONS_MAX = ENDPOINT_TURNS_MAX + ENDPOINT_SENDS_MAX + ENDPOINT_LARGE_SENDS_MAX,
 };
@@ -29,7 +29,7 @@ struct replicator {
     struct bucket_names *names;
     struct lane *lane; /* for TLS; NULL until there is an endpoint */
     struct list endpoints, links;
-    uint32_t send_count;
+    uint32_t send_count, wide_sends;
     struct replication_totals totals; /* only the counters */
 };
 
@@ -70,6 +70,7 @@ struct endpoint {
     } idle[ENDPOINT_CONNECTIONS_MAX]; /* oldest first */
     uint32_t idle_count;
     uint32_t sends[2]; /* small and large ones */
+    uint32_t wide_sends;
     struct signal send_ended;
     struct list waiting; /* queues that are due */
     uint32_t turn_count;
@@ -104,6 +105,9 @@ struct active_link {
     struct list queues;
     struct list sends;   /* until they are reported */
     uint32_t running[2]; /* small and large ones */
+    uint32_t wide_sends;
+    uint64_t confirmed; /* small sends, since the link has failed or was idle at a heartbeat */
+    uint64_t running_small_bytes;
 
     struct replication_peer origin, peer;
     uint32_t peer_version;
@@ -126,6 +130,8 @@ bool active_link_probe(struct io *io, struct active_link *link);
 /* Send nothing more until a heartbeat has succeeded. */
 void active_link_doubt(struct io *io, struct active_link *link);
 bool active_link_may_send(const struct active_link *link, bool is_large);
+/* Otherwise, whether a small item may have a wide send: one beyond the usual number. */
+bool active_link_may_widen(const struct active_link *link);
 
 /* --- link_queue.c, queue_scan.c and link_send.c --- */
 
@@ -199,6 +205,7 @@ struct link_send {
     struct replication_item item; /* owns its keys and reason */
     uint64_t key_hash;
     bool is_outdated; /* the queue has more of this key, so it must be read again afterwards */
+    bool is_wide;
     bool is_reported;
     struct replication_result *results; /* without their key */
     uint32_t result_count;

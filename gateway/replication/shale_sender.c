@@ -194,13 +194,7 @@ static enum err rewind_source(struct io *io, struct shipment *shipment, uint64_t
     return OK;
 }
 
-/* The tag of the first request covers the body. */
-static void begin_rest(void *context, const struct s3_chunk_signing *signing)
-{
-    (void)context, (void)signing;
-}
-
-/* Without data, it only asks for the offset. */
+/* Without data, it only asks for the offset. The tag of the first request covers the body. */
 static enum err send_continuation(struct io *io, struct shipment *shipment, bool with_data)
 {
     struct send_job *job = shipment->job;
@@ -215,8 +209,7 @@ static enum err send_continuation(struct io *io, struct shipment *shipment, bool
                                        shipment->data_bytes + WIRE_TAG_BYTES - shipment->resumed_at,
                                    .read = read_rest,
                                    .context = shipment,
-                                   .payload_hash = "UNSIGNED-PAYLOAD",
-                                   .begin = begin_rest};
+                                   .payload_hash = "UNSIGNED-PAYLOAD"};
     return remote_call(io, job->remote,
                        &(struct remote_request){.method = "PUT",
                                                 .bucket = job->target->bucket,

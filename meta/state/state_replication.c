@@ -89,6 +89,8 @@ void pending_queue_version(struct pending *pending, struct version_row *row, boo
             continue;
         /* The sender of a received version may have a link to this target too. */
         bool may_exist = is_new ? sender != 0 : mark == NULL || mark->may_exist;
+        link->unsent_deleted += is_new && mark != NULL && mark->bytes > 0 &&
+                                change_has_feature(links->change, FEATURE_ORDERED_DELETIONS);
         pending_mark_version(pending, link, time_of_change(links->change), row, may_exist);
     }
     row->replication.status = pending_status(pending);

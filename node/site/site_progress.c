@@ -20,6 +20,7 @@ static enum err describe_link(struct io *io, struct site_run *run, const struct 
     site_set(item, "incarnation", site_id_json(status.sum.peer.incarnation));
     site_set_number(item, "versions", status.sum.backlog.versions);
     site_set_number(item, "bytes", status.sum.backlog.bytes);
+    site_set_number(item, "unsent_deleted", status.sum.unsent_deleted);
     site_set_number(item, "failed", status.sum.backlog.failed);
     const char *error = status.has_skipped ? "a key range is unavailable" : status.sum.error;
     if (error[0] != '\0' && !status.is_drained)
@@ -91,6 +92,7 @@ static void add_bucket(struct site_run *run, const json_t *item, bool is_valid, 
     progress->is_drained &= is_valid && site_flag(item, "drained");
     progress->is_ahead |= site_flag(item, "ahead");
     progress->buckets++;
+    progress->unsent_deleted += site_number(item, "unsent_deleted");
     progress->backlog.versions += site_number(item, "versions");
     progress->backlog.bytes += site_number(item, "bytes");
     progress->backlog.failed += failed;

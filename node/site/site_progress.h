@@ -9,6 +9,7 @@ struct site_progress {
     bool is_drained;
     bool is_ahead; /* a pending change may be dated in the future */
     uint64_t buckets;
+    uint64_t unsent_deleted; /* as in struct link_report */
     struct replication_backlog backlog;
 };
 

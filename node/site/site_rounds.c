@@ -1,6 +1,8 @@
 /* See site_rounds.h. */
 #include "site_rounds.h"
 
+#include "gateway/pending_writes.h"
+
 #include <string.h>
 
 static void remove_rounds(struct site_rounds *rounds, uint32_t first, uint32_t count)
@@ -27,11 +29,30 @@ void site_rounds_add(struct site_rounds *rounds, struct site_round round)
     rounds->of[rounds->count++] = round;
 }
 
+void site_rounds_extend(struct site_rounds *rounds, uint64_t up_to_ms, uint64_t unsent_deleted, uint64_t peer_now_ms)
+{
+    if (unsent_deleted != rounds->unsent_deleted || rounds->superseded_ms > peer_now_ms)
+        rounds->superseded_ms = peer_now_ms;
+    rounds->unsent_deleted = unsent_deleted;
+    for (uint32_t i = 0; i < rounds->count && rounds->superseded_ms > up_to_ms; i++) {
+        struct site_round *round = &rounds->of[i];
+        if (round->peer_ms <= up_to_ms && round->awaited_ms <= up_to_ms && ++round->extensions < BARRIER_ROUNDS_MAX)
+            round->awaited_ms = rounds->superseded_ms;
+    }
+}
+
+void site_rounds_release(struct site_rounds *rounds)
+{
+    rounds->superseded_ms = 0;
+    for (uint32_t i = 0; i < rounds->count; i++)
+        rounds->of[i].awaited_ms = 0;
+}
+
 struct site_round site_rounds_complete(struct site_rounds *rounds, uint64_t up_to_ms)
 {
     for (uint32_t i = rounds->count; i-- > 0;) {
         struct site_round round = rounds->of[i];
-        if (round.peer_ms <= up_to_ms) {
+        if (round.peer_ms <= up_to_ms && round.awaited_ms <= up_to_ms) {
             remove_rounds(rounds, 0, i + 1);
             return round;
         }

@@ -117,8 +117,14 @@ static enum err copy_settings(struct site_run *run, struct tenure *tenure,
     return site_flags(record).has_old_users ? site_run_apply(run, ON_USERS_COPIED, NULL) : OK;
 }
 
-static void advance_time(struct tenure *tenure, uint64_t up_to_ms)
+static void advance_time(struct site_run *run, struct tenure *tenure, const struct site_view *peer, const struct site_progress *progress)
 {
+    uint64_t up_to_ms = progress->up_to_ms;
+    /* The buckets are read one by one, so data can move to one that was found drained. */
+    if (progress->is_drained && progress->unsent_deleted == tenure->rounds.unsent_deleted)
+        site_rounds_release(&tenure->rounds);
+    site_rounds_extend(&tenure->rounds, up_to_ms, progress->unsent_deleted,
+                       peer->now_ms + (io_now_ns(run->io) - tenure->greeted_ns) / IO_NS_PER_MS);
     struct site_round round = site_rounds_complete(&tenure->rounds, up_to_ms);
     if (round.peer_ms == 0)
         return;
@@ -142,7 +148,7 @@ static enum err follow_primary(struct site_run *run, struct tenure *tenure,
     if (!progress.is_ahead)
         site_rounds_add(
             &tenure->rounds,
-            (struct site_round){tenure->greeted_ns, peer->now_ms - REPLICATION_TOLERANCE_MS});
+            (struct site_round){.begun_ns = tenure->greeted_ns, .peer_ms = peer->now_ms - REPLICATION_TOLERANCE_MS});
     if (!tenure->has_copy)
         return OK;
     tenure->report.lag.copied_version = peer->version;
@@ -150,7 +156,7 @@ static enum err follow_primary(struct site_run *run, struct tenure *tenure,
         tenure->drained = 0;
         return OK;
     }
-    advance_time(tenure, progress.up_to_ms);
+    advance_time(run, tenure, peer, &progress);
     if (progress.is_drained && peer->role == SITE_SWITCHING && peer->is_settled) {
         tenure->drained = peer->switch_id;
         tenure->drained_incarnation = run->own.incarnation;

@@ -103,7 +103,7 @@ struct link_report {
     /* For the order of deletions (I267). */
     uint64_t counter;         /* of the latest item */
     uint64_t oldest_write_ms; /* as `oldest_ms`, without what is at the back or skipped */
-    uint64_t unsent_deleted;  /* counts the versions that were deleted while they were pending */
+    uint64_t unsent_deleted;  /* counts the versions that were deleted or replaced while pending */
     bool is_ahead;            /* a change is dated in the future, and counts as of time 0 */
 };
 

@@ -12,8 +12,8 @@ enum {
     LINK_SENDS_MAX = 32,
     USUAL_SENDS_MAX = 64, /* of small items, to one endpoint */
     WINDOW_BYTES = 4 << 20,
-    /* Of the host's body memory. A connection needs about a tenth of this, and each has its own copy
-     * of the system's authorities. */
+    /* Of the host's body memory. A connection needs about a tenth of this, and each has its own
+     * copy of the system's authorities. */
     BUDGET_PER_SEND = 2 << 20,
     BUDGET_PER_SEND_WITH_AUTHORITIES = 8 << 20,
     LINK_LARGE_SENDS_MAX = 8,
@@ -97,7 +97,8 @@ bool active_link_configure(struct active_link *link, const struct replication_li
 /* --- connections --- */
 
 /* A connection carries one version per round trip, so tiny ones need many to fill a long line.
- * They count separately, so that they take nothing from other links, and grow with the confirmations, as in the slow start of TCP. */
+ * They count separately, so that they take nothing from other links, and grow with the
+ * confirmations, as in the slow start of TCP. */
 bool active_link_may_widen(const struct active_link *link)
 {
     const struct endpoint *endpoint = link->endpoint;

@@ -320,7 +320,8 @@ static enum err insert_on_base(struct receipt *receipt, const struct command_rec
         TRY(copy_contents(change, &copy, &base.row, &row));
     }
     /* An append destroys nothing, and a copy for each would keep a manifest for each. */
-    if (command->has_parts && receipt->own.exists && version_row_serial(&receipt->own.row) == version_row_serial(&base.row))
+    if (command->has_parts && receipt->own.exists &&
+        version_row_serial(&receipt->own.row) == version_row_serial(&base.row))
         change->retains = false;
     if (receipt->own.exists)
         TRY(remove_older_null(receipt));

@@ -75,6 +75,9 @@ admin_route_fn admin_show_site, admin_add_site, admin_switch_site, admin_cancel_
     admin_promote_site, admin_resume_site, admin_remove_site, admin_discard_site_bucket,
     admin_list_site_points, admin_list_site_changes, admin_keep_site_points,
     admin_list_site_unshared;
+struct admin_caller;
+void admin_keep_site_points_as(struct io *io, const struct admin *admin, struct exchange *exchange,
+                               const struct admin_caller *caller);
 /* Whether this site accepts changes of shared settings. Otherwise it has responded. */
 bool admin_check_site_open(struct io *io, const struct admin *admin, struct exchange *exchange);
 

@@ -255,7 +255,7 @@ const struct admin_route ADMIN_ROUTES[] = {
     {GET("/site/changes", admin_list_site_changes), .needs = NEEDS_ALL, .timeout_s = 20,
      TAKES(BUCKET, {TEXT("since")}, {TEXT("after")}, {NUMBER("after_stamp", 1, INT64_MAX)})},
     {POST("/site/keep", admin_keep_site_points), .needs = NEEDS_ALL, .timeout_s = 15,
-     TAKES({NUMBER("seconds", 1, SITE_KEEP_S_MAX), REQUIRED})},
+     .run_as = admin_keep_site_points_as, TAKES({NUMBER("seconds", 1, SITE_KEEP_S_MAX), REQUIRED})},
     {POST("/site/resume", admin_resume_site), .needs = NEEDS_ALL, .timeout_s = 15},
     {POST("/site/remove", admin_remove_site), .needs = NEEDS_ALL, .timeout_s = 15},
     {POST("/site/discard", admin_discard_site_bucket), .needs = NEEDS_ALL, .timeout_s = 15,

@@ -1,10 +1,12 @@
 /* The routes of a pair of sites (node/site/site.h). Each change responds with the status. */
 #include "admin.h"
 
+#include "admin_auth.h"
 #include "admin_json.h"
 #include "admin_request.h"
 #include "base/duration.h"
 #include "base/mem.h"
+#include "gateway/principal.h"
 #include "meta/site_fence.h"
 #include "s3/date.h"
 #include "site.h"
@@ -142,7 +144,8 @@ void admin_list_site_changes(struct io *io, const struct admin *admin, struct ex
         list(io, admin, exchange, "list the changes", site_list_changes, changes);
 }
 
-void admin_keep_site_points(struct io *io, const struct admin *admin, struct exchange *exchange)
+static void keep_points(struct io *io, const struct admin *admin, struct exchange *exchange,
+                        bool is_root)
 {
     AUTO_VALUE(admin_query) query = admin_query_of(exchange);
     AUTO_STRING cause = NULL;
@@ -150,12 +153,24 @@ void admin_keep_site_points(struct io *io, const struct admin *admin, struct exc
     struct site *site = site_of(io, admin, exchange);
     if (site == NULL)
         return;
-    enum err err = site_keep_points(io, site, seconds, &cause);
+    enum err err = site_keep_points(io, site, (struct site_keep){seconds, is_root}, &cause);
     if (err == OK)
         admin_respond_json(io, exchange, 200,
                            json_pack("{s:o}", "keep_seconds", admin_json_number(seconds)));
     else
         respond(io, site, exchange, "set the life of recovery points", err, cause);
+}
+
+void admin_keep_site_points(struct io *io, const struct admin *admin, struct exchange *exchange)
+{
+    keep_points(io, admin, exchange, true);
+}
+
+void admin_keep_site_points_as(struct io *io, const struct admin *admin, struct exchange *exchange,
+                               const struct admin_caller *caller)
+{
+    keep_points(io, admin, exchange,
+                principal_is_root(caller->principal) && !principal_is_limited(caller->principal));
 }
 
 void admin_resume_site(struct io *io, const struct admin *admin, struct exchange *exchange)

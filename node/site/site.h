@@ -85,7 +85,12 @@ enum err site_remove(struct io *io, struct site *site, char **out_cause);
 enum err site_discard(struct io *io, struct site *site, struct slice bucket, char **out_cause);
 
 enum { SITE_KEEP_S_MAX = 30 * 86400 };
-enum err site_keep_points(struct io *io, struct site *site, uint64_t seconds, char **out_cause);
+struct site_keep {
+    uint64_t seconds;
+    bool is_root; /* nobody else may shorten it, because the other site chooses the users */
+};
+enum err site_keep_points(struct io *io, struct site *site, struct site_keep keep,
+                          char **out_cause);
 /* GET /site/points, /site/changes and /site/unshared, which fill the object `response`. */
 struct site_query {
     uint64_t since_ms; /* or 0 */

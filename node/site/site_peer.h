@@ -1,5 +1,6 @@
 /* Requests to the other site. Each is a POST of a JSON object to SITE_PATH and the name of an
- * operation, on the S3 listener, signed with an empty region and the site's key or the root credentials. */
+ * operation, on the S3 listener, signed with an empty region and the site's key or the root
+ * credentials. */
 #pragma once
 #include "gateway/remote.h"
 #include "site_record.h"

@@ -238,21 +238,24 @@ enum err site_list_changes(struct io *io, struct site *site, const struct site_q
 /* --- POST /site/keep --- */
 
 /* An operator with a duty to erase cannot wait until the time of an outage has been made up. */
-static enum err keep_points(struct site_run *run, const void *seconds)
+static enum err keep_points(struct site_run *run, const void *argument)
 {
+    const struct site_keep *keep = argument;
     struct point_settings before;
     TRY(require_points(run));
     TRY(meta_point_settings_find(run->io, run->meta, &before));
+    if (!keep->is_root && keep->seconds * 1000 < points_keep_ms(&before))
+        return site_refuse(run, "only the root credentials can shorten it");
     struct point_settings after = before;
-    after.keep_s = *(const uint64_t *)seconds;
-    after.clock_ms = run->own.now_ms;
+    after.keep_s = keep->seconds;
+    after.clock_ms = keep->is_root ? run->own.now_ms : before.clock_ms;
     after.shortened_ms = 0;
-    if (after.oldest_ms > after.clock_ms) /* the clock has been corrected */
-        after.oldest_ms = after.clock_ms;
+    if (after.oldest_ms > run->own.now_ms) /* the clock has been corrected */
+        after.oldest_ms = run->own.now_ms;
     return meta_point_settings_replace(run->io, run->meta, before, after);
 }
 
-enum err site_keep_points(struct io *io, struct site *site, uint64_t seconds, char **out_cause)
+enum err site_keep_points(struct io *io, struct site *site, struct site_keep keep, char **out_cause)
 {
-    return site_command(io, site, keep_points, &seconds, out_cause);
+    return site_command(io, site, keep_points, &keep, out_cause);
 }

@@ -29,14 +29,16 @@ void site_rounds_add(struct site_rounds *rounds, struct site_round round)
     rounds->of[rounds->count++] = round;
 }
 
-void site_rounds_extend(struct site_rounds *rounds, uint64_t up_to_ms, uint64_t unsent_deleted, uint64_t peer_now_ms)
+void site_rounds_extend(struct site_rounds *rounds, uint64_t up_to_ms, uint64_t unsent_deleted,
+                        uint64_t peer_now_ms)
 {
     if (unsent_deleted != rounds->unsent_deleted || rounds->superseded_ms > peer_now_ms)
         rounds->superseded_ms = peer_now_ms;
     rounds->unsent_deleted = unsent_deleted;
     for (uint32_t i = 0; i < rounds->count && rounds->superseded_ms > up_to_ms; i++) {
         struct site_round *round = &rounds->of[i];
-        if (round->peer_ms <= up_to_ms && round->awaited_ms <= up_to_ms && ++round->extensions < BARRIER_ROUNDS_MAX)
+        if (round->peer_ms <= up_to_ms && round->awaited_ms <= up_to_ms &&
+            ++round->extensions < BARRIER_ROUNDS_MAX)
             round->awaited_ms = rounds->superseded_ms;
     }
 }

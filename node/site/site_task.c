@@ -117,7 +117,8 @@ static enum err copy_settings(struct site_run *run, struct tenure *tenure,
     return site_flags(record).has_old_users ? site_run_apply(run, ON_USERS_COPIED, NULL) : OK;
 }
 
-static void advance_time(struct site_run *run, struct tenure *tenure, const struct site_view *peer, const struct site_progress *progress)
+static void advance_time(struct site_run *run, struct tenure *tenure, const struct site_view *peer,
+                         const struct site_progress *progress)
 {
     uint64_t up_to_ms = progress->up_to_ms;
     /* The buckets are read one by one, so data can move to one that was found drained. */
@@ -146,9 +147,9 @@ static enum err follow_primary(struct site_run *run, struct tenure *tenure,
     TRY(site_progress_of_primary(run, &progress));
     set_backlog(&tenure->report.lag, &progress);
     if (!progress.is_ahead)
-        site_rounds_add(
-            &tenure->rounds,
-            (struct site_round){.begun_ns = tenure->greeted_ns, .peer_ms = peer->now_ms - REPLICATION_TOLERANCE_MS});
+        site_rounds_add(&tenure->rounds,
+                        (struct site_round){.begun_ns = tenure->greeted_ns,
+                                            .peer_ms = peer->now_ms - REPLICATION_TOLERANCE_MS});
     if (!tenure->has_copy)
         return OK;
     tenure->report.lag.copied_version = peer->version;

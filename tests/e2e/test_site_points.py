@@ -8,6 +8,7 @@ import time
 
 import pytest
 from replicating import upload_parts
+from test_admin import ask, basic
 from test_site import PUBLIC, add, admin, client_of, contents, fill, new_key, refusal, status_of, up_to, wait
 
 BODY = os.urandom(300_000)
@@ -96,6 +97,16 @@ def test_a_promotion_to_a_point_undoes_every_kind_of_destruction(two):
         wait(lambda host=host: history(host, "purged") == versions, a, b)
         assert json.loads(host.client().get_bucket_policy(Bucket="photos")["Policy"]) == policy
         assert host.client().get_bucket_lifecycle_configuration(Bucket="plain")["Rules"][0]["Status"] == "Disabled"
+
+
+def test_only_root_shortens_the_life_of_points(new_server):
+    host = new_server().start()
+    key = new_key(host, "boss")
+    admin(host, "user", "set", "boss", "consoleAdmin")
+    remote = {"X_Forwarded_For": "192.0.2.8", "Authorization": basic(key["access_key"], key["secret_key"])}
+    assert ask(host, "POST", "/site/keep?seconds=90000", **remote)[0] == 200
+    assert "only the root" in ask(host, "POST", "/site/keep?seconds=89999", **remote)[1]
+    assert "for 1h" in admin(host, "site", "keep", "1h")
 
 
 @pytest.mark.full

@@ -51,9 +51,9 @@ enum err meta_site_standing(struct io *io, struct meta_client *client,
     TRY(meta_site_fence(io, client, &fence));
     uint64_t root = 0;
     TRY(meta_site_root(io, client, &root));
-    *out_standing =
-        (struct site_standing){.is_standby = fence.primary[0] != '\0',
-                               .defers_versions = !site_fence_may_receive(&fence, root)};
+    *out_standing = (struct site_standing){.is_standby = fence.primary[0] != '\0',
+                                           .defers_versions = !site_fence_may_receive(&fence, root),
+                                           .complete_in = fence.complete_in};
     return OK;
 }
 

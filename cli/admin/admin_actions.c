@@ -542,7 +542,7 @@ const struct action admin_actions[] = {
      .operands = "BUCKET",
      RUN(admin_site_discard),
      .scope = JSON | ACCEPT_LOSS,
-     .help = "On the standby: delete a bucket whose name the primary uses for another one. Needs "
+     .help = "On the standby: delete a bucket, or its versions, that the primary lacks. Needs "
              "--accept-loss."},
 
     {.heading = "Access control commands"},

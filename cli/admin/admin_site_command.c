@@ -262,9 +262,7 @@ int admin_site_remove(struct admin_run *run)
 static int show_discarded(const json_t *site, FILE *out)
 {
     (void)site;
-    fputs("the bucket is discarded; it is deleted once no snapshot, lock or recovery point keeps "
-          "it\n",
-          out);
+    fputs("what the primary lacks is being removed; see `shale admin site status`\n", out);
     return 0;
 }
 

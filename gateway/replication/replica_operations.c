@@ -105,6 +105,7 @@ struct arrival {
     struct descriptor descriptor;
     struct bytes acl; /* with the owner of this bucket */
     bool may_unlock, is_from_standby;
+    uint64_t complete_in; /* as in struct site_fence */
     struct replica_contents contents;
     bool is_stored, is_lost, needs_data, must_wait;
 };
@@ -244,6 +245,7 @@ static enum s3_error compare_access(struct io *io, struct arrival *arrival)
     struct site_standing standing;
     TRY(s3_error_from(meta_site_standing(io, context->gateway->options.meta, &standing), "site"));
     arrival->is_from_standby = !standing.is_standby;
+    arrival->complete_in = standing.complete_in;
     arrival->must_wait = standing.defers_versions || digest != arrival->descriptor.access_digest;
     if (!arrival->must_wait)
         return S3_OK;
@@ -310,6 +312,11 @@ static enum err protect_data(struct io *io, struct arrival *arrival, struct rece
     change->is_void = deletes && arrival->is_from_standby &&
                       level_has(level, FEATURE_SITE_HISTORY) &&
                       s3_request_header(context->request, WIRE_RECEIVED_HEADER).bytes == 0;
+    if (arrival->complete_in != 0 && !change->is_deletion) { /* I288 */
+        uint64_t incarnation = 0;
+        TRY(replication_recoveries_find(io, context->gateway, &incarnation));
+        change->is_void |= incarnation == arrival->complete_in;
+    }
     return !deletes && level_has(level, FEATURE_REPLICA_REPAIR) && may_have_lost_data(context)
                ? find_lost_serial(io, context, change)
                : OK;
@@ -317,12 +324,13 @@ static enum err protect_data(struct io *io, struct arrival *arrival, struct rece
 
 static void log_protection(const struct context *context, const struct received_change *change)
 {
-    if (!change->is_void && change->lost_serial == 0)
+    bool is_undone = change->is_void && (change->is_deletion || change->version.is_marker);
+    if (!is_undone && change->lost_serial == 0)
         return;
     AUTO_VALUE(bytes) key = {.max = 3 * (size_t)META_KEY_BYTES_MAX};
     s3_uri_encode(&key, change->key, true);
     log_warn("replication: %s bucket=%s version=%s key=%.*s",
-             !change->is_void      ? "replaced unreadable data by the copy of another site"
+             !is_undone            ? "replaced unreadable data by the copy of another site"
              : change->is_deletion ? "ignored a deletion by the former primary"
                                    : "ignored a delete marker of the former primary",
              context->bucket.name,

@@ -367,6 +367,8 @@ static enum err receive_version(struct receipt *receipt, const struct command_re
         return OK;
     if (is_buried(receipt)) /* rule 10 */
         return FAIL(ERR_STALE, "the version has been deleted");
+    if (receipt->sent->is_void && !own->exists && !receipt->pending->row.has_tombstone) /* I288 */
+        return FAIL(ERR_STALE, "the version was deleted before the oldest tombstone");
     if (!version->has_id)
         TRY(check_stamp_is_free(receipt));
     *out_is_stored = command->has_contents;

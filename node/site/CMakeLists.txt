@@ -5,7 +5,7 @@ shale_module(node_site
             site_pairing.c site_peer.c site_progress.c site_record.c site_removal.c
             site_history.c site_removal_log.c site_repair.c site_review.c site_role.c site_rounds.c
             site_run.c site_serve.c site_services.c site_settle.c site_status.c site_task.c
-            site_keys.c site_phase.c site_report.c site_schedules.c
+            site_extras.c site_keys.c site_phase.c site_report.c site_schedules.c
             site_points_report.c site_points_task.c site_restore.c site_unshared.c
     USES node_snapshots s3_remote
     EXPORTS gateway meta runtime PkgConfig::JANSSON)

@@ -81,7 +81,7 @@ enum err site_promote(struct io *io, struct site *site, uint64_t point_ms, char 
 enum err site_resume(struct io *io, struct site *site, char **out_cause);
 /* End the pair on this side, without contact. */
 enum err site_remove(struct io *io, struct site *site, char **out_cause);
-/* Give up a bucket of the standby that the primary does not have. */
+/* Give up a bucket of the standby, or those of its versions, that the primary does not have. */
 enum err site_discard(struct io *io, struct site *site, struct slice bucket, char **out_cause);
 
 enum { SITE_KEEP_S_MAX = 30 * 86400 };

@@ -257,6 +257,11 @@ enum err site_serve_adopt(struct site_run *run, const json_t *request, json_t *r
     struct site_link link;
     if (id == 0 || !s3_bucket_name_valid(name))
         return site_refuse(run, "the request is malformed");
+    if (run->own.is_complete) /* I288 */
+        return site_refuse(run,
+                           "only the restored standby has it; save its objects, then run `shale "
+                           "admin site discard %.*s` there",
+                           SLICE_PRINT(name));
     enum err err = meta_bucket_create(run->io, run->meta, name, SLICE_LITERAL(ADOPTED_OWNER),
                                       slice_of_text(site_text(request, "region")), &bucket);
     TRY(err == ERR_EXISTS ? OK : err);

@@ -2,6 +2,8 @@
 #include "site_control.h"
 
 #include "meta/lost_found_bucket.h"
+#include "site_extras.h"
+#include "site_links.h"
 #include "site_points.h"
 #include "site_removal.h"
 #include "site_review.h"
@@ -214,7 +216,7 @@ static enum err discard(struct site_run *run, const void *argument)
     TRY(err);
     TRY(site_link_read(run->io, run, &bucket, &link, NULL));
     if (link.state == LINK_ACTIVE)
-        return site_refuse(run, "it is a copy of the primary's bucket; delete it there");
+        return site_extras_discard(run, &bucket);
     TRY(site_discard_bucket(run, &bucket, link.id));
     return site_run_store(run);
 }

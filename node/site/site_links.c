@@ -114,19 +114,36 @@ static enum err edit(struct io *io, struct site_run *run, const struct bucket *b
 }
 
 /* Not replication_change, whose client has no token. */
-static enum err write_link(struct io *io, struct site_run *run, const struct bucket *bucket,
-                           struct site_link wanted)
+static enum err store_draft(struct io *io, struct site_run *run, const struct bucket *bucket,
+                            struct replication_draft *draft)
 {
-    AUTO(replication_draft) draft = NULL;
     AUTO_VALUE(bytes) value = {.max = META_BUCKET_CONFIG_BYTES_MAX};
-    TRY(replication_draft_load(io, run->meta, bucket->id, &draft));
-    draft->config.site = replication_site(run->site->options.gateway);
-    TRY(edit(io, run, bucket, wanted, draft));
     TRY(replication_draft_encode(draft, &value));
     if (slice_equal(bytes_slice(&value), bytes_slice(&draft->stored)))
         return OK;
     return meta_bucket_config_replace(io, run->meta, bucket->id, BUCKET_CONFIG_REPLICATION,
                                       bytes_slice(&draft->stored), bytes_slice(&value));
+}
+
+static enum err write_link(struct io *io, struct site_run *run, const struct bucket *bucket,
+                           struct site_link wanted)
+{
+    AUTO(replication_draft) draft = NULL;
+    TRY(replication_draft_load(io, run->meta, bucket->id, &draft));
+    draft->config.site = replication_site(run->site->options.gateway);
+    TRY(edit(io, run, bucket, wanted, draft));
+    return store_draft(io, run, bucket, draft);
+}
+
+enum err site_link_resync(struct io *io, struct site_run *run, const struct bucket *bucket)
+{
+    AUTO(replication_draft) draft = NULL;
+    TRY(replication_draft_load(io, run->meta, bucket->id, &draft));
+    struct replication_link *link = find_link(&draft->config);
+    if (link == NULL)
+        return OK;
+    link->resyncs++;
+    return store_draft(io, run, bucket, draft);
 }
 
 enum err site_link_write(struct io *io, struct site_run *run, const struct bucket *bucket,

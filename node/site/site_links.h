@@ -33,6 +33,8 @@ enum err site_link_write(struct io *io, struct site_run *run, const struct bucke
 
 /* Link the bucket, and pause the link until an operator resumes it. */
 enum err site_link_hold(struct site_run *run, const struct bucket *bucket, uint64_t id);
+/* Begin a pass, if the bucket has a link. */
+enum err site_link_resync(struct io *io, struct site_run *run, const struct bucket *bucket);
 /* The state of a link that `draft` has, in all ranges. */
 enum err site_link_status(struct io *io, struct site_run *run, const struct bucket *bucket,
                           const struct replication_draft *draft, uint64_t id,

@@ -80,6 +80,7 @@ enum site_event {
     ON_USERS_COPIED, /* a copy has ended, but some setting has failed */
     ON_ALL_COPIED,
     ON_ALL_SENT,
+    ON_ALL_RECEIVED,
     /* Contacts, at a primary. */
     ON_SUPERSEDED,
     ON_PROMOTION_CONFIRMED,

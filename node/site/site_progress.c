@@ -1,6 +1,7 @@
 /* See site_progress.h. */
 #include "site_progress.h"
 
+#include "site_extras.h"
 #include "site_links.h"
 #include "site_schedules.h"
 
@@ -22,6 +23,11 @@ static enum err describe_link(struct io *io, struct site_run *run, const struct 
     site_set_number(item, "bytes", status.sum.backlog.bytes);
     site_set_number(item, "unsent_deleted", status.sum.unsent_deleted);
     site_set_number(item, "failed", status.sum.backlog.failed);
+    bool has_extras = false;
+    if (status.sum.backlog.failed > 0 && site_role(&run->record) == SITE_STANDBY)
+        TRY(site_extras_find(io, run, bucket, link.id, &has_extras));
+    if (has_extras)
+        site_set(item, "extras", json_true());
     const char *error = status.has_skipped ? "a key range is unavailable" : status.sum.error;
     if (error[0] != '\0' && !status.is_drained)
         site_set(item, "error", site_message_json(error, REPLICATION_REASON_BYTES_MAX));
@@ -103,6 +109,12 @@ static void add_bucket(struct site_run *run, const json_t *item, bool is_valid, 
                      from, name, name, from);
     else if (site_text(item, "error")[0] != '\0')
         site_problem(run, "the %s cannot send bucket %s: %s", from, name, site_text(item, "error"));
+    else if (site_flag(item, "extras"))
+        site_problem(run,
+                     "bucket %s of the standby has versions that the primary has deleted, or never "
+                     "had; if this remains, see `shale admin replication status` at the standby, "
+                     "and run `shale admin site discard %s` there",
+                     name, name);
     else if (failed > 0)
         site_problem(run,
                      "the %s cannot send some versions of bucket %s, which can delay deletions in "
@@ -111,28 +123,51 @@ static void add_bucket(struct site_run *run, const json_t *item, bool is_valid, 
                      from, name, name);
 }
 
-static enum err add_pages(struct site_run *run, bool is_own, struct site_progress *out_progress)
+typedef enum err add_fn(struct site_run *run, const json_t *item, struct site_progress *progress);
+
+static enum err add_own(struct site_run *run, const json_t *item, struct site_progress *progress)
+{
+    add_bucket(run, item, true, site_role(&run->record) == SITE_STANDBY ? "standby" : "primary",
+               progress);
+    return OK;
+}
+
+static enum err add_of_primary(struct site_run *run, const json_t *item,
+                               struct site_progress *progress)
+{
+    bool is_valid = false;
+    TRY(names_own_bucket(run, item, &is_valid));
+    if (is_valid)
+        TRY(site_schedules_adopt(run, item));
+    add_bucket(run, item, is_valid, "primary", progress);
+    return OK;
+}
+
+/* The standby reports its problems itself. */
+static enum err add_of_standby(struct site_run *run, const json_t *item,
+                               struct site_progress *progress)
+{
+    progress->is_drained &= site_flag(item, "drained");
+    return progress->is_drained ? names_own_bucket(run, item, &progress->is_drained) : OK;
+}
+
+/* `operation` is NULL for this site's own buckets. */
+static enum err add_pages(struct site_run *run, const char *operation, add_fn *add,
+                          struct site_progress *out_progress)
 {
     struct site_progress progress = {.up_to_ms = UINT64_MAX, .is_drained = true};
-    const char *from = is_own && site_role(&run->record) == SITE_STANDBY ? "standby" : "primary";
     AUTO_STRING after = mem_format("%s", "");
     do {
         json_auto_t *request = json_pack("{s:s}", "after", after);
-        json_auto_t *page = is_own ? json_object() : NULL;
-        TRY(is_own ? site_serve_progress(run, request, page)
-                   : site_call(run, "progress", json_incref(request), &page));
+        json_auto_t *page = operation == NULL ? json_object() : NULL;
+        TRY(operation == NULL ? site_serve_progress(run, request, page)
+                              : site_call(run, operation, json_incref(request), &page));
         const json_t *items = json_object_get(page, "buckets");
         const char *last = json_string_value(json_object_get(page, "last"));
         if (!json_is_array(items) || last == NULL || (last[0] != '\0' && strcmp(last, after) <= 0))
-            return site_refuse(run, "the primary has sent a malformed page");
-        for (size_t i = 0; i < json_array_size(items); i++) {
-            bool is_valid = true;
-            if (!is_own)
-                TRY(names_own_bucket(run, json_array_get(items, i), &is_valid));
-            if (!is_own && is_valid)
-                TRY(site_schedules_adopt(run, json_array_get(items, i)));
-            add_bucket(run, json_array_get(items, i), is_valid, from, &progress);
-        }
+            return site_refuse(run, "the other site has sent a malformed page");
+        for (size_t i = 0; i < json_array_size(items); i++)
+            TRY(add(run, json_array_get(items, i), &progress));
         mem_free(after);
         after = mem_format("%s", last);
     } while (after[0] != '\0');
@@ -142,10 +177,18 @@ static enum err add_pages(struct site_run *run, bool is_own, struct site_progres
 
 enum err site_progress_of_primary(struct site_run *run, struct site_progress *out_progress)
 {
-    return add_pages(run, false, out_progress);
+    return add_pages(run, "progress", add_of_primary, out_progress);
 }
 
 enum err site_progress_of_own(struct site_run *run, struct site_progress *out_progress)
 {
-    return add_pages(run, true, out_progress);
+    return add_pages(run, NULL, add_own, out_progress);
+}
+
+enum err site_progress_of_standby(struct site_run *run, bool *out_is_drained)
+{
+    struct site_progress progress;
+    TRY(add_pages(run, "unsent", add_of_standby, &progress));
+    *out_is_drained = progress.is_drained;
+    return OK;
 }

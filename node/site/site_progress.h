@@ -17,5 +17,7 @@ struct site_progress {
 enum err site_progress_of_primary(struct site_run *run, struct site_progress *out_progress);
 /* What this site has yet to send. Its time is not checked. */
 enum err site_progress_of_own(struct site_run *run, struct site_progress *out_progress);
-/* The operation of the primary. */
+/* At the primary: whether the standby has sent everything to its present incarnation. */
+enum err site_progress_of_standby(struct site_run *run, bool *out_is_drained);
+/* The operation of the other site. */
 enum err site_serve_progress(struct site_run *run, const json_t *request, json_t *response);

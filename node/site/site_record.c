@@ -40,7 +40,8 @@ struct site_fence site_record_fence(const struct site_record *record)
                                .has_old_users = flags.has_old_users,
                                .is_forced = flags.is_forced,
                                .root = record->own_root,
-                               .key_id = record->key_id};
+                               .key_id = record->key_id,
+                               .complete_in = record->complete_in};
     AUTO_STRING url = site_record_url(record);
     if (flags.role == SITE_STANDBY)
         (void)snprintf(fence.primary, sizeof fence.primary, "%s", url); /* it fits */
@@ -73,6 +74,7 @@ enum err site_record_decode(struct slice value, struct site_record *out_record)
     TRY(codec_finish(&codec, "site record"));
     record.token = fence.token;
     record.key_id = fence.key_id;
+    record.complete_in = fence.complete_in;
     record.own_root = fence.root;
     *out_record = record;
     return OK;
@@ -111,6 +113,7 @@ void site_view_update(struct site_view *view, const struct site_record *record)
     view->is_forced = flags.is_forced;
     view->reviewed_root = record->reviewed_root;
     view->needs_review = flags.needs_review;
+    view->is_complete = record->complete_in == view->incarnation;
     view->is_recovered = site_role_leads(flags.role) && record->own_root != view->root;
 }
 
@@ -119,6 +122,7 @@ json_t *site_view_json(const struct site_view *view)
     json_t *json =
         json_pack("{s:s, s:b, s:b, s:b}", "role", site_role_name(view->role), "settled",
                   view->is_settled, "recovered", view->is_recovered, "review", view->needs_review);
+    site_set(json, "complete", json_boolean(view->is_complete));
     site_set(json, "forced", json_boolean(view->is_forced));
     site_set(json, "reviewed_root", site_id_json(view->reviewed_root));
     site_set_number(json, "epoch", view->epoch);
@@ -148,6 +152,7 @@ enum err site_view_parse(const json_t *json, struct site_view *out_view)
                              .is_forced = site_flag(json, "forced"),
                              .reviewed_root = site_id(json, "reviewed_root"),
                              .needs_review = site_flag(json, "review"),
+                             .is_complete = site_flag(json, "complete"),
                              .is_recovered = site_flag(json, "recovered"),
                              .root = site_id(json, "root"),
                              .incarnation = site_id(json, "incarnation"),

@@ -26,6 +26,7 @@ struct site_record {
     /* After stepping down: the version of its settings that the peer is known to have copied. */
     uint64_t copied_version;
     uint64_t reviewed_root; /* the peer's, when the last review began */
+    uint64_t complete_in;   /* as in struct site_fence */
     bool is_settled;        /* the buckets agree with this record */
     bool is_renewing;       /* only the peer's address or credentials have changed since they did */
 
@@ -62,6 +63,7 @@ struct site_view {
     uint64_t epoch, since_ms, switch_id, offer;
     bool is_settled, is_forced, needs_review;
     uint64_t reviewed_root;
+    bool is_complete;     /* site_extras.h */
     bool is_recovered;    /* a primary whose root has been recovered or restored in this role */
     uint64_t root;        /* changes with each recovery or restore of the root */
     uint64_t incarnation; /* the same for the root and every key range */
@@ -70,7 +72,7 @@ struct site_view {
     uint64_t drained;     /* of a standby: the switch of which it has everything, or 0 */
     uint64_t contacts, seen_contacts; /* site_history.h; 0 below FEATURE_SITE_HISTORY */
 };
-/* Fill in what follows from the record and from view->root. */
+/* Fill in what follows from the record and from its root and incarnation. */
 void site_view_update(struct site_view *view, const struct site_record *record);
 json_t *site_view_json(const struct site_view *view);
 /* Safe on any document. ERR_INVALID. */

@@ -120,28 +120,17 @@ static bool is_retained(const struct object_lock *lock, uint64_t now_ms)
     return lock->mode == LOCK_COMPLIANCE && lock->until_ms > now_ms;
 }
 
-/* A read-only bucket only accepts deletions as replicas. This one lifts a legal hold and GOVERNANCE
- * retention, as the primary must have done, since nobody could lift them here. */
-static enum err delete_version(struct io *io, struct emptying *emptying,
-                               const struct list_entry *entry)
+enum err site_delete_version(struct io *io, const struct site_options *options,
+                             const struct object *object, uint64_t sender, uint64_t read_ms)
 {
-    const struct site_options *options = &emptying->run->site->options;
-    struct version_ref ref = {entry->has_id ? VERSION_STAMPED : VERSION_NULL,
-                              entry->has_id ? entry->stamp : 0};
-    AUTO(object) object = NULL;
-    TRY(meta_version_find(io, options->meta, emptying->bucket_id, entry->key, &ref, false,
-                          &object));
-    if (object->stamp != entry->stamp)
-        return OK;
     if (is_retained(&object->lock, io_wall_ms(io) - REPLICATION_TOLERANCE_MS))
         return ERR_LOCKED;
-    struct received_change change = {.bucket_id = emptying->bucket_id,
-                                     .key = entry->key,
+    struct received_change change = {.bucket_id = object->bucket_id,
+                                     .key = object->key,
                                      .version = replicated_version_of(object),
                                      .is_deletion = true,
-                                     .read_ms = emptying->read_ms,
-                                     .sender = emptying->run->record.pair_id |
-                                               1, /* the pair may have ended */
+                                     .read_ms = read_ms,
+                                     .sender = sender,
                                      .site = replication_site(options->gateway),
                                      .may_unlock = true,
                                      .is_from_site = true};
@@ -150,6 +139,21 @@ static enum err delete_version(struct io *io, struct emptying *emptying,
     change.version.clocks.retention++;
     bool is_stored = false;
     return meta_replication_receive(io, options->meta, &change, NULL, &is_stored);
+}
+
+static enum err delete_version(struct io *io, struct emptying *emptying,
+                               const struct list_entry *entry)
+{
+    const struct site_options *options = &emptying->run->site->options;
+    struct version_ref ref = {entry->has_id ? VERSION_STAMPED : VERSION_NULL,
+                              entry->has_id ? entry->stamp : 0};
+    uint64_t sender = emptying->run->record.pair_id | 1; /* the pair may have ended */
+    AUTO(object) object = NULL;
+    TRY(meta_version_find(io, options->meta, emptying->bucket_id, entry->key, &ref, false,
+                          &object));
+    return object->stamp == entry->stamp
+               ? site_delete_version(io, options, object, sender, emptying->read_ms)
+               : OK;
 }
 
 static void delete_entry(struct io *io, uint32_t index, void *context)

@@ -15,6 +15,11 @@ struct discarded_bucket {
 enum err site_discarded_find(struct io *io, struct site_run *run, const struct bucket *bucket,
                              struct discarded_bucket *out_discarded);
 
+/* Delete a version of a read-only bucket as if `sender` had, despite a legal hold or GOVERNANCE
+ * retention, which nobody could lift here. ERR_LOCKED: it is under COMPLIANCE retention. */
+enum err site_delete_version(struct io *io, const struct site_options *options,
+                             const struct object *object, uint64_t sender, uint64_t read_ms);
+
 enum err site_discard_bucket(struct site_run *run, const struct bucket *bucket, uint64_t link_id);
 /* A bounded step towards freeing the name of a discarded bucket. ERR_NOT_EMPTY: it needs further
  * steps. ERR_LOCKED: snapshots or versions under COMPLIANCE retention remain. */

@@ -85,6 +85,7 @@ uint64_t site_next_since_ms(const struct site_record *record, const struct site_
 static void begin_epoch(struct site_record *record, uint64_t epoch, const struct site_view *own)
 {
     record->epoch = epoch;
+    record->complete_in = 0;
     record->since_ms = site_next_since_ms(record, own);
     unsettle(record);
 }
@@ -160,6 +161,7 @@ static void take_effect(struct site_record *record, enum site_event event,
     case ON_REVIEWED:
     case ON_USERS_COPIED:
     case ON_ALL_SENT:
+    case ON_ALL_RECEIVED:
         break;
     }
 }
@@ -177,6 +179,9 @@ void site_role_apply(struct site_record *record, enum site_event event,
         unsettle(record);
     if (site_role(record) != former_role)
         record->switch_id = site_role(record) == SITE_SWITCHING ? record->token : 0;
+    if ((event == ON_ADD || event == ON_OFFER || event == ON_ALL_RECEIVED) &&
+        level_has(contact->level, FEATURE_SITE_HISTORY))
+        record->complete_in = contact->own.incarnation;
     if (record->phase != PHASE_HANDING_OVER)
         record->offer = 0;
     assert(record->epoch >= former_epoch);

@@ -42,6 +42,7 @@ static const struct operation {
     {"removal", site_serve_removal, FOR_STANDBY, BY_KEY},
     {"page", site_serve_page, FOR_STANDBY, BY_KEY},
     {"progress", site_serve_progress, FOR_STANDBY, BY_KEY},
+    {"unsent", site_serve_progress, FOR_PEER, BY_KEY},
     {"link", site_serve_link, FOR_STANDBY, BY_KEY},
     {"adopt", site_serve_adopt, FOR_STANDBY, BY_KEY},
 };

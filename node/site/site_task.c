@@ -2,7 +2,9 @@
 #include "site_run.h"
 
 #include "base/text.h"
+#include "meta/features.h"
 #include "site_copy.h"
+#include "site_extras.h"
 #include "site_history.h"
 #include "site_keys.h"
 #include "site_links.h"
@@ -54,6 +56,7 @@ struct tenure {
     struct site_view copied_own, copied_peer;
     /* Whether a sweep over the buckets has found nothing, and nothing has happened since. */
     bool has_no_discarded, has_no_unsent;
+    uint64_t sent_incarnation; /* in which the last sweep has found nothing unsent, or 0 */
     uint64_t drained, drained_incarnation;
 };
 
@@ -134,6 +137,17 @@ static void advance_time(struct site_run *run, struct tenure *tenure, const stru
     tenure->report.peer_up_to_ms = round.peer_ms;
 }
 
+static enum err search_extras(struct site_run *run, struct tenure *tenure)
+{
+    bool has_begun = false;
+    enum err err = site_extras_search(run, &has_begun);
+    if (has_begun) {
+        tenure->has_no_unsent = false;
+        tenure->sent_incarnation = tenure->drained = tenure->report.lag.up_to_ms = 0;
+    }
+    return err;
+}
+
 /* Settings and buckets are both read after `peer`, so each has what was acknowledged before it. */
 static enum err follow_primary(struct site_run *run, struct tenure *tenure,
                                const struct site_view *peer)
@@ -144,6 +158,8 @@ static enum err follow_primary(struct site_run *run, struct tenure *tenure,
         TRY(note(run, "compare the users", site_review(run, peer, &tenure->report)));
     if (!site_flags(&run->record).needs_review && run->record.is_settled)
         TRY(note(run, "copy the settings", copy_settings(run, tenure, peer)));
+    if (peer->is_complete)
+        TRY(search_extras(run, tenure));
     TRY(site_progress_of_primary(run, &progress));
     set_backlog(&tenure->report.lag, &progress);
     if (!progress.is_ahead)
@@ -157,8 +173,11 @@ static enum err follow_primary(struct site_run *run, struct tenure *tenure,
         tenure->drained = 0;
         return OK;
     }
-    advance_time(run, tenure, peer, &progress);
-    if (progress.is_drained && peer->role == SITE_SWITCHING && peer->is_settled) {
+    /* A restored standby may have versions that were deleted since (site_extras.h). */
+    bool has_sent_all = tenure->sent_incarnation == run->own.incarnation;
+    if (has_sent_all || tenure->report.lag.up_to_ms != 0 || !peer->is_complete)
+        advance_time(run, tenure, peer, &progress);
+    if (has_sent_all && progress.is_drained && peer->role == SITE_SWITCHING && peer->is_settled) {
         tenure->drained = peer->switch_id;
         tenure->drained_incarnation = run->own.incarnation;
     }
@@ -169,6 +188,7 @@ static enum err count_unsent(struct site_run *run, struct tenure *tenure)
 {
     struct site_progress progress;
     TRY(site_progress_of_own(run, &progress));
+    tenure->sent_incarnation = progress.is_drained ? run->own.incarnation : 0;
     tenure->report.lag.unsent = progress.backlog.versions;
     struct site_record *record = &run->record;
     tenure->has_no_unsent =
@@ -196,6 +216,15 @@ static enum err work_as_standby(struct site_run *run, struct tenure *tenure,
 
 /* --- the primary --- */
 
+static enum err check_completeness(struct site_run *run, const struct site_view *peer)
+{
+    bool is_drained = false;
+    if (run->record.phase == PHASE_PRIMARY && !run->own.is_complete && !run->own.is_recovered &&
+        peer->is_settled && peer->contacts != 0 && level_has(run->level, FEATURE_SITE_HISTORY))
+        TRY(site_progress_of_standby(run, &is_drained));
+    return is_drained ? site_run_apply(run, ON_ALL_RECEIVED, NULL) : OK;
+}
+
 static enum err work_as_primary(struct site_run *run, struct tenure *tenure,
                                 const struct site_view *peer, const json_t *reported)
 {
@@ -209,6 +238,8 @@ static enum err work_as_primary(struct site_run *run, struct tenure *tenure,
     site_report_parse(reported, &report);
     tenure->report.lag = report.lag;
     site_problems_merge(&run->problems, "at the standby: ", &report.problems);
+    if (report.lag.unsent == 0)
+        TRY(check_completeness(run, peer));
     if (io_now_ns(run->io) < tenure->forget_ns)
         return OK;
     /* The records last as long as tombstones, for a standby that is restored. */

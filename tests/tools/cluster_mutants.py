@@ -549,7 +549,7 @@ MUTANTS = (
     Mutant("recovery-repeats-ids", "meta/state/state_replication.c", "change->applied.term % TERM_MODULUS",
            "change->applied.term", ("test_state_replication",)),
     Mutant("p6-promotion-waits-for-a-hung-request", "node/site/site_control.c", "(void)site_settle(run);", "", SITES),
-    Mutant("p6-switch-ignores-the-backlog", "node/site/site_task.c", "if (progress.is_drained && ", "if (", SITES),
+    Mutant("p6-switch-ignores-the-backlog", "node/site/site_task.c", " && progress.is_drained && ", " && ", SITES),
     Mutant("p10-standby-ignores-an-append", "meta/state/state_receive.c",
            "own->exists && own->row.stamp > version->stamp", "own->exists", SITES),
     Mutant("site-deletion-overtakes-writes", "gateway/replication/pending_writes.c",

@@ -24,7 +24,8 @@ struct received_change {
      * and the quota does not apply. */
     bool is_from_site;
     /* A deletion or delete marker that a former primary has made. It is undone at the sender
-     * instead of being applied (I276). Needs FEATURE_SITE_HISTORY. */
+     * instead of being applied (I276). Any other void version is refused if there is no trace of it
+     * here (I288). Needs FEATURE_SITE_HISTORY. */
     bool is_void;
     /* If the version has this serial here, its data is lost, and the contents replace it (I268). 0
      * below FEATURE_REPLICA_REPAIR. */

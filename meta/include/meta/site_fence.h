@@ -17,6 +17,7 @@ enum site_row {
     SITE_ROW_PEER_CA = 4,
     SITE_ROW_CONTACTS = 5, /* changes only after the other site has confirmed this one's history */
     SITE_ROW_ROLLBACK = 6, /* a random u64, drawn when it has not; outlasts the pair */
+    SITE_ROW_SEARCHED = 7, /* the last of those after which the links have begun a pass */
     SITE_ROW_POINTS = 10,  /* meta/retained.h; outlasts the pair */
 };
 
@@ -29,6 +30,8 @@ struct site_fence {
     bool has_old_users; /* a standby that has not copied them since a recovery or a step-down */
     uint64_t root;      /* meta_site_root when the site took its role */
     uint64_t key_id;    /* gateway/site_key.h; 0 below FEATURE_SITE_HISTORY */
+    /* Of a primary: the incarnation in which it has had all that the standby has, or 0 (I288). */
+    uint64_t complete_in;
     char primary[SITE_URL_BYTES_MAX + 1]; /* for messages; empty: a switch is in progress */
 };
 
@@ -69,6 +72,7 @@ struct site_standing {
     /* Versions from the other site have to wait, because this site may have users that the other
      * has removed (I275). */
     bool defers_versions;
+    uint64_t complete_in;
 };
 enum err meta_site_standing(struct io *io, struct meta_client *client,
                             struct site_standing *out_standing);

@@ -75,6 +75,24 @@ def test_snapshot_schedules_continue_after_a_switch_and_end_with_their_bucket(tw
 
 
 @pytest.mark.full
+def test_a_schedule_that_the_standby_cannot_take_over_holds_the_switch(two):
+    a, b = (host.start() for host in two)
+    fill(a, "data", key=b"data")
+    add(a, b)
+    wait(lambda: up_to(b), a, b)
+    admin(a, "snapshot", "schedule", "set", "data", "nightly", "1d", "500")
+    admin(b, "snapshot", "schedule", "set", "data", "local", "1h", "500")
+    a.admin("/site/switch", "POST")
+    wait(lambda: "cannot take over the snapshot schedule nightly of bucket data" in problems(a), a, b)
+    assert [status_of(host)["role"] for host in two] == ["switching", "standby"]
+    assert "nightly" not in admin(b, "snapshot", "schedule", "show", "data")
+
+    admin(b, "snapshot", "schedule", "remove", "data", "local")
+    wait(lambda: status_of(b)["role"] == "primary", a, b)
+    assert "nightly" in admin(b, "snapshot", "schedule", "show", "data")
+
+
+@pytest.mark.full
 def test_a_former_primary_contributes_only_writes(two):
     a, b = (host.start() for host in two)
     fill(a, "data", **{"a\nb": BODY})

@@ -48,8 +48,7 @@ static bool may_read(struct io *io, struct context *context, const struct object
     return may;
 }
 
-/* Whether the new version's envelope can open the base. `own` has its settings, and gets its
- * key. */
+/* Whether the new version's envelope can open the base. `own` has its settings and gets its key. */
 static bool fits_encryption(struct io *io, const struct replica_contents *contents,
                             const struct object *object, struct encryption *own)
 {

@@ -371,13 +371,15 @@ static enum err receive_version(struct receipt *receipt, const struct command_re
         return FAIL(ERR_STALE, "the version was deleted before the oldest tombstone");
     if (!version->has_id)
         TRY(check_stamp_is_free(receipt));
-    *out_is_stored = command->has_contents;
-    if (receipt->sent->base.serial != 0)
+    if (receipt->sent->base.serial != 0) {
+        *out_is_stored = true;
         return insert_on_base(receipt, command);
+    }
     if (own->exists)
         TRY(remove_older_null(receipt));
     if (!command->has_contents && !version->is_marker)
         return ERR_WOULD_BLOCK;
+    *out_is_stored = command->has_contents;
     return insert(receipt, command);
 }
 

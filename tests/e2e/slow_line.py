@@ -14,6 +14,7 @@ class SlowLine:
     def __init__(self, server):
         self.server, self.ca = server, server.ca
         self.round_trip_seconds = self.bytes_per_second = self.drop_every_bytes = 0.0
+        self.is_down = False
         self.carried = self.drops = self.connections_max = 0
         self._writers, self._free_at, self._since_drop = set(), 0.0, 0
         self._loop = asyncio.new_event_loop()
@@ -47,6 +48,8 @@ class SlowLine:
 
     async def _serve(self, reader, writer):
         with contextlib.suppress(OSError), contextlib.closing(writer):
+            if self.is_down:
+                return
             far_reader, far_writer = await asyncio.open_connection(self.server.address, self.server.port)
             self._writers |= {writer, far_writer}
             self.connections_max = max(self.connections_max, len(self._writers) // 2)

@@ -2,6 +2,7 @@
 
 import contextlib
 import shutil
+import time
 
 import pytest
 import test_site
@@ -26,6 +27,7 @@ from slow_line import SlowLine
 from test_encryption import MODES, key_of
 from test_range_recovery import settle
 from test_rename import rename
+from test_rolling_upgrade import release
 from test_site import contents, wait
 from webhdfs import LISTENER, WebHdfs
 from wire import Connection, Signer, request
@@ -154,6 +156,37 @@ def test_a_version_that_is_replaced_during_an_interrupted_transfer_is_not_mixed(
         pair.assert_same(bucket)
         assert "altered" not in pair.primary.log()
         pair.standby.stop()  # while the first transfer still waits
+
+
+@pytest.mark.full
+def test_a_transfer_to_a_cluster_outlasts_an_outage(new_server, new_cluster, noise):
+    cluster = new_cluster(3, 1, ["--reactors", "2", "--encrypt-by-default"]).start()
+    with contextlib.closing(Pair(new_server().start(), cluster.hosts[0])) as pair:
+        bucket = pair.new_bucket()
+        pair.line.bytes_per_second = 2 * MIB
+        pair.s3.put_object(Bucket=bucket, Key="key", Body=2 * noise[: 5 * MIB])
+        wait(lambda: pair.line.carried > 5 * MIB)
+        pair.line.is_down = True
+        pair.line.drop()
+        time.sleep(40)
+        pair.line.is_down = False
+        await_drained(pair.primary, bucket)
+        assert pair.line.carried < 13 * MIB
+        assert contents(pair.standby, bucket) == contents(pair.primary, bucket)
+
+
+@pytest.mark.full
+@pytest.mark.parametrize("old", [0, 1], ids=["primary", "standby"])
+def test_a_site_of_format_11_exchanges_whole_versions(new_server, noise, old):
+    hosts = [new_server() for _ in range(2)]
+    hosts[old].wrapper = release(11)
+    with contextlib.closing(Pair(*(host.start() for host in hosts))) as pair:
+        bucket = pair.new_bucket()
+        test_site.fill(pair.primary, bucket, log=noise[:MIB], old=noise[:MIB])
+        with pair.sending(bucket, 2 * MIB + 4):
+            pair.append(bucket, "log", b"more")
+            rename(pair.s3, bucket, "old", "new")
+        pair.assert_same(bucket)
 
 
 def test_a_continuation_needs_the_key_and_the_data_of_its_change(server, s3, bucket, noise):

@@ -104,6 +104,7 @@ static enum err continue_search(struct io *io, struct node *node, struct search 
 {
     json_auto_t *lost = search->lost = json_array();
     struct version_audit walk = {.node = node,
+                                 .skips_hidden = true, /* the other site no longer has them */
                                  .duration_ms = STEP_MS,
                                  .visit = note_unreadable,
                                  .context = search,

@@ -4,6 +4,7 @@
 #include "base/mem.h"
 #include "kms/kms.h"
 #include "meta/best_effort_list.h"
+#include "meta/retained.h"
 #include "node/health.h"
 #include "runtime/sync.h"
 #include "storaged/stray_records.h"
@@ -255,9 +256,12 @@ static bool is_late(struct io *io, const struct version_audit *walk)
 }
 
 /* From walk->at to the end of its bucket, or of the call. */
-static enum err walk_bucket(struct io *io, struct version_audit *walk, uint64_t bucket_id)
+static enum err walk_bucket(struct io *io, struct version_audit *walk, const struct bucket *bucket)
 {
     struct version_position *at = &walk->at;
+    uint64_t bucket_id = bucket->id;
+    if (walk->skips_hidden && bucket_is_hidden(bucket))
+        return OK;
     for (; !walk->truncated; walk->truncated |= is_late(io, walk)) {
         struct list_query query = {.bucket_id = bucket_id,
                                    .prefix = walk->prefix,
@@ -290,7 +294,7 @@ enum err version_audit_run(struct io *io, struct version_audit *walk)
     if (walk->at.bucket[0] != '\0') {
         enum err err = meta_bucket_find(io, meta, slice_of_text(walk->at.bucket), &bucket);
         if (err == OK)
-            err = walk_bucket(io, walk, bucket.id);
+            err = walk_bucket(io, walk, &bucket);
         if (err != OK && (err != ERR_NOT_FOUND || walk->bucket.bytes > 0))
             return err;
     }
@@ -303,7 +307,7 @@ enum err version_audit_run(struct io *io, struct version_audit *walk)
         walk->at = (struct version_position){0};
         memcpy(walk->at.bucket, page->buckets[0].name, sizeof walk->at.bucket);
         walk->truncated = is_late(io, walk);
-        enum err err = walk_bucket(io, walk, page->buckets[0].id);
+        enum err err = walk_bucket(io, walk, &page->buckets[0]);
         if (err != ERR_NOT_FOUND)
             TRY(err);
     }

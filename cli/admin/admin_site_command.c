@@ -224,6 +224,7 @@ static void warn_of_promotion(const json_t *site)
         fputs("This site is not known to be complete: any object, user or setting of the primary "
               "may be missing.\n",
               stderr);
+    fputs("Lifecycle rules take effect here, unless --to is given.\n", stderr);
     fprintf(stderr,
             "Promotion cannot stop %s while it is unreachable. If it still runs, it accepts writes "
             "until the sites have contact, so keep clients away from it.\n",

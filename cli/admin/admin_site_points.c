@@ -182,7 +182,7 @@ static void show_effect(const json_t *bucket)
     fprintf(stderr, "  %s:", text_of(bucket, is_removed ? "former_name" : "name"));
     if (is_removed)
         fprintf(stderr, " the bucket, as restored-... if its name is taken");
-    else if (json_object_get(bucket, "keys") != NULL)
+    else if (json_object_get(bucket, "keys") != NULL || number_of(bucket, "changes") == 0)
         fprintf(stderr, " %" PRIu64 " keys", number_of(bucket, "keys"));
     else
         fputs(" its changed keys", stderr);
@@ -201,7 +201,7 @@ int site_explain_restore(struct admin_run *run, char **out_time)
         return status;
     json_t *buckets = json_object_get(points, "buckets");
     const char *since = text_of(points, "since");
-    if (!has_changes(points) && json_is_true(json_object_get(points, "complete"))) {
+    if (json_array_size(buckets) == 0 && json_is_true(json_object_get(points, "complete"))) {
         fprintf(stderr,
                 "shale: the other site has removed or replaced nothing here since %s; see "
                 "`shale admin site points` at the standby, or leave out --to\n",

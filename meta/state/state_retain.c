@@ -58,6 +58,16 @@ void retain_removed(struct change *change, uint64_t bucket_id, struct slice key,
 
 /* --- restoring --- */
 
+/* Later points must not change, so what a restore replaces is retained, and so is an absence. */
+static void retain_for_later_points(struct change *change, const struct command_restore *command)
+{
+    static const struct version_row absence = {.is_marker = true, .layout = LAYOUT_INLINE};
+    struct row_key current = row_key_current(command->bucket_id, command->key);
+    change->retains = true;
+    if (change_has(change, &current) != OK)
+        retain_current(change, command->bucket_id, command->key, &absence);
+}
+
 /* It must prevail over the tombstones of its deletion, at both sites. */
 static enum err count_revival(struct change *change, const struct command_restore *command,
                               struct version_row *row)
@@ -88,6 +98,7 @@ static enum err revive(struct change *change, const struct command_restore *comm
     if (present.exists)
         return OK;
     struct version_row row = *copy;
+    retain_for_later_points(change, command);
     row.stamp = indexed.source_stamp;
     row.serial = change_stamp(change);
     row.has_id = row.replication.is_replica = true;
@@ -98,7 +109,7 @@ static enum err revive(struct change *change, const struct command_restore *comm
     return version_insert(change, command->bucket_id, command->key, &row);
 }
 
-/* What it replaces is retained, and it counts as a replica, so another point can follow. */
+/* It counts as a replica, so another point can follow. */
 static enum err make_current(struct change *change, const struct command_restore *command,
                              const struct version_row *copy, struct result *result)
 {
@@ -108,7 +119,7 @@ static enum err make_current(struct change *change, const struct command_restore
                                                objects_are_equal(&current.row, copy))))
         return OK;
     struct version_row row = *copy;
-    change->retains = true;
+    retain_for_later_points(change, command);
     version_number(change, &row);
     row.upload_id = 0;
     row.replication.is_replica = true;

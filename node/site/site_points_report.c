@@ -57,13 +57,23 @@ enum err site_check_point(struct site_run *run, const struct point_settings *set
     return OK;
 }
 
+/* With its milliseconds, so that it names the same point when it is passed back. */
+static json_t *exact_time_json(uint64_t ms)
+{
+    char text[S3_DATE_EXTENDED_CHARS + 1];
+    s3_date_format_extended(ms, text);
+    return ms == 0
+               ? json_null()
+               : json_sprintf("%.*s.%03uZ", (int)strcspn(text, "."), text, (unsigned)(ms % 1000));
+}
+
 static json_t *describe_settings(const struct site_run *run, const struct point_settings *settings)
 {
     json_t *json =
         json_pack("{s:o, s:o, s:o}", "oldest",
-                  site_time_json(settings->oldest_ms > 1 ? settings->oldest_ms : 0), "shortened",
-                  site_time_json(settings->shortened_ms), "restoring",
-                  site_time_json(site_is_restoring(run, settings) ? settings->restore_ms : 0));
+                  exact_time_json(settings->oldest_ms > 1 ? settings->oldest_ms : 0), "shortened",
+                  exact_time_json(settings->shortened_ms), "restoring",
+                  exact_time_json(site_is_restoring(run, settings) ? settings->restore_ms : 0));
     site_set_number(json, "keep_seconds", points_keep_ms(settings) / 1000);
     site_set_number(json, "held_bytes", settings->held_bytes);
     return json;
@@ -81,7 +91,7 @@ enum err site_points_status(struct site_run *run, json_t *status)
     else if (site_restore_stage(run, &settings) != STAGE_NONE)
         site_problem(run, "the return to a recovery point is not complete; if that lasts, see "
                           "`shale admin tasks` on the leader");
-    if (settings.shortened_ms + SHORTENED_MS > run->own.now_ms)
+    if (settings.held_bytes > 0 && settings.shortened_ms + SHORTENED_MS > run->own.now_ms)
         site_problem(run,
                      "recovery points are dropped before they are %s old, because this site lacks "
                      "space; add drives, or run `shale admin site keep` with a shorter time",
@@ -122,7 +132,7 @@ static enum err describe_bucket(struct io *io, struct site_run *run, const struc
         return OK;
     json_t *item = json_pack("{s:s, s:s?, s:o}", "name", bucket->name, "former_name",
                              discarded.time_ms != 0 ? discarded.name : NULL, "removed",
-                             site_time_json(discarded.time_ms));
+                             exact_time_json(discarded.time_ms));
     site_set_number(item, "changes", changes);
     site_set_number(item, "held_bytes", usage.total.bytes);
     site_set_number(item, "expiration_rules", expirations);
@@ -137,7 +147,7 @@ static json_t *describe_periods(const struct retained_usage *usage)
         if (usage->periods[i].objects == 0)
             continue;
         json_t *period =
-            json_pack("{s:o}", "from", site_time_json(usage->from_ms + i * usage->period_ms));
+            json_pack("{s:o}", "from", exact_time_json(usage->from_ms + i * usage->period_ms));
         site_set_number(period, "changes", usage->periods[i].objects);
         site_set_number(period, "bytes", usage->periods[i].bytes);
         (void)json_array_append_new(periods, period); /* only memory can fail */
@@ -165,7 +175,7 @@ static enum err list_points(struct site_run *run, const void *argument)
     TRY(site_visit_all(run, describe_bucket, &survey));
     settings.held_bytes = survey.usage.total.bytes;
     (void)json_object_update_new(query->response, describe_settings(run, &settings));
-    site_set(query->response, "since", site_time_json(query->since_ms));
+    site_set(query->response, "since", exact_time_json(query->since_ms));
     site_set(query->response, "complete", json_boolean(!survey.usage.has_skipped));
     site_set(query->response, "periods", describe_periods(&survey.usage));
     site_set(query->response, "buckets", json_incref(buckets));
@@ -188,7 +198,7 @@ static json_t *describe_change(const struct bucket *bucket, const struct list_en
         snapshot_alias_of(slice_of_text(bucket->name), slice_of_text(name.text));
     json_t *item = json_pack("{s:o?, s:o, s:s, s:s?}", "key",
                              json_stringn((const char *)entry->key.data, entry->key.bytes), "time",
-                             site_time_json(stamp.time_ms), "kind",
+                             exact_time_json(stamp.time_ms), "kind",
                              !stamp.is_removed  ? "object"
                              : entry->is_marker ? "marker"
                                                 : "version",

@@ -107,6 +107,7 @@ enum err site_restore_prepare(struct io *io, struct site_run *run, const struct 
 /* --- one page --- */
 
 struct batch {
+    const struct site_options *options;
     struct meta_client *meta;
     struct restore_cursor *cursor;
     const struct list_page *page;
@@ -119,7 +120,16 @@ static enum err restore_copy(struct io *io, const struct batch *batch,
                              const struct list_entry *entry)
 {
     const struct bucket *bucket = &batch->cursor->bucket;
-    bool drops_acl = false;
+    bool drops_acl = false, is_lost = false;
+    TRY(batch->options->find_lost(io, batch->options->context, bucket->name,
+                                  &(struct object){.key = entry->key, .stamp = entry->stamp},
+                                  &is_lost));
+    if (is_lost) {
+        log_warn("site: cannot restore a copy whose data is lost; see `shale admin unreadable` "
+                 "bucket=%s",
+                 bucket->name);
+        return OK;
+    }
     if (batch->blocks_public_acls && !entry->is_marker) {
         AUTO(object) object = NULL;
         struct version_ref ref = version_ref_of_stored(entry->stamp);
@@ -160,7 +170,8 @@ static enum err restore_page(struct site_run *run, struct restore_cursor *cursor
     struct io *io = run->io;
     AUTO_VALUE(bytes) block = {.max = META_BUCKET_CONFIG_BYTES_MAX};
     AUTO(list_page) page = NULL;
-    struct batch batch = {.meta = run->site->options.meta, .cursor = cursor};
+    struct batch batch = {
+        .options = &run->site->options, .meta = run->site->options.meta, .cursor = cursor};
     struct list_query query = {.bucket_id = cursor->bucket.id,
                                .after = key_bound_position(&cursor->after).key,
                                .after_stamp = cursor->after_stamp,

@@ -71,6 +71,7 @@ def populate(site, folder, url):
         "split_bytes": "off",
         "keep_together": "on",
         "generation": "1",
+        "seconds": "86400",
         "interval_seconds": "3600",
         "keep": "1",
         "lock_until": "1d",
@@ -293,7 +294,7 @@ def test_each_command_shows_its_own_flags_and_refuses_the_others(site, unchanged
         assert done.returncode == 2 and f"'{name}' does not take --dry-run" in done.stderr, done
     assert previews == {
         *("redundancy set", "classes set", "classes reset", "hosts remove"),
-        *("ranges recover", "ranges abandon", "provision apply", "restart", "snapshot restore"),
+        *("ranges recover", "ranges abandon", "provision apply", "restart", "snapshot restore", "site switch"),
     }
     text = shale_admin("help", "user").stdout
     assert text == shale_admin("user", "--help").stdout and "user disable NAME" in text

@@ -4,6 +4,7 @@ import concurrent.futures
 import datetime
 import json
 import os
+import shutil
 import time
 
 import pytest
@@ -132,6 +133,23 @@ def test_points_expire_with_their_data(two, ends_pair):
     wait(lambda: "removed-" not in admin(b, "usage") and "key" not in admin(b, "site", "changes", "data"), b)
     assert contents(b, f"data-{name}-s3alias") is None
     assert "recovery point" in admin(b, "site", "promote", "--to", point, "--accept-loss", status=1)
+
+
+@pytest.mark.full
+def test_a_copy_without_data_replaces_no_readable_object(two):
+    a, b = two
+    fill(a, "data", large=BODY, small=b"old")
+    add(a, b)
+    wait(lambda: up_to(b), a, b)
+    point, _ = mark_point()
+    fill(a, "data", large=b"new", small=b"new")
+    wait(lambda: contents(b, "data") == contents(a, "data"), a, b)
+    b.stop()
+    shutil.rmtree(b.directories[0] / "segments")
+    b.start()
+    wait(lambda: json.loads(b.admin("/affected?state=unavailable")[1])["objects"], b)
+    admin(b, "site", "promote", "--to", point, "--accept-loss")
+    assert contents(b, "data") == {"large": b"new", "small": b"old"}
 
 
 @pytest.mark.full

@@ -14,7 +14,7 @@ static struct site_rounds rounds_up_to(uint64_t last)
 {
     struct site_rounds rounds = {0};
     for (uint64_t i = 1; i <= last; i++)
-        site_rounds_add(&rounds, (struct site_round){i * ROUND_NS, i});
+        site_rounds_add(&rounds, (struct site_round){.begun_ns = i * ROUND_NS, .peer_ms = i});
     return rounds;
 }
 
@@ -33,8 +33,8 @@ static void rounds_of_a_fast_clock_do_not_hold_later_ones(void **state)
 {
     (void)state;
     struct site_rounds rounds = {0};
-    site_rounds_add(&rounds, (struct site_round){1, 600000});
-    site_rounds_add(&rounds, (struct site_round){2, 2000});
+    site_rounds_add(&rounds, (struct site_round){.begun_ns = 1, .peer_ms = 600000});
+    site_rounds_add(&rounds, (struct site_round){.begun_ns = 2, .peer_ms = 2000});
     assert_int_equal(site_rounds_complete(&rounds, 2000).begun_ns, 2);
     assert_int_equal(site_rounds_complete(&rounds, 600000).peer_ms, 0);
 }
@@ -58,11 +58,28 @@ static void a_thinned_list_follows_any_backlog_closely(void **state)
     }
 }
 
+static void a_round_waits_for_the_successors_of_replaced_writes_three_times(void **state)
+{
+    (void)state;
+    for (uint64_t moves = 0; moves < 6; moves++) {
+        struct site_rounds rounds = rounds_up_to(1);
+        uint64_t waits = 0;
+        for (;; waits++) {
+            uint64_t up_to = 1 + 10 * waits;
+            site_rounds_extend(&rounds, up_to, waits < moves ? waits + 1 : moves, up_to + 10);
+            if (site_rounds_complete(&rounds, up_to).peer_ms != 0)
+                break;
+        }
+        assert_int_equal(waits, moves < 3 ? moves : 3);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_round_completes_once_and_ends_the_earlier_ones),
         cmocka_unit_test(rounds_of_a_fast_clock_do_not_hold_later_ones),
+        cmocka_unit_test(a_round_waits_for_the_successors_of_replaced_writes_three_times),
         cmocka_unit_test(a_thinned_list_follows_any_backlog_closely),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

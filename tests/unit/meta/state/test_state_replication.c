@@ -104,18 +104,18 @@ static enum err deliver(const struct send *send)
     const struct object *object = send->object;
     if (object == NULL && !send->item.is_deletion)
         return OK;
-    struct received_change change = {.bucket_id = sites.buckets[!send->from].id,
-                                     .key = TEXT(send->key),
-                                     .version = object != NULL ? replicated_version_of(object)
-                                                               : send->item.deleted,
-                                     .tags = object != NULL ? object->tags : TEXT(""),
-                                     .is_deletion = object == NULL,
-                                     .read_ms = send->read_ms,
-                                     .sender = 1 + send->from,
-                                     .site = (uint16_t)(1 + !send->from),
-                                     .may_unlock = true,
-                                     .is_from_site = sites.is_pair,
-                                     .is_void = sites.is_rejoining && send->from == B};
+    struct received_change change = {
+        .bucket_id = sites.buckets[!send->from].id,
+        .key = TEXT(send->key),
+        .version = object != NULL ? replicated_version_of(object) : send->item.deleted,
+        .tags = object != NULL ? object->tags : TEXT(""),
+        .is_deletion = object == NULL,
+        .read_ms = send->read_ms,
+        .sender = 1 + send->from,
+        .site = (uint16_t)(1 + !send->from),
+        .may_unlock = true,
+        .is_from_site = sites.is_pair,
+        .is_void = sites.is_rejoining && send->from == B && (object == NULL || object->is_marker)};
     bool is_stored = false;
     enum err err = meta_replication_receive(NULL, the.client, &change, NULL, &is_stored);
     if (err != ERR_WOULD_BLOCK || object == NULL)
@@ -677,6 +677,8 @@ static void a_version_shares_the_storage_of_its_base_and_frees_it_last(void **st
         }
         assert_int_equal(total_rows(TABLE_FREE), 0);
         remove_key("b");
+        EXPECT_OK(
+            meta_retained_expire(NULL, the.client, the.bucket.id, UINT64_MAX, &(bool){false}));
         expect_nothing_left();
         close_world();
     }
@@ -1028,7 +1030,10 @@ static void a_point_has_what_a_snapshot_has_and_every_version(void **state)
         sweep_all();
         expire_copies(point_ms);
         expect_objects_of(snapshot, point_generation(point_ms));
+        uint64_t later = take_snapshot("later"), later_ms = ++the.cluster.wall_ms;
         return_to(point_ms);
+        expect_objects_of(later, point_generation(later_ms));
+        delete_snapshot(later);
         expect_objects_of(snapshot, 0);
         for (uint32_t i = 0; i < versions->count; i++) {
             const struct list_entry *entry = &versions->entries[i];

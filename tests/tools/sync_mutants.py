@@ -125,6 +125,8 @@ EXEMPT = {
     "storaged/drive/drive.c remove_notes": "changes of one directory keep their order in the simulator; others may not",
     "storaged/drive/drive_file.c drive_file_remove": "the next start removes the file again",
     "cli/offline_main.c close_output": "a copy for the operator, from drives that stay as they are",
+    "cli/import/drives/minio_activity.c write_canary#1": "without its canary, the next start asks the operator",
+    "cli/import/drives/minio_activity.c write_canary#2": "likewise",
 }
 
 

@@ -106,6 +106,12 @@ enum err site_restore_prepare(struct io *io, struct site_run *run, const struct 
 
 /* --- one page --- */
 
+/* A date in the future comes from a clock that has been corrected, and would follow every point. */
+static bool is_since(struct io *io, uint64_t time_ms, uint64_t point_ms)
+{
+    return time_ms >= point_ms && time_ms <= io_wall_ms(io) + REPLICATION_TOLERANCE_MS;
+}
+
 struct batch {
     const struct site_options *options;
     struct meta_client *meta;
@@ -154,7 +160,7 @@ static void restore_key(struct io *io, uint32_t first, void *context)
          i++) {
         struct retained_stamp stamp;
         if (!retained_stamp_decode(entries[i].stamp, &stamp) ||
-            stamp.time_ms < batch->cursor->time_ms)
+            !is_since(io, stamp.time_ms, batch->cursor->time_ms))
             continue;
         enum err err = restore_copy(io, batch, &entries[i]);
         batch->err = err != OK ? err : batch->err;
@@ -203,7 +209,8 @@ static enum err return_if_removed(struct io *io, struct site_run *run, const str
     const struct comeback *comeback = context;
     struct discarded_bucket discarded;
     TRY(site_discarded_find(io, run, bucket, &discarded));
-    if (discarded.time_ms < comeback->time_ms || bucket->created_ms > comeback->created_ms_max)
+    if (!is_since(io, discarded.time_ms, comeback->time_ms) ||
+        bucket->created_ms > comeback->created_ms_max)
         return OK;
     TRY(site_restore_prepare(io, run, bucket));
     return site_return_bucket(io, run, bucket, discarded.name);

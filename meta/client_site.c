@@ -27,11 +27,12 @@ enum err meta_site_fence(struct io *io, struct meta_client *client, struct site_
     return OK;
 }
 
-enum err meta_site_rollback(struct io *io, struct meta_client *client, uint64_t *out_rollback)
+enum err meta_site_number(struct io *io, struct meta_client *client, enum site_row row,
+                          uint64_t *out_number)
 {
     AUTO_VALUE(bytes) value = {.max = META_SETTING_BYTES_MAX};
-    enum err err = meta_setting_find(io, client, SETTING_SITE, SITE_ROW_ROLLBACK, &value);
-    *out_rollback = value.bytes == sizeof(uint64_t) ? load_u64(value.data) : 0;
+    enum err err = meta_setting_find(io, client, SETTING_SITE, row, &value);
+    *out_number = value.bytes == sizeof(uint64_t) ? load_u64(value.data) : 0;
     return err == ERR_NOT_FOUND ? OK : err;
 }
 
@@ -39,7 +40,7 @@ enum err meta_site_root(struct io *io, struct meta_client *client, uint64_t *out
 {
     struct meta_recovery recovery;
     TRY(meta_recovery_find(io, client, &recovery));
-    TRY(meta_site_rollback(io, client, out_root));
+    TRY(meta_site_number(io, client, SITE_ROW_ROLLBACK, out_root));
     *out_root ^= recovery.incarnation ^ recovery.id;
     return OK;
 }

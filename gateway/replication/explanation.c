@@ -82,7 +82,7 @@ struct explanation explanation_of_remote(const struct remote *remote,
     if (remote->status == 413)
         return explanation_of("a proxy refuses the size of the request; raise its limit");
     if (remote->status == 507)
-        return explanation_of("the target is out of space; add drives or delete data there");
+        return explanation_of("the target is out of space; add drives there, or free space");
     if (explanation_is_of_item(remote))
         return explanation_of("%s", remote->cause);
     return explanation_of("%.210s; see the status and the log of the target", remote->cause);

@@ -36,8 +36,10 @@ void link_queue_update(struct io *io, struct link_queue *queue, const struct lin
         queue->copying_ms = io_wall_ms(io);
     if (has_news && has_backlog)
         queue->scans[SCAN_SMALL].has_rows = queue->scans[SCAN_SMALL].has_missed = true;
-    if (state->pass != queue->state.pass) /* the target may have lost what had arrived */
+    if (state->pass != queue->state.pass) { /* the target may have lost what had arrived */
         queue->barrier = (struct deletion_barrier){0};
+        queue->gate = (struct access_gate){0};
+    }
     if (has_news && state->backlog.deletions > 0 && queue->barrier.released > 0)
         queue->scans[SCAN_DELETIONS].has_missed = true;
     if (!has_backlog)

@@ -211,6 +211,8 @@ static void run_send(struct io *io, void *argument)
                            .peer = send->terms.peer,
                            .peer_version = link->peer_version,
                            .read_ms = send->terms.read_ms,
+                           .counter = queue->state.counter,
+                           .gate = &queue->gate,
                            .items = &send->item,
                            .item_count = 1,
                            .config = &queue->bucket->config,

@@ -123,7 +123,7 @@ static enum err hash_recoveries(struct io *io, struct meta_client *meta, uint64_
     struct meta_recovery recovery;
     TRY(meta_recovery_find(io, meta, &recovery));
     uint64_t rollback = 0;
-    TRY(meta_site_rollback(io, meta, &rollback));
+    TRY(meta_site_number(io, meta, SITE_ROW_ROLLBACK, &rollback));
     uint64_t hash = combine(recovery.incarnation, recovery.id ^ rollback);
     for (uint64_t from = 0;;) {
         AUTO(setting_page) page = NULL;

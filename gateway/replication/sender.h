@@ -26,6 +26,8 @@ struct send_job {
     struct replication_peer origin, peer; /* of both buckets, from before the items were read */
     uint32_t peer_version;                /* of its last heartbeat */
     uint64_t read_ms;
+    uint64_t counter; /* one that the range had reached before the job began */
+    struct access_gate *gate;
     const struct replication_item *items;
     uint32_t item_count;
     struct explanation error; /* of the link, see `send` */

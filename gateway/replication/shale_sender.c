@@ -1,6 +1,7 @@
 /* The sender to another Shale: the sending side of wire.h. */
 #include "sender.h"
 
+#include "access_gate.h"
 #include "base/encode.h"
 #include "base/mem.h"
 #include "base/text.h"
@@ -298,6 +299,7 @@ static enum err transmit(struct io *io, struct shipment *shipment)
     struct descriptor *descriptor = &shipment->descriptor;
     struct bytes *head = &shipment->head;
     char hash[S3_CALL_HASH_CHARS + 1];
+    TRY(access_gate_pass(io, job));
     if (job->is_site && replication_access_digest(io, job->context->gateway, job->bucket,
                                                   job->bucket_id, &descriptor->access_digest) != OK)
         return ERR_BUSY;

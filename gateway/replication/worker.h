@@ -9,6 +9,7 @@
  * connections are limited for each endpoint, so one that hangs takes nothing from the others. A
  * queue that is not due has no fiber, page or connection. */
 #pragma once
+#include "access_gate.h"
 #include "gateway/pending_writes.h"
 #include "gateway/replicator.h"
 #include "meta/range_tasks.h"
@@ -159,6 +160,7 @@ struct link_queue {
     uint64_t copying_ms;      /* when this host found the present pass unfinished, or 0 */
 
     struct deletion_barrier barrier;
+    struct access_gate gate;
     struct queue_scan scans[SCAN_KINDS];
     uint64_t retry_ns, retry_ms; /* of the failed items */
     struct explanation error;    /* of the last send */

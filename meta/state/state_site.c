@@ -101,6 +101,26 @@ static enum err open_read_only(struct change *change, const struct command_bucke
     return bucket_config_write(change, command->id, BUCKET_CONFIG_READ_ONLY, SLICE_LITERAL("\1"));
 }
 
+/* A count, since the log's index can go back with a restore. */
+static void count_access_change(struct change *change)
+{
+    struct row_key key = row_key_2(TABLE_SETTING, SETTING_SITE, SITE_ROW_ACCESS_CHANGES);
+    AUTO_VALUE(bytes) row = {.max = ROW_VALUE_BYTES_MAX};
+    struct slice value = {0};
+    uint8_t count[sizeof(uint64_t)];
+    bool has_count =
+        CHANGE_READ(change, &key, bytes_row, &row, &value) == OK && value.bytes == sizeof count;
+    store_u64(count, has_count ? load_u64(value.data) + 1 : 1);
+    CHANGE_WRITE(change, &key, bytes_row, slice_of(count, sizeof count));
+}
+
+static bool changes_access(const struct command *command)
+{
+    if (command->type == COMMAND_ACCESS_PUT || command->type == COMMAND_ACCESS_REPLACE)
+        return command->access.kind != ACCESS_TENANCY;
+    return command->type == COMMAND_ACCESS_MERGE || command->type == COMMAND_CATALOG_MERGE;
+}
+
 enum err site_note_command(struct change *change, const struct command *command)
 {
     if (effect_of(command) == EFFECT_NONE)
@@ -113,6 +133,9 @@ enum err site_note_command(struct change *change, const struct command *command)
     uint8_t version[sizeof(uint64_t)];
     store_u64(version, change->index);
     CHANGE_WRITE(change, &key, bytes_row, slice_of(version, sizeof version));
+    if (changes_access(command) && fence.primary[0] == '\0' &&
+        change_has_feature(change, FEATURE_SITE_HISTORY))
+        count_access_change(change);
     return fence.is_closed && command->type == COMMAND_BUCKET_OPEN
                ? open_read_only(change, &command->bucket)
                : OK;

@@ -1,6 +1,7 @@
 /* The sections of users, groups, policies, keys, revoked sessions and tenants; see site_copy.h. */
 #include "site_copy.h"
 
+#include "base/encode.h"
 #include "gateway/revocations.h"
 #include "meta/key_options.h"
 
@@ -169,3 +170,29 @@ const struct site_section SITE_TENANCY = {"tenant record", ACCESS_TENANCY, read_
                                           .apply = apply_record};
 const struct site_section SITE_REVOCATIONS = {"revoked sessions", ACCESS_REVOCATIONS, read_records,
                                               apply_revocations, .restricts = true};
+
+/* --- what the standby has of them (gateway/replication/access_gate.h) --- */
+
+enum err site_find_uncopied_access(struct site_run *run)
+{
+    uint64_t changes = 0, copied = 0;
+    TRY(meta_site_number(run->io, run->meta, SITE_ROW_ACCESS_CHANGES, &changes));
+    TRY(meta_site_number(run->io, run->meta, SITE_ROW_ACCESS_COPIED, &copied));
+    run->own.uncopied_access = changes > copied ? changes : 0;
+    return OK;
+}
+
+/* A late request can lower the count, which only causes another copy. */
+enum err site_serve_copied(struct site_run *run, const json_t *request, json_t *response)
+{
+    (void)response;
+    uint64_t changes = site_number(request, "changes");
+    uint8_t value[sizeof changes];
+    TRY(site_find_uncopied_access(run));
+    if (changes == 0 || changes > run->own.uncopied_access ||
+        site_id(request, "root") != run->own.root)
+        return OK;
+    store_u64(value, changes);
+    return meta_setting_put(run->io, run->meta, SETTING_SITE, SITE_ROW_ACCESS_COPIED, NULL,
+                            slice_of(value, sizeof value));
+}

@@ -186,6 +186,8 @@ static enum err apply_item(struct site_copy *copy, const struct site_section *se
         TRY(site_note_replaced(copy, section, item));
     enum err err = section->apply(copy, section, item);
     copy->is_incomplete |= err != OK;
+    copy->may_grant_more |=
+        err != OK && (section->restricts || (section->grants && item->own != NULL));
     if (err == OK || err == ERR_WOULD_BLOCK || err == ERR_EXISTS)
         return OK;
     copy->has_failed = true;
@@ -261,6 +263,16 @@ enum err site_compare_access(struct site_copy *copy)
     return OK;
 }
 
+/* The primary's objects wait for this (I275), so it precedes the buckets, which can be many. */
+static enum err confirm_access(struct site_copy *copy)
+{
+    if (copy->peer->uncopied_access == 0 || copy->may_grant_more)
+        return OK;
+    json_t *request = json_pack("{s:o}", "root", site_id_json(copy->peer->root));
+    site_set_number(request, "changes", copy->peer->uncopied_access);
+    return site_call(copy->run, "copied", request, NULL);
+}
+
 enum err site_copy_all(struct site_copy *copy)
 {
     json_auto_t *replaced = NULL;
@@ -271,8 +283,11 @@ enum err site_copy_all(struct site_copy *copy)
     }
     copy->replaced = replaced;
     enum err err = OK;
-    for (size_t i = 0; err == OK && i < SECTION_COUNT; i++)
+    for (size_t i = 0; err == OK && i < SECTION_COUNT; i++) {
         err = copy_section(copy, SECTIONS[i]);
+        if (err == OK && SECTIONS[i] == &SITE_REVOCATIONS) /* the last that decides access */
+            err = confirm_access(copy);
+    }
     copy->replaced = NULL;
     return err;
 }

@@ -25,10 +25,13 @@ struct site_copy {
     json_t *wider;
     uint32_t wider_count;
     bool logs_wider; /* all of them */
+    /* The primary before the copy. If it waits for the copy of its users, it is told. */
+    const struct site_view *peer;
     /* The results. */
-    bool has_failed;    /* an item could not be applied */
-    bool is_incomplete; /* that, or one has to wait */
-    json_t *replaced;   /* SITE_ROW_REPLACED while site_copy_may_lose, or NULL */
+    bool may_grant_more; /* than the primary, since an item was not applied */
+    bool has_failed;     /* an item could not be applied */
+    bool is_incomplete;  /* that, or one has to wait */
+    json_t *replaced;    /* SITE_ROW_REPLACED while site_copy_may_lose, or NULL */
 };
 
 /* Whether this site's settings may be newer than the primary's. */
@@ -80,6 +83,9 @@ enum err site_compare_access(struct site_copy *copy);
 
 typedef enum err site_operation_fn(struct site_run *run, const json_t *request, json_t *response);
 site_operation_fn site_serve_page;
+/* site_access.c: set run->own.uncopied_access, and take the standby's confirmation of it. */
+enum err site_find_uncopied_access(struct site_run *run);
+site_operation_fn site_serve_copied;
 /* site_buckets.c: link a bucket that the standby has prepared, and create one that only it has. */
 site_operation_fn site_serve_link, site_serve_adopt;
 /* site_repair.c, at either site. */

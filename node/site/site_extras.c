@@ -23,7 +23,7 @@ enum err site_extras_search(struct site_run *run, bool *out_has_begun)
     uint64_t rollback = 0;
     uint8_t value[sizeof rollback];
     *out_has_begun = false;
-    TRY(meta_site_rollback(run->io, run->meta, &rollback));
+    TRY(meta_site_number(run->io, run->meta, SITE_ROW_ROLLBACK, &rollback));
     if (rollback == 0)
         return OK;
     store_u64(value, rollback);

@@ -130,6 +130,7 @@ json_t *site_view_json(const struct site_view *view)
     site_set_number(json, "now_ms", view->now_ms);
     site_set_number(json, "contacts", view->contacts);
     site_set_number(json, "seen_contacts", view->seen_contacts);
+    site_set_number(json, "uncopied_access", view->uncopied_access);
     site_set(json, "switch", site_id_json(view->switch_id));
     site_set(json, "offer", site_id_json(view->offer));
     site_set(json, "root", site_id_json(view->root));
@@ -146,6 +147,7 @@ enum err site_view_parse(const json_t *json, struct site_view *out_view)
                              .since_ms = site_number(json, "since_ms"),
                              .contacts = site_number(json, "contacts"),
                              .seen_contacts = site_number(json, "seen_contacts"),
+                             .uncopied_access = site_number(json, "uncopied_access"),
                              .switch_id = site_id(json, "switch"),
                              .offer = site_id(json, "offer"),
                              .is_settled = site_flag(json, "settled"),

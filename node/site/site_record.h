@@ -63,13 +63,14 @@ struct site_view {
     uint64_t epoch, since_ms, switch_id, offer;
     bool is_settled, is_forced, needs_review;
     uint64_t reviewed_root;
-    bool is_complete;     /* site_extras.h */
-    bool is_recovered;    /* a primary whose root has been recovered or restored in this role */
-    uint64_t root;        /* changes with each recovery or restore of the root */
-    uint64_t incarnation; /* the same for the root and every key range */
-    uint64_t now_ms;      /* just before `version` was read */
-    uint64_t version;     /* of the shared settings */
-    uint64_t drained;     /* of a standby: the switch of which it has everything, or 0 */
+    bool is_complete;         /* site_extras.h */
+    bool is_recovered;        /* a primary whose root has been recovered or restored in this role */
+    uint64_t root;            /* changes with each recovery or restore of the root */
+    uint64_t incarnation;     /* the same for the root and every key range */
+    uint64_t now_ms;          /* just before `version` was read */
+    uint64_t version;         /* of the shared settings */
+    uint64_t uncopied_access; /* SITE_ROW_ACCESS_CHANGES, or 0 if the standby has confirmed them */
+    uint64_t drained;         /* of a standby: the switch of which it has everything, or 0 */
     uint64_t contacts, seen_contacts; /* site_history.h; 0 below FEATURE_SITE_HISTORY */
 };
 /* Fill in what follows from the record and from its root and incarnation. */

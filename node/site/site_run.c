@@ -1,7 +1,6 @@
 /* See site_run.h. */
 #include "site_run.h"
 
-#include "base/encode.h"
 #include "base/log.h"
 #include "meta/features.h"
 #include "meta/lost_found_bucket.h"
@@ -50,14 +49,11 @@ static void adopt_record(struct site_run *run)
 static enum err read_view(struct site_run *run)
 {
     const struct site_options *options = &run->site->options;
-    AUTO_VALUE(bytes) version = {0};
     TRY(meta_site_root(run->io, options->meta, &run->own.root));
     TRY(replication_recoveries_find(run->io, options->gateway, &run->recoveries));
     run->own.incarnation = run->recoveries;
     run->own.now_ms = io_wall_ms(run->io);
-    TRY(read_row(run, SITE_ROW_VERSION, &version));
-    run->own.version = version.bytes == sizeof(uint64_t) ? load_u64(version.data) : 0;
-    return OK;
+    return meta_site_number(run->io, options->meta, SITE_ROW_VERSION, &run->own.version);
 }
 
 enum err site_is_paired(struct io *io, struct site *site, bool *out_paired)

@@ -20,6 +20,7 @@ static enum err serve_hello(struct site_run *run, const json_t *request, json_t 
     site_report_translate(&report, &run->own, &peer);
     site_set(response, "progress", site_report_json(&report));
     site_set(response, "has_unsent", json_boolean(site_flags(&run->record).has_unsent));
+    TRY(site_find_uncopied_access(run));
     site_set(response, "site", site_view_json(&run->own));
     /* A standby has work if the primary is switching, or has handed over. */
     if (site_role(&run->record) == SITE_STANDBY && (peer.role == SITE_SWITCHING || peer.offer != 0))
@@ -41,6 +42,7 @@ static const struct operation {
     {"resend", site_serve_resend, FOR_PEER, BY_KEY},
     {"removal", site_serve_removal, FOR_STANDBY, BY_KEY},
     {"page", site_serve_page, FOR_STANDBY, BY_KEY},
+    {"copied", site_serve_copied, FOR_STANDBY, BY_KEY},
     {"progress", site_serve_progress, FOR_STANDBY, BY_KEY},
     {"unsent", site_serve_progress, FOR_PEER, BY_KEY},
     {"link", site_serve_link, FOR_STANDBY, BY_KEY},

@@ -102,12 +102,14 @@ static enum err copy_settings(struct site_run *run, struct tenure *tenure,
                               const struct site_view *peer)
 {
     struct site_record *record = &run->record;
-    if (tenure->has_copy && tenure->copied_peer.version == peer->version &&
+    if (tenure->has_copy && peer->uncopied_access == 0 &&
+        tenure->copied_peer.version == peer->version &&
         tenure->copied_peer.incarnation == peer->incarnation &&
         tenure->copied_own.version == run->own.version &&
         tenure->copied_own.incarnation == run->own.incarnation)
         return OK;
     struct site_copy copy = {.run = run,
+                             .peer = peer,
                              .follows_recovery = record->peer_root != peer->root,
                              .has_removal_log = peer->contacts != 0};
     tenure->has_copy = tenure->has_no_discarded = tenure->has_no_unsent = false;

@@ -563,6 +563,7 @@ MUTANTS = (
            SITE_LOSS),
     Mutant("site-rollback-goes-unnoticed", "node/site/site_history.c", "run->contacts_root == own->root", "false",
            SITE_LOSS),
+    Mutant("site-object-overtakes-users", "gateway/replication/access_gate.c", "copied >= changes", "true", SITE_LOSS),
     Mutant("site-review-finds-nothing", "node/site/site_review.c", "if (search.has_found)", "if (false)", SITE_LOSS),
     Mutant("site-replaces-a-stricter-policy", "node/site/site_buckets.c", "!site_access_differs(own, wanted)",
            "own != NULL", SITE_LOSS),

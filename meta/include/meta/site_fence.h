@@ -18,7 +18,11 @@ enum site_row {
     SITE_ROW_CONTACTS = 5, /* changes only after the other site has confirmed this one's history */
     SITE_ROW_ROLLBACK = 6, /* a random u64, drawn when it has not; outlasts the pair */
     SITE_ROW_SEARCHED = 7, /* the last of those after which the links have begun a pass */
-    SITE_ROW_POINTS = 10,  /* meta/retained.h; outlasts the pair */
+    /* Two u64 that outlast the pair: how often users, groups, policies, keys or revoked sessions
+     * have changed at this site as a primary, and how many of those changes the standby has. */
+    SITE_ROW_ACCESS_CHANGES = 8,
+    SITE_ROW_ACCESS_COPIED = 9,
+    SITE_ROW_POINTS = 10, /* meta/retained.h; outlasts the pair */
 };
 
 enum { SITE_URL_BYTES_MAX = 264 };
@@ -62,9 +66,10 @@ struct meta_client *meta_client_with_token(struct meta_client *client, uint64_t 
 
 /* Zeros if the cluster is not paired. */
 enum err meta_site_fence(struct io *io, struct meta_client *client, struct site_fence *out_fence);
-/* SITE_ROW_ROLLBACK, or 0. */
-enum err meta_site_rollback(struct io *io, struct meta_client *client, uint64_t *out_rollback);
-/* A number that changes with that, and with each recovery or restore of the root. */
+/* The value of a row that holds a u64, or 0. */
+enum err meta_site_number(struct io *io, struct meta_client *client, enum site_row row,
+                          uint64_t *out_number);
+/* A number that changes with SITE_ROW_ROLLBACK, and with each recovery or restore of the root. */
 enum err meta_site_root(struct io *io, struct meta_client *client, uint64_t *out_root);
 
 struct site_standing {

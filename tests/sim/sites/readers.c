@@ -64,8 +64,8 @@ void readers_check(struct io *io, struct sim_site *site, const struct readers *r
     uint32_t present = find_bodies(io, site, readers);
     for (const struct reader *reader = readers->of; reader < readers->of + readers->count;
          reader++) {
-        uint32_t bodies = present & reader->forbidden & ~reader->overtaking;
-        if (bodies == 0 || reader->unaware == site)
+        uint32_t bodies = present & reader->forbidden;
+        if (bodies == 0)
             continue;
         unsigned body = (unsigned)__builtin_ctz(bodies);
         site->run->totals[TOTAL_DENIED]++;
@@ -85,25 +85,6 @@ uint32_t readers_survey(struct io *io, struct sim_site *site, const struct reade
     for (unsigned i = 0; i < readers->count; i++)
         allowed |= (uint32_t)can_read(io, site, readers->of[i].name, 0) << i;
     return allowed;
-}
-
-void readers_note_promotion(struct io *io, struct sim_site *promoted, struct readers *readers,
-                            uint64_t up_to_ms)
-{
-    uint32_t present = find_bodies(io, promoted, readers);
-    for (struct reader *reader = readers->of; reader < readers->of + readers->count; reader++) {
-        if (reader->unaware == promoted && reader->withdrawn_ms >= up_to_ms)
-            reader->overtaking = present;
-        reader->unaware = NULL;
-    }
-}
-
-void readers_note_settled(struct readers *readers)
-{
-    for (unsigned i = 0; i < readers->count; i++) {
-        readers->of[i].unaware = NULL;
-        readers->of[i].overtaking = 0;
-    }
 }
 
 /* --- the administrator --- */
@@ -173,12 +154,10 @@ static void withdraw(struct io *io, struct sim_site *site, struct readers *reade
     if (reader->withdrawn_ms != 0)
         return;
     reader->withdrawn_ms = io_wall_ms(io);
-    if (WAYS[reader->withdrawal].removal == NULL) {
+    if (WAYS[reader->withdrawal].removal == NULL)
         readers_put_policy(io, site, readers);
-    } else {
+    else
         remove_access(io, site, reader);
-        reader->unaware = site_peer(site);
-    }
     reader->forbidden = UINT32_MAX << readers->body_count;
     site->run->totals[TOTAL_WITHDRAWALS]++;
 }

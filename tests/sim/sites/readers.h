@@ -22,9 +22,6 @@ struct readers {
         enum withdrawal withdrawal;
         uint64_t withdrawn_ms; /* the true wall time, or 0 */
         uint32_t forbidden;
-        /* Objects can overtake a change of a user (docs/reference/sites.md#what-is-copied). */
-        const struct sim_site *unaware; /* the standby, until the pair has settled */
-        uint32_t overtaking;            /* what that had when it was promoted */
     } of[READERS_MAX];
     unsigned count, body_count;
     uint64_t random; /* its own, so that the other draws of a seed do not depend on it */
@@ -41,11 +38,6 @@ void readers_change(struct io *io, struct sim_site *primary, struct readers *rea
 void readers_repeat_removals(struct io *io, struct sim_site *primary,
                              const struct readers *readers);
 void readers_put_policy(struct io *io, struct sim_site *primary, const struct readers *readers);
-
-/* Before it has contact again. `up_to_ms` is the time that it has reported. */
-void readers_note_promotion(struct io *io, struct sim_site *promoted, struct readers *readers,
-                            uint64_t up_to_ms);
-void readers_note_settled(struct readers *readers);
 
 /* Fail if a reader can read a forbidden body. */
 void readers_check(struct io *io, struct sim_site *site, const struct readers *readers);

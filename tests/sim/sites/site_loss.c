@@ -118,7 +118,6 @@ static void settle(struct io *io, struct drill *drill, const char *violation)
                      second.problem);
         follow_advice(io, drill, second.problem);
     }
-    readers_note_settled(&drill->readers);
     for (unsigned i = 0; i < SITES; i++) {
         readers_check(io, &run->sites[i], &drill->readers);
         contents_expect(io, &run->sites[i], &drill->contents, UINT64_MAX, violation);
@@ -193,7 +192,7 @@ static void lose_primary(struct io *io, struct drill *drill)
     restart(io, lost);
     if (readers_choose(&drill->readers, 2) == 0)
         readers_change(io, lost, &drill->readers);
-    readers_note_promotion(io, drill->primary, &drill->readers, up_to_ms);
+    readers_check(io, drill->primary, &drill->readers);
     if (run_choose(run, 2) == 0)
         wipe_former_primary(io, drill);
     settle(io, drill, "the return of the former primary has lost a body");

@@ -1223,10 +1223,11 @@ enum err meta_site_fence(struct io *io, struct meta_client *client, struct site_
     return OK;
 }
 
-enum err meta_site_rollback(struct io *io, struct meta_client *client, uint64_t *out_rollback)
+enum err meta_site_number(struct io *io, struct meta_client *client, enum site_row row,
+                          uint64_t *out_number)
 {
     (void)io, (void)client;
-    *out_rollback = 0;
+    *out_number = 0;
     return OK;
 }
 

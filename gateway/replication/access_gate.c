@@ -1,0 +1,68 @@
+/* See access_gate.h. */
+#include "access_gate.h"
+
+#include "meta/site_fence.h"
+
+enum { POLL_MS = 200, POLLS_MAX = 15 };
+
+/* Without this, a steady flow of sign-ins would make every send of a backlog wait. The item is read
+ * again because the version may be later than it. */
+static enum err find_cleared(struct io *io, const struct send_job *job, bool *out_is_cleared)
+{
+    const struct replication_item *item = &job->items[0];
+    AUTO(replication_page) page = NULL;
+    struct queue_query query = {.bucket_id = job->bucket_id,
+                                .link_id = job->link_id,
+                                .key = item->key,
+                                .from_id = item->ref.stamp,
+                                .max = 1};
+    *out_is_cleared = false;
+    if (item->counter > job->gate->counter)
+        return OK;
+    TRY(meta_replication_key_queue(io, job->context->gateway->options.meta, &query, &page));
+    *out_is_cleared = page->count == 1 && page->items[0].counter == item->counter;
+    return OK;
+}
+
+static enum err await_copy(struct io *io, struct send_job *job, uint64_t changes)
+{
+    struct meta_client *meta = job->context->gateway->options.meta;
+    for (unsigned polls = 0; polls < POLLS_MAX; polls++) {
+        uint64_t copied = 0;
+        TRY(meta_site_number(io, meta, SITE_ROW_ACCESS_COPIED, &copied));
+        job->gate->copied = copied;
+        if (copied >= changes)
+            return OK;
+        TRY(io_sleep_ms(io, POLL_MS));
+    }
+    job->error = explanation_of("the standby has yet to copy a change of users, keys or policies; "
+                                "see `shale admin site status`");
+    return ERR_BUSY;
+}
+
+static enum err pass(struct io *io, struct send_job *job)
+{
+    struct meta_client *meta = job->context->gateway->options.meta;
+    uint64_t changes = 0;
+    TRY(meta_site_number(io, meta, SITE_ROW_ACCESS_CHANGES, &changes));
+    if (changes != job->gate->copied) {
+        struct site_fence fence;
+        bool is_cleared = false;
+        TRY(meta_site_fence(io, meta, &fence));
+        TRY(find_cleared(io, job, &is_cleared));
+        if (is_cleared || fence.primary[0] != '\0') /* the review protects a standby's versions */
+            return OK;
+        TRY(await_copy(io, job, changes));
+    }
+    if (job->counter > job->gate->counter)
+        job->gate->counter = job->counter;
+    return OK;
+}
+
+enum err access_gate_pass(struct io *io, struct send_job *job)
+{
+    assert(job->item_count == 1);
+    if (!job->is_site || job->peer_version < WIRE_VERSION) /* that standby confirms nothing */
+        return OK;
+    return pass(io, job) == OK ? OK : ERR_BUSY;
+}

@@ -3,6 +3,7 @@
 
 #include "gateway/replication_store.h"
 #include "meta/lost_found_bucket.h"
+#include "meta/unsent_count.h"
 
 enum { PAGE_BUCKETS = 32, SITE_LINK = 0 };
 
@@ -91,6 +92,8 @@ bool barrier_advance(struct deletion_barrier *barrier, const struct pending_writ
         barrier->time_ms = now_ms; /* the clock has gone back */
     bool has_ended = barrier->phase == BARRIER_WAITING &&
                      writes_have_arrived(writes, barrier->last_bucket_id, barrier->time_ms);
+    if (has_ended && unsent_has_overdue(barrier->unsent_deleted, writes->unsent_deleted))
+        barrier->rounds = 0;
     if (has_ended && (writes->unsent_deleted == barrier->unsent_deleted ||
                       ++barrier->rounds == BARRIER_ROUNDS_MAX)) {
         *barrier = (struct deletion_barrier){.released = barrier->candidate};

@@ -197,11 +197,8 @@ static void pending_mark(struct pending *pending, struct link_state *link, uint6
 
 void pending_mark_deletion(struct pending *pending, struct link_state *link, uint64_t queued_ms)
 {
-    const struct pending_mark *mark = pending_find(pending, link->id);
-    if (change_has_feature(pending->links->change, FEATURE_ORDERED_DELETIONS)) {
-        link->unsent_deleted += mark != NULL && mark->bytes > 0;
+    if (change_has_feature(pending->links->change, FEATURE_ORDERED_DELETIONS))
         queued_ms |= QUEUE_BACK;
-    }
     pending_mark(pending, link, queued_ms, 0, true);
 }
 

@@ -1,6 +1,7 @@
 /* Marking changes pending, and the reports that end that; see state_replication.h. */
 #include "state_replication.h"
 
+#include "meta/unsent_count.h"
 #include "state_bucket.h"
 #include "state_split.h"
 
@@ -76,6 +77,35 @@ static bool is_selected(const struct pending *pending, uint64_t link_id,
     return rule != NULL && !(rule->skips_replicas && row->replication.is_replica && sender == 0);
 }
 
+/* A mark can be older than its version, because a null version inherits it. If that has been
+ * removed already, the mark alone decides. */
+static bool is_overdue(const struct pending *pending, const struct pending_mark *mark)
+{
+    struct change *change = pending->links->change;
+    const struct version_row *row = pending->former;
+    struct version_ref ref = version_ref_of_id(pending->id);
+    AUTO_VALUE(version) stored = {.exists = false};
+    struct row_key at;
+    if (position_is_at_back(mark->position) ||
+        mark_time_ms(mark) + UNSENT_OVERDUE_MS > change->wall_ms)
+        return false;
+    if (row == NULL &&
+        version_find(change, pending->links->bucket_id, pending->key, &ref, &stored, &at) == OK &&
+        stored.exists)
+        row = &stored.row;
+    return row == NULL || (row->modified_ms + UNSENT_OVERDUE_MS <= change->wall_ms &&
+                           row->renamed_ms + UNSENT_OVERDUE_MS <= change->wall_ms);
+}
+
+/* Before the mark of a version that is being deleted or replaced changes. */
+static void count_unsent(struct pending *pending, struct link_state *link)
+{
+    const struct pending_mark *mark = pending_find(pending, link->id);
+    if (mark != NULL && mark->bytes > 0 &&
+        change_has_feature(pending->links->change, FEATURE_ORDERED_DELETIONS))
+        link->unsent_deleted += is_overdue(pending, mark) ? UNSENT_OVERDUE_WEIGHT : 1;
+}
+
 void pending_queue_version(struct pending *pending, struct version_row *row, bool is_new,
                            uint64_t sender)
 {
@@ -89,8 +119,8 @@ void pending_queue_version(struct pending *pending, struct version_row *row, boo
             continue;
         /* The sender of a received version may have a link to this target too. */
         bool may_exist = is_new ? sender != 0 : mark == NULL || mark->may_exist;
-        link->unsent_deleted += is_new && mark != NULL && mark->bytes > 0 &&
-                                change_has_feature(links->change, FEATURE_ORDERED_DELETIONS);
+        if (is_new)
+            count_unsent(pending, link);
         pending_mark_version(pending, link, time_of_change(links->change), row, may_exist);
     }
     row->replication.status = pending_status(pending);
@@ -105,10 +135,12 @@ void pending_queue_deletion(struct pending *pending, const struct replicated_ver
     for (uint32_t i = 0; i < links->row.count; i++) {
         struct link_state *link = &links->row.of[i];
         struct pending_mark *mark = pending_find(pending, link->id);
-        if (!leads_to(link, sender) && link_has_deletions(links, link->id, pending->key))
+        if (!leads_to(link, sender) && link_has_deletions(links, link->id, pending->key)) {
+            count_unsent(pending, link);
             pending_mark_deletion(pending, link, time_of_change(links->change));
-        else if (mark != NULL)
+        } else if (mark != NULL) {
             pending_unmark(pending, mark);
+        }
     }
     if (sender != 0 || pending->row.count > 0)
         pending_set_tombstone(pending, deleted);
@@ -265,6 +297,7 @@ enum err replication_note_deletion(struct change *change, uint64_t bucket_id, st
     AUTO_VALUE(pending) pending;
     TRY(pending_open(&pending, &links, key, version_row_id(row)));
     struct replicated_version deleted = tombstone_of(change, row);
+    pending.former = row;
     pending_queue_deletion(&pending, &deleted, 0);
     return links_store(&links);
 }

@@ -2,6 +2,7 @@
 #include "site_rounds.h"
 
 #include "gateway/pending_writes.h"
+#include "meta/unsent_count.h"
 
 #include <string.h>
 
@@ -34,6 +35,9 @@ void site_rounds_extend(struct site_rounds *rounds, uint64_t up_to_ms, uint64_t 
 {
     if (unsent_deleted != rounds->unsent_deleted || rounds->superseded_ms > peer_now_ms)
         rounds->superseded_ms = peer_now_ms;
+    bool has_overdue = unsent_has_overdue(rounds->unsent_deleted, unsent_deleted);
+    for (uint32_t i = 0; has_overdue && i < rounds->count; i++)
+        rounds->of[i].extensions = 0;
     rounds->unsent_deleted = unsent_deleted;
     for (uint32_t i = 0; i < rounds->count && rounds->superseded_ms > up_to_ms; i++) {
         struct site_round *round = &rounds->of[i];

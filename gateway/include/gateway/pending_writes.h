@@ -28,7 +28,8 @@ static inline bool writes_have_arrived(const struct pending_writes *writes, uint
 }
 
 /* A write that is deleted before it has arrived may have moved on, so the barrier then waits for
- * the next writes too. With a steady flow of temporary files that would never end. */
+ * the next writes too. With a steady flow of temporary files that would never end, so
+ * it waits only for so many rounds from the last overdue version on (meta/unsent_count.h). */
 enum { BARRIER_ROUNDS_MAX = 4 };
 
 /* Of a link in one range. Starts zeroed. */

@@ -1,6 +1,8 @@
 /* The barrier at which deletions wait (I267). */
 #include "gateway/pending_writes.h"
 
+#include "meta/unsent_count.h"
+
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -9,6 +11,7 @@
 #include <cmocka.h>
 
 #define NONE UINT64_MAX
+#define OVERDUE ((uint64_t)UNSENT_OVERDUE_WEIGHT)
 enum { SWEEPS_MAX = 10 };
 
 struct sweep {
@@ -36,6 +39,16 @@ static const struct {
       {102, NONE, 2, NONE},
       {103, NONE, 3, NONE},
       {104, NONE, 4, NONE}}},
+    {"data keeps moving on a link that is behind",
+     {{100, NONE, 0, NONE},
+      {200, NONE, OVERDUE, NONE},
+      {300, NONE, 2 * OVERDUE, NONE},
+      {400, NONE, 3 * OVERDUE, NONE},
+      {500, NONE, 4 * OVERDUE, NONE},
+      {600, NONE, 5 * OVERDUE, NONE},
+      {601, NONE, 5 * OVERDUE + 1, NONE},
+      {602, NONE, 5 * OVERDUE + 2, NONE},
+      {603, NONE, 5 * OVERDUE + 3, NONE}}},
     {"a write from the future",
      {{100, 0, 0, NONE}, {101, 0, 0, NONE}, {800, 700, 0, NONE}, {900, 890, 0, NONE}}},
     {"a clock that goes back",

@@ -1,6 +1,8 @@
 /* The standby's time never passes what is complete, however long the backlog (I274). */
 #include "site_rounds.h"
 
+#include "meta/unsent_count.h"
+
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -58,19 +60,24 @@ static void a_thinned_list_follows_any_backlog_closely(void **state)
     }
 }
 
-static void a_round_waits_for_the_successors_of_replaced_writes_three_times(void **state)
+static uint64_t count_waits(uint64_t moves, uint64_t weight)
+{
+    struct site_rounds rounds = rounds_up_to(1);
+    for (uint64_t waits = 0;; waits++) {
+        uint64_t up_to = 1 + 10 * waits;
+        site_rounds_extend(&rounds, up_to, weight * (waits < moves ? waits + 1 : moves),
+                           up_to + 10);
+        if (site_rounds_complete(&rounds, up_to).peer_ms != 0)
+            return waits;
+    }
+}
+
+static void only_temporary_files_limit_the_waits_for_successors(void **state)
 {
     (void)state;
-    for (uint64_t moves = 0; moves < 6; moves++) {
-        struct site_rounds rounds = rounds_up_to(1);
-        uint64_t waits = 0;
-        for (;; waits++) {
-            uint64_t up_to = 1 + 10 * waits;
-            site_rounds_extend(&rounds, up_to, waits < moves ? waits + 1 : moves, up_to + 10);
-            if (site_rounds_complete(&rounds, up_to).peer_ms != 0)
-                break;
-        }
-        assert_int_equal(waits, moves < 3 ? moves : 3);
+    for (uint64_t moves = 0; moves < 20; moves++) {
+        assert_int_equal(count_waits(moves, 1), moves < 3 ? moves : 3);
+        assert_int_equal(count_waits(moves, UNSENT_OVERDUE_WEIGHT), moves);
     }
 }
 
@@ -79,7 +86,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_round_completes_once_and_ends_the_earlier_ones),
         cmocka_unit_test(rounds_of_a_fast_clock_do_not_hold_later_ones),
-        cmocka_unit_test(a_round_waits_for_the_successors_of_replaced_writes_three_times),
+        cmocka_unit_test(only_temporary_files_limit_the_waits_for_successors),
         cmocka_unit_test(a_thinned_list_follows_any_backlog_closely),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -3,6 +3,7 @@
 #include "meta/expire.h"
 #include "meta/prefix_rename.h"
 #include "meta/replication_receive.h"
+#include "meta/unsent_count.h"
 #include "seeds.h"
 #include "snapshot_fixture.h"
 
@@ -623,6 +624,30 @@ static void bases_follow_renames_but_no_overwrite(void **state)
     close_world();
 }
 
+static void only_a_version_that_has_waited_itself_is_overdue(void **state)
+{
+    (void)state;
+    open_sites(false);
+    sites.is_pair = true;
+    EXPECT_OK(try_link(A, &EVERYTHING));
+    put_object("arrived", LAYOUT_BLOCKS);
+    converge();
+    at(A);
+    put_object("moved", LAYOUT_BLOCKS);
+    put_object("replaced", LAYOUT_BLOCKS);
+    the.cluster.wall_ms += 2 * UNSENT_OVERDUE_MS;
+    rename_key("arrived", "x");
+    assert_int_equal(status_of(A).sum.unsent_deleted, 0);
+    rename_key("moved", "y");
+    put_object("replaced", LAYOUT_BLOCKS);
+    assert_int_equal(status_of(A).sum.unsent_deleted, 2 * UNSENT_OVERDUE_WEIGHT);
+    rename_key("y", "moved"); /* from here on, new versions have old marks */
+    rename_key("moved", "z");
+    put_object("replaced", LAYOUT_BLOCKS);
+    assert_int_equal(status_of(A).sum.unsent_deleted, 2 * UNSENT_OVERDUE_WEIGHT + 3);
+    close_world();
+}
+
 /* With one more part of this number, unless that is 0. */
 static enum err receive_on(const struct object *base, const char *key, uint32_t part_number)
 {
@@ -1069,6 +1094,7 @@ int main(void)
         cmocka_unit_test(a_null_version_of_another_source_is_not_replaced),
         cmocka_unit_test(only_the_examined_data_of_a_locked_version_is_replaced),
         cmocka_unit_test(the_deletions_of_a_former_primary_are_undone),
+        cmocka_unit_test(only_a_version_that_has_waited_itself_is_overdue),
         cmocka_unit_test(bases_follow_renames_but_no_overwrite),
         cmocka_unit_test(a_version_shares_the_storage_of_its_base_and_frees_it_last),
         cmocka_unit_test(only_the_examined_base_in_the_same_range_and_class_is_shared),

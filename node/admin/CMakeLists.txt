@@ -14,7 +14,7 @@ shale_module(node_admin
             admin_range_recovery.c
             admin_imports.c admin_upgrade.c
             admin_tenants.c tenancy_bucket.c tenancy_grant.c tenancy_record.c
-            admin_request.c admin_routes.c
+            admin_call.c admin_request.c admin_routes.c
             admin_sessions.c admin_site.c admin_delegation.c
             admin_snapshots.c admin_snapshot_keys.c admin_snapshot_list.c
             admin_replication.c admin_replication_verify.c replication_status.c

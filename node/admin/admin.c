@@ -2,6 +2,7 @@
 #include "admin.h"
 
 #include "admin_audit.h"
+#include "admin_call.h"
 #include "admin_delegation.h"
 #include "admin_json.h"
 #include "admin_request.h"
@@ -129,6 +130,21 @@ static void refuse_route(struct io *io, struct exchange *exchange, bool lists_pa
     }
 }
 
+static void call_handler(struct io *io, const struct admin *admin, struct exchange *exchange,
+                         admin_handler_fn *handler, const struct admin_caller *caller)
+{
+    AUTO_VALUE(admin_query) query = admin_query_of(exchange);
+    struct admin_call call = {
+        .admin = admin,
+        .node = admin->node,
+        .meta = admin->node != NULL ? node_meta_client(admin->node) : NULL,
+        .query = &query,
+        .caller = caller,
+        .exchange = exchange,
+    };
+    admin_respond(io, exchange, handler(io, &call));
+}
+
 static void run_handler(struct io *io, struct admin *admin, struct exchange *exchange,
                         const struct admin_route *route, admin_route_fn *handler,
                         const struct admin_caller *caller)
@@ -141,8 +157,10 @@ static void run_handler(struct io *io, struct admin *admin, struct exchange *exc
     bool is_refused = route->needs_primary && !admin_check_site_open(io, admin, exchange);
     if (!is_refused && caller->principal != NULL && route->run_as != NULL)
         route->run_as(io, admin, exchange, caller);
-    else if (!is_refused)
+    else if (!is_refused && handler != NULL)
         handler(io, admin, exchange);
+    else if (!is_refused)
+        call_handler(io, admin, exchange, route->handle, caller);
     (void)io_set_deadline(io, former_ns); /* a value, not a result */
 }
 

@@ -23,7 +23,11 @@ struct admin {
     _Atomic bool *restart_requested; /* set by POST /restart; the owner restarts the node */
 };
 
-/* Answers one route, after the checks that its row asks for (admin_routes.h); on reactor 0. */
+/* Serves one route, after the checks that its row asks for (admin_routes.h); on reactor 0. The
+ * structs are in admin_call.h. */
+struct admin_call;
+typedef struct admin_result admin_handler_fn(struct io *io, const struct admin_call *call);
+/* The same for a route that sends its own response, such as a stream or plain text. */
 typedef void admin_route_fn(struct io *io, const struct admin *admin, struct exchange *exchange);
 
 /* Complete an admin whose options are set, before its listener starts. On reactor 0. */

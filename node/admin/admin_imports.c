@@ -2,7 +2,6 @@
 #include "admin_imports.h"
 
 #include "admin_json.h"
-#include "admin_request.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/text.h"
@@ -12,14 +11,12 @@
 
 enum { STATUS_TIMEOUT_S = 1 };
 
-void admin_list_imports(struct io *io, const struct admin *admin, struct exchange *exchange)
+struct admin_result admin_list_imports(struct io *io, const struct admin_call *call)
 {
     AUTO(setting_page) page = NULL;
-    enum err err = import_notices_list(io, node_meta_client(admin->node), &page);
-    if (err != OK) {
-        admin_refuse_err(io, exchange, "list the imports", err);
-        return;
-    }
+    enum err err = import_notices_list(io, call->meta, &page);
+    if (err != OK)
+        return admin_failure_of("list the imports", err);
     json_t *list = json_array();
     for (uint32_t i = 0; i < page->count; i++) {
         struct import_notice notice = import_notice_of(&page->settings[i]);
@@ -29,25 +26,23 @@ void admin_list_imports(struct io *io, const struct admin *admin, struct exchang
                                                     "state", import_outcome_name(notice.outcome),
                                                     "source", admin_json_text(source)));
     }
-    admin_respond_json(io, exchange, 200, json_pack("{s:o}", "imports", list));
+    return admin_ok(json_pack("{s:o}", "imports", list));
 }
 
-void admin_acknowledge_import(struct io *io, const struct admin *admin, struct exchange *exchange)
+struct admin_result admin_acknowledge_import(struct io *io, const struct admin_call *call)
 {
     const char *action = "acknowledge the import";
-    AUTO_VALUE(admin_query) query = admin_query_of(exchange);
     uint64_t id = 0;
-    enum err err = text_parse_u64(admin_query_text(&query, "id"), UINT64_MAX, &id) == OK
-                       ? import_notice_acknowledge(io, node_meta_client(admin->node), id)
+    enum err err = text_parse_u64(admin_query_text(call->query, "id"), UINT64_MAX, &id) == OK
+                       ? import_notice_acknowledge(io, call->meta, id)
                        : ERR_NOT_FOUND;
     if (err == OK) {
         log_info("admin: an import is acknowledged id=%" PRIu64, id);
-        admin_list_imports(io, admin, exchange);
-    } else if (err == ERR_NOT_FOUND) {
-        admin_refuse(io, exchange, 404, action, "none has that id; see `shale admin imports`");
-    } else {
-        admin_refuse_err(io, exchange, action, err);
+        return admin_list_imports(io, call);
     }
+    if (err == ERR_NOT_FOUND)
+        return admin_failure(404, action, "none has that id; see `shale admin imports`");
+    return admin_failure_of(action, err);
 }
 
 /* What the operator must do before acknowledging the subject, or NULL. */

@@ -3,7 +3,6 @@
 
 #include "admin_ids.h"
 #include "admin_json.h"
-#include "admin_request.h"
 #include "base/mem.h"
 #include "storaged/rebalance.h"
 
@@ -53,56 +52,48 @@ static json_t *describe(struct node *node, const struct rebalance_status *status
                      "remaining", describe_remaining(backlog), "jobs", jobs);
 }
 
-static void refuse(struct io *io, struct exchange *exchange, const char *action, enum err err)
+static struct admin_result refuse(const char *action, enum err err)
 {
     if (err == ERR_UNSUPPORTED || err == ERR_OUTCOME_UNKNOWN)
-        admin_refuse_err(io, exchange, action, err);
-    else
-        admin_refuse(io, exchange, 503, action,
-                     "the coordinator does not respond; try again when the cluster is ready");
+        return admin_failure_of(action, err);
+    return admin_failure(503, action,
+                         "the coordinator does not respond; try again when the cluster is ready");
 }
 
-void admin_show_rebalance(struct io *io, const struct admin *admin, struct exchange *exchange)
+struct admin_result admin_show_rebalance(struct io *io, const struct admin_call *call)
 {
-    AUTO_VALUE(admin_query) query = admin_query_of(exchange);
     struct rebalance_status *status = mem_new(struct rebalance_status);
-    enum err err = rebalance_status(io, node_storage(admin->node),
-                                    !admin_query_switch(&query, "cached"), status);
-    if (err == OK)
-        admin_respond_json(io, exchange, 200, describe(admin->node, status));
-    else
-        refuse(io, exchange, "show the rebalance", err);
+    enum err err = rebalance_status(io, node_storage(call->node),
+                                    !admin_query_switch(call->query, "cached"), status);
+    struct admin_result result =
+        err == OK ? admin_ok(describe(call->node, status)) : refuse("show the rebalance", err);
     mem_free(status);
+    return result;
 }
 
-static void set_paused(struct io *io, const struct admin *admin, struct exchange *exchange,
-                       bool paused)
+static struct admin_result set_paused(struct io *io, const struct admin_call *call, bool paused)
 {
-    enum err err = rebalance_set_paused(io, node_storage(admin->node), paused);
+    enum err err = rebalance_set_paused(io, node_storage(call->node), paused);
     if (err == OK)
-        admin_respond_json(io, exchange, 200, json_pack("{s:b}", "paused", (int)paused));
-    else
-        refuse(io, exchange, paused ? "pause the rebalance" : "resume the rebalance", err);
+        return admin_ok(json_pack("{s:b}", "paused", (int)paused));
+    return refuse(paused ? "pause the rebalance" : "resume the rebalance", err);
 }
 
-void admin_pause_rebalance(struct io *io, const struct admin *admin, struct exchange *exchange)
+struct admin_result admin_pause_rebalance(struct io *io, const struct admin_call *call)
 {
-    set_paused(io, admin, exchange, true);
+    return set_paused(io, call, true);
 }
 
-void admin_resume_rebalance(struct io *io, const struct admin *admin, struct exchange *exchange)
+struct admin_result admin_resume_rebalance(struct io *io, const struct admin_call *call)
 {
-    set_paused(io, admin, exchange, false);
+    return set_paused(io, call, false);
 }
 
-void admin_limit_rebalance(struct io *io, const struct admin *admin, struct exchange *exchange)
+struct admin_result admin_limit_rebalance(struct io *io, const struct admin_call *call)
 {
-    AUTO_VALUE(admin_query) query = admin_query_of(exchange);
-    uint64_t limit = admin_query_number(&query, "bytes_per_second");
-    enum err err = rebalance_set_limit(io, node_storage(admin->node), limit);
+    uint64_t limit = admin_query_number(call->query, "bytes_per_second");
+    enum err err = rebalance_set_limit(io, node_storage(call->node), limit);
     if (err == OK)
-        admin_respond_json(io, exchange, 200,
-                           json_pack("{s:o}", "limit_bytes_per_second", number_or_null(limit)));
-    else
-        refuse(io, exchange, "limit the rebalance", err);
+        return admin_ok(json_pack("{s:o}", "limit_bytes_per_second", number_or_null(limit)));
+    return refuse("limit the rebalance", err);
 }

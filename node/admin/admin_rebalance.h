@@ -1,12 +1,12 @@
 /* Progress and control of rebalancing on the admin listener (storaged/rebalance.h). */
 #pragma once
-#include "admin.h"
+#include "admin_call.h"
 
 /* GET /rebalance[?cached=true] */
-admin_route_fn admin_show_rebalance;
+admin_handler_fn admin_show_rebalance;
 /* POST /rebalance/pause */
-admin_route_fn admin_pause_rebalance;
+admin_handler_fn admin_pause_rebalance;
 /* POST /rebalance/resume */
-admin_route_fn admin_resume_rebalance;
+admin_handler_fn admin_resume_rebalance;
 /* POST /rebalance/limit?bytes_per_second=N|none */
-admin_route_fn admin_limit_rebalance;
+admin_handler_fn admin_limit_rebalance;

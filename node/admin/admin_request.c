@@ -1,6 +1,7 @@
 /* See admin_request.h. */
 #include "admin_request.h"
 
+#include "admin_call.h"
 #include "admin_json.h"
 #include "base/mem.h"
 #include "base/text.h"
@@ -248,23 +249,10 @@ void admin_refuse(struct io *io, struct exchange *exchange, unsigned status, con
     va_start(arguments, format);
     (void)vsnprintf(cause, sizeof cause, format, arguments); /* a long one is cut */
     va_end(arguments);
-    AUTO_STRING text = mem_format("cannot %s: %s", action, cause);
-    /* A quotation in the cause can end in the middle of a character. */
-    bool is_utf8 = s3_utf8_valid(slice_of_text(text));
-    for (char *c = text; !is_utf8 && *c != '\0'; c++)
-        *c = (unsigned char)*c > '~' ? '?' : *c;
-    admin_respond_error(io, exchange, status, text);
+    admin_respond(io, exchange, admin_failure(status, action, "%s", cause));
 }
 
 void admin_refuse_err(struct io *io, struct exchange *exchange, const char *action, enum err err)
 {
-    if (err == ERR_UNSUPPORTED)
-        admin_refuse(io, exchange, 409, action,
-                     "some hosts run an earlier release; finish the upgrade first");
-    else if (err == ERR_OUTCOME_UNKNOWN)
-        admin_refuse(io, exchange, 503, action,
-                     "the change may or may not have been stored; repeat it");
-    else
-        admin_refuse(io, exchange, 503, action, "%s; try again when the cluster is ready",
-                     err_text(err));
+    admin_respond(io, exchange, admin_failure_of(action, err));
 }

@@ -26,8 +26,10 @@
 #include "site.h"
 
 /* clang-format off */
-#define GET(route, handler) .method = "GET", .path = (route), .run = (handler)
-#define POST(route, handler) .method = "POST", .path = (route), .run = (handler)
+#define IF_TYPE(type, handler) _Generic((handler), type *: (handler), default: NULL) /* NOLINT */
+#define HANDLER(fn) .handle = IF_TYPE(admin_handler_fn, fn), .run = IF_TYPE(admin_route_fn, fn)
+#define GET(route, handler) .method = "GET", .path = (route), HANDLER(handler)
+#define POST(route, handler) .method = "POST", .path = (route), HANDLER(handler)
 #define PRIMARY_POST(route, handler) POST(route, handler), .needs_primary = true
 #define PUBLIC .access = ROUTE_PUBLIC
 #define PROBE .access = ROUTE_PROBE, .ignores_query = true, .serves_while_starting = true

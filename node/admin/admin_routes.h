@@ -48,6 +48,7 @@ enum route_access {
 struct admin_route {
     const char *method; /* "GET", which includes HEAD, or "POST" for every change */
     const char *path;
+    admin_handler_fn *handle; /* a row has either this or `run` */
     admin_route_fn *run;
     /* Replaces `run` for a caller who has a principal. */
     void (*run_as)(struct io *io, const struct admin *admin, struct exchange *exchange,

@@ -3,7 +3,6 @@
 
 #include "admin_ids.h"
 #include "admin_json.h"
-#include "admin_request.h"
 #include "base/log.h"
 #include "meta/features.h"
 #include "node/upgrade_control.h"
@@ -13,10 +12,10 @@ static json_t *known_text(const char *text)
     return text[0] != '\0' ? admin_json_text(text) : json_null();
 }
 
-void admin_list_versions(struct io *io, const struct admin *admin, struct exchange *exchange)
+struct admin_result admin_list_versions(struct io *io, const struct admin_call *call)
 {
     struct host_release hosts[UPGRADE_HOSTS_MAX];
-    uint32_t count = upgrade_list_releases(io, node_upgrade(admin->node), hosts);
+    uint32_t count = upgrade_list_releases(io, node_upgrade(call->node), hosts);
     json_t *list = json_array();
     for (const struct host_release *host = hosts; host < hosts + count; host++) {
         json_t *format =
@@ -26,58 +25,55 @@ void admin_list_versions(struct io *io, const struct admin *admin, struct exchan
                             "version", known_text(host->version), "commit",
                             known_text(host->commit), "format_version", format));
     }
-    admin_respond_json(io, exchange, 200, json_pack("{s:o}", "hosts", list));
+    return admin_ok(json_pack("{s:o}", "hosts", list));
 }
 
-void admin_show_upgrade(struct io *io, const struct admin *admin, struct exchange *exchange)
+struct admin_result admin_show_upgrade(struct io *io, const struct admin_call *call)
 {
     struct upgrade_status status;
-    enum err err = upgrade_find_status(io, node_upgrade(admin->node), &status);
+    enum err err = upgrade_find_status(io, node_upgrade(call->node), &status);
     if (err != OK)
-        admin_refuse_err(io, exchange, "read the state of the upgrade", err);
-    else
-        admin_respond_json(io, exchange, 200,
-                           json_pack("{s:i, s:i, s:b}", "feature_level", (int)status.feature_level,
-                                     "format_version", FEATURE_LEVEL_LATEST, "held",
-                                     (int)status.is_held));
+        return admin_failure_of("read the state of the upgrade", err);
+    return admin_ok(json_pack("{s:i, s:i, s:b}", "feature_level", (int)status.feature_level,
+                              "format_version", FEATURE_LEVEL_LATEST, "held", (int)status.is_held));
 }
 
-void admin_hold_upgrade(struct io *io, const struct admin *admin, struct exchange *exchange)
+struct admin_result admin_hold_upgrade(struct io *io, const struct admin_call *call)
 {
     const char *action = "hold the upgrade";
-    enum err err = upgrade_hold(io, node_upgrade(admin->node));
+    enum err err = upgrade_hold(io, node_upgrade(call->node));
     if (err == OK) {
         log_info("admin: upgrades are held");
-        admin_show_upgrade(io, admin, exchange);
-    } else if (err == ERR_STALE) {
-        admin_refuse(io, exchange, 409, action,
-                     "it is already being finalized, and no host can be rolled back");
-    } else if (err == ERR_UNSUPPORTED) {
-        admin_refuse(io, exchange, 409, action,
-                     "format version 4 cannot store a hold; start the hosts with --hold-upgrade");
-    } else {
-        admin_refuse_err(io, exchange, action, err);
+        return admin_show_upgrade(io, call);
     }
+    if (err == ERR_STALE)
+        return admin_failure(409, action,
+                             "it is already being finalized, and no host can be rolled back");
+    if (err == ERR_UNSUPPORTED)
+        return admin_failure(
+            409, action,
+            "format version 4 cannot store a hold; start the hosts with --hold-upgrade");
+    return admin_failure_of(action, err);
 }
 
-void admin_finalize_upgrade(struct io *io, const struct admin *admin, struct exchange *exchange)
+struct admin_result admin_finalize_upgrade(struct io *io, const struct admin_call *call)
 {
     const char *action = "finalize the upgrade";
-    enum err err = upgrade_finalize(io, node_upgrade(admin->node));
+    enum err err = upgrade_finalize(io, node_upgrade(call->node));
     if (err == OK) {
         log_info("admin: the upgrade is finalized");
-        admin_show_upgrade(io, admin, exchange);
-    } else if (err == ERR_MISMATCH) {
-        admin_refuse(io, exchange, 409, action,
-                     "a host is offline, or a host or gateway runs an earlier release; see "
-                     "`shale admin hosts`");
-    } else if (err == ERR_UNSUPPORTED) {
-        admin_refuse(io, exchange, 409, action,
-                     "at format version 4 only --hold-upgrade holds it; restart the hosts without "
-                     "that flag");
-    } else {
-        admin_refuse(io, exchange, 503, action,
-                     "%s; it may have begun, and `shale admin upgrade` shows whether it is held",
-                     err_text(err));
+        return admin_show_upgrade(io, call);
     }
+    if (err == ERR_MISMATCH)
+        return admin_failure(409, action,
+                             "a host is offline, or a host or gateway runs an earlier release; see "
+                             "`shale admin hosts`");
+    if (err == ERR_UNSUPPORTED)
+        return admin_failure(
+            409, action,
+            "at format version 4 only --hold-upgrade holds it; restart the hosts without "
+            "that flag");
+    return admin_failure(
+        503, action, "%s; it may have begun, and `shale admin upgrade` shows whether it is held",
+        err_text(err));
 }

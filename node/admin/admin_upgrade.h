@@ -1,6 +1,7 @@
 /* The hosts' versions and the upgrade hold (node/upgrade_control.h), on the admin listener. */
 #pragma once
-#include "admin.h"
+#include "admin_call.h"
 
 /* GET /hosts/versions, GET /upgrade, POST /upgrade/hold and POST /upgrade/finalize */
-admin_route_fn admin_list_versions, admin_show_upgrade, admin_hold_upgrade, admin_finalize_upgrade;
+admin_handler_fn admin_list_versions, admin_show_upgrade, admin_hold_upgrade,
+    admin_finalize_upgrade;

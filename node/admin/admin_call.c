@@ -1,0 +1,49 @@
+/* See admin_call.h. */
+#include "admin_call.h"
+
+#include "admin_json.h"
+#include "base/mem.h"
+
+enum { CAUSE_BYTES_MAX = 4096 };
+
+struct admin_result admin_ok(json_t *body)
+{
+    return (struct admin_result){200, body};
+}
+
+struct admin_result admin_error(unsigned status, const char *message)
+{
+    assert(status >= 400);
+    return (struct admin_result){status, json_pack("{s:o}", "error", admin_json_text(message))};
+}
+
+struct admin_result admin_failure(unsigned status, const char *action, const char *format, ...)
+{
+    char cause[CAUSE_BYTES_MAX];
+    va_list arguments;
+    va_start(arguments, format);
+    (void)vsnprintf(cause, sizeof cause, format, arguments); /* a long one is cut */
+    va_end(arguments);
+    AUTO_STRING text = mem_format("cannot %s: %s", action, cause);
+    /* A quotation in the cause can end in the middle of a character. */
+    bool is_utf8 = s3_utf8_valid(slice_of_text(text));
+    for (char *c = text; !is_utf8 && *c != '\0'; c++)
+        *c = (unsigned char)*c > '~' ? '?' : *c;
+    return admin_error(status, text);
+}
+
+struct admin_result admin_failure_of(const char *action, enum err err)
+{
+    if (err == ERR_UNSUPPORTED)
+        return admin_failure(409, action,
+                             "some hosts run an earlier release; finish the upgrade first");
+    if (err == ERR_OUTCOME_UNKNOWN)
+        return admin_failure(503, action, "the change may or may not have been stored; repeat it");
+    return admin_failure(503, action, "%s; try again when the cluster is ready", err_text(err));
+}
+
+void admin_respond(struct io *io, struct exchange *exchange, struct admin_result result)
+{
+    assert(result.status >= 200);
+    admin_respond_json(io, exchange, result.status, result.body);
+}

@@ -4,6 +4,7 @@
 #include "admin_json.h"
 #include "admin_request.h"
 #include "base/mem.h"
+#include "runtime/deadline.h"
 
 #define METADATA_TIMEOUT_NS (10 * IO_NS_PER_S)
 
@@ -40,9 +41,8 @@ bool admin_check_delegation(struct io *io, const struct admin_caller *caller,
                             struct exchange *exchange)
 {
     AUTO_VALUE(s3_failure) failure = {0};
-    uint64_t former_ns = io_set_deadline(io, io_now_ns(io) + METADATA_TIMEOUT_NS);
-    enum s3_error error = check(io, caller, exchange, &failure);
-    (void)io_set_deadline(io, former_ns); /* a value, not a result */
+    enum s3_error error =
+        WITH_TIMEOUT(io, METADATA_TIMEOUT_NS, check(io, caller, exchange, &failure));
     if (error == S3_OK)
         return true;
     AUTO_STRING message = slice_to_text(s3_failure_message(&failure, error));

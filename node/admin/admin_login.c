@@ -2,6 +2,7 @@
 #include "admin_login.h"
 
 #include "gateway/login_limiter.h"
+#include "runtime/deadline.h"
 
 #include <openssl/crypto.h>
 
@@ -30,9 +31,10 @@ static enum err compare_secret(struct io *io, struct node *node, struct slice se
     return err == ERR_NOT_FOUND ? OK : err;
 }
 
-static enum err login(struct io *io, struct node *node, const struct exchange *origin,
-                      const struct credentials *credentials, struct principal **out_principal)
+enum err admin_login(struct io *io, struct node *node, const struct exchange *origin,
+                     const struct credentials *credentials, struct principal **out_principal)
 {
+    SCOPED_TIMEOUT(io, METADATA_TIMEOUT_NS);
     struct login_attempt attempt = {.peer = origin->peer, .access_key = credentials->access_key};
     if (compare_secret(io, node, credentials->secret_key, &attempt) != OK)
         return ERR_TIMEOUT;
@@ -48,13 +50,4 @@ static enum err login(struct io *io, struct node *node, const struct exchange *o
     if (error == S3_ACCESS_DENIED)
         return ERR_LOCKED;
     return s3_error_status(error) < 500 ? ERR_PRECONDITION : ERR_TIMEOUT;
-}
-
-enum err admin_login(struct io *io, struct node *node, const struct exchange *origin,
-                     const struct credentials *credentials, struct principal **out_principal)
-{
-    uint64_t former_ns = io_set_deadline(io, io_now_ns(io) + METADATA_TIMEOUT_NS);
-    enum err err = login(io, node, origin, credentials, out_principal);
-    (void)io_set_deadline(io, former_ns); /* a value, not a result */
-    return err;
 }

@@ -2,6 +2,7 @@
 #include "target_status.h"
 
 #include "admin_json.h"
+#include "runtime/deadline.h"
 
 #include <inttypes.h>
 
@@ -36,10 +37,8 @@ static struct event_target_list *read_targets(struct io *io, struct node *node)
     struct event_target_list *list = NULL;
     if (node == NULL || !node_ready(node))
         return NULL;
-    uint64_t former_ns = io_set_deadline(io, io_now_ns(io) + READ_TIMEOUT_NS);
-    enum err err = meta_event_target_list(io, node_meta_client(node), &list);
-    (void)io_set_deadline(io, former_ns); /* a value, not a result */
-    return err == OK ? list : NULL;
+    SCOPED_TIMEOUT(io, READ_TIMEOUT_NS);
+    return meta_event_target_list(io, node_meta_client(node), &list) == OK ? list : NULL;
 }
 
 /* --- metrics --- */

@@ -10,7 +10,7 @@ shale_headers(meta_headers
             meta/lost_found_bucket.h meta/witness.h meta/open_files.h
             meta/event_streams.h meta/install.h meta/key_copies.h
             meta/lifecycle_schedule.h meta/range_tasks.h meta/range_work.h
-            meta/log_tail.h meta/superseded.h
+            meta/iterators.h meta/log_tail.h meta/superseded.h
             meta/append.h meta/prefix_rename.h meta/rename.h meta/unchanged.h
             meta/bucket_snapshots.h meta/replication.h meta/replication_receive.h
     EXPORTS runtime kv)
@@ -44,7 +44,7 @@ shale_library(meta
             client_superseded.c client_site.c
             client_retained.c client_setting_put.c
             client_prefix_rename.c client_rename.c client_rename_settle.c rename_task.c
-            client_prefix_across.c
+            client_prefix_across.c iterators.c
             client_bucket_snapshot.c client_replication.c sweep_task.c
     USES meta_group PkgConfig::CRYPTO
     EXPORTS meta_headers)

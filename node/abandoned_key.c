@@ -5,6 +5,7 @@
 #include "base/mem.h"
 #include "meta/events.h"
 #include "meta/features.h"
+#include "meta/iterators.h"
 #include "meta/settings.h"
 #include "site_record.h"
 
@@ -26,29 +27,21 @@ enum err abandoned_key_record(struct io *io, struct meta_client *meta)
 
 static enum err survey_access_keys(struct io *io, struct meta_client *meta, struct bytes *out)
 {
-    AUTO_VALUE(bytes) after = {.max = META_ACCESS_NAME_BYTES_MAX};
-    for (bool more = true; more;) {
-        AUTO(access_page) page = NULL;
-        TRY(meta_access_list(io, meta, ACCESS_KEY, bytes_slice(&after), &page));
-        for (uint32_t i = 0; i < page->count; i++) {
-            struct slice name = page->records[i].name;
-            struct identity identity;
-            enum err err = meta_identity_find(io, meta, name, &identity);
-            OPENSSL_cleanse(&identity, sizeof identity);
-            if (err == ERR_MISMATCH) {
-                bytes_append_format(
-                    out, "; earlier access keys, such as %.*s, do not work: replace or delete them",
-                    SLICE_PRINT(name));
-                return OK;
-            }
-            if (err != ERR_NOT_FOUND)
-                TRY(err);
-            bytes_clear(&after);
-            bytes_append(&after, name);
+    AUTO_VALUE(access_iterator) keys = {.client = meta, .kind = ACCESS_KEY};
+    while (access_iterator_next(io, &keys)) {
+        struct identity identity;
+        enum err err = meta_identity_find(io, meta, keys.name, &identity);
+        OPENSSL_cleanse(&identity, sizeof identity);
+        if (err == ERR_MISMATCH) {
+            bytes_append_format(
+                out, "; earlier access keys, such as %.*s, do not work: replace or delete them",
+                SLICE_PRINT(keys.name));
+            return OK;
         }
-        more = page->truncated && page->count > 0;
+        if (err != ERR_NOT_FOUND)
+            TRY(err);
     }
-    return OK;
+    return keys.err;
 }
 
 static enum err survey_targets(struct io *io, struct meta_client *meta, struct bytes *out)

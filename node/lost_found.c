@@ -8,6 +8,7 @@
 #include "digest_add.h"
 #include "lost_found_task.h"
 #include "meta/features.h"
+#include "meta/iterators.h"
 #include "meta/lost_found_bucket.h"
 #include "meta/offline.h"
 #include "meta/quota.h"
@@ -272,19 +273,12 @@ static enum err discard(struct io *io, struct node *node, const struct bucket *b
 enum err lost_found_discard(struct io *io, struct node *node, uint64_t *out_locked)
 {
     *out_locked = 0;
-    struct meta_client *meta = node_meta_client(node);
-    struct bucket last = {0};
-    for (bool more = true; more;) {
-        AUTO(bucket_page) page = NULL;
-        TRY(meta_bucket_list(io, meta, slice_of(NULL, 0), slice_of_text(last.name), META_LIST_MAX,
-                             &page));
-        for (uint32_t i = 0; i < page->count; i++) {
-            last = page->buckets[i];
-            if (bucket_is_lost_found(&last))
-                TRY(discard(io, node, &last, out_locked));
-        }
-        more = page->truncated;
+    AUTO_VALUE(bucket_iterator) buckets = {.client = node_meta_client(node)};
+    while (bucket_iterator_next(io, &buckets)) {
+        if (bucket_is_lost_found(buckets.bucket))
+            TRY(discard(io, node, buckets.bucket, out_locked));
     }
+    TRY(buckets.err);
     return *out_locked > 0 ? ERR_LOCKED : OK;
 }
 

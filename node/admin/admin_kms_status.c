@@ -6,8 +6,7 @@
 #include "base/mem.h"
 #include "base/text.h"
 #include "meta/gateways.h"
-
-enum { BUCKET_PAGE = 1000 };
+#include "meta/iterators.h"
 
 static json_t *describe_master(const struct kms_master *master)
 {
@@ -101,18 +100,14 @@ static json_t *describe_pass(const struct kms_pass *pass)
 static enum err find_bucket(struct io *io, struct node *node, uint64_t id,
                             struct bucket *out_bucket)
 {
-    struct bucket last = {0};
-    for (bool truncated = true; truncated && last.id != id;) {
-        AUTO(bucket_page) page = NULL;
-        TRY(meta_bucket_list(io, node_meta_client(node), slice_of(NULL, 0),
-                             slice_of_text(last.name), BUCKET_PAGE, &page));
-        for (uint32_t i = 0; i < page->count && last.id != id; i++)
-            last = page->buckets[i];
-        truncated = page->truncated;
+    AUTO_VALUE(bucket_iterator) buckets = {.client = node_meta_client(node)};
+    while (bucket_iterator_next(io, &buckets)) {
+        if (buckets.bucket->id == id) {
+            *out_bucket = *buckets.bucket;
+            break;
+        }
     }
-    if (last.id == id)
-        *out_bucket = last;
-    return OK;
+    return buckets.err;
 }
 
 static void add_note(json_t *notes, char *text)

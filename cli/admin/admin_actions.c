@@ -28,6 +28,8 @@
 #include "admin_usage_command.h"
 
 #define RUN(...) .handler = (&(const struct handler){.run = __VA_ARGS__})
+#define GET(route, ...) RUN(NULL, .send = admin_get, .path = (route), .show = __VA_ARGS__)
+#define POST(route, ...) RUN(NULL, .send = admin_post, .path = (route), .show = __VA_ARGS__)
 
 const struct action admin_actions[] = {
     {.heading = "Status commands"},
@@ -219,16 +221,16 @@ const struct action admin_actions[] = {
      .scope = JSON,
      .help = "Accept an import as it is, and remove it from the status."},
     {.name = "upgrade",
-     RUN(admin_upgrade),
+     GET("/upgrade", admin_print_upgrade),
      .scope = JSON | WATCH,
      .help = "Show the format version in use, and whether the upgrade is held."},
     {.name = "upgrade hold",
-     RUN(admin_upgrade_hold),
+     POST("/upgrade/hold", admin_print_upgrade),
      .scope = JSON,
      .help = "Keep the format version in use when the hosts are upgraded, so that they can be "
              "rolled back."},
     {.name = "upgrade finalize",
-     RUN(admin_upgrade_finalize),
+     POST("/upgrade/finalize", admin_print_upgrade),
      .scope = JSON,
      .help = "End the hold and switch to the new format version. Earlier releases then refuse the "
              "drives."},
@@ -665,23 +667,23 @@ const struct action admin_actions[] = {
      .help = "Apply a provisioning file. With --dry-run, only list what would change."},
     {.heading = "Kubernetes commands"},
     {.name = "tenants",
-     RUN(admin_tenants),
+     GET("/tenants", admin_print_tenants),
      .scope = JSON | WATCH,
      .help = "List the buckets that namespaces own, and the keys that they were granted."},
     {.name = "tenants assign",
      .operands = "BUCKET NAMESPACE UID",
-     RUN(admin_tenants_assign),
+     POST("/tenants/assign", admin_print_owner, .parameters = {"bucket", "tenant", "tenant_id"}),
      .scope = JSON,
      .help = "Hand a bucket over to the namespace with this name and UID, and revoke the grants on "
              "it."},
     {.name = "tenants release",
      .operands = "BUCKET",
-     RUN(admin_tenants_assign),
+     POST("/tenants/assign", admin_print_owner, .parameters = {"bucket"}),
      .scope = JSON,
      .help = "Take a bucket away from its namespace, and revoke the grants on it."},
     {.name = "tenants revoke",
      .operands = "GRANT",
-     RUN(admin_tenants_revoke),
+     POST("/tenants/revoke", admin_print_revoked, .parameters = {"id"}),
      .scope = JSON,
      .help = "Revoke a grant. If its BucketAccess still exists, the controller issues a new key."},
     {0},

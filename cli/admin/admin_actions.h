@@ -3,8 +3,15 @@
 #include "admin_ask.h"
 #include "command.h"
 
+enum { HANDLER_PARAMETERS_MAX = 4 };
+
+/* Either a function, or one request and the function that prints its response. */
 struct handler {
     int (*run)(struct admin_run *run);
+    int (*send)(struct admin_run *run, const char *target, admin_show_fn *show);
+    const char *path;
+    const char *parameters[HANDLER_PARAMETERS_MAX]; /* that take the operands, in order */
+    admin_show_fn *show;
     bool ends; /* --watch stops once the command succeeds */
 };
 

@@ -4,11 +4,27 @@
 #include "base/mem.h"
 #include "base/text.h"
 #include "gateway/http_client.h"
+#include "s3/uri.h"
 
 #include <string.h>
 #include <unistd.h>
 
 enum { CALL_TIMEOUT_S = 25 }; /* longer than the 20 s after which some routes respond with 503 */
+
+char *admin_url(const char *path, const char *const *pairs)
+{
+    AUTO_VALUE(bytes) url = {.max = SIZE_MAX};
+    char separator = strchr(path, '?') != NULL ? '&' : '?';
+    bytes_append_text(&url, path);
+    for (; pairs[0] != NULL; pairs += 2) {
+        if (pairs[1] == NULL)
+            continue;
+        bytes_append_format(&url, "%c%s=", separator, pairs[0]);
+        s3_uri_encode(&url, slice_of_text(pairs[1]), false);
+        separator = '&';
+    }
+    return slice_to_text(bytes_slice(&url));
+}
 
 static unsigned call_timeout_s(const struct admin_run *run)
 {
@@ -110,6 +126,8 @@ int admin_ask(struct admin_run *run, const char *method, const char *target, jso
     AUTO_VALUE(bytes) text = {.max = ADMIN_ANSWER_BYTES_MAX};
     struct http_result result;
     *out_answer = NULL;
+    if (strlen(target) >= S3_TARGET_BYTES_MAX)
+        return ADMIN_USAGE;
     enum err err = admin_call(run, method, target, &text, &result);
     if (err != OK)
         return complain_unreached(run, err);
@@ -147,6 +165,13 @@ int admin_get(struct admin_run *run, const char *target, admin_show_fn *fn)
 {
     json_t *answer = NULL;
     int status = admin_ask(run, "GET", target, &answer);
+    return status != 0 ? status : admin_show(run, answer, fn);
+}
+
+int admin_post(struct admin_run *run, const char *target, admin_show_fn *fn)
+{
+    json_t *answer = NULL;
+    int status = admin_ask(run, "POST", target, &answer);
     return status != 0 ? status : admin_show(run, answer, fn);
 }
 

@@ -37,6 +37,16 @@ struct admin_run {
     bool usage_reported;     /* the command has printed that cause itself */
 };
 
+/* `path` with a query of the names and values that follow in pairs. A pair whose value is NULL is
+ * left out. The caller frees the result. */
+#define ADMIN_URL(path, ...) admin_url(path, (const char *const[]){__VA_ARGS__, NULL})
+char *admin_url(const char *path, const char *const *pairs);
+/* The value of a switch for ADMIN_URL. */
+static inline const char *admin_switch(bool is_on)
+{
+    return is_on ? "true" : NULL;
+}
+
 /* One request with run->body, which prints nothing. OK for any status; errors of http_client_call,
  * or ERR_UNSUPPORTED if the listener requires TLS. */
 enum err admin_call(struct admin_run *run, const char *method, const char *target,
@@ -47,7 +57,8 @@ int admin_ask(struct admin_run *run, const char *method, const char *target, jso
 json_t *admin_try_get(struct admin_run *run, const char *target, unsigned *out_http_status);
 /* Prints the answer as it was asked for, and takes it; the exit status. */
 int admin_show(struct admin_run *run, json_t *answer, admin_show_fn *fn);
-/* Both, of a GET. */
+/* Both, of a GET or a POST. */
 int admin_get(struct admin_run *run, const char *target, admin_show_fn *fn);
+int admin_post(struct admin_run *run, const char *target, admin_show_fn *fn);
 /* What is text already. */
 int admin_show_text(struct admin_run *run, const char *target);

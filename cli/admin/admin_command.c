@@ -18,6 +18,7 @@ struct admin_settings {
     struct admin_connect_options connect;
     struct admin_run run;
     const struct handler *handler;
+    unsigned first_operand; /* in run.words */
 };
 
 static enum err note_ca_origin(void *context, const struct flag_value *value)
@@ -161,17 +162,35 @@ static const struct flag flags[] = {
 
 /* --- running --- */
 
+static int run_handler(struct admin_settings *settings)
+{
+    struct admin_run *run = &settings->run;
+    const struct handler *handler = settings->handler;
+    if (handler->run != NULL)
+        return handler->run(run);
+    const char *pairs[2 * HANDLER_PARAMETERS_MAX + 1] = {0};
+    for (size_t i = 0; settings->first_operand + i < run->word_count; i++) {
+        assert(i < HANDLER_PARAMETERS_MAX);
+        assert(handler->parameters[i] != NULL);
+        pairs[2 * i] = handler->parameters[i];
+        pairs[2 * i + 1] = run->words[settings->first_operand + i];
+    }
+    AUTO_STRING base = admin_url(handler->path, pairs);
+    AUTO_STRING url = ADMIN_URL(base, "dry-run", admin_switch(run->dry_run));
+    return handler->send(run, url, handler->show);
+}
+
 static void run_fiber(struct io *io, void *argument)
 {
     struct admin_settings *settings = argument;
     struct admin_run *run = &settings->run;
     const struct handler *handler = settings->handler;
     run->io = io;
-    run->status = handler->run(run);
+    run->status = run_handler(settings);
     while (run->watch && run->status < ADMIN_USAGE && !(handler->ends && run->status == 0)) {
         if (io_sleep_ms(io, WATCH_MS) != OK)
             break;
-        run->status = handler->run(run);
+        run->status = run_handler(settings);
     }
     admin_disconnect(run);
 }
@@ -185,6 +204,7 @@ static enum err take_words(struct admin_settings *settings, const struct command
     for (; run->word_count < line->operand_count; run->word_count++)
         run->words[run->word_count] = line->operands[run->word_count];
     settings->handler = line->action->handler;
+    settings->first_operand = strchr(line->action->name, ' ') != NULL ? 2 : 1;
     run->watch &= (line->action->scope & WATCH) != 0;
     return OK;
 }

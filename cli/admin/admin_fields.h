@@ -1,17 +1,3 @@
-/* Fields of a response. One that is missing, as from an older server, reads as empty or zero. */
+/* Fields of a response. */
 #pragma once
-#include <jansson.h>
-#include <stdint.h>
-
-/* Borrowed from `object`, which may be NULL. */
-static inline const char *text_of(const json_t *object, const char *name)
-{
-    const char *text = json_string_value(json_object_get(object, name));
-    return text != NULL ? text : "";
-}
-
-/* `object` may be NULL. */
-static inline uint64_t number_of(const json_t *object, const char *name)
-{
-    return (uint64_t)json_integer_value(json_object_get(object, name));
-}
+#include "s3/json_fields.h"

@@ -1,8 +1,6 @@
 /* See admin_tenants_command.h. */
 #include "admin_tenants_command.h"
 
-#include "base/mem.h"
-#include "s3/uri.h"
 #include "table.h"
 
 struct column {
@@ -26,7 +24,7 @@ static void print_table(const json_t *entries, const struct column *columns, uns
     table_print(&table, out);
 }
 
-static int show_tenants(const json_t *response, FILE *out)
+int admin_print_tenants(const json_t *response, FILE *out)
 {
     static const struct column buckets[] = {
         {"BUCKET", "bucket"}, {"OWNER", "tenant"}, {"UID", "tenant_id"}};
@@ -40,28 +38,7 @@ static int show_tenants(const json_t *response, FILE *out)
     return 0;
 }
 
-int admin_tenants(struct admin_run *run)
-{
-    return admin_get(run, "/tenants", show_tenants);
-}
-
-/* The operands become the `parameters`, in order. */
-static int post(struct admin_run *run, const char *path, const char *const *parameters,
-                admin_show_fn *show)
-{
-    AUTO_VALUE(bytes) query = {.max = SIZE_MAX};
-    bytes_append_text(&query, path);
-    for (unsigned i = 0; parameters[i] != NULL && 2 + i < run->word_count; i++) {
-        bytes_append_format(&query, "%c%s=", i == 0 ? '?' : '&', parameters[i]);
-        s3_uri_encode(&query, slice_of_text(run->words[2 + i]), false);
-    }
-    AUTO_STRING target = slice_to_text(bytes_slice(&query));
-    json_t *response = NULL;
-    int status = admin_ask(run, "POST", target, &response);
-    return status != 0 ? status : admin_show(run, response, show);
-}
-
-static int show_owner(const json_t *response, FILE *out)
+int admin_print_owner(const json_t *response, FILE *out)
 {
     const char *tenant = json_string_value(json_object_get(response, "tenant"));
     fputs("The bucket belongs to ", out);
@@ -70,20 +47,9 @@ static int show_owner(const json_t *response, FILE *out)
     return 0;
 }
 
-int admin_tenants_assign(struct admin_run *run)
-{
-    return post(run, "/tenants/assign", (const char *[]){"bucket", "tenant", "tenant_id", NULL},
-                show_owner);
-}
-
-static int show_revoked(const json_t *response, FILE *out)
+int admin_print_revoked(const json_t *response, FILE *out)
 {
     bool revoked = json_is_true(json_object_get(response, "revoked"));
     fputs(revoked ? "The grant is revoked.\n" : "There is no such grant.\n", out);
     return revoked ? 0 : ADMIN_CARE;
-}
-
-int admin_tenants_revoke(struct admin_run *run)
-{
-    return post(run, "/tenants/revoke", (const char *[]){"id", NULL}, show_revoked);
 }

@@ -2,7 +2,4 @@
 #pragma once
 #include "admin_ask.h"
 
-int admin_tenants(struct admin_run *run);
-/* `tenants assign` and `tenants release`. */
-int admin_tenants_assign(struct admin_run *run);
-int admin_tenants_revoke(struct admin_run *run);
+admin_show_fn admin_print_tenants, admin_print_owner, admin_print_revoked;

@@ -1,21 +1,18 @@
 /* See admin_upgrade_command.h. */
 #include "admin_upgrade_command.h"
 
-static bool is_held(const json_t *upgrade)
-{
-    return json_is_true(json_object_get(upgrade, "held"));
-}
+#include "s3/json_fields.h"
 
-static int show(const json_t *upgrade, FILE *out)
+int admin_print_upgrade(const json_t *upgrade, FILE *out)
 {
-    int level = (int)json_integer_value(json_object_get(upgrade, "feature_level"));
-    int latest = (int)json_integer_value(json_object_get(upgrade, "format_version"));
-    if (is_held(upgrade) && level < latest)
+    int level = (int)number_of(upgrade, "feature_level");
+    int latest = (int)number_of(upgrade, "format_version");
+    if (flag_of(upgrade, "held") && level < latest)
         fprintf(out,
                 "held at format %d, so hosts can be rolled back; the features of format %d are "
                 "off until `shale admin upgrade finalize`\n",
                 level, latest);
-    else if (is_held(upgrade))
+    else if (flag_of(upgrade, "held"))
         fprintf(out,
                 "held at format %d, also under a later release, until `shale admin upgrade "
                 "finalize`\n",
@@ -30,34 +27,13 @@ static int show(const json_t *upgrade, FILE *out)
     return 0;
 }
 
-static int post(struct admin_run *run, const char *target)
-{
-    json_t *answer = NULL;
-    int status = admin_ask(run, "POST", target, &answer);
-    return status != 0 ? status : admin_show(run, answer, show);
-}
-
-int admin_upgrade(struct admin_run *run)
-{
-    return admin_get(run, "/upgrade", show);
-}
-
-int admin_upgrade_hold(struct admin_run *run)
-{
-    return post(run, "/upgrade/hold");
-}
-
-int admin_upgrade_finalize(struct admin_run *run)
-{
-    return post(run, "/upgrade/finalize");
-}
-
 void admin_upgrade_summarize(const json_t *upgrade, FILE *out)
 {
-    if (!is_held(upgrade))
+    if (!flag_of(upgrade, "held"))
         return;
     fputs("upgrade ", out);
-    (void)show(upgrade, out); /* a hold is deliberate, and leaves the exit status alone */
+    (void)admin_print_upgrade(upgrade,
+                              out); /* a hold is deliberate, and leaves the exit status alone */
 }
 
 void admin_add_versions(struct admin_run *run, json_t *hosts)

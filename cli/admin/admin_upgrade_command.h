@@ -3,9 +3,7 @@
 #include "admin_ask.h"
 
 /* Each returns the exit status. */
-int admin_upgrade(struct admin_run *run);
-int admin_upgrade_hold(struct admin_run *run);
-int admin_upgrade_finalize(struct admin_run *run);
+admin_show_fn admin_print_upgrade;
 
 /* The line of `status` for a response of GET /upgrade, if there is a hold. Accepts NULL. */
 void admin_upgrade_summarize(const json_t *upgrade, FILE *out);

@@ -1,0 +1,24 @@
+/* Fields of a JSON object. One that is missing or has another type reads as empty or zero. */
+#pragma once
+#include <jansson.h>
+#include <stdbool.h>
+#include <stdint.h>
+
+/* Borrowed from `object`, which may be NULL. */
+static inline const char *text_of(const json_t *object, const char *name)
+{
+    const char *text = json_string_value(json_object_get(object, name));
+    return text != NULL ? text : "";
+}
+
+/* `object` may be NULL. */
+static inline uint64_t number_of(const json_t *object, const char *name)
+{
+    return (uint64_t)json_integer_value(json_object_get(object, name));
+}
+
+/* `object` may be NULL. */
+static inline bool flag_of(const json_t *object, const char *name)
+{
+    return json_is_true(json_object_get(object, name));
+}

@@ -17,11 +17,12 @@ shale_library(node
             abandoned_key.c seal_key_search.c
             import_search.c check_record.c checker.c recovery_accept.c version_audit.c
             recover.c recover_agent.c recover_drives.c
+            problems.c problem_table.c problem_checks_cluster.c problem_checks_services.c
     HEADERS node/recover.h
             node/upgrade_control.h
             node/credentials.h node/health.h node/node.h node/readiness_report.h node/removal.h
             node/restore.h node/generated_key.h node/pack_options.h node/traffic.h node/fencing.h
-            node/health_advice.h node/catalog_merge.h node/lost_found.h
+            node/health_advice.h node/catalog_merge.h node/lost_found.h node/problems.h
             node/recovery_check.h node/version_audit.h
     USES chunk_cipher node_register cluster cluster_metadata PkgConfig::CRYPTO
     EXPORTS node_backup node_recover node_ranges node_site node_snapshots

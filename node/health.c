@@ -216,6 +216,12 @@ enum redundancy_state node_health_state(const struct node_health *health)
     return REDUNDANCY_OK;
 }
 
+const char *node_health_data_advice(const struct node_health *health)
+{
+    return health->data_advice != NULL ? health->data_advice
+                                       : metadata_data_advice(&health->parts, &health->data);
+}
+
 /* --- gauges --- */
 
 static void set_failures(struct metrics *metrics, const char *name, const char *help,
@@ -269,8 +275,6 @@ static enum err publish(struct io *io, struct task *task)
     struct node *node = task->owner;
     struct publisher *publisher = task->state;
     struct metrics *metrics = publisher->metrics;
-    if (node_cluster(node) != NULL)
-        connections_announce_problems(cluster_connections(node_cluster(node)), node_problems(node));
     if (task->steps == 1) { /* the audit of the data may take long */
         struct assessment metadata = node_metadata_health(io, node);
         set_gauges(metrics, "data", &(struct assessment){0});
@@ -280,6 +284,7 @@ static enum err publish(struct io *io, struct task *task)
     struct node_health health = complete(io, node, audit_recent(io, node_storage(node)));
     publisher->target = health.data.target =
         health.data.known ? health.data.target : publisher->target;
+    node->recent_health = health;
     enum redundancy_state state = assessment_state(&health.data);
     atomic_store(&node->data_is_readable,
                  state == REDUNDANCY_OK || state == REDUNDANCY_BELOW_TARGET);

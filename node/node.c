@@ -21,6 +21,7 @@
 #include "meta/rename.h"
 #include "meta/replacement.h"
 #include "node/health.h"
+#include "node/problems.h"
 #include "node/removal.h"
 #include "node/traffic.h"
 #include "node_core.h"
@@ -478,6 +479,7 @@ static enum err services_start(struct io *io, const struct node_options *options
     TRY(start_site(io, options, node));
     TRY(node_ranges_start(io, node, node->metrics, is_steward, &node->ranges));
     TRY(node_health_start(io, node, node->metrics));
+    TRY(task_start(io, &PROBLEMS_TASK, node, NULL));
     node->serves_since_ns = io_now_ns(io);
     recover_agent_note_serving(node->agent, node->upgrade);
     return OK;
@@ -641,6 +643,7 @@ void node_stop(struct io *io, struct node *node)
     node_register_begin_stop(&node->reg);
     recover_agent_stop(io, node->agent);
     decommission_stop(io, TAKE(node->decommission));
+    task_stop(io, &PROBLEMS_TASK, node);
     task_stop(io, &HEALTH_TASK, node);
     task_stop(io, &LOST_VERSIONS_TASK, node);
     site_stop(io, TAKE(node->site));

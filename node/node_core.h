@@ -4,6 +4,7 @@
 #include "gateway/event_dispatcher.h"
 #include "gateway/expiry.h"
 #include "node/credentials.h"
+#include "node/health.h"
 #include "node/node.h"
 #include "node_metadata.h"
 #include "node_register.h"
@@ -51,7 +52,9 @@ struct node {
     struct replicator *replicator;
     struct site *site;
     struct snapshot_problems snapshot_problems;
-    _Atomic bool data_is_readable; /* by the last assessment of HEALTH_TASK */
+    _Atomic bool data_is_readable;     /* by the last assessment of HEALTH_TASK */
+    struct node_health recent_health;  /* that assessment */
+    _Atomic uint32_t stopped_services; /* for problems_stop */
     bool has_seal_key, spreads_again;
     char credentials_path[CREDENTIALS_PATH_BYTES_MAX];
 };

@@ -1,10 +1,7 @@
 /* The accessors of node/node.h. */
 #include "abandoned_key.h"
 #include "checker.h"
-#include "cluster/connections.h"
-#include "gateway/replicator.h"
 #include "lost_found_task.h"
-#include "node/health.h"
 #include "node_core.h"
 #include "node_recovery.h"
 #include "readiness.h"
@@ -110,15 +107,6 @@ bool node_has_recovery_hold(const struct node *node)
 bool node_sees_wrong_clock(const struct node *node)
 {
     return node->cluster.clock != NULL && cluster_clock_sees_outlier(node->cluster.clock);
-}
-
-uint32_t node_problems(const struct node *node)
-{
-    struct replication_problems links = replicator_problems(node->replicator);
-    return (links.is_failing ? HOST_FAILING_REPLICATION : 0) |
-           (links.has_lost_credentials ? HOST_LOST_TARGET_CREDENTIALS : 0) |
-           (node->snapshot_problems.has_damaged ? HOST_DAMAGED_SNAPSHOTS : 0) |
-           (node->snapshot_problems.has_failing_schedule ? HOST_FAILING_SCHEDULES : 0);
 }
 
 char *node_seal_key_problem(struct io *io, struct node *node)

@@ -3,6 +3,7 @@
 #include "base/list.h"
 #include "base/mem.h"
 #include "runtime/histogram.h"
+#include "runtime/metric_range.h"
 #include <assert.h>
 #include <inttypes.h>
 #include <pthread.h>
@@ -194,6 +195,35 @@ void gauge_add(struct gauge *gauge, int64_t value)
 int64_t gauge_value(const struct gauge *gauge)
 {
     return atomic_load_explicit(&gauge->value, memory_order_relaxed);
+}
+
+static struct metric_range range_of(const struct family *family)
+{
+    assert(family->type != METRIC_HISTOGRAM);
+    struct metric_range range = {0};
+    LIST_EACH(struct metric, metric, &family->metrics, node)
+    {
+        int64_t value = family->type == METRIC_GAUGE ? gauge_value(&metric->gauge)
+                                                     : (int64_t)counter_value(&metric->counter);
+        if (value == 0)
+            continue;
+        range.min = range.min == 0 || value < range.min ? value : range.min;
+        range.max = range.max == 0 || value > range.max ? value : range.max;
+    }
+    return range;
+}
+
+struct metric_range metrics_range(struct metrics *metrics, const char *name)
+{
+    struct metric_range range = {0};
+    pthread_mutex_lock(&metrics->mutex);
+    LIST_EACH(struct family, family, &metrics->families, node)
+    {
+        if (strcmp(family->name, name) == 0)
+            range = range_of(family);
+    }
+    pthread_mutex_unlock(&metrics->mutex);
+    return range;
 }
 
 /* Index of the first bucket whose bound is not below `ns`; BUCKET_COUNT when none is. */

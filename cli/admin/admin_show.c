@@ -6,12 +6,15 @@
 #include "admin_show_health.h"
 #include "admin_targets_command.h"
 #include "admin_upgrade_command.h"
+#include "base/bytes.h"
+#include "base/mem.h"
 #include "table.h"
 
 #include <inttypes.h>
 #include <stdbool.h>
 #include <string.h>
 
+enum { UNCHECKED_BYTES_MAX = 4096 };
 #define REATTACH "reattach the missing drives (a replaced host needs a new address)"
 
 void admin_print_text(FILE *out, const char *text)
@@ -312,7 +315,7 @@ int admin_show_drives(const json_t *answer, FILE *out)
 
 /* --- all in short --- */
 
-static int show_hosts_in_short(const json_t *cluster, FILE *out)
+static void show_hosts_in_short(const json_t *cluster, FILE *out)
 {
     const json_t *hosts = json_object_get(cluster, "hosts");
     size_t gateways = json_array_size(json_object_get(cluster, "gateways"));
@@ -342,7 +345,6 @@ static int show_hosts_in_short(const json_t *cluster, FILE *out)
     if (gateways > 0)
         fprintf(out, "; %zu gateway%s", gateways, gateways == 1 ? "" : "s");
     fputc('\n', out);
-    return here == json_array_size(hosts) ? 0 : 1;
 }
 
 /* One line for each saturated host. The drives of a host are adjacent in `list`. */
@@ -363,59 +365,105 @@ static void show_saturated(const json_t *list, const char *own_name, FILE *out)
     }
 }
 
-static int show_actions(const json_t *cluster, FILE *out)
+static void show_line(const char *label, const char *text, FILE *out)
 {
-    const json_t *actions = json_object_get(cluster, "actions");
-    for (size_t i = 0; i < json_array_size(actions); i++) {
-        const char *text = json_string_value(json_array_get(actions, i));
-        fprintf(out, "action  ");
-        admin_print_text(out, text != NULL ? text : "");
-        fputc('\n', out);
+    if (text == NULL || text[0] == '\0')
+        return;
+    fprintf(out, "%-8s", label);
+    admin_print_text(out, text);
+    fputc('\n', out);
+}
+
+/* Checks that could not run share one line, unless they have a remedy of their own. */
+static int show_problems(const json_t *cluster, const json_t *rebalance, FILE *out)
+{
+    const json_t *problems = json_object_get(cluster, "problems");
+    AUTO_VALUE(bytes) unchecked = {.max = UNCHECKED_BYTES_MAX};
+    for (size_t i = 0; i < json_array_size(problems); i++) {
+        const json_t *problem = json_array_get(problems, i);
+        const char *code = text_of(problem, "code");
+        const char *remedy = text_of(problem, "remedy");
+        const char *severity = text_of(problem, "severity");
+        if (remedy[0] == '\0') {
+            bytes_append_format(&unchecked, "%s%s",
+                                unchecked.bytes > 0 ? ", " : "cannot check for ", code);
+            continue;
+        }
+        AUTO_STRING line = mem_format("%s [%s%s]", text_of(problem, "message"), code,
+                                      strcmp(severity, "critical") == 0 ? ", critical" : "");
+        show_line(strcmp(text_of(problem, "state"), "unknown") == 0 ? "unknown"
+                  : strcmp(severity, "warning") == 0                ? "warning"
+                                                                    : "action",
+                  line, out);
+        if (strcmp(code, "data_below_target") == 0)
+            show_rebalance_step(cluster, rebalance, out);
+        if (strcmp(remedy, text_of(json_array_get(problems, i + 1), "remedy")) != 0)
+            show_line("next", remedy, out);
     }
-    return json_array_size(actions) > 0;
+    AUTO_STRING line = slice_to_text(bytes_slice(&unchecked));
+    show_line("unknown", line, out);
+    const char *health = text_of(cluster, "health");
+    return strcmp(health, "ok") == 0 || strcmp(health, "warning") == 0 ? 0 : ADMIN_CARE;
+}
+
+int admin_show_problems(const json_t *answer, FILE *out)
+{
+    if (strcmp(text_of(answer, "health"), "ok") == 0)
+        fputs("no problems\n", out);
+    return show_problems(answer, NULL, out);
+}
+
+/* A server of 0.11 or earlier has no list of problems. Returns whether it needs attention. */
+static bool show_legacy_problems(const json_t *answer, FILE *out)
+{
+    const json_t *cluster = json_object_get(answer, "cluster");
+    const json_t *actions = json_object_get(cluster, "actions");
+    const json_t *hosts = json_object_get(cluster, "hosts");
+    show_line("warning", text_of(cluster, "warning"), out);
+    for (size_t i = 0; i < json_array_size(actions); i++)
+        show_line("action", json_string_value(json_array_get(actions, i)), out);
+    show_rebalance_step(cluster, json_object_get(answer, "rebalance"), out);
+    show_next_steps(cluster, out);
+    for (size_t i = 0; i < json_array_size(hosts); i++) {
+        if (!is_here(json_array_get(hosts, i)))
+            return true;
+    }
+    return json_array_size(actions) > 0 ||
+           number_of(json_object_get(cluster, "data"), "degraded_blocks") > 0;
 }
 
 int admin_show_status(const json_t *answer, FILE *out)
 {
     const json_t *cluster = json_object_get(answer, "cluster");
+    const json_t *drives = json_object_get(answer, "drives");
+    const json_t *rebalance = json_object_get(answer, "rebalance");
     struct drives_sum sum = {0};
     AUTO_VALUE(table) table = {.columns = 6};
     char size[TABLE_SIZE_BYTES];
-    int status = show_hosts_in_short(cluster, out);
-    fill_drives(json_object_get(answer, "drives"), &table, &sum);
+    show_hosts_in_short(cluster, out);
+    fill_drives(drives, &table, &sum);
     fprintf(out, "drives  %" PRIu64 " of %" PRIu64 " ok, %.0f %% of %s used\n", sum.ok, sum.count,
             sum.total_bytes == 0 ? 0 : 100 - 100 * (double)sum.free_bytes / (double)sum.total_bytes,
             table_size(sum.total_bytes, size));
-    status |= show_unknown_drives(json_object_get(answer, "drives"), out);
-    bool assessed = assessment_in(cluster, "data") != NULL;
-    status |= show_assessments(cluster, true, out);
+    int legacy_status = show_unknown_drives(drives, out);
+    legacy_status |= show_assessments(cluster, true, out);
     fprintf(out, "repair  ");
-    const char *moves = text_of(json_object_get(answer, "rebalance"), "state");
+    const char *moves = text_of(rebalance, "state");
     int repair =
         show_repair(cluster, strcmp(moves, "paused") == 0 || strcmp(moves, "blocked") == 0, out);
-    /* Moving an empty or intact volume needs no attention; a block that lacks shards does. */
-    if (!assessed || number_of(json_object_get(cluster, "data"), "degraded_blocks") > 0)
-        status |= repair;
+    legacy_status |= assessment_in(cluster, "data") == NULL ? repair : 0;
     if (strcmp(moves, "blocked") != 0 || !may_lack_metadata(cluster)) /* it names a remedy too */
-        admin_rebalance_summarize(json_object_get(answer, "rebalance"), out);
+        admin_rebalance_summarize(rebalance, out);
     admin_targets_summarize(cluster, out);
     admin_upgrade_summarize(json_object_get(answer, "upgrade"), out);
-    status |= admin_kms_summarize(json_object_get(answer, "kms"), out);
-    const json_t *drives = json_object_get(answer, "drives");
+    legacy_status |= admin_kms_summarize(json_object_get(answer, "kms"), out);
     show_saturated(json_object_get(drives, "drives"), "this host", out);
     show_saturated(json_object_get(drives, "others"), NULL, out);
-    fprintf(out, "writes  ");
-    admin_print_text(out, text_of(cluster, "writes"));
-    fputc('\n', out);
-    if (text_of(cluster, "warning")[0] != '\0') {
-        fprintf(out, "warning ");
-        admin_print_text(out, text_of(cluster, "warning"));
-        fputc('\n', out);
-    }
-    status |= show_actions(cluster, out);
-    show_rebalance_step(cluster, json_object_get(answer, "rebalance"), out);
-    show_next_steps(cluster, out);
-    return sum.ok == sum.count ? status : 1;
+    show_line("writes", text_of(cluster, "writes"), out);
+    if (json_object_get(cluster, "health") == NULL)
+        return show_legacy_problems(answer, out) || sum.ok != sum.count ? ADMIN_CARE
+                                                                        : legacy_status;
+    return show_problems(cluster, rebalance, out);
 }
 
 /* --- objects --- */

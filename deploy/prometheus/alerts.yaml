@@ -3,6 +3,36 @@
 groups:
   - name: shale
     rules:
+      # Every problem that `shale admin status` can report.
+      - alert: ShaleProblemCritical
+        expr: max by (job, code) (shale_problem{severity="critical"}) == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "Shale reports {{ $labels.code }}"
+          description: "`shale admin status` gives the details and the remedy; see docs/operate/troubleshooting.md."
+      - alert: ShaleProblem
+        expr: max by (job, code) (shale_problem{severity="error"}) == 1
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "Shale reports {{ $labels.code }}"
+          description: "`shale admin status` gives the details and the remedy; see docs/operate/troubleshooting.md."
+      - alert: ShaleProblemWarning
+        expr: max by (job, code) (shale_problem{severity="warning"}) == 1
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "Shale reports {{ $labels.code }}"
+          description: "`shale admin status` gives the details and the remedy; see docs/operate/troubleshooting.md."
+      - alert: ShaleProblemUnknown
+        expr: count by (job, instance) (shale_problem == -1) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} cannot run {{ $value }} of its checks"
+          description: "`shale admin status` on that host lists them. Usually the metadata is unavailable."
+      # Trends, early signs and failed scrapes, which the status does not cover.
       - alert: ShaleHostDown
         expr: up{job="shale"} == 0
         for: 2m
@@ -10,6 +40,52 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} is not responding"
           description: The other hosts keep serving as far as the redundancy allows, and rebuild its data after ten minutes.
+      - alert: ShaleDriveFillsUp
+        expr: predict_linear(shale_drive_free_bytes[6h], 4 * 86400) < shale_drive_reserve_bytes and shale_drive_state == 1
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }}: {{ $labels.directory }} is predicted to be full within four days"
+          description: The prediction is based on the last six hours. Add drives or delete objects.
+      - alert: ShaleErrors
+        expr: >
+          sum by (instance) (rate(shale_http_answers_total{server="s3",class="5xx"}[5m]))
+          / sum by (instance) (rate(shale_http_answers_total{server="s3"}[5m])) > 0.01
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} is failing {{ $value | humanizePercentage }} of requests with server errors (5xx)"
+          description: "See `shale_s3_requests_total` for the error codes and the server log for the causes."
+      - alert: ShaleDamageFound
+        expr: increase(shale_scrub_errors_total[1h]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }}: the scrub found damage"
+          description: Damaged shards are rebuilt from other drives. Replace the drive if the damage recurs.
+      - alert: ShaleNotificationQueueFilling
+        expr: max by (job, target) (shale_notification_queue_events / shale_notification_queue_limit_events) > 0.8
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "The queue of the notification target {{ $labels.target }} is {{ $value | humanizePercentage }} full"
+          description: A full queue rejects writes or drops events. Repair the target or raise its limit; see docs/use/notifications.md.
+      - alert: ShaleNotificationsDropped
+        expr: max by (job, target) (increase(shale_notification_dropped_total[1h])) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "Events for the notification target {{ $labels.target }} were dropped"
+          description: Its queue was full, too long for the events of reads, or purged. The receiver has to list the buckets to catch up.
+      - alert: ShaleClockOffset
+        expr: abs(shale_clock_offset_seconds) > 30
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }}: the clock differs from cluster time by {{ $value | humanizeDuration }}"
+          description: Check time synchronization. A host that is more than five minutes off reports not ready.
+  # The alerts of 0.11 that the problems cover. They work with hosts of that release, and name the host, drive or target.
+  # Delete this group to get one alert for each problem.
+  - name: shale-details
+    rules:
       - alert: ShaleNoGateway
         expr: sum by (job) (shale_role{role="gateway"}) == 0
         for: 2m
@@ -75,13 +151,6 @@ groups:
         annotations:
           summary: "{{ $labels.instance }}: drive {{ $labels.directory }} is missing or not responding"
           description: Its data is rebuilt on other drives after ten minutes.
-      - alert: ShaleDriveFillsUp
-        expr: predict_linear(shale_drive_free_bytes[6h], 4 * 86400) < shale_drive_reserve_bytes and shale_drive_state == 1
-        for: 1h
-        labels: {severity: warning}
-        annotations:
-          summary: "{{ $labels.instance }}: {{ $labels.directory }} is predicted to be full within four days"
-          description: The prediction is based on the last six hours. Add drives or delete objects.
       - alert: ShaleVotersMissing
         expr: max(shale_voters_missing) > 0
         for: 10m
@@ -185,15 +254,6 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} is rejecting a host that was recovered independently"
           description: "Both sides serve different data. Stop one and run `shale meta set-aside` there; see docs/reference/recovery-reference.md."
-      - alert: ShaleErrors
-        expr: >
-          sum by (instance) (rate(shale_http_answers_total{server="s3",class="5xx"}[5m]))
-          / sum by (instance) (rate(shale_http_answers_total{server="s3"}[5m])) > 0.01
-        for: 5m
-        labels: {severity: warning}
-        annotations:
-          summary: "{{ $labels.instance }} is failing {{ $value | humanizePercentage }} of requests with server errors (5xx)"
-          description: "See `shale_s3_requests_total` for the error codes and the server log for the causes."
       - alert: ShaleNewClientsWait
         expr: shale_http_full{server="s3"} > 0
         for: 1m
@@ -201,12 +261,6 @@ groups:
         annotations:
           summary: "{{ $labels.instance }}: new connections are being queued"
           description: "The host is out of file descriptors or memory, or at its connection limit; see docs/operate/troubleshooting.md."
-      - alert: ShaleDamageFound
-        expr: increase(shale_scrub_errors_total[1h]) > 0
-        labels: {severity: warning}
-        annotations:
-          summary: "{{ $labels.instance }}: the scrub found damage"
-          description: Damaged shards are rebuilt from other drives. Replace the drive if the damage recurs.
       - alert: ShaleRebalanceBlocked
         expr: shale_rebalance_blocked > 0
         for: 30m
@@ -221,19 +275,6 @@ groups:
         annotations:
           summary: "Events cannot be delivered to the notification target {{ $labels.target }}"
           description: Run `shale admin targets` for the cause. The events stay queued; see docs/use/notifications.md.
-      - alert: ShaleNotificationQueueFilling
-        expr: max by (job, target) (shale_notification_queue_events / shale_notification_queue_limit_events) > 0.8
-        for: 1m
-        labels: {severity: critical}
-        annotations:
-          summary: "The queue of the notification target {{ $labels.target }} is {{ $value | humanizePercentage }} full"
-          description: A full queue rejects writes or drops events. Repair the target or raise its limit; see docs/use/notifications.md.
-      - alert: ShaleNotificationsDropped
-        expr: max by (job, target) (increase(shale_notification_dropped_total[1h])) > 0
-        labels: {severity: warning}
-        annotations:
-          summary: "Events for the notification target {{ $labels.target }} were dropped"
-          description: Its queue was full, too long for the events of reads, or purged. The receiver has to list the buckets to catch up.
       - alert: ShaleReplicationFailing
         expr: sum(shale_replication_failing_links) > 0 or sum(shale_replication_failed_versions) > 0
         for: 10m
@@ -276,13 +317,6 @@ groups:
         annotations:
           summary: "{{ $labels.instance }}: the background task {{ $labels.task }} keeps failing"
           description: "`shale admin tasks` on that host shows the cause. Resolve alerts about hosts, drives and the metadata first."
-      - alert: ShaleClockOffset
-        expr: abs(shale_clock_offset_seconds) > 30
-        for: 5m
-        labels: {severity: warning}
-        annotations:
-          summary: "{{ $labels.instance }}: the clock differs from cluster time by {{ $value | humanizeDuration }}"
-          description: Check time synchronization. A host that is more than five minutes off reports not ready.
       - alert: ShaleClocksDisagree
         expr: shale_clock_agreed == 0
         for: 1m

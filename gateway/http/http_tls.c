@@ -37,7 +37,7 @@ struct http_tls {
     struct digests refused; /* reported already */
     uint32_t unreadable_looks;
     bool asked; /* to look now */
-    struct gauge *expiry;
+    struct gauge *start, *expiry;
     struct counter *reloads;
     struct counter *reloads_refused;
 };
@@ -212,6 +212,7 @@ static void install(struct io *io, struct http_server *server, struct certificat
     int64_t begins_s = certificate_begins_s(certificate);
     int64_t expires_s = certificate_expires_s(certificate);
     int64_t now_s = (int64_t)(io_wall_ms(io) / 1000);
+    gauge_set(server->tls->start, begins_s);
     gauge_set(server->tls->expiry, expires_s);
     log_info("tls: certificate loaded serial=%s days_left=%" PRId64,
              certificate_serial(certificate), (expires_s - now_s) / (24 * 3600));
@@ -296,6 +297,9 @@ static struct http_tls *tls_new(const struct http_options *options)
     AUTO_STRING refused = mem_format("server=\"%s\",result=\"refused\"", options->name);
     const char *help =
         "Certificate reloads by result. A failed reload leaves the previous certificate in use.";
+    tls->start = metrics_gauge(
+        options->metrics, "shale_tls_certificate_start_seconds", labels,
+        "Start of the current certificate's validity in seconds since the Unix epoch.");
     tls->expiry =
         metrics_gauge(options->metrics, "shale_tls_certificate_expiry_seconds", labels,
                       "Expiry time of the current certificate in seconds since the Unix epoch.");

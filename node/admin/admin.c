@@ -5,6 +5,7 @@
 #include "admin_call.h"
 #include "admin_delegation.h"
 #include "admin_json.h"
+#include "admin_problems.h"
 #include "admin_request.h"
 #include "admin_rights.h"
 #include "base/log.h"
@@ -66,6 +67,7 @@ void admin_show_metrics(struct io *io, const struct admin *admin, struct exchang
     AUTO_VALUE(bytes) text = {.max = METRICS_TEXT_BYTES_MAX};
     metrics_render(admin->metrics, &text);
     admin_render_task_metrics(io, &text);
+    admin_render_problem_metrics(io, admin->node, &text);
     target_status_render_metrics(io, admin->node, &text);
     replication_status_render_metrics(io, admin->node, &text);
     respond(io, exchange, 200, bytes_slice(&text));

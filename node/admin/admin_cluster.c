@@ -3,22 +3,20 @@
 #include "admin_health.h"
 #include "admin_holds.h"
 #include "admin_ids.h"
-#include "admin_imports.h"
 #include "admin_json.h"
+#include "admin_problems.h"
 #include "admin_recovery.h"
 #include "admin_removal.h"
 #include "cluster/cluster.h"
 #include "meta/gateways.h"
 #include "meta/voters.h"
 #include "rpc/gateway_id.h"
-#include "site.h"
 #include "storaged/topology.h"
 #include "target_status.h"
 #include <inttypes.h>
 #include <stdio.h>
 
 #define GATEWAYS_NS IO_NS_PER_S
-#define SITE_NS IO_NS_PER_S
 
 struct host_line {
     const char *address, *trouble; /* NULL: none */
@@ -108,96 +106,6 @@ static json_t *list_hosts(struct io *io, struct node *node)
     return list;
 }
 
-/* Hosts that differ work together, but some of their traffic is not encrypted. */
-static void note_mixed_transports(struct node *node, json_t *actions)
-{
-    if (node_cluster(node) == NULL)
-        return;
-    const struct members *members = cluster_members(node_cluster(node));
-    const char *plain = NULL, *secure = NULL;
-    uint32_t plain_count = 0;
-    for (uint32_t i = 0; i < members->count; i++) {
-        bool is_plain = !host_key_is_set(members->of[i].key);
-        plain_count += is_plain;
-        *(is_plain ? &plain : &secure) = members->of[i].address;
-    }
-    if (plain != NULL && secure != NULL)
-        (void)json_array_append_new(
-            actions, json_sprintf("--cluster-plain is set on %" PRIu32 " of %" PRIu32
-                                  " hosts, for example on %s but not on %s: set it on all or none",
-                                  plain_count, members->count, plain, secure));
-}
-
-/* admin_describe_actions reports those of this host. */
-static void note_skipped_provisioning(struct io *io, struct node *node, json_t *actions)
-{
-    if (node_cluster(node) == NULL)
-        return;
-    struct process_ids ids =
-        connections_list_with(io, cluster_connections(node_cluster(node)), HOST_SKIPPED_ITEMS);
-    for (uint32_t i = 0; i < ids.count; i++) {
-        if (ids.of[i] == storage_identity_of(node_storage(node))->node_id)
-            continue;
-        bool is_gateway = node_id_is_gateway(ids.of[i]);
-        json_auto_t *name =
-            is_gateway ? admin_describe_id(ids.of[i]) : admin_describe_address(node, ids.of[i]);
-        (void)json_array_append_new(
-            actions, json_sprintf("%s %s skipped items of its provisioning file: see its log",
-                                  is_gateway ? "gateway" : "host",
-                                  json_is_string(name) ? json_string_value(name) : "unknown"));
-    }
-}
-
-static bool another_host_has(struct io *io, struct node *node, enum host_problem problem)
-{
-    if (node_cluster(node) == NULL)
-        return false;
-    struct process_ids ids =
-        connections_list_with(io, cluster_connections(node_cluster(node)), problem);
-    for (uint32_t i = 0; i < ids.count; i++) {
-        if (ids.of[i] != storage_identity_of(node_storage(node))->node_id)
-            return true;
-    }
-    return false;
-}
-
-/* The status needs no credentials, so these name no bucket and no target. */
-static void note_worker_problems(struct io *io, struct node *node, json_t *actions)
-{
-    static const struct {
-        enum host_problem problem;
-        const char *text;
-    } texts[] = {
-        {HOST_LOST_TARGET_CREDENTIALS,
-         "the credentials of a replication target were encrypted with a lost seal key: run `shale "
-         "admin replication set BUCKET --new-credentials`"},
-        {HOST_FAILING_REPLICATION, "replication is failing: see `shale admin replication status`"},
-        {HOST_DAMAGED_SNAPSHOTS, "a recovery has damaged snapshots: see `shale admin snapshot "
-                                 "list`, save what you need, and delete them"},
-        {HOST_FAILING_SCHEDULES, "a snapshot schedule is failing or overdue: see `shale admin "
-                                 "snapshot schedule show` and the leader's log"},
-    };
-    uint32_t own = node_problems(node);
-    for (size_t i = 0; i < sizeof texts / sizeof texts[0]; i++) {
-        if ((own & texts[i].problem) != 0 || another_host_has(io, node, texts[i].problem))
-            (void)json_array_append_new(actions, json_string(texts[i].text));
-    }
-}
-
-/* The site's task has stored them in the root, so this never waits for the other site. */
-static void note_site_problems(struct io *io, struct node *node, json_t *actions)
-{
-    json_auto_t *status = NULL;
-    if (node_site(node) == NULL || !node_ready(node))
-        return;
-    uint64_t former_ns = io_set_deadline(io, io_now_ns(io) + SITE_NS);
-    enum err err = site_status(io, node_site(node), &status);
-    (void)io_set_deadline(io, former_ns);
-    if (err == OK && json_integer_value(json_object_get(status, "problem_count")) > 0)
-        (void)json_array_append_new(
-            actions, json_string("the pair of sites has a problem: see `shale admin site status`"));
-}
-
 static json_t *describe_gateway(struct io *io, const struct gateway_record *gateway, uint64_t own)
 {
     uint64_t now_ms = io_wall_ms(io);
@@ -262,18 +170,16 @@ void admin_show_cluster(struct io *io, const struct admin *admin, struct exchang
                        " key range%s: too many metadata voters have full drives",
                        health.parts.full_groups, health.parts.full_groups == 1 ? "" : "s");
     (void)storage_policy_warning(storage, warning); /* empty if there is none */
-    json_t *response =
-        json_pack("{s:o, s:o, s:o, s:o, s:o, s:o}", "actions", admin_describe_actions(io, admin),
-                  "hosts", list_hosts(io, admin->node), "data",
-                  describe_health(io, storage, counts), "writes", text_or_null(writes), "warning",
-                  text_or_null(warning), "redundancy", admin_describe_health(&health, false));
+    json_t *data = describe_health(io, storage, counts);
+    uint64_t degraded = (uint64_t)json_integer_value(json_object_get(data, "degraded_blocks"));
+    AUTO_VALUE(problem_report) report = problems_find(io, admin->node, &health, degraded);
+    json_t *response = json_pack(
+        "{s:o, s:o, s:o, s:o, s:o, s:o}", "actions", admin_describe_actions(&report), "hosts",
+        list_hosts(io, admin->node), "data", data, "writes", text_or_null(writes), "warning",
+        text_or_null(warning), "redundancy", admin_describe_health(&health, false));
     (void)json_object_set_new(response, "gateways", list_gateways(io, admin->node));
     (void)json_object_set_new(response, "fencing", admin_describe_fencing(io, admin->node));
-    note_mixed_transports(admin->node, json_object_get(response, "actions"));
-    note_skipped_provisioning(io, admin->node, json_object_get(response, "actions"));
-    note_worker_problems(io, admin->node, json_object_get(response, "actions"));
-    note_site_problems(io, admin->node, json_object_get(response, "actions"));
-    admin_note_imports(io, admin->node, json_object_get(response, "actions"));
+    (void)json_object_update_new(response, admin_describe_problems(&report));
     admin_describe_holds(admin->node, response);
     target_status_describe(io, admin->node, response);
     admin_respond_json(io, exchange, 200, response);

@@ -20,10 +20,7 @@ json_t *admin_describe_assessment(const struct assessment *assessment, const cha
 
 json_t *admin_describe_health(const struct node_health *health, bool is_inline)
 {
-    const char *advice = is_inline ? NULL
-                         : health->data_advice != NULL
-                             ? health->data_advice
-                             : metadata_data_advice(&health->parts, &health->data);
+    const char *advice = is_inline ? NULL : node_health_data_advice(health);
     return json_pack("{s:s, s:o, s:o}", "state", redundancy_state_text(node_health_state(health)),
                      "data", admin_describe_assessment(&health->data, advice), "metadata",
                      admin_describe_assessment(&health->metadata, metadata_advice(&health->parts)));

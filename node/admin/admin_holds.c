@@ -14,17 +14,6 @@ void admin_describe_holds(struct node *node, json_t *response)
 {
     struct replica_holds holds = backup_runner_replica_holds(node_backup(node));
     json_t *address = holds.host != 0 ? admin_describe_address(node, holds.host) : json_null();
-    if (holds.bytes > 0) {
-        bool is_named = json_is_string(address);
-        AUTO_STRING text = mem_format(
-            "%" PRIu64 " bytes are held for a lagging metadata replica%s%s%s: bring back, replace "
-            "or remove its host or drive, or run `shale admin holds release`",
-            holds.bytes, is_named ? " on " : "", is_named ? json_string_value(address) : "",
-            backup_runner_defers_rewrites(node_backup(node))
-                ? ", and repacking and transitions wait for space"
-                : "");
-        (void)json_array_append_new(json_object_get(response, "actions"), admin_json_text(text));
-    }
     (void)json_object_set_new(
         response, "replica_holds",
         json_pack("{s:o, s:o, s:o}", "bytes", admin_json_number(holds.bytes), "host",

@@ -4,7 +4,7 @@
 
 #include <jansson.h>
 
-/* Add "replica_holds" to the response of GET /cluster, and the remedy to its "actions". */
+/* Add "replica_holds" to the response of GET /cluster. */
 void admin_describe_holds(struct node *node, json_t *response);
 /* POST /holds/release */
 admin_route_fn admin_release_holds;

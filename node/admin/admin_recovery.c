@@ -4,7 +4,6 @@
 #include "admin_ids.h"
 #include "admin_json.h"
 #include "admin_request.h"
-#include "backup_runner.h"
 #include "base/host_role.h"
 #include "base/mem.h"
 #include "cluster/cluster.h"
@@ -236,35 +235,4 @@ void admin_accept_recovery(struct io *io, const struct admin *admin, struct exch
     } else {
         refuse_unavailable(io, admin->node, exchange, "accept", err);
     }
-}
-
-json_t *admin_describe_actions(struct io *io, const struct admin *admin)
-{
-    struct node *node = admin->node;
-    AUTO_STRING seal_key = node_seal_key_problem(io, node);
-    const char *backup = backup_runner_problem(node_backup(node));
-    const struct {
-        bool is_due;
-        const char *text;
-    } actions[] = {
-        {meta_group_is_disputed(node_meta(node)), "metadata replicas have diverged and no majority "
-                                                  "agrees: start or upgrade the other hosts"},
-        {node_has_recovery_conflict(io, node),
-         "another host was recovered independently: see `shale admin recovery`"},
-        {node_has_recovery_hold(node),
-         "space from before a recovery is not reclaimed: see `shale admin recovery`"},
-        {backup != NULL, backup},
-        {seal_key != NULL, seal_key},
-        {admin->provision_skipped > 0,
-         "this host skipped items of its provisioning file: see its log"},
-        {node_sees_wrong_clock(node),
-         "a host's clock is more than five minutes off: `/health/ready` on that host shows the "
-         "offset"},
-    };
-    json_t *list = json_array();
-    for (size_t i = 0; i < sizeof actions / sizeof actions[0]; i++) {
-        if (actions[i].is_due)
-            (void)json_array_append_new(list, json_string(actions[i].text));
-    }
-    return list;
 }

@@ -8,9 +8,6 @@
 admin_route_fn admin_show_recovery;
 /* POST /recovery/accept */
 admin_route_fn admin_accept_recovery;
-/* For GET /cluster: what the metadata needs the operator to do, as an array of sentences. Does not
- * wait. */
-json_t *admin_describe_actions(struct io *io, const struct admin *admin);
 
 /* The field "fencing" of /recovery and /cluster: whether the register fences recoveries. */
 json_t *admin_describe_fencing(struct io *io, struct node *node);

@@ -9,6 +9,7 @@
 #include "admin_keys.h"
 #include "admin_kms.h"
 #include "admin_lost_found.h"
+#include "admin_problems.h"
 #include "admin_profiles.h"
 #include "admin_provision.h"
 #include "admin_range_recovery.h"
@@ -76,6 +77,7 @@ const struct admin_route ADMIN_ROUTES[] = {
      TAKES({WORD("level", "error", "warn", "info", "debug"), REQUIRED})},
     {POST("/restart", admin_restart), .needs = NEEDS(SERVICE_RESTART), TAKES({SWITCH("dry-run")})},
 
+    {GET("/problems", admin_list_problems), STATUS, TAKES({SWITCH("all")})},
     {GET("/cluster", admin_show_cluster), STATUS},
     {GET("/hosts/removals", admin_list_removals), STATUS, .timeout_s = 15},
     {POST("/hosts/remove", admin_remove_hosts), .needs = NEEDS(DECOMMISSION), .timeout_s = 15,

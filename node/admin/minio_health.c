@@ -1,6 +1,8 @@
 /* See minio_health.h. */
 #include "minio_health.h"
 
+#include "node/problems.h"
+
 enum probe { PROBE_NONE, PROBE_LIVE, PROBE_READY, PROBE_WRITE, PROBE_READ };
 
 static enum probe probe_of(struct slice path)
@@ -52,6 +54,8 @@ static unsigned judge(struct io *io, struct node *node, struct exchange *exchang
     exchange_header_format(exchange, name, "%u", status.voters / 2 + 1);
     if (maintenance)
         return 412; /* one host serves: nobody takes over */
+    if (problems_stop(node, probe == PROBE_WRITE ? SERVICE_WRITES : SERVICE_READS))
+        return 503;
     return node_ready(node) || (probe == PROBE_READ && status.read_only) ? 200 : 503;
 }
 

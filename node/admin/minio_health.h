@@ -2,7 +2,7 @@
  *
  *   /minio/health/live           200
  *   /minio/health/ready          200, 503 while the node does not serve
- *   /minio/health/cluster        200, 503 while nothing can be written; 412 with ?maintenance=true
+ *   /minio/health/cluster        200, 503 while a problem stops writes; 412 with ?maintenance=true
  *                                when that would be so without this host
  *   /minio/health/cluster/read   the same for reading
  *

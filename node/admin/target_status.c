@@ -91,14 +91,6 @@ void target_status_render_metrics(struct io *io, struct node *node, struct bytes
 
 /* --- the status of the cluster --- */
 
-static const char *problem_of(const struct event_target *target)
-{
-    if (!is_full(target))
-        return is_failing(target) ? "is failing" : NULL;
-    return target->when_full == EVENT_FULL_DROP ? "has a full queue, so its events are dropped"
-                                                : "has a full queue, so writes are rejected";
-}
-
 void target_status_describe(struct io *io, struct node *node, json_t *cluster)
 {
     AUTO(event_target_list) list = read_targets(io, node);
@@ -113,11 +105,6 @@ void target_status_describe(struct io *io, struct node *node, json_t *cluster)
         events += target->backlog.events;
         dropped += target->backlog.dropped;
         oldest_s = age_s > oldest_s ? age_s : oldest_s;
-        if (problem_of(target) != NULL)
-            (void)json_array_append_new(
-                json_object_get(cluster, "actions"),
-                json_sprintf("notification target %s %s: see `shale admin targets show %s`",
-                             target->name, problem_of(target), target->name));
     }
     (void)json_object_set_new(
         cluster, "notifications",

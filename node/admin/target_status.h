@@ -14,6 +14,5 @@ uint64_t target_seconds_since(uint64_t since_ms, uint64_t now_ms);
 
 /* Append the metrics of all targets in Prometheus' text format. */
 void target_status_render_metrics(struct io *io, struct node *node, struct bytes *out);
-/* Add `notifications` to the response of /cluster, and an entry to its `actions` for each target
- * that needs attention. Adds nothing if there is no target. */
+/* Add `notifications` to the response of /cluster. Adds nothing if there is no target. */
 void target_status_describe(struct io *io, struct node *node, json_t *cluster);

@@ -7,6 +7,7 @@
 #include "drives.h"
 #include "hosts.h"
 #include "storaged/space.h"
+#include "storaged/write_state.h"
 #include "topology_state.h"
 #include <assert.h>
 #include <inttypes.h>
@@ -281,6 +282,26 @@ static const char *quota_hint(const struct drive *drive)
                : "";
 }
 
+static struct redundancy usual_profile(const struct storage *storage, const struct room *room)
+{
+    if (storage->peers.find != NULL)
+        return storage_policy(storage).profile;
+    return ladder_rung(count_members(room),
+                       topology_wanted_profile(storage, STORAGE_CLASS_STANDARD),
+                       storage_policy(storage).parity_floor);
+}
+
+struct write_state storage_write_state(struct io *io, const struct storage *storage)
+{
+    assert(io == storage->home);
+    struct room *room = mem_new(struct room);
+    room_look(storage, room);
+    enum storage_writes state = judge(storage, room, usual_profile(storage, room));
+    bool is_refused = state == STORAGE_WRITES_NO_SPACE || room->choice.rung.data_shards == 0;
+    mem_free(room);
+    return (struct write_state){.state = state, .is_refused = is_refused};
+}
+
 enum storage_writes storage_writes(struct io *io, const struct storage *storage,
                                    char out_text[STORAGE_WRITES_TEXT_BYTES])
 {
@@ -291,12 +312,7 @@ enum storage_writes storage_writes(struct io *io, const struct storage *storage,
     struct room *room = mem_new(struct room);
     room_look(storage, room);
     struct redundancy rung = room->choice.rung;
-    struct redundancy usual =
-        storage->peers.find != NULL
-            ? storage_policy(storage).profile
-            : ladder_rung(count_members(room),
-                          topology_wanted_profile(storage, STORAGE_CLASS_STANDARD),
-                          storage_policy(storage).parity_floor);
+    struct redundancy usual = usual_profile(storage, room);
     enum storage_writes writes = judge(storage, room, usual);
     const struct drive *fullest = fullest_of(storage);
     int bytes = snprintf(out_text, STORAGE_WRITES_TEXT_BYTES,

@@ -13,6 +13,7 @@ import subprocess
 import time
 
 import pytest
+from problems import assert_problems, probes
 from server import ROOT
 from test_admin_command import admin
 from test_https import Authority
@@ -118,6 +119,7 @@ def test_hosts_that_fail(new_cluster, tmp_path):
 
     followers[0].kill9()
     await_metrics(leader, **{DATA_STATE: 2}, shale_voters_missing=1, shale_blocks_degraded=1, shale_writes_state=2)
+    assert_problems(leader, "host_offline", "data_below_target", "metadata_below_target", "writes_degraded")
     alerts = ["ShaleHostDown", "ShaleBelowTarget", "ShaleDataDegraded", "ShaleVotersMissing", "ShaleWritesNarrow"]
     assert_fire(alerts, healthy, scrape(cluster.hosts), tmp_path)
 
@@ -130,6 +132,7 @@ def test_hosts_that_fail(new_cluster, tmp_path):
 
     await_metrics(leader, **{'shale_task_failing{task="metadata-probe"}': 1})
     assert_fire(["ShaleTaskFailing"], healthy, scrape(cluster.hosts), tmp_path)
+    assert_problems(leader, "metadata_unavailable", "not_ready", "task_failing")
     assert "task: keeps failing; retrying name=metadata-probe" in leader.log()
     assert re.search(r"^metadata-probe +failing ", admin(leader, "tasks", status=1), re.M)
     for host in followers:
@@ -151,6 +154,7 @@ def test_a_drive_that_is_missing_or_an_old_copy(new_server, tmp_path):
     drive.rename(tmp_path / "pulled")
     await_metrics(server.start(), shale_drive_state=4)
     assert_fire(["ShaleDriveMissing"], healthy, scrape([server]), tmp_path)
+    assert_problems(server, "drive_failed")
 
     server.stop()
     (tmp_path / "copy").rename(drive)
@@ -173,12 +177,15 @@ def test_damage_that_cannot_be_repaired(new_server, tmp_path):
     await_metrics(server, **{DATA_STATE: 3}, shale_blocks_unreadable=1)
     assert server.metrics()["shale_scrub_errors_total"] > 0
     assert_fire(["ShaleDamageFound", "ShaleDataUnreadable"], healthy, scrape([server]), tmp_path)
+    assert_problems(server, "data_unavailable")
+    assert probes(server) == (200, 200), "one lost object is no outage"
 
 
 @pytest.mark.full
 def test_a_disk_that_fills(loop_disk, new_server, tmp_path):
     disk = loop_disk(1536)
     server = new_server(disk.mount_point).start()
+    put_object(server)
     await_healthy([server])
     healthy = scrape([server])
     fill(disk, 400 << 20)
@@ -193,6 +200,9 @@ def test_a_disk_that_fills(loop_disk, new_server, tmp_path):
     fill(disk, 50 << 20)
     await_metrics(server, shale_writes_state=3)
     assert_fire(["ShaleWritesRefused"], healthy, scrape([server]), tmp_path)
+    assert_problems(server, "writes_refused", "drive_full")
+    assert eventually(lambda: probes(server) == (503, 200), SECONDS)
+    assert request(server, "PUT", "bucket", "key", body=BODY).status == 507
     server.stop()
 
 
@@ -206,6 +216,7 @@ def test_more_clients_than_descriptors(new_server, tmp_path):
             crowd.enter_context(socket.create_connection(("127.0.0.1", server.port)))
         await_metrics(server, **{'shale_http_full{server="s3"}': 1})
         assert_fire(["ShaleNewClientsWait"], healthy, scrape([server]), tmp_path)
+        assert_problems(server, "connections_exhausted")
 
 
 @pytest.mark.full

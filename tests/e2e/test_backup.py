@@ -9,6 +9,7 @@ import subprocess
 import jsonschema
 import pytest
 from ledger import content
+from problems import assert_problems
 from server import ACCESS_KEY, BINARY, SECRET_KEY, Server, loop_disks_missing
 from test_admin_command import API
 from test_alerts import assert_fire, await_metrics, scrape
@@ -172,6 +173,7 @@ def test_failing_backups_keep_the_deleted_data_and_raise_alerts(new_server, tmp_
     await_metrics(server, shale_backup_overdue=1, shale_backup_held_bytes=sum(map(len, objects.values())))
     assert "backup failed" in admin(server, "status", status=1)
     assert_fire(["ShaleBackupOverdue", "ShaleBackupFailing"], healthy, scrape([server]), tmp_path)
+    assert_problems(server, "backup_failing")
     assert punched(server) == 0 and not list(backups.iterdir())
 
     backups.rmdir()
@@ -276,6 +278,7 @@ def test_a_lost_seal_key_is_reported_and_comes_back_with_a_restore(new_server, t
     server.flags.append("--abandon-seal-key")
     assert "abandoning the lost seal key" in server.start().log()
     assert "the seal key was abandoned; no backups are taken" in admin(server, "status", status=1)
+    assert_problems(server, "seal_key_abandoned")
     assert "restore a backup" in admin(server, "backup", "now", status=1)
     server.stop()
     assert "shale meta restore" in shale("meta", "set-aside", *server.directories)

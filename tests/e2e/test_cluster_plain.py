@@ -1,6 +1,7 @@
 """Turning the encryption between hosts off and on (docs/operate/clusters.md)."""
 
 import pytest
+from problems import assert_problems
 from test_backup import admin
 from wire import eventually
 
@@ -23,6 +24,8 @@ def test_the_flag_changes_host_by_host_while_clients_work(new_cluster):
             named = f"--cluster-plain is set on {count} of 3 hosts"
             assert eventually(lambda named=named: named in first.admin("/cluster")[1], 60)
             assert named in admin(first, "status", status=1)
+            if host is first:
+                assert_problems(first, "transport_mixed")
         else:
             assert eventually(lambda: "--cluster-plain" not in first.admin("/cluster")[1], 60)
     client.end()

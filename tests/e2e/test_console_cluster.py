@@ -341,7 +341,7 @@ def test_the_cluster_page_can_be_reloaded_without_a_quorum(page, cluster):
     try:
         page.shows("1 of 3")
         page.open(page.base + "?reloaded#/cluster")
-        page.shows("1 of 3", "Unavailable")
+        page.shows("1 of 3", "Critical", "metadata: unavailable")
         assert "0+0" not in page.run("return document.body.innerText")
     finally:
         cluster.start(order=[1, 2])

@@ -1,6 +1,7 @@
 """A replica whose state differs from that of the other hosts is stopped, kept and replaced."""
 
 import pytest
+from problems import assert_problems
 from test_alerts import assert_fire, await_metrics, scrape
 from test_backup import admin
 from test_range_recovery import settle
@@ -75,9 +76,11 @@ def test_of_two_voters_that_differ_neither_yields_before_the_third_is_back(new_c
         assert "the replicas have diverged and no majority agrees" in host.log() and not diverged_replicas(host)
     assert "no majority agrees" in sound.admin("/cluster")[1]
     assert_fire(["ShaleMetadataDisputed"], healthy, scrape(cluster.hosts), tmp_path)
+    assert_problems(sound, "metadata_disputed")
     offline.start()
     await_metrics(faulty, shale_meta_hash_mismatches_total=1)
     assert_fire(["ShaleMetadataDiverged"], healthy, scrape(cluster.hosts), tmp_path)
+    assert_problems(sound, "metadata_diverged")
     assert eventually(lambda: diverged_replicas(faulty) and faulty.is_ready(), 60)
     assert [read(host) for host in cluster.hosts] == [BODY] * 3
     assert eventually(lambda: not any(host.metrics()["shale_meta_hash_disputed"] for host in cluster.hosts), 30)

@@ -21,6 +21,7 @@ from key_management import (
     write,
     write_keys,
 )
+from problems import assert_problems
 from server import ACCESS_KEY, SECRET_KEY, Server
 from test_admin import basic
 from test_alerts import assert_fire, scrape
@@ -178,6 +179,7 @@ def test_a_missing_or_wrong_key_destroys_nothing(new_host, tmp_path, noise):
         assert s3.list_objects_v2(Bucket=BUCKET)["KeyCount"] == 2
 
     assert_fire(["ShaleKeyUnavailable", "ShaleKeyChangeIncomplete"], healthy, scrape([host]), tmp_path)
+    assert_problems(host, "key_unavailable", "key_change_incomplete")
 
     # The operator gives the key up for lost, and later finds it.
     kms(host, "rewrap", "force")
@@ -186,6 +188,7 @@ def test_a_missing_or_wrong_key_destroys_nothing(new_host, tmp_path, noise):
     wait_for(host, "error", problem="master key right")
     assert eventually(lambda: (described(host, "/kms")["pass"] or {}).get("failed"), 60)
     assert f"{BUCKET}/secret, which version 1 of key shale-default" in kms(host, "status", status=1)
+    assert_problems(host, "key_rewrap_failing")
     for headers in ({"Via": "1.1 proxy"}, {"User-Agent": "Mozilla/5.0"}):
         public = send(host.admin_port, "GET", "/kms", headers=headers)
         assert public.json["state"] == "error" and public.json["redacted"]

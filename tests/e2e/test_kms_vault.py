@@ -27,6 +27,7 @@ from key_management import (
     write,
     write_keys,
 )
+from problems import assert_problems
 from programs import program
 from server import Server
 from test_alerts import assert_fire, scrape
@@ -395,6 +396,7 @@ def test_a_token_that_cannot_be_renewed_draws_a_warning(new_vault, host, tmp_pat
         assert described(host, "/kms")["hosts"][0]["token_expires"] in kms(host, "status", status=1)
         assert "Vault token expires soon" in admin(host, "status", status=1)
     assert_fire(["ShaleVaultTokenExpires"], healthy, scrape([host]), tmp_path)
+    assert_problems(host, "vault_token_expiring")
 
     vault.call("sys/auth/token/tune", max_lease_ttl="16s", default_lease_ttl="12s")
     start_with()

@@ -13,6 +13,7 @@ import types
 import botocore.exceptions
 import pytest
 import wire
+from problems import assert_problems
 from server import BINARY, ROOT, NotStarted, Server
 from test_alerts import assert_fire, scrape
 from test_rolling_upgrade import release, start_previous, switch
@@ -156,6 +157,7 @@ def test_an_established_server_skips_conflicting_items_and_alerts(new_server, tm
     assert error_code(server.client().get_bucket_tagging, Bucket="assets") == "NoSuchTagSet"
     assert "skipped items of its provisioning file" in server.admin("/cluster")[1]
     assert_fire(["ShaleProvisioningSkipped"], healthy, scrape([server]), tmp_path)
+    assert_problems(server, "provisioning_skipped")
     assert start_with(server, tmp_path, "buckets: [assets]") == []
 
 

@@ -11,6 +11,7 @@ import botocore.exceptions
 import pytest
 from elastic import ElasticCluster
 from ledger import content
+from problems import assert_problems, probes
 from server import BINARY
 from test_alerts import assert_fire, scrape
 from wire import eventually, live_files
@@ -251,6 +252,8 @@ def test_a_range_without_a_quorum_affects_only_its_keys(grown, tmp_path):
     assert "majority of the metadata voters" not in text and "metadata leader" not in text, text
     assert eventually(lambda: any(host.metrics()["shale_ranges_unavailable"] for host in cluster.running()), SECONDS)
     assert_fire(["ShaleRangesUnavailable"], healthy, scrape(cluster.hosts), tmp_path)
+    assert_problems(survivor, "metadata_unavailable")
+    assert probes(survivor) == (503, 503)
 
     cluster.start([cluster.hosts.index(host) for host in down])
     assert eventually(lambda: states() == ["available"] * len(keys), SECONDS)

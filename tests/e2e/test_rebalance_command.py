@@ -4,6 +4,7 @@ import json
 import shutil
 
 import pytest
+from problems import assert_problems
 from test_admin_command import admin
 from test_alerts import assert_fire, await_metrics, scrape
 from test_placement import BUCKET, assert_readable, block_of, build, start, write
@@ -102,3 +103,4 @@ def test_a_blocked_rebalance_says_what_it_needs_and_fires_an_alert(new_server, t
     assert eventually(lambda: admin(server, "rebalance", status=1).startswith("blocked: "), 60)
     assert progress(server)["blocked"].startswith("cannot ")
     assert_fire(["ShaleRebalanceBlocked"], healthy, scrape([server]), tmp_path)
+    assert_problems(server, "rebalance_blocked")

@@ -9,6 +9,7 @@ import struct
 import subprocess
 
 import pytest
+from problems import assert_problems
 from test_alerts import assert_fire, scrape
 from test_fsck import shale
 from wire import crc32c, eventually
@@ -158,6 +159,7 @@ def test_independent_recoveries_refuse_each_other_until_one_is_set_aside(new_clu
         assert "recovered independently" in host.log() and "conflict" in admin(host, "recovery")[1]
         assert get(host, "object") == body
     assert_fire(["ShaleRecoveryConflict", "ShaleRecoveryNotAccepted"], healthy, scrape(cluster.hosts), tmp_path)
+    assert_problems(winner, "recovery_conflict", "recovery_not_accepted")
     assert shale("meta", "set-aside", *loser.directories)[0] == 1, "it is running"
     loser.stop()
     assert shale("meta", "set-aside", *loser.directories)[0] == 0

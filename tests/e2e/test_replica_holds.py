@@ -5,6 +5,7 @@ import json
 import jsonschema
 import pytest
 from ledger import content
+from problems import assert_problems
 from test_admin_command import API
 from test_backup import admin
 from test_packing import BUCKET, SOON, assert_readable, delete, fill, resume, six_drives, total, wait_until_packed
@@ -40,6 +41,7 @@ def test_status_names_the_host_and_the_operator_releases_the_space(new_role_clus
     (action,) = status["actions"]
     assert status["replica_holds"]["address"] in action
     assert "shale admin holds release" in action
+    assert_problems(gateway, "space_held")
     assert total(cluster.hosts[3:6], PUNCHED) == 0
 
     admin(gateway, "holds", "release")

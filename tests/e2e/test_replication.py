@@ -14,6 +14,7 @@ import pytest
 from access_site import Site, allow, deny
 from certificates import Authority
 from names import unique
+from problems import assert_problems
 from replicating import (
     SECONDS,
     SUBRESOURCE,
@@ -293,6 +294,7 @@ def test_the_status_names_credentials_of_an_abandoned_seal_key(new_server, targe
     source.flags.append("--abandon-seal-key")
     assert "--new-credentials" in source.start().log()
     assert eventually(lambda: "--new-credentials" in actions(source), SECONDS)
+    assert_problems(source, "replication_credentials_lost")
     replication(source, "set", bucket, "--new-credentials", "--resume")
     assert eventually(lambda: actions(source) == "", SECONDS)
     await_drained(source, bucket)

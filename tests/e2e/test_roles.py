@@ -3,6 +3,7 @@
 import json
 
 import pytest
+from problems import assert_problems
 from server import NotStarted
 from test_admin_command import admin
 from test_alerts import assert_fire, scrape
@@ -134,6 +135,7 @@ def test_any_one_process_can_be_killed_under_load(new_role_cluster, noise, tmp_p
     for host in gateways:
         host.stop()
     assert_fire(["ShaleNoGateway"], healthy, scrape(cluster.hosts), tmp_path)
+    assert_problems(metas[0], "gateway_missing")
     cluster.kill9()
     read(cluster.start().hosts[-1], bodies)
 

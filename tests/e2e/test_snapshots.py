@@ -21,6 +21,7 @@ from console_client import Console
 from key_management import sse_kms, wait_for, write_keys
 from ledger import content
 from names import unique
+from problems import assert_problems
 from programs import program
 from receivers import Webhook, targets
 from server import ACCESS_KEY, SECRET_KEY, Server
@@ -577,6 +578,7 @@ def test_a_failing_schedule_raises_alerts(new_server, tmp_path):
     snapshot(server, "schedule", "set", "data", "daily", "1d", "1")
     await_metrics(server, shale_snapshot_schedules_failing=1, shale_snapshot_schedules_overdue=1, shale_snapshots=2)
     assert_fire(["ShaleSnapshotScheduleFailing", "ShaleSnapshotOverdue"], healthy, scrape([server]), tmp_path)
+    assert_problems(server, "snapshot_schedule_failing")
     assert "its name is taken" in server.log()
     assert "a snapshot schedule is failing or overdue" in admin(server, "status", status=1)
     assert "daily" in snapshot(server, "schedule", "show")
@@ -748,6 +750,7 @@ def test_a_metadata_backup_has_the_snapshots_before_it(new_server, tmp_path, noi
     await_metrics(server, shale_snapshots_damaged=1)
     assert eventually(lambda: "damaged snapshots" in admin(server, "status", status=1), 30)
     assert_fire(["ShaleSnapshotDamaged"], healthy, scrape([server]), tmp_path)
+    assert_problems(server, "snapshot_damaged")
     snapshot(server, "delete", "data", "later")
     await_metrics(server, shale_snapshots_damaged=0)
     snapshot(server, "restore", "data", "earlier")

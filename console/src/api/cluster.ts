@@ -1,6 +1,7 @@
 // The state of hosts, drives and data (docs/reference/admin-api.json).
 import { type Change, changeQuery } from "./estimate";
 import { getJson, postJson } from "./http";
+import type { Problems } from "./problems";
 
 export type RedundancyState = "ok" | "below_target" | "unavailable" | "unknown";
 
@@ -54,7 +55,8 @@ export interface Host {
   drives: Drive[];
 }
 
-export interface Cluster {
+/** During an upgrade, a host of 0.11 may respond, which lists no problems. */
+export interface Cluster extends Partial<Problems> {
   /** The first is the one that responded, unless a gateway did. */
   hosts: Host[];
   gateways?: { id: string; name: string; self: boolean }[] | null;
@@ -65,8 +67,6 @@ export interface Cluster {
     seconds_left: number | null;
   } | null;
   writes: string | null;
-  warning?: string | null;
-  actions?: string[];
   redundancy: Redundancy;
 }
 
@@ -114,23 +114,18 @@ export const hostName = (host: Host): string => host.address ?? "This host";
 interface DriveList {
   drives: Drive[];
   others?: (Drive & { host: string })[];
-  unknown_hosts?: number;
 }
 
 export async function getCluster(signal: AbortSignal): Promise<Cluster> {
-  const [cluster, { drives, others = [], unknown_hosts = 0 }] = await Promise.all([
+  const [cluster, { drives, others = [] }] = await Promise.all([
     getJson<Cluster>("admin/cluster", { signal }),
     getJson<DriveList>("admin/drives", { signal }),
   ]);
   const listed = (host: Host) => others.filter((drive) => drive.host === host.address);
   // Behind a load balancer two hosts may have responded; `drives` are those of the one that `others` leaves out.
   const owner = cluster.hosts.find((host) => host.state === "here" && listed(host).length === 0);
-  // Hosts that are away are reported already.
-  const isUnknown = unknown_hosts > cluster.hosts.filter((host) => host.state === "away").length;
-  const doubts = isUnknown ? ["a host did not respond, so it is unknown whether its drives have failed"] : [];
   return {
     ...cluster,
-    actions: [...(cluster.actions ?? []), ...doubts],
     hosts: cluster.hosts.map((host) => ({ ...host, drives: host === owner ? drives : listed(host) })),
   };
 }

@@ -12,6 +12,7 @@ import { clearUploads, isFinished, uploads } from "../uploads/queue";
 import { UploadPanel } from "../uploads/upload-panel";
 import { GlobalRightsContext, useLoadGlobalRights } from "./global-rights";
 import { NotFound } from "./not-found";
+import { ProblemBanner } from "./problem-banner";
 import { SECTIONS } from "./sections";
 import { Sidebar } from "./sidebar";
 import { StandbyBanner } from "./standby-banner";
@@ -59,6 +60,8 @@ export function Shell({ session }: { session: Session }) {
         </button>
         <Sidebar session={session} sections={sections} current={path} onSignOut={leave} />
         <main ref={main} tabIndex={-1}>
+          {/* The cluster page has the same list, opened. */}
+          {may?.serverInfo && path !== "cluster" && <ProblemBanner />}
           {may?.readOnly && <StandbyBanner cause={may.readOnly} />}
           <ErrorBoundary>
             <Loaded of={rights}>{() => <Page route={current} />}</Loaded>

@@ -25,12 +25,10 @@ struct assessment node_metadata_health(struct io *io, struct node *node);
 /* The worse of both, in the order unavailable, unknown, below target. */
 enum redundancy_state node_health_state(const struct node_health *health);
 
-/* The bits of enum host_problem (cluster/connections.h) that this host's replicator and snapshot
- * scheduler have found. Does not wait. From reactor 0. */
-uint32_t node_problems(const struct node *node);
+/* What the operator should do first about the data; NULL if it is at its target. */
+const char *node_health_data_advice(const struct node_health *health);
 
-/* Keeps the gauges of tolerated failures up to date, and announces node_problems to the other
- * hosts. Its owner is the node. */
+/* Keeps the gauges of tolerated failures up to date. Its owner is the node. */
 extern const struct task_type HEALTH_TASK;
 enum err node_health_start(struct io *io, struct node *node, struct metrics *metrics);
 

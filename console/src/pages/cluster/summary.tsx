@@ -1,30 +1,35 @@
 // The headline numbers of the cluster, and what needs the operator.
 
 import type { Cluster, Drive, Host } from "../../api/cluster";
+import type { Health } from "../../api/problems";
 import { formatBytes, formatCount } from "../../lib/format";
+import { ProblemList } from "../../shell/problem-banner";
 import { Icon } from "../../ui/icon";
 import { Stat } from "../../ui/layout";
-import { Notice, TONE_ICONS } from "../../ui/notice";
+import { TONE_ICONS, type Tone } from "../../ui/notice";
 import { Meter } from "../../ui/values";
-import { Advice } from "./advice";
 import { STATES, ToleranceStat } from "./redundancy";
+
+const HEADLINES: Record<Health, { text: string; tone: Tone }> = {
+  ok: { text: "Healthy", tone: "good" },
+  warning: { text: "Warning", tone: "warn" },
+  unknown: { text: "Unknown", tone: "warn" },
+  error: { text: "Degraded", tone: "warn" },
+  critical: { text: "Critical", tone: "bad" },
+};
 
 export const isOnline = (host: Host, drive: Drive): boolean =>
   host.state === "here" && ["ok", "full", "draining"].includes(drive.state);
 
-export function Summary({ cluster: { hosts, redundancy, warning, actions = [] } }: { cluster: Cluster }) {
+export function Summary({ cluster: { hosts, redundancy, health = "unknown", problems = [] } }: { cluster: Cluster }) {
   const drives = hosts.flatMap((host) => host.drives);
   const online = hosts.flatMap((host) => host.drives.filter((drive) => isOnline(host, drive)));
   const hostsOnline = hosts.filter((host) => host.state === "here").length;
   const storing = online.filter((drive) => !drive.metadata_only);
   const totalBytes = storing.reduce((sum, drive) => sum + drive.total_bytes, 0);
   const freeBytes = storing.reduce((sum, drive) => sum + drive.free_bytes, 0);
-  // Intact data does not make a cluster healthy while some of its hardware is missing.
-  const complete = hostsOnline === hosts.length && online.length === drives.length;
-  const { text, tone } = STATES[redundancy.state === "ok" && !complete ? "below_target" : redundancy.state];
+  const { text, tone } = HEADLINES[health];
   const stateOf = (part: "data" | "metadata") => STATES[redundancy[part].state].text.toLowerCase();
-  // Without the metadata nothing else can be done, so its step comes first.
-  const advice = new Set([redundancy.metadata.next_step, ...actions, redundancy.data.next_step, warning]);
   return (
     <>
       <div class="stats">
@@ -56,14 +61,7 @@ export function Summary({ cluster: { hosts, redundancy, warning, actions = [] } 
           </span>
         </Stat>
       </div>
-      {[...advice].map(
-        (line) =>
-          line && (
-            <Notice key={line} tone={redundancy.state === "unavailable" ? "bad" : "warn"}>
-              <Advice text={line} />
-            </Notice>
-          ),
-      )}
+      <ProblemList of={{ health, problems }} open />
     </>
   );
 }

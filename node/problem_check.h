@@ -1,0 +1,64 @@
+/* What the checks of node/problems.h are given, and how they report. */
+#pragma once
+#include "meta/events.h"
+#include "node/problems.h"
+#include "storaged/locate.h"
+
+/* Read once for several checks. A pointer is NULL if it was not wanted or could not be read. */
+struct problem_facts {
+    struct node_health health;
+    uint64_t degraded_blocks;
+    struct host_state *hosts; /* the other members; never NULL */
+    uint32_t host_count;
+
+    struct other_drive *drives;
+    uint32_t drive_count, silent_hosts;
+    struct kms_reports *key_reports;
+
+    struct kms_inventory *keys;
+    struct event_target_list *targets;
+};
+
+/* One run of one check. A check that reports nothing has found its problem absent. */
+struct check {
+    struct node *node;
+    const struct problem *problem;
+    const struct problem_facts *facts;
+    struct problem_report *report;
+    uint32_t count; /* of its findings */
+
+    /* The check may change these before it reports. */
+    const char *remedy;  /* NULL: that of the table */
+    uint32_t stops;      /* initially that of the table */
+    bool covers_members; /* it has newer information than their heartbeats */
+};
+
+/* Report the problem with its summary; the first does so for this process. */
+void check_report_if(struct check *check, bool is_present);
+void check_report_host(struct check *check, uint64_t node_id);
+/* Report it with a more specific message. */
+void check_report(struct check *check, const char *format, ...)
+    __attribute__((format(printf, 2, 3)));
+void check_report_unknown(struct check *check);
+
+/* NULL unless it is a member of a cluster. */
+const char *check_address_of(const struct check *check, uint64_t node_id);
+
+typedef void check_fn(struct io *io, struct check *check);
+
+/* --- problem_checks_cluster.c --- */
+
+check_fn check_readiness, check_metadata_available, check_metadata_target, check_data_available,
+    check_data_target, check_writes_accepted, check_writes_profile, check_hosts,
+    check_failed_drives, check_full_drives, check_layout, check_gateways, check_clocks,
+    check_transports, check_dispute, check_recovery_conflict, check_recovery_hold, check_held_space;
+
+/* --- problem_checks_services.c --- */
+
+/* Reports the problem if any series of its metric is positive. */
+check_fn check_metric;
+check_fn check_certificate_validity, check_certificate_expiry, check_tasks, check_master_keys,
+    check_key_change, check_vault_token, check_rewrap, check_seal_key, check_backup,
+    check_snapshots, check_schedules, check_replication_credentials, check_replication,
+    check_replication_lag, check_site, check_site_lag, check_imports, check_notifications,
+    check_notification_queues;

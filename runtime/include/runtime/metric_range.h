@@ -1,0 +1,10 @@
+/* Reading the gauges and counters of runtime/metrics.h by name. */
+#pragma once
+#include "runtime/metrics.h"
+
+struct metric_range {
+    int64_t min, max;
+};
+/* Of the series that are not zero, whatever their labels; zeros if there is none. Registers
+ * nothing. From any thread. */
+struct metric_range metrics_range(struct metrics *metrics, const char *name);

@@ -1,0 +1,100 @@
+"""Finds a problem wherever an operator looks. As a program, it updates the table in the troubleshooting guide."""
+
+import contextlib
+import json
+import pathlib
+import re
+import subprocess
+import tempfile
+
+import browser
+from console_client import Console, send
+from console_page import ConsolePage
+from server import BINARY, ROOT, Server
+from wire import eventually
+
+GUIDE = ROOT / "docs/operate/troubleshooting.md"
+HEADING = "| Code | Severity | Condition | Remedy |\n|---|---|---|---|\n"
+SECONDS = 90
+
+
+def status(host, *flags):
+    command = [BINARY, "admin", "--address", f"{host.address}:{host.admin_port}", "status", *flags]
+    return subprocess.run(command, capture_output=True, text=True, timeout=60, check=False)
+
+
+def gauges(host):
+    """{code: value}"""
+    series = re.findall(r'^shale_problem\{code="(\w+)".* (\S+)$', host.admin("/metrics")[1], re.M)
+    return {code: int(value) for code, value in series}
+
+
+def probes(host):
+    """The statuses for writes and for reads."""
+    responses = [send(host.port, "GET", f"/minio/health/{path}") for path in ("cluster", "cluster/read")]
+    assert [one.body for one in responses] == [b"", b""]
+    return tuple(one.status for one in responses)
+
+
+@contextlib.contextmanager
+def console(host):
+    with tempfile.TemporaryDirectory(dir=host.log_path.parent, ignore_cleanup_errors=True) as folder:
+        with contextlib.closing(ConsolePage(pathlib.Path(folder))) as page:
+            page.load(host.admin_port)
+            page.sign_in()
+            yield page
+
+
+def assert_problems(host, *codes):
+    """Waits until the metrics, `shale admin status` and the console's banner show all of them.
+
+    test_problems.py requires a call for every code, so pass them as literals."""
+    assert eventually(lambda: {(code, 1) for code in codes} <= gauges(host).items(), SECONDS), status(host).stdout
+
+    done, labels = None, {}
+
+    def status_has_all():
+        nonlocal done, labels
+        done = status(host)
+        labels = {code: label for label, code in re.findall(r"^(action|warning) .* \[(\w+).*\]$", done.stdout, re.M)}
+        return set(codes) <= set(labels)
+
+    assert eventually(status_has_all, SECONDS), done
+    assert done.returncode == bool(re.search(r"^(action|unknown) ", done.stdout, re.M)), done
+    for code in codes:
+        assert (labels[code] == "warning") == (f"| `{code}` | warning |" in GUIDE.read_text())
+    if browser.missing():
+        listed = Console(host.admin_port).login().ok("GET", "api/admin/problems")["problems"]
+        assert set(codes) <= {one["code"] for one in listed if one["state"] == "present"}
+        return
+    with console(host) as page:
+        page.until("(one => one && (one.click(), true))(document.querySelector('.problems summary'))")
+        for code in codes:
+            page.until(f"document.querySelector('[data-code={code}][data-state=present]')?.checkVisibility()")
+
+
+def table(host):
+    """All problems. Only a host that has none gives their general descriptions."""
+    assert eventually(lambda: not any(gauges(host).values()), SECONDS), status(host).stdout
+    return json.loads(host.admin("/problems?all=true")[1])["problems"]
+
+
+def guide_with(problems):
+    def sentence(text):
+        return f"{text[0].upper()}{text[1:]}."
+
+    rows = "".join(
+        f"| `{one['code']}` | {one['severity']} | {sentence(one['message'])} | {sentence(one['remedy'])} |\n"
+        for one in problems
+    )
+    before, after = GUIDE.read_text().split(HEADING)
+    return before + HEADING + rows + re.sub(r"\A(\|.*\n)*", "", after)
+
+
+if __name__ == "__main__":
+    with tempfile.TemporaryDirectory(dir=ROOT / "build") as scratch:
+        server = Server(f"{scratch}/drive", f"{scratch}/log").start()
+        try:
+            GUIDE.write_text(guide_with(table(server)))
+        finally:
+            server.kill9()

@@ -74,8 +74,8 @@ int main(int argc, char **argv)
         command_print_json(&shale_command, stdout);
     else if (strcmp(first, "__routes") == 0) /* internal: packaging/reference.py */
         admin_routes_print(stdout);
-    else if (strcmp(first, "__complete") == 0) /* internal: packaging/shale.bash */
-        command_print_completions(&shale_command, argc - 2, argv + 2, stdout);
+    else if (strcmp(first, "__complete") == 0) /* internal: packaging/shale.{bash,zsh,fish} */
+        return command_print_completions(&shale_command, argc - 2, argv + 2, stdout) ? 0 : 1;
     else
         return command_run(&shale_command, argc > 0 ? argc - 1 : 0, argv + 1);
     return 0;

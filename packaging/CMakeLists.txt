@@ -14,6 +14,8 @@ set(CMAKE_INSTALL_DEFAULT_COMPONENT_NAME program)
 install(TARGETS shale RUNTIME)
 install(DIRECTORY ${pages}/ DESTINATION ${CMAKE_INSTALL_MANDIR}/man1 PATTERN *.1)
 install(FILES shale.bash DESTINATION ${CMAKE_INSTALL_DATADIR}/bash-completion/completions RENAME shale)
+install(FILES shale.zsh DESTINATION ${CMAKE_INSTALL_DATADIR}/zsh/site-functions RENAME _shale)
+install(FILES shale.fish DESTINATION ${CMAKE_INSTALL_DATADIR}/fish/vendor_completions.d)
 install(FILES ${PROJECT_SOURCE_DIR}/LICENSE TYPE DOC RENAME copyright)
 
 # Absolute places, for the package only.
@@ -28,6 +30,9 @@ string(REPLACE "restart shale" "restart shale@%i" unit "${unit}")
 file(WRITE ${CMAKE_CURRENT_BINARY_DIR}/shale@.service "${unit}")
 install(FILES ${CMAKE_CURRENT_BINARY_DIR}/shale.service ${CMAKE_CURRENT_BINARY_DIR}/shale@.service
     DESTINATION /lib/systemd/system COMPONENT service EXCLUDE_FROM_ALL)
+# Debian's zsh reads site-functions only below /usr/local.
+install(FILES shale.zsh DESTINATION /usr/share/zsh/vendor-completions RENAME _shale
+    COMPONENT service EXCLUDE_FROM_ALL)
 install(FILES default DESTINATION /etc/default RENAME shale COMPONENT service EXCLUDE_FROM_ALL)
 
 set(CPACK_GENERATOR DEB)

@@ -55,6 +55,7 @@ class Action:
     heading: str = ""
     name: str = ""
     operands: str = ""
+    example: str = ""
     help: str = ""
 
     def spelling(self) -> str:

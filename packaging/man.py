@@ -52,6 +52,7 @@ def page(command: Command, root: Command, version: str, day: str) -> str:
     subcommands = [line for child in command.children for line in item(child.name, child.summary)]
     for action in command.actions:
         subcommands += [f".SS {roff(action.heading)}"] if action.heading else item(action.spelling(), action.help)
+    examples = [f"`{command.name} {action.example}`" for action in command.actions if action.name and action.example]
     others = ", ".join(f"`{page_name(other)}`(1)" for other in root.walk() if other is not command)
     lines = [
         f'.TH {name.upper()} 1 {day} "{version}" "Shale"',
@@ -59,6 +60,7 @@ def page(command: Command, root: Command, version: str, day: str) -> str:
         *section("SYNOPSIS", [roff(command.synopsis)]),
         *section("DESCRIPTION", paragraphs(command.description)[1:]),
         *section("COMMANDS", subcommands),
+        *section("EXAMPLES", paragraphs(examples)[1:]),
         *section("OPTIONS", [line for flag in command.flags for line in flag_item(flag)]),
         *section("NOTES", paragraphs(command.notes)[1:]),
         *section("EXIT STATUS", [line for code, text in command.statuses.items() for line in item(str(code), text)]),

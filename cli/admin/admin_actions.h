@@ -12,7 +12,8 @@ struct handler {
     const char *path;
     const char *parameters[HANDLER_PARAMETERS_MAX]; /* that take the operands, in order */
     admin_show_fn *show;
-    bool ends; /* --watch stops once the command succeeds */
+    struct admin_selection selection; /* for `show`: what the operand selects in the response */
+    bool ends;                        /* --watch stops once the command succeeds */
 };
 
 /* The scopes of the flags that only some actions take. */
@@ -37,3 +38,4 @@ enum {
 
 /* The `handler` of each action is a struct handler. Ends with a zeroed row. */
 extern const struct action admin_actions[];
+extern const struct action admin_refusals[];

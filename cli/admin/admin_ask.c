@@ -149,11 +149,18 @@ json_t *admin_try_get(struct admin_run *run, const char *target, unsigned *out_h
 
 int admin_show(struct admin_run *run, json_t *answer, admin_show_fn *fn)
 {
+    json_auto_t *shown = run->selection != NULL
+                             ? admin_select(run->selection, run->words[0], run->selected, answer)
+                             : json_incref(answer);
+    if (run->selection != NULL && shown == NULL) {
+        json_decref(answer);
+        return ADMIN_CARE;
+    }
     if (run->watch && !run->json && isatty(STDOUT_FILENO) == 1)
         fputs("\033[H\033[2J", stdout);
     int status = fn(answer, run->json ? run->nowhere : stdout);
     if (run->json) {
-        (void)json_dumpf(answer, stdout, run->watch ? JSON_COMPACT : JSON_INDENT(2));
+        (void)json_dumpf(shown, stdout, run->watch ? JSON_COMPACT : JSON_INDENT(2));
         putchar('\n');
     }
     (void)fflush(stdout); /* a reader that left is found at the end */

@@ -1,6 +1,7 @@
 /* What the commands of `shale admin` share: one question to the admin listener and its answer. */
 #pragma once
 #include "admin_replication_flags.h"
+#include "admin_selection.h"
 #include "admin_show.h"
 #include "admin_target_flags.h"
 #include "base/slice.h"
@@ -17,6 +18,8 @@ struct admin_run {
     struct http_trust *trust; /* NULL: plain HTTP, or the system's authorities */
     const char *words[ADMIN_WORDS_MAX];
     unsigned word_count;
+    const struct admin_selection *selection; /* NULL: admin_show prints all entries */
+    const char *selected;                    /* the name that it looks for */
     bool json, watch, wait;
     bool dry_run, allow_lower_parity, accept_loss;
     const char *prefix, *lock_until; /* NULL: not given */

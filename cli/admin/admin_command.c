@@ -204,7 +204,12 @@ static enum err take_words(struct admin_settings *settings, const struct command
     for (; run->word_count < line->operand_count; run->word_count++)
         run->words[run->word_count] = line->operands[run->word_count];
     settings->handler = line->action->handler;
-    settings->first_operand = strchr(line->action->name, ' ') != NULL ? 2 : 1;
+    settings->first_operand = line->name_count;
+    if (settings->handler->selection.lists[0] != NULL) { /* the handler sees the bare noun */
+        run->selection = &settings->handler->selection;
+        run->selected = run->words[line->name_count];
+        run->word_count = 1;
+    }
     run->watch &= (line->action->scope & WATCH) != 0;
     return OK;
 }
@@ -258,11 +263,11 @@ static const struct exit_status statuses[] = {
 const struct command admin_command = {
     .name = "shale admin",
     .summary = "inspect and manage a running server",
-    .description =
-        "Inspect and manage a running server through its admin listener. In a cluster, "
-        "connect to any host. `shale admin help COMMAND` shows the flags of one command.",
+    .description = "Inspect and manage a running server through the admin listener of any host "
+                   "(--address HOST:PORT). Most commands have `list`, `show` and `remove`. For "
+                   "details and flags, run `shale admin help` with a group, a command or `all`.",
     .notes = "Commands that make changes, and `backup`, `ranges`, `where`, `affected`, "
-             "`unreadable`, `usage`, `buckets class`, `snapshot`, `metrics buckets`, `targets`, "
+             "`unreadable`, `usage`, `quota`, `buckets`, `snapshot`, `metrics buckets`, `targets`, "
              "`replication`, "
              "`site`, `tenants`, `kms key`, `user`, `group`, "
              "`key` and `policy`, require "
@@ -273,6 +278,7 @@ const struct command admin_command = {
              "that user's policies grant.",
     .flags = flags,
     .actions = admin_actions,
+    .refusals = admin_refusals,
     .statuses = statuses,
     .usage_status = ADMIN_USAGE,
     .help_overrides = true,

@@ -1,7 +1,10 @@
 /* See admin_holds_command.h. */
 #include "admin_holds_command.h"
 
-static int show(const json_t *answer, FILE *out)
+#include "s3/json_fields.h"
+#include "table.h"
+
+int admin_print_released(const json_t *answer, FILE *out)
 {
     fprintf(out,
             "releasing %" JSON_INTEGER_FORMAT " bytes; a recovery from a replica that lags now "
@@ -10,9 +13,15 @@ static int show(const json_t *answer, FILE *out)
     return 0;
 }
 
-int admin_release_holds_command(struct admin_run *run)
+int admin_print_holds(const json_t *answer, FILE *out)
 {
-    json_t *answer = NULL;
-    int status = admin_ask(run, "POST", "/holds/release", &answer);
-    return status != 0 ? status : admin_show(run, answer, show);
+    const json_t *holds = json_object_get(answer, "replica_holds");
+    const char *address = text_of(holds, "address");
+    char size[TABLE_SIZE_BYTES];
+    fprintf(out, "%s held for lagging metadata replicas%s",
+            table_size(number_of(holds, "bytes"), size),
+            address[0] != '\0' ? ", such as that on " : "");
+    admin_print_text(out, address);
+    fputc('\n', out);
+    return number_of(holds, "bytes") > 0 ? ADMIN_CARE : 0;
 }

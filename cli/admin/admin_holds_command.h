@@ -1,6 +1,5 @@
-/* The command that releases the space held for lagging replicas (meta/replica_holds.h). */
+/* `shale admin holds`. */
 #pragma once
 #include "admin_ask.h"
 
-/* `shale admin holds release`; returns the exit status. */
-int admin_release_holds_command(struct admin_run *run);
+admin_show_fn admin_print_holds, admin_print_released;

@@ -231,22 +231,13 @@ int admin_kms_key(struct admin_run *run)
 {
     const char *action = run->word_count > 2 ? run->words[2] : "list";
     if (strcmp(action, "list") == 0)
-        return run->word_count > 3 ? refuse(run, "`list` takes no name")
-                                   : admin_get(run, "/kms/keys", show_keys);
+        return admin_get(run, "/kms/keys", show_keys);
     bool shows = strcmp(action, "show") == 0;
-    bool rotates = strcmp(action, "rotate") == 0;
-    bool force = rotates && run->word_count == 5 && strcmp(run->words[4], "force") == 0;
-    if (strcmp(action, "delete") == 0 || strcmp(action, "remove") == 0)
-        return refuse(run, "cannot delete a key: its objects would be lost for good; use `shale "
-                           "admin kms key disable NAME`");
-    if (!(shows || rotates || strcmp(action, "create") == 0 || strcmp(action, "disable") == 0 ||
-          strcmp(action, "enable") == 0))
-        return refuse(run,
-                      "unknown action; expected list, create, show, rotate, disable or enable");
-    if (run->word_count < 4 || run->words[3][0] == '\0')
+    bool force = run->word_count == 5;
+    if (run->words[3][0] == '\0')
         return refuse(run, "the name of the key is missing");
-    if (run->word_count != (force ? 5 : 4))
-        return refuse(run, "only `rotate` takes a word after the name, and that is `force`");
+    if (force && strcmp(run->words[4], "force") != 0)
+        return refuse(run, "the only word after the name is `force`");
     AUTO_VALUE(bytes) target = {.max = S3_TARGET_BYTES_MAX};
     bytes_append_format(&target, "/kms/key%s%s?%sname=", shows ? "" : "/", shows ? "" : action,
                         force ? "force=true&" : "");

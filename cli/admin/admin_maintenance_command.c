@@ -62,7 +62,7 @@ int admin_run_scrub(struct admin_run *run)
 /* Other hosts tell the end of a directory, of this many bytes. */
 enum { TOLD_BYTES = 63 };
 
-static bool is_called(const json_t *drive, const char *name)
+bool admin_drive_is_called(const json_t *drive, const char *name)
 {
     const char *id = json_string_value(json_object_get(drive, "id"));
     const char *directory = json_string_value(json_object_get(drive, "directory"));
@@ -84,7 +84,7 @@ static const char *find_drive(const json_t *answer, const char *name)
         json_t *drive = NULL;
         json_array_foreach(json_object_get(answer, i == 0 ? "drives" : "others"), index, drive)
         {
-            if (!is_called(drive, name))
+            if (!admin_drive_is_called(drive, name))
                 continue;
             if (found != NULL) {
                 fprintf(stderr, "shale: drive '%s' exists on several hosts; specify it by ID\n",

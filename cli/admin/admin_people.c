@@ -129,6 +129,20 @@ static int show_keys(const json_t *answer, FILE *out)
     return 0;
 }
 
+static int show_owned_keys(const json_t *answer, FILE *out)
+{
+    const json_t *keys = json_object_get(answer, "keys");
+    AUTO_VALUE(table) table = {.columns = 2};
+    table_add(&table, "ACCESS KEY");
+    table_add(&table, "USER");
+    for (size_t i = 0; i < json_array_size(keys); i++) {
+        table_add(&table, "%s", text_of(json_array_get(keys, i), "access_key"));
+        table_add(&table, "%s", text_of(json_array_get(keys, i), "user"));
+    }
+    table_print(&table, out);
+    return 0;
+}
+
 static int show_nothing(const json_t *answer, FILE *out)
 {
     (void)answer;
@@ -246,7 +260,9 @@ static json_t *read_pair(const char *access_key)
 int admin_key(struct admin_run *run)
 {
     AUTO_VALUE(bytes) target = {.max = S3_TARGET_BYTES_MAX};
-    if (run->word_count > 2 && is_verb(run, "remove"))
+    if (run->word_count <= 2)
+        return admin_get(run, "/access", show_owned_keys);
+    if (is_verb(run, "remove"))
         return remove_one(run, "key");
     if (run->word_count == 3 && is_verb(run, "list")) {
         bytes_append_text(&target, "/access/keys");

@@ -12,6 +12,7 @@
 #include <string.h>
 
 enum { TIMEOUT_S = 120, LISTED_MAX = 10000 };
+enum { KEEP_S_MAX = 30 * 86400 }; /* the route has the same limit, but states it in seconds */
 
 static int ask_points(struct admin_run *run, const char *since, json_t **out_points)
 {
@@ -103,6 +104,10 @@ int admin_site_keep(struct admin_run *run)
     json_t *answer = NULL;
     if (duration_parse(run->words[2], &seconds) != OK) {
         run->usage_error = "DURATION must be a duration such as 15m, 6h or 7d";
+        return ADMIN_USAGE;
+    }
+    if (seconds == 0 || seconds > KEEP_S_MAX) {
+        run->usage_error = "DURATION must be at least 1 second and at most 30 days";
         return ADMIN_USAGE;
     }
     AUTO_STRING target = mem_format("/site/keep?seconds=%" PRIu64, seconds);

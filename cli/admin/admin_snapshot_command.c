@@ -136,6 +136,18 @@ int admin_snapshot_list(struct admin_run *run)
     return show_buckets(run, run->words[2], show_snapshots);
 }
 
+int admin_snapshot_show(struct admin_run *run)
+{
+    static const struct admin_selection by_name = {.lists = {"snapshots"}, .fields = {"name"}};
+    AUTO_STRING url = ADMIN_URL("/snapshots", "bucket", run->words[2]);
+    json_auto_t *page = NULL;
+    TRY(admin_ask(run, "GET", url, &page));
+    json_t *bucket = json_array_get(json_object_get(page, "buckets"), 0);
+    json_auto_t *found = admin_select(&by_name, "snapshot", run->words[3], bucket);
+    return found != NULL ? admin_show(run, json_pack("{s:[O]}", "buckets", bucket), show_snapshots)
+                         : ADMIN_CARE;
+}
+
 static int show_snapshot(const json_t *snapshot, FILE *out)
 {
     fputs("read the snapshot as the bucket ", out);
@@ -225,15 +237,10 @@ static bool add_seconds(struct bytes *target, const char *name, const char *word
 int admin_snapshot_schedule(struct admin_run *run)
 {
     const char *const *operands = run->words + 3; /* up to a NULL */
-    unsigned count = run->word_count - 3;
-    if (strcmp(run->words[2], "show") == 0 && count <= 1)
+
+    if (strcmp(run->words[2], "show") == 0)
         return show_buckets(run, operands[0], show_schedules);
-    bool sets = strcmp(run->words[2], "set") == 0 && count >= 4;
-    if (!sets && (strcmp(run->words[2], "remove") != 0 || count != 2)) {
-        run->usage_error = "expected `show [BUCKET]`, `set BUCKET NAME INTERVAL KEEP [LOCK]` or "
-                           "`remove BUCKET NAME`";
-        return ADMIN_USAGE;
-    }
+    bool sets = strcmp(run->words[2], "set") == 0;
     AUTO_VALUE(bytes) target = {.max = S3_TARGET_BYTES_MAX};
     json_t *answer = NULL;
     bytes_append_text(&target, sets ? "/snapshots/schedule" : "/snapshots/schedule/remove");

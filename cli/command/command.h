@@ -18,6 +18,7 @@
 enum {
     COMMAND_FLAGS_MAX = 192, /* rows of one table */
     COMMAND_OPERANDS_MAX = 1024,
+    COMMAND_NAME_BYTES = 64,
 };
 
 enum flag_origin { FLAG_FROM_DEFAULT, FLAG_FROM_VARIABLE, FLAG_FROM_ARGUMENT };
@@ -92,12 +93,16 @@ struct flag {
 /* A subcommand that shares the flags of its command, such as `user set` of `shale admin`. A table
  * ends with an empty row. */
 struct action {
-    const char *name;     /* one or two words; NULL in a heading row */
+    const char *name;     /* one to three words; NULL in a heading row */
     const char *operands; /* as in struct command */
     const char *help;
     const void *handler; /* for the caller */
     const char *choices; /* completions of the first operand, separated by spaces */
+    const char *example; /* the arguments after the command's name */
+    const char *same_as; /* the row has only a name, which is another spelling of this action */
     const char *heading;
+    /* With a heading: its name for `help`. --help then shows only the topics and their examples. */
+    const char *topic;
     uint32_t scope; /* of the flags that it takes besides those without a scope */
 };
 
@@ -112,7 +117,8 @@ struct command {
     const char *name;    /* in full: "shale meta recover" */
     const char *summary; /* a lower-case phrase */
     /* "DIR... [NAME]": brackets mark optional operands and dots repeated ones. The parser enforces
-     * the count that this implies. NULL: none. */
+     * the count that this implies. Completion offers words in lower case, as in "[on|off]", and
+     * paths for FILE and DIR. NULL: none. */
     const char *operands;
     const char *description;
     const char *notes; /* printed after the flags */
@@ -126,6 +132,7 @@ struct command {
      * derive further ones with command_line_set. It comes with the flags of `flags_of`. */
     enum err (*derive)(void *settings, struct command_line *line);
     const struct action *actions;
+    const struct action *refusals; /* actions that users expect in vain; `help` is the error */
     const struct exit_status *statuses;
     int usage_status; /* exit status after a usage error */
     /* --help is honoured even after a bad argument and in the place of a flag's value. */
@@ -140,8 +147,11 @@ struct command {
 struct command_line {
     const struct command *command;
     const struct action *action;                /* NULL if the command has none */
+    const char *spelling;                       /* its name or alias, as it was given */
     const char *operands[COMMAND_OPERANDS_MAX]; /* including the words that name the action */
     uint32_t operand_count;
+    uint32_t name_count; /* of those words, which spell action->name even after an alias */
+    char name_words[COMMAND_NAME_BYTES];         /* their storage */
     enum flag_origin origins[COMMAND_FLAGS_MAX]; /* by row */
     int status;                                  /* to exit with if command_parse returns false */
 };
@@ -190,5 +200,5 @@ void command_print_help(const struct command *command, FILE *out);
 void command_print_json(const struct command *command, FILE *out);
 
 /* Print the completions of the last of `words`, one per line. `words` follow the command's name.
- * Prints nothing where a file name or free text is expected. */
-void command_print_completions(const struct command *command, int count, char **words, FILE *out);
+ * After "--flag=", they are values without that prefix. Returns whether a path is accepted too. */
+bool command_print_completions(const struct command *command, int count, char **words, FILE *out);

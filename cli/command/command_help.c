@@ -11,6 +11,7 @@ enum {
     LINE_COLUMNS = 80,
     TEXT_COLUMN = 30, /* where the description of a flag or an action starts */
     CHILD_COLUMN = 14,
+    TOPIC_COLUMN = 15,
     STATUS_COLUMN = 6,
     TEXT_BYTES_MAX = 4096,
 };
@@ -123,27 +124,23 @@ static void print_flags(FILE *out, const struct command *command, const struct a
     }
 }
 
-static char *action_synopsis(const struct action *action)
+static void print_action(FILE *out, const struct command *command, const struct action *action)
 {
-    return action->operands == NULL ? mem_format("%s", action->name)
-                                    : mem_format("%s %s", action->name, action->operands);
+    AUTO_STRING term = action_synopsis(command, action);
+    AUTO_STRING help = action_help(action);
+    print_item(out, term, slice_of_text(help), TEXT_COLUMN);
 }
 
-static void print_action(FILE *out, const struct action *action)
+static void print_actions(FILE *out, const struct command *command)
 {
-    AUTO_STRING term = action_synopsis(action);
-    print_item(out, term, slice_of_text(action->help), TEXT_COLUMN);
-}
-
-static void print_actions(FILE *out, const struct action *actions)
-{
+    const struct action *actions = command->actions;
     if (actions->heading == NULL)
         fputs("\nCommands:\n", out);
     for (const struct action *action = actions; !action_is_end(action); action++) {
         if (action->heading != NULL)
             fprintf(out, "\n%s:\n", action->heading);
         else
-            print_action(out, action);
+            print_action(out, command, action);
     }
 }
 
@@ -163,7 +160,7 @@ static void print_statuses(FILE *out, const struct exit_status *statuses)
     }
 }
 
-void command_print_help(const struct command *command, FILE *out)
+static void print_everything(const struct command *command, FILE *out)
 {
     AUTO_STRING synopsis = command_synopsis(command);
     fprintf(out, "usage: %s\n", synopsis);
@@ -171,7 +168,7 @@ void command_print_help(const struct command *command, FILE *out)
     if (command->children != NULL)
         print_children(out, command->children);
     if (command->actions != NULL)
-        print_actions(out, command->actions);
+        print_actions(out, command);
     if (command->flags != NULL || command->scope != 0)
         print_flags(out, command, NULL);
     print_paragraphs(out, command->notes);
@@ -179,44 +176,110 @@ void command_print_help(const struct command *command, FILE *out)
         print_statuses(out, command->statuses);
 }
 
-static bool is_in_group(const struct action *action, const char *word)
+/* One screen: each topic with the first words of its actions, and an example. */
+static void print_overview(const struct command *command, FILE *out)
 {
-    struct slice name = slice_of_text(action->name);
-    return name.bytes > 0 && slice_equal_text(command_next_word(&name), word);
+    AUTO_STRING synopsis = command_synopsis(command);
+    fprintf(out, "usage: %s\n\nCommands by group:\n", synopsis);
+    for (const struct action *row = command->actions; !action_is_end(row);) {
+        const struct action *heading = row++;
+        assert(heading->topic != NULL);
+        AUTO_VALUE(bytes) words = {.max = TEXT_BYTES_MAX};
+        for (; row->name != NULL; row++)
+            command_list_word(&words, action_word(row, 0), " ");
+        print_item(out, heading->topic, bytes_slice(&words), TOPIC_COLUMN);
+        fprintf(out, "%*s  $ %s %s\n", TOPIC_COLUMN, "", command->name, heading->example);
+    }
+    print_paragraphs(out, command->description);
+}
+
+void command_print_help(const struct command *command, FILE *out)
+{
+    if (command->actions != NULL && command->actions->topic != NULL)
+        print_overview(command, out);
+    else
+        print_everything(command, out);
+}
+
+static void add_example(struct bytes *examples, const struct command *command,
+                        const struct action *action)
+{
+    if (action->example != NULL)
+        bytes_append_format(examples, "%s  $ %s %s\n", examples->bytes == 0 ? "\nExamples:\n" : "",
+                            command->name, action->example);
+}
+
+static void print_group(const struct command *command, const struct action *heading, FILE *out)
+{
+    AUTO_VALUE(bytes) examples = {.max = SIZE_MAX};
+    fprintf(out, "%s:\n", heading->heading);
+    for (const struct action *row = heading + 1; row->name != NULL; row++) {
+        print_action(out, command, row);
+        add_example(&examples, command, row);
+    }
+    fprintf(out, "%.*s\nRun '%s help COMMAND' for the flags of a command.\n",
+            SLICE_PRINT(bytes_slice(&examples)), command->name);
+}
+
+/* The actions whose names begin with all the words. There is at least one. */
+static void print_family(const struct command *command, const char *const *words, uint32_t count,
+                         FILE *out)
+{
+    AUTO_VALUE(bytes) examples = {.max = SIZE_MAX};
+    const struct action *named = NULL;
+    struct action family = {0}; /* takes the flags of all its members */
+    uint32_t member_count = 0;
+    for (const struct action *row = command->actions; !action_is_end(row); row++) {
+        if (!action_starts_with(row, words, count))
+            continue;
+        family.scope |= action_resolve(command, row)->scope;
+        member_count++;
+        named = action_word_count(row) == count ? row : named;
+        add_example(&examples, command, row);
+    }
+    assert(member_count > 0);
+    if (named != NULL && member_count == 1) {
+        AUTO_STRING synopsis = action_synopsis(command, named);
+        AUTO_STRING usage = mem_format("%s %s [FLAGS]", command->name, synopsis);
+        print_wrapped(out, slice_of_text(usage), fprintf(out, "usage: "));
+        print_paragraphs(out, action_resolve(command, named)->help);
+    } else {
+        fprintf(out, "usage: %s", command->name);
+        for (uint32_t i = 0; i < count; i++)
+            fprintf(out, " %s", words[i]);
+        fprintf(out, " %s [ARGUMENT...] [FLAGS]\n\nCommands:\n",
+                named != NULL ? "[COMMAND]" : "COMMAND");
+        for (const struct action *row = command->actions; !action_is_end(row); row++) {
+            if (action_starts_with(row, words, count))
+                print_action(out, command, row);
+        }
+    }
+    fprintf(out, "%.*s", SLICE_PRINT(bytes_slice(&examples)));
+    print_flags(out, command, &family);
+    if (command->statuses != NULL)
+        print_statuses(out, command->statuses);
+}
+
+static const struct action *find_group(const struct command *command, const char *topic)
+{
+    for (const struct action *row = command->actions; row != NULL && !action_is_end(row); row++) {
+        if (row->topic != NULL && strcmp(row->topic, topic) == 0)
+            return row;
+    }
+    return NULL;
 }
 
 void command_print_topic(const struct command *command, const char *const *words, uint32_t count,
                          FILE *out)
 {
-    const struct action *action = command_find_action(command, words, count);
-    struct action group = {0}; /* takes the flags of all its members */
-    uint32_t member_count = 0;
-    for (const struct action *row = command->actions;
-         row != NULL && count > 0 && !action_is_end(row); row++) {
-        if (is_in_group(row, words[0])) {
-            group.scope |= row->scope;
-            member_count++;
-        }
-    }
-    if (member_count == 0) {
+    uint32_t depth = action_depth(command->actions, words, count);
+    const struct action *heading = count > 0 ? find_group(command, words[0]) : NULL;
+    if (depth > 0)
+        print_family(command, words, depth, out);
+    else if (heading != NULL)
+        print_group(command, heading, out);
+    else if (count > 0 && strcmp(words[0], "all") == 0)
+        print_everything(command, out);
+    else
         command_print_help(command, out);
-        return;
-    }
-    if (action != NULL && (member_count == 1 || strchr(action->name, ' ') != NULL)) {
-        AUTO_STRING synopsis = action_synopsis(action);
-        AUTO_STRING usage = mem_format("%s %s [FLAGS]", command->name, synopsis);
-        print_wrapped(out, slice_of_text(usage), fprintf(out, "usage: "));
-        print_paragraphs(out, action->help);
-    } else {
-        fprintf(out, "usage: %s %s %s [ARGUMENT...] [FLAGS]\n\nCommands:\n", command->name,
-                words[0], action != NULL ? "[COMMAND]" : "COMMAND");
-        for (const struct action *row = command->actions; !action_is_end(row); row++) {
-            if (is_in_group(row, words[0]))
-                print_action(out, row);
-        }
-        action = &group;
-    }
-    print_flags(out, command, action);
-    if (command->statuses != NULL)
-        print_statuses(out, command->statuses);
 }

@@ -56,7 +56,8 @@ static json_t *describe_action(const struct command *command, const struct actio
 {
     AUTO_VALUE(bytes) text = {.max = DESCRIPTION_BYTES_MAX};
     bool has_flags = false;
-    bytes_append(&text, slice_of_text(action->help));
+    AUTO_STRING summary = action->name != NULL ? action_help(action) : NULL;
+    bytes_append(&text, slice_of_text(summary));
     for (const struct flag *flag = command_flags(command); !flag_is_end(flag); flag++) {
         if (flag->name == NULL || flag->is_harmless ||
             (flag_scope(command, flag) & action->scope) == 0)
@@ -65,9 +66,10 @@ static json_t *describe_action(const struct command *command, const struct actio
         has_flags = true;
     }
     bytes_append_text(&text, has_flags ? "." : "");
-    AUTO_STRING help = action->help != NULL ? slice_to_text(bytes_slice(&text)) : NULL;
-    return json_pack("{s:s*, s:s*, s:s*, s:s*}", "heading", action->heading, "name", action->name,
-                     "operands", action->operands, "help", help);
+    AUTO_STRING help = summary != NULL ? slice_to_text(bytes_slice(&text)) : NULL;
+    return json_pack("{s:s*, s:s*, s:s*, s:s*, s:s*}", "heading", action->heading, "name",
+                     action->name, "operands", action_resolve(command, action)->operands, "help",
+                     help, "example", action->example);
 }
 
 static json_t *describe(const struct command *command)

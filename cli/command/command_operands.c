@@ -39,84 +39,89 @@ struct command_outline command_outline(const struct command *command, int argc, 
                 outline.operands[outline.operand_count++] = word;
         } else if (strcmp(word, "--") == 0) {
             outline.after_flags = true;
-        } else if (strchr(word, '=') == NULL) {
+        } else {
             const struct flag *flag = command_find_argument(command, word);
-            outline.awaits_value = flag != NULL && flag->value != NULL ? flag : NULL;
+            if (flag == NULL)
+                continue;
+            outline.has_flag[flag - command_flags(command)] = true;
+            outline.awaits_value = flag->value != NULL && strchr(word, '=') == NULL ? flag : NULL;
         }
     }
     return outline;
-}
-
-/* The number of words in the action's name if `words` start with them, else 0. */
-static uint32_t matching_words(const struct action *action, const char *const *words,
-                               uint32_t word_count)
-{
-    uint32_t count = 0;
-    for (struct slice rest = slice_of_text(action->name); rest.bytes > 0; count++) {
-        if (count == word_count || !slice_equal_text(command_next_word(&rest), words[count]))
-            return 0;
-    }
-    return count;
-}
-
-const struct action *command_find_action(const struct command *command, const char *const *words,
-                                         uint32_t count)
-{
-    const struct action *found = NULL;
-    uint32_t longest = 0;
-    for (const struct action *row = command->actions; row != NULL && !action_is_end(row); row++) {
-        uint32_t matched = matching_words(row, words, count);
-        if (matched > longest) {
-            longest = matched;
-            found = row;
-        }
-    }
-    return found;
-}
-
-/* Append the second words of the actions whose first word is `first`. */
-static void list_second_words(const struct command *command, const char *first, struct bytes *out)
-{
-    for (const struct action *action = command->actions; !action_is_end(action); action++) {
-        struct slice rest = slice_of_text(action->name != NULL ? action->name : "");
-        if (slice_equal_text(command_next_word(&rest), first) && rest.bytes > 0)
-            bytes_append_format(out, "%s%.*s", out->bytes > 0 ? ", " : "", SLICE_PRINT(rest));
-    }
 }
 
 static enum err refuse_first_word(const struct command *command, const char *word)
 {
     struct suggestion suggestion = {.typed = slice_of_text(word)};
     for (const struct action *action = command->actions; !action_is_end(action); action++) {
+        if (action->topic != NULL && strcmp(action->topic, word) == 0)
+            return command_refuse(command,
+                                  "'%s' is a group of commands; list them with '%s help %s'", word,
+                                  command->name, word);
         if (action->name != NULL)
             suggestion_consider(&suggestion, slice_of(action->name, strcspn(action->name, " ")));
     }
     return command_refuse_name(command, &suggestion);
 }
 
+/* The first `depth` operands begin a name. A word that does not continue it is no operand. */
+static enum err check_subcommand(const struct command_line *line, uint32_t depth, bool is_action)
+{
+    const struct command *command = line->command;
+    AUTO_VALUE(bytes) next = {.max = ALTERNATIVES_BYTES_MAX};
+    AUTO_VALUE(bytes) name = {.max = COMMAND_NAME_BYTES};
+    for (const struct action *row = command->actions; !action_is_end(row); row++) {
+        if (action_starts_with(row, line->operands, depth))
+            command_list_word(&next, action_word(row, depth), ", ");
+    }
+    if (next.bytes == 0 || (is_action && line->operand_count == depth))
+        return OK;
+    for (uint32_t i = 0; i < depth; i++)
+        command_list_word(&name, slice_of_text(line->operands[i]), " ");
+    if (line->operand_count == depth)
+        return command_refuse(command, "missing subcommand of '%.*s': expected one of %.*s",
+                              SLICE_PRINT(bytes_slice(&name)), SLICE_PRINT(bytes_slice(&next)));
+    AUTO_STRING quoted = command_quote(slice_of_text(line->operands[depth]));
+    return command_refuse(command, "unknown subcommand %s of '%.*s': expected one of %.*s", quoted,
+                          SLICE_PRINT(bytes_slice(&name)), SLICE_PRINT(bytes_slice(&next)));
+}
+
+/* Replace the first `depth` operands by the action's name, so that handlers know one spelling. */
+static enum err spell_action(struct command_line *line, uint32_t depth)
+{
+    uint32_t rest = line->operand_count - depth;
+    line->name_count = action_word_count(line->action);
+    if (line->name_count + rest > COMMAND_OPERANDS_MAX)
+        return command_refuse(line->command, "too many operands");
+    memmove(line->operands + line->name_count, line->operands + depth,
+            rest * sizeof line->operands[0]);
+    line->operand_count = line->name_count + rest;
+    int bytes = snprintf(line->name_words, sizeof line->name_words, "%s", line->action->name);
+    assert(bytes < COMMAND_NAME_BYTES);
+    char *words = line->name_words;
+    for (uint32_t i = 0; i < line->name_count; i++)
+        line->operands[i] = strsep(&words, " ");
+    return OK;
+}
+
 static enum err select_action(struct command_line *line)
 {
     const struct command *command = line->command;
-    line->action = command_find_action(command, line->operands, line->operand_count);
-    uint32_t words = line->action != NULL
-                         ? matching_words(line->action, line->operands, line->operand_count)
-                         : 0;
-    AUTO_VALUE(bytes) second = {.max = ALTERNATIVES_BYTES_MAX};
-    list_second_words(command, line->operands[0], &second);
-    if (second.bytes > 0 && words == 0 && line->operand_count == 1)
-        return command_refuse(command, "missing subcommand of '%s': expected one of %.*s",
-                              line->operands[0], SLICE_PRINT(bytes_slice(&second)));
-    if (second.bytes > 0 && words < 2 && line->operand_count > 1) {
-        AUTO_STRING quoted = command_quote(slice_of_text(line->operands[1]));
-        return command_refuse(command, "unknown subcommand %s of '%s': expected one of %.*s",
-                              quoted, line->operands[0], SLICE_PRINT(bytes_slice(&second)));
-    }
-    if (words == 0)
+    const struct action *row = action_find(command->refusals, line->operands, line->operand_count);
+    if (row != NULL)
+        return command_refuse(command, "%s", row->help);
+    uint32_t depth = action_depth(command->actions, line->operands, line->operand_count);
+    if (depth == 0)
         return refuse_first_word(command, line->operands[0]);
-    const char *operands = line->action->operands;
-    AUTO_STRING usage = mem_format("%s %s%s%s", command->name, line->action->name,
-                                   operands != NULL ? " " : "", operands != NULL ? operands : "");
-    return check_count(command, usage, operands, line->operand_count - words);
+    row = action_find(command->actions, line->operands, depth);
+    TRY(check_subcommand(line, depth, row != NULL && action_word_count(row) == depth));
+    assert(row != NULL);
+    line->action = action_resolve(command, row);
+    line->spelling = row->name;
+    AUTO_STRING synopsis = action_synopsis(command, row);
+    AUTO_STRING usage = mem_format("%s %s", command->name, synopsis);
+    TRY(check_count(command, usage, line->action->operands, line->operand_count - depth));
+    return spell_action(line, depth);
 }
 
 enum err command_check_operands(struct command_line *line)

@@ -380,9 +380,9 @@ static enum err check_action_flags(const struct parser *parser)
             action_takes(parser->command, action, flag))
             continue;
         if (!flag->is_harmless)
-            return command_refuse(parser->command, "'%s' does not take --%s", action->name,
-                                  flag->name);
-        command_warn("--%s has no effect on '%s'", flag->name, action->name);
+            return command_refuse(parser->command, "'%s' does not take --%s",
+                                  parser->line->spelling, flag->name);
+        command_warn("--%s has no effect on '%s'", flag->name, parser->line->spelling);
     }
     return OK;
 }

@@ -1,9 +1,8 @@
 /* Lookups and message helpers shared by the parser and the generators. */
 #pragma once
+#include "base/bytes.h"
 #include "base/slice.h"
 #include "command.h"
-
-enum { COMMAND_NAME_BYTES = 64 };
 
 /* --- command_table.c --- */
 
@@ -40,6 +39,26 @@ char *command_synopsis(const struct command *command);
 /* Remove the first word and the following space from `rest`, and return the word. */
 struct slice command_next_word(struct slice *rest);
 
+/* --- command_actions.c --- */
+
+/* A word of the action's name; empty beyond the last. */
+struct slice action_word(const struct action *action, uint32_t index);
+uint32_t action_word_count(const struct action *action);
+/* Whether the action's name begins with all the words. False for a heading. */
+bool action_starts_with(const struct action *action, const char *const *words, uint32_t count);
+/* The row with the longest name that `words` begin with, or NULL. `table` may be NULL. */
+const struct action *action_find(const struct action *table, const char *const *words,
+                                 uint32_t count);
+/* How many of the words begin the name of some row. */
+uint32_t action_depth(const struct action *table, const char *const *words, uint32_t count);
+/* The action that an alias stands for, or else the row itself. */
+const struct action *action_resolve(const struct command *command, const struct action *action);
+/* The name with the operands, and the description. The caller frees them. */
+char *action_synopsis(const struct command *command, const struct action *action);
+char *action_help(const struct action *action);
+/* Append `word`, unless it is empty or in the list already. */
+void command_list_word(struct bytes *list, struct slice word, const char *separator);
+
 /* --- command_error.c --- */
 
 /* `text` in quotes and safe to print: truncated, with control characters escaped and the
@@ -63,8 +82,8 @@ enum err command_refuse_name(const struct command *command, const struct suggest
 
 /* --- command_help.c --- */
 
-/* Print the help of the action that `words` name, of all actions that share their first word, or
- * else of the command. */
+/* Print the help of the action that `words` name, of all actions that begin with them, of a topic,
+ * or else of the command. */
 void command_print_topic(const struct command *command, const char *const *words, uint32_t count,
                          FILE *out);
 
@@ -73,13 +92,12 @@ void command_print_topic(const struct command *command, const char *const *words
 /* What some arguments amount to, whether or not they are valid. */
 struct command_outline {
     const struct flag *awaits_value;
-    bool after_flags;        /* "--" was given */
-    const char *operands[3]; /* the first ones: enough for `help` and the name of an action */
-    uint32_t operand_count;  /* of those */
+    bool after_flags;                 /* "--" was given */
+    bool has_flag[COMMAND_FLAGS_MAX]; /* by row */
+    const char *operands[16];         /* the first ones: more than any synopsis names */
+    uint32_t operand_count;           /* of those */
 };
 struct command_outline command_outline(const struct command *command, int argc, char **argv);
-/* The action with the longest name that `words` begin with, or NULL. */
-const struct action *command_find_action(const struct command *command, const char *const *words,
-                                         uint32_t count);
+
 /* Select line->action and check the number of operands. ERR_INVALID after a usage error. */
 enum err command_check_operands(struct command_line *line);

@@ -218,6 +218,13 @@ def test_there_is_a_command_for_each_route(cluster, tmp_path, monkeypatch):
         assert admin(cluster.hosts[0], *command.split(), status=int(is_refused)) or path in quiet
 
 
+def test_one_host_is_shown_by_its_address(cluster):
+    address = admin(cluster.hosts[0], "hosts", "list").splitlines()[-1].split()[0]
+    for name in (address, address.rpartition(":")[0]):
+        _, row = admin(cluster.hosts[0], "hosts", "show", name).splitlines()
+        assert row.split()[0] == address
+
+
 def test_a_lost_host_needs_care(cluster):
     host = cluster.hosts[0]
     cluster.hosts[2].kill9()

@@ -74,7 +74,7 @@ def test_named_keys_are_created_disabled_and_rotated(new_host, noise):
     assert "does not exist" in kms(host, "key", "rotate", "other", status=1)
     assert 'without ".."' in kms(host, "key", "create", "a..b", status=1)
     assert "cannot delete a key" in kms(host, "key", "delete", "finance", status=2)
-    assert "name of the key is missing" in kms(host, "key", "create", status=2)
+    assert "missing operand; usage: shale admin kms key create NAME" in kms(host, "key", "create", status=2)
     assert 'status=200 target="/kms/key/create?name=finance"' in host.log()
 
     # One of each kind of row: noncurrent and locked, current, and an open upload.

@@ -109,7 +109,9 @@ def test_every_command_has_help(shale, tables):
         text = shale(f"{name} --help").stdout
         assert text.startswith(f"usage: {command['name']} ")
         assert max(map(len, text.splitlines())) <= 80, name
-        assert all(f" --{flag['name']}" in text for flag in command["flags"] if "name" in flag)
+        everything = shale(f"{name} help all").stdout if command["actions"] else text
+        assert max(map(len, everything.splitlines())) <= 80, name
+        assert all(f" --{flag['name']}" in everything for flag in command["flags"] if "name" in flag)
         for line in (f"{name} -h", f"help {name}"):
             done = shale(line)
             assert (done.returncode, done.stdout, done.stderr) == (0, text, ""), line
@@ -164,7 +166,7 @@ MESSAGES = [
     ("server - --cluster-plain", 2, "warning: --cluster-plain has no effect without --cluster"),
     ("SHALE_DOMAINS=a server -", 2, "unknown variable 'SHALE_DOMAINS' has no effect; did you mean SHALE_DOMAIN?"),
     ("admin", 2, "usage: shale admin"),
-    ("admin drives drian d", 2, "unknown subcommand 'drian' of 'drives': expected one of drain, undrain"),
+    ("admin drives drian d", 2, "unknown subcommand 'drian' of 'drives': expected one of list, show, drain, remove"),
     ("admin key add ann key hunter2", 2, "too many operands; usage: shale admin key add USER [ACCESS_KEY]"),
     ("admin user set ann" + " p" * 32, 2, "too many operands"),
     ("admin where photos", 2, "usage: shale admin where BUCKET/KEY"),
@@ -275,8 +277,9 @@ def test_bash_completion():
         (["server", "--log-level", "=", "d"], "debug"),
         (["server", "--io", "="], "auto uring threads"),
         (["server", "/mn"], ""),
-        (["admin", "re"], "ready repair redundancy rebalance recovery restart replication"),
-        (["admin", "--address", "127.0.0.1", ":", "9001", "drives", ""], "drain undrain"),
+        (["admin", "rea"], "ready"),
+        (["admin", "s"], "status scrub snapshot site session"),
+        (["admin", "--address", "127.0.0.1", ":", "9001", "drives", ""], "list show drain remove undrain"),
         (["meta", "s"], "set-aside"),
         (["meta", "/d", "--ra"], "--rack --raft-segment-size"),
         (["storaged", "--ra"], "--rack"),

@@ -34,6 +34,8 @@ export AWS_ACCESS_KEY_ID=operator AWS_SECRET_ACCESS_KEY=correct-horse-battery AW
 export AWS_ENDPOINT_URL=http://127.0.0.1:9000
 
 inside dpkg -i "/$(basename "$PACKAGE")"
+inside ls /usr/share/{bash-completion/completions/shale,zsh/vendor-completions/_shale}
+inside ls /usr/share/fish/vendor_completions.d/shale.fish
 settings=$SCRATCH/root/etc/default/shale
 [ "$(stat -c %a "$settings")" = 640 ]
 printf 'SHALE_ROOT_USER=%s\nSHALE_ROOT_PASSWORD=%s\n' "$AWS_ACCESS_KEY_ID" "$AWS_SECRET_ACCESS_KEY" >> "$settings"

@@ -309,6 +309,7 @@ stage_mutants_sync() { mutants tests/tools/sync_mutants.py; }
 stage_mutants_cluster() { mutants tests/tools/cluster_mutants.py; }
 
 stage_e2e_full() {
+    need zsh fish
     local status=0 markers="full and not apps and not hadoop and not databases and not soak"
     markers+=" and not containers"
     need debootstrap

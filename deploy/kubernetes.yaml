@@ -134,7 +134,7 @@ spec:
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
-      terminationGracePeriodSeconds: 60
+      terminationGracePeriodSeconds: 86460
       securityContext:
         fsGroup: 10001
         fsGroupChangePolicy: OnRootMismatch
@@ -199,15 +199,17 @@ spec:
             periodSeconds: 10
             timeoutSeconds: 5
             failureThreshold: 6
+            terminationGracePeriodSeconds: 60
+          # While the data needs some pod, one that it does not need fails this probe, which blocks evictions.
           readinessProbe:
-            httpGet: {path: /health/ready, port: admin}
+            httpGet: {path: "/health/ready?budget=true", port: admin}
             periodSeconds: 1
             timeoutSeconds: 3
             failureThreshold: 3
-          # Let the pod be removed from the service endpoints before it shuts down.
+          # A rolling update ignores the disruption budget, so a pod keeps running while the data needs it.
           lifecycle:
             preStop:
-              sleep: {seconds: 3}
+              exec: {command: [shale, admin, hosts, pre-stop, --timeout=86400]}
           resources:
             limits:
               memory: 4Gi

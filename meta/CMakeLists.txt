@@ -11,6 +11,7 @@ shale_headers(meta_headers
             meta/event_streams.h meta/install.h meta/key_copies.h
             meta/lifecycle_schedule.h meta/range_tasks.h meta/range_work.h
             meta/iterators.h meta/log_tail.h meta/superseded.h
+            meta/current_voters.h meta/planned_stops.h
             meta/append.h meta/prefix_rename.h meta/rename.h meta/unchanged.h
             meta/bucket_snapshots.h meta/replication.h meta/replication_receive.h
     EXPORTS runtime kv)
@@ -41,7 +42,7 @@ shale_library(meta
             references_volume.c client_free_lists.c
             client_available.c client_deletion.c client_event_streams.c client_install.c
             client_propose.c catalog_rows.c client_key_copies.c client_key_refresh.c
-            client_superseded.c client_site.c
+            client_superseded.c client_site.c client_planned_stops.c
             client_retained.c client_setting_put.c
             client_prefix_rename.c client_rename.c client_rename_settle.c rename_task.c
             client_prefix_across.c iterators.c

@@ -4,6 +4,7 @@
 #include "client_core.h"
 #include "group_of_range.h"
 #include "group_report.h"
+#include "meta/current_voters.h"
 #include "meta/removal.h"
 #include "query_split.h"
 
@@ -61,6 +62,17 @@ enum err meta_range_report(struct io *io, struct meta_client *client, uint64_t i
         .bytes = size.bytes,
         .operations = read_operations_per_s(io, group, &report),
     };
+    return OK;
+}
+
+enum err meta_range_current_voters(struct io *io, struct meta_client *client, uint64_t id,
+                                   struct meta_voters *out_voters)
+{
+    struct meta_group *group = NULL;
+    struct group_report report;
+    TRY(group_of_range(io, client->root, id, &group));
+    TRY(group_report_voters(io, group, &report));
+    *out_voters = report.voters;
     return OK;
 }
 

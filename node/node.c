@@ -38,6 +38,7 @@
 #include "seal_key_search.h"
 #include "site.h"
 #include "snapshot_scheduler.h"
+#include "stop_check.h"
 #include "storaged/catalog.h"
 #include "storaged/locate.h"
 #include "upgrade.h"
@@ -471,6 +472,7 @@ static enum err services_start(struct io *io, const struct node_options *options
         TRY(lost_found_start(io, node, options->kv, is_steward));
         TRY(import_search_start(io, node, is_steward));
     }
+    TRY(maintenance_start(io, node));
     TRY(checker_start(io, node, is_steward, &node->checker));
     TRY(start_range_tasks(io, options, node));
     TRY(start_snapshot_scheduler(io, node));
@@ -642,6 +644,7 @@ void node_stop(struct io *io, struct node *node)
         meta_group_begin_stop(node->metadata.group);
     node_register_begin_stop(&node->reg);
     recover_agent_stop(io, node->agent);
+    maintenance_stop(io, node->maintenance);
     decommission_stop(io, TAKE(node->decommission));
     task_stop(io, &PROBLEMS_TASK, node);
     task_stop(io, &HEALTH_TASK, node);
@@ -691,6 +694,7 @@ void node_stop(struct io *io, struct node *node)
     kms_free(node->kms);
     upgrade_free(node->upgrade);
     node_register_deinit(&node->reg);
+    mem_free(node->maintenance);
     readiness_free(node->readiness);
     gateway_lease_free(node->lease);
     recover_agent_finish(io, node->agent);

@@ -40,6 +40,7 @@ struct node {
     struct decommission *decommission; /* in a cluster */
     struct gateway_lease *lease;       /* on a gateway */
     struct readiness *readiness;
+    struct maintenance *maintenance;
     bool reads_only; /* the metadata has no quorum */
     struct node_secrets *secrets;
     struct root_sync root_sync; /* in a cluster */

@@ -39,15 +39,19 @@ static bool equals_prefix(struct slice name, const char *text, size_t bytes)
            strncasecmp((const char *)name.data, text, bytes) == 0;
 }
 
-static bool is_named(const struct departing_host *host, struct slice name)
+bool host_is_named(uint64_t host, const char *address, struct slice name)
 {
-    AUTO_STRING id = mem_format("%016" PRIx64, host->id);
-    const char *address = host->address;
+    AUTO_STRING id = mem_format("%016" PRIx64, host);
     const char *port = strrchr(address, ':');
     return equals_prefix(name, id, strlen(id)) || equals_prefix(name, address, strlen(address)) ||
            (port != NULL && equals_prefix(name, address, (size_t)(port - address))) ||
            (port != NULL && !host_address_is_number(address) &&
             equals_prefix(name, address, strcspn(address, ".:")));
+}
+
+static bool is_named(const struct departing_host *host, struct slice name)
+{
+    return host_is_named(host->id, host->address, name);
 }
 
 static struct slice shown(struct slice name)

@@ -22,6 +22,7 @@
 #include "admin_site_command.h"
 #include "admin_snapshot_command.h"
 #include "admin_status_command.h"
+#include "admin_stop_command.h"
 #include "admin_targets_command.h"
 #include "admin_tenants_command.h"
 #include "admin_upgrade_command.h"
@@ -117,6 +118,35 @@ const struct action admin_actions[] = {
      .scope = JSON | WATCH,
      .help = "Show one host. HOST is an address, with or without the port, or an ID.",
      .example = "hosts show node2"},
+    {.name = "hosts can-stop",
+     .operands = "HOST...",
+     RUN(admin_can_stop_command),
+     .scope = JSON | WAIT | TIMEOUT,
+     .help = "Succeed if all data stays readable and writable without these hosts, or say why not.",
+     .example = "hosts can-stop node2 --wait"},
+    {.name = "hosts announce-stop",
+     .operands = "HOST...",
+     RUN(admin_announce_stop_command),
+     .scope = JSON | WAIT | TIMEOUT | STOP,
+     .help = "If the hosts can stop, start no rebuild for them until they restart or `--for` has "
+             "passed.",
+     .example = "hosts announce-stop node2 --for 30m"},
+    {.name = "hosts cancel-stop",
+     .operands = "HOST...",
+     RUN(admin_cancel_stop_command),
+     .scope = JSON,
+     .help = "Withdraw an announced stop.",
+     .example = "hosts cancel-stop node2"},
+    {.name = "hosts stops",
+     GET("/hosts/stops", admin_show_stops),
+     .scope = JSON | WATCH,
+     .help = "List the announced stops, and the hosts that wait to stop."},
+    {.name = "hosts stops list", .same_as = "hosts stops"},
+    {.name = "hosts pre-stop",
+     RUN(admin_pre_stop_command),
+     .scope = JSON | TIMEOUT,
+     .help = "Wait until the cluster does not need this host, and announce its stop. This is the "
+             "preStop hook on Kubernetes."},
     {.name = "hosts remove",
      .operands = "HOST...",
      RUN(admin_remove_hosts_command),

@@ -34,6 +34,7 @@ enum {
     LINK_ADD = 1 << 22,
     LINK_SET = 1 << 23,
     LINK_VERIFY = 1 << 24,
+    STOP = 1 << 17,
 };
 
 /* The `handler` of each action is a struct handler. Ends with a zeroed row. */

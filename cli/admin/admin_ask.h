@@ -27,6 +27,8 @@ struct admin_run {
     uint32_t timeout_s;              /* of commands that wait; 0: none */
     FILE *nowhere;                   /* for tables that nobody wants */
     struct target_flags target;
+    const char *stop_for; /* NULL: not given */
+    bool force;
     struct replication_flags replication;
     struct {
         const char *own_url, *own_ca_path, *to;

@@ -71,7 +71,8 @@ static const struct flag flags[] = {
      .min = 1,
      .max = UINT32_MAX,
      .default_text = "no limit",
-     .help = "Make `rebalance wait` and the `site` commands stop waiting after this time, with "
+     .help = "Make `rebalance wait`, the `site` commands and those that wait for a safe stop give "
+             "up after this time, with "
              "exit status 1."},
     {.name = "dry-run",
      FIELD(run.dry_run),
@@ -90,7 +91,17 @@ static const struct flag flags[] = {
     {.name = "wait",
      FIELD(run.wait),
      .scope = WAIT,
-     .help = "Make `hosts remove` wait until the hosts are removed."},
+     .help = "Make `hosts remove` wait until the hosts are removed, and `hosts can-stop` and "
+             "`hosts announce-stop` until they can stop."},
+    {.name = "for",
+     .value = "DURATION",
+     FIELD(run.stop_for),
+     .scope = STOP,
+     .help = "The longest time that an announced stop takes, such as 30m; at most 24h."},
+    {.name = "force",
+     FIELD(run.force),
+     .scope = STOP,
+     .help = "Announce a stop that is not safe. This also ends the wait of `hosts pre-stop`."},
     {.name = "prefix",
      .value = "PREFIX",
      FIELD(run.prefix),

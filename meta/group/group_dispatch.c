@@ -135,6 +135,7 @@ static remote_serve_fn *const kinds[] = {
     [REMOTE_RANGE_HEARTBEATS] = group_serve_range_heartbeats,
     [REMOTE_REPORT] = group_serve_report,
     [REMOTE_LOAD] = group_serve_load,
+    [REMOTE_VOTERS] = group_serve_voters,
     [REMOTE_BUCKET_LEASE] = bucket_grants_serve,
 };
 

@@ -33,6 +33,7 @@ enum remote_kind {
     /* group_report.h */
     REMOTE_REPORT = 17, /* the leaving hosts -> struct group_report */
     REMOTE_LOAD = 18,   /* whether to include samples -> struct host_load */
+    REMOTE_VOTERS = 19, /* as REMOTE_REPORT, but a voter that lags does not count as running */
     /* To the root (bucket_lease.h). */
     REMOTE_BUCKET_LEASE = 24, /* struct bucket_lease_request -> struct bucket_generation */
 };

@@ -72,7 +72,19 @@ static void list_replica_hosts(const struct meta_group *group, struct group_repo
     }
 }
 
-static enum err report_as_leader(struct io *io, struct meta_group *group,
+static void discount_lagging(const struct meta_group *group, struct meta_voters *voters)
+{
+    uint64_t index = 0;
+    const struct raft_membership *membership = raft_membership_get(group->leader->raft, &index);
+    assert(voters->current.count == membership->voter_count);
+    assert(voters->former.count == membership->old_voter_count);
+    for (uint32_t i = 0; i < voters->current.count; i++)
+        voters->current.of[i].runs &= group_keeps_up(group->leader, membership->voters[i]);
+    for (uint32_t i = 0; i < voters->former.count; i++)
+        voters->former.of[i].runs &= group_keeps_up(group->leader, membership->old_voters[i]);
+}
+
+static enum err report_as_leader(struct io *io, struct meta_group *group, enum remote_kind kind,
                                  const struct host_list *leaving, struct group_report *out)
 {
     uint64_t index = 0;
@@ -85,12 +97,14 @@ static enum err report_as_leader(struct io *io, struct meta_group *group,
                                  .have_voters_started = have_voters_started(group),
                                  .has_moved_votes = has_moved_votes(group, leaving)};
     group_named_voters(group, &out->voters);
+    if (kind == REMOTE_VOTERS)
+        discount_lagging(group, &out->voters);
     list_replica_hosts(group, out);
     return OK;
 }
 
-enum err group_serve_report(struct io *io, struct meta_group *group, struct slice fields,
-                            struct bytes *out_fields)
+static enum err serve(struct io *io, struct meta_group *group, enum remote_kind kind,
+                      struct slice fields, struct bytes *out_fields)
 {
     struct host_list leaving = {0};
     struct group_report report;
@@ -99,10 +113,22 @@ enum err group_serve_report(struct io *io, struct meta_group *group, struct slic
     TRY(codec_finish(&reader, "report request"));
     if (group->hosts == NULL)
         return ERR_CLOSED;
-    TRY(report_as_leader(io, group, &leaving, &report));
+    TRY(report_as_leader(io, group, kind, &leaving, &report));
     struct codec writer = codec_writer(out_fields);
     group_report_walk(&writer, &report);
     return OK;
+}
+
+enum err group_serve_report(struct io *io, struct meta_group *group, struct slice fields,
+                            struct bytes *out_fields)
+{
+    return serve(io, group, REMOTE_REPORT, fields, out_fields);
+}
+
+enum err group_serve_voters(struct io *io, struct meta_group *group, struct slice fields,
+                            struct bytes *out_fields)
+{
+    return serve(io, group, REMOTE_VOTERS, fields, out_fields);
 }
 
 enum err group_serve_load(struct io *io, struct meta_group *group, struct slice fields,
@@ -122,6 +148,7 @@ enum err group_serve_load(struct io *io, struct meta_group *group, struct slice 
 
 struct inquiry {
     struct meta_group *group;
+    enum remote_kind kind;
     uint64_t deadline_ns;
     struct group_report *report;
     bool with_samples;
@@ -135,12 +162,13 @@ static uint64_t deadline_within(struct io *io, uint64_t wait_ns)
     return io_deadline(io) != 0 && io_deadline(io) < deadline_ns ? io_deadline(io) : deadline_ns;
 }
 
-static enum err ask_leader(struct io *io, struct meta_group *group, struct group_report *out)
+static enum err ask_leader(struct io *io, struct meta_group *group, enum remote_kind kind,
+                           struct group_report *out)
 {
     struct host_list leaving = {.count = group->reconciler->leaving_count};
     memcpy(leaving.of, group->reconciler->leaving, sizeof leaving.of);
     if (group_leads(group))
-        return report_as_leader(io, group, &leaving, out);
+        return report_as_leader(io, group, kind, &leaving, out);
     const struct group_host *host = group_leading_host(group);
     if (host == NULL)
         return FAIL(ERR_NOT_LEADER, "no leader%s", group->label);
@@ -148,7 +176,7 @@ static enum err ask_leader(struct io *io, struct meta_group *group, struct group
     AUTO_VALUE(remote_answer) answer = {0};
     struct codec writer = codec_writer(&fields);
     walk_hosts(&writer, leaving.of, &leaving.count, META_HOSTS_MAX);
-    if (group_ask(io, group, host->id, REMOTE_REPORT, bytes_slice(&fields), &answer) != OK)
+    if (group_ask(io, group, host->id, kind, bytes_slice(&fields), &answer) != OK)
         return ERR_NOT_LEADER;
     TRY(answer.verdict);
     struct codec reader = codec_reader(bytes_slice(&answer.fields));
@@ -163,20 +191,35 @@ static void report_at_home(struct io *io, void *argument)
     struct meta_group *group = inquiry->group;
     uint64_t former_ns = io_set_deadline(io, inquiry->deadline_ns);
     do
-        inquiry->err = ask_leader(io, group, inquiry->report);
+        inquiry->err = ask_leader(io, group, inquiry->kind, inquiry->report);
     while (inquiry->err == ERR_NOT_LEADER && !group->draining &&
            io_now_ns(io) < inquiry->deadline_ns && io_sleep_ms(io, RETRY_MS) == OK);
     (void)io_set_deadline(io, former_ns);
 }
 
-enum err group_report(struct io *io, struct meta_group *group, struct group_report *out_report)
+static enum err inquire(struct io *io, struct meta_group *group, enum remote_kind kind,
+                        struct group_report *out_report)
 {
-    struct inquiry inquiry = {
-        .group = group, .deadline_ns = deadline_within(io, REPORT_NS), .report = out_report};
+    struct inquiry inquiry = {.group = group,
+                              .deadline_ns = deadline_within(io, REPORT_NS),
+                              .kind = kind,
+                              .report = out_report};
     if (group->reconciler == NULL)
         return FAIL(ERR_UNSUPPORTED, "a replica without drives makes no reports");
     TRY(group_call_at_home(io, group, report_at_home, &inquiry));
     return inquiry.err;
+}
+
+enum err group_report(struct io *io, struct meta_group *group, struct group_report *out_report)
+{
+    return inquire(io, group, REMOTE_REPORT, out_report);
+}
+
+enum err group_report_voters(struct io *io, struct meta_group *group,
+                             struct group_report *out_report)
+{
+    enum err err = inquire(io, group, REMOTE_VOTERS, out_report);
+    return err == ERR_UNSUPPORTED ? group_report(io, group, out_report) : err;
 }
 
 static enum err ask_load(struct io *io, const struct inquiry *inquiry, uint64_t host,

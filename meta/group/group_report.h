@@ -18,13 +18,16 @@ struct group_report {
 };
 void group_report_walk(struct codec *codec, struct group_report *report);
 
-/* These two may be called from any reactor. */
+/* These may be called from any reactor. */
 
 /* The leader confirms its term first. ERR_NOT_LEADER, ERR_TIMEOUT: none responded in time. */
 enum err group_report(struct io *io, struct meta_group *group, struct group_report *out_report);
+/* The same by REMOTE_VOTERS, if the leader knows it. */
+enum err group_report_voters(struct io *io, struct meta_group *group,
+                             struct group_report *out_report);
 /* The load of each host of the report; zeros for one that does not respond within a second. */
 void group_report_loads(struct io *io, struct meta_group *group, const struct group_report *report,
                         bool with_samples, struct host_load *out_loads);
 
-/* For REMOTE_REPORT and REMOTE_LOAD. */
-remote_serve_fn group_serve_report, group_serve_load;
+/* For REMOTE_REPORT, REMOTE_VOTERS and REMOTE_LOAD. */
+remote_serve_fn group_serve_report, group_serve_voters, group_serve_load;

@@ -11,7 +11,7 @@ shale_module(node_admin
             provision_postponed.c provision_replication.c
             startup_provision.c admin_kms.c admin_kms_status.c
             admin_targets.c target_status.c admin_tasks.c
-            admin_range_recovery.c
+            admin_range_recovery.c admin_stops.c
             admin_imports.c admin_upgrade.c
             admin_tenants.c tenancy_bucket.c tenancy_grant.c tenancy_record.c
             admin_call.c admin_request.c admin_routes.c

@@ -10,6 +10,7 @@
 #include "admin_rights.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "node/maintenance.h"
 #include "replication_status.h"
 #include "target_status.h"
 
@@ -42,6 +43,10 @@ void admin_show_live(struct io *io, const struct admin *admin, struct exchange *
 void admin_show_ready(struct io *io, const struct admin *admin, struct exchange *exchange)
 {
     char writes[STORAGE_WRITES_TEXT_BYTES];
+    AUTO_VALUE(admin_query) query = admin_query_of(exchange);
+    const char *obstacle = admin->node != NULL && admin_query_switch(&query, "budget")
+                               ? node_eviction_obstacle(io, admin->node)
+                               : NULL;
     if (admin->node == NULL || !node_ready(admin->node) ||
         (admin->s3 == NULL && !admin->serves_without_s3)) {
         const char *reason = admin->readiness.reason;
@@ -52,6 +57,9 @@ void admin_show_ready(struct io *io, const struct admin *admin, struct exchange 
     } else if (admin->s3 != NULL && !http_server_accepts(admin->s3)) {
         respond_text(io, exchange, 503,
                      "not ready\nconnection limit reached: new clients are queued\n");
+    } else if (obstacle != NULL) {
+        AUTO_STRING text = mem_format("not ready\n%s\n", obstacle);
+        respond_text(io, exchange, 503, text);
     } else if (storage_writes(io, node_storage(admin->node), writes) == STORAGE_WRITES_WHOLE) {
         respond_text(io, exchange, 200, "ready\n");
     } else {

@@ -20,10 +20,12 @@
 #include "admin_replication.h"
 #include "admin_sessions.h"
 #include "admin_snapshots.h"
+#include "admin_stops.h"
 #include "admin_targets.h"
 #include "admin_tenants.h"
 #include "admin_upgrade.h"
 #include "admin_usage.h"
+#include "meta/planned_stops.h"
 #include "site.h"
 
 /* clang-format off */
@@ -67,7 +69,7 @@
 
 const struct admin_route ADMIN_ROUTES[] = {
     {GET("/health/live", admin_show_live), PROBE},
-    {GET("/health/ready", admin_show_ready), PROBE},
+    {GET("/health/ready", admin_show_ready), PROBE, TAKES({SWITCH("budget")})},
     {GET("/metrics", admin_show_metrics), .needs = NEEDS(PROMETHEUS), PUBLIC,
      .ignores_query = true, .serves_while_starting = true},
     {GET("/metrics/buckets", admin_show_bucket_metrics), .needs = NEEDS(PROMETHEUS),
@@ -84,6 +86,15 @@ const struct admin_route ADMIN_ROUTES[] = {
      TAKES({TEXT("hosts"), REQUIRED}, ESTIMATE)},
     {POST("/hosts/cancel-removal", admin_cancel_removal), .needs = NEEDS(DECOMMISSION),
      .timeout_s = 15, TAKES({TEXT("host"), REQUIRED})},
+    {GET("/hosts/can-stop", admin_can_stop), .needs = NEEDS(SERVER_INFO), .timeout_s = 20,
+     TAKES({TEXT("hosts"), REQUIRED})},
+    {GET("/hosts/stops", admin_list_stops), STATUS, .timeout_s = 5},
+    {POST("/hosts/announce-stop", admin_announce_stop), .needs = NEEDS(DECOMMISSION),
+     .timeout_s = 20, TAKES({TEXT("hosts"), REQUIRED}, {SWITCH("force")},
+                            {NUMBER("seconds", 1, PLANNED_STOP_S_MAX), REQUIRED})},
+    {POST("/hosts/cancel-stop", admin_cancel_stop), .needs = NEEDS(DECOMMISSION), .timeout_s = 20,
+     TAKES({TEXT("hosts"), REQUIRED})},
+    {POST("/hosts/pre-stop", admin_prepare_stop), .needs = NEEDS(DECOMMISSION), .timeout_s = 20},
     {GET("/hosts/versions", admin_list_versions), STATUS},
     {GET("/upgrade", admin_show_upgrade), STATUS, .timeout_s = 5},
     {POST("/upgrade/hold", admin_hold_upgrade), .needs = NEEDS(CONFIG_UPDATE), .timeout_s = 10},

@@ -1,6 +1,7 @@
 /* See minio_health.h. */
 #include "minio_health.h"
 
+#include "node/maintenance.h"
 #include "node/problems.h"
 
 enum probe { PROBE_NONE, PROBE_LIVE, PROBE_READY, PROBE_WRITE, PROBE_READ };
@@ -53,7 +54,7 @@ static unsigned judge(struct io *io, struct node *node, struct exchange *exchang
     const char *name = probe == PROBE_WRITE ? "X-Minio-Write-Quorum" : "X-Minio-Read-Quorum";
     exchange_header_format(exchange, name, "%u", status.voters / 2 + 1);
     if (maintenance)
-        return 412; /* one host serves: nobody takes over */
+        return node_can_stop_self(io, node) ? 200 : 412;
     if (problems_stop(node, probe == PROBE_WRITE ? SERVICE_WRITES : SERVICE_READS))
         return 503;
     return node_ready(node) || (probe == PROBE_READ && status.read_only) ? 200 : 503;

@@ -26,22 +26,23 @@ static bool lists(struct slice ids, const struct drive_id *id)
 }
 
 /* Not through peer_ask: a host of an older release does not know the request, and is not lost. */
-void inventory_ask(struct io *io, const struct storage *storage, uint64_t host)
+enum err inventory_ask(struct io *io, const struct storage *storage, uint64_t host)
 {
     struct rpc_peer *peer = storage->peers.find(io, storage->peers.context, host);
     if (peer == NULL)
-        return;
+        return ERR_FENCED;
     struct rpc_request request = {.kind = WIRE_LACKING, .class = RPC_CONSENSUS};
     AUTO_VALUE(rpc_answer) answer = {0};
     uint64_t former_ns = io_set_deadline(io, io_now_ns(io) + ASK_TIMEOUT_S * IO_NS_PER_S);
     enum err err = rpc_call(io, peer, &request, &answer);
     (void)io_set_deadline(io, former_ns);
     if (err != OK && err != ERR_UNSUPPORTED)
-        return;
+        return err;
     for (uint32_t i = 0; i < atomic_load(&storage->target_count); i++) {
         struct target *target = storage->targets[i];
         if (target->host == host)
             atomic_store(&target->told.lacks_shards,
                          err == OK && lists(bytes_slice(&answer.head), &target->id));
     }
+    return OK;
 }

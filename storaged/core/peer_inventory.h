@@ -9,4 +9,4 @@ enum { WIRE_LACKING = 0x221 };
 void inventory_encode(const struct storage *storage, struct bytes *out);
 
 /* Update `lacks_shards` of another host's drives. Without a response they stay as they are. */
-void inventory_ask(struct io *io, const struct storage *storage, uint64_t host);
+enum err inventory_ask(struct io *io, const struct storage *storage, uint64_t host);

@@ -238,7 +238,7 @@ static void look_fiber(struct io *io, void *argument)
     enum err err = peer_ask(io, storage, look.host, &request, &answer);
     if (err == OK) {
         if (!look.is_unchanged || has_offline_drive(storage, look.host))
-            inventory_ask(io, storage, look.host); /* before its drives count as online */
+            (void)inventory_ask(io, storage, look.host); /* before its drives count as online */
         err = take_drives(io, storage, look.host, bytes_slice(&answer.head));
     }
     for (uint32_t i = 0; err != OK && i < atomic_load(&storage->target_count); i++) {
@@ -247,6 +247,14 @@ static void look_fiber(struct io *io, void *argument)
             (look.is_overdue || io_now_ns(io) - target->heard_ns >= SILENT_NS))
             atomic_store(&target->told.hangs, true);
     }
+}
+
+enum err hosts_poll(struct io *io, struct storage *storage, uint64_t host)
+{
+    AUTO_VALUE(rpc_answer) answer = {0};
+    TRY(ask(io, storage, host, WIRE_DRIVES, slice_of(NULL, 0), &answer));
+    TRY(inventory_ask(io, storage, host));
+    return take_drives(io, storage, host, bytes_slice(&answer.head));
 }
 
 /* `skipped` are the hosts that were not asked: the last time on entry, this time on return. The

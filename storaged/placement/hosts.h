@@ -13,6 +13,8 @@ enum err hosts_learn(struct io *io, struct storage *storage, const struct drive_
 /* The digest of a host is 1 plus these terms of its drives. It covers whether a drive is online,
  * is full or lacks shards, and its free space to within one percent. */
 uint64_t hosts_digest_term(const struct target *target);
+/* Ask one host for the state of its drives now. An error: it has not told all of it. */
+enum err hosts_poll(struct io *io, struct storage *storage, uint64_t host);
 /* Start the task that asks each second. Its owner is the storage. */
 enum err hosts_start(struct io *io, struct storage *storage);
 /* After ERR_FENCED: if a host went offline a moment ago, it may be restarting, or another one may

@@ -142,6 +142,19 @@ void room_look_class(const struct storage *storage, uint8_t storage_class, struc
         out->tight_bytes = 0;
 }
 
+void room_list_usable(const struct storage *storage, struct room *out)
+{
+    struct member_drives members;
+    list_members(storage, &members);
+    out->count = 0;
+    for (uint32_t i = 0; i < members.count; i++) {
+        if (standing_of(members.targets[i], 0) >= LADDER_FULL)
+            continue;
+        out->drives[out->count] = topology_drive(storage, members.targets[i]);
+        out->targets[out->count++] = members.targets[i];
+    }
+}
+
 /* --- space for the metadata --- */
 
 /* Hosts with the meta role store the small objects, whichever host a request reaches. So in a

@@ -17,6 +17,8 @@ struct room {
 void room_look(const struct storage *storage, struct room *out);
 /* The same for any class. */
 void room_look_class(const struct storage *storage, uint8_t storage_class, struct room *out);
+/* Set only the drives of `out`: all that could take a new shard, whichever profile is chosen. */
+void room_list_usable(const struct storage *storage, struct room *out);
 
 /* The widest profile that a pool can hold under the class's policy. {0, 0}: none. */
 struct redundancy room_profile(const struct storage *storage, uint8_t storage_class,

@@ -2,6 +2,7 @@
 #include "storaged/audit.h"
 
 #include "audit_cache.h"
+#include "audit_damage.h"
 #include "base/mem.h"
 #include "damage.h"
 #include "gone.h"
@@ -358,24 +359,42 @@ static enum err add_class(struct io *io, const struct audit *audit, struct block
     return OK;
 }
 
-static enum err add_damaged(struct io *io, const struct audit *audit, struct assessment *worst)
+enum err audit_list_damaged(struct io *io, const struct audit *audit, struct usage_page **out_page)
 {
     const struct damage_list *damage = &audit->damage;
-    if (damage->count == 0)
-        return OK;
-    struct block_id *ids = mem_alloc_array(damage->count, sizeof *ids);
-    struct block_ref *refs = mem_alloc_array(damage->count, sizeof *refs);
+    AUTO(usage_page) page = mem_new(struct usage_page);
+    page->classes = mem_alloc_array(damage->count + 1, sizeof *page->classes);
+    struct block_id *ids = mem_alloc_array(damage->count + 1, sizeof *ids);
+    struct block_ref *refs = mem_alloc_array(damage->count + 1, sizeof *refs);
     for (uint32_t i = 0; i < damage->count; i++)
         ids[i] = damage->of[i].block;
-    enum err err = meta_block_find(io, audit->storage->meta, ids, damage->count, refs);
+    enum err err = damage->count == 0
+                       ? OK
+                       : meta_block_find(io, audit->storage->meta, ids, damage->count, refs);
     for (uint32_t i = 0; err == OK && i < damage->count; i++) {
         struct block_class class = {ids[i].volume, refs[i].missing | damage->of[i].slots, false};
         if (refs[i].bytes > 0)
-            err = add_class(io, audit, class, NULL, worst);
+            page->classes[page->count++] = class;
     }
     mem_free(refs);
     mem_free(ids);
-    return err;
+    TRY(err);
+    *out_page = TAKE(page);
+    return OK;
+}
+
+bool audit_has_unlisted_losses(const struct audit *audit)
+{
+    return audit->unlisted_loss || audit->has_more_losses;
+}
+
+static enum err add_damaged(struct io *io, const struct audit *audit, struct assessment *worst)
+{
+    AUTO(usage_page) damaged = NULL;
+    TRY(audit_list_damaged(io, audit, &damaged));
+    for (uint32_t i = 0; i < damaged->count; i++)
+        TRY(add_class(io, audit, damaged->classes[i], NULL, worst));
+    return OK;
 }
 
 static struct assessment assess_complete_blocks(const void *audit, const struct volume_entry *entry)

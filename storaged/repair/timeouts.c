@@ -4,6 +4,7 @@
 #include "base/log.h"
 #include "drives.h"
 #include "hosts.h"
+#include "meta/planned_stops.h"
 #include "repair.h"
 #include <inttypes.h>
 
@@ -45,23 +46,43 @@ static bool is_replaced(struct io *io, const struct storage *storage, uint64_t h
            storage->peers.find(io, storage->peers.context, host) == NULL;
 }
 
-/* The operator has emptied it and taken it out. While its whole host is offline, that is not known:
- * the drive may return, and must then still be draining. */
-static bool is_removed(const struct snapshot *snapshot, const struct drive_record *record,
-                       struct plan_absence effect)
+static bool has_online_drive(const struct snapshot *snapshot, uint64_t host)
 {
-    if (record->standing != DRIVE_DRAINING || effect.is_named)
-        return false;
     for (uint32_t i = 0; i < snapshot->records->count; i++) {
-        if (snapshot->records->drives[i].node_id == record->node_id && snapshot->drives[i].online)
+        if (snapshot->records->drives[i].node_id == host && snapshot->drives[i].online)
             return true;
     }
     return false;
 }
 
+/* The hosts that are offline as announced (I322). A drive that fails on a running host is not. */
+static enum err find_excused(struct io *io, struct storage *storage,
+                             const struct snapshot *snapshot, struct planned_stops *out_excused)
+{
+    if (storage->peers.find == NULL)
+        return OK;
+    TRY(meta_planned_stops_find(io, storage->meta, out_excused));
+    for (uint32_t i = out_excused->count; i > 0; i--) {
+        struct planned_stop stop = out_excused->of[i - 1];
+        if (!planned_stop_is_announced(stop, io_wall_ms(io)) ||
+            has_online_drive(snapshot, stop.host) || is_replaced(io, storage, stop.host))
+            out_excused->of[i - 1] = out_excused->of[--out_excused->count];
+    }
+    return OK;
+}
+
+/* The operator has emptied it and taken it out. While its whole host is offline, that is not known:
+ * the drive may return, and must then still be draining. */
+static bool is_removed(const struct snapshot *snapshot, const struct drive_record *record,
+                       struct plan_absence effect)
+{
+    return record->standing == DRIVE_DRAINING && !effect.is_named &&
+           has_online_drive(snapshot, record->node_id);
+}
+
 static enum err time_out_drive(struct io *io, struct storage *storage,
                                const struct drive_record *record, struct plan_absence effect,
-                               bool *out_changed)
+                               bool is_excused, bool *out_changed)
 {
     const struct storage_options *options = &storage->options;
     if (record->standing == DRIVE_LOST)
@@ -76,7 +97,7 @@ static enum err time_out_drive(struct io *io, struct storage *storage,
     bool was_replaced = is_replaced(io, storage, record->node_id);
     if (was_replaced)
         out_s = OUT_REPLACED_S;
-    else if (!effect.can_move)
+    else if (!effect.can_move || is_excused)
         return OK;
     if (io_now_ns(io) - absence->since_ns < out_s * IO_NS_PER_S)
         return OK;
@@ -114,10 +135,21 @@ static bool are_few_offline(struct hosts_count hosts)
 }
 
 /* Whoever does not reach the others may be the one that is cut off: more than one host, or a
- * quarter of them, is never given up by itself. Meta hosts must not dilute that quarter. */
-static bool may_give_up_hosts(const struct storage *storage)
+ * quarter of them, is never given up by itself. Meta hosts must not dilute that quarter.
+ * An announced stop is no sign of a partition. */
+static bool may_give_up_hosts(const struct storage *storage, const struct planned_stops *excused)
 {
-    return are_few_offline(hosts_count(storage)) && are_few_offline(hosts_count_storage(storage));
+    struct hosts_count all = hosts_count(storage), storing = hosts_count_storage(storage);
+    uint64_t others[META_HOSTS_MAX];
+    for (uint32_t i = excused->count > 0 ? hosts_list_others(storage, others) : 0; i > 0; i--) {
+        if (planned_stops_find(excused, others[i - 1]).until_ms == 0)
+            continue;
+        all.here += all.here < all.known;
+        storing.here +=
+            storing.here < storing.known &&
+            host_roles_include(storage_host_roles(storage, others[i - 1]), HOST_ROLE_STORAGE);
+    }
+    return are_few_offline(all) && are_few_offline(storing);
 }
 
 /* Lost in the metadata once away for long; out of the tables of the node when nothing names it. */
@@ -126,12 +158,18 @@ enum err time_out(struct io *io, struct storage *storage, const struct snapshot 
 {
     *out_changed = false;
     struct plan_absence effects[PLAN_DRIVES_MAX];
-    bool knows_effects = false;
+    struct planned_stops excused = {0};
+    bool knows_effects = false, knows_excused = false;
     for (uint32_t i = 0; i < snapshot->records->count; i++) {
         const struct drive_record *record = &snapshot->records->drives[i];
         bool own = record->node_id == storage->identity.node_id;
-        if (snapshot->drives[i].online || target_is_ok(targets_find(storage, &record->id)) ||
-            (!own && !may_give_up_hosts(storage) && !is_replaced(io, storage, record->node_id)))
+        if (snapshot->drives[i].online || target_is_ok(targets_find(storage, &record->id)))
+            continue;
+        if (!knows_excused)
+            TRY(find_excused(io, storage, snapshot, &excused));
+        knows_excused = true;
+        if (!own && !may_give_up_hosts(storage, &excused) &&
+            !is_replaced(io, storage, record->node_id))
             continue;
         if (!knows_effects)
             plan_absences(&snapshot->cluster, effects);
@@ -144,7 +182,8 @@ enum err time_out(struct io *io, struct storage *storage, const struct snapshot 
             *out_changed = true;
             continue;
         }
-        TRY(time_out_drive(io, storage, record, effects[i], out_changed));
+        bool is_excused = planned_stops_find(&excused, record->node_id).until_ms != 0;
+        TRY(time_out_drive(io, storage, record, effects[i], is_excused, out_changed));
         if (record->standing == DRIVE_LOST && !effects[i].is_named)
             TRY(let_go(io, storage, &record->id, own));
     }

@@ -104,6 +104,23 @@ def test_a_removal_is_previewed_begun_and_cancelled(page, cluster):
     assert tour.findings == {}
 
 
+def test_a_stop_is_checked_announced_and_cancelled(page, cluster):
+    tour = Tour(page)
+    first, second = (host.flags[host.flags.index("--cluster-address") + 1] for host in cluster.hosts[1:3])
+    page.sign_in()
+    page.click(f"Actions for {first}", "Plan a stop")
+    tour.check("plan-stop", "Safe to stop: all data")
+    page.submit("Announce the stop")
+    page.shows("stop announced until")
+    assert [one["address"] for one in get(cluster, "/hosts/stops")["stops"]] == [first]
+    page.click(f"Actions for {second}", "Plan a stop")
+    tour.check("unsafe-stop", "Not safe to stop", f"Announced to stop: {first}")
+    page.click("Cancel")
+    page.click(f"Actions for {first}", "Cancel the stop")
+    assert eventually(lambda: get(cluster, "/hosts/stops")["stops"] == [], 60)
+    assert tour.findings == {}
+
+
 def test_a_backup_is_taken_on_request(page, cluster, tmp_path):
     tour = Tour(page)
     page.sign_in()

@@ -263,6 +263,20 @@ def test_the_plain_files_are_the_charts():
     assert lines(kept)[-len(lines(made)) :] == lines(made)
 
 
+@pytest.mark.parametrize(
+    ("values", "wait"), [({}, 86400), ({"safeStop": "null"}, 86400), ({"safeStop.waitSeconds": 0}, 0)]
+)
+def test_only_pods_with_data_wait_for_a_safe_stop(values, wait):
+    objects = make(3, **APART, **values)
+    for name, seconds in {"shale": wait, "shale-meta": wait, "shale-gateway": 0}.items():
+        container = container_of(objects, name)
+        hook = {"exec": {"command": ["shale", "admin", "hosts", "pre-stop", f"--timeout={seconds}"]}}
+        assert container["lifecycle"]["preStop"] == (hook if seconds else {"sleep": {"seconds": 3}})
+        assert container["readinessProbe"]["httpGet"]["path"] == "/health/ready" + "?budget=true" * (seconds > 0)
+        assert container["livenessProbe"].get("terminationGracePeriodSeconds") == (60 if seconds else None)
+        assert pods_of(objects)[name]["spec"]["terminationGracePeriodSeconds"] == 60 + seconds
+
+
 def test_an_upgrade_is_held_only_on_request():
     def holds(**values):
         (workload,) = of_kind(make(3, **values), "StatefulSet")
@@ -449,7 +463,7 @@ def test_numbers_and_booleans_become_the_text_that_was_written(tmp_path):
     assert all(expected <= one["metadata"]["annotations"].items() for one in [pod, *exposed])
     assert expected <= variables_of(objects, "shale").items()
     assert expected == pod["spec"]["nodeSelector"].items()
-    assert pod["spec"]["terminationGracePeriodSeconds"] == 1000000
+    assert pod["spec"]["terminationGracePeriodSeconds"] == 1000000 + 86400
     with pytest.raises(AssertionError, match="put it in quotes"):
         from_file(tmp_path, {"settings": {"SHALE_A": 2**53 + 1}})
 

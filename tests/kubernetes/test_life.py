@@ -1,12 +1,16 @@
 """The chart in a real Kubernetes: installed, scaled, hurt, rolled and uninstalled while clients write and read."""
 
 import base64
+import concurrent.futures
+import contextlib
+import functools
 import json
 import os
 import re
 import socket
 import subprocess
 import sys
+import threading
 import time
 
 import boto3
@@ -24,7 +28,7 @@ from cluster import Client  # noqa: E402 - after its folder is known
 
 USER, PASSWORD = "operator", "correct-horse-battery"
 PODS = 4
-SPARE = 2  # volumes for pods that lose theirs
+SPARE = 3  # volumes for pods that lose theirs
 IMAGE = {"image.repository": "docker.io/library/shale", "image.tag": "latest", "image.pullPolicy": "Never"}
 
 
@@ -199,6 +203,103 @@ def start_clients(bucket):
     service = routed_service()
     service.client().create_bucket(Bucket=bucket)
     return service, [Client(type("Cluster", (), {"hosts": [service]})(), bucket, number) for number in range(2)]
+
+
+def pod_field(pod, path):
+    return call(KUBECTL, "get", "pod", f"shale-{pod}", "--ignore-not-found", "-o", f"jsonpath={{{path}}}")
+
+
+def evict(pod):
+    """As `kubectl drain` does. False: the disruption budget forbids it."""
+    eviction = {"apiVersion": "policy/v1", "kind": "Eviction", "metadata": {"name": f"shale-{pod}"}}
+    command = [KUBECTL, "create", "--raw", f"/api/v1/namespaces/default/pods/shale-{pod}/eviction", "-f", "-"]
+    done = subprocess.run(command, input=json.dumps(eviction), capture_output=True, text=True, check=False)
+    assert done.returncode == 0 or "disruption budget" in done.stderr, done.stderr
+    return done.returncode == 0
+
+
+@contextlib.contextmanager
+def default_client():
+    """Stores objects, and keeps reading all of them and adding more. Unlike `Client` it excuses no error."""
+    s3, stopping, stored = routed_service().client(retries=None, connect_timeout=60), threading.Event(), []
+
+    def put(size):
+        body = os.urandom(size)
+        s3.put_object(Bucket="kept", Key=str(len(stored)), Body=body)
+        stored.append(body)
+
+    def get(number):
+        assert s3.get_object(Bucket="kept", Key=str(number))["Body"].read() == stored[number]
+
+    def run():
+        while not stopping.wait(0.1):
+            put(40_000)
+            get(len(stored) % 60)
+            get(len(stored) // 2)
+
+    s3.create_bucket(Bucket="kept")
+    for _ in range(60):
+        put(1 << 20)
+    with concurrent.futures.ThreadPoolExecutor(1) as pool:
+        running = pool.submit(run)
+        try:
+            yield
+        finally:
+            stopping.set()
+        running.result()
+    assert len(stored) > 70
+    for number in range(len(stored)):
+        get(number)
+    print(f"{len(stored)} objects are intact")
+
+
+def test_every_pod_is_evicted_and_loses_its_volume(volumes):
+    def bound_volumes():
+        return set(call(KUBECTL, "get", "pvc", "-o", "jsonpath={.items[*].spec.volumeName}").split())
+
+    volumes("shale", "shale-test")
+    deploy(3)
+    assert eventually(lambda: is_whole(3), 300)
+    before = bound_volumes()
+    with default_client():
+        for pod in range(3):
+            # Kubernetes keeps the claim until its pod has ended.
+            call(KUBECTL, "delete", "pvc", f"drive-0-shale-{pod}", "--wait=false")
+            assert eventually(functools.partial(evict, pod), 300, 0.5)
+        assert eventually(lambda: len(bound_volumes() - before) == 3 and is_whole(3), 300, 1)
+
+
+def test_a_degraded_cluster_serves_and_gives_up_no_needed_pod(volumes):
+    volumes("shale", "shale-test")
+    deploy(3)
+    assert eventually(lambda: is_whole(3), 300)
+    node = pod_field(0, ".spec.nodeName")
+    with default_client():
+        call(KUBECTL, "cordon", node)
+        try:
+            restart(0)  # its successor stays pending
+            assert not evict(1)
+            assert eventually(lambda: serving_pods() == {"pod/shale-1", "pod/shale-2"}, 30, 1)
+            needed = pod_field(2, ".metadata.uid")
+            call(KUBECTL, "rollout", "restart", "statefulset/shale")
+            time.sleep(20)  # several times what a pod takes to stop
+            assert pod_field(2, ".metadata.uid") == needed and "ready" in admin(2, "ready")
+        finally:
+            call(KUBECTL, "uncordon", node)
+        assert eventually(lambda: pod_field(2, ".metadata.uid") != needed and is_whole(3), 300, 1)
+
+
+def test_one_and_two_pods_are_rolled_without_waiting(volumes):
+    volumes("shale", "shale-test")
+    deploy(1)
+    assert eventually(lambda: is_whole(1), 300)
+    client, body = routed_service().client(), os.urandom(100_000)
+    client.create_bucket(Bucket="small")
+    client.put_object(Bucket="small", Key="object", Body=body)
+    for replicas in (2, 3):  # each restarts the pods with a longer host list
+        deploy(replicas)
+        assert eventually(functools.partial(is_whole, replicas), 300, 1)
+    assert client.get_object(Bucket="small", Key="object")["Body"].read() == body
 
 
 def test_gateways_are_added_scaled_killed_and_rolled_under_clients(volumes):

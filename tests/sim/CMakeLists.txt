@@ -8,7 +8,7 @@ shale_see_private(sim_support runtime_sim)
 
 foreach(name availability backup backup_check catalog check cluster fencing first_start gateways
         holds load node protocol range_recovery range_repair register rescue scale shutdown slow
-        snapshot_recovery sources space)
+        snapshot_recovery sources space maintenance)
     add_executable(sim_${name} sim_${name}.c)
     target_link_libraries(sim_${name} PRIVATE sim_support)
 endforeach()
@@ -98,6 +98,8 @@ foreach(seed 1 2 3)
     shale_sim_test(register_${seed} full sim_register ${seed} 1)
 endforeach()
 shale_sim_test(availability "quick;full" sim_availability 1 1)
+shale_sim_test(can_stop quick sim_maintenance 1 1 verdicts)
+shale_sim_test(maintenance full sim_maintenance 2 5)
 shale_sim_test(space "quick;full" sim_space 1 2)
 shale_sim_test(protocol "quick;full" sim_protocol 1 1)
 shale_sim_test(gateways full sim_gateways 1 2)

@@ -231,3 +231,7 @@ tolerations: []
 antiAffinity: soft
 topologyKey: topology.kubernetes.io/zone
 terminationGracePeriodSeconds: 60
+safeStop:
+  # How long a deleted pod keeps running while the data needs it, in addition to the grace period.
+  # With 0, neither evictions nor rolling updates wait for the data.
+  waitSeconds: 86400

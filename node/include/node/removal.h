@@ -10,6 +10,9 @@
 
 enum { REMOVAL_TEXT_BYTES = 1024 };
 
+/* Whether `name` is one of the names of the host with this id and address. */
+bool host_is_named(uint64_t host, const char *address, struct slice name);
+
 struct removal_request {
     struct slice names[META_HOSTS_MAX];
     uint32_t name_count;

@@ -1,7 +1,9 @@
 // Zones, their hosts, and the drives of each.
-import { mdiHarddisk, mdiServerMinus, mdiServerOutline, mdiTrayArrowUp, mdiUndo } from "@mdi/js";
+import { mdiHarddisk, mdiPower, mdiServerMinus, mdiServerOutline, mdiTrayArrowUp, mdiUndo } from "@mdi/js";
 import { cancelRemoval, type Drive, type Host, hostName, removeHost, setDraining } from "../../api/cluster";
-import { formatBytes, formatDuration, sentence } from "../../lib/format";
+import { cancelStop, getStops, type PlannedStop } from "../../api/stops";
+import { formatBytes, formatDuration, formatTime, sentence } from "../../lib/format";
+import { useLoad } from "../../lib/use-load";
 import { useGlobalRights } from "../../shell/global-rights";
 import { confirmAction, openDialog } from "../../ui/dialog";
 import { Icon } from "../../ui/icon";
@@ -10,8 +12,10 @@ import { Badge, type Tone } from "../../ui/notice";
 import { toastError } from "../../ui/toast";
 import { Meter } from "../../ui/values";
 import { ChangeDialog } from "./change-dialog";
+import { StopDialog } from "./stop-dialog";
 import { isOnline } from "./summary";
 
+const STOPS_POLL_MS = 5000;
 const FILL_WARNING = 0.85;
 const DRIVE_STATES: Record<Drive["state"], [string, Tone]> = {
   ok: ["Online", "good"],
@@ -71,8 +75,15 @@ function DriveRow({ host, drive, reload }: { host: Host; drive: Drive; reload: (
   );
 }
 
-function HostMenu({ host: { address, removal }, reload }: { host: Host; reload: () => void }) {
-  if (!useGlobalRights().drain || !address || removal === "stopping") return null;
+interface HostProps {
+  host: Host;
+  stop: PlannedStop | undefined;
+  reload: () => void;
+}
+
+function HostMenu({ host: { address, removal }, stop, reload }: HostProps) {
+  const may = useGlobalRights();
+  if (!address || removal === "stopping") return null;
   const remove = () =>
     openDialog(
       <ChangeDialog
@@ -92,16 +103,28 @@ function HostMenu({ host: { address, removal }, reload }: { host: Host; reload: 
   const command = removal
     ? { label: "Cancel the removal", icon: mdiUndo, run: () => cancelRemoval(address).then(reload, toastError) }
     : { label: "Remove host", icon: mdiServerMinus, danger: true, run: remove };
-  return <Menu label={`Actions for ${address}`} items={[command]} />;
+  const plan = () => openDialog(<StopDialog address={address} mayAnnounce={may.drain} onDone={reload} />);
+  const cancel = () => cancelStop(address).then(reload, toastError);
+  return (
+    <Menu
+      label={`Actions for ${address}`}
+      items={[
+        { label: "Plan a stop", icon: mdiPower, run: plan },
+        may.drain && Boolean(stop?.until) && { label: "Cancel the stop", icon: mdiUndo, run: cancel },
+        may.drain && command,
+      ]}
+    />
+  );
 }
 
-function HostCard({ host, reload }: { host: Host; reload: () => void }) {
+function HostCard({ host, stop, reload }: HostProps) {
   const online = host.state === "here";
   const facts = [
     `${online ? "Online" : "Offline"} for ${formatDuration(host.seconds)}`,
     host.roles?.length === 1 && `${host.roles[0]} role`,
     host.rack && `rack ${host.rack}`,
     host.leads && host.address && "leader",
+    stop && (stop.until ? `stop announced until ${formatTime(new Date(stop.until))}` : "waiting to stop"),
   ];
   return (
     <section class={`card host ${online ? "" : "offline"}`} aria-label={hostName(host)}>
@@ -117,7 +140,7 @@ function HostCard({ host, reload }: { host: Host; reload: () => void }) {
           <p class="hint">{facts.filter(Boolean).join(" · ")}</p>
           {host.trouble && <p class="hint">{sentence(host.trouble)}</p>}
         </div>
-        <HostMenu host={host} reload={reload} />
+        <HostMenu host={host} stop={stop} reload={reload} />
       </div>
       <ul>
         {host.drives.map((drive) => (
@@ -129,6 +152,12 @@ function HostCard({ host, reload }: { host: Host; reload: () => void }) {
 }
 
 export function Topology({ hosts, reload }: { hosts: Host[]; reload: () => void }) {
+  const stops = useLoad(getStops, [], STOPS_POLL_MS);
+  const stopOf = (host: Host) => stops.data?.stops.find((stop) => stop.address === host.address);
+  const reloadAll = () => {
+    reload();
+    stops.reload();
+  };
   const sorted = [...hosts].sort((left, right) => byText(hostName(left), hostName(right)));
   const zones = [...new Set(hosts.map((host) => host.zone ?? ""))].sort(byText);
   const cards = (zone: string) => (
@@ -136,7 +165,7 @@ export function Topology({ hosts, reload }: { hosts: Host[]; reload: () => void 
       {sorted
         .filter((host) => (host.zone ?? "") === zone)
         .map((host) => (
-          <HostCard key={host.address} host={host} reload={reload} />
+          <HostCard key={host.address} host={host} stop={stopOf(host)} reload={reloadAll} />
         ))}
     </div>
   );

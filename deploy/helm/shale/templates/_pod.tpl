@@ -30,6 +30,7 @@
 {{- $console := and $servesClients (.Values.console | default dict).enabled }}
 {{- $identity := and $servesClients .Values.webIdentity.configMap }}
 {{- $hasVolumes := or $provision.content $encryption.keySecretName $vault.address $tls $admin.tlsSecretName $identity .Values.extraVolumes }}
+{{- $stopWait := ternary (dig "waitSeconds" 86400 (.Values.safeStop | default dict)) 0 $isMember | int }}
 {{- $annotations := $own.podAnnotations | default .Values.podAnnotations -}}
 metadata:
   labels:
@@ -47,7 +48,7 @@ metadata:
 spec:
   automountServiceAccountToken: false
   enableServiceLinks: false
-  terminationGracePeriodSeconds: {{ int .Values.terminationGracePeriodSeconds }}
+  terminationGracePeriodSeconds: {{ add (int .Values.terminationGracePeriodSeconds) $stopWait }}
   {{- with .Values.serviceAccountName }}
   serviceAccountName: {{ . | quote }}
   {{- end }}
@@ -263,12 +264,21 @@ spec:
         periodSeconds: 10
         timeoutSeconds: 5
         failureThreshold: 6
+        {{- if $stopWait }}
+        terminationGracePeriodSeconds: {{ int .Values.terminationGracePeriodSeconds }}
+      # While the data needs some pod, one that it does not need fails this probe, which blocks evictions.
+        {{- end }}
       readinessProbe:
-        httpGet: {path: /health/ready, port: admin{{ if $admin.tlsSecretName }}, scheme: HTTPS{{ end }}}
+        httpGet: {path: {{ if $stopWait }}"/health/ready?budget=true"{{ else }}/health/ready{{ end }}, port: admin{{ if $admin.tlsSecretName }}, scheme: HTTPS{{ end }}}
         periodSeconds: 1
         timeoutSeconds: 3
         failureThreshold: 3
-      {{- if semverCompare ">=1.30-0" .Capabilities.KubeVersion.Version }}
+      {{- if $stopWait }}
+      # A rolling update ignores the disruption budget, so a pod keeps running while the data needs it.
+      lifecycle:
+        preStop:
+          exec: {command: [shale, admin, hosts, pre-stop, --timeout={{ $stopWait }}]}
+      {{- else if semverCompare ">=1.30-0" .Capabilities.KubeVersion.Version }}
       # Let the pod be removed from the service endpoints before it shuts down.
       lifecycle:
         preStop:

@@ -1,0 +1,195 @@
+/* Announces stops and ends them. See node/maintenance.h. */
+#include "base/log.h"
+#include "meta/features.h"
+#include "node_core.h"
+#include "readiness.h"
+#include "runtime/deadline.h"
+#include "runtime/task.h"
+#include "stop_check.h"
+
+enum {
+    TRIES_MAX = 8,
+    TERMINATION_S = 120, /* covers the shutdown, after which the host counts as offline anyway */
+};
+#define STORE_NS (5 * IO_NS_PER_S)
+
+/* The entry of one of check->hosts, which is added if there is none. */
+static struct planned_stop *entry_of(struct node *node, struct stop_check *check, uint64_t host)
+{
+    struct planned_stops *stops = &check->stops;
+    for (uint32_t i = 0; i < stops->count; i++) {
+        if (stops->of[i].host == host)
+            return &stops->of[i];
+    }
+    assert(stops->count < check->hosts.count);
+    const struct members *members = cluster_members(node_cluster(node));
+    struct planned_stop *stop = &stops->of[stops->count++];
+    *stop = (struct planned_stop){.host = host};
+    for (uint32_t i = 0; i < members->count; i++) {
+        if (members->of[i].node_id == host)
+            stop->starts = members->of[i].starts;
+    }
+    return stop;
+}
+
+/* ERR_PRECONDITION: the stops have changed since the check began, which voids it (I321). */
+static enum err store(struct io *io, struct node *node, struct stop_check *check)
+{
+    SCOPED_TIMEOUT(io, STORE_NS);
+    TRY(meta_planned_stops_put(io, node->meta_client, &check->stored, &check->stops));
+    check->stored = check->stops;
+    return OK;
+}
+
+/* --- by the operator --- */
+
+enum err node_list_stops(struct io *io, struct node *node, struct planned_stops *out_stops)
+{
+    AUTO(stop_check) check = NULL;
+    if (node_cluster(node) != NULL)
+        TRY(stop_check_begin(io, node, &check));
+    *out_stops = check != NULL ? check->stops : (struct planned_stops){0};
+    return OK;
+}
+
+enum err node_announce_stop(struct io *io, struct node *node, const struct stop_hosts *hosts,
+                            uint32_t seconds, bool force, struct stop_verdict *out_verdict)
+{
+    assert(seconds > 0 && seconds <= PLANNED_STOP_S_MAX);
+    uint32_t level = 0;
+    TRY(meta_feature_level(io, node->meta_client, &level));
+    enum err err = ERR_PRECONDITION;
+    for (unsigned i = 0; err == ERR_PRECONDITION && i < TRIES_MAX; i++) {
+        AUTO(stop_check) check = NULL;
+        TRY(stop_check_begin(io, node, &check));
+        TRY(stop_check_add(check, hosts));
+        for (uint32_t j = 0; j < hosts->count; j++) {
+            /* An older coordinator would not defer the rebuild. Releasing a host that waits in
+             * node_prepare_stop must be possible nevertheless, or the upgrade could not end. */
+            if (!level_has(level, FEATURE_PLANNED_STOPS) &&
+                !(force && planned_stops_find(&check->stops, hosts->ids[j]).is_terminating))
+                return FAIL(ERR_UNSUPPORTED, "announced stops need feature level 12");
+        }
+        if (!force)
+            (void)stop_check_run(io, node, check); /* the verdict has the error */
+        *out_verdict = check->verdict;
+        if (check->verdict.count > 0)
+            return OK;
+        for (uint32_t j = 0; j < hosts->count; j++) {
+            struct planned_stop *stop = entry_of(node, check, hosts->ids[j]);
+            stop->until_ms = io_wall_ms(io) + seconds * UINT64_C(1000);
+            stop->is_forced = force;
+        }
+        err = store(io, node, check);
+    }
+    return err;
+}
+
+enum err node_cancel_stop(struct io *io, struct node *node, const struct stop_hosts *hosts)
+{
+    enum err err = ERR_PRECONDITION;
+    for (unsigned i = 0; err == ERR_PRECONDITION && i < TRIES_MAX; i++) {
+        AUTO(stop_check) check = NULL;
+        TRY(stop_check_begin(io, node, &check));
+        struct planned_stops *stops = &check->stops;
+        for (uint32_t j = stops->count; j > 0; j--) {
+            if (stop_hosts_include(hosts, stops->of[j - 1].host))
+                stops->of[j - 1] = stops->of[--stops->count];
+        }
+        err = stops->count == check->stored.count ? OK : store(io, node, check);
+    }
+    return err;
+}
+
+/* --- by a supervisor --- */
+
+/* As when a release is uninstalled. No host would come back to let the next one go. */
+static bool are_all_terminating(struct node *node, const struct stop_check *check)
+{
+    struct stop_hosts offline = stop_offline_hosts(node);
+    for (uint32_t i = 0; i < check->hosts.count; i++) {
+        uint64_t host = check->hosts.of[i].id;
+        if (!stop_hosts_include(&offline, host) &&
+            !planned_stops_find(&check->stops, host).is_terminating)
+            return false;
+    }
+    return true;
+}
+
+/* A cluster whose metadata is full must be able to restart with more space. */
+static enum err store_unless_full(struct io *io, struct node *node, struct stop_check *check)
+{
+    enum err err = store(io, node, check);
+    return err == ERR_NO_SPACE ? OK : err;
+}
+
+static enum err prepare_stop(struct io *io, struct node *node, bool *out_is_needed)
+{
+    AUTO(stop_check) check = NULL;
+    TRY(stop_check_begin(io, node, &check));
+    struct impact_host *self = impact_find(&check->hosts, node->cluster.own_id);
+    if (self == NULL)
+        return OK; /* it was removed */
+    struct planned_stop *stop = entry_of(node, check, self->id);
+    if (!stop->is_terminating) {
+        stop->is_terminating = true;
+        TRY(store_unless_full(io, node, check));
+        log_info("maintenance: this host will stop as soon as the cluster can do without it");
+    }
+    if (stop->is_forced || are_all_terminating(node, check))
+        return OK;
+    self->stops = false; /* even if that was announced: the cluster may have changed since */
+    TRY(stop_check_run(io, node, check));
+    *out_is_needed = self->is_needed;
+    if (self->is_needed)
+        return OK;
+    uint64_t until_ms = io_wall_ms(io) + TERMINATION_S * UINT64_C(1000);
+    stop->until_ms = stop->until_ms > until_ms ? stop->until_ms : until_ms;
+    return store_unless_full(io, node, check);
+}
+
+enum err node_prepare_stop(struct io *io, struct node *node, struct stop_verdict *out_verdict)
+{
+    bool is_needed = false;
+    out_verdict->count = 0;
+    if (stop_peers(node).count == 0)
+        return OK;
+    if (!readiness_admits_requests(node->readiness))
+        return ERR_NOT_LEADER;
+    enum err err = ERR_PRECONDITION;
+    for (unsigned i = 0; err == ERR_PRECONDITION && i < TRIES_MAX; i++)
+        err = prepare_stop(io, node, &is_needed);
+    if (err != OK)
+        stop_verdict_add_failure(out_verdict, err);
+    else if (is_needed)
+        out_verdict->reasons[out_verdict->count++] = (struct stop_reason){
+            "needed", "the cluster needs this host; `shale admin hosts can-stop` says why"};
+    return OK;
+}
+
+/* --- life cycle --- */
+
+/* Repair does not know of restarts, and would also sit out a later failure of this host. */
+static enum err end_own_stop(struct io *io, struct task *task)
+{
+    const struct maintenance *maintenance = task->owner;
+    TRY(node_cancel_stop(io, maintenance->node, &(struct stop_hosts){0}));
+    return task_done(task);
+}
+
+enum err maintenance_start(struct io *io, struct node *node)
+{
+    static const struct task_type type = TASK("end-planned-stop", end_own_stop, 1000);
+    node->maintenance = mem_new(struct maintenance);
+    node->maintenance->node = node;
+    fiber_mutex_init(&node->maintenance->probing);
+    if (node_cluster(node) == NULL || node->lease != NULL || node->reads_only)
+        return OK;
+    return task_start(io, &type, node->maintenance, NULL);
+}
+
+void maintenance_stop(struct io *io, struct maintenance *maintenance)
+{
+    if (maintenance != NULL)
+        task_stop(io, NULL, maintenance);
+}

@@ -1,0 +1,357 @@
+/* See stop_check.h and node/maintenance.h. */
+#include "stop_check.h"
+
+#include "base/host_role.h"
+#include "base/mem.h"
+#include "meta/current_voters.h"
+#include "meta/ranges.h"
+#include "node/fencing.h"
+#include "node/removal.h"
+#include "node_core.h"
+#include "runtime/deadline.h"
+#include "storaged/topology.h"
+
+#include <inttypes.h>
+#include <stdarg.h>
+#include <stdio.h>
+
+enum { ASKERS_MAX = 32, PEERS_MIN = 3, PROBE_PAUSE_MS = 250 };
+#define READ_NS (3 * IO_NS_PER_S)
+#define CHECK_NS (10 * IO_NS_PER_S)
+
+/* --- hosts --- */
+
+bool stop_hosts_include(const struct stop_hosts *hosts, uint64_t id)
+{
+    for (uint32_t i = 0; i < hosts->count; i++) {
+        if (hosts->ids[i] == id)
+            return true;
+    }
+    return false;
+}
+
+enum err node_find_host(struct node *node, struct slice name, struct stop_hosts *hosts)
+{
+    const struct members *members = cluster_members(node_cluster(node));
+    uint64_t id = 0;
+    for (uint32_t i = 0; i < members->count; i++) {
+        if (!host_is_named(members->of[i].node_id, members->of[i].address, name))
+            continue;
+        if (id != 0)
+            return ERR_INVALID;
+        id = members->of[i].node_id;
+    }
+    if (id == 0)
+        return ERR_NOT_FOUND;
+    if (!stop_hosts_include(hosts, id)) {
+        assert(hosts->count < META_HOSTS_MAX);
+        hosts->ids[hosts->count++] = id;
+    }
+    return OK;
+}
+
+struct stop_hosts stop_peers(struct node *node)
+{
+    struct stop_hosts peers = {0};
+    if (node_cluster(node) == NULL)
+        return peers;
+    const struct members *members = cluster_members(node_cluster(node));
+    for (uint32_t i = 0; i < members->count; i++) {
+        uint64_t id = members->of[i].node_id;
+        if (id == node->cluster.own_id ||
+            (storage_host_roles(node->storage, id) == storage_host_roles(node->storage, 0) &&
+             host_removals_find(node_removals(node), id) == NULL))
+            peers.ids[peers.count++] = id;
+    }
+    if (peers.count < PEERS_MIN || !stop_hosts_include(&peers, node->cluster.own_id))
+        peers.count = 0;
+    return peers;
+}
+
+struct stop_hosts stop_offline_hosts(struct node *node)
+{
+    struct stop_hosts offline = {0};
+    struct host_state *states = mem_alloc_array(CLUSTER_HOSTS_MAX, sizeof *states);
+    uint32_t count = connections_show(cluster_connections(node_cluster(node)), states);
+    for (uint32_t i = 0; i < count; i++) {
+        if (!states[i].here)
+            offline.ids[offline.count++] = states[i].node_id;
+    }
+    mem_free(states);
+    return offline;
+}
+
+/* --- reasons --- */
+
+static __attribute__((format(printf, 3, 4))) void
+add_reason(struct stop_verdict *verdict, const char *code, const char *format, ...)
+{
+    assert(verdict->count < STOP_REASONS_MAX);
+    struct stop_reason *reason = &verdict->reasons[verdict->count++];
+    va_list arguments;
+    va_start(arguments, format);
+    reason->code = code;
+    (void)vsnprintf(reason->text, sizeof reason->text, format, arguments); /* may be cut off */
+    va_end(arguments);
+}
+
+void stop_verdict_add_failure(struct stop_verdict *verdict, enum err err)
+{
+    add_reason(verdict, "unknown", "the cluster cannot be checked (%s); see `shale admin status`",
+               err_text(err));
+}
+
+static void explain_storage(const struct storage_impact *impact, struct stop_verdict *verdict)
+{
+    if (impact->reads[IMPACT_ALREADY_UNAVAILABLE])
+        add_reason(verdict, "data_unavailable",
+                   "some objects have too few shards already; see `shale admin status`");
+    if (impact->is_degraded)
+        add_reason(verdict, "data",
+                   "objects that lack shards would become unreadable; see `shale admin repair`");
+    else if (impact->reads[IMPACT_UNAVAILABLE])
+        add_reason(verdict, "data",
+                   "objects would become unreadable: the other hosts have too few of their shards");
+    else if (impact->hits_open_volume)
+        add_reason(verdict, "new_data",
+                   "objects that are written until the stop could become unreadable");
+    if (impact->writes[IMPACT_ALREADY_UNAVAILABLE])
+        add_reason(verdict, "writes_unavailable",
+                   "new objects are refused already: too few drives are online and have space");
+    else if (impact->writes[IMPACT_UNAVAILABLE])
+        add_reason(verdict, "writes",
+                   "new objects would be refused: too few drives with space would remain");
+}
+
+/* No obstacle by themselves, but usually its cause. */
+static void explain_absent(struct io *io, struct node *node, struct stop_check *check)
+{
+    const struct members *members = cluster_members(node_cluster(node));
+    AUTO_VALUE(bytes) offline = {.max = sizeof *members};
+    AUTO_VALUE(bytes) announced = {.max = sizeof *members};
+    for (uint32_t i = 0; i < members->count; i++) {
+        const struct impact_host *host = impact_find(&check->hosts, members->of[i].node_id);
+        if (host == NULL)
+            continue;
+        struct bytes *list = host->responds ? &announced : &offline;
+        if (!host->responds ||
+            planned_stop_is_announced(planned_stops_find(&check->stops, host->id), io_wall_ms(io)))
+            bytes_append_format(list, "%s%s", list->bytes > 0 ? ", " : "", members->of[i].address);
+    }
+    if (offline.bytes > 0)
+        add_reason(&check->verdict, "offline", "offline already: %.*s",
+                   SLICE_PRINT(bytes_slice(&offline)));
+    if (announced.bytes > 0)
+        add_reason(&check->verdict, "announced", "announced to stop: %.*s",
+                   SLICE_PRINT(bytes_slice(&announced)));
+}
+
+/* --- the metadata --- */
+
+static enum impact impact_on_majority(struct impact_hosts *hosts, const struct meta_voter_set *set)
+{
+    struct fragment fragments[META_VOTER_SET_MAX];
+    for (uint32_t i = 0; i < set->count; i++)
+        fragments[i] = (struct fragment){.host = set->of[i].host,
+                                         .state = !set->of[i].runs     ? FRAGMENT_OFFLINE
+                                                  : set->of[i].is_full ? FRAGMENT_MISSING
+                                                                       : FRAGMENT_GOOD};
+    enum impact writes = impact_of(hosts, fragments, set->count, set->count / 2 + 1);
+    /* Full voters are still needed for reads. */
+    for (uint32_t i = 0; i < set->count; i++)
+        fragments[i].state = set->of[i].runs ? FRAGMENT_GOOD : FRAGMENT_OFFLINE;
+    enum impact reads = impact_of(hosts, fragments, set->count, set->count / 2 + 1);
+    assert(reads <= writes);
+    return writes;
+}
+
+struct range_check {
+    struct meta_client *meta;
+    struct impact_hosts *hosts;
+    const struct range_directory *directory;
+    uint32_t next, affected;
+    uint64_t failed_group;
+    enum err err;
+};
+
+static void ask_leaders(struct io *io, void *argument)
+{
+    struct range_check *ranges = argument;
+    while (ranges->err == OK && ranges->next < ranges->directory->count) {
+        uint64_t group = ranges->directory->entries[ranges->next++].range.group;
+        struct meta_voters voters;
+        enum err err = meta_range_current_voters(io, ranges->meta, group, &voters);
+        if (err != OK) {
+            ranges->err = err;
+            ranges->failed_group = group;
+            return;
+        }
+        bool is_affected = impact_on_majority(ranges->hosts, &voters.current) != IMPACT_NONE;
+        if (voters.former.count > 0)
+            is_affected |= impact_on_majority(ranges->hosts, &voters.former) != IMPACT_NONE;
+        ranges->affected += is_affected;
+    }
+}
+
+static enum err check_ranges(struct io *io, struct node *node, struct stop_check *check)
+{
+    AUTO(range_directory) directory = NULL;
+    TRY(meta_ranges_list(io, node->meta_client, &directory));
+    struct range_check ranges = {
+        .meta = node->meta_client, .hosts = &check->hosts, .directory = directory};
+    struct fiber_group askers;
+    fiber_group_init(&askers);
+    for (uint32_t i = 1; i < directory->count && i < ASKERS_MAX; i++)
+        (void)fiber_group_spawn(io, &askers, ask_leaders, &ranges); /* the others ask more often */
+    ask_leaders(io, &ranges);
+    fiber_group_wait(io, &askers);
+    if (ranges.affected > 0)
+        add_reason(&check->verdict, "quorum",
+                   "the metadata would lack a majority of working voters in %" PRIu32 " of %" PRIu32
+                   " key ranges",
+                   ranges.affected, directory->count);
+    if (ranges.err != OK)
+        add_reason(&check->verdict, "range_unavailable",
+                   "key range %" PRIu64 " has no leader; see `shale admin ranges`",
+                   ranges.failed_group);
+    return ranges.err;
+}
+
+/* Nothing is served without a majority of the acceptors (I89). */
+static void check_register(struct io *io, struct node *node, struct stop_check *check)
+{
+    struct node_fencing fencing = node_fencing(io, node);
+    struct meta_voter_set set = {.count = fencing.acceptor_count};
+    for (uint32_t i = 0; i < set.count; i++) {
+        uint64_t host = fencing.acceptors[i].host;
+        set.of[i] = (struct meta_voter){.host = host != 0 ? host : node->cluster.own_id,
+                                        .runs = fencing.acceptors[i].is_online};
+    }
+    if (set.count > 0 && impact_on_majority(&check->hosts, &set) != IMPACT_NONE)
+        add_reason(&check->verdict, "register",
+                   "the register would lack a majority of its %" PRIu32 " acceptors", set.count);
+}
+
+/* --- a check --- */
+
+void stop_check_free(struct stop_check *check)
+{
+    mem_free(check);
+}
+
+enum err stop_check_begin(struct io *io, struct node *node, struct stop_check **out_check)
+{
+    assert(io == node->home);
+    assert(node_cluster(node) != NULL);
+    AUTO(stop_check) check = mem_new(struct stop_check);
+    TRY(WITH_TIMEOUT(io, READ_NS, meta_planned_stops_find(io, node->meta_client, &check->stored)));
+    const struct members *members = cluster_members(node_cluster(node));
+    for (uint32_t i = 0; i < members->count; i++) {
+        struct planned_stop stop = planned_stops_find(&check->stored, members->of[i].node_id);
+        if (members->of[i].starts > stop.starts)
+            stop = (struct planned_stop){.host = stop.host};
+        if (!planned_stop_is_announced(stop, io_wall_ms(io))) {
+            stop.until_ms = 0;
+            stop.is_forced = false;
+        }
+        if (stop.until_ms != 0 || stop.is_terminating)
+            check->stops.of[check->stops.count++] = stop;
+        check->hosts.of[check->hosts.count++] =
+            (struct impact_host){.id = stop.host, .stops = stop.until_ms != 0};
+    }
+    *out_check = TAKE(check);
+    return OK;
+}
+
+static enum err find_obstacles(struct io *io, struct node *node, struct stop_check *check)
+{
+    SCOPED_TIMEOUT(io, CHECK_NS);
+    struct storage_impact impact;
+    TRY(impact_poll(io, node->storage, &check->hosts));
+    TRY(check_ranges(io, node, check));
+    check_register(io, node, check);
+    TRY(storage_impact(io, node->storage, &check->hosts, &impact));
+    explain_storage(&impact, &check->verdict);
+    return OK;
+}
+
+enum err stop_check_run(struct io *io, struct node *node, struct stop_check *check)
+{
+    assert(check->verdict.count == 0);
+    enum err err = find_obstacles(io, node, check);
+    if (err != OK)
+        stop_verdict_add_failure(&check->verdict, err);
+    if (check->verdict.count > 0)
+        explain_absent(io, node, check);
+    return err;
+}
+
+void node_can_stop(struct io *io, struct node *node, const struct stop_hosts *hosts,
+                   struct stop_verdict *out_verdict)
+{
+    AUTO(stop_check) check = NULL;
+    out_verdict->count = 0;
+    if (node_cluster(node) == NULL) {
+        add_reason(out_verdict, "single_host", "this server has no other hosts");
+        return;
+    }
+    enum err err = stop_check_begin(io, node, &check);
+    if (err == OK)
+        err = stop_check_add(check, hosts);
+    if (err != OK) {
+        stop_verdict_add_failure(out_verdict, err);
+        return;
+    }
+    (void)stop_check_run(io, node, check); /* the verdict has the error */
+    *out_verdict = check->verdict;
+}
+
+enum err stop_check_add(struct stop_check *check, const struct stop_hosts *hosts)
+{
+    for (uint32_t i = 0; i < hosts->count; i++) {
+        struct impact_host *host = impact_find(&check->hosts, hosts->ids[i]);
+        if (host == NULL)
+            return ERR_STALE;
+        host->stops = true;
+    }
+    return OK;
+}
+
+/* --- the probe --- */
+
+struct probe_call {
+    struct maintenance *maintenance;
+    bool can_stop;
+};
+
+/* A caller takes only the result of a check that began after it arrived. */
+static void probe_at_home(struct io *io, void *argument)
+{
+    struct probe_call *call = argument;
+    struct maintenance *state = call->maintenance;
+    uint64_t arrival = state->probes;
+    SCOPED_TIMEOUT(io, CHECK_NS);
+    if (fiber_mutex_lock(io, &state->probing) != OK)
+        return;
+    if (state->probes == arrival) {
+        struct stop_hosts self = {.count = 1, .ids = {state->node->cluster.own_id}};
+        struct stop_verdict verdict;
+        if (io_now_ns(io) - state->probed_ns < PROBE_PAUSE_MS * IO_NS_PER_MS)
+            (void)io_sleep_ms(io, PROBE_PAUSE_MS); /* the check then fails too */
+        state->probes++;
+        node_can_stop(io, state->node, &self, &verdict);
+        state->can_stop = verdict.count == 0;
+        state->probed_ns = io_now_ns(io);
+    }
+    call->can_stop = state->can_stop;
+    fiber_mutex_unlock(io, &state->probing);
+}
+
+bool node_can_stop_self(struct io *io, struct node *node)
+{
+    if (storage_host_roles(node->storage, 0) == HOST_ROLE_GATEWAY)
+        return true;
+    struct probe_call call = {.maintenance = node->maintenance};
+    io_call(io, node->home, probe_at_home, &call);
+    return call.can_stop;
+}

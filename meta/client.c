@@ -6,8 +6,6 @@
 #include "query_access.h"
 #include "seal.h"
 
-enum { FIRST_GROUP = 1 }; /* one group serves both roles for now */
-
 /* --- buckets --- (steps: state_bucket.c) */
 
 static enum err bucket_step(struct io *io, struct meta_client *client, enum command_type type,
@@ -22,62 +20,71 @@ static enum err bucket_step(struct io *io, struct meta_client *client, enum comm
     return client_command(io, client, &command);
 }
 
-static enum err bucket_finish_create(struct io *io, struct meta_client *client,
-                                     const struct bucket_row *row)
+/* One attempt. `resumed_id` is 0 unless it continues the deletion of that bucket. Sets *has_marked
+ * once lookups can complete the deletion. ERR_STALE: another attempt was faster. */
+static enum err bucket_delete_once(struct io *io, struct meta_client *client, struct slice name,
+                                   uint64_t resumed_id, bool *has_marked)
 {
-    struct command open = {
-        .type = COMMAND_BUCKET_OPEN,
-        .bucket = {.name = slice_of_text(row->bucket.name), .id = row->bucket.id}};
-    enum err err = client_command_installed(io, client, &open, row->bucket.id);
-    if (err == ERR_NOT_FOUND)
-        return OK; /* finished by others, and deleted again */
-    TRY(err);
-    return bucket_step(io, client, COMMAND_BUCKET_SETTLE, row);
-}
-
-/* ERR_MOVED: the root has split. */
-static enum err bucket_delete_unsplit(struct io *io, struct meta_client *client, struct slice name)
-{
-    struct command mark = {.type = COMMAND_BUCKET_MARK, .bucket = {.name = name}};
+    struct command mark = {.type = COMMAND_BUCKET_MARK, .bucket = {.name = name, .id = resumed_id}};
     struct result result;
-    TRY(client_propose(io, client, &mark, &result));
-    enum err err = bucket_step(io, client, COMMAND_BUCKET_CLOSE, &result.bucket);
-    if (err == ERR_NOT_EMPTY) {
-        TRY(bucket_step(io, client, COMMAND_BUCKET_SETTLE, &result.bucket));
-        return err;
+    enum err err = client_propose(io, client, &mark, &result);
+    if (err == OK) {
+        *has_marked = true;
+        err = bucket_step(io, client, COMMAND_BUCKET_CLOSE, &result.bucket);
     }
+    if (err == ERR_MOVED)
+        return client_delete_split_bucket(io, client, &mark.bucket);
+    if (err == ERR_NOT_EMPTY)
+        TRY(bucket_step(io, client, COMMAND_BUCKET_SETTLE, &result.bucket));
     TRY(err);
     return bucket_step(io, client, COMMAND_BUCKET_FORGET, &result.bucket);
 }
 
-enum err client_delete_bucket_once(struct io *io, struct meta_client *client, struct slice name)
+enum err client_resume_deletion(struct io *io, struct meta_client *client,
+                                const struct bucket_row *row)
 {
-    enum err err = bucket_delete_unsplit(io, client, name);
-    return err == ERR_MOVED ? client_delete_split_bucket(io, client, name) : err;
+    assert(row->state == BUCKET_DELETING);
+    enum err err = bucket_delete_once(io, client, slice_of_text(row->bucket.name), row->bucket.id,
+                                      &(bool){false});
+    return err == ERR_NOT_FOUND || err == ERR_NOT_EMPTY || err == ERR_STALE ? OK : err;
 }
 
-/* ERR_STALE: what was in the way is being removed, try again. */
-static enum err bucket_create_once(struct io *io, struct meta_client *client,
-                                   const struct command *take, struct bucket *out_bucket)
+/* ERR_NOT_FOUND: others have finished the bucket, and deleted it again. */
+static enum err bucket_finish_create(struct io *io, struct meta_client *client,
+                                     const struct new_bucket *bucket, const struct bucket_row *row)
 {
-    struct result result;
-    enum err err = client_propose(io, client, take, &result);
-    if (err != OK && err != ERR_EXISTS)
-        return err;
-    switch (result.bucket.state) {
-    case BUCKET_LIVE:
-        break;
-    case BUCKET_CREATING:
-        TRY(bucket_finish_create(io, client, &result.bucket));
-        break;
-    case BUCKET_DELETING: {
-        enum err gone = client_delete_bucket_once(io, client, take->bucket.name);
-        bool settled = gone == OK || gone == ERR_NOT_FOUND || gone == ERR_NOT_EMPTY;
-        return settled ? ERR_STALE : gone;
+    uint64_t id = row->bucket.id;
+    struct command open = {.type = COMMAND_BUCKET_OPEN, .bucket = {.name = bucket->name, .id = id}};
+    TRY(client_command_installed(io, client, &open, id));
+    /* COMMAND_BUCKET_TAKE has not recorded the settings, but its owner's retry has them again. */
+    bool configures = row->attempt != BUCKET_ATTEMPT_CONFIGURED &&
+                      slice_equal_text(bucket->owner, row->bucket.owner);
+    for (unsigned kind = 1; configures && kind <= INITIAL_CONFIG_KIND_MAX; kind++) {
+        if (bucket->configs[kind].bytes > 0)
+            TRY(meta_bucket_config_put(io, client, id, kind, bucket->configs[kind]));
     }
+    return bucket_step(io, client, COMMAND_BUCKET_SETTLE, row);
+}
+
+/* *out_result has the row of the name, also after ERR_EXISTS. */
+static enum err bucket_take_name(struct io *io, struct meta_client *client,
+                                 const struct new_bucket *bucket, struct result *out_result)
+{
+    uint32_t level = 0;
+    TRY(meta_feature_level(io, client, &level));
+    struct command command = {.type = COMMAND_BUCKET_CREATE, .new_bucket = *bucket};
+    if (!level_has(level, FEATURE_INITIAL_SETTINGS))
+        command = (struct command){
+            .type = COMMAND_BUCKET_TAKE,
+            .bucket = {bucket->name, bucket->owner, bucket->region, .group = META_ROOT_GROUP}};
+    for (unsigned i = 0; i < BUCKET_ATTEMPTS; i++) {
+        enum err err = client_propose(io, client, &command, out_result);
+        /* Only a refusal is repeated, so the call cannot meet its own row (I311). */
+        if (err != ERR_EXISTS || out_result->bucket.state != BUCKET_DELETING)
+            return err;
+        TRY(client_resume_deletion(io, client, &out_result->bucket));
     }
-    *out_bucket = result.bucket.bucket;
-    return err;
+    return FAIL(ERR_BUSY, "bucket is being created and deleted concurrently");
 }
 
 static bool text_is_valid(struct slice text, size_t bytes_max)
@@ -85,30 +92,41 @@ static bool text_is_valid(struct slice text, size_t bytes_max)
     return text.bytes <= bytes_max && slice_find(text, 0) == text.bytes;
 }
 
+enum err meta_bucket_create_with(struct io *io, struct meta_client *client,
+                                 const struct new_bucket *bucket, struct bucket *out_bucket)
+{
+    if (bucket->name.bytes == 0 || !text_is_valid(bucket->name, META_BUCKET_NAME_BYTES_MAX) ||
+        !text_is_valid(bucket->owner, OWNER_BYTES_MAX) ||
+        !text_is_valid(bucket->region, OWNER_BYTES_MAX))
+        return FAIL(ERR_INVALID, "invalid bucket name, owner or region");
+    struct result result = {.kind = RESULT_NOTHING};
+    enum err verdict = bucket_take_name(io, client, bucket, &result);
+    TRY(verdict == ERR_EXISTS ? OK : verdict);
+    assert(result.kind == RESULT_BUCKET);
+    if (result.bucket.state == BUCKET_CREATING) {
+        enum err err = bucket_finish_create(io, client, bucket, &result.bucket);
+        TRY(err == ERR_NOT_FOUND ? OK : err);
+    }
+    *out_bucket = result.bucket.bucket;
+    return verdict;
+}
+
 enum err meta_bucket_create(struct io *io, struct meta_client *client, struct slice name,
                             struct slice owner, struct slice region, struct bucket *out_bucket)
 {
-    if (name.bytes == 0 || !text_is_valid(name, META_BUCKET_NAME_BYTES_MAX) ||
-        !text_is_valid(owner, OWNER_BYTES_MAX) || !text_is_valid(region, OWNER_BYTES_MAX))
-        return FAIL(ERR_INVALID, "invalid bucket name, owner or region");
-    struct command take = {
-        .type = COMMAND_BUCKET_TAKE,
-        .bucket = {.name = name, .owner = owner, .region = region, .group = FIRST_GROUP},
-    };
-    for (unsigned i = 0; i < BUCKET_ATTEMPTS; i++) {
-        enum err err = bucket_create_once(io, client, &take, out_bucket);
-        if (err != ERR_STALE)
-            return err;
-    }
-    return FAIL(ERR_BUSY, "bucket is being created and deleted concurrently");
+    struct new_bucket bucket = {.name = name, .owner = owner, .region = region};
+    return meta_bucket_create_with(io, client, &bucket, out_bucket);
 }
 
 enum err meta_bucket_delete(struct io *io, struct meta_client *client, struct slice name)
 {
     if (!text_is_valid(name, META_BUCKET_NAME_BYTES_MAX))
         return FAIL(ERR_NOT_FOUND, "invalid bucket name");
+    bool has_marked = false;
     for (unsigned i = 0; i < BUCKET_ATTEMPTS; i++) {
-        enum err err = client_delete_bucket_once(io, client, name);
+        enum err err = bucket_delete_once(io, client, name, 0, &has_marked);
+        if (err == ERR_NOT_FOUND && has_marked)
+            return OK; /* a lookup has completed this very deletion (I311) */
         if (err != ERR_STALE)
             return err;
     }

@@ -24,14 +24,9 @@ static enum err find_in_root(struct io *io, struct meta_client *client, struct s
         case BUCKET_LIVE:
             *out_bucket = find.row.bucket;
             return OK;
-        case BUCKET_DELETING: {
-            enum err err = client_delete_bucket_once(io, client, name);
-            if (err == OK)
-                return ERR_NOT_FOUND;
-            if (err != ERR_NOT_FOUND && err != ERR_NOT_EMPTY && err != ERR_STALE)
-                return err;
+        case BUCKET_DELETING:
+            TRY(client_resume_deletion(io, client, &find.row));
             break;
-        }
         }
     }
     return FAIL(ERR_BUSY, "bucket is being created and deleted concurrently");

@@ -44,9 +44,10 @@ static enum err commit_attempt(struct io *io, struct meta_client *client,
     return client_command(io, client, &commit);
 }
 
-enum err client_delete_split_bucket(struct io *io, struct meta_client *client, struct slice name)
+enum err client_delete_split_bucket(struct io *io, struct meta_client *client,
+                                    const struct command_bucket *bucket)
 {
-    struct command begin = {.type = COMMAND_DELETION_BEGIN, .bucket = {.name = name}};
+    struct command begin = {.type = COMMAND_DELETION_BEGIN, .bucket = *bucket};
     struct result result;
     TRY(client_propose(io, client, &begin, &result));
     const struct bucket_row *row = &result.bucket;

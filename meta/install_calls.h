@@ -6,9 +6,9 @@
 /* --- client.c --- */
 
 enum { BUCKET_ATTEMPTS = 16 }; /* others may create and delete the same name meanwhile */
-/* One try from the first step on; also goes on with what another one left. ERR_NOT_FOUND,
- * ERR_NOT_EMPTY; ERR_STALE: another deleter was faster, begin again. */
-enum err client_delete_bucket_once(struct io *io, struct meta_client *client, struct slice name);
+/* Try once to complete or cancel the deletion that `row` shows. Read the name again afterwards. */
+enum err client_resume_deletion(struct io *io, struct meta_client *client,
+                                const struct bucket_row *row);
 
 /* --- client_install.c --- */
 
@@ -46,7 +46,8 @@ enum err client_command_installed(struct io *io, struct meta_client *client,
 
 /* One attempt to delete a bucket of a root that has split. ERR_NOT_FOUND, ERR_NOT_EMPTY. ERR_STALE:
  * it was aborted; try again. */
-enum err client_delete_split_bucket(struct io *io, struct meta_client *client, struct slice name);
+enum err client_delete_split_bucket(struct io *io, struct meta_client *client,
+                                    const struct command_bucket *bucket);
 /* Abort the undecided attempt to delete the bucket, if there is one, and thaw the group. */
 enum err client_thaw(struct io *io, struct meta_client *client, uint64_t group, uint64_t bucket_id);
 

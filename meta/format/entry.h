@@ -12,6 +12,7 @@
 #include "event_rows.h"
 #include "install_rows.h"
 #include "meta/backup.h"
+#include "meta/bucket_create.h"
 #include "meta/client.h"
 #include "meta/expire.h"
 #include "meta/pack.h"
@@ -196,6 +197,7 @@ enum err entry_decode(struct slice entry, struct entry_header *out_header,
     X(SNAPSHOT_RESTORE, 222, restore, KEY(restore), 11, METADATA)                                  \
     X(RETAINED_RESTORE, 232, restore, KEY(restore), 12, METADATA)                                  \
     X(RETAINED_EXPIRE, 233, expire_retained, GROUP, 12, DELETE)                                    \
+    X(BUCKET_CREATE, 240, new_bucket, ROOT, 12, METADATA)                                          \
     X(BUCKET_RENAME, 234, bucket_rename, ROOT, 12, DELETE)                                         \
     X(BUCKET_CONFIG_REPLACE, 223, config_replace, ROOT, 11, DELETE_IF(may_restrict_bucket))        \
     X(REPLICATION_RECEIVE, 224, receive, KEY(receive), 11, DATA)                                   \
@@ -253,6 +255,8 @@ struct command_bucket {
     uint64_t id, attempt, group;
     struct slice new_name; /* COMMAND_BUCKET_RENAME */
 };
+/* The `attempt` of a row that COMMAND_BUCKET_CREATE has written; COMMAND_BUCKET_TAKE leaves 0. */
+enum { BUCKET_ATTEMPT_CONFIGURED = 1 };
 struct command_repair {
     uint64_t volume, repair; /* COMMAND_REPAIR_START: no repair, but slots and drives */
     uint32_t slots;
@@ -521,6 +525,7 @@ struct command {
         struct command_session session;
         struct command_tick tick;
         struct command_bucket bucket;
+        struct new_bucket new_bucket;
         struct identity identity;
         struct command_access access;
         struct command_setting setting;

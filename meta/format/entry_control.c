@@ -3,19 +3,32 @@
 #include "meta/settings.h"
 #include "usage_rows.h"
 
+static void walk_bucket_text(struct codec *codec, struct slice *text, size_t bytes_max)
+{
+    codec_slice(codec, text, bytes_max);
+    if (codec_reading(codec) && slice_find(*text, 0) < text->bytes)
+        codec_fail(codec);
+}
+
 void walk_bucket(struct codec *codec, struct command *command)
 {
     struct command_bucket *bucket = &command->bucket;
-    codec_slice(codec, &bucket->name, META_BUCKET_NAME_BYTES_MAX);
-    codec_slice(codec, &bucket->owner, OWNER_BYTES_MAX);
-    codec_slice(codec, &bucket->region, OWNER_BYTES_MAX);
+    walk_bucket_text(codec, &bucket->name, META_BUCKET_NAME_BYTES_MAX);
+    walk_bucket_text(codec, &bucket->owner, OWNER_BYTES_MAX);
+    walk_bucket_text(codec, &bucket->region, OWNER_BYTES_MAX);
     codec_number(codec, &bucket->id, UINT64_MAX);
     codec_number(codec, &bucket->attempt, UINT64_MAX);
     codec_number(codec, &bucket->group, UINT64_MAX);
-    struct slice texts[] = {bucket->name, bucket->owner, bucket->region};
-    for (size_t i = 0; codec_reading(codec) && i < sizeof texts / sizeof texts[0]; i++)
-        if (slice_find(texts[i], 0) < texts[i].bytes)
-            codec_fail(codec);
+}
+
+void walk_new_bucket(struct codec *codec, struct command *command)
+{
+    struct new_bucket *bucket = &command->new_bucket;
+    walk_bucket_text(codec, &bucket->name, META_BUCKET_NAME_BYTES_MAX);
+    walk_bucket_text(codec, &bucket->owner, OWNER_BYTES_MAX);
+    walk_bucket_text(codec, &bucket->region, OWNER_BYTES_MAX);
+    for (unsigned kind = 1; kind <= INITIAL_CONFIG_KIND_MAX; kind++)
+        codec_slice(codec, &bucket->configs[kind], META_BUCKET_CONFIG_BYTES_MAX);
 }
 
 void walk_config(struct codec *codec, struct command *command)

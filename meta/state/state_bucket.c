@@ -1,6 +1,8 @@
 /* Buckets: the name in the cluster role, the permission to put objects in the object role.
  *
- *     create:  TAKE (creating) -> OPEN -> SETTLE (live)
+ *     create:  CREATE (live)
+ *              CREATE (creating) -> OPEN -> SETTLE (live)            if the root has split
+ *              TAKE (creating) -> OPEN -> CONFIG ... -> SETTLE       below feature level 12
  *     delete:  MARK (deleting, attempt n) -> CLOSE (attempt n) -> FORGET
  *                                            not empty         -> SETTLE (attempt n: live again)
  *
@@ -85,13 +87,23 @@ enum err apply_bucket_settle(struct change *change, const struct command_bucket 
     return OK;
 }
 
+enum err bucket_find_deletable(struct change *change, const struct command_bucket *command,
+                               struct bucket_row *out_row)
+{
+    TRY(bucket_name_read(change, command->name, out_row));
+    if (out_row->state == BUCKET_CREATING)
+        return FAIL(ERR_NOT_FOUND, "bucket is being created");
+    bool resumes = command->id != 0 && change_has_feature(change, FEATURE_INITIAL_SETTINGS);
+    if (resumes && (out_row->bucket.id != command->id || out_row->state != BUCKET_DELETING))
+        return FAIL(ERR_STALE, "the deletion has ended");
+    return OK;
+}
+
 static enum err apply_bucket_mark(struct change *change, const struct command_bucket *command,
                                   struct result *result)
 {
     struct bucket_row row;
-    TRY(bucket_name_read(change, command->name, &row));
-    if (row.state == BUCKET_CREATING)
-        return FAIL(ERR_NOT_FOUND, "bucket is being created");
+    TRY(bucket_find_deletable(change, command, &row));
     row.state = BUCKET_DELETING;
     row.attempt++;
     name_write(change, command->name, &row);
@@ -424,6 +436,34 @@ static enum err replace_config(struct change *change, const struct command_confi
     return put_config(change, command);
 }
 
+/* I310. In a split cluster, the bucket stays invisible until its key ranges have installed it. */
+static enum err apply_bucket_create(struct change *change, const struct new_bucket *bucket,
+                                    struct result *result)
+{
+    struct command_bucket take = {.name = bucket->name,
+                                  .owner = bucket->owner,
+                                  .region = bucket->region,
+                                  .group = META_ROOT_GROUP};
+    struct bucket_row *row = &result->bucket;
+    if (bucket->configs[BUCKET_CONFIG_NOTIFICATION].bytes > 0) /* they concern another scope too */
+        return FAIL(ERR_INVALID, "a new bucket cannot have notification rules");
+    TRY(apply_bucket_take(change, &take, result));
+    TRY(apply_bucket_open(change, &(struct command_bucket){.id = row->bucket.id}));
+    static_assert(BUCKET_CONFIG_VERSIONING < BUCKET_CONFIG_OBJECT_LOCK);
+    for (unsigned kind = 1; kind <= INITIAL_CONFIG_KIND_MAX; kind++) {
+        struct command_config config = {
+            .bucket_id = row->bucket.id, .kind = kind, .value = bucket->configs[kind]};
+        if (config.value.bytes > 0)
+            TRY(put_config(change, &config));
+    }
+    row->attempt = BUCKET_ATTEMPT_CONFIGURED;
+    if (key_range_is_whole(&change->bounds->range))
+        row->state = BUCKET_LIVE;
+    name_write(change, bucket->name, row);
+    return OK;
+}
+
+DEFINE_APPLY(BUCKET_CREATE, apply_bucket_create(change, &command->new_bucket, result))
 DEFINE_APPLY(BUCKET_TAKE, apply_bucket_take(change, &command->bucket, result))
 DEFINE_APPLY(BUCKET_SETTLE, apply_bucket_settle(change, &command->bucket))
 DEFINE_APPLY(BUCKET_MARK, apply_bucket_mark(change, &command->bucket, result))

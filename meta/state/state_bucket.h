@@ -1,9 +1,14 @@
 /* The rows of buckets, for the commands of a split cluster (state_install.h). */
 #pragma once
 #include "change.h"
+#include "entry.h"
 
 /* ERR_NOT_FOUND. */
 enum err bucket_name_read(struct change *change, struct slice name, struct bucket_row *out_row);
+/* The bucket whose deletion `command` begins. ERR_NOT_FOUND. A command with an id only resumes the
+ * deletion of that bucket; ERR_STALE: it has ended (I312). */
+enum err bucket_find_deletable(struct change *change, const struct command_bucket *command,
+                               struct bucket_row *out_row);
 /* Let the bucket take objects, even if it was closed. */
 void bucket_open(struct change *change, uint64_t bucket_id);
 /* Leave a tombstone, drop the configuration and the usage, and abort the uploads. */

@@ -119,7 +119,7 @@ static bool respects_bucket_leases(const struct change *change, enum command_typ
 {
     return change->bounds->range.group != META_ROOT_GROUP || command_changes_live_buckets(type) ||
            type == COMMAND_BUCKET_TAKE || type == COMMAND_BUCKET_OPEN ||
-           type == COMMAND_BUCKET_SETTLE ||
+           type == COMMAND_BUCKET_SETTLE || type == COMMAND_BUCKET_CREATE ||
            !(change_has_table(change, TABLE_BUCKET_NAME) ||
              change_has_table(change, TABLE_BUCKET_CONFIG));
 }
@@ -247,9 +247,7 @@ static enum err apply_deletion_begin(struct change *change, const struct command
 {
     struct bucket_row row;
     TRY(require_split(change));
-    TRY(bucket_name_read(change, command->name, &row));
-    if (row.state == BUCKET_CREATING)
-        return FAIL(ERR_NOT_FOUND, "bucket is being created");
+    TRY(bucket_find_deletable(change, command, &row));
     if (row.state == BUCKET_DELETING)
         TRY(end_unsplit_deletion(change, command, &row));
     bool has_snapshots = false;

@@ -29,7 +29,7 @@ static enum effect effect_of(const struct command *command)
     if (type == COMMAND_BUCKET_TAKE || type == COMMAND_BUCKET_MARK ||
         type == COMMAND_DELETION_BEGIN || type == COMMAND_QUOTA_PUT || type == COMMAND_TARGET_PUT ||
         type == COMMAND_TARGET_REMOVE || type == COMMAND_TARGET_REMOVE_SWEPT ||
-        type == COMMAND_BUCKET_RENAME)
+        type == COMMAND_BUCKET_RENAME || type == COMMAND_BUCKET_CREATE)
         return EFFECT_FENCED;
     if (type == COMMAND_BUCKET_OPEN || type == COMMAND_BUCKET_SETTLE ||
         type == COMMAND_BUCKET_FORGET || type == COMMAND_DELETION_COMMIT ||
@@ -61,6 +61,8 @@ static enum err is_exempt(struct change *change, const struct command *command, 
     enum err err = OK;
     if (type == COMMAND_BUCKET_TAKE) {
         *out_exempt = slice_equal_text(command->bucket.owner, LOST_FOUND_OWNER);
+    } else if (type == COMMAND_BUCKET_CREATE) {
+        *out_exempt = slice_equal_text(command->new_bucket.owner, LOST_FOUND_OWNER);
     } else if (type == COMMAND_BUCKET_MARK || type == COMMAND_DELETION_BEGIN) {
         struct bucket_row row;
         err = bucket_name_read(change, command->bucket.name, &row);
@@ -91,14 +93,18 @@ enum err site_check_command(struct change *change, const struct command *command
 }
 
 /* A bucket that is still being created is under no lease (I160). */
-static enum err open_read_only(struct change *change, const struct command_bucket *command)
+static enum err open_read_only(struct change *change, const struct command *command)
 {
     struct bucket_row row;
-    enum err err = bucket_name_read(change, command->name, &row);
-    if (err != OK || row.bucket.id != command->id || row.state != BUCKET_CREATING ||
-        bucket_is_lost_found(&row.bucket) || bucket_check_open(change, command->id) != OK)
+    bool creates = command->type == COMMAND_BUCKET_CREATE;
+    if (bucket_name_read(change, creates ? command->new_bucket.name : command->bucket.name, &row) !=
+        OK)
         return change->broken;
-    return bucket_config_write(change, command->id, BUCKET_CONFIG_READ_ONLY, SLICE_LITERAL("\1"));
+    uint64_t id = row.bucket.id;
+    bool is_new = creates || (id == command->bucket.id && row.state == BUCKET_CREATING);
+    if (!is_new || bucket_is_lost_found(&row.bucket) || bucket_check_open(change, id) != OK)
+        return change->broken;
+    return bucket_config_write(change, id, BUCKET_CONFIG_READ_ONLY, SLICE_LITERAL("\1"));
 }
 
 /* A count, since the log's index can go back with a restore. */
@@ -136,9 +142,8 @@ enum err site_note_command(struct change *change, const struct command *command)
     if (changes_access(command) && fence.primary[0] == '\0' &&
         change_has_feature(change, FEATURE_SITE_HISTORY))
         count_access_change(change);
-    return fence.is_closed && command->type == COMMAND_BUCKET_OPEN
-               ? open_read_only(change, &command->bucket)
-               : OK;
+    bool opens = command->type == COMMAND_BUCKET_OPEN || command->type == COMMAND_BUCKET_CREATE;
+    return fence.is_closed && opens ? open_read_only(change, command) : OK;
 }
 
 enum err site_note_removal(struct change *change, uint64_t bucket_id)

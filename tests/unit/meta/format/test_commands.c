@@ -484,6 +484,8 @@ static void retain_copies(struct history *history)
     uint64_t id = PIN(BUCKET_TAKE, .bucket = {KEY}).bucket.bucket.id;
     PIN(BUCKET_SETTLE, .bucket = {KEY, .id = id});
     assert_int_equal(PIN(BUCKET_RENAME, .bucket = {KEY, .id = id, .new_name = TEXT}).err, OK);
+    struct new_bucket created = {KEY, TEXT, KEY, {[BUCKET_CONFIG_TAGS] = TEXT}};
+    assert_int_equal(PIN(BUCKET_CREATE, .new_bucket = created).err, OK);
 }
 
 static void run_released_commands(struct history *history)

@@ -18,7 +18,7 @@
 #define BACKOFF_NS_MIN (250 * IO_NS_PER_MS)
 #define BACKOFF_NS_MAX (8 * IO_NS_PER_S)
 
-enum { EXIT_USAGE = 2, CLASS_BYTES_MAX = 63 };
+enum { EXIT_USAGE = 2, LABEL_BYTES_MAX = 63 };
 
 struct settings {
     struct controller controller;
@@ -49,12 +49,33 @@ static enum err set_endpoint(void *settings, const struct flag_value *value)
     return OK;
 }
 
+/* RFC 1123, as Kubernetes requires of a namespace. */
+static bool is_label(const char *name)
+{
+    size_t bytes = strspn(name, "abcdefghijklmnopqrstuvwxyz0123456789-");
+    return bytes > 0 && bytes <= LABEL_BYTES_MAX && name[bytes] == '\0' && name[0] != '-' &&
+           name[bytes - 1] != '-';
+}
+
+static enum err set_namespaces(void *settings, const struct flag_value *value)
+{
+    json_t **served = &((struct settings *)settings)->controller.options.namespaces;
+    struct slice rest = slice_of_text(value->text);
+    json_decref(*served);
+    *served = json_object();
+    do {
+        AUTO_STRING name = slice_to_text(slice_take_field(&rest, ','));
+        if (!is_label(name) || json_object_set_new(*served, name, json_true()) != 0 ||
+            json_object_size(*served) > SERVED_NAMESPACES_MAX)
+            return flag_refuse(value, "1 to 100 names of namespaces, separated by commas");
+    } while (rest.bytes > 0);
+    return OK;
+}
+
 static enum err set_class(void *settings, const struct flag_value *value)
 {
     const char *name = value->text;
-    size_t bytes = strspn(name, "abcdefghijklmnopqrstuvwxyz0123456789-");
-    if (bytes == 0 || bytes > CLASS_BYTES_MAX || name[bytes] != '\0' || name[0] == '-' ||
-        name[bytes - 1] == '-')
+    if (!is_label(name))
         return flag_refuse(value, "up to 63 lower-case letters, digits and inner hyphens");
     ((struct settings *)settings)->controller.options.class_name = name;
     return OK;
@@ -80,6 +101,12 @@ static const struct flag flags[] = {
      .set = set_class,
      .default_value = "default",
      .help = "Serve only the resources with this `className`."},
+    {.name = "namespaces",
+     .value = "NAME,...",
+     .set = set_namespaces,
+     .default_text = "all",
+     .help = "Serve only these namespaces, and access no Secret elsewhere. The keys of other "
+             "namespaces are revoked."},
     {.name = "bucket-quota",
      .value = "SIZE",
      .set = set_quota,
@@ -191,8 +218,8 @@ static enum err run_round(struct io *io, struct controller *controller)
     TRY(io_sleep_until(io, io_now_ns(io) + (rest_ns > REST_NS_MIN ? rest_ns : REST_NS_MIN)));
     if (next_ns <= io_now_ns(io))
         return OK;
-    enum err err =
-        kube_watch(io, &controller->kube, controller->collections, COLLECTION_COUNT, next_ns);
+    enum err err = kube_watch(io, &controller->kube, controller->collections,
+                              controller->collection_count, next_ns);
     if (err != OK)
         log_warn("controller: cannot watch; polling instead cause=\"%s\"",
                  controller->kube.failure);

@@ -4,7 +4,7 @@
 
 #include <jansson.h>
 
-enum { KUBE_COLLECTIONS_MAX = 4 }; /* that are watched together */
+enum { KUBE_COLLECTIONS_MAX = 128 }; /* that are watched together */
 
 struct kube_api {
     struct http_client_options server;
@@ -24,10 +24,11 @@ enum err kube_api_load_token(struct kube_api *api);
 enum err kube_call(struct io *io, struct kube_api *api, const char *method, const char *target,
                    const json_t *body, json_t **out_object);
 
-/* The objects of one kind in all namespaces. */
+/* The objects of one kind in one namespace, or in all. */
 struct kube_collection {
     char *target;       /* its path and the start of a query, up to a `?` or `&` */
     bool metadata_only; /* of each object */
+    bool is_refused;    /* it cannot be listed, and is not watched */
     char *version;      /* the resourceVersion of the last complete listing */
 };
 void kube_collection_deinit(struct kube_collection *collection);

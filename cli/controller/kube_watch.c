@@ -64,15 +64,18 @@ enum err kube_watch(struct io *io, struct kube_api *api, const struct kube_colle
     struct watch watches[KUBE_COLLECTIONS_MAX];
     struct fiber_group group;
     struct signal ended;
+    unsigned watched = 0;
     fiber_group_init(&group);
     signal_init(&ended);
     for (unsigned i = 0; i < count; i++) {
         watches[i] = (struct watch){
             .api = api, .collection = &collections[i], .until_ns = until_ns, .ended = &ended};
-        if (fiber_group_spawn(io, &group, run_watch, &watches[i]) != OK)
+        watched += !collections[i].is_refused;
+        if (!collections[i].is_refused &&
+            fiber_group_spawn(io, &group, run_watch, &watches[i]) != OK)
             watches[i].result = kube_api_fail(api, ERR_BUSY, mem_format("out of memory"));
     }
-    if (group.running == count)
+    if (group.running == watched)
         (void)signal_wait(io, &ended, until_ns); /* a timeout is as good as a change */
     for (unsigned i = 0; i < count; i++) {
         if (watches[i].fiber != NULL)

@@ -14,25 +14,42 @@ enum {
     SHALE_RESPONSE_BYTES_MAX = 128 << 20,
 };
 
+static_assert(COLLECTION_SECRETS + SERVED_NAMESPACES_MAX <= KUBE_COLLECTIONS_MAX);
+
+static void add_secrets(struct controller *controller, const char *scope)
+{
+    assert(controller->collection_count < COLLECTION_SECRETS + SERVED_NAMESPACES_MAX);
+    controller->collections[controller->collection_count++] = (struct kube_collection){
+        .target = mem_format("/api/v1/%ssecrets?labelSelector=" CLASS_LABEL "%%3D%s&", scope,
+                             controller->options.class_name),
+        .metadata_only = true};
+}
+
 void controller_init(struct controller *controller)
 {
     struct kube_collection *collections = controller->collections;
     collections[COLLECTION_NAMESPACES].target = mem_format("/api/v1/namespaces?");
     collections[COLLECTION_NAMESPACES].metadata_only = true;
-    collections[COLLECTION_SECRETS].target = mem_format(
-        "/api/v1/secrets?labelSelector=" CLASS_LABEL "%%3D%s&", controller->options.class_name);
-    collections[COLLECTION_SECRETS].metadata_only = true;
     collections[COLLECTION_BUCKETS].target =
         mem_format("/apis/" RESOURCE_API_VERSION "/%s?", BUCKET_KIND.plural);
     collections[COLLECTION_ACCESSES].target =
         mem_format("/apis/" RESOURCE_API_VERSION "/%s?", ACCESS_KIND.plural);
     controller->outcomes = json_object();
+    controller->collection_count = COLLECTION_SECRETS;
+    json_t *served = controller->options.namespaces;
+    if (served == NULL)
+        add_secrets(controller, "");
+    for (void *at = json_object_iter(served); at != NULL; at = json_object_iter_next(served, at)) {
+        AUTO_STRING scope = mem_format("namespaces/%s/", json_object_iter_key(at));
+        add_secrets(controller, scope);
+    }
 }
 
 void controller_deinit(struct controller *controller)
 {
-    for (unsigned i = 0; i < COLLECTION_COUNT; i++)
+    for (unsigned i = 0; i < controller->collection_count; i++)
         kube_collection_deinit(&controller->collections[i]);
+    json_decref(controller->options.namespaces);
     mem_free(controller->issuer);
     json_decref(controller->outcomes);
 }
@@ -258,13 +275,21 @@ static void visit(struct io *io, struct pass *pass, const struct resource_kind *
     if (strcmp(kube_text(resource, "spec.className"), controller->options.class_name) != 0 ||
         kube_member(resource, "metadata.deletionTimestamp") != NULL)
         return;
-    (void)json_object_set_new(pass->live, kube_text(resource, "metadata.uid"), json_true());
+    const json_t *served = controller->options.namespaces;
+    bool is_served = served == NULL ||
+                     json_object_get(served, kube_text(resource, "metadata.namespace")) != NULL;
+    if (is_served) /* the keys of the others are revoked, since nothing would keep them up to date */
+        (void)json_object_set_new(pass->live, kube_text(resource, "metadata.uid"), json_true());
     if (kind->observe != NULL && kind->observe(io, pass, resource) != OK) {
         log_retry(kind, resource, controller->kube.failure);
         schedule(pass, io_now_ns(io) + RETRY_NS);
         return;
     }
-    if (pass->outage != NULL) {
+    if (!is_served) {
+        (void)outcome_set(&outcome, "NamespaceNotServed",
+                          "the controller is confined to other namespaces; an administrator can "
+                          "add this one to controller.namespaces");
+    } else if (pass->outage != NULL) {
         (void)fail_for_now(&outcome, pass->outage);
     } else if (!recall(io, pass, kind, resource, &outcome)) {
         if (!take_turn(io, pass, resource))
@@ -355,13 +380,23 @@ static void collect(struct io *io, struct pass *pass)
     }
 }
 
+/* A Role is deleted with its namespace, which must not stop the work for the others. */
+static enum err list_secrets(struct io *io, struct pass *pass, struct kube_collection *secrets)
+{
+    struct controller *controller = pass->controller;
+    enum err err = kube_list(io, &controller->kube, secrets, visit_secret, pass);
+    bool is_refused = err == ERR_INVALID && controller->options.namespaces != NULL;
+    if (is_refused && !secrets->is_refused)
+        log_warn("controller: cannot read the Secrets of a namespace; create it and its Role "
+                 "cause=\"%s\"",
+                 controller->kube.failure);
+    secrets->is_refused = is_refused;
+    return is_refused ? OK : err;
+}
+
 /* Errors as kube_call. */
 static enum err run_pass(struct io *io, struct pass *pass)
 {
-    static kube_visit_fn *const visitors[] = {[COLLECTION_NAMESPACES] = visit_namespace,
-                                              [COLLECTION_SECRETS] = visit_secret,
-                                              [COLLECTION_BUCKETS] = visit_bucket,
-                                              [COLLECTION_ACCESSES] = visit_access};
     struct controller *controller = pass->controller;
     TRY(kube_api_load_token(&controller->kube));
     if (controller->issuer == NULL) {
@@ -370,8 +405,13 @@ static enum err run_pass(struct io *io, struct pass *pass)
         controller->issuer = mem_format("%s-%s", cluster_id, controller->options.class_name);
     }
     read_shale(pass);
-    for (unsigned i = 0; i < COLLECTION_COUNT; i++)
-        TRY(kube_list(io, &controller->kube, &controller->collections[i], visitors[i], pass));
+    struct kube_collection *collections = controller->collections;
+    TRY(kube_list(io, &controller->kube, &collections[COLLECTION_NAMESPACES], visit_namespace,
+                  pass));
+    for (unsigned i = COLLECTION_SECRETS; i < controller->collection_count; i++)
+        TRY(list_secrets(io, pass, &collections[i]));
+    TRY(kube_list(io, &controller->kube, &collections[COLLECTION_BUCKETS], visit_bucket, pass));
+    TRY(kube_list(io, &controller->kube, &collections[COLLECTION_ACCESSES], visit_access, pass));
     collect(io, pass);
     return OK;
 }

@@ -12,18 +12,21 @@
 #define RESOURCE_API_VERSION "shale.internal/v1alpha1"
 #define CLASS_LABEL "shale/class" /* of the Secrets */
 
+enum { SERVED_NAMESPACES_MAX = 100 }; /* each needs a connection for its watch */
+
+/* The last is followed by those of further namespaces. */
 enum collection {
     COLLECTION_NAMESPACES,
-    COLLECTION_SECRETS,
     COLLECTION_BUCKETS,
     COLLECTION_ACCESSES,
-    COLLECTION_COUNT
+    COLLECTION_SECRETS
 };
 
 struct controller_options {
     const char *class_name; /* resources of other classes are ignored */
     const char *endpoint;   /* of S3, for the Secrets */
     uint64_t quota_bytes;   /* of new buckets; 0: none */
+    json_t *namespaces;     /* owned; an object whose keys are those to serve. NULL: all */
     uint32_t namespace_limit;
     uint32_t resync_s;
 };
@@ -32,7 +35,8 @@ struct controller {
     struct controller_options options;
     struct kube_api kube;
     struct admin_run shale;
-    struct kube_collection collections[COLLECTION_COUNT];
+    struct kube_collection collections[COLLECTION_SECRETS + SERVED_NAMESPACES_MAX];
+    unsigned collection_count;
     char *issuer; /* tells the grants of this cluster and class from others; NULL: not yet known */
     /* The last outcome of each resource by its UID, so that an idle pass changes nothing. */
     json_t *outcomes;

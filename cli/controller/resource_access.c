@@ -41,13 +41,28 @@ static json_t *secret_data(const struct pass *pass, const json_t *response)
 }
 
 /* Kubernetes deletes the Secret with its owner. */
-static json_t *new_secret(const json_t *resource)
+static void set_owner(json_t *secret, const json_t *resource)
 {
-    const char *name = kube_text(resource, "metadata.name");
-    return json_pack("{s:s, s:s, s:{s:s, s:[{s:s, s:s, s:s, s:s, s:b}]}}", "apiVersion", "v1",
-                     "kind", "Secret", "metadata", "name", name, "ownerReferences", "apiVersion",
-                     RESOURCE_API_VERSION, "kind", "BucketAccess", "name", name, "uid",
-                     kube_text(resource, "metadata.uid"), "controller", true);
+    json_t *owners = json_pack("[{s:s, s:s, s:s, s:s, s:b}]", "apiVersion", RESOURCE_API_VERSION,
+                               "kind", "BucketAccess", "name", kube_text(resource, "metadata.name"),
+                               "uid", kube_text(resource, "metadata.uid"), "controller", true);
+    (void)json_object_set_new(json_object_get(secret, "metadata"), "ownerReferences",
+                              owners); /* only memory */
+}
+
+/* Whether a controller of this class wrote the Secret for an earlier resource of this name. A
+ * restore from a backup keeps the label, and either drops the owner or leaves its former UID. */
+static bool is_orphan(const json_t *secret, const char *class_name)
+{
+    const json_t *owners = kube_member(secret, "metadata.ownerReferences");
+    for (size_t i = 0; i < json_array_size(owners); i++) {
+        const json_t *owner = json_array_get(owners, i);
+        if (strcmp(kube_text(owner, "apiVersion"), RESOURCE_API_VERSION) != 0 ||
+            strcmp(kube_text(owner, "kind"), "BucketAccess") != 0 ||
+            strcmp(kube_text(owner, "name"), kube_text(secret, "metadata.name")) != 0)
+            return false;
+    }
+    return strcmp(kube_text(secret, "metadata.labels." CLASS_LABEL), class_name) == 0;
 }
 
 static bool owns(const json_t *resource, const json_t *secret)
@@ -90,10 +105,15 @@ static enum err store_secret(struct io *io, struct pass *pass, const json_t *res
     bool is_new = err == ERR_NOT_FOUND;
     TRY(is_new ? OK : err);
     if (is_new)
-        secret = new_secret(resource);
-    if (!owns(resource, secret))
+        secret = json_pack("{s:s, s:s, s:{s:s}}", "apiVersion", "v1", "kind", "Secret", "metadata",
+                           "name", kube_text(resource, "metadata.name"));
+    const char *class_name = pass->controller->options.class_name;
+    bool was_owned = owns(resource, secret);
+    if (!is_new && !was_owned && !is_orphan(secret, class_name))
         return ERR_EXISTS;
-    if (fill_secret(secret, pass->controller->options.class_name, data))
+    if (!was_owned)
+        set_owner(secret, resource);
+    if (fill_secret(secret, class_name, data) || !was_owned)
         TRY(kube_call(io, kube, is_new ? "POST" : "PUT", is_new ? collection : target, secret,
                       &stored));
     AUTO_STRING name = secret_name(resource);

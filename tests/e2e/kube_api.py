@@ -48,14 +48,14 @@ class Handler(http.server.BaseHTTPRequestHandler):
             api.requests.append(permission)
             if self.headers["Authorization"] != f"Bearer {api.token}":
                 code, result = 401, {"message": "Unauthorized"}
-            elif permission not in api.permissions:
+            elif permission not in api.permissions or (plural == "secrets" and not api.has_role(namespace)):
                 code, result = 403, {"message": f"forbidden: {permission}"}
             elif refusal := api.intercept(verb, plural + status, namespace):
                 code, result = refusal, {"message": "refused by the test"}
             elif verb == "watch":
                 code, result = 200, None
             elif verb == "list":
-                code, result = 200, api.page(plural, query)
+                code, result = 200, api.page(plural, namespace, query)
             else:
                 code, result = api.perform(verb, (plural, namespace, name), body)
             text = json.dumps(result, separators=(",", ":")).replace(
@@ -93,6 +93,7 @@ class KubeApi(http.server.ThreadingHTTPServer):
         self.socket = context.wrap_socket(self.socket, server_side=True, do_handshake_on_connect=False)
         self.token = "first-token"
         self.permissions = chart_permissions()
+        self.has_role = lambda namespace: True  # for Secrets; "" is the whole cluster
         self.intercept = lambda verb, resource, namespace: None  # or the status of a refusal
         self.changed = threading.Condition()
         self.objects, self.listings, self.requests = {}, {}, []
@@ -130,11 +131,15 @@ class KubeApi(http.server.ThreadingHTTPServer):
         self.objects[key] = value | {"kind": KINDS[key[0]]}
         return self.objects[key]
 
-    def page(self, plural, query):
+    def page(self, plural, namespace, query):
         label = tuple(query.get("labelSelector", "").split("="))
         items, version = self.listings.pop(query["continue"]) if "continue" in query else ([], self.version)
         for key, value in sorted(self.objects.items()) if "continue" not in query else ():
-            if key[0] == plural and (label == ("",) or label in value["metadata"].get("labels", {}).items()):
+            if (
+                key[0] == plural
+                and namespace in ("", key[1])
+                and (label == ("",) or label in value["metadata"].get("labels", {}).items())
+            ):
                 items.append(copy.deepcopy(value))
         metadata = {"resourceVersion": str(version)}
         if items[PAGE_ITEMS:]:

@@ -248,6 +248,67 @@ def test_a_new_namespace_of_an_old_name_needs_a_handover(site, shale):
     site.start().expect("BucketTaken", "buckets", "shop", site.name)
 
 
+@pytest.mark.parametrize("keeps_owner_and_status", [False, True])
+def test_a_namespace_from_a_backup_works_after_the_handover(site, shale, keeps_owner_and_status):
+    site.start().bucket("shop")
+    former = site.access("shop")
+    assert site.status(former, "PUT", "object", body=b"kept") == 200
+    keys = [("secrets", "shop", "app"), ("buckets", "shop", site.name), ("bucketaccesses", "shop", "app")]
+    backup = {key: site.api.get(*key) for key in keys}
+    site.api.delete_namespace("shop")
+    for key, value in backup.items():
+        del value["metadata"]["uid"]
+        if not keeps_owner_and_status:
+            value["metadata"].pop("ownerReferences", None)
+            value.pop("status", None)
+        site.api.put(*key, value)
+    message = site.expect("NamespaceRecreated", *keys[1])
+    site.expect("BucketNotReady", *keys[2])
+    admin(shale, *message.split("`")[1].split()[2:])
+    site.api.run_pass()
+    assert site.condition(*keys[2])["reason"] == READY
+    assert site.request(site.secret("shop"), "GET", "object").body == b"kept" and site.is_revoked(former)
+    site.api.delete(*keys[2])
+    assert not site.secret("shop")
+
+
+def test_a_labelled_secret_of_another_owner_or_class_is_not_adopted(site):
+    owner = {"apiVersion": "v1", "kind": "ConfigMap", "name": "owned", "uid": "1"}
+    site.start().bucket("shop")
+    for name, class_name, owners in (("owned", "default", [owner]), ("foreign", "other", [])):
+        metadata = {"labels": {"shale/class": class_name}, "ownerReferences": owners}
+        site.api.put("secrets", "shop", name, {"metadata": metadata, "data": {"password": "b2xk"}})
+        assert site.access("shop", "SecretConflict", name) == {"password": "old"}
+
+
+def test_a_confined_controller_needs_only_the_secrets_of_its_namespaces(site, shale):
+    other = f"{site.name}-2"
+    site.start().bucket("outside", name=other)
+    dropped = site.access("outside", bucket=other)
+    site.stop()
+    roles, asked = {"shop", "reports"}, set()
+    site.api.has_role = lambda namespace: asked.add(namespace) or namespace in roles
+    site.api.namespace("reports")
+    site.start("--namespaces", "shop,missing,reports")
+    asked.clear()  # of the former controller's last watches
+    site.bucket("shop", sharedWith=REPORTS)
+    secret, shared = site.access("shop"), site.access("reports")
+    assert site.status(secret, "PUT", "object") == site.status(shared, "GET", "object") == 200
+    site.expect("NamespaceNotServed", "bucketaccesses", "outside", "app")
+    site.bucket("outside", "NamespaceNotServed", f"{site.name}-3")
+    assert site.is_revoked(dropped) and wire.request(shale, "HEAD", f"{site.name}-3").status == 404
+
+    roles.remove("reports")
+    site.api.run_pass()
+    assert site.status(shared, "GET", "object") == 200
+    site.access("reports", "SecretNotWritten", "second")
+    site.api.delete_namespace("reports")
+    site.api.delete("secrets", "shop", "app")
+    assert eventually(lambda: site.is_revoked(shared) and site.secret("shop") == secret, 60, 0.01)
+    assert asked == {"shop", "missing", "reports"}
+    assert site.log().count("cannot read the Secrets") == 2
+
+
 def test_the_owner_shares_a_bucket_and_withdraws_the_share(site):
     def share(access):
         site.bucket("shop", sharedWith=[{"namespace": "reports", "access": access}])
@@ -605,6 +666,9 @@ def test_the_settings_of_the_administrator_are_refused(shale, setting):
         (["--endpoint", "shale:9000"], "http://HOST"),
         (["--endpoint", "http://shale"], "this is not a pod"),
         (["--endpoint", "http://shale", "--class", "a&b"], "lower-case"),
+        (["--endpoint", "http://shale", "--namespaces", "a,../b"], "names of namespaces"),
+        (["--endpoint", "http://shale", "--namespaces", ""], "--namespaces"),
+        (["--endpoint", "http://shale", "--namespaces", ",".join(map(str, range(101)))], "1 to 100"),
     ],
 )
 def test_wrong_flags_are_refused(flags, message):

@@ -644,6 +644,21 @@ def test_the_controller_is_added_without_a_restart_and_reaches_the_admin_listene
     assert named(objects, "ClusterRole", binding["roleRef"]["name"])
 
 
+def test_a_confined_controller_gets_secrets_only_through_roles():
+    def grantors(objects):
+        roles = [one for one in objects if any("secrets" in rule["resources"] for rule in one.get("rules", []))]
+        return sorted((one["kind"], one["metadata"].get("namespace")) for one in roles)
+
+    assert grantors(make(3, **CONTROLLER)) == [("ClusterRole", None)]
+    objects = make(3, **CONTROLLER, **{"controller.namespaces": "{shop,reports}"})
+    validate(objects)
+    assert grantors(objects) == [("Role", "reports"), ("Role", "shop")]
+    assert "--namespaces=shop,reports" in container_of(objects, "shale-controller")["args"]
+    for role, binding in zip(of_kind(objects, "Role"), of_kind(objects, "RoleBinding"), strict=True):
+        assert binding["metadata"] == role["metadata"] and binding["roleRef"]["name"] == role["metadata"]["name"]
+        assert binding["subjects"] == of_kind(objects, "ClusterRoleBinding")[0]["subjects"]
+
+
 def test_the_definitions_are_kept_and_optional():
     definitions = of_kind(make(3, **CONTROLLER), "CustomResourceDefinition")
     assert [one["metadata"]["annotations"]["helm.sh/resource-policy"] for one in definitions] == ["keep", "keep"]

@@ -624,9 +624,30 @@ def check_later_namespaces(service):
     await_reason("late", "bucket/legacy", "Provisioned")
 
 
+def check_confinement_and_restore(service):
+    account = "--as=system:serviceaccount:default:shale-controller"
+    await_reason("rival", "bucket/shop-uploads", "NamespaceNotServed")
+    for namespace in ("shop", "rival", "default"):
+        rights = call(KUBECTL, "-n", namespace, "auth", "can-i", "--list", account)
+        assert ("secrets" in rights) == (namespace == "shop")
+
+    former = secret_data("shop")
+    backup = json.loads(call(KUBECTL, "-n", "shop", "get", "roles,rolebindings,secrets,shale", "-o", "json"))
+    for item in backup["items"]:  # as Velero restores them
+        item["metadata"] = {key: item["metadata"].get(key) for key in ("name", "labels", "annotations")}
+    call(KUBECTL, "delete", "namespace", "shop")
+    assert eventually(lambda: read_as(former, service) == "InvalidAccessKeyId", 100, 1)
+    call(KUBECTL, "create", "namespace", "shop")
+    call(KUBECTL, "-n", "shop", "create", "-f", "-", data=json.dumps(backup))
+    admin(0, *await_reason("shop", "bucket/shop-uploads", "NamespaceRecreated").split("`")[1].split()[2:])
+    await_reason("shop", "bucketaccess/uploads", "Provisioned")
+    assert read_as(secret_data("shop"), service) == b"kept"
+
+
 def test_an_application_in_another_namespace_gets_its_bucket(volumes, tenants):
     volumes("shale", "shale-test")
-    deploy(1, **{"controller.enabled": "true", "console.enabled": "true", "podSecurityContext.runAsUser": 1000680000})
+    values = {"controller.enabled": "true", "console.enabled": "true", "podSecurityContext.runAsUser": 1000680000}
+    deploy(1, **values)
     call(
         KUBECTL,
         "wait",
@@ -680,6 +701,8 @@ def test_an_application_in_another_namespace_gets_its_bucket(volumes, tenants):
     check_misspelled_fields(service)
     check_later_namespaces(service)
     assert "cannot watch" not in call(KUBECTL, "logs", "deployment/shale-controller")
+    deploy(1, **values, **{"controller.namespaces": "{shop}"})
+    check_confinement_and_restore(service)
 
     console = call(KUBECTL, "get", "--raw", "/api/v1/namespaces/default/services/shale-console:console/proxy/console/")
     assert "<html" in console

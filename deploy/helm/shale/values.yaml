@@ -76,6 +76,7 @@ controller:
   installCRDs: true # false if another release has installed them
   aggregateRoles: true # whoever can edit a namespace can declare buckets in it
   className: default # of the resources to serve; each release in a cluster needs its own
+  namespaces: [] # to serve, which must exist; default: all, with access to every Secret
   endpoint: "" # for the Secrets; default: the S3 service of this release
   bucketQuota: "" # of each new bucket, such as 100Gi
   namespaceLimit: 100 # buckets, and keys, per namespace

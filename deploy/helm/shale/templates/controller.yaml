@@ -41,8 +41,11 @@ rules:
   - {apiGroups: [shale.internal], resources: [buckets, bucketaccesses], verbs: [list, watch]}
   - {apiGroups: [shale.internal], resources: [buckets/status, bucketaccesses/status], verbs: [update]}
   - {apiGroups: [""], resources: [namespaces], verbs: [get, list, watch]}
-  # RBAC cannot limit these to the Secrets that the controller has created.
-  - {apiGroups: [""], resources: [secrets], verbs: [get, list, watch, create, update]}
+  {{- /* RBAC cannot limit these to the Secrets that the controller has created. */}}
+  {{- $secrets := `{apiGroups: [""], resources: [secrets], verbs: [get, list, watch, create, update]}` }}
+  {{- if not $controller.namespaces }}
+  - {{ $secrets }}
+  {{- end }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding
@@ -53,6 +56,29 @@ metadata:
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: {{ $clusterName }}}
 subjects:
   - {kind: ServiceAccount, name: {{ $name }}, namespace: {{ .Release.Namespace | quote }}}
+{{- range $controller.namespaces }}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  name: {{ $clusterName }}
+  namespace: {{ . | quote }}
+  labels:
+    {{- $labels | nindent 4 }}
+rules:
+  - {{ $secrets }}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
+  name: {{ $clusterName }}
+  namespace: {{ . | quote }}
+  labels:
+    {{- $labels | nindent 4 }}
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: {{ $clusterName }}}
+subjects:
+  - {kind: ServiceAccount, name: {{ $name }}, namespace: {{ $.Release.Namespace | quote }}}
+{{- end }}
 {{- range $role, $verbs := dict "view" "get, list, watch" "edit" "get, list, watch, create, update, patch, delete, deletecollection" }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
@@ -76,6 +102,8 @@ metadata:
     {{- $labels | nindent 4 }}
 spec:
   replicas: {{ dig "replicas" 1 $controller | int }}
+  # Controllers with different lists of namespaces would revoke each other's keys.
+  strategy: {rollingUpdate: {maxSurge: 0, maxUnavailable: 100%}}
   selector:
     matchLabels:
       {{- include "shale.selector" $component | nindent 6 }}
@@ -106,6 +134,9 @@ spec:
             - {{ printf "--endpoint=%s" ($controller.endpoint | default $endpoint) | quote }}
             - --class={{ $controller.className | default "default" }}
             - --namespace-limit={{ $controller.namespaceLimit | default 100 | int }}
+            {{- with $controller.namespaces }}
+            - --namespaces={{ join "," . }}
+            {{- end }}
             {{- with $controller.bucketQuota }}
             - --bucket-quota={{ . }}
             {{- end }}

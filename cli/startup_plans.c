@@ -109,7 +109,7 @@ enum err startup_plans_apply(struct io *io, struct startup_plans *plans, struct 
     if (plans->plan != NULL)
         TRY(startup_provision_apply(io, &plans->run, admin, plans->plan));
     provision_plan_free(TAKE(plans->plan));
-    TRY(postponed_steps_start(io, &plans->run.postponed, admin));
+    TRY(postponed_steps_start(io, &plans->run.postponed, admin->node));
     if (!node_reads_only(admin->node))
         bucket_directories_record(io, plans->options, &plans->directories);
     return OK;

@@ -1,8 +1,8 @@
 shale_headers(gateway_headers
-    HEADERS gateway/bucket_setting.h
+    HEADERS gateway/bucket.h gateway/bucket_setting.h
             gateway/event_dispatcher.h gateway/event_format.h gateway/event_sender.h
             gateway/expiry.h gateway/federation.h gateway/gateway.h gateway/key_document.h
-            gateway/cluster_dialect.h
+            gateway/access_edit.h gateway/cluster_dialect.h
             gateway/key_options.h gateway/permissions.h gateway/policy_submit.h gateway/principal.h
             gateway/random_word.h gateway/traffic.h gateway/login_limiter.h
             gateway/revocations.h gateway/delegation.h gateway/external_identity.h
@@ -25,13 +25,13 @@ add_subdirectory(request)
 add_subdirectory(auth)
 add_subdirectory(object)
 add_subdirectory(events)
+add_subdirectory(bucket)
 add_subdirectory(replication)
 add_subdirectory(ops)
 
 # The S3 API over exchanges: admission, dispatch and error responses.
 shale_library(gateway
-    SOURCES bucket_setting.c
-            dispatch.c errors.c expiry.c expiry_scan.c gateway.c request_metrics.c
+    SOURCES dispatch.c errors.c expiry.c expiry_scan.c gateway.c request_metrics.c
             transition.c website.c inner_request.c request_record.c oauth.c
     USES gateway_events gateway_ops gateway_replication PkgConfig::CRYPTO
     EXPORTS gateway_headers)

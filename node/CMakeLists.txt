@@ -14,12 +14,12 @@ shale_library(node
             upgrade_control.c upgrade_decision.c
             pack_agreement.c pack_draft.c pack_policy.c packer.c node_ranges.c
             lost_found.c lost_versions.c rescue.c rescue_records.c rescue_replicas.c
-            abandoned_key.c seal_key_search.c eviction_gate.c planned_stop.c stop_check.c
+            abandoned_key.c audit.c seal_key_search.c eviction_gate.c planned_stop.c stop_check.c
             import_search.c check_record.c checker.c recovery_accept.c version_audit.c
             recover.c recover_agent.c recover_drives.c
             problems.c problem_table.c problem_checks_cluster.c problem_checks_services.c
     HEADERS node/recover.h
-            node/upgrade_control.h node/maintenance.h
+            node/audit.h node/upgrade_control.h node/maintenance.h
             node/credentials.h node/health.h node/node.h node/readiness_report.h node/removal.h
             node/restore.h node/generated_key.h node/pack_options.h node/traffic.h node/fencing.h
             node/health_advice.h node/catalog_merge.h node/lost_found.h node/problems.h

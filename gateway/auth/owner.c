@@ -7,20 +7,24 @@
 static_assert(sizeof(struct owner) == sizeof(((struct bucket *)NULL)->owner));
 static_assert(OWNER_ID_BYTES_MAX == 2 * DIGEST_SHA256_BYTES);
 
-struct owner owner_of_request(const struct context *context)
+struct owner owner_of_account(const struct gateway *gateway, struct slice key)
 {
     struct owner owner = {0};
-    struct slice key =
-        slice_of_text(context->permissions != NULL ? permissions_account(context->permissions)
-                                                   : context->account);
     if (key.bytes <= OWNER_ID_BYTES_MAX) {
         memcpy(owner.id, key.data, key.bytes);
         return owner;
     }
     uint8_t hash[DIGEST_SHA256_BYTES];
-    digest_sha256(context->gateway->methods, key, hash);
+    digest_sha256(gateway->methods, key, hash);
     text_hex(slice_of(hash, sizeof hash), owner.id);
     return owner;
+}
+
+struct owner owner_of_request(const struct context *context)
+{
+    const char *account =
+        context->permissions != NULL ? permissions_account(context->permissions) : context->account;
+    return owner_of_account(context->gateway, slice_of_text(account));
 }
 
 bool owner_has(const struct context *context, const struct bucket *bucket)

@@ -10,8 +10,9 @@ struct owner {
     char id[OWNER_ID_BYTES_MAX + 1];
 };
 
-/* The one who signed the request: its access key, or the SHA-256 of one that is longer than an
- * id. */
+/* The access key, or the SHA-256 of one that is longer than an id. */
+struct owner owner_of_account(const struct gateway *gateway, struct slice key);
+/* The one who signed the request. */
 struct owner owner_of_request(const struct context *context);
 /* Whether the bucket belongs to the one who signed. All buckets are root's, also those that root
  * made under an earlier access key. */

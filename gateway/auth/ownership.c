@@ -1,8 +1,6 @@
 /* See ownership.h. */
 #include "ownership.h"
 
-#include "bucket_config.h"
-
 static const char *const names[] = {
     [OWNERSHIP_ENFORCED] = "BucketOwnerEnforced",
     [OWNERSHIP_UNSET] = NULL,
@@ -40,11 +38,4 @@ enum s3_error ownership_find(struct io *io, struct context *context, uint64_t bu
                        context->bucket.name);
     *out_ownership = (enum ownership)value.data[0];
     return S3_OK;
-}
-
-enum s3_error ownership_put(struct io *io, struct context *context, enum ownership ownership)
-{
-    uint8_t value = (uint8_t)ownership;
-    return bucket_config_put(io, context, BUCKET_CONFIG_OWNERSHIP,
-                             slice_of(&value, ownership == OWNERSHIP_ENFORCED ? 0 : 1));
 }

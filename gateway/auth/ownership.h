@@ -18,5 +18,3 @@ bool ownership_parse(struct slice name, enum ownership *out_ownership);
 
 enum s3_error ownership_find(struct io *io, struct context *context, uint64_t bucket_id,
                              enum ownership *out_ownership);
-/* For the bucket of the request. */
-enum s3_error ownership_put(struct io *io, struct context *context, enum ownership ownership);

@@ -11,6 +11,13 @@ void public_access_encode(const struct body_public_access_block *block,
                        (block->restrict_buckets ? PUBLIC_ACCESS_RESTRICT_BUCKETS : 0));
 }
 
+uint8_t public_access_decode(struct slice value)
+{
+    if (value.bytes == 0)
+        return 0;
+    return value.bytes == PUBLIC_ACCESS_BYTES && value.data[0] == 1 ? value.data[1] : UINT8_MAX;
+}
+
 enum s3_error public_access_blocks(struct io *io, struct context *context, uint64_t bucket_id,
                                    uint8_t *out_bits)
 {
@@ -21,6 +28,6 @@ enum s3_error public_access_blocks(struct io *io, struct context *context, uint6
     if (err == ERR_NOT_FOUND)
         return S3_OK;
     TRY(s3_error_from(err, "public access block"));
-    *out_bits = value.bytes == 2 && value.data[0] == 1 ? value.data[1] : UINT8_MAX;
+    *out_bits = public_access_decode(bytes_slice(&value));
     return S3_OK;
 }

@@ -15,6 +15,8 @@ enum { PUBLIC_ACCESS_BYTES = 2 };
 /* The stored form: a version, and the bits. */
 void public_access_encode(const struct body_public_access_block *block,
                           uint8_t out[PUBLIC_ACCESS_BYTES]);
+/* The bits of a stored value: none if it is empty, and all if it is not understood. */
+uint8_t public_access_decode(struct slice value);
 
 /* 0 when nothing is set. */
 enum s3_error public_access_blocks(struct io *io, struct context *context, uint64_t bucket_id,

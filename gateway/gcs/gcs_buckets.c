@@ -1,11 +1,11 @@
 /* buckets.insert, get, list, patch and delete. Of a bucket's settings, only versioning is here. */
 #include "base/mem.h"
 #include "bucket_region.h"
+#include "bucket_request.h"
 #include "context_class.h"
 #include "gcs_markers.h"
 #include "gcs_operations.h"
 #include "gcs_resource.h"
-#include "operations.h"
 #include "s3/name.h"
 #include "visibility.h"
 
@@ -189,24 +189,23 @@ static enum s3_error run_versioning(struct io *io, struct context *context, void
     TRY(add_versioning(io, context, former));
     if (!*(const bool *)is_enabled && json_object_size(former) == 0)
         return S3_OK; /* suspending it would rule out appends for good */
-    return bucket_set_versioning(io, context, *(const bool *)is_enabled);
+    return bucket_request_set_versioning(io, context, *(const bool *)is_enabled);
 }
 
-static enum s3_error run_create(struct io *io, struct context *context, void *argument)
+static enum s3_error run_create(struct io *io, struct context *context, void *options)
 {
-    (void)argument;
-    return bucket_create(io, context);
+    return bucket_request_create(io, context, options);
 }
 
 static enum s3_error run_delete(struct io *io, struct context *context, void *argument)
 {
     (void)argument;
-    enum s3_error error = bucket_delete(io, context);
+    enum s3_error error = bucket_request_delete(io, context);
     if (error != S3_BUCKET_NOT_EMPTY)
         return error;
     s3_failure_deinit(&context->failure);
     TRY(gcs_markers_remove_all(io, context));
-    return bucket_delete(io, context);
+    return bucket_request_delete(io, context);
 }
 
 static enum s3_error put_versioning(struct io *io, struct gcs_call *call, bool is_enabled)
@@ -223,23 +222,17 @@ static const json_t *wanted_versioning(const struct gcs_call *call)
 static enum s3_error create(struct io *io, struct gcs_call *call)
 {
     struct slice location = gcs_member(call->request, "location");
-    AUTO_VALUE(bytes) document = {.max = 1024};
     if (location.bytes > LOCATION_BYTES_MAX)
         return GCS_INVALID(call, "The location is too long.");
-    if (location.bytes > 0 && !gcs_list_has("US", location)) { /* clients send that unasked */
-        AUTO_STRING region = slice_to_text(location);
-        for (char *c = region; *c != '\0'; c++)
-            *c = (char)tolower((unsigned char)*c);
-        struct xml_writer xml = xml_document(&document, "CreateBucketConfiguration", true);
-        xml_element_text(&xml, "LocationConstraint", region);
-        xml_finish(&xml);
-    }
-    struct slice body = bytes_slice(&document);
-    struct inner_request request = {.method = "PUT",
-                                    .operation = S3_OP_CREATE_BUCKET,
-                                    .bucket = call->bucket,
-                                    .body = body_source_of_slice(&body)};
-    return inner_request_run(io, call->context, &request, run_create, NULL);
+    AUTO_STRING region = slice_to_text(location);
+    for (size_t i = 0; i < location.bytes; i++)
+        region[i] = (char)tolower((unsigned char)region[i]);
+    struct bucket_options options = {.is_versioned = json_is_true(wanted_versioning(call))};
+    if (location.bytes > 0 && !gcs_list_has("US", location)) /* clients send that unasked */
+        options.location = slice_of(region, location.bytes);
+    struct inner_request request = {
+        .method = "PUT", .operation = S3_OP_CREATE_BUCKET, .bucket = call->bucket};
+    return inner_request_run(io, call->context, &request, run_create, &options);
 }
 
 enum s3_error gcs_bucket_insert(struct io *io, struct gcs_call *call)
@@ -252,12 +245,6 @@ enum s3_error gcs_bucket_insert(struct io *io, struct gcs_call *call)
     TRY(check_members(call, true));
     TRY(create(io, call));
     struct bucket bucket = context->bucket;
-    if (json_is_true(wanted_versioning(call))) {
-        enum s3_error error = put_versioning(io, call, true);
-        if (error != S3_OK) /* take the bucket back, unless it has objects already */
-            (void)meta_bucket_delete(io, context->gateway->options.meta, call->bucket);
-        TRY(error);
-    }
     return describe(io, context, &bucket, &call->response);
 }
 

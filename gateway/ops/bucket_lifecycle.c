@@ -3,6 +3,7 @@
 
 #include "base/mem.h"
 #include "bucket_config.h"
+#include "bucket_request.h"
 #include "meta/class_names.h"
 #include "meta/features.h"
 #include "operations.h"
@@ -172,7 +173,7 @@ enum s3_error op_put_bucket_lifecycle(struct io *io, struct context *context)
     lifecycle_store(lifecycle, &rules);
     if (rules.overflow)
         return S3_FAIL(S3_MALFORMED_XML, "lifecycle rules are too long");
-    TRY(bucket_config_put(io, context, BUCKET_CONFIG_LIFECYCLE, bytes_slice(&rules)));
+    TRY(bucket_request_configure(io, context, BUCKET_CONFIG_LIFECYCLE, bytes_slice(&rules)));
     exchange_header_text(context->exchange, MINIMUM_HEADER,
                          minimum_name(lifecycle->minimum_varies));
     return context_respond_empty(io, context, 200);

@@ -1,5 +1,6 @@
-/* PutBucketEncryption, GetBucketEncryption and DeleteBucketEncryption. */
+/* PutBucketEncryption and GetBucketEncryption. */
 #include "bucket_config.h"
+#include "bucket_request.h"
 #include "encryption.h"
 #include "operations.h"
 #include "xml_body.h"
@@ -13,7 +14,7 @@ enum s3_error op_put_bucket_encryption(struct io *io, struct context *context)
     TRY(encryption_check_rule(io, context, &body->encryption));
     AUTO_VALUE(bytes) value = {.max = META_BUCKET_CONFIG_BYTES_MAX};
     sse_bucket_rule_encode(&body->encryption, &value);
-    TRY(bucket_config_put(io, context, BUCKET_CONFIG_ENCRYPTION, bytes_slice(&value)));
+    TRY(bucket_request_configure(io, context, BUCKET_CONFIG_ENCRYPTION, bytes_slice(&value)));
     return context_respond_empty(io, context, 200);
 }
 
@@ -50,13 +51,4 @@ enum s3_error op_get_bucket_encryption(struct io *io, struct context *context)
     write_rule(&xml, &rule);
     xml_finish(&xml);
     return context_respond_xml(io, context, 200, &document);
-}
-
-enum s3_error op_delete_bucket_encryption(struct io *io, struct context *context)
-{
-    TRY(context_bucket(io, context));
-    /* Below feature level 8 no bucket has a rule, and the command would be refused. */
-    if (context->bucket.has_encryption)
-        TRY(bucket_config_put(io, context, BUCKET_CONFIG_ENCRYPTION, slice_of(NULL, 0)));
-    return context_respond_empty(io, context, 204);
 }

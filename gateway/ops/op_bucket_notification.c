@@ -1,4 +1,5 @@
 /* GetBucketNotificationConfiguration and PutBucketNotificationConfiguration. */
+#include "bucket_request.h"
 #include "context_events.h"
 #include "gateway/event_sender.h"
 #include "meta/features.h"
@@ -48,10 +49,10 @@ static enum s3_error send_test(struct io *io, struct context *context,
                             "why with `shale admin targets test`"));
 }
 
-static enum s3_error check_size(struct context *context, const struct event_rules *rules)
+static enum s3_error encode_rules(struct context *context, const struct event_rules *rules,
+                                  struct bytes *out)
 {
-    AUTO_VALUE(bytes) value = {.max = META_BUCKET_CONFIG_BYTES_MAX};
-    if (event_rules_encode(&value, rules) == OK)
+    if (rules->count == 0 || event_rules_encode(out, rules) == OK)
         return S3_OK;
     return S3_FAIL_SAY(&context->failure, S3_MAX_MESSAGE_LENGTH_EXCEEDED,
                        "The notification configuration is too large; use fewer or shorter rules.");
@@ -80,12 +81,12 @@ enum s3_error op_put_bucket_notification(struct io *io, struct context *context)
     TRY(notification_plan_new(&body->notification, targets, nonce, &context->failure, &plan));
     plan->rules.bucket = slice_of_text(context->bucket.name);
     plan->rules.owner = slice_of_text(context->bucket.owner);
-    TRY(check_size(context, &plan->rules));
+    AUTO_VALUE(bytes) value = {.max = META_BUCKET_CONFIG_BYTES_MAX};
+    TRY(encode_rules(context, &plan->rules, &value));
     for (uint32_t i = 0; i < plan->test_count && !skips_tests; i++)
         TRY(send_test(io, context, &plan->tests[i]));
 
     /* If a target was removed meanwhile, the client gets 503, and its retry names the target. */
-    enum err err = meta_event_rules_put(io, meta, context->bucket.id, &plan->rules);
-    TRY(context_written(context, &(struct write_conditions){0}, err, "notification rules put"));
+    TRY(bucket_request_configure(io, context, BUCKET_CONFIG_NOTIFICATION, bytes_slice(&value)));
     return context_respond_empty(io, context, 200);
 }

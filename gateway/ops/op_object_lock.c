@@ -1,6 +1,7 @@
 /* PutObjectLockConfiguration, PutObjectRetention, PutObjectLegalHold and their Gets. */
 #include "authorize.h"
 #include "bucket_config.h"
+#include "bucket_request.h"
 #include "context_events.h"
 #include "meta/install.h"
 #include "object_find.h"
@@ -26,13 +27,8 @@ enum s3_error op_put_object_lock(struct io *io, struct context *context)
     TRY(text_body_read(io, context, LOCK_DOCUMENT_BYTES_MAX, S3_MALFORMED_XML, &body, &text));
     TRY(lock_parse_configuration(text, &context->failure, &given));
     object_lock_encode_configuration(&given, value);
-    enum err err = meta_bucket_config_put(io, context->gateway->options.meta, context->bucket.id,
-                                          BUCKET_CONFIG_OBJECT_LOCK, slice_of(value, sizeof value));
-    if (err == ERR_INVALID)
-        return S3_FAIL_SAY(&context->failure, S3_INVALID_BUCKET_STATE,
-                           "Versioning must be 'Enabled' on the bucket to apply a Object Lock "
-                           "configuration");
-    TRY(context_written(context, &(struct write_conditions){0}, err, "object lock"));
+    TRY(bucket_request_configure(io, context, BUCKET_CONFIG_OBJECT_LOCK,
+                                 slice_of(value, sizeof value)));
     return context_respond_empty(io, context, 200);
 }
 

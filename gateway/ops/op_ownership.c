@@ -1,34 +1,7 @@
-/* PutBucketOwnershipControls, GetBucketOwnershipControls, DeleteBucketOwnershipControls. */
-#include "grants.h"
+/* GetBucketOwnershipControls and DeleteBucketOwnershipControls. */
+#include "bucket_request.h"
 #include "operations.h"
-#include "xml_body.h"
-
-/* ACLs that let others in would end without a word. */
-static enum s3_error check_acl(struct io *io, struct context *context)
-{
-    AUTO_VALUE(bytes) value = {.max = META_BUCKET_CONFIG_BYTES_MAX};
-    enum err err = meta_bucket_config_find(io, context->gateway->options.meta, context->bucket.id,
-                                           BUCKET_CONFIG_ACL, &value);
-    if (err == OK)
-        return S3_FAIL(S3_INVALID_BUCKET_ACL_WITH_OBJECT_OWNERSHIP, "bucket=%s",
-                       context->bucket.name);
-    return err == ERR_NOT_FOUND ? S3_OK : s3_error_from(err, "bucket ACL");
-}
-
-enum s3_error op_put_bucket_ownership(struct io *io, struct context *context)
-{
-    TRY(context_bucket(io, context));
-    AUTO(body_parser) parser = NULL;
-    const struct body *body;
-    enum ownership ownership = OWNERSHIP_ENFORCED;
-    TRY(xml_body_read(io, context, BODY_OWNERSHIP_CONTROLS, &parser, &body));
-    if (!ownership_parse(body->ownership_controls.object_ownership, &ownership))
-        return S3_FAIL(S3_MALFORMED_XML, "unknown ownership");
-    if (ownership == OWNERSHIP_ENFORCED)
-        TRY(check_acl(io, context));
-    TRY(ownership_put(io, context, ownership));
-    return context_respond_empty(io, context, 200);
-}
+#include "ownership.h"
 
 enum s3_error op_get_bucket_ownership(struct io *io, struct context *context)
 {
@@ -50,6 +23,7 @@ enum s3_error op_get_bucket_ownership(struct io *io, struct context *context)
 enum s3_error op_delete_bucket_ownership(struct io *io, struct context *context)
 {
     TRY(context_bucket(io, context));
-    TRY(ownership_put(io, context, OWNERSHIP_UNSET));
+    uint8_t unset = OWNERSHIP_UNSET;
+    TRY(bucket_request_configure(io, context, BUCKET_CONFIG_OWNERSHIP, slice_of(&unset, 1)));
     return context_respond_empty(io, context, 204);
 }

@@ -1,7 +1,7 @@
 /* PutBucketAcl, PutObjectAcl: by headers or by a document. In a bucket without ACLs what says no
  * more than what holds anyway is accepted. */
 #include "authorize.h"
-#include "bucket_config.h"
+#include "bucket_request.h"
 #include "context_events.h"
 #include "grants.h"
 #include "object_find.h"
@@ -65,7 +65,7 @@ enum s3_error op_put_acl(struct io *io, struct context *context)
         TRY(context_find_object(io, context, false, &object));
     TRY(read_acl(io, context, of_bucket, document, &acl));
     if (of_bucket)
-        TRY(bucket_config_put(io, context, BUCKET_CONFIG_ACL, bytes_slice(&acl)));
+        TRY(bucket_request_configure(io, context, BUCKET_CONFIG_ACL, bytes_slice(&acl)));
     else if (!slice_equal(bytes_slice(&acl), object->acl))
         TRY(put_object_acl(io, context, bytes_slice(&acl)));
     return context_respond_empty(io, context, 200);

@@ -73,11 +73,3 @@ operation_fn op_preflight; /* bucket, object and service; not verified */
 operation_fn op_not_configured;
 /* ListenBucketNotification and ListenNotification. */
 operation_fn op_listen_notification;
-
-/* CreateBucket and DeleteBucket without their responses, for other protocols. */
-operation_fn bucket_create;
-operation_fn bucket_delete;
-/* The error of DeleteBucket if context->bucket has snapshots. */
-operation_fn bucket_refuse_snapshots;
-/* PutBucketVersioning, likewise, and without its body. */
-enum s3_error bucket_set_versioning(struct io *io, struct context *context, bool is_enabled);

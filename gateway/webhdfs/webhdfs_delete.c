@@ -4,6 +4,7 @@
 #include "webhdfs_tree.h"
 
 #include "authorize.h"
+#include "bucket_request.h"
 #include "decision.h"
 #include "directory_rename.h"
 #include "meta/ranges.h"
@@ -231,7 +232,7 @@ static enum s3_error refuse_configured(struct io *io, struct webhdfs_call *call)
 static enum s3_error delete_empty_bucket(struct io *io, struct context *context, void *call)
 {
     TRY(check_empty(io, context, call));
-    enum s3_error error = bucket_delete(io, context);
+    enum s3_error error = bucket_request_delete(io, context);
     return error == S3_BUCKET_NOT_EMPTY ? refuse_not_empty(call) : error;
 }
 
@@ -239,7 +240,7 @@ static enum s3_error delete_bucket(struct io *io, struct webhdfs_call *call)
 {
     struct inner_request request = tree_request("DELETE", S3_OP_DELETE_BUCKET, &call->request.path);
     TRY(inner_request_run(io, call->context, &request, NULL, NULL));
-    TRY(bucket_refuse_snapshots(io, call->context));
+    TRY(bucket_request_check_deletion(io, call->context));
     TRY(refuse_configured(io, call));
     if (call->request.is_recursive)
         TRY(delete_tree(io, call));

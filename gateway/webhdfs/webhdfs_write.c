@@ -2,6 +2,7 @@
  * Hadoop reports an error of the second only when the file is closed. */
 #include "webhdfs_tree.h"
 
+#include "bucket_request.h"
 #include "directory_rename.h"
 #include "object_append.h"
 #include "object_put.h"
@@ -212,8 +213,7 @@ enum s3_error webhdfs_append(struct io *io, struct webhdfs_call *call)
 static enum s3_error create_bucket(struct io *io, struct context *context, void *argument)
 {
     (void)argument;
-    TRY(bucket_create(io, context));
-    return directory_keep_renameable(io, context);
+    return bucket_request_create(io, context, &(struct bucket_options){.is_renameable = true});
 }
 
 static enum s3_error make_bucket(struct io *io, struct webhdfs_call *call)

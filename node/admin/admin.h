@@ -68,10 +68,8 @@ void admin_render_task_metrics(struct io *io, struct bytes *out);
 
 /* --- admin_access.c --- */
 
-admin_route_fn admin_list_access, admin_change_user, admin_set_group, admin_show_policy,
+admin_handler_fn admin_list_access, admin_change_user, admin_set_group, admin_show_policy,
     admin_set_policy, admin_set_dialect, admin_make_key, admin_remove_access;
-/* For provisioning: as admin_change_user, but creates a missing user whatever is set. */
-admin_route_fn admin_set_user;
 
 /* --- admin_site.c --- */
 

@@ -19,8 +19,8 @@ static enum s3_error check(struct io *io, const struct admin_caller *caller,
     const struct admin_route *route = admin_route_find(exchange);
     AUTO_VALUE(admin_query) query = admin_query_of(exchange);
     AUTO(delegation) delegation = NULL;
-    bool removes = route->run == admin_remove_access;
-    bool sets_subjects = (route->run == admin_change_user || route->run == admin_set_group) &&
+    bool removes = route->handle == admin_remove_access;
+    bool sets_subjects = (route->handle == admin_change_user || route->handle == admin_set_group) &&
                          (admin_query_text(&query, "subjects").bytes > 0 ||
                           admin_query_text(&query, "identities").bytes > 0 ||
                           admin_query_text(&query, "admit").bytes > 0);

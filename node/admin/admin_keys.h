@@ -12,6 +12,3 @@ enum err admin_keys_of(struct io *io, struct meta_client *meta, struct slice use
                        json_t **out_keys);
 
 admin_route_fn admin_list_keys;
-/* admin_make_key for a caller whose credentials can be delegated (admin_access.c). */
-void admin_make_key_as(struct io *io, const struct admin *admin, struct exchange *exchange,
-                       const struct admin_caller *caller);

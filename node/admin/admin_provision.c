@@ -18,8 +18,8 @@ static void apply(struct io *io, const struct admin *admin, struct exchange *exc
                   const struct provision_plan *plan, bool dry_run)
 {
     AUTO_VALUE(provision_report) report = {0};
-    enum err err =
-        provision_apply(io, admin, plan, dry_run ? PROVISION_PREVIEW : PROVISION_ALL, &report);
+    enum err err = provision_apply(io, admin->node, plan,
+                                   dry_run ? PROVISION_PREVIEW : PROVISION_ALL, &report);
     if (err != OK) {
         AUTO_STRING cause =
             mem_format("%s%s", report.error,

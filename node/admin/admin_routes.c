@@ -313,7 +313,6 @@ const struct admin_route ADMIN_ROUTES[] = {
      TAKES({WORD("dialect", "aws", "minio"), REQUIRED})},
     /* These are for the keys of other users; admin_rights.c decides about the caller's own. */
     {PRIMARY_POST("/access/key", admin_make_key), .needs = NEEDS(CREATE_KEY) | NEEDS(CREATE_USER),
-     .run_as = admin_make_key_as,
      TAKES({TEXT("user"), REQUIRED}, {SWITCH("existing")}, {TEXT("ldap-username")}),
      FIELDS("access_key", "secret_key", "user", "policy", "expires", "disabled", "name",
             "description", "service_account", "maker", "public_key")},

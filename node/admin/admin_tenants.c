@@ -79,7 +79,8 @@ static void serve(struct io *io, const struct admin *admin, struct exchange *exc
         .access = json_string_value(json_object_get(texts, "access")),
         .prefix = json_string_value(json_object_get(texts, "prefix")),
     };
-    AUTO_VALUE(tenancy) tenancy = {.io = io, .admin = admin, .meta = node_meta_client(admin->node)};
+    AUTO_VALUE(tenancy)
+    tenancy = {.io = io, .node = admin->node, .meta = node_meta_client(admin->node)};
     json_t *result = NULL;
     enum err err = run(&tenancy, operation, &request, &result);
     if (err == OK) {
@@ -99,7 +100,7 @@ static enum err list(struct tenancy *tenancy, const struct tenancy_request *requ
 {
     (void)request;
     json_auto_t *result =
-        json_pack("{s:s, s:[], s:[]}", "region", gateway_region(node_gateway(tenancy->admin->node)),
+        json_pack("{s:s, s:[], s:[]}", "region", gateway_region(node_gateway(tenancy->node)),
                   "buckets", "grants");
     /* The grants come first, so that the bucket of each is listed as it was then or later. */
     TRY(tenancy_list_grants(tenancy, json_object_get(result, "grants")));

@@ -1,12 +1,12 @@
 /* See provision_apply.h. */
 #include "provision_apply.h"
 
-#include "admin_json.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "gateway/bucket.h"
+#include "meta/bucket_lookup.h"
 #include "meta/features.h"
 #include "provision_step.h"
-#include "tenancy.h"
 
 #define STEP_TIMEOUT_NS (10 * IO_NS_PER_S)
 
@@ -18,11 +18,12 @@ enum pass { PASS_CHECK, PASS_PREVIEW, PASS_APPLY };
 
 /* Consecutive steps of a plan. */
 struct job {
-    const struct admin *admin;
+    struct node *node;
     const struct provision_step *steps;
     uint32_t step_count;
     struct provision_report *report;
-    bool differs; /* a step was found not to be current */
+    bool differs;           /* a step was found not to be current */
+    uint32_t initial_kinds; /* of the latest STEP_BUCKET */
 };
 
 void provision_report_deinit(struct provision_report *report)
@@ -33,12 +34,17 @@ void provision_report_deinit(struct provision_report *report)
     provision_history_deinit(&report->history);
 }
 
-static void add_change(struct provision_report *report, const char *change)
+static void add_change(struct provision_report *report, const struct provision_step *step,
+                       enum step_state state, enum pass pass)
 {
+    AUTO_STRING change =
+        mem_format("%s %s", state == STEP_MISSING ? "add" : "change", step->subject);
+    if (pass == PASS_APPLY)
+        log_info("provision: %s", change);
     if (report->changes == NULL)
         report->changes = json_array();
     if (report->change_count++ < PROVISION_CHANGES_LISTED_MAX)
-        (void)json_array_append_new(report->changes, admin_json_text(change)); /* only memory */
+        (void)json_array_append_new(report->changes, json_string(change)); /* only memory */
 }
 
 static enum err apply_step(struct step_run *run, struct provision_history *history)
@@ -50,9 +56,11 @@ static enum err apply_step(struct step_run *run, struct provision_history *histo
 /* The file's applications must not store their data in a bucket that a tenant has taken first. */
 static enum err check_unclaimed(struct step_run *run)
 {
-    AUTO_VALUE(tenancy) tenancy = {.io = run->io, .admin = run->admin, .meta = run->meta};
+    struct bucket bucket;
     bool is_claimed = false;
-    TRY(tenancy_is_claimed(&tenancy, run->step->name, &is_claimed));
+    TRY(meta_bucket_find(run->io, run->meta, slice_of_text(run->step->name), &bucket));
+    if (slice_starts_with(slice_of_text(bucket.owner), SLICE_LITERAL(TENANT_OWNER_PREFIX)))
+        TRY(bucket_has_tenant(run->io, run->meta, &bucket, &is_claimed));
     if (!is_claimed)
         return OK;
     run->cause = mem_format("a Kubernetes namespace has created this bucket; choose another name, "
@@ -68,6 +76,9 @@ static enum err run_step(struct step_run *run, enum pass pass, struct job *job)
     TRY(provision_step_examine(run, &state));
     if (state == STEP_CURRENT && run->step->kind == STEP_BUCKET)
         TRY(check_unclaimed(run));
+    if (state == STEP_CURRENT && pass == PASS_APPLY && run->step->kind == STEP_BUCKET_CONFIG &&
+        (job->initial_kinds & BUCKET_CONFIG_BIT(run->step->config)) != 0)
+        add_change(job->report, run->step, STEP_MISSING, pass);
     if (state == STEP_CURRENT)
         return pass == PASS_APPLY ? provision_history_record(run, history) : OK;
     job->differs = true;
@@ -79,15 +90,12 @@ static enum err run_step(struct step_run *run, enum pass pass, struct job *job)
         return OK;
     }
     enum err err = pass == PASS_APPLY ? apply_step(run, history) : OK;
+    if (err == ERR_EXISTS && run->step->kind == STEP_BUCKET)
+        return check_unclaimed(run);
     if (err != OK)
         return err == ERR_EXISTS ? OK : err;
-    AUTO_STRING change =
-        mem_format("%s %s", state == STEP_MISSING ? "add" : "change", run->step->subject);
-    add_change(job->report, change);
-    if (pass != PASS_APPLY)
-        return OK;
-    log_info("provision: %s", change);
-    return provision_history_record(run, history);
+    add_change(job->report, run->step, state, pass);
+    return pass == PASS_APPLY ? provision_history_record(run, history) : OK;
 }
 
 /* ERR_BUSY: the metadata is unavailable. ERR_PRECONDITION: probably a concurrent change, which need
@@ -108,8 +116,8 @@ static enum err run_pass(struct io *io, struct job *job, enum pass pass)
     for (uint32_t i = 0; i < job->step_count; i++) {
         const struct provision_step *step = &job->steps[i];
         struct step_run run = {.io = io,
-                               .admin = job->admin,
-                               .meta = node_meta_client(job->admin->node),
+                               .node = job->node,
+                               .meta = node_meta_client(job->node),
                                .step = step,
                                .avoids_contact =
                                    pass == PASS_APPLY || job->report->postponed != NULL};
@@ -117,6 +125,8 @@ static enum err run_pass(struct io *io, struct job *job, enum pass pass)
         enum err err = run_step(&run, pass, job);
         (void)io_set_deadline(io, former_ns); /* a value, not a result */
         AUTO_STRING cause = run.cause;
+        if (step->kind == STEP_BUCKET)
+            job->initial_kinds = run.initial_kinds;
         if (err == OK)
             continue;
         if (cause == NULL)
@@ -169,14 +179,14 @@ static enum err apply_or_skip(struct io *io, struct job *job, json_t *uses)
     return OK;
 }
 
-static enum err apply_each(struct io *io, const struct admin *admin,
-                           const struct provision_plan *plan, struct provision_report *report)
+static enum err apply_each(struct io *io, struct node *node, const struct provision_plan *plan,
+                           struct provision_report *report)
 {
     for (uint32_t first = 0, end = 0; first < plan->step_count; first = end) {
         const char *item = plan->steps[first].item;
         while (end < plan->step_count && strcmp(plan->steps[end].item, item) == 0)
             end++;
-        struct job job = {.admin = admin,
+        struct job job = {.node = node,
                           .steps = &plan->steps[first],
                           .step_count = end - first,
                           .report = report};
@@ -189,8 +199,8 @@ static enum err apply_each(struct io *io, const struct admin *admin,
 /* --- the plan --- */
 
 /* The plan's values are validated and encoded for the current format only. */
-static enum err check_level(struct io *io, const struct admin *admin,
-                            const struct provision_plan *plan, struct provision_report *report)
+static enum err check_level(struct io *io, struct node *node, const struct provision_plan *plan,
+                            struct provision_report *report)
 {
     uint32_t i = 0;
     while (i < plan->step_count && plan->steps[i].kind == STEP_BUCKET)
@@ -199,7 +209,7 @@ static enum err check_level(struct io *io, const struct admin *admin,
         return OK;
     uint32_t level = 0;
     uint64_t former_ns = io_set_deadline(io, io_now_ns(io) + STEP_TIMEOUT_NS);
-    enum err err = meta_feature_level(io, node_meta_client(admin->node), &level);
+    enum err err = meta_feature_level(io, node_meta_client(node), &level);
     (void)io_set_deadline(io, former_ns); /* a value, not a result */
     if (err == OK && level_has(level, FEATURE_PROVISIONING))
         return OK;
@@ -209,16 +219,15 @@ static enum err check_level(struct io *io, const struct admin *admin,
     return err != OK ? ERR_BUSY : ERR_UNSUPPORTED;
 }
 
-enum err provision_apply(struct io *io, const struct admin *admin,
-                         const struct provision_plan *plan, enum provision_mode mode,
-                         struct provision_report *report)
+enum err provision_apply(struct io *io, struct node *node, const struct provision_plan *plan,
+                         enum provision_mode mode, struct provision_report *report)
 {
     assert(report->error == NULL);
-    TRY(check_level(io, admin, plan, report));
+    TRY(check_level(io, node, plan, report));
     if (mode == PROVISION_EACH)
-        return apply_each(io, admin, plan, report);
+        return apply_each(io, node, plan, report);
     struct job job = {
-        .admin = admin, .steps = plan->steps, .step_count = plan->step_count, .report = report};
+        .node = node, .steps = plan->steps, .step_count = plan->step_count, .report = report};
     enum err err = run_pass(io, &job, mode == PROVISION_PREVIEW ? PASS_PREVIEW : PASS_CHECK);
     if (err == OK && mode == PROVISION_ALL)
         err = run_pass(io, &job, PASS_APPLY);

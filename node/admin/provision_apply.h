@@ -5,7 +5,7 @@
  * bucket, object, user or key. Applying a plan again, or on several hosts at once, is therefore
  * safe, and completes an attempt that was interrupted. */
 #pragma once
-#include "admin.h"
+#include "node/node.h"
 #include "plan.h"
 #include "provision_history.h"
 #include "provision_postponed.h"
@@ -38,6 +38,5 @@ enum provision_mode {
  * ERR_INVALID      the plan conflicts with the state, or a change was refused.
  * ERR_UNSUPPORTED  it has more than bucket names, and the cluster is below FEATURE_LEVEL_8.
  * ERR_BUSY         the metadata is unavailable or was changed concurrently; try again. */
-enum err provision_apply(struct io *io, const struct admin *admin,
-                         const struct provision_plan *plan, enum provision_mode mode,
-                         struct provision_report *report);
+enum err provision_apply(struct io *io, struct node *node, const struct provision_plan *plan,
+                         enum provision_mode mode, struct provision_report *report);

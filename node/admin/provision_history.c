@@ -30,7 +30,7 @@ static uint64_t fingerprint(const struct step_run *run, const char *owner, struc
     char *purpose =
         mem_format("provisioned %s %s %s %.*s", run->step->kind == STEP_KEY ? "key" : "target",
                    run->step->name, owner, SLICE_PRINT(secret));
-    node_derive_key(run->admin->node, purpose, digest);
+    node_derive_key(run->node, purpose, digest);
     secret_free(purpose);
     return load_u64(digest) | 1;
 }

@@ -38,7 +38,7 @@ static enum err apply_one(struct io *io, struct postponed_steps *steps, struct p
         return OK;
     AUTO_VALUE(provision_report) report = {0};
     struct provision_plan single = {.steps = step, .step_count = 1};
-    enum err err = provision_apply(io, steps->admin, &single, PROVISION_ALL, &report);
+    enum err err = provision_apply(io, steps->node, &single, PROVISION_ALL, &report);
     if (err != OK && !slice_equal_text(slice_of_text(json_string_value(last)), report.error))
         log_warn("provision: not applied yet, will try again: %s", report.error);
     (void)json_object_set_new_nocheck(steps->errors, step->subject, /* only memory can fail */
@@ -64,9 +64,8 @@ static enum err apply_all(struct io *io, struct task *task)
 static const struct task_type APPLY_TASK = TASK("provision-replication", apply_all, RETRY_MS,
                                                 .retry_ms = RETRY_MS, .retry_ms_max = RETRY_MS_MAX);
 
-enum err postponed_steps_start(struct io *io, struct postponed_steps *steps,
-                               const struct admin *admin)
+enum err postponed_steps_start(struct io *io, struct postponed_steps *steps, struct node *node)
 {
-    steps->admin = admin;
+    steps->node = node;
     return steps->plan != NULL ? task_start(io, &APPLY_TASK, steps, NULL) : OK;
 }

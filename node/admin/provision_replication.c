@@ -185,8 +185,7 @@ static enum err define_target(struct step_run *run, const struct declaration *de
                                    .has_no_rule = true,
                                    .is_dry_run = is_dry_run};
     uint64_t former_ns = io_set_deadline(run->io, io_now_ns(run->io) + CONTACT_TIMEOUT_NS);
-    enum err err =
-        replication_add(run->io, node_gateway(run->admin->node), &request, &outcome, &cause);
+    enum err err = replication_add(run->io, node_gateway(run->node), &request, &outcome, &cause);
     (void)io_set_deadline(run->io, former_ns); /* a value, not a result */
     if (err != OK)
         run->cause = slice_to_text(bytes_slice(&cause));
@@ -234,8 +233,8 @@ enum err provision_replication_apply(struct step_run *run, const struct bucket *
     TRY(compare(run, bucket, &declaration, &comparison));
     if (comparison.needs_contact)
         TRY(define_target(run, &declaration, false));
-    enum err err = replication_change(run->io, node_gateway(run->admin->node), bucket->id, edit,
-                                      &declaration, NULL);
+    enum err err =
+        replication_change(run->io, node_gateway(run->node), bucket->id, edit, &declaration, NULL);
     if (err != OK) {
         AUTO_VALUE(bytes) cause = {.max = REPLICATION_ERROR_BYTES_MAX};
         replication_append_cause(&cause, err);

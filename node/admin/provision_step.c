@@ -1,32 +1,23 @@
 /* See provision_step.h.
  *
- * Buckets and access records are created by in-process S3 and admin requests. Bucket settings are
- * written to the metadata in the form that the plan has validated: a bucket policy can deny root
- * the S3 operations, and must not keep a server from starting. */
+ * No step is subject to policies: one that denies root the S3 operations on a bucket must not keep
+ * a server from starting. */
 #include "provision_step.h"
 
-#include "admin_audit.h"
-#include "admin_json.h"
 #include "base/mem.h"
-#include "base/secret_file.h"
-#include "gateway/bucket_setting.h"
-#include "gateway/exchange_memory.h"
-#include "gateway/permissions.h"
+#include "gateway/access_edit.h"
+#include "gateway/bucket.h"
 #include "gateway/policy_submit.h"
-#include "gateway/replication_store.h"
 #include "gateway/target_definition.h"
 #include "kms/kms.h"
+#include "meta/bucket_lookup.h"
 #include "meta/class_names.h"
 #include "meta/features.h"
 #include "meta/install.h"
 #include "meta/quota.h"
+#include "node/audit.h"
 #include "provision_replication.h"
-#include "s3/date.h"
 #include "s3/uri.h"
-
-#include <openssl/crypto.h>
-
-enum { RESPONSE_BYTES_MAX = 16 << 10 };
 
 /* Takes `cause`. */
 static enum err conflict(struct step_run *run, char *cause)
@@ -85,7 +76,7 @@ static enum err require_class(struct step_run *run, bool is_custom)
 static enum err examine_kms_key(struct step_run *run, enum step_state *out_state)
 {
     struct kms_failure failure = {0};
-    enum err err = kms_key_check(run->io, node_kms(run->admin->node), name_of(run), &failure);
+    enum err err = kms_key_check(run->io, node_kms(run->node), name_of(run), &failure);
     if (err == ERR_NOT_FOUND && run->step->kind == STEP_NEEDS_KMS_KEY)
         return conflict(run, mem_format("the KMS key %s does not exist; declare it in kms_keys",
                                         run->step->name));
@@ -96,7 +87,7 @@ static enum err examine_kms_key(struct step_run *run, enum step_state *out_state
 static enum err create_kms_key(struct step_run *run)
 {
     struct kms_failure failure = {0};
-    enum err err = kms_key_create(run->io, node_kms(run->admin->node), name_of(run), &failure);
+    enum err err = kms_key_create(run->io, node_kms(run->node), name_of(run), &failure);
     if (err != OK && failure.message[0] != '\0')
         run->cause = mem_format("%s", failure.message);
     /* A Vault that is down must delay a start no longer than a conflict does. */
@@ -152,6 +143,9 @@ static enum err prepare_policy(struct step_run *run, struct slice bucket,
     if (s3_policy_needs_claims(policy) && !level_has(rules.level, FEATURE_IDENTITY_CLAIMS))
         return conflict(run,
                         mem_format("its keys need format version 12; finish the upgrade first"));
+    if (s3_policy_needs_snapshots(policy) && !level_has(rules.level, FEATURE_SNAPSHOTS))
+        return conflict(run,
+                        mem_format("snapshots need format version 11; finish the upgrade first"));
     *out_policy = TAKE(policy);
     return OK;
 }
@@ -184,27 +178,17 @@ static enum err examine_policy(struct step_run *run, enum step_state *out_state)
     return OK;
 }
 
-/* *out_record is NULL if there is none, or if its removal has begun. */
-static enum err find_record(struct step_run *run, enum access_kind kind, struct slice name,
-                            json_t **out_record)
-{
-    AUTO_VALUE(bytes) stored = {.max = META_ACCESS_VALUE_BYTES_MAX};
-    TRY(unless_not_found(meta_access_find(run->io, run->meta, kind, name, &stored)));
-    *out_record =
-        stored.bytes > 0 ? json_loadb((const char *)stored.data, stored.bytes, 0, NULL) : NULL;
-    if (json_is_true(json_object_get(*out_record, "removed")))
-        json_decref(TAKE(*out_record));
-    return OK;
-}
-
 /* Lists are sets, and an absent field is empty or false. */
 static bool field_equals(const json_t *declared, const json_t *stored)
 {
     if (json_is_boolean(declared))
         return json_is_true(declared) == json_is_true(stored);
     for (size_t i = 0; i < json_array_size(declared); i++) {
-        struct slice name = slice_of_text(json_string_value(json_array_get(declared, i)));
-        if (admin_json_index(stored, name) == json_array_size(stored))
+        size_t at = 0;
+        while (at < json_array_size(stored) &&
+               !json_equal(json_array_get(stored, at), json_array_get(declared, i)))
+            at++;
+        if (at == json_array_size(stored))
             return false;
     }
     return json_array_size(declared) == json_array_size(stored);
@@ -214,7 +198,8 @@ static enum err examine_record(struct step_run *run, enum access_kind kind,
                                enum step_state *out_state)
 {
     json_t *record = NULL;
-    TRY(find_record(run, kind, name_of(run), &record));
+    struct access_editor editor = access_editor_of(run->io, node_gateway(run->node));
+    TRY(access_record_find(&editor, kind, name_of(run), &record));
     bool equal = record != NULL;
     const char *field;
     json_t *declared;
@@ -227,75 +212,43 @@ static enum err examine_record(struct step_run *run, enum access_kind kind,
     return OK;
 }
 
-static const char *user_of_key(const struct step_run *run)
+/* The step was checked, so a missing or conflicting record usually follows from a concurrent change. */
+static enum err result_of_edit(struct step_run *run, const struct access_editor *editor,
+                               enum err err)
 {
-    return json_string_value(json_object_get(run->step->fields, "user"));
+    if (editor->cause[0] != '\0')
+        (void)conflict(run, mem_format("%s", editor->cause)); /* `err` is more specific */
+    return err == ERR_NOT_FOUND ? ERR_PRECONDITION : err;
 }
 
-static enum err compare_key(struct step_run *run, struct identity *key, enum step_state *out_state)
+static struct user_key key_of(const struct provision_step *step)
 {
-    json_t *user = NULL;
-    enum err err = meta_identity_find(run->io, run->meta, name_of(run), key);
-    if (err == ERR_MISMATCH)
-        return conflict(run, mem_format("the stored key cannot be decrypted; remove it"));
-    TRY(unless_not_found(err));
-    if (err == OK && key->user[0] == '\0')
-        return conflict(run, mem_format("this is the root access key; choose another"));
-    if (err == OK && strcmp(key->user, user_of_key(run)) != 0)
-        return conflict(run, mem_format("the access key belongs to the user %s; remove it there, "
-                                        "or choose another",
-                                        key->user));
-    TRY(find_record(run, ACCESS_USER, slice_of_text(user_of_key(run)), &user));
-    /* A key with another user id is left over from an earlier user of that name. */
-    bool is_valid = err == OK && user != NULL &&
-                    key->user_id == (uint64_t)json_integer_value(json_object_get(user, "id"));
-    json_decref(user);
-    *out_state = state_of(
-        is_valid, is_valid && slice_equal_text(bytes_slice(&run->step->value), key->secret_key));
-    return OK;
+    return (struct user_key){.user = json_string_value(json_object_get(step->fields, "user")),
+                             .access_key = step->name,
+                             .secret = bytes_slice(&step->value)};
 }
 
 static enum err examine_key(struct step_run *run, enum step_state *out_state)
 {
-    struct identity *key = OPENSSL_secure_zalloc(sizeof *key);
-    assert(key != NULL); /* the secure heap is sized for it */
-    enum err err = compare_key(run, key, out_state);
-    OPENSSL_secure_clear_free(key, sizeof *key);
-    return err;
+    struct access_editor editor = access_editor_of(run->io, node_gateway(run->node));
+    struct user_key key = key_of(run->step);
+    enum key_match match = KEY_MISSING;
+    TRY(result_of_edit(run, &editor, access_key_compare(&editor, &key, &match)));
+    *out_state = state_of(match != KEY_MISSING, match == KEY_EQUAL);
+    return OK;
 }
 
-static enum err post(struct step_run *run, admin_route_fn *route, const char *target,
-                     struct slice body)
-{
-    static const struct admin_caller caller = {.name = "provision", .source = "-"};
-    AUTO_VALUE(memory_exchange) memory;
-    memory_exchange_init(&memory, "POST", slice_of_text(target), body, RESPONSE_BYTES_MAX);
-    route(run->io, run->admin, &memory.exchange);
-    admin_audit(&caller, &memory.exchange);
-    unsigned status = memory.exchange.status;
-    if (status == 200) {
-        explicit_bzero(memory.answer.data, memory.answer.bytes); /* it can repeat a secret key */
-        return OK;
-    }
-    json_t *response = json_loadb((const char *)memory.answer.data, memory.answer.bytes, 0, NULL);
-    char *cause =
-        slice_to_text(slice_of_text(json_string_value(json_object_get(response, "error"))));
-    json_decref(response);
-    enum err err = conflict(run, cause);
-    /* The step was checked, so a 404 or 409 usually follows from a concurrent change. */
-    if (status == 404 || status == 409)
-        return ERR_PRECONDITION;
-    return status >= 500 ? ERR_BUSY : err;
-}
-
-static enum err post_named(struct step_run *run, admin_route_fn *route, const char *path)
+/* Audit a step with its fields, none of which is secret, and pass on its result. */
+static enum err finish_edit(struct step_run *run, const struct access_editor *editor,
+                            const char *route, const char *name, enum err err)
 {
     AUTO_VALUE(bytes) target = {.max = PROVISION_FILE_BYTES_MAX};
-    bytes_append_format(&target, "%s?name=", path);
-    s3_uri_encode(&target, name_of(run), false);
+    bytes_append_text(&target, route);
+    s3_uri_encode(&target, slice_of_text(name), false);
+    json_t *fields = run->step->kind != STEP_KEY ? run->step->fields : NULL;
     const char *field;
     json_t *value;
-    json_object_foreach(run->step->fields, field, value)
+    json_object_foreach(fields, field, value)
     {
         bytes_append_format(&target, "&%s=", field);
         if (json_is_boolean(value))
@@ -308,65 +261,84 @@ static enum err post_named(struct step_run *run, admin_route_fn *route, const ch
         }
     }
     AUTO_STRING text = slice_to_text(bytes_slice(&target));
-    return post(run, route, text, bytes_slice(&run->step->value));
+    audit_own_change("provision", text, access_status(editor, err));
+    return result_of_edit(run, editor, err);
+}
+
+static enum err apply_policy(struct step_run *run)
+{
+    struct access_editor editor = access_editor_of(run->io, node_gateway(run->node));
+    enum err err = access_policy_put(&editor, name_of(run), bytes_slice(&run->step->value));
+    return finish_edit(run, &editor, "/access/policy?name=", run->step->name, err);
+}
+
+static enum err apply_record(struct step_run *run, enum access_kind kind)
+{
+    struct access_editor editor = access_editor_of(run->io, node_gateway(run->node));
+    const json_t *fields = run->step->fields;
+    struct record_change change = {
+        .name = name_of(run),
+        .sets_disabled = json_object_get(fields, "disabled") != NULL,
+        .is_disabled = json_is_true(json_object_get(fields, "disabled")),
+        .policies.replacement = json_object_get(fields, "policies"),
+        .groups.replacement = json_object_get(fields, "groups"),
+        .subjects = json_object_get(fields, "subjects"),
+        .identities.replacement = json_object_get(fields, "identities"),
+    };
+    enum err err = access_record_change(&editor, kind, &change);
+    return finish_edit(
+        run, &editor,
+        kind == ACCESS_USER ? "/access/user?name=" : "/access/group?name=", run->step->name, err);
 }
 
 static enum err apply_key(struct step_run *run)
 {
-    AUTO_VALUE(bytes) query = {.max = S3_TARGET_BYTES_MAX};
-    s3_uri_encode(&query, slice_of_text(user_of_key(run)), false);
-    AUTO_STRING target = mem_format("/access/key?user=%.*s", SLICE_PRINT(bytes_slice(&query)));
-    json_t *pair = json_pack("{s:s, s:s%}", "access_key", run->step->name, "secret_key",
-                             (const char *)run->step->value.data, run->step->value.bytes);
-    char *body = json_dumps(pair, JSON_COMPACT);
-    json_decref(pair);
-    enum err err = post(run, admin_make_key, target, slice_of_text(body));
-    secret_free(body);
-    return err;
+    struct access_editor editor = access_editor_of(run->io, node_gateway(run->node));
+    struct user_key key = key_of(run->step);
+    enum err err = access_key_put(&editor, &key);
+    if (err == OK)
+        audit_key(key.user, key.access_key, 0);
+    return finish_edit(run, &editor, "/access/key?user=", key.user, err);
 }
 
 /* --- buckets --- */
 
+/* What protects the first object. A policy admits clients, so it waits for the other settings. */
+static bool is_initial(const struct provision_step *step)
+{
+    const uint32_t kinds =
+        BUCKET_CONFIG_BIT(BUCKET_CONFIG_ENCRYPTION) | BUCKET_CONFIG_BIT(BUCKET_CONFIG_VERSIONING) |
+        BUCKET_CONFIG_BIT(BUCKET_CONFIG_OBJECT_LOCK) | BUCKET_CONFIG_BIT(BUCKET_CONFIG_TAGS) |
+        BUCKET_CONFIG_BIT(BUCKET_CONFIG_PUBLIC_ACCESS) | BUCKET_CONFIG_BIT(BUCKET_CONFIG_OWNERSHIP);
+    return step->kind == STEP_BUCKET_CONFIG && !step->only_if_set &&
+           (kinds & BUCKET_CONFIG_BIT(step->config)) != 0;
+}
+
+uint32_t provision_initial_settings(const struct provision_step *step, struct new_bucket *bucket)
+{
+    uint32_t kinds = 0;
+    assert(step->kind == STEP_BUCKET);
+    for (uint32_t i = 1; i <= step->setting_count; i++) {
+        if (!is_initial(&step[i]))
+            continue;
+        bucket->configs[step[i].config] = bytes_slice(&step[i].value);
+        kinds |= step[i].value.bytes > 0 ? BUCKET_CONFIG_BIT(step[i].config) : 0;
+    }
+    return kinds;
+}
+
 static enum err create_bucket(struct step_run *run)
 {
-    struct node *node = run->admin->node;
-    struct credentials root = {.access_key = slice_of_text(node_root_user(node)),
-                               .secret_key = slice_of_text(node_root_password(node))};
-    struct s3_signer signer = principal_signer(run->io, node_gateway(node), &root);
-    AUTO_VALUE(bytes) authorization = {.max = S3_HEAD_BYTES_MAX};
-    AUTO_STRING target = mem_format("/%s", run->step->name);
-    AUTO_VALUE(memory_exchange) memory;
-    char date[S3_DATE_BASIC_CHARS + 1];
-    s3_date_format_basic(signer.now_ms, date);
-    memory_exchange_init(&memory, "PUT", slice_of_text(target), slice_of(NULL, 0),
-                         RESPONSE_BYTES_MAX);
-    memory.exchange.peer = SLICE_LITERAL("provision");
-    memory.exchange.head.tls = true; /* for --refuse-unsigned-payload: it crosses no network */
-    memory.exchange.started_ns = io_now_ns(run->io);
-    memory_exchange_header(&memory, "content-length", SLICE_LITERAL("0"));
-    memory_exchange_header(&memory, "host", SLICE_LITERAL(PRINCIPAL_HOST));
-    memory_exchange_header(&memory, "x-amz-content-sha256", SLICE_LITERAL("UNSIGNED-PAYLOAD"));
-    memory_exchange_header(&memory, "x-amz-date", slice_of_text(date));
-    s3_signer_authorize(&signer, &memory.exchange.head, &authorization, NULL);
-    memory_exchange_header(&memory, "authorization", bytes_slice(&authorization));
-    enum s3_error error = memory_exchange_ready(&memory, NULL);
-    assert(error == S3_OK);
-    gateway_serve(run->io, node_gateway(node), &memory.exchange);
-    unsigned status = memory.exchange.status;
-    if (status == 200)
-        return OK;
+    struct bucket_draft draft;
     struct bucket bucket;
-    if (status == 409 && meta_bucket_find(run->io, run->meta, name_of(run), &bucket) == OK)
-        return ERR_EXISTS;
-    /* 403: another host has just replaced the root credentials. */
-    if (status == 403 || status == 500 || status == 503)
-        return ERR_BUSY;
-    AUTO_STRING response = slice_to_text(bytes_slice(&memory.answer));
-    const char *message = strstr(response, "<Message>");
-    message = message != NULL ? message + strlen("<Message>") : "";
-    enum err err =
-        conflict(run, mem_format("%.*s (status %u)", (int)strcspn(message, "<"), message, status));
-    return status == 409 ? ERR_PRECONDITION : err;
+    bucket_draft_init(&draft, node_gateway(run->node), name_of(run),
+                      slice_of_text(node_root_user(run->node)));
+    uint32_t kinds = provision_initial_settings(run->step, &draft.bucket);
+    TRY(bucket_create(run->io, run->meta, &draft.bucket, &bucket));
+    run->initial_kinds = kinds;
+    AUTO_STRING target = mem_format("/provision?bucket=%s", bucket.name);
+    audit_own_change("provision", target, 200);
+    return OK;
 }
 
 /* Leaves `out` empty if the config is not set. `bucket` NULL: it does not exist yet. */
@@ -379,47 +351,15 @@ static enum err find_config(struct step_run *run, const struct bucket *bucket,
     return meta_install_bucket(run->io, run->meta, bucket->id); /* an earlier run may have failed */
 }
 
-/* Why the versioning of the bucket cannot be suspended, or NULL. */
-static enum err find_need_of_versions(struct step_run *run, const struct bucket *bucket,
-                                      const char **out_cause)
-{
-    AUTO_VALUE(bytes) lock = {.max = META_BUCKET_CONFIG_BYTES_MAX};
-    AUTO(replication_draft) draft = NULL;
-    TRY(find_config(run, bucket, BUCKET_CONFIG_OBJECT_LOCK, &lock));
-    *out_cause = lock.bytes > 0 ? "the bucket has object lock, which requires versioning" : NULL;
-    if (bucket == NULL || *out_cause != NULL)
-        return OK;
-    TRY(replication_draft_load(run->io, run->meta, bucket->id, &draft));
-    if (replication_needs_versioning(&draft->config))
-        *out_cause = "the bucket is replicated, which requires versioning";
-    return OK;
-}
-
-/* The conditions under which the S3 operations refuse a valid document. */
 static enum err check_config(struct step_run *run, const struct bucket *bucket)
 {
-    const struct provision_step *step = run->step;
-    AUTO_VALUE(bytes) other = {.max = META_BUCKET_CONFIG_BYTES_MAX};
-    const char *cause = NULL;
-    uint32_t level = FEATURE_LEVEL_LATEST;
-    if (step->needs_snapshots)
-        TRY(meta_feature_level(run->io, run->meta, &level));
-    if (!level_has(level, FEATURE_SNAPSHOTS)) {
-        cause = "snapshots need format version 11; finish the upgrade first";
-    } else if (step->config == BUCKET_CONFIG_OBJECT_LOCK && step->value.bytes == 0) {
-        cause = "object lock cannot be turned off once it is enabled";
-    } else if (step->config == BUCKET_CONFIG_VERSIONING &&
-               step->value.data[0] != VERSIONING_ENABLED) {
-        TRY(find_need_of_versions(run, bucket, &cause));
-    } else if (step->config == BUCKET_CONFIG_OWNERSHIP && step->value.bytes == 0) {
-        TRY(find_config(run, bucket, BUCKET_CONFIG_ACL, &other));
-        cause = other.bytes > 0 ? "the bucket's ACL has grants; make it private first" : NULL;
-    } else if (step->is_public) {
-        TRY(find_config(run, bucket, BUCKET_CONFIG_PUBLIC_ACCESS, &other));
-        if (bucket_setting_blocks_public_policy(bytes_slice(&other)))
-            cause = "the bucket blocks public policies; add `public_access_block: false`";
-    }
-    return cause != NULL ? conflict(run, mem_format("%s", cause)) : OK;
+    const struct setting_conflict *found = NULL;
+    struct setting_change change = {.bucket = bucket != NULL ? bucket : &(struct bucket){0},
+                                    .kind = run->step->config,
+                                    .value = bytes_slice(&run->step->value),
+                                    .earlier_kinds = run->step->earlier_kinds};
+    TRY(bucket_setting_check(run->io, run->meta, &change, &found));
+    return found != NULL ? conflict(run, mem_format("%s", found->cause)) : OK;
 }
 
 static enum err examine_config(struct step_run *run, const struct bucket *bucket,
@@ -552,9 +492,11 @@ static enum err apply_setting(struct step_run *run)
         TRY(prepare_policy(run, name_of(run), &policy));
         policy_log_differences(policy, true, name_of(run));
     }
-    return meta_bucket_config_put(run->io, run->meta, bucket.id, step->config,
-                                  policy != NULL ? s3_policy_text(policy)
-                                                 : bytes_slice(&step->value));
+    const struct setting_conflict *found = NULL;
+    enum err err = bucket_configure(
+        run->io, run->meta, &bucket, step->config,
+        policy != NULL ? s3_policy_text(policy) : bytes_slice(&step->value), &found);
+    return found != NULL ? conflict(run, mem_format("%s", found->cause)) : err;
 }
 
 /* --- any step --- */
@@ -613,11 +555,11 @@ enum err provision_step_apply(struct step_run *run)
     case STEP_KMS_KEY:
         return create_kms_key(run);
     case STEP_POLICY:
-        return post_named(run, admin_set_policy, "/access/policy");
+        return apply_policy(run);
     case STEP_GROUP:
-        return post_named(run, admin_set_group, "/access/group");
+        return apply_record(run, ACCESS_GROUP);
     case STEP_USER:
-        return post_named(run, admin_set_user, "/access/user");
+        return apply_record(run, ACCESS_USER);
     case STEP_KEY:
         return apply_key(run);
     case STEP_BUCKET:

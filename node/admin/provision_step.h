@@ -1,16 +1,18 @@
 /* Comparing, checking and applying one step of a provisioning plan. Each function sets `cause` when
  * it fails with ERR_INVALID, and can fail as meta/client.h describes. */
 #pragma once
-#include "admin.h"
+#include "meta/bucket_create.h"
+#include "node/node.h"
 #include "plan.h"
 
 struct step_run {
     struct io *io;
-    const struct admin *admin;
+    struct node *node;
     struct meta_client *meta;
     const struct provision_step *step;
-    bool avoids_contact; /* examining must not wait for a replication target */
-    char *cause;         /* owned by the caller */
+    bool avoids_contact;    /* examining must not wait for a replication target */
+    char *cause;            /* owned by the caller */
+    uint32_t initial_kinds; /* set if it creates a bucket; see provision_initial_settings */
 };
 
 enum step_state {
@@ -23,3 +25,6 @@ enum step_state {
 enum err provision_step_examine(struct step_run *run, enum step_state *out_state);
 /* Store the step's value. ERR_EXISTS: another host has just created the item. */
 enum err provision_step_apply(struct step_run *run);
+/* Give `bucket` the settings with which a STEP_BUCKET creates it. Returns a bit for each kind of
+ * config that this sets. */
+uint32_t provision_initial_settings(const struct provision_step *step, struct new_bucket *bucket);

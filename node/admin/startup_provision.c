@@ -63,7 +63,7 @@ static enum err apply_once(struct io *io, const struct admin *admin,
         return OK;
     }
     if (err == OK)
-        return provision_apply(io, admin, plan, established ? PROVISION_EACH : PROVISION_ALL,
+        return provision_apply(io, admin->node, plan, established ? PROVISION_EACH : PROVISION_ALL,
                                report);
     report->error = mem_format("the metadata is unavailable");
     return ERR_BUSY;

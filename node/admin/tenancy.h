@@ -11,7 +11,7 @@
  * ERR_INVALID       it was refused; see `reason` and `cause`.
  * ERR_PRECONDITION  something was changed concurrently; repeat it. */
 #pragma once
-#include "admin.h"
+#include "node/node.h"
 
 #include <jansson.h>
 
@@ -25,7 +25,7 @@ enum {
 /* One operation. */
 struct tenancy {
     struct io *io;
-    const struct admin *admin;
+    struct node *node;
     struct meta_client *meta;
     const char *reason; /* of a refusal: one word for programs, such as "BucketTaken" */
     char *cause;        /* the same for people */
@@ -60,8 +60,6 @@ enum err tenancy_assign(struct tenancy *tenancy, const struct tenancy_request *r
                         json_t **out_result);
 /* Append all buckets to `list`, also those without a tenant. */
 enum err tenancy_list_buckets(struct tenancy *tenancy, json_t *list);
-/* Whether a tenant has chosen the name of this bucket, and a tenant still owns it. */
-enum err tenancy_is_claimed(struct tenancy *tenancy, const char *name, bool *out_claimed);
 /* Refuse unless the tenant of the grant may have its access to its bucket. */
 enum err tenancy_authorize(struct tenancy *tenancy, const json_t *grant);
 

@@ -2,11 +2,12 @@
 #include "tenancy_record.h"
 
 #include "base/mem.h"
+#include "gateway/bucket.h"
 #include "gateway/permissions.h"
 #include "meta/lost_found_bucket.h"
 #include "meta/quota.h"
+#include "provision_step.h"
 
-#define CREATOR_PREFIX "tenant/"
 #define ASSIGN_COMMAND "`shale admin tenants assign %s %s %s`"
 
 enum { BUCKET_PAGE_MAX = 1000 };
@@ -34,22 +35,7 @@ static enum err load_owner(struct tenancy *tenancy, const char *name, struct buc
  * the owner. No client can be this creator, because access keys contain no slash. */
 static char *creator_of(const struct tenancy_request *request)
 {
-    return mem_format(CREATOR_PREFIX "%s", request->tenant_id);
-}
-
-enum err tenancy_is_claimed(struct tenancy *tenancy, const char *name, bool *out_claimed)
-{
-    AUTO_VALUE(tenancy_record) owner = {0};
-    struct bucket bucket;
-    TRY(meta_bucket_find(tenancy->io, tenancy->meta, slice_of_text(name), &bucket));
-    *out_claimed = false;
-    if (strncmp(bucket.owner, CREATOR_PREFIX, strlen(CREATOR_PREFIX)) != 0)
-        return OK;
-    TRY(tenancy_record_load(tenancy, "bucket", name, &owner));
-    discard_if_stale(owner.value, &bucket);
-    *out_claimed =
-        json_object_size(owner.value) == 0 || json_object_get(owner.value, "tenant") != NULL;
-    return OK;
+    return mem_format(TENANT_OWNER_PREFIX "%s", request->tenant_id);
 }
 
 /* Whether the owner or share `holder` is for this id. A void share is for none. */
@@ -181,14 +167,18 @@ static enum err read_settings(struct tenancy *tenancy, const struct tenancy_requ
     return tenancy_plan_read(tenancy, file, plan);
 }
 
-static enum err create_bucket(struct tenancy *tenancy, const struct tenancy_request *request)
+static enum err create_bucket(struct tenancy *tenancy, const struct tenancy_request *request,
+                              const struct provision_plan *plan)
 {
     struct bucket bucket;
     AUTO_STRING creator = creator_of(request);
-    const char *region = gateway_region(node_gateway(tenancy->admin->node));
+    const char *region = gateway_region(node_gateway(tenancy->node));
     TRY(tenancy_sweep(tenancy, request->bucket)); /* keys of a deleted bucket of this name */
-    enum err err = meta_bucket_create(tenancy->io, tenancy->meta, slice_of_text(request->bucket),
-                                      slice_of_text(creator), slice_of_text(region), &bucket);
+    struct new_bucket wanted = {.name = slice_of_text(request->bucket),
+                                .owner = slice_of_text(creator),
+                                .region = slice_of_text(region)};
+    (void)provision_initial_settings(&plan->steps[0], &wanted); /* nothing reports them */
+    enum err err = bucket_create(tenancy->io, tenancy->meta, &wanted, &bucket);
     return err == ERR_EXISTS ? OK : err;
 }
 
@@ -219,7 +209,7 @@ enum err tenancy_declare(struct tenancy *tenancy, const struct tenancy_request *
     enum err err = load_owner(tenancy, request->bucket, &bucket, &owner);
     if (err == ERR_NOT_FOUND) {
         TRY(tenancy_plan_run(tenancy, plan, false));
-        TRY(create_bucket(tenancy, request));
+        TRY(create_bucket(tenancy, request, plan));
         err = load_owner(tenancy, request->bucket, &bucket, &owner);
     }
     TRY(err == ERR_NOT_FOUND ? ERR_PRECONDITION : err);

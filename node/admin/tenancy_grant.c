@@ -5,16 +5,15 @@
  * the secret is derived from that, so concurrent operations store the same credentials. */
 #include "tenancy_record.h"
 
-#include "admin_audit.h"
 #include "base/mem.h"
 #include "base/text.h"
-#include "gateway/exchange_memory.h"
+#include "gateway/access_edit.h"
+#include "node/audit.h"
 #include "node/credentials.h"
-#include "provision_step.h"
 
 #include <ctype.h>
 
-enum { SECRET_RANDOM_BYTES = 20, RESPONSE_BYTES_MAX = 4096, APPLY_ATTEMPTS_MAX = 8 };
+enum { SECRET_RANDOM_BYTES = 20, APPLY_ATTEMPTS_MAX = 8 };
 
 static bool has_state(const json_t *grant, const char *state)
 {
@@ -41,7 +40,7 @@ static json_t *secret_of(const struct tenancy *tenancy, const json_t *grant)
     uint8_t key[32];
     char text[2 * SECRET_RANDOM_BYTES + 1];
     AUTO_STRING purpose = mem_format("grant %s", tenancy_text(grant, "access_key"));
-    node_derive_key(tenancy->admin->node, purpose, key);
+    node_derive_key(tenancy->node, purpose, key);
     text_hex(slice_of(key, SECRET_RANDOM_BYTES), text);
     json_t *secret = json_string(text);
     explicit_bzero(key, sizeof key);
@@ -87,51 +86,76 @@ static char *policy_of(const json_t *grant)
     return json_dumps(policy, JSON_COMPACT | JSON_ENSURE_ASCII);
 }
 
-/* The key is the last step. */
-static enum err read_plan(struct tenancy *tenancy, const json_t *grant, struct provision_plan *plan)
+static struct access_editor editor_of(const struct tenancy *tenancy)
 {
-    AUTO_STRING user = user_of(grant);
-    AUTO_STRING policy = policy_of(grant);
-    json_auto_t *file =
-        json_pack("{s:{s:s}, s:{s:{s:[s], s:[{s:s, s:o}]}}}", "policies", user, policy, "users",
-                  user, "policies", user, "keys", "access_key", tenancy_text(grant, "access_key"),
-                  "secret_key", secret_of(tenancy, grant));
-    return tenancy_plan_read(tenancy, file, plan);
+    struct access_editor editor = access_editor_of(tenancy->io, node_gateway(tenancy->node));
+    editor.skips_unchanged = true;
+    return editor;
+}
+
+/* Audit the editor's last call unless it had nothing to do, and pass on its result. Takes `target`. */
+static enum err audited(struct access_editor *editor, enum err err, char *target)
+{
+    if (err != OK || editor->write_count > 0)
+        audit_own_change("tenancy", target, access_status(editor, err));
+    editor->write_count = 0;
+    mem_free(target);
+    return err;
 }
 
 /* Whether the key is stored with its secret. */
 static enum err examine_key(struct tenancy *tenancy, const json_t *grant, bool *out_intact)
 {
-    AUTO(provision_plan) plan = provision_plan_new();
-    TRY(read_plan(tenancy, grant, plan));
-    struct step_run run = {.io = tenancy->io,
-                           .admin = tenancy->admin,
-                           .meta = tenancy->meta,
-                           .step = &plan->steps[plan->step_count - 1]};
-    enum step_state state = STEP_MISSING;
-    enum err err = provision_step_examine(&run, &state);
-    mem_free(run.cause);
-    *out_intact = err == OK && state == STEP_CURRENT;
+    struct access_editor editor = editor_of(tenancy);
+    AUTO_STRING user = user_of(grant);
+    json_auto_t *secret = secret_of(tenancy, grant);
+    struct user_key key = {user, tenancy_text(grant, "access_key"),
+                           slice_of_text(json_string_value(secret))};
+    enum key_match match = KEY_MISSING;
+    enum err err = access_key_compare(&editor, &key, &match);
+    *out_intact = match == KEY_EQUAL;
     return err == ERR_INVALID ? OK : err;
+}
+
+/* The key comes last, so that it never works without its policy. */
+static enum err store_credentials(struct tenancy *tenancy, struct access_editor *editor,
+                                  const json_t *grant)
+{
+    AUTO_STRING user = user_of(grant);
+    AUTO_STRING policy = policy_of(grant);
+    json_auto_t *policies = json_pack("[s]", user);
+    json_auto_t *secret = secret_of(tenancy, grant);
+    struct record_change change = {.name = slice_of_text(user), .policies.replacement = policies};
+    struct user_key key = {user, tenancy_text(grant, "access_key"),
+                           slice_of_text(json_string_value(secret))};
+    enum key_match match = KEY_MISSING;
+    TRY(audited(editor, access_policy_put(editor, change.name, slice_of_text(policy)),
+                mem_format("/access/policy?name=%s", user)));
+    TRY(audited(editor, access_record_change(editor, ACCESS_USER, &change),
+                mem_format("/access/user?name=%s&policies=%s", user, user)));
+    TRY(access_key_compare(editor, &key, &match));
+    if (match == KEY_EQUAL)
+        return OK;
+    TRY(audited(editor, access_key_put(editor, &key), mem_format("/access/key?user=%s", user)));
+    audit_key(user, key.access_key, 0);
+    return OK;
+}
+
+static enum err remove_record(struct tenancy *tenancy, enum access_kind kind, const char *name)
+{
+    struct access_editor editor = editor_of(tenancy);
+    enum err err =
+        audited(&editor, access_remove(&editor, kind, slice_of_text(name)),
+                mem_format("/access/remove?%s=%s", kind == ACCESS_USER ? "user" : "policy", name));
+    /* It is gone already, or an administrator has attached the policy elsewhere. */
+    return err == ERR_NOT_FOUND || err == ERR_PRECONDITION ? OK : err;
 }
 
 static enum err remove_credentials(struct tenancy *tenancy, const json_t *grant)
 {
-    static const struct admin_caller caller = {.name = "tenancy", .source = "-"};
-    static const char *const kinds[] = {"user", "policy"};
     AUTO_STRING user = user_of(grant);
-    for (size_t i = 0; i < sizeof kinds / sizeof kinds[0]; i++) {
-        AUTO_STRING target = mem_format("/access/remove?%s=%s", kinds[i], user);
-        AUTO_VALUE(memory_exchange) memory;
-        memory_exchange_init(&memory, "POST", slice_of_text(target), slice_of(NULL, 0),
-                             RESPONSE_BYTES_MAX);
-        admin_remove_access(tenancy->io, tenancy->admin, &memory.exchange);
-        admin_audit(&caller, &memory.exchange);
-        /* 404: it is gone already. 409: an administrator has attached the policy elsewhere. */
-        if (memory.exchange.status >= 500)
-            return ERR_BUSY;
-    }
-    return OK;
+    TRY(remove_record(tenancy, ACCESS_USER, user));
+    return remove_record(tenancy, ACCESS_POLICY, user);
 }
 
 /* --- revoking --- */
@@ -205,12 +229,13 @@ static enum err apply(struct tenancy *tenancy, const char *id, struct tenancy_re
 {
     for (unsigned attempt = 0; attempt < APPLY_ATTEMPTS_MAX; attempt++) {
         json_auto_t *applied = json_incref(grant->value);
-        AUTO(provision_plan) plan = provision_plan_new();
-        TRY(read_plan(tenancy, applied, plan));
-        enum err err = tenancy_plan_run(tenancy, plan, true);
+        struct access_editor editor = editor_of(tenancy);
+        enum err err = store_credentials(tenancy, &editor, applied);
+        if (err == ERR_INVALID)
+            err = tenancy_refuse(tenancy, "InvalidSpec", "%s", editor.cause);
         TRY(tenancy_record_load(tenancy, "grant", id, grant));
         if (json_equal(applied, grant->value))
-            return err;
+            return err == ERR_NOT_FOUND ? ERR_PRECONDITION : err;
         if (has_state(grant->value, "revoked") ||
             strcmp(tenancy_text(applied, "access_key"), tenancy_text(grant->value, "access_key")) !=
                 0) {

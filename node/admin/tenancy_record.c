@@ -146,7 +146,7 @@ enum err tenancy_plan_run(struct tenancy *tenancy, const struct provision_plan *
         if (step->kind == STEP_BUCKET)
             continue;
         struct step_run run = {
-            .io = tenancy->io, .admin = tenancy->admin, .meta = tenancy->meta, .step = step};
+            .io = tenancy->io, .node = tenancy->node, .meta = tenancy->meta, .step = step};
         enum step_state state = STEP_CURRENT;
         enum err err = provision_step_examine(&run, &state);
         if (err == OK && applies && state != STEP_CURRENT)

@@ -49,10 +49,10 @@ struct provision_step {
     struct bytes value;
     json_t *fields;
     enum bucket_config_kind config;
-    bool only_if_set;     /* a bucket that does not have the config keeps it that way */
-    bool is_public;       /* a policy that the bucket's stored public access block could forbid */
-    bool needs_snapshots; /* a config that hosts below FEATURE_SNAPSHOTS cannot read */
-    bool has_secret_url;  /* a target whose URL comes from a file or a variable */
+    uint32_t earlier_kinds; /* a bit for each config that earlier steps of this bucket declare */
+    uint32_t setting_count; /* STEP_BUCKET: so many steps of this bucket follow */
+    bool only_if_set;       /* a bucket that does not have the config keeps it that way */
+    bool has_secret_url;    /* a target whose URL comes from a file or a variable */
 };
 
 /* The steps are in an order in which they can be applied. */

@@ -8,6 +8,7 @@
 #include "base/text.h"
 #include "gateway/bucket_setting.h"
 #include "kms/envelope.h"
+#include "meta/bucket_lookup.h"
 #include "meta/class_names.h"
 #include "meta/quota.h"
 #include "s3/lifecycle.h"
@@ -124,11 +125,7 @@ static enum err read_policy(struct bucket_reader *bucket, const struct tree_node
     TRY(reader_policy(reader, node, slice_of_text(reader->name), &policy));
     if (s3_policy_is_public(policy) && bucket->blocks_public_policy)
         return reader_fail(reader, node, "public_access_block forbids a public policy");
-    TRY(add_value(reader, node, BUCKET_CONFIG_POLICY, s3_policy_text(policy)));
-    last_step(reader)->needs_snapshots = s3_policy_needs_snapshots(policy);
-    last_step(reader)->is_public =
-        s3_policy_is_public(policy) && tree_get(bucket->settings, "public_access_block") == NULL;
-    return OK;
+    return add_value(reader, node, BUCKET_CONFIG_POLICY, s3_policy_text(policy));
 }
 
 /* The last three have the names that `mc anonymous set` uses. */
@@ -277,9 +274,7 @@ static enum err read_snapshots(struct bucket_reader *bucket, const struct tree_n
     for (uint32_t i = 0; i < node->count; i++)
         TRY(read_schedule(reader, &node->items[i], &schedules));
     snapshot_schedules_encode(&schedules, &value);
-    TRY(add_value(reader, node, BUCKET_CONFIG_SNAPSHOT_SCHEDULE, bytes_slice(&value)));
-    last_step(reader)->needs_snapshots = true;
-    return OK;
+    return add_value(reader, node, BUCKET_CONFIG_SNAPSHOT_SCHEDULE, bytes_slice(&value));
 }
 
 /* --- rules --- */
@@ -491,7 +486,7 @@ static enum err read_storage_class(struct bucket_reader *bucket, const struct tr
 }
 
 /* In the order of application: what protects objects comes before what admits or expires them. */
-static const struct bucket_setting {
+static const struct setting_reader {
     const char *key;
     enum err (*read)(struct bucket_reader *bucket, const struct tree_node *node);
 } SETTINGS[] = {
@@ -532,10 +527,18 @@ enum err plan_read_bucket(struct plan_reader *reader, const struct tree_node *ke
         return reader_fail(reader, key, BUCKET_NAME_RULE);
     TRY(check_keys(reader, value));
     TRY(reader_add_step(reader, STEP_BUCKET, key, &step));
+    uint32_t first = reader->plan->step_count;
     for (size_t i = 0; i < SETTING_COUNT; i++) {
         const struct tree_node *node = reader_setting(reader, value, SETTINGS[i].key);
         if (node != NULL)
             TRY(SETTINGS[i].read(&bucket, node));
+    }
+    struct provision_step *steps = reader->plan->steps;
+    uint32_t kinds = 0;
+    steps[first - 1].setting_count = reader->plan->step_count - first;
+    for (uint32_t i = first; i < reader->plan->step_count; i++) {
+        steps[i].earlier_kinds = kinds;
+        kinds |= steps[i].kind == STEP_BUCKET_CONFIG ? BUCKET_CONFIG_BIT(steps[i].config) : 0;
     }
     return OK;
 }

@@ -1,30 +1,9 @@
 /* See site_bucket_settings.h. */
 #include "site_bucket_settings.h"
 
+#include "gateway/bucket_setting.h"
 #include "meta/bucket_lookup.h"
 #include "meta/quota.h"
-
-/* In the order in which they are applied. A block of public access comes first or ends last. */
-static const struct kind {
-    const char *name;
-    enum bucket_config_kind kind;
-} KINDS[] = {
-    {"public_access", BUCKET_CONFIG_PUBLIC_ACCESS},
-    {"policy", BUCKET_CONFIG_POLICY},
-    {"ownership", BUCKET_CONFIG_OWNERSHIP},
-    {"acl", BUCKET_CONFIG_ACL},
-    {"versioning", BUCKET_CONFIG_VERSIONING},
-    {"object_lock", BUCKET_CONFIG_OBJECT_LOCK},
-    {"encryption", BUCKET_CONFIG_ENCRYPTION},
-    {"tags", BUCKET_CONFIG_TAGS},
-    {"cors", BUCKET_CONFIG_CORS},
-    {"website", BUCKET_CONFIG_WEBSITE},
-    {"lifecycle", BUCKET_CONFIG_LIFECYCLE},
-    {"class", BUCKET_CONFIG_CLASS},
-    {"notification", BUCKET_CONFIG_NOTIFICATION},
-};
-enum { KIND_COUNT = sizeof KINDS / sizeof KINDS[0], ACCESS_KIND_COUNT = 4 /* the first */ };
-static_assert((int)KIND_COUNT == BUCKET_CONFIG_WEBSITE, "see site_shares_config");
 
 void site_names_free(struct site_names *names)
 {
@@ -101,7 +80,7 @@ static enum err translate(const struct site_names *names, enum bucket_config_kin
 /* --- reading --- */
 
 static enum err read_kind(struct io *io, struct site_run *run, const struct site_names *names,
-                          const struct bucket_lookup *lookup, const struct kind *row,
+                          const struct bucket_lookup *lookup, const struct bucket_setting *row,
                           json_t *settings)
 {
     AUTO_VALUE(bytes) found = {.max = META_BUCKET_CONFIG_BYTES_MAX};
@@ -114,7 +93,7 @@ static enum err read_kind(struct io *io, struct site_run *run, const struct site
     }
     TRY(translate(names, row->kind, true, bytes_slice(value), &shared));
     if (shared.bytes > 0)
-        site_set(settings, row->name, site_bytes_json(bytes_slice(&shared)));
+        site_set(settings, row->site_name, site_bytes_json(bytes_slice(&shared)));
     return OK;
 }
 
@@ -135,8 +114,8 @@ enum err site_settings_read(struct io *io, struct site_run *run, const struct si
     struct slice name = slice_of_text(bucket->name);
     uint32_t kinds = BUCKET_CONFIG_BIT(BUCKET_CONFIG_WEBSITE + 1) - BUCKET_CONFIG_BIT(1);
     TRY(meta_bucket_lookup(io, run->meta, name, slice_of(NULL, 0), kinds, lookup));
-    for (size_t i = 0; i < KIND_COUNT; i++)
-        TRY(read_kind(io, run, names, lookup, &KINDS[i], settings));
+    for (size_t i = 0; i < SHARED_SETTING_COUNT; i++)
+        TRY(read_kind(io, run, names, lookup, &BUCKET_SETTINGS[i], settings));
     struct bucket present = lookup->bucket;
     if ((lookup->kinds & kinds) != kinds)
         TRY(meta_bucket_find(io, run->meta, name, &present));
@@ -156,18 +135,18 @@ enum err site_settings_read(struct io *io, struct site_run *run, const struct si
 
 /* --- applying --- */
 
-static bool kind_differs(const struct kind *row, const json_t *own, const json_t *wanted)
+static bool kind_differs(const struct bucket_setting *row, const json_t *own, const json_t *wanted)
 {
-    const char *value = site_text(wanted, row->name);
-    bool is_permanent =
-        row->kind == BUCKET_CONFIG_VERSIONING || row->kind == BUCKET_CONFIG_OBJECT_LOCK;
-    return strcmp(site_text(own, row->name), value) != 0 && (value[0] != '\0' || !is_permanent);
+    const char *value = site_text(wanted, row->site_name);
+    return strcmp(site_text(own, row->site_name), value) != 0 &&
+           (value[0] != '\0' || !row->is_permanent);
 }
 
-static bool kinds_differ(size_t count, const json_t *own, const json_t *wanted)
+static bool kinds_differ(bool only_access, const json_t *own, const json_t *wanted)
 {
-    for (size_t i = 0; i < count; i++) {
-        if (kind_differs(&KINDS[i], own, wanted))
+    for (size_t i = 0; i < SHARED_SETTING_COUNT; i++) {
+        if ((!only_access || BUCKET_SETTINGS[i].controls_access) &&
+            kind_differs(&BUCKET_SETTINGS[i], own, wanted))
             return true;
     }
     return false;
@@ -175,25 +154,25 @@ static bool kinds_differ(size_t count, const json_t *own, const json_t *wanted)
 
 bool site_settings_differ(const json_t *own, const json_t *wanted)
 {
-    return kinds_differ(KIND_COUNT, own, wanted) ||
+    return kinds_differ(false, own, wanted) ||
            site_number(own, "quota_bytes") != site_number(wanted, "quota_bytes") ||
            site_number(own, "quota_objects") != site_number(wanted, "quota_objects");
 }
 
 bool site_access_differs(const json_t *own, const json_t *wanted)
 {
-    return kinds_differ(ACCESS_KIND_COUNT, own, wanted);
+    return kinds_differ(true, own, wanted);
 }
 
 static enum err apply_kind(struct site_run *run, const struct site_names *names,
-                           const struct bucket *bucket, const struct kind *row, const json_t *own,
-                           const json_t *wanted)
+                           const struct bucket *bucket, const struct bucket_setting *row,
+                           const json_t *own, const json_t *wanted)
 {
     AUTO_VALUE(bytes) shared = {.max = META_BUCKET_CONFIG_BYTES_MAX};
     AUTO_VALUE(bytes) value = {.max = META_BUCKET_CONFIG_BYTES_MAX};
     if (!kind_differs(row, own, wanted))
         return OK;
-    TRY(site_bytes(wanted, row->name, &shared));
+    TRY(site_bytes(wanted, row->site_name, &shared));
     TRY(translate(names, row->kind, false, bytes_slice(&shared), &value));
     return meta_bucket_config_put(run->io, run->meta, bucket->id, row->kind, bytes_slice(&value));
 }
@@ -223,10 +202,12 @@ enum err site_settings_apply(struct site_run *run, const struct bucket *bucket,
         return site_refuse(run, "the other site has sent no settings");
     TRY(site_names_read(run, &names));
     TRY(site_settings_read(run->io, run, names, bucket, &own));
-    bool ends_block = site_text(wanted, KINDS[0].name)[0] == '\0';
-    for (size_t i = ends_block; i < KIND_COUNT; i++)
-        TRY(apply_kind(run, names, bucket, &KINDS[i], own, wanted));
+    /* A block of public access comes first or ends last. */
+    assert(BUCKET_SETTINGS[0].kind == BUCKET_CONFIG_PUBLIC_ACCESS);
+    bool ends_block = site_text(wanted, BUCKET_SETTINGS[0].site_name)[0] == '\0';
+    for (size_t i = ends_block; i < SHARED_SETTING_COUNT; i++)
+        TRY(apply_kind(run, names, bucket, &BUCKET_SETTINGS[i], own, wanted));
     if (ends_block)
-        TRY(apply_kind(run, names, bucket, &KINDS[0], own, wanted));
+        TRY(apply_kind(run, names, bucket, &BUCKET_SETTINGS[0], own, wanted));
     return apply_quota(run, bucket, own, wanted);
 }

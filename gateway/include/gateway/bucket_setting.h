@@ -1,12 +1,55 @@
-/* The stored form of a bucket's settings, for callers that need it without making a request. */
+/* The settings of a bucket. One table has their validation, their conflicts, and how sites share
+ * them. */
 #pragma once
 #include "base/bytes.h"
 #include "meta/events.h"
+#include "meta/features.h"
+#include "s3/body.h"
 #include "s3/error.h"
+
+/* Why the state of a bucket or of the cluster rules out a valid value. */
+struct setting_conflict {
+    const char *cause;   /* for administrators */
+    enum s3_error error; /* for S3 clients, with the next */
+    const char *message; /* NULL: that of the error */
+};
+
+struct setting_change {
+    const struct bucket *bucket; /* its id is 0 if it is yet to be created */
+    enum bucket_config_kind kind;
+    struct slice value; /* as stored; empty: not set */
+    /* A bit for each kind that the caller will first set to a value that allows this change. */
+    uint32_t earlier_kinds;
+};
+
+struct bucket_setting {
+    enum bucket_config_kind kind;
+    const char *site_name; /* in the protocol between sites; NULL: it is not shared */
+    bool controls_access;
+    bool is_permanent; /* it can be changed, but not removed */
+    /* Validates the parsed document and appends the stored form. NULL: it has no such document. */
+    enum body_kind body_kind;
+    enum s3_error (*encode)(const struct body *body, struct s3_failure *failure, struct bytes *out);
+    enum feature feature; /* 0: every release has the setting */
+    struct setting_conflict without_feature;
+    /* Optional. Sets *conflict if there is one. */
+    enum err (*find_conflict)(struct io *io, struct meta_client *meta,
+                              const struct setting_change *change,
+                              const struct setting_conflict **conflict);
+};
+/* The shared settings come first, in the order in which a standby applies them. */
+enum { SHARED_SETTING_COUNT = 13 };
+extern const struct bucket_setting BUCKET_SETTINGS[];
+/* The row of a kind that users set directly. */
+const struct bucket_setting *bucket_setting_of(enum bucket_config_kind kind);
+
+/* Sets *out_conflict, to NULL if the change is possible now. */
+enum err bucket_setting_check(struct io *io, struct meta_client *meta,
+                              const struct setting_change *change,
+                              const struct setting_conflict **out_conflict);
 
 /* Validate the XML document that the S3 operation for `kind` takes, and append the value that the
  * operation would store to `out`, which is empty and has room for META_BUCKET_CONFIG_BYTES_MAX.
- * Checks that depend on the bucket or the cluster are left to the caller.
  * kind  tags, CORS, public access block, lifecycle, object lock, ownership, encryption or website.
  */
 enum s3_error bucket_setting_encode(enum bucket_config_kind kind, struct slice document,
@@ -17,7 +60,5 @@ enum s3_error bucket_setting_encode_notification(const struct bucket *bucket, st
                                                  const struct event_target_list *targets,
                                                  struct s3_failure *failure, struct bytes *out);
 
-/* Whether a stored public access block forbids public bucket policies. */
-bool bucket_setting_blocks_public_policy(struct slice public_access_block);
-/* Likewise, public ACLs. */
+/* Whether a stored public access block forbids public ACLs. */
 bool bucket_setting_blocks_public_acls(struct slice public_access_block);

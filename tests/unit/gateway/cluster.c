@@ -5,6 +5,7 @@
 #include "base/text.h"
 #include "kms/kms.h"
 #include "meta/append.h"
+#include "meta/bucket_create.h"
 #include "meta/bucket_lookup.h"
 #include "meta/bucket_snapshots.h"
 #include "meta/class_names.h"
@@ -548,13 +549,11 @@ ABSENT(meta_access_replace, enum access_kind kind, struct slice name, struct sli
        struct slice value)
 ABSENT(meta_version_lock, uint64_t bucket_id, struct slice key, const struct version_ref *ref,
        const struct object_lock *lock, bool sets_hold, bool bypass)
-ABSENT(meta_bucket_create, struct slice name, struct slice owner, struct slice region,
-       struct bucket *out_bucket)
+ABSENT(meta_bucket_create_with, const struct new_bucket *bucket, struct bucket *out_bucket)
 ABSENT(meta_bucket_list, struct slice prefix, struct slice after, uint32_t max,
        struct bucket_page **out_page)
 ABSENT(meta_event_watch_open, uint64_t bucket_id, struct event_watch **out_watch)
 ABSENT(meta_event_report_access, const struct event *event)
-ABSENT(meta_event_rules_put, uint64_t bucket_id, const struct event_rules *rules)
 ABSENT(meta_event_target_find, struct slice name, struct event_target *out_target,
        struct bytes *out_config)
 ABSENT(meta_event_target_list, struct event_target_list **out_list)

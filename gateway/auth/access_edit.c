@@ -1,0 +1,222 @@
+/* The editor, policies and removals; see gateway/access_edit.h. */
+#include "access_edit_private.h"
+
+#include "access.h"
+#include "gateway/external_identity.h"
+#include "gateway/permissions.h"
+#include "gateway/policy_submit.h"
+#include "meta/iterators.h"
+
+#include <stdio.h>
+
+/* Marks a user whose removal has begun. Hosts of format version 4 see a disabled user. */
+#define REMOVED_USER "{\"policies\":[],\"groups\":[],\"disabled\":true,\"removed\":true}"
+
+struct access_editor access_editor_of(struct io *io, struct gateway *gateway)
+{
+    return (struct access_editor){.io = io, .gateway = gateway, .meta = gateway->options.meta};
+}
+
+enum err access_refuse(struct access_editor *editor, enum err err, const char *format, ...)
+{
+    va_list arguments;
+    assert(err != OK);
+    va_start(arguments, format);
+    (void)vsnprintf(editor->cause, sizeof editor->cause, format, arguments); /* a long one is cut */
+    va_end(arguments);
+    return err;
+}
+
+unsigned access_status(const struct access_editor *editor, enum err err)
+{
+    static const struct {
+        enum err err;
+        unsigned status;
+    } refusals[] = {{ERR_INVALID, 400},      {ERR_LOCKED, 403}, {ERR_NOT_FOUND, 404},
+                    {ERR_PRECONDITION, 409}, {ERR_LIMIT, 413},  {ERR_UNSUPPORTED, 501}};
+    for (size_t i = 0; editor->cause[0] != '\0' && i < sizeof refusals / sizeof refusals[0]; i++) {
+        if (refusals[i].err == err)
+            return refusals[i].status;
+    }
+    return err == OK ? 200 : 503;
+}
+
+enum err editor_refuse_unknown(struct access_editor *editor, enum access_kind kind,
+                               struct slice name)
+{
+    static const char *const nouns[] = {[ACCESS_USER] = "user",
+                                        [ACCESS_GROUP] = "group",
+                                        [ACCESS_POLICY] = "policy",
+                                        [ACCESS_KEY] = "key"};
+    assert(kind <= ACCESS_KEY);
+    return access_refuse(editor, ERR_NOT_FOUND, "%s '%.*s' does not exist", nouns[kind],
+                         SLICE_PRINT(slice_first(name, META_ACCESS_NAME_BYTES_MAX)));
+}
+
+enum err editor_require(struct access_editor *editor, enum feature feature, const char *cause)
+{
+    uint32_t level = 0;
+    TRY(meta_feature_level(editor->io, editor->meta, &level));
+    return level_has(level, feature)
+               ? OK
+               : access_refuse(editor, ERR_PRECONDITION, "%s; finish the upgrade first", cause);
+}
+
+enum err editor_check_name(struct access_editor *editor, struct slice name)
+{
+    if (!permissions_policy_name_is_valid(name))
+        return access_refuse(editor, ERR_INVALID,
+                             "invalid name: expected " PERMISSIONS_POLICY_NAME_RULE);
+    if (permissions_name_is_valid(name))
+        return OK;
+    /* Older hosts would skip such a name in a claim, and the policy's Deny with it. */
+    return editor_require(editor, FEATURE_MINIO_POLICIES,
+                          "cannot use this name: it needs format version 12");
+}
+
+enum err editor_new_id(struct access_editor *editor, uint64_t *out_id)
+{
+    uint32_t level = 0;
+    uint64_t random = 0;
+    TRY(meta_feature_level(editor->io, editor->meta, &level));
+    io_random(editor->io, &random, sizeof random);
+    *out_id = level_has(level, FEATURE_ACCESS_IDS) ? random >> 1 | 1 : 0; /* positive in JSON */
+    return OK;
+}
+
+enum err editor_wrote(struct access_editor *editor, enum err err)
+{
+    editor->write_count++;
+    access_forget(editor->gateway->access); /* also after an error, whose outcome can be unknown */
+    return err;
+}
+
+/* --- reading --- */
+
+enum err editor_read(struct access_editor *editor, enum access_kind kind, struct slice name,
+                     struct bytes *stored, json_t **out_record)
+{
+    assert(kind == ACCESS_USER || kind == ACCESS_GROUP);
+    assert(stored->bytes == 0);
+    enum err err = meta_access_find(editor->io, editor->meta, kind, name, stored);
+    TRY(err == ERR_NOT_FOUND ? OK : err);
+    json_auto_t *record =
+        err == OK ? json_loadb((const char *)stored->data, stored->bytes, 0, NULL) : NULL;
+    bool exists = json_object_size(record) > 0 && !json_is_true(json_object_get(record, "removed"));
+    *out_record = exists ? TAKE(record) : NULL;
+    return OK;
+}
+
+enum err access_record_find(struct access_editor *editor, enum access_kind kind, struct slice name,
+                            json_t **out_record)
+{
+    AUTO_VALUE(bytes) stored = {.max = META_ACCESS_VALUE_BYTES_MAX};
+    return editor_read(editor, kind, name, &stored, out_record);
+}
+
+size_t name_index(const json_t *names, struct slice name)
+{
+    size_t index = 0;
+    while (index < json_array_size(names) &&
+           !slice_equal(name, slice_of_text(json_string_value(json_array_get(names, index)))))
+        index++;
+    return index;
+}
+
+/* --- policies --- */
+
+static enum err put(struct access_editor *editor, enum access_kind kind, struct slice name,
+                    struct slice value)
+{
+    return editor_wrote(editor, meta_access_put(editor->io, editor->meta, kind, name, value));
+}
+
+enum err access_policy_put(struct access_editor *editor, struct slice name, struct slice document)
+{
+    AUTO_VALUE(s3_failure) failure = {0};
+    AUTO_VALUE(bytes) stored = {.max = META_ACCESS_VALUE_BYTES_MAX};
+    AUTO(s3_policy) policy = NULL;
+    struct policy_rules rules = {0};
+    TRY(editor_check_name(editor, name));
+    TRY(policy_rules_find(editor->io, editor->meta, &rules));
+    if (permissions_built_in(name).data != NULL && rules.form != S3_POLICY_MARKED)
+        return access_refuse(editor, ERR_PRECONDITION, "built-in policies cannot be changed%s",
+                             rules.form == S3_POLICY_TRANSLATED ? " until the upgrade is finished"
+                                                                : "");
+    enum s3_error error = policy_accept(rules, document, slice_of(NULL, 0), &failure, &policy);
+    if (error != S3_OK)
+        return access_refuse(editor, error == S3_MALFORMED_POLICY ? ERR_INVALID : ERR_BUSY, "%.*s",
+                             SLICE_PRINT(s3_failure_message(&failure, error)));
+    if (editor->skips_unchanged &&
+        meta_access_find(editor->io, editor->meta, ACCESS_POLICY, name, &stored) == OK &&
+        slice_equal(bytes_slice(&stored), s3_policy_text(policy)))
+        return OK;
+    TRY(put(editor, ACCESS_POLICY, name, s3_policy_text(policy)));
+    policy_log_differences(policy, false, name);
+    return OK;
+}
+
+/* --- removing --- */
+
+static enum err check_unused(struct access_editor *editor, enum access_kind holder_kind,
+                             const char *field, struct slice name)
+{
+    AUTO_VALUE(access_iterator) holders = {.client = editor->meta, .kind = holder_kind};
+    while (access_iterator_next(editor->io, &holders)) {
+        if (holder_kind == ACCESS_USER && is_external_user_name(holders.name))
+            continue; /* nobody could take it away */
+        json_auto_t *record =
+            json_loadb((const char *)holders.value.data, holders.value.bytes, 0, NULL);
+        const json_t *names = json_object_get(record, field);
+        if (name_index(names, name) < json_array_size(names))
+            return access_refuse(editor, ERR_PRECONDITION,
+                                 "cannot remove it: still in use by '%.*s'",
+                                 SLICE_PRINT(holders.name));
+    }
+    return holders.err;
+}
+
+enum err editor_remove_keys(struct access_editor *editor, struct slice user)
+{
+    AUTO_VALUE(access_iterator) keys = {.client = editor->meta, .kind = ACCESS_KEY};
+    while (access_iterator_next(editor->io, &keys)) {
+        enum err err = slice_equal(keys.value, user)
+                           ? put(editor, ACCESS_KEY, keys.name, slice_of(NULL, 0))
+                           : OK;
+        TRY(err == ERR_NOT_FOUND ? OK : err);
+    }
+    return keys.err;
+}
+
+/* One write revokes all credentials of the user, so an interrupted removal leaves none valid. The
+ * keys go before the record, so that none is left without a user. */
+static enum err revoke_user(struct access_editor *editor, struct slice name)
+{
+    json_auto_t *record = NULL;
+    if (permissions_name_is_valid(name) || is_external_user_name(name))
+        TRY(access_record_find(editor, ACCESS_USER, name, &record));
+    if (record != NULL)
+        TRY(put(editor, ACCESS_USER, name, SLICE_LITERAL(REMOVED_USER)));
+    return editor_remove_keys(editor, name);
+}
+
+enum err access_remove(struct access_editor *editor, enum access_kind kind, struct slice name)
+{
+    static const char built_in[] = "built-in policies cannot be removed";
+    assert(name.bytes > 0);
+    if (kind == ACCESS_POLICY && permissions_built_in(name).data != NULL)
+        return access_refuse(editor, ERR_PRECONDITION, built_in);
+    if (kind == ACCESS_POLICY || kind == ACCESS_GROUP) {
+        const char *field = kind == ACCESS_POLICY ? "policies" : "groups";
+        TRY(check_unused(editor, ACCESS_USER, field, name));
+        TRY(check_unused(editor, ACCESS_GROUP, field, name));
+    }
+    if (kind == ACCESS_USER)
+        TRY(revoke_user(editor, name));
+    enum err err = put(editor, kind, name, slice_of(NULL, 0));
+    if (err != ERR_NOT_FOUND)
+        return err;
+    if (kind == ACCESS_POLICY && permissions_template(name).data != NULL)
+        return access_refuse(editor, ERR_PRECONDITION, built_in);
+    return editor_refuse_unknown(editor, kind, name);
+}

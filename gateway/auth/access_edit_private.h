@@ -1,0 +1,26 @@
+/* What the files that implement gateway/access_edit.h share. */
+#pragma once
+#include "gateway/access_edit.h"
+#include "meta/features.h"
+
+enum { UPDATE_ATTEMPTS_MAX = 16 };
+
+/* access_record_find that also puts the stored bytes in `stored`, which is empty. */
+enum err editor_read(struct access_editor *editor, enum access_kind kind, struct slice name,
+                     struct bytes *stored, json_t **out_record);
+/* Pass on the result of a write, after which this host must not use cached rights. */
+enum err editor_wrote(struct access_editor *editor, enum err err);
+/* Refuse with ERR_NOT_FOUND. */
+enum err editor_refuse_unknown(struct access_editor *editor, enum access_kind kind,
+                               struct slice name);
+/* Refuse with `cause` unless the cluster has the feature. */
+enum err editor_require(struct access_editor *editor, enum feature feature, const char *cause);
+/* Refuse a name that a policy or group cannot have. */
+enum err editor_check_name(struct access_editor *editor, struct slice name);
+/* An id for a new user or key (struct identity). 0 below feature level 5, where hosts issue session
+ * tokens that cannot carry it. */
+enum err editor_new_id(struct access_editor *editor, uint64_t *out_id);
+/* Remove all keys that name this user. */
+enum err editor_remove_keys(struct access_editor *editor, struct slice user);
+/* The position of `name` in an array of strings, or the size of the array. */
+size_t name_index(const json_t *names, struct slice name);

@@ -1,0 +1,116 @@
+/* See gateway/bucket.h. */
+#include "gateway/bucket.h"
+
+#include "base/mem.h"
+#include "meta/bucket_snapshots.h"
+#include "owner.h"
+#include "ownership.h"
+
+#include <jansson.h>
+
+void bucket_draft_init(struct bucket_draft *draft, const struct gateway *gateway, struct slice name,
+                       struct slice account)
+{
+    struct owner owner = owner_of_account(gateway, account);
+    enum ownership ownership = OWNERSHIP_ENFORCED;
+    (void)ownership_parse(slice_of_text(gateway->options.s3.default_ownership),
+                          &ownership); /* it can be unset */
+    memcpy(draft->owner, owner.id, sizeof draft->owner);
+    draft->ownership = (uint8_t)ownership;
+    draft->bucket = (struct new_bucket){
+        .name = name,
+        .owner = slice_of_text(draft->owner),
+        .region = slice_of_text(gateway->options.s3.region),
+        .configs[BUCKET_CONFIG_OWNERSHIP] =
+            slice_of(&draft->ownership, ownership != OWNERSHIP_ENFORCED),
+    };
+}
+
+enum err bucket_create(struct io *io, struct meta_client *meta, const struct new_bucket *bucket,
+                       struct bucket *out_bucket)
+{
+    const struct slice *configs = bucket->configs;
+    assert(configs[BUCKET_CONFIG_OBJECT_LOCK].bytes == 0 ||
+           configs[BUCKET_CONFIG_VERSIONING].bytes > 0);
+    assert(configs[BUCKET_CONFIG_ACL].bytes == 0 || configs[BUCKET_CONFIG_OWNERSHIP].bytes > 0);
+    uint32_t level = 0;
+    TRY(meta_feature_level(io, meta, &level));
+    for (unsigned kind = 1; kind <= INITIAL_CONFIG_KIND_MAX; kind++) {
+        const struct bucket_setting *setting = bucket_setting_of(kind);
+        if (configs[kind].bytes > 0 && !level_has(level, setting->feature))
+            return FAIL(ERR_UNSUPPORTED, "%s", setting->without_feature.cause);
+    }
+    return meta_bucket_create_with(io, meta, bucket, out_bucket);
+}
+
+enum err bucket_configure(struct io *io, struct meta_client *meta, const struct bucket *bucket,
+                          enum bucket_config_kind kind, struct slice value,
+                          const struct setting_conflict **out_conflict)
+{
+    assert(bucket->id != 0);
+    struct setting_change change = {.bucket = bucket, .kind = kind, .value = value};
+    TRY(bucket_setting_check(io, meta, &change, out_conflict));
+    if (value.bytes == 0 && *out_conflict == &bucket_setting_of(kind)->without_feature) {
+        *out_conflict = NULL; /* no bucket has it yet, and older hosts would reject the command */
+        return OK;
+    }
+    if (*out_conflict != NULL)
+        return ERR_INVALID;
+    enum err err = meta_bucket_config_put(io, meta, bucket->id, kind, value);
+    if (err != ERR_INVALID && err != ERR_LOCKED)
+        return err;
+    /* The state machine has found a conflict with a concurrent change. */
+    TRY(bucket_setting_check(io, meta, &change, out_conflict));
+    return *out_conflict != NULL ? ERR_INVALID : FAIL(ERR_BUSY, "the bucket keeps changing");
+}
+
+enum err bucket_has_tenant(struct io *io, struct meta_client *meta, const struct bucket *bucket,
+                           bool *out_has)
+{
+    AUTO_STRING name = mem_format("bucket/%s", bucket->name);
+    AUTO_VALUE(bytes) value = {.max = META_ACCESS_VALUE_BYTES_MAX};
+    uint32_t level = 0;
+    TRY(meta_feature_level(io, meta, &level));
+    enum err err = level_has(level, FEATURE_TENANCY)
+                       ? meta_access_find(io, meta, ACCESS_TENANCY, slice_of_text(name), &value)
+                       : ERR_NOT_FOUND;
+    TRY(err == ERR_NOT_FOUND ? OK : err);
+    json_auto_t *record =
+        err == OK ? json_loadb((const char *)value.data, value.bytes, 0, NULL) : NULL;
+    /* Until the bucket has a record of its own, it belongs to its creator (I240). */
+    if ((uint64_t)json_integer_value(json_object_get(record, "bucket_id")) == bucket->id)
+        *out_has = json_object_get(record, "tenant") != NULL;
+    else
+        *out_has =
+            slice_starts_with(slice_of_text(bucket->owner), SLICE_LITERAL(TENANT_OWNER_PREFIX));
+    return OK;
+}
+
+/* The keys of a tenant name the bucket, so they would also open the next bucket of that name.
+ * Releasing it revokes them. */
+enum err bucket_check_deletion(struct io *io, struct meta_client *meta, const struct bucket *bucket,
+                               char **out_cause)
+{
+    AUTO(snapshot_list) snapshots = NULL;
+    bool has_tenant = false;
+    TRY(bucket_has_tenant(io, meta, bucket, &has_tenant));
+    TRY(meta_snapshot_list(io, meta, bucket->id, &snapshots));
+    if (has_tenant)
+        *out_cause = mem_format(
+            "it belongs to a Kubernetes namespace; run `shale admin tenants release %s` first",
+            bucket->name);
+    else if (snapshots->count > 0)
+        *out_cause = mem_format("it has snapshots; an administrator must delete them first, see "
+                                "`shale admin snapshot list %s`",
+                                bucket->name);
+    else
+        return OK;
+    return ERR_LOCKED;
+}
+
+enum err bucket_delete(struct io *io, struct meta_client *meta, const struct bucket *bucket,
+                       char **out_cause)
+{
+    TRY(bucket_check_deletion(io, meta, bucket, out_cause));
+    return meta_bucket_delete(io, meta, slice_of_text(bucket->name));
+}

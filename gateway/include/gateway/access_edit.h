@@ -1,0 +1,92 @@
+/* Changing users, groups, policies and keys: the records that gateway/permissions.h reads. The caller
+ * authorizes and audits the change. Each function can be repeated after an interruption.
+ *
+ * A refusal sets the editor's `cause`, and is one of:
+ * ERR_INVALID, ERR_LIMIT  the change is malformed, or too large.
+ * ERR_NOT_FOUND     something that it names does not exist.
+ * ERR_PRECONDITION  it conflicts with the stored state.
+ * ERR_LOCKED        the caller's delegation does not allow it.
+ * ERR_UNSUPPORTED, ERR_BUSY  a service that it needs is not configured, or is unavailable.
+ * Errors without a cause are those of meta/client.h, such as ERR_FENCED on a standby site. */
+#pragma once
+#include "gateway/delegation.h"
+#include "meta/client.h"
+
+struct gateway;
+
+struct access_editor {
+    struct io *io;
+    struct gateway *gateway;
+    struct meta_client *meta;
+    bool skips_unchanged; /* a user, group or policy that is as requested is not stored again */
+    uint32_t write_count;
+    char cause[S3_FAILURE_MESSAGE_BYTES_MAX];
+};
+struct access_editor access_editor_of(struct io *io, struct gateway *gateway);
+/* Set the cause, and return `err`. */
+enum err access_refuse(struct access_editor *editor, enum err err, const char *format, ...)
+    __attribute__((format(printf, 3, 4)));
+/* The same for an error of gateway/delegation.h; OK for S3_OK. */
+enum err access_check_delegation(struct access_editor *editor, enum s3_error error,
+                                 const struct s3_failure *failure);
+/* The HTTP status that reports the result `err`. */
+unsigned access_status(const struct access_editor *editor, enum err err);
+
+/* --- reading --- */
+
+/* A user or group; NULL if there is none, or if its removal has begun. */
+enum err access_record_find(struct access_editor *editor, enum access_kind kind, struct slice name,
+                            json_t **out_record);
+
+/* --- users, groups and policies --- */
+
+/* Arrays of strings, applied in this order. NULL changes nothing. */
+struct list_change {
+    const json_t *replacement, *removed, *added;
+};
+struct record_change {
+    struct slice name;
+    bool must_exist; /* otherwise a missing record is created */
+    bool sets_disabled, is_disabled;
+    struct list_change policies;
+    struct list_change groups;     /* of a user */
+    const json_t *subjects;        /* likewise; replaces them */
+    struct list_change identities; /* of a group */
+};
+/* `kind` is ACCESS_USER or ACCESS_GROUP. A concurrent change is never overwritten. */
+enum err access_record_change(struct access_editor *editor, enum access_kind kind,
+                              const struct record_change *change);
+/* Validate the document, and store it in the cluster's dialect. */
+enum err access_policy_put(struct access_editor *editor, struct slice name, struct slice document);
+/* Remove a key, a user with its keys, or a group or policy that is not in use. */
+enum err access_remove(struct access_editor *editor, enum access_kind kind, struct slice name);
+
+/* --- keys --- */
+
+struct key_request {
+    struct identity key; /* has a valid pair; the functions below set the rest */
+    bool must_exist;
+    bool keeps_secret;                   /* the key exists, and its secret replaces this one */
+    json_t *changes;                     /* of the options (gateway/key_options.h), or NULL */
+    const struct delegation *delegation; /* of the caller, or NULL */
+};
+/* Make `user` the owner of the key. `caller` is NULL for root and for the server itself. */
+enum err access_key_set_owner(struct access_editor *editor, struct identity *key, struct slice user,
+                              struct principal *caller);
+/* The same for the LDAP account `dn`, which signs in as `login` (gateway/directory_keys.h). */
+enum err access_key_set_ldap_owner(struct access_editor *editor, struct identity *key,
+                                   struct slice dn, struct slice login);
+/* Create or change a key that has its owner. */
+enum err access_key_store(struct access_editor *editor, struct key_request *request);
+
+/* A valid pair that the server keeps for a local user. */
+struct user_key {
+    const char *user, *access_key;
+    struct slice secret;
+};
+enum key_match { KEY_MISSING, KEY_DIFFERENT, KEY_EQUAL };
+/* ERR_INVALID: the stored key cannot be replaced by this one. */
+enum err access_key_compare(struct access_editor *editor, const struct user_key *key,
+                            enum key_match *out_match);
+/* Store the pair. An existing key keeps its options. */
+enum err access_key_put(struct access_editor *editor, const struct user_key *key);

@@ -71,6 +71,20 @@ static enum err complete(struct io *io, struct meta_client *client, uint64_t buc
     return err == ERR_NOT_FOUND ? FAIL(ERR_TIMEOUT, "the snapshot has been withdrawn") : err;
 }
 
+/* A retry must not hear that its snapshot exists while that can still be withdrawn. */
+static enum err confirm_existing(struct io *io, struct meta_client *client, uint64_t bucket_id,
+                                 const char *name)
+{
+    AUTO(snapshot_list) list = NULL;
+    TRY(meta_snapshot_list(io, client, bucket_id, &list));
+    const struct bucket_snapshot *found = snapshot_list_find(list, slice_of_text(name));
+    if (found == NULL)
+        return FAIL(ERR_BUSY, "a snapshot of this name has just been removed");
+    if (!found->is_complete)
+        TRY(complete(io, client, bucket_id, found->generation));
+    return ERR_EXISTS;
+}
+
 enum err meta_snapshot_create(struct io *io, struct meta_client *client,
                               const struct bucket *bucket, struct bucket_snapshot *snapshot)
 {
@@ -78,10 +92,11 @@ enum err meta_snapshot_create(struct io *io, struct meta_client *client,
     struct result result;
     command.snapshot.bucket_name = slice_of_text(bucket->name);
     command.snapshot.snapshot = *snapshot;
-    TRY(client_propose(io, client, &command, &result));
+    enum err err = client_propose(io, client, &command, &result);
+    TRY(err == ERR_EXISTS ? confirm_existing(io, client, bucket->id, snapshot->name) : err);
     snapshot->generation = result.written.stamp;
     snapshot->created_ms = result.written.modified_ms;
-    enum err err = complete(io, client, bucket->id, snapshot->generation);
+    err = complete(io, client, bucket->id, snapshot->generation);
     snapshot->is_complete = err == OK;
     if (err == OK)
         return OK;

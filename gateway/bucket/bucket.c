@@ -79,7 +79,8 @@ enum err bucket_has_tenant(struct io *io, struct meta_client *meta, const struct
         err == OK ? json_loadb((const char *)value.data, value.bytes, 0, NULL) : NULL;
     /* Until the bucket has a record of its own, it belongs to its creator (I240). */
     if ((uint64_t)json_integer_value(json_object_get(record, "bucket_id")) == bucket->id)
-        *out_has = json_object_get(record, "tenant") != NULL;
+        *out_has = json_object_get(record, "tenant") != NULL ||
+                   json_object_get(record, "revoking") != NULL;
     else
         *out_has =
             slice_starts_with(slice_of_text(bucket->owner), SLICE_LITERAL(TENANT_OWNER_PREFIX));

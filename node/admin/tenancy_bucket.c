@@ -117,14 +117,15 @@ static json_t *describe(const struct bucket *bucket, json_t *owner)
 }
 
 /* The record is stored first, and tenancy_grant checks it last, so one of the two sees the other.
- */
+ * Its mark makes a retry repeat an interrupted sweep, and keeps the bucket until then (I241). */
 static enum err save_owner(struct tenancy *tenancy, const struct bucket *bucket,
                            struct tenancy_record *owner)
 {
-    if (!tenancy_record_is_edited(owner))
-        return OK;
+    (void)json_object_set_new(owner->value, "revoking", json_true()); /* only memory can fail */
     TRY(tenancy_record_save(tenancy, owner));
-    return tenancy_sweep(tenancy, bucket->name);
+    TRY(tenancy_sweep(tenancy, bucket->name));
+    (void)json_object_del(owner->value, "revoking"); /* it is there */
+    return tenancy_record_save(tenancy, owner);
 }
 
 /* --- declarations --- */
@@ -195,7 +196,7 @@ static enum err record_declaration(struct tenancy *tenancy, const struct tenancy
         json_pack("{s:I, s:s, s:s, s:s, s:I, s:O}", "bucket_id", (json_int_t)bucket->id, "tenant",
                   request->tenant, "tenant_id", request->tenant_id, "resource", request->resource,
                   "generation", (json_int_t)request->generation, "shares", request->shares);
-    return save_owner(tenancy, bucket, owner);
+    return tenancy_record_is_edited(owner) ? save_owner(tenancy, bucket, owner) : OK;
 }
 
 enum err tenancy_declare(struct tenancy *tenancy, const struct tenancy_request *request,
@@ -236,8 +237,7 @@ enum err tenancy_assign(struct tenancy *tenancy, const struct tenancy_request *r
     json_decref(owner.value);
     owner.value = json_pack("{s:I, s:s*, s:s*}", "bucket_id", (json_int_t)bucket.id, "tenant",
                             request->tenant, "tenant_id", request->tenant_id);
-    TRY(tenancy_record_save(tenancy, &owner));
-    TRY(tenancy_sweep(tenancy, bucket.name));
+    TRY(save_owner(tenancy, &bucket, &owner));
     *out_result = describe(&bucket, owner.value);
     return OK;
 }

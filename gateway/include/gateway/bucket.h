@@ -28,7 +28,7 @@ enum err bucket_configure(struct io *io, struct meta_client *meta, const struct 
 
 /* The owner of a bucket that was created for a tenant (node/tenancy/tenancy.h) begins with this. */
 #define TENANT_OWNER_PREFIX "tenant/"
-/* Whether the bucket belongs to a tenant. */
+/* Whether the bucket belongs to a tenant, or can still have the keys of one. */
 enum err bucket_has_tenant(struct io *io, struct meta_client *meta, const struct bucket *bucket,
                            bool *out_has);
 

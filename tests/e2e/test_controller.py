@@ -149,6 +149,8 @@ def test_an_application_gets_its_bucket_and_nothing_else(site, shale):
     headers = {"Authorization": f"Basic {login}", "Via": "1.1 proxy"}
     for target in (f"/access/key?user=tenant-shop-{key}", f"/tenants/assign?bucket={other}&tenant=shop"):
         assert send(shale.admin_port, "POST", target, headers=headers).status == 403
+    for route in ("policy?name", "user?name", "key?user"):
+        assert shale.log().count(f'caller=tenancy source=- status=200 target="/access/{route}=tenant-shop-{key}') == 1
     assert secret["AWS_SECRET_ACCESS_KEY"] not in site.log() + shale.log() + shale.admin("/tenants")[1]
 
 
@@ -202,6 +204,16 @@ def test_a_bucket_of_somebody_else_cannot_be_claimed(site, shale, tmp_path):
     admin(shale, "tenants", "assign", provisioned, "rival", site.api.namespace("rival"))
     site.bucket("rival", READY, provisioned)
     apply(shale, tmp_path, f"buckets: [{site.name}, {provisioned}]")
+
+
+def test_provisioning_audits_its_changes_without_secrets(shale, tmp_path):
+    name, secret = unique("audited"), "a-secret-of-the-file"
+    user = {"policies": ["readonly"], "keys": [{"access_key": name, "secret_key": secret}]}
+    (tmp_path / "file.yaml").write_text(json.dumps({"users": {name: user}, "buckets": {name: {}}}))
+    admin(shale, "provision", "apply", str(tmp_path / "file.yaml"))
+    for target in (f"access/user?name={name}&policies=readonly", f"access/key?user={name}", f"provision?bucket={name}"):
+        assert f'caller=provision source=- status=200 target="/{target}"' in shale.log()
+    assert f"key stored user={name} access_key={name}" in shale.log() and secret not in shale.log()
 
 
 def test_deletion_revokes_the_keys_and_keeps_the_data(site):

@@ -29,6 +29,7 @@ shale_library(node
             gateway kv meta storaged runtime)
 
 add_subdirectory(provision)
+add_subdirectory(tenancy)
 add_subdirectory(admin)
 add_subdirectory(console)
 add_subdirectory(mc)

@@ -7,18 +7,17 @@ shale_module(node_admin
             minio_health.c process_metrics.c request_log.c socket_owner.c
             usage_metrics.c admin_holds.c admin_problems.c
             admin_bucket_class.c admin_ranges.c admin_lost_found.c
-            admin_provision.c provision_apply.c provision_history.c provision_step.c
-            provision_postponed.c provision_replication.c
-            startup_provision.c admin_kms.c admin_kms_status.c
+            admin_provision.c
+            admin_kms.c admin_kms_status.c
             admin_targets.c target_status.c admin_tasks.c
             admin_range_recovery.c admin_stops.c
             admin_imports.c admin_upgrade.c
-            admin_tenants.c tenancy_bucket.c tenancy_grant.c tenancy_record.c
+            admin_tenants.c
             admin_call.c admin_request.c admin_routes.c
             admin_sessions.c admin_site.c admin_delegation.c
             admin_snapshots.c admin_snapshot_keys.c admin_snapshot_list.c
             admin_replication.c admin_replication_verify.c replication_status.c
     USES cluster erasure gateway_request kms PkgConfig::CRYPTO m
-    EXPORTS node node_provision notify http PkgConfig::JANSSON)
+    EXPORTS node node_provision node_tenancy notify http PkgConfig::JANSSON)
 set_source_files_properties(process_metrics.c PROPERTIES
     COMPILE_DEFINITIONS SHALE_VERSION="${PROJECT_VERSION}")

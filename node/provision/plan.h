@@ -1,6 +1,6 @@
 /* A provisioning file as a list of steps, each of which declares the value
  * of one thing. Reading a plan validates everything that does not depend on a server's state;
- * node/admin/provision_apply.h checks the rest and applies it. */
+ * node/provision/provision_apply.h checks the rest and applies it. */
 #pragma once
 #include "base/bytes.h"
 #include "meta/types.h"

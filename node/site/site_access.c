@@ -77,7 +77,7 @@ static enum err apply_key(struct site_copy *copy, const struct site_section *sec
     return meta_key_replace(run->io, run->meta, &key, bytes_slice(&options), bytes_slice(&stored));
 }
 
-/* --- the buckets of tenants, whose records have the id of a bucket (node/admin/tenancy.h) --- */
+/* --- the buckets of tenants, whose records have the id of a bucket (node/tenancy/tenancy.h) --- */
 
 /* Between sites, the id is 1 for the present bucket of that name, and 0 for an earlier one. */
 static enum err translate_tenant(struct site_run *run, struct slice name, bool is_outgoing,

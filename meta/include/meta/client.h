@@ -27,9 +27,9 @@ DEFINE_AUTO(meta_client, meta_client_free)
 
 /* --- buckets --- */
 
-/* Create a bucket in three entries (name taken, group opened, name live); a crash between them
- * is finished by the next start or the next create of that name. ERR_EXISTS: *out_bucket is
- * the one that has the name. */
+/* Create a bucket that has no settings. meta/bucket_create.h has the general form, and says what a
+ * crash leaves.
+ * ERR_EXISTS: *out_bucket is the one that has the name. */
 enum err meta_bucket_create(struct io *io, struct meta_client *client, struct slice name,
                             struct slice owner, struct slice region, struct bucket *out_bucket);
 /* ERR_NOT_FOUND. */

@@ -45,7 +45,7 @@ enum setting_kind {
     SETTING_LOST_FOUND = 90,          /* id: node id, or 0; node/lost_found_task.h */
     SETTING_CATALOG_MERGED = 84,      /* id: node id; node/catalog_merger.c */
     SETTING_ACCESS_MARK = 85,         /* meta/state/state_catalog.h */
-    SETTING_PROVISIONED_SECRET = 97,  /* id: a fingerprint; node/admin/provision_history.h */
+    SETTING_PROVISIONED_SECRET = 97,  /* id: a fingerprint; provision_history.h */
     SETTING_UPGRADE = 110,            /* id 0; node/upgrade_decision.h */
     SETTING_MISSED_FREES = 120,       /* id: part of a drive id; storaged/repair/missed_frees.h */
     SETTING_SITE = 130,               /* id: enum site_row; meta/site_fence.h */

@@ -341,7 +341,7 @@ enum access_kind {
     ACCESS_POLICY = 3,
     ACCESS_KEY = 4,         /* of a user; the root identity is none */
     ACCESS_REVOCATIONS = 5, /* of sessions (gateway/revocations.h); feature level 11 */
-    ACCESS_TENANCY = 6,     /* node/admin/tenancy.h; feature level 11 */
+    ACCESS_TENANCY = 6,     /* node/tenancy/tenancy.h; feature level 11 */
     ACCESS_KIND_LAST = ACCESS_TENANCY,
 };
 enum {

@@ -278,7 +278,7 @@ static void visit(struct io *io, struct pass *pass, const struct resource_kind *
     const json_t *served = controller->options.namespaces;
     bool is_served = served == NULL ||
                      json_object_get(served, kube_text(resource, "metadata.namespace")) != NULL;
-    if (is_served) /* the keys of the others are revoked, since nothing would keep them up to date */
+    if (is_served) /* the keys of the others are revoked, since nothing would update them */
         (void)json_object_set_new(pass->live, kube_text(resource, "metadata.uid"), json_true());
     if (kind->observe != NULL && kind->observe(io, pass, resource) != OK) {
         log_retry(kind, resource, controller->kube.failure);

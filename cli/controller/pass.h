@@ -3,8 +3,8 @@
  * A pass reads the grants and buckets of Shale, then lists the resources and reconciles each, and
  * finally revokes the grants whose resource it has not seen. Because of that order, and because a
  * UID is never reused, such a resource has been deleted. No finalizer is needed, and nothing
- * depends on seeing an event. Shale decides who may have what (node/tenancy/tenancy.h), so any number
- * of controllers can run, and each can be killed at any time. */
+ * depends on seeing an event. Shale decides who may have what (node/tenancy/tenancy.h), so any
+ * number of controllers can run, and each can be killed at any time. */
 #pragma once
 #include "admin_connect.h"
 #include "kube_api.h"

@@ -212,7 +212,7 @@ static enum err examine_record(struct step_run *run, enum access_kind kind,
     return OK;
 }
 
-/* The step was checked, so a missing or conflicting record usually follows from a concurrent change. */
+/* The step was checked, so a missing record usually follows from a concurrent change. */
 static enum err result_of_edit(struct step_run *run, const struct access_editor *editor,
                                enum err err)
 {

@@ -93,7 +93,7 @@ static struct access_editor editor_of(const struct tenancy *tenancy)
     return editor;
 }
 
-/* Audit the editor's last call unless it had nothing to do, and pass on its result. Takes `target`. */
+/* Audit the editor's last call unless it had nothing to do, and return `err`. Takes `target`. */
 static enum err audited(struct access_editor *editor, enum err err, char *target)
 {
     if (err != OK || editor->write_count > 0)

@@ -1,4 +1,4 @@
-/* Changing users, groups, policies and keys: the records that gateway/permissions.h reads. The caller
+/* Changing users, groups, policies and keys: the records of gateway/permissions.h. The caller
  * authorizes and audits the change. Each function can be repeated after an interruption.
  *
  * A refusal sets the editor's `cause`, and is one of:

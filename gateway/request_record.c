@@ -1,10 +1,20 @@
 /* See request_record.h. */
 #include "request_record.h"
 
+#include "caller.h"
 #include "request_metrics.h"
 
-static void tell(const struct context *context, const struct request_outcome *outcome,
-                 unsigned status)
+static const char *user_of(const struct context *context)
+{
+    if (context->user[0] != '\0')
+        return context->user;
+    if (context->is_site)
+        return REQUEST_USER_SITE;
+    return context->access_key[0] != '\0' ? REQUEST_USER_ROOT : REQUEST_USER_ANONYMOUS;
+}
+
+static void tell(struct io *io, const struct context *context,
+                 const struct request_outcome *outcome, unsigned status)
 {
     const struct gateway_options *options = &context->gateway->options;
     const struct exchange *exchange = context->exchange;
@@ -19,6 +29,11 @@ static void tell(const struct context *context, const struct request_outcome *ou
         .source = exchange->peer,
         .agent = agent == NULL ? slice_of(NULL, 0) : agent->value,
         .access_key = shows_parent ? context->account : context->access_key,
+        .head = &exchange->head,
+        .user = user_of(context),
+        .is_authenticated = context->is_site || caller_is_known(context),
+        .bucket_exists = context->bucket.id != 0 ||
+                         (outcome->operation == S3_OP_CREATE_BUCKET && outcome->error == S3_OK),
         .status = status,
         .error = outcome->error == S3_OK ? NULL : s3_error_code(outcome->error),
         .received_bytes = outcome->received_bytes,
@@ -29,7 +44,7 @@ static void tell(const struct context *context, const struct request_outcome *ou
         told.bucket = s3_request_bucket(context->request);
         told.key = s3_request_key(context->request);
     }
-    options->finished(options->finished_context, &told);
+    options->finished(io, options->finished_context, &told);
 }
 
 void request_record_inner(struct io *io, const struct context *context)
@@ -44,7 +59,7 @@ void request_record_inner(struct io *io, const struct context *context)
     };
     request_metrics_count(context->gateway->requests, &outcome);
     if (context->gateway->options.finished != NULL)
-        tell(context, &outcome, inner->error == S3_OK ? 200 : s3_error_status(inner->error));
+        tell(io, context, &outcome, inner->error == S3_OK ? 200 : s3_error_status(inner->error));
 }
 
 void request_record_exchange(struct io *io, const struct context *context, enum s3_error error)
@@ -65,5 +80,5 @@ void request_record_exchange(struct io *io, const struct context *context, enum 
     }
     request_metrics_end(context->gateway->requests, &outcome);
     if (context->gateway->options.finished != NULL)
-        tell(context, &outcome, exchange->status);
+        tell(io, context, &outcome, exchange->status);
 }

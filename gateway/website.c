@@ -308,7 +308,8 @@ static void respond_error(struct io *io, struct context *context, void *state, e
 void gateway_serve_website(struct io *io, struct gateway *gateway,
                            const struct website_domains *domains, struct exchange *exchange)
 {
-    static const struct protocol website = {.handle = handle, .respond_error = respond_error};
+    static const struct protocol website = {
+        .name = "website", .handle = handle, .respond_error = respond_error};
     struct website_visit *visit = mem_new(struct website_visit);
     visit->domains = domains;
     visit->stored.max = META_BUCKET_CONFIG_BYTES_MAX;

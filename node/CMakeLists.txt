@@ -1,3 +1,4 @@
+add_subdirectory(activity)
 add_subdirectory(backup)
 add_subdirectory(ranges)
 add_subdirectory(register)
@@ -14,18 +15,19 @@ shale_library(node
             upgrade_control.c upgrade_decision.c
             pack_agreement.c pack_draft.c pack_policy.c packer.c node_ranges.c
             lost_found.c lost_versions.c rescue.c rescue_records.c rescue_replicas.c
+            activity.c host_calls.c trace.c
             abandoned_key.c audit.c seal_key_search.c eviction_gate.c planned_stop.c stop_check.c
             import_search.c check_record.c checker.c recovery_accept.c version_audit.c
             recover.c recover_agent.c recover_drives.c
             problems.c problem_table.c problem_checks_cluster.c problem_checks_services.c
-    HEADERS node/recover.h
+    HEADERS node/recover.h node/host_calls.h node/trace.h
             node/audit.h node/upgrade_control.h node/maintenance.h
             node/credentials.h node/health.h node/node.h node/readiness_report.h node/removal.h
             node/restore.h node/generated_key.h node/pack_options.h node/traffic.h node/fencing.h
             node/health_advice.h node/catalog_merge.h node/lost_found.h node/problems.h
             node/recovery_check.h node/version_audit.h
     USES chunk_cipher node_register cluster cluster_metadata PkgConfig::CRYPTO
-    EXPORTS node_backup node_recover node_ranges node_site node_snapshots
+    EXPORTS node_activity node_backup node_recover node_ranges node_site node_snapshots
             gateway kv meta storaged runtime)
 
 add_subdirectory(provision)

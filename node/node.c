@@ -1,6 +1,7 @@
 /* See node/node.h. */
 #include "node/node.h"
 
+#include "activity.h"
 #include "backup_runner.h"
 #include "base/log.h"
 #include "base/mem.h"
@@ -23,7 +24,6 @@
 #include "node/health.h"
 #include "node/problems.h"
 #include "node/removal.h"
-#include "node/traffic.h"
 #include "node_core.h"
 #include "node_kms.h"
 #include "node_ranges.h"
@@ -439,6 +439,7 @@ static enum err services_start(struct io *io, const struct node_options *options
         TRY(catalog_merger_start(io, node, &node->merger));
     if (options->sign_in != NULL && options->sign_in->ldap.server != NULL)
         TRY(directory_new(io, &options->sign_in->ldap, &node->directory));
+    node->activity = activity_new(io, options);
     struct gateway_options gateway = {
         .meta = node->meta_client,
         .storage = node->storage_client,
@@ -457,14 +458,13 @@ static enum err services_start(struct io *io, const struct node_options *options
         .may_have_lost_data = node_may_have_lost_data,
         .find_lost = node_find_lost,
         .ready_context = node,
-        .finished = options->finished,
-        .finished_context = options->finished_context,
+        .finished = activity_record,
+        .finished_context = node->activity,
     };
     memcpy(gateway.cluster_id, storage_identity_of(node->storage)->cluster_id,
            sizeof gateway.cluster_id);
     node->gateway = gateway_new(io, &gateway);
-    if (node->cluster.cluster != NULL)
-        node_traffic_serve(node->cluster.cluster, node->gateway);
+    TRY(activity_start(io, node));
     readiness_end_start(io, node->readiness, node->storage, metadata->group);
     if (!node->reads_only)
         TRY(start_backups(io, node));
@@ -651,6 +651,7 @@ void node_stop(struct io *io, struct node *node)
     task_stop(io, &LOST_VERSIONS_TASK, node);
     site_stop(io, TAKE(node->site));
     backup_runner_stop(io, TAKE(node->backup));
+    task_stop(io, &ACTIVITY_TASK, node);
     task_stop(io, &IMPORT_SEARCH_TASK, node);
     task_stop(io, &LOST_FOUND_TASK, node);
     task_stop(io, &DIRECTORY_KEYS_TASK, node->gateway);
@@ -688,6 +689,7 @@ void node_stop(struct io *io, struct node *node)
     node_cluster_stop(io, &node->cluster);
     /* Until now, abandoned reads and writes held its buffers, and other hosts read its traffic. */
     gateway_free(node->gateway);
+    activity_free(node->activity);
     directory_free(node->directory);
     checker_free(node->checker);
     packer_free(node->packer);

@@ -5,6 +5,7 @@
 #include "gateway/expiry.h"
 #include "node/credentials.h"
 #include "node/health.h"
+#include "node/host_calls.h"
 #include "node/node.h"
 #include "node_metadata.h"
 #include "node_register.h"
@@ -36,6 +37,8 @@ struct node {
     struct kms *kms;
     struct directory *directory; /* or NULL */
     struct gateway *gateway;
+    struct activity *activity;
+    struct host_handler handlers[HOST_CALL_END - HOST_CALL_TRAFFIC];
     struct upgrade *upgrade;
     struct decommission *decommission; /* in a cluster */
     struct gateway_lease *lease;       /* on a gateway */

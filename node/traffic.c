@@ -1,17 +1,13 @@
 /* See node/traffic.h. */
 #include "node/traffic.h"
 
-#include "base/codec.h"
-#include "base/mem.h"
-#include "cluster/cluster.h"
-#include "meta/gateways.h"
-#include "node_cluster.h"
-#include "rpc/gateway_id.h"
-#include "runtime/fan_out.h"
+#include "activity.h"
+#include "node_core.h"
 
-enum { KIND_TRAFFIC = 0x0d0, TRAFFIC_VERSION = 1 };
-#define CALL_NS_MAX IO_NS_PER_S
+enum { TRAFFIC_VERSION = 1, MERGED_ROWS_MAX = 4096 };
 static_assert(HISTOGRAM_BOUNDS == 19, "other buckets need another TRAFFIC_VERSION");
+
+/* --- totals --- */
 
 static void code_traffic(struct codec *codec, struct host_traffic *host)
 {
@@ -34,99 +30,148 @@ static struct host_traffic own_traffic(const struct gateway *gateway)
                                  .traffic = gateway_traffic(gateway)};
 }
 
-static enum err handle_traffic(struct io *io, void *gateway, const struct rpc_arrival *arrival,
-                               struct rpc_answer *answer)
+static enum err handle_traffic(struct io *io, void *node, struct codec *in, struct codec *out)
 {
-    (void)io, (void)arrival; /* the request has no fields */
-    struct host_traffic host = own_traffic(gateway);
-    struct codec codec = codec_writer(&answer->head);
-    code_traffic(&codec, &host);
-    return codec_finish(&codec, "traffic report");
+    (void)io, (void)in; /* the request has no fields */
+    struct host_traffic host = own_traffic(node_gateway(node));
+    code_traffic(out, &host);
+    return OK;
 }
 
-void node_traffic_serve(struct cluster *cluster, struct gateway *gateway)
-{
-    rpc_handle(cluster_rpc(cluster), KIND_TRAFFIC, handle_traffic, gateway);
-}
-
-struct call {
-    struct host_traffic host;
-    bool succeeded;
+struct totals {
+    const struct callees *callees;
+    struct host_traffic *hosts; /* one for each */
 };
 
-struct round {
-    struct node *node;
-    uint32_t count;
-    struct call calls[NODE_TRAFFIC_HOSTS_MAX - 1];
-};
-
-static enum err ask(struct io *io, struct node *node, uint64_t id, struct rpc_answer *out_answer)
+static enum err read_traffic(void *context, const struct callee *callee, struct codec *in)
 {
-    struct rpc_request request = {.kind = KIND_TRAFFIC, .class = RPC_CONSENSUS};
-    if (node_id_is_gateway(id))
-        return rpc_relay_call(io, node_relay(node), id, &request, out_answer);
-    struct rpc_peer *peer = connections_find(io, cluster_connections(node_cluster(node)), id);
-    return peer != NULL ? rpc_call(io, peer, &request, out_answer) : ERR_CLOSED;
-}
-
-static void call_host(struct io *io, uint32_t index, void *context)
-{
-    struct round *round = context;
-    struct call *call = &round->calls[index];
-    AUTO_VALUE(rpc_answer) answer = {0};
-    (void)io_set_deadline(io, io_now_ns(io) + CALL_NS_MAX); /* fan_out resets it */
-    if (ask(io, round->node, call->host.node_id, &answer) != OK)
-        return;
-    struct codec codec = codec_reader(bytes_slice(&answer.head));
-    code_traffic(&codec, &call->host);
-    call->succeeded = codec_finish(&codec, "traffic report") == OK;
-}
-
-static void add_host(struct round *round, uint64_t id)
-{
-    if (round->count < NODE_TRAFFIC_HOSTS_MAX - 1)
-        round->calls[round->count++].host.node_id = id;
-}
-
-static void add_members(struct round *round)
-{
-    struct host_state *hosts = mem_alloc_array(CLUSTER_HOSTS_MAX, sizeof *hosts);
-    uint32_t count = connections_show(cluster_connections(node_cluster(round->node)), hosts);
-    for (uint32_t i = 0; i < count; i++) {
-        if (hosts[i].here)
-            add_host(round, hosts[i].node_id);
-    }
-    mem_free(hosts);
-}
-
-static void add_gateways(struct io *io, struct round *round, uint64_t own_id)
-{
-    AUTO(gateway_list) gateways = NULL;
-    uint64_t former_ns = io_set_deadline(io, io_now_ns(io) + CALL_NS_MAX);
-    enum err err = meta_gateways_list(io, node_meta_client(round->node), &gateways);
-    (void)io_set_deadline(io, former_ns);
-    for (uint32_t i = 0; err == OK && i < gateways->count; i++) {
-        if (!gateways->of[i].expired && gateways->of[i].id != own_id)
-            add_host(round, gateways->of[i].id);
-    }
+    const struct totals *totals = context;
+    code_traffic(in, &totals->hosts[callee - totals->callees->of]);
+    return codec_finish(in, "traffic report");
 }
 
 uint32_t node_traffic_collect(struct io *io, struct node *node,
                               struct host_traffic out_hosts[NODE_TRAFFIC_HOSTS_MAX])
 {
-    out_hosts[0] = own_traffic(node_gateway(node));
-    out_hosts[0].node_id = storage_identity_of(node_storage(node))->node_id;
-    if (node_cluster(node) == NULL)
-        return 1;
-    struct round *round = mem_new(struct round);
-    round->node = node;
-    add_members(round);
-    add_gateways(io, round, out_hosts[0].node_id);
-    (void)fan_out(io, round->count, NODE_TRAFFIC_HOSTS_MAX, call_host, round); /* or fewer report */
-    uint32_t count = 1;
-    for (uint32_t i = 0; i < round->count; i++)
-        if (round->calls[i].succeeded)
-            out_hosts[count++] = round->calls[i].host;
-    mem_free(round);
+    AUTO(callees) callees = callees_find(io, node);
+    struct totals totals = {callees, out_hosts};
+    out_hosts[0] = own_traffic(node_gateway(node)); /* even if no call can be made */
+    host_calls_run(io, node, callees,
+                   &(struct host_call){HOST_CALL_TRAFFIC, {0}, read_traffic, &totals});
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < callees->count; i++) {
+        out_hosts[i].node_id = callees->of[i].id;
+        if (i == 0 || callees->of[i].result == OK)
+            out_hosts[count++] = out_hosts[i];
+    }
     return count;
+}
+
+/* --- the last hour --- */
+
+static enum err handle_history(struct io *io, void *context, struct codec *in, struct codec *out)
+{
+    (void)in; /* the request has no fields */
+    const struct node *node = context;
+    struct traffic totals = gateway_traffic(node->gateway);
+    AUTO(traffic_intervals) intervals = mem_new(struct traffic_intervals);
+    traffic_history_read(&node->activity->history, io_now_ns(io), &totals, intervals);
+    codec_version(out, TRAFFIC_VERSION);
+    traffic_intervals_code(out, intervals);
+    return OK;
+}
+
+static enum err read_history(void *context, const struct callee *callee, struct codec *in)
+{
+    (void)callee;
+    struct traffic_intervals *sum = context;
+    AUTO(traffic_intervals) intervals = mem_new(struct traffic_intervals);
+    codec_version(in, TRAFFIC_VERSION);
+    traffic_intervals_code(in, intervals);
+    TRY(codec_finish(in, "traffic history"));
+    for (uint32_t i = 0; i < intervals->count; i++)
+        for (unsigned k = 0; k < HISTORY_COUNTERS; k++)
+            sum->of[i][k] += intervals->of[i][k];
+    sum->count = intervals->count > sum->count ? intervals->count : sum->count;
+    return OK;
+}
+
+void node_traffic_history(struct io *io, struct node *node, struct callees *callees,
+                          struct traffic_intervals *sum)
+{
+    host_calls_run(io, node, callees,
+                   &(struct host_call){HOST_CALL_HISTORY, {0}, read_history, sum});
+}
+
+/* --- rankings --- */
+
+void ranking_deinit(struct ranking *ranking)
+{
+    for (unsigned i = 0; i < LOAD_SUBJECTS; i++)
+        load_list_deinit(&ranking->lists[i]);
+}
+
+static void code_question(struct codec *codec, struct ranking *ranking)
+{
+    codec_version(codec, TRAFFIC_VERSION);
+    CODEC_NUMBER(codec, ranking->period, LOAD_HOUR);
+    CODEC_NUMBER(codec, ranking->order, LOAD_BY_ERRORS);
+}
+
+void node_traffic_rank_own(struct node *node, uint32_t limit, struct ranking *ranking)
+{
+    for (unsigned i = 0; i < LOAD_SUBJECTS; i++) {
+        load_table_read(node->activity->loads[i], ranking->period, &ranking->lists[i]);
+        load_list_rank(&ranking->lists[i], ranking->order, limit);
+    }
+}
+
+static enum err handle_top(struct io *io, void *node, struct codec *in, struct codec *out)
+{
+    (void)io;
+    AUTO_VALUE(ranking) ranking = {0};
+    code_question(in, &ranking);
+    TRY(codec_finish(in, "request for a ranking"));
+    node_traffic_rank_own(node, LOAD_RANKS_MAX, &ranking);
+    for (unsigned i = 0; i < LOAD_SUBJECTS; i++)
+        load_list_code(out, &ranking.lists[i]);
+    return OK;
+}
+
+static enum err read_top(void *context, const struct callee *callee, struct codec *in)
+{
+    (void)callee;
+    struct ranking *sum = context;
+    AUTO_VALUE(ranking) host = {0};
+    for (unsigned i = 0; i < LOAD_SUBJECTS; i++)
+        load_list_code(in, &host.lists[i]);
+    TRY(codec_finish(in, "ranking"));
+    for (unsigned i = 0; i < LOAD_SUBJECTS; i++) {
+        const struct load_list *list = &host.lists[i];
+        for (uint32_t k = 0; k < list->count; k++)
+            load_list_add(&sum->lists[i], list->rows[k].name, &list->rows[k].load);
+        load_add(&sum->lists[i].other, &list->other);
+        if (sum->lists[i].count > MERGED_ROWS_MAX)
+            load_list_rank(&sum->lists[i], sum->order, MERGED_ROWS_MAX / 2);
+    }
+    return OK;
+}
+
+void node_traffic_rank(struct io *io, struct node *node, struct callees *callees, uint32_t limit,
+                       struct ranking *ranking)
+{
+    AUTO_VALUE(bytes) request = {.max = HOST_CALL_BYTES_MAX};
+    struct codec codec = codec_writer(&request);
+    code_question(&codec, ranking);
+    host_calls_run(io, node, callees,
+                   &(struct host_call){HOST_CALL_TOP, bytes_slice(&request), read_top, ranking});
+    for (unsigned i = 0; i < LOAD_SUBJECTS; i++)
+        load_list_rank(&ranking->lists[i], ranking->order, limit);
+}
+
+void node_traffic_serve(struct node *node)
+{
+    host_calls_handle(node, HOST_CALL_TRAFFIC, (struct host_handler){handle_traffic, node});
+    host_calls_handle(node, HOST_CALL_HISTORY, (struct host_handler){handle_history, node});
+    host_calls_handle(node, HOST_CALL_TOP, (struct host_handler){handle_top, node});
 }

@@ -4,6 +4,7 @@
 #include "access.h"
 #include "base/mem.h"
 #include "gateway/permissions.h"
+#include "s3/admin_request.h"
 #include "s3/sigv4.h"
 #include "session_issue.h"
 
@@ -71,14 +72,20 @@ struct principal *principal_new(struct gateway *gateway, const struct exchange *
     return principal;
 }
 
+static void forget_caller(struct context *context)
+{
+    permissions_unref(context->permissions);
+    s3_policy_unref(context->session_policy);
+    s3_request_free(context->request);
+    s3_failure_deinit(&context->failure);
+    *context = (struct context){.gateway = context->gateway, .exchange = context->exchange};
+}
+
 void principal_free(struct principal *principal)
 {
     if (principal == NULL)
         return;
-    permissions_unref(principal->context.permissions);
-    s3_policy_unref(principal->context.session_policy);
-    s3_request_free(principal->context.request);
-    s3_failure_deinit(&principal->context.failure);
+    forget_caller(&principal->context);
     bytes_deinit(&principal->authorization);
     mem_free(principal);
 }
@@ -115,6 +122,19 @@ enum s3_error principal_authenticate(struct io *io, struct gateway *gateway,
     TRY(access_authenticate(io, &principal->context));
     *out_principal = TAKE(principal);
     return S3_OK;
+}
+
+enum s3_error principal_refresh(struct io *io, struct principal *principal)
+{
+    struct context *context = &principal->context;
+    const struct s3_head *head = &principal->exchange.head;
+    assert(context->access_key[0] != '\0');
+    forget_caller(context);
+    TRY(s3_is_admin_request(head) ? s3_request_new_admin(head, &context->failure, &context->request)
+                                  : s3_request_new(head, &context->gateway->options.s3,
+                                                   &context->failure, &context->request));
+    s3_auth_ignore_age(context->request);
+    return access_authenticate(io, context);
 }
 
 /* Conditions such as s3:signatureversion must see a signed request, so it gets a signature. */

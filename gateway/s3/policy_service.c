@@ -31,7 +31,7 @@ static const char *const IGNORED[] = {
     "admin:ImportBucketMetadata", "admin:ImportIAM", "admin:InventoryControl", "admin:LicenseInfo",
     "admin:ListBatchJobs", "admin:ListGroups", "admin:ListTemporaryAccounts", "admin:ListTier",
     "admin:ListUserPolicies", "admin:NodeInfo", "admin:NodeList", "admin:OBDInfo", "admin:PoolInfo",
-    "admin:PoolList", "admin:Profiling", "admin:ReplicationDiff", "admin:ServerTrace",
+    "admin:PoolList", "admin:Profiling", "admin:ReplicationDiff",
     "admin:ServerUpdate", "admin:ServiceCordon", "admin:ServiceFreeze",
     "admin:ServiceStop", "admin:SetBucketTarget", "admin:SetInfo", "admin:SetTier",
     "admin:SiteReplicationAdd", "admin:SiteReplicationDisable", "admin:SiteReplicationInfo",

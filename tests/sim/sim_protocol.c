@@ -447,8 +447,9 @@ static enum s3_error make_many(struct io *io, struct context *context, struct ca
     return context_respond_empty(io, context, 201);
 }
 
-static void note_request(void *lines, const struct gateway_request *request)
+static void note_request(struct io *io, void *lines, const struct gateway_request *request)
 {
+    (void)io;
     bytes_append_format(lines, "%s %s %s %.*s %u\n", request->protocol, request->access_key,
                         request->operation, SLICE_PRINT(request->key), request->status);
 }

@@ -15,17 +15,26 @@ struct http_transport;
 struct login_limiter;
 struct website_domains;
 
+/* Callers who are not users. No user's name begins with a parenthesis. */
+#define REQUEST_USER_ROOT "(root)"
+#define REQUEST_USER_SITE "(site)"
+#define REQUEST_USER_ANONYMOUS "(anonymous)"
+
 /* A request that was answered, or whose client left, or one of several changes that it has made,
  * which then share its id. All borrowed. */
 struct gateway_request {
     uint64_t id;
-    const char *protocol; /* NULL: S3 or a website */
+    const char *protocol;       /* NULL: S3 */
+    const struct s3_head *head; /* as the client has sent it, with its credentials */
     const char *operation;
     struct slice bucket, key; /* empty: none, or not understood */
     struct slice source_key;  /* of a rename, else empty */
     struct slice source;      /* address of the client */
     struct slice agent;       /* what the client calls itself */
-    const char *access_key;   /* "" when nobody proved to have signed */
+    const char *access_key;   /* "" unless the request names one that exists */
+    const char *user;         /* whose key that is, or a REQUEST_USER_* */
+    bool is_authenticated;    /* the key was proven and is in force */
+    bool bucket_exists;       /* false also if it was not looked up */
     unsigned status;
     const char *error; /* S3's code; NULL: answered as asked */
     uint64_t received_bytes, sent_bytes;
@@ -64,7 +73,7 @@ struct gateway_options {
                           const struct object *version, bool *out_is_lost);
     void *ready_context; /* of these four */
     /* Told of each request, on its reactor; does not wait. May be NULL. */
-    void (*finished)(void *context, const struct gateway_request *request);
+    void (*finished)(struct io *io, void *context, const struct gateway_request *request);
     void *finished_context;
 };
 

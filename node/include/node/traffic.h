@@ -1,9 +1,11 @@
-/* The S3 traffic of every host and gateway of a cluster. */
+/* The traffic of the hosts and gateways of a cluster: totals, the last hour, and who causes it.
+ * From reactor 0. */
 #pragma once
-#include "gateway/traffic.h"
-#include "node/node.h"
+#include "load_table.h"
+#include "node/host_calls.h"
+#include "traffic_history.h"
 
-enum { NODE_TRAFFIC_HOSTS_MAX = META_HOSTS_MAX + META_GATEWAYS_MAX };
+enum { NODE_TRAFFIC_HOSTS_MAX = CALLEES_MAX };
 
 struct host_traffic {
     uint64_t node_id;
@@ -11,9 +13,27 @@ struct host_traffic {
     struct traffic traffic;
 };
 
-/* Report the gateway's traffic to other hosts. The gateway must outlive the cluster. */
-void node_traffic_serve(struct cluster *cluster, struct gateway *gateway);
 /* The traffic of this host, then of each other host or gateway that responds within a second;
  * hosts of format version 4 never do. Returns the number of hosts, at least 1. */
 uint32_t node_traffic_collect(struct io *io, struct node *node,
                               struct host_traffic out_hosts[NODE_TRAFFIC_HOSTS_MAX]);
+
+/* Add the intervals of the callees that respond to `sum`. */
+void node_traffic_history(struct io *io, struct node *node, struct callees *callees,
+                          struct traffic_intervals *sum);
+
+enum load_subject { LOAD_OF_BUCKETS, LOAD_OF_USERS, LOAD_SUBJECTS };
+
+struct ranking {
+    enum load_period period;
+    enum load_order order;
+    struct load_list lists[LOAD_SUBJECTS];
+};
+void ranking_deinit(struct ranking *ranking);
+
+/* Fill the lists with at most `limit` rows each, from the first LOAD_RANKS_MAX of every callee that
+ * responds. */
+void node_traffic_rank(struct io *io, struct node *node, struct callees *callees, uint32_t limit,
+                       struct ranking *ranking);
+/* The same with all the names of this host alone. */
+void node_traffic_rank_own(struct node *node, uint32_t limit, struct ranking *ranking);

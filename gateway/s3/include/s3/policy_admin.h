@@ -10,6 +10,7 @@
 #define ADMIN_ACTION_LIST(X)                                                                       \
     X(ADMIN_SERVER_INFO, "admin:ServerInfo")                                                       \
     X(ADMIN_PROMETHEUS, "admin:Prometheus")                                                        \
+    X(ADMIN_SERVER_TRACE, "admin:ServerTrace")                                                     \
     X(ADMIN_INSPECT_DATA, "admin:InspectData")                                                     \
     X(ADMIN_DECOMMISSION, "admin:Decommission")                                                    \
     X(ADMIN_REBALANCE, "admin:Rebalance")                                                          \

@@ -1,0 +1,84 @@
+/* See activity.h. */
+#include "activity.h"
+
+#include "node_core.h"
+#include "trace_queues.h"
+
+static_assert((int)LOAD_TICK_S == (int)HISTORY_SAMPLE_S, "one task serves both");
+static_assert((int)LOAD_NAME_BYTES_MAX >= (int)META_ACCESS_NAME_BYTES_MAX, "every user is ranked");
+static_assert(TRACE_PAGE_BYTES + 2 * TRACE_RECORD_BYTES_MAX <= HOST_CALL_BYTES_MAX, "a page fits");
+
+struct activity *activity_new(struct io *io, const struct node_options *options)
+{
+    struct activity *activity = mem_new(struct activity);
+    for (unsigned i = 0; i < LOAD_SUBJECTS; i++)
+        activity->loads[i] = load_table_new(io_reactor_count(io));
+    activity->traces = trace_queues_new(options->metrics);
+    activity->log = options->finished;
+    activity->log_context = options->finished_context;
+    return activity;
+}
+
+void activity_free(struct activity *activity)
+{
+    if (activity == NULL)
+        return;
+    for (unsigned i = 0; i < LOAD_SUBJECTS; i++)
+        load_table_free(activity->loads[i]);
+    trace_queues_free(activity->traces);
+    mem_free(activity);
+}
+
+void activity_record(struct io *io, void *context, const struct gateway_request *request)
+{
+    struct activity *activity = context;
+    unsigned reactor = io_reactor_index(io);
+    struct load load = {.requests = 1,
+                        .client_errors = request->status / 100 == 4,
+                        .server_errors = request->status / 100 == 5,
+                        .received_bytes = request->received_bytes,
+                        .sent_bytes = request->sent_bytes};
+    /* Whoever knows an access key must not be able to blame its user. */
+    const char *user = request->is_authenticated ? request->user : REQUEST_USER_ANONYMOUS;
+    load_table_add(activity->loads[LOAD_OF_USERS], reactor, slice_of_text(user), true, &load);
+    load_table_add(activity->loads[LOAD_OF_BUCKETS], reactor, request->bucket,
+                   request->bucket_exists, &load);
+    if (trace_queues_are_open(activity->traces))
+        trace_queues_add(activity->traces, request, io_wall_ms(io));
+    if (activity->log != NULL)
+        activity->log(activity->log_context, request);
+}
+
+static enum err tick(struct io *io, struct task *task)
+{
+    const struct node *node = task->owner;
+    struct activity *activity = node->activity;
+    struct traffic totals = gateway_traffic(node->gateway);
+    traffic_history_add(&activity->history, io_now_ns(io), &totals);
+    for (unsigned i = 0; i < LOAD_SUBJECTS; i++)
+        load_table_tick(activity->loads[i]);
+    trace_queues_expire(activity->traces, io_now_ns(io));
+    return OK;
+}
+
+const struct task_type ACTIVITY_TASK = TASK("traffic", tick, LOAD_TICK_S * 1000);
+
+static enum err handle_trace(struct io *io, void *queues, struct codec *in, struct codec *out)
+{
+    struct trace_poll poll = {0};
+    struct trace_page page;
+    trace_poll_code(in, &poll);
+    TRY(codec_finish(in, "poll of a trace"));
+    TRY(trace_queues_poll(queues, &poll, io_now_ns(io), &page));
+    trace_page_code(out, &page);
+    return OK;
+}
+
+enum err activity_start(struct io *io, struct node *node)
+{
+    assert(node->gateway != NULL);
+    node_traffic_serve(node);
+    host_calls_handle(node, HOST_CALL_TRACE,
+                      (struct host_handler){handle_trace, node->activity->traces});
+    return task_start(io, &ACTIVITY_TASK, node, NULL);
+}

@@ -1,0 +1,210 @@
+/* See trace_record.h. */
+#include "trace_record.h"
+
+#include "base/text.h"
+
+#include <ctype.h>
+
+enum { QUERY_BYTES_MAX = 512 };
+
+static const uint16_t TEXT_BYTES_MAX[TRACE_TEXTS] = {
+    [TRACE_PROTOCOL] = 16,
+    [TRACE_METHOD] = 16,
+    [TRACE_OPERATION] = 64,
+    [TRACE_BUCKET] = 128,
+    [TRACE_KEY] = 1024,
+    [TRACE_SOURCE_KEY] = 1024,
+    [TRACE_QUERY] = QUERY_BYTES_MAX,
+    [TRACE_ERROR] = 64,
+    [TRACE_USER] = 128,
+    [TRACE_ACCESS_KEY] = 128,
+    [TRACE_SOURCE] = 64,
+    [TRACE_AGENT] = 256,
+};
+
+/* --- filters --- */
+
+bool trace_filter_parse_status(struct trace_filter *filter, struct slice text)
+{
+    uint64_t min = 400;
+    uint64_t max = TRACE_STATUS_MAX;
+    if (slice_equal_text(slice_skip(text, 1), "xx") &&
+        text_parse_u64(slice_first(text, 1), TRACE_STATUS_MAX / 100, &min) == OK) {
+        min *= 100;
+        max = min + 99;
+    } else if (text_parse_u64(text, TRACE_STATUS_MAX, &min) == OK) {
+        max = min;
+    } else if (!slice_equal_text(text, "errors")) {
+        return false;
+    }
+    filter->status_min = (unsigned)min;
+    filter->status_max = (unsigned)max;
+    return min >= 100;
+}
+
+/* Remove the leading digits, or else everything before the next digit. */
+static struct slice take_run(struct slice *text, bool of_digits)
+{
+    size_t bytes = 0;
+    while (bytes < text->bytes && (isdigit(text->data[bytes]) != 0) == of_digits)
+        bytes++;
+    struct slice run = slice_first(*text, bytes);
+    *text = slice_skip(*text, bytes);
+    return run;
+}
+
+static uint64_t unit_ns(struct slice name)
+{
+    static const struct {
+        const char *name;
+        uint64_t ns;
+    } units[] = {{"ns", 1},
+                 {"us", 1000},
+                 {"\u00b5s", 1000},
+                 {"ms", IO_NS_PER_MS},
+                 {"s", IO_NS_PER_S},
+                 {"m", 60 * IO_NS_PER_S},
+                 {"h", 3600 * IO_NS_PER_S}};
+    for (size_t i = 0; i < sizeof units / sizeof *units; i++)
+        if (slice_equal_text(name, units[i].name))
+            return units[i].ns;
+    return 0;
+}
+
+bool trace_filter_parse_duration(struct trace_filter *filter, struct slice text)
+{
+    const uint64_t day_ns = 86400 * IO_NS_PER_S;
+    uint64_t sum_ns = 0;
+    do {
+        struct slice whole = take_run(&text, true);
+        struct slice unit = take_run(&text, false);
+        struct slice fraction = {0};
+        if (slice_equal_text(unit, ".")) {
+            fraction = take_run(&text, true);
+            unit = take_run(&text, false);
+        }
+        uint64_t ns = unit_ns(unit);
+        uint64_t count = 0;
+        if (ns == 0 || text_parse_u64(whole, day_ns / ns, &count) != OK)
+            return false;
+        sum_ns += count * ns;
+        for (size_t i = 0; i < fraction.bytes; i++) {
+            ns /= 10;
+            sum_ns += (uint64_t)(fraction.data[i] - '0') * ns;
+        }
+    } while (text.bytes > 0 && sum_ns <= day_ns);
+    filter->duration_ns_min = sum_ns;
+    return sum_ns <= day_ns;
+}
+
+bool trace_filter_matches(const struct trace_filter *filter, const struct gateway_request *request)
+{
+    return request->ns >= filter->duration_ns_min && request->status >= filter->status_min &&
+           (filter->status_max == 0 || request->status <= filter->status_max) &&
+           (filter->bucket[0] == '\0' || slice_equal_text(request->bucket, filter->bucket)) &&
+           (filter->user[0] == '\0' || strcmp(request->user, filter->user) == 0 ||
+            strcmp(request->access_key, filter->user) == 0);
+}
+
+void trace_filter_code(struct codec *codec, struct trace_filter *filter)
+{
+    codec_text(codec, filter->bucket, sizeof filter->bucket);
+    codec_text(codec, filter->user, sizeof filter->user);
+    CODEC_NUMBER(codec, filter->status_min, TRACE_STATUS_MAX);
+    CODEC_NUMBER(codec, filter->status_max, TRACE_STATUS_MAX);
+    codec_number(codec, &filter->duration_ns_min, UINT64_MAX);
+}
+
+/* --- records --- */
+
+struct slice trace_cut_credentials(struct slice text)
+{
+    static const char *const endings[] = {"signature",  "credential", "token",
+                                          "delegation", "upload_id",  "ticket"};
+    for (size_t at = 0; at < text.bytes; at++) {
+        if (text.data[at] != '=' && text.data[at] != '%')
+            continue;
+        for (size_t i = 0; i < sizeof endings / sizeof *endings; i++) {
+            struct slice ending = slice_of_text(endings[i]);
+            if (at >= ending.bytes &&
+                slice_equal_nocase(slice_of(text.data + at - ending.bytes, ending.bytes), ending))
+                return slice_first(text, at + (text.data[at] == '='));
+        }
+    }
+    return text;
+}
+
+static void append_allowed_query(struct bytes *out, struct slice query)
+{
+    static const char *const allowed[] = {
+        "prefix",    "delimiter",  "list-type",  "max-keys",   "start-after",
+        "versionId", "partNumber", "op",         "offset",     "length",
+        "recursive", "alt",        "uploadType", "generation", "maxResults",
+    };
+    while (query.bytes > 0) {
+        struct slice pair = slice_take_field(&query, '&');
+        struct slice name = slice_first(pair, slice_find(pair, '='));
+        for (size_t i = 0; i < sizeof allowed / sizeof *allowed; i++) {
+            if (!slice_equal_text(name, allowed[i]))
+                continue;
+            if (out->bytes > 0)
+                bytes_append_byte(out, '&');
+            bytes_append(out, slice_first(pair, out->max - out->bytes));
+        }
+    }
+}
+
+static void code_record(struct codec *codec, struct trace_record *record)
+{
+    codec_u64(codec, &record->id);
+    codec_number(codec, &record->ended_ms, UINT64_MAX);
+    codec_number(codec, &record->duration_ns, UINT64_MAX);
+    codec_number(codec, &record->status, UINT64_MAX);
+    codec_number(codec, &record->received_bytes, UINT64_MAX);
+    codec_number(codec, &record->sent_bytes, UINT64_MAX);
+    for (unsigned i = 0; i < TRACE_TEXTS; i++)
+        codec_slice(codec, &record->texts[i], TEXT_BYTES_MAX[i]);
+}
+
+void trace_record_write(const struct gateway_request *request, uint64_t now_ms, struct bytes *out)
+{
+    AUTO_VALUE(bytes) query = {.max = QUERY_BYTES_MAX};
+    struct slice target = request->head->target;
+    append_allowed_query(&query, slice_skip(target, slice_find(target, '?') + 1));
+    struct trace_record record = {
+        .id = request->id,
+        .ended_ms = now_ms,
+        .duration_ns = request->ns,
+        .status = request->status,
+        .received_bytes = request->received_bytes,
+        .sent_bytes = request->sent_bytes,
+        .texts =
+            {
+                [TRACE_PROTOCOL] =
+                    slice_of_text(request->protocol != NULL ? request->protocol : "s3"),
+                [TRACE_METHOD] = request->head->method,
+                [TRACE_OPERATION] = slice_of_text(request->operation),
+                [TRACE_BUCKET] = trace_cut_credentials(request->bucket),
+                [TRACE_KEY] = trace_cut_credentials(request->key),
+                [TRACE_SOURCE_KEY] = trace_cut_credentials(request->source_key),
+                [TRACE_QUERY] = trace_cut_credentials(bytes_slice(&query)),
+                [TRACE_ERROR] = slice_of_text(request->error),
+                [TRACE_USER] = slice_of_text(request->user),
+                [TRACE_ACCESS_KEY] = slice_of_text(request->access_key),
+                [TRACE_SOURCE] = request->source,
+                [TRACE_AGENT] = trace_cut_credentials(request->agent),
+            },
+    };
+    for (unsigned i = 0; i < TRACE_TEXTS; i++)
+        record.texts[i] = slice_first(record.texts[i], TEXT_BYTES_MAX[i]);
+    struct codec codec = codec_writer(out);
+    code_record(&codec, &record);
+}
+
+bool trace_record_take(struct slice *records, struct trace_record *out_record)
+{
+    struct codec codec = codec_reader(*records);
+    code_record(&codec, out_record);
+    *records = codec.in.rest;
+    return !codec.in.failed;
+}

@@ -3,6 +3,7 @@
 #include "server.h"
 
 #include "admin.h"
+#include "admin_report.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "console_listener.h"
@@ -21,6 +22,7 @@
 #include "process_metrics.h"
 #include "request_log.h"
 #include "runtime/runtime.h"
+#include "server_settings.h"
 #include "site.h"
 #include "spare_memory.h"
 #include "startup_import.h"
@@ -52,6 +54,7 @@ struct server {
     struct kv_provider *kv;
     struct metrics *metrics;
     struct request_log *requests; /* NULL: none */
+    struct report_sources report;
     struct startup_plans plans;
     struct admin admin;
     struct startup_import import;
@@ -409,6 +412,7 @@ static enum err run_node(struct io *io, struct server *server, const struct http
     enum err started = node_start(io, &node_options, &node);
     end_by_signal(server, SIG_BLOCK);
     TRY(started);
+    admin_report_serve(node, &server->report);
     server->admin.node = node;
     server->admin.releases_node = false;
     struct spare_memory *spare = NULL;
@@ -494,6 +498,7 @@ static void note_errors(void *context, enum log_level level, const char *line)
     struct server *server = context;
     if (level == LOG_ERROR)
         atomic_store_explicit(&server->complained, true, memory_order_relaxed);
+    recent_log_add(server->report.log, level, line);
     log_to_standard_error(NULL, level, line);
 }
 
@@ -503,13 +508,15 @@ static void run(struct server *server)
     struct runtime_options runtime_options = {.reactor_count = options->resources.reactor_count,
                                               .io_way = options->io_way};
     places_examine(options->directories, options->directory_count, server->unfit);
+    server->report.settings = server_settings_describe(options);
+    server->report.log = recent_log_new();
     log_set_sink(note_errors, server);
     server->result = startup_import_open(&server->import, options);
     if (server->result == OK)
         server->result = runtime_new(&runtime_options, &server->runtime);
     if (server->result == OK) {
         server->metrics = metrics_new();
-        server->admin.metrics = server->metrics;
+        server->admin.metrics = server->report.metrics = server->metrics;
         register_metrics(server);
         if (options->request_log != NULL)
             server->result =
@@ -522,6 +529,8 @@ static void run(struct server *server)
     }
     startup_import_deinit(&server->import);
     log_set_sink(NULL, NULL);
+    recent_log_free(server->report.log);
+    mem_free(server->report.settings);
     for (uint32_t i = 0; i < options->directory_count; i++)
         mem_free(server->unfit[i]);
 }

@@ -156,6 +156,8 @@ static enum s3_error load_website(struct io *io, struct context *context,
     struct meta_client *meta = context->gateway->options.meta;
     const struct website_target *target = &visit->target;
     enum err err = meta_bucket_find(io, meta, slice_of_text(target->bucket), &visit->bucket);
+    /* For traces, in case no inner request follows. */
+    memcpy(context->bucket.name, visit->bucket.name, sizeof context->bucket.name);
     if (err == OK)
         err = meta_bucket_config_find(io, meta, visit->bucket.id, BUCKET_CONFIG_WEBSITE,
                                       &visit->stored);

@@ -4,6 +4,7 @@
 #include "cluster/cluster.h"
 #include "node_core.h"
 #include "rpc/gateway_id.h"
+#include "runtime/deadline.h"
 #include "runtime/fan_out.h"
 
 #include <stdio.h>
@@ -84,9 +85,8 @@ struct callees *callees_find(struct io *io, struct node *node)
     mem_free(hosts);
 
     AUTO(gateway_list) gateways = NULL;
-    uint64_t former_ns = io_set_deadline(io, io_now_ns(io) + CALL_NS_MAX);
+    SCOPED_TIMEOUT(io, CALL_NS_MAX);
     callees->lacks_gateways = meta_gateways_list(io, node_meta_client(node), &gateways) != OK;
-    (void)io_set_deadline(io, former_ns);
     for (uint32_t i = 0; !callees->lacks_gateways && i < gateways->count; i++) {
         if (!gateways->of[i].expired && gateways->of[i].id != own_id(node))
             add_callee(callees, gateways->of[i].id, gateways->of[i].name, false);
@@ -139,7 +139,7 @@ static void call_host(struct io *io, uint32_t index, void *context)
     AUTO_VALUE(rpc_answer) answer = {0};
     if (callee->is_offline)
         return;
-    (void)io_set_deadline(io, io_now_ns(io) + CALL_NS_MAX); /* fan_out resets it */
+    SCOPED_TIMEOUT(io, CALL_NS_MAX);
     callee->result = ask(io, round->node, callee->id, round->call, &answer);
     struct codec in = codec_reader(bytes_slice(&answer.head));
     if (callee->result == OK && round->call->read != NULL)
@@ -154,4 +154,10 @@ void host_calls_run(struct io *io, struct node *node, struct callees *callees,
     for (uint32_t i = 0; i < callees->count; i++)
         callees->of[i].result = ERR_CLOSED;
     (void)fan_out(io, callees->count, CALLEES_MAX, call_host, &round); /* the results tell */
+}
+
+const char *host_call_failure(enum err result)
+{
+    assert(result != OK);
+    return result == ERR_UNSUPPORTED ? "starting, or of an earlier release" : "no response";
 }

@@ -3,6 +3,7 @@
 
 #include "admin_backup_command.h"
 #include "admin_bucket_class_command.h"
+#include "admin_diagnosis.h"
 #include "admin_gcs_key.h"
 #include "admin_holds_command.h"
 #include "admin_imports_command.h"
@@ -75,7 +76,28 @@ const struct action admin_actions[] = {
      .help = "List only the objects that cannot be read.",
      .example = "unreadable photos"},
 
-    {.heading = "Diagnostics commands", .topic = "diagnostics", .example = "log-level debug"},
+    {.heading = "Diagnostics commands", .topic = "diagnostics", .example = "trace --status errors"},
+    {.name = "trace",
+     RUN(admin_run_trace),
+     .scope = JSON | TIMEOUT | TRACE,
+     .help = "Print the requests of all hosts as they finish.",
+     .example = "trace --bucket photos --status errors"},
+    {.name = "top",
+     RUN(admin_run_top),
+     .scope = JSON | WATCH | TOP,
+     .help = "Rank buckets and users by requests, bytes or errors.",
+     .example = "top --sort bytes"},
+    {.name = "explain",
+     .operands = "USER ACTION [BUCKET[/KEY]]",
+     RUN(admin_run_explain),
+     .scope = JSON,
+     .help = "Show why a request is allowed or denied. USER can be `(anonymous)` or `(root)`.",
+     .example = "explain ann s3:GetObject photos/a.jpg"},
+    {.name = "report",
+     .operands = "[FILE]",
+     RUN(admin_run_report),
+     .help = "Write a ZIP archive for a bug report, without secrets.",
+     .example = "report report.zip"},
     {.name = "metrics",
      RUN(admin_run_metrics),
      .scope = WATCH,
@@ -84,6 +106,10 @@ const struct action admin_actions[] = {
      RUN(admin_run_metrics),
      .scope = WATCH,
      .help = "Print the usage and quotas of buckets in Prometheus format."},
+    {.name = "metrics traffic",
+     RUN(admin_run_traffic_metrics),
+     .scope = WATCH,
+     .help = "Print this host's requests by bucket and user in Prometheus format."},
     {.name = "tasks",
      RUN(admin_run_tasks),
      .scope = JSON | WATCH,

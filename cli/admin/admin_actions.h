@@ -35,6 +35,8 @@ enum {
     LINK_SET = 1 << 23,
     LINK_VERIFY = 1 << 24,
     STOP = 1 << 17,
+    TRACE = 1 << 28,
+    TOP = 1 << 29,
 };
 
 /* The `handler` of each action is a struct handler. Ends with a zeroed row. */

@@ -40,6 +40,7 @@ static enum err ask_once(struct admin_run *run, const char *method, const char *
         .headers = headers,
         .body = run->body,
         .response_body = out,
+        .download = run->download,
     };
     bytes_clear(out);
     uint64_t former_ns =
@@ -194,4 +195,19 @@ int admin_show_text(struct admin_run *run, const char *target)
                                 result.status);
     (void)fwrite(text.data, 1, text.bytes, stdout); /* of our own words */
     return result.status == 200 ? 0 : ADMIN_CARE;
+}
+
+int admin_stream(struct admin_run *run, const char *target, const struct http_download *download)
+{
+    AUTO_VALUE(bytes) text = {.max = ADMIN_ANSWER_BYTES_MAX};
+    struct http_result result;
+    run->download = download;
+    enum err err = admin_call(run, "GET", target, &text, &result);
+    run->download = NULL;
+    if (err != OK && (err == ERR_UNSUPPORTED || !http_client_sent_request(run->client)))
+        return complain_unreached(run, err);
+    if (err != OK || result.status == 200)
+        return 0;
+    return complain_refused(json_loadb((const char *)text.data, text.bytes, 0, NULL), &text,
+                            result.status);
 }

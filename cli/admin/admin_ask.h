@@ -34,7 +34,15 @@ struct admin_run {
         const char *own_url, *own_ca_path, *to;
         bool allow_http;
     } site;
+    struct {
+        const char *bucket, *user, *status, *min_duration;
+    } trace;
+    struct {
+        const char *sort, *period;
+        uint32_t rows;
+    } top;
     struct http_client *client;
+    const struct http_download *download; /* see admin_stream */
     struct io *io;
     struct slice body; /* of the next question */
     int status;
@@ -67,3 +75,5 @@ int admin_get(struct admin_run *run, const char *target, admin_show_fn *fn);
 int admin_post(struct admin_run *run, const char *target, admin_show_fn *fn);
 /* What is text already. */
 int admin_show_text(struct admin_run *run, const char *target);
+/* A GET whose body goes to `download`. 0 once the request was sent, unless it is refused. */
+int admin_stream(struct admin_run *run, const char *target, const struct http_download *download);

@@ -19,8 +19,9 @@ enum { UNCHECKED_BYTES_MAX = 4096 };
 
 void admin_print_text(FILE *out, const char *text)
 {
-    for (; *text != '\0'; text++)
-        fputc((unsigned char)*text < ' ' || *text == 0x7f ? '?' : *text, out);
+    AUTO_STRING copy = mem_format("%s", text);
+    table_blank_controls(copy);
+    fputs(copy, out);
 }
 
 /* --- reading JSON; what is missing is nothing --- */

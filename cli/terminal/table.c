@@ -7,6 +7,7 @@
 #include <stdarg.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unicode/utf8.h>
 
 void table_deinit(struct table *table)
 {
@@ -22,12 +23,26 @@ static size_t width_of(const char *cell)
     return width;
 }
 
-static void drop_controls(char *text)
+/* C0 and C1 controls, line separators, and the marks that reorder text. Negative: not UTF-8. */
+static bool is_control(UChar32 c)
 {
-    for (; *text != '\0'; text++) {
-        if ((unsigned char)*text < ' ' || *text == 0x7f)
-            *text = '?';
+    return c < ' ' || (c >= 0x7f && c <= 0x9f) || c == 0x61c || c == 0x200e || c == 0x200f ||
+           (c >= 0x2028 && c <= 0x202e) || (c >= 0x2066 && c <= 0x2069);
+}
+
+void table_blank_controls(char *text)
+{
+    char *out = text;
+    for (int32_t at = 0; text[at] != '\0';) {
+        int32_t start = at;
+        UChar32 c = 0;
+        U8_NEXT((const uint8_t *)text, at, -1, c);
+        if (is_control(c))
+            *out++ = '?';
+        while (!is_control(c) && start < at)
+            *out++ = text[start++];
     }
+    *out = '\0';
 }
 
 void table_add(struct table *table, const char *format, ...)
@@ -39,9 +54,9 @@ void table_add(struct table *table, const char *format, ...)
     va_end(arguments);
     if (bytes < 0)
         return;
-    drop_controls(cell);
+    table_blank_controls(cell);
     table->text.max = TABLE_BYTES_MAX;
-    bytes_append(&table->text, slice_of(cell, (size_t)bytes + 1));
+    bytes_append(&table->text, slice_of(cell, strlen(cell) + 1));
     size_t width = width_of(cell);
     size_t *widest = &table->widths[table->filled++ % table->columns];
     *widest = width > *widest ? width : *widest;

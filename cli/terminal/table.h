@@ -17,6 +17,8 @@ void table_deinit(struct table *table);
 /* The next cell; after `columns` of them the next line begins. Control characters become '?'. */
 void table_add(struct table *table, const char *format, ...) __attribute__((format(printf, 2, 3)));
 void table_print(const struct table *table, FILE *out);
+/* Replace each character that a terminal would act on by '?', in place. */
+void table_blank_controls(char *text);
 
 /* "1.5 GiB"; `out` has room for TABLE_SIZE_BYTES. */
 enum { TABLE_SIZE_BYTES = 32 };

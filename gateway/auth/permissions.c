@@ -50,7 +50,7 @@ struct slice permissions_template(struct slice name)
 {
     static const char *const documents[] = {
         BUILT_IN("\"admin:*\",\"s3:*\""),
-        BUILT_IN("\"admin:ServerInfo\",\"admin:Prometheus\""),
+        BUILT_IN("\"admin:ServerInfo\",\"admin:Prometheus\",\"admin:ServerTrace\""),
     };
     for (size_t i = 0; i < sizeof documents / sizeof documents[0]; i++)
         if (slice_equal_text(name, PERMISSIONS_TEMPLATES[i]))

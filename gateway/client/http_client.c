@@ -341,6 +341,13 @@ static void advance(struct lane *lane, void *argument)
     transfer->code = message != NULL ? message->data.result : CURLE_OUT_OF_MEMORY;
 }
 
+static unsigned status_of(const struct http_client *client)
+{
+    long status = 0;
+    (void)curl_easy_getinfo(client->easy, CURLINFO_RESPONSE_CODE, &status); /* always known */
+    return (unsigned)status;
+}
+
 static enum err drive(struct io *io, struct transfer *transfer, struct poller *poller)
 {
     uint64_t end_ns = io_deadline(io);
@@ -349,11 +356,19 @@ static enum err drive(struct io *io, struct transfer *transfer, struct poller *p
     uint64_t limit_ns = end_ns - io_now_ns(io);
     const struct http_upload *upload = transfer->call->upload;
     uint64_t supplied_bytes = 0;
+    const struct http_download *download = transfer->call->download;
     for (;;) {
+        uint64_t former_bytes = transfer->body_bytes;
         if (transfer->client->lane != NULL)
             TRY(lane_run(io, transfer->client->lane, advance, transfer));
         else
             advance(NULL, transfer);
+        if (download != NULL && transfer->body_bytes > former_bytes &&
+            status_of(transfer->client) == 200) {
+            TRY(download->consume(download->context, transfer->call->response_body));
+            end_ns = io_now_ns(io) + limit_ns;
+            (void)io_set_deadline(io, end_ns); /* the caller restores its own */
+        }
         if (transfer->done)
             return OK;
         if (transfer->paused && supplied_bytes < upload->bytes) {
@@ -442,9 +457,7 @@ enum err http_client_call(struct io *io, struct http_client *client, const struc
         return fail(client, err_of_curl(transfer.code),
                     client->failure[0] != '\0' ? client->failure
                                                : curl_easy_strerror(transfer.code));
-    long status = 0;
-    (void)curl_easy_getinfo(client->easy, CURLINFO_RESPONSE_CODE, &status); /* always known */
-    *out_result = (struct http_result){(unsigned)status, transfer.body_bytes};
+    *out_result = (struct http_result){status_of(client), transfer.body_bytes};
     return OK;
 }
 

@@ -4,6 +4,7 @@
 #include "admin_guard.h"
 #include "admin_json.h"
 #include "admin_login.h"
+#include "base/hash.h"
 #include "base/log.h"
 #include "gateway/login_limiter.h"
 #include "socket_owner.h"
@@ -50,6 +51,29 @@ bool admin_is_local_administrator(struct io *io, const struct admin_auth *auth,
 
 /* --- credentials --- */
 
+static uint64_t fingerprint(const struct identity *root)
+{
+    uint64_t hashes[] = {hash64_of(slice_of_text(root->access_key)),
+                         hash64_of(slice_of_text(root->secret_key))};
+    return hash64_of(slice_of(hashes, sizeof hashes)) | 1;
+}
+
+enum err admin_recheck_administrator(struct io *io, struct node *node,
+                                     const struct admin_caller *caller)
+{
+    assert(caller->principal == NULL);
+    if (caller->root_fingerprint == 0)
+        return OK;
+    struct identity *root = OPENSSL_secure_zalloc(sizeof *root);
+    if (root == NULL)
+        return FAIL(ERR_BUSY, "the secure heap is full");
+    enum err err = meta_identity_root(io, node_meta_client(node), root);
+    if (err == OK && fingerprint(root) != caller->root_fingerprint)
+        err = FAIL(ERR_PRECONDITION, "the root credentials were replaced");
+    OPENSSL_secure_clear_free(root, sizeof *root);
+    return err;
+}
+
 /* Reads the root identity for every request, because any host can replace it at any time.
  * ERR_PRECONDITION: the credentials are wrong. */
 static enum err verify_root(struct io *io, struct node *node, struct exchange *exchange,
@@ -66,6 +90,7 @@ static enum err verify_root(struct io *io, struct node *node, struct exchange *e
     if (err == OK)
         (void)snprintf(caller->name, sizeof caller->name, "root:%s",
                        root->access_key); /* it fits */
+    caller->root_fingerprint = err == OK ? fingerprint(root) : 0;
     OPENSSL_secure_clear_free(root, sizeof *root);
     return err;
 }

@@ -25,6 +25,7 @@ struct admin_caller {
     char source[FORWARDED_PEER_BYTES]; /* behind a trusted proxy, the proxy's client */
     struct principal *principal;       /* whose policies apply; NULL: an administrator */
     bool is_federated;                 /* signed in through an identity provider */
+    uint64_t root_fingerprint; /* of the root credentials, if it has presented them; else 0 */
 };
 /* Releases the principal. */
 void admin_caller_deinit(struct admin_caller *caller);
@@ -38,3 +39,7 @@ bool admin_is_local_administrator(struct io *io, const struct admin_auth *auth,
  * if credentials cannot be verified because the metadata is unavailable. */
 bool admin_authenticate(struct io *io, struct admin_auth *auth, struct node *node,
                         struct exchange *exchange, struct admin_caller *out_caller);
+/* For a long request of an administrator. ERR_PRECONDITION: it has presented root credentials that
+ * have since been replaced. Other errors: the metadata is unavailable. */
+enum err admin_recheck_administrator(struct io *io, struct node *node,
+                                     const struct admin_caller *caller);

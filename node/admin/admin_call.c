@@ -44,6 +44,8 @@ struct admin_result admin_failure_of(const char *action, enum err err)
 
 void admin_respond(struct io *io, struct exchange *exchange, struct admin_result result)
 {
+    if (result.status == 0)
+        return;
     assert(result.status >= 200);
     admin_respond_json(io, exchange, result.status, result.body);
 }

@@ -17,6 +17,8 @@ struct admin_result {
     json_t *body; /* owned */
 };
 
+/* Of a handler that has sent a stream, or text, itself. */
+#define ADMIN_RESPONDED ((struct admin_result){0})
 /* Status 200. Takes `body`. */
 struct admin_result admin_ok(json_t *body) __attribute__((warn_unused_result));
 /* {"error": message} */

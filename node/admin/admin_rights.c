@@ -112,6 +112,8 @@ static enum err allow_own_keys(struct io *io, struct check *check)
     struct slice user = slice_of_text(principal_user(check->caller->principal));
     const struct s3_framing *framing = &check->exchange->framing;
     bool names_caller = slice_equal(parameter(check, "user"), user);
+    if (is_route(check, "GET", "/access/explain") && names_caller)
+        return OK;
     if (check->query.count != 1)
         return ERR_NOT_FOUND;
     if (is_route(check, "GET", "/access/keys") && names_caller)

@@ -4,6 +4,7 @@
 
 #include "admin_backup.h"
 #include "admin_bucket_class.h"
+#include "admin_explain.h"
 #include "admin_holds.h"
 #include "admin_imports.h"
 #include "admin_keys.h"
@@ -18,13 +19,16 @@
 #include "admin_recovery.h"
 #include "admin_removal.h"
 #include "admin_replication.h"
+#include "admin_report.h"
 #include "admin_sessions.h"
 #include "admin_snapshots.h"
 #include "admin_stops.h"
 #include "admin_targets.h"
 #include "admin_tenants.h"
+#include "admin_traffic.h"
 #include "admin_upgrade.h"
 #include "admin_usage.h"
+#include "load_list.h"
 #include "meta/planned_stops.h"
 #include "site.h"
 
@@ -111,6 +115,23 @@ const struct admin_route ADMIN_ROUTES[] = {
     {GET("/scrub", admin_show_scrub), STATUS},
     {POST("/scrub", admin_begin_scrub), .needs = NEEDS(HEAL)},
     {GET("/tasks", admin_list_tasks), STATUS},
+
+    {GET("/trace", admin_trace), .needs = NEEDS(SERVER_TRACE),
+     TAKES({TEXT("bucket")}, {TEXT("user")}, {TEXT("status")}, {TEXT("min_duration")},
+           {NUMBER("seconds", 1, UINT32_MAX)})},
+    {GET("/top", admin_show_top), .needs = NEEDS(SERVER_TRACE),
+     TAKES({WORD("sort", "requests", "bytes", "errors")}, {WORD("period", "minute", "hour")},
+           {NUMBER("limit", 1, LOAD_RANKS_MAX)}, {TEXT("host")})},
+    {GET("/traffic/history", admin_show_traffic_history), .needs = NEEDS(SERVER_INFO),
+     TAKES({TEXT("host")})},
+    {GET("/metrics/traffic", admin_show_traffic_metrics), .needs = NEEDS(PROMETHEUS),
+     .ignores_query = true},
+    {GET("/report", admin_show_report), .needs = NEEDS(SERVER_INFO) | NEEDS(SERVER_TRACE),
+     TAKES({TEXT("host")})},
+    /* Users need no right to ask about themselves; see admin_rights.c. */
+    {GET("/access/explain", admin_explain), .needs = NEEDS(LIST_USERS) | NEEDS(GET_POLICY),
+     .timeout_s = 10, TAKES({TEXT("user"), REQUIRED}, {TEXT("action"), REQUIRED}, {TEXT("bucket")},
+                            {TEXT("key")}, {LIST("prefix")})},
 
     {GET("/redundancy", admin_show_redundancy), STATUS, .timeout_s = 15},
     {POST("/redundancy", admin_set_redundancy), .needs = NEEDS(CONFIG_UPDATE), .timeout_s = 15,

@@ -1,6 +1,7 @@
 /* See console_request.h. */
 #include "console_request.h"
 
+#include "admin_explain.h"
 #include "base/mem.h"
 
 #include <stdarg.h>
@@ -125,11 +126,8 @@ bool console_decide(struct io *io, const struct console_request *request,
         return true;
     if (s3_error_status(error) >= 500)
         return console_refuse_unavailable(io, request);
-    return console_refuse(io, request, 400, "cannot evaluate %.100s: %s", question->action,
-                          error == S3_INVALID_ARGUMENT
-                              ? "no request has this action, resource and version"
-                          : error == S3_INVALID_BUCKET_NAME ? "the bucket name is not valid"
-                                                            : "the key is not valid");
+    admin_respond(io, request->exchange, admin_refuse_question(question, error));
+    return false;
 }
 
 bool console_require(struct io *io, const struct console_request *request,

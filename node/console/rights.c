@@ -1,4 +1,5 @@
 /* The console's view of authorization: the admin API, what the caller may do, and why. */
+#include "admin_explain.h"
 #include "admin_rights.h"
 #include "base/mem.h"
 #include "console_request.h"
@@ -181,78 +182,6 @@ void console_list_prefixes(struct io *io, struct console_request *request)
 
 /* --- why --- */
 
-static const char *reason_text(enum access_reason reason)
-{
-    switch (reason) {
-    case ACCESS_NO_ALLOW:
-        break;
-    case ACCESS_EXPLICIT_DENY:
-        return "explicit_deny";
-    case ACCESS_BY_ROOT:
-        return "root";
-    case ACCESS_BY_POLICY:
-        return "policy";
-    case ACCESS_BY_ACL:
-        return "acl";
-    }
-    return "no_allow";
-}
-
-static void respond_explanation(struct io *io, const struct console_request *request, bool allowed,
-                                const char *reason, json_t *policy, uint32_t number,
-                                const char *statement)
-{
-    admin_respond_json(io, request->exchange, 200,
-                       json_pack("{s:b, s:s, s:o?, s:o?, s:o?}", "allowed", allowed, "reason",
-                                 reason, "policy", policy, "statement_number",
-                                 number > 0 ? json_integer(number) : NULL, "statement",
-                                 statement != NULL ? json_loads(statement, 0, NULL) : NULL));
-}
-
-static json_t *describe_policy(const struct access_decision *decision, struct slice bucket)
-{
-    if (decision->in_bucket_policy)
-        return json_pack("{s:s, s:o, s:n}", "kind", "bucket", "name", console_text_or_null(bucket),
-                         "group");
-    return json_pack("{s:s, s:s?, s:s?}", "kind", decision->group != NULL ? "group" : "user",
-                     "name", decision->policy_name, "group", decision->group);
-}
-
-/* The statement is shown only to a caller who could read its policy. */
-static void explain(struct io *io, const struct console_request *request, struct principal *subject,
-                    const struct access_question *question)
-{
-    AUTO_VALUE(access_decision) decision = {0};
-    AUTO_VALUE(access_decision) reading = {0};
-    if (!console_decide(io, request, subject, question, &decision))
-        return;
-    bool has_statement = decision.statement_number > 0;
-    struct access_question read = {.action = s3_admin_action_name(ADMIN_GET_POLICY)};
-    if (decision.in_bucket_policy)
-        read = (struct access_question){.action = "s3:GetBucketPolicy", .bucket = question->bucket};
-    if (has_statement && !console_decide(io, request, request->principal, &read, &reading))
-        return;
-    respond_explanation(io, request, decision.allowed, reason_text(decision.reason),
-                        has_statement ? describe_policy(&decision, question->bucket) : NULL,
-                        decision.statement_number, reading.allowed ? decision.statement : NULL);
-}
-
-static void explain_absent_user(struct io *io, const struct console_request *request,
-                                struct slice user)
-{
-    AUTO_VALUE(bytes) record = {.max = META_ACCESS_VALUE_BYTES_MAX};
-    enum err err =
-        user.bytes > META_ACCESS_NAME_BYTES_MAX
-            ? ERR_NOT_FOUND
-            : meta_access_find(io, node_meta_client(request->node), ACCESS_USER, user, &record);
-    if (err == OK)
-        respond_explanation(io, request, false, "user_disabled", NULL, 0, NULL);
-    else if (err == ERR_NOT_FOUND)
-        (void)console_refuse(io, request, 404, "cannot evaluate the request: no such user");
-    else
-        (void)console_refuse_unavailable(io, request);
-}
-
 static bool require_admin(struct io *io, const struct console_request *request,
                           enum admin_action action)
 {
@@ -262,25 +191,14 @@ static bool require_admin(struct io *io, const struct console_request *request,
 
 void console_explain(struct io *io, struct console_request *request)
 {
-    AUTO(principal) other = NULL;
-    struct access_question question;
+    struct explain_request asked = {
+        .node = request->node, .origin = request->exchange, .caller = request->principal};
     const char *user = NULL;
-    if (!read_question(io, request, request->body, &question, &user))
+    if (!read_question(io, request, request->body, &asked.question, &user))
         return;
-    if (user == NULL ||
-        (user[0] != '\0' && strcmp(user, principal_user(request->principal)) == 0)) {
-        explain(io, request, request->principal, &question);
-        return;
-    }
-    if (!require_admin(io, request, ADMIN_LIST_USERS) ||
-        !require_admin(io, request, ADMIN_GET_POLICY))
-        return;
-    enum s3_error error = principal_impersonate(io, node_gateway(request->node), request->exchange,
-                                                slice_of_text(user), &other);
-    if (error == S3_OK)
-        explain(io, request, other, &question);
-    else if (error == S3_ACCESS_DENIED)
-        explain_absent_user(io, request, slice_of_text(user));
-    else
-        (void)console_refuse_unavailable(io, request);
+    if (user != NULL && (user[0] == '\0' || strcmp(user, principal_user(request->principal)) != 0))
+        asked.user = slice_of_text(user);
+    if (asked.user.data == NULL || (require_admin(io, request, ADMIN_LIST_USERS) &&
+                                    require_admin(io, request, ADMIN_GET_POLICY)))
+        admin_respond(io, request->exchange, admin_explain_request(io, &asked));
 }

@@ -7,6 +7,7 @@
 #include "mc_crypto.h"
 #include "mc_ldap.h"
 #include "mc_replication.h"
+#include "mc_trace.h"
 #include "s3/admin_request.h"
 #include "s3/sigv4.h"
 
@@ -31,6 +32,7 @@ enum {
     ENCRYPTED_RESPONSE = 2,
     NO_CONTENT = 4,
     JSON_LINES = 8, /* the command returns an array, whose elements are sent one by one */
+    TRACE = 16,     /* a stream, which has a limit of its own */
 };
 
 static const struct command {
@@ -40,6 +42,7 @@ static const struct command {
     const char *parameters[8]; /* of a change, which refuses any other */
 } COMMANDS[] = {
     {"GET", "info", mc_show_server, 0, {0}},
+    {"GET", "trace", NULL, TRACE, {0}},
     {"POST", "service", mc_restart, 0, {"action", "dry-run", "type"}},
     {"PUT", "set-bucket-quota", mc_set_quota, 0, {"bucket"}},
     {"GET", "get-bucket-quota", mc_show_quota, 0, {0}},
@@ -175,7 +178,7 @@ static bool find_command(struct request *request, struct slice path)
     else if (request->command == NULL)
         mc_fail(&request->call, 501, "NotImplemented",
                 "this command is not supported by Shale, which has mc quota, mc replicate and mc "
-                "admin info, "
+                "admin info, trace, "
                 "user, group, policy, accesskey and service restart; for other tasks, use shale "
                 "admin or the console");
     return request->call.status == 0;
@@ -409,8 +412,13 @@ bool mc_api_serve(struct io *io, struct mc_api *api, struct exchange *exchange)
     };
     io_set_request(io, exchange->request_id);
     if (find_command(&request, path) && authenticate(io, &request, &request.principal) &&
-        read_query(&request, slice_skip(target, path.bytes + 1)) && read_body(io, &request))
-        admit(io, &request);
-    respond(io, &request);
+        read_query(&request, slice_skip(target, path.bytes + 1)) && read_body(io, &request)) {
+        if ((request.command->flags & TRACE) != 0)
+            mc_trace(io, &request.call, exchange, request.principal);
+        else
+            admit(io, &request);
+    }
+    if (!exchange->responded)
+        respond(io, &request);
     return true;
 }

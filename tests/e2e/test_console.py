@@ -540,6 +540,20 @@ def test_policies_users_and_groups_are_managed_and_a_decision_is_explained(page,
     page.shows("Denied.", "Statement 1 of the policy blind, through the group interns", "NoReading")
 
 
+def test_the_cluster_page_opens_with_earlier_traffic_and_ranks_it(page, s3, bucket, noise):
+    s3.put_object(Bucket=bucket, Key="before", Body=noise)
+    page.devtools("Network.enable")
+    page.devtools("Network.setBlockedURLs", urls=["*/api/traffic"])  # so that only the history can fill the charts
+    try:
+        page.go("cluster")
+        page.until("/[0-9]/.test(document.querySelector('[aria-label=Throughput] .legend strong')?.innerText)")
+    finally:
+        page.devtools("Network.setBlockedURLs", urls=[])
+    page.pick("Rank by", "bytes")
+    page.pick("Period", "hour")
+    page.shows("Top buckets and users", bucket, "(root)")
+
+
 def test_the_cluster_page_shows_drives_and_traffic(page, server, s3):
     page.go("cluster")
     page.shows("Healthy", "1 of 1 drive online", str(server.directories[0]), "Nothing needs repair")

@@ -56,6 +56,7 @@ def test_the_page_has_what_is_served(cluster):
     targets(cluster.hosts[0], "add", "unused", "http://127.0.0.1:1")
     assert eventually(lambda: "shale_volumes{" in cluster.hosts[0].admin("/metrics")[1])  # updated once a second
     text = cluster.hosts[0].admin("/metrics")[1] + cluster.hosts[0].admin("/metrics/buckets")[1]
+    text += cluster.hosts[0].admin("/metrics/traffic")[1]
     assert served(text) == on_the_page()
 
 

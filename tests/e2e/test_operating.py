@@ -15,6 +15,7 @@ PAGES = [
     "start/installation",
     "start/clients",
     "operate/monitoring",
+    "operate/diagnosing",
     "use/users",
     "operate/drives",
     "operate/offline-tools",

@@ -68,6 +68,7 @@ foreach(function aead_open io_wall_ms io_now_ns io_set_deadline protocol_serve i
 endforeach()
 shale_fuzz_target(console node_console)
 shale_fuzz_target(mc node_mc)
+shale_fuzz_target(activity node_activity)
 shale_fuzz_target(frame PRIVATE rpc)
 shale_fuzz_target(entry PRIVATE meta)
 shale_fuzz_target(query PRIVATE meta)

@@ -13,6 +13,7 @@ const GLOBAL_ACTIONS = {
   // Not an action of policies: the session does not come from a service account, a limited key or single sign-on.
   grantLasting: "console:GrantLastingAccess",
   serverInfo: "admin:ServerInfo",
+  trace: "admin:ServerTrace",
   inspectData: "admin:InspectData",
   drain: "admin:Decommission",
   scrub: "admin:Heal",

@@ -46,7 +46,7 @@ enum s3_error principal_authenticate(struct io *io, struct gateway *gateway,
 enum s3_error principal_impersonate(struct io *io, struct gateway *gateway,
                                     const struct exchange *origin, struct slice user,
                                     struct principal **out_principal);
-/* For a long request: authenticate its credentials again, except that their signature may have aged,
+/* For a long request: authenticate its credentials again, however old their signature is,
  * and load its present rights. After an error it can only be freed. */
 enum s3_error principal_refresh(struct io *io, struct principal *principal);
 /* Accepts NULL. */

@@ -55,3 +55,5 @@ struct host_call {
 /* Call them all at once, wait at most a second, and set their results. */
 void host_calls_run(struct io *io, struct node *node, struct callees *callees,
                     const struct host_call *call);
+/* A result other than OK, for operators. */
+const char *host_call_failure(enum err result);

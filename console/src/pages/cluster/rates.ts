@@ -1,5 +1,6 @@
 // Turns the cumulative counters of hosts into a time series of rates.
 import type { Traffic } from "../../api/cluster";
+import type { History } from "../../api/traffic";
 
 const WINDOW_MS = 300_000;
 
@@ -56,6 +57,24 @@ function pointBetween(before: Traffic[], after: Traffic[], host: string | undefi
 
 export function pointsOf(samples: Traffic[][], host: string | undefined): Point[] {
   return samples.flatMap((sample, index) => pointBetween(samples[index - 1] ?? [], sample, host) ?? []);
+}
+
+/** The server's last hour, up to where the finer `live` points begin, and then those. */
+export function withHistory(history: History | undefined, live: Point[]): Point[] {
+  if (!history) return live;
+  const { now_ms, interval_seconds: elapsed, latency_bounds_us: bounds, intervals } = history;
+  const earlier = intervals.map((interval, index) => ({
+    seconds: now_ms / 1000 - (intervals.length - 1 - index) * elapsed,
+    requests: interval.requests / elapsed,
+    clientErrors: interval.client_errors / elapsed,
+    serverErrors: interval.server_errors / elapsed,
+    received: interval.received_bytes / elapsed,
+    sent: interval.sent_bytes / elapsed,
+    median: quantileMs(0.5, interval.latency_counts, bounds),
+    p99: quantileMs(0.99, interval.latency_counts, bounds),
+  }));
+  const liveFrom = live[0]?.seconds ?? Number.POSITIVE_INFINITY;
+  return [...earlier.filter(({ seconds }) => seconds < liveFrom), ...live];
 }
 
 /** Appends a sample and drops those that have left the window. */

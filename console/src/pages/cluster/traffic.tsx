@@ -1,14 +1,18 @@
-// Live charts of S3 requests, from the time at which the page was opened.
+// Live charts of S3 requests, which open with the last hour.
 import { useMemo, useState } from "preact/hooks";
 import { type Cluster, getTraffic, hostName, type Traffic } from "../../api/cluster";
+import { getHistory } from "../../api/traffic";
 import { formatBytes } from "../../lib/format";
 import { useLoad } from "../../lib/use-load";
+import { useGlobalRights } from "../../shell/global-rights";
 import { SelectField } from "../../ui/fields";
 import { ErrorNotice } from "../../ui/notice";
 import { Chart, type ChartSpec } from "./chart";
-import { pointsOf, withSample } from "./rates";
+import { Ranking } from "./ranking";
+import { pointsOf, withHistory, withSample } from "./rates";
 
 const POLL_MS = 2000;
+const HISTORY_POLL_MS = 60_000;
 
 const decimal = (value: number) => value.toLocaleString(undefined, { maximumFractionDigits: value < 10 ? 2 : 0 });
 const perSecond = (value: number) => `${decimal(value)}/s`;
@@ -53,7 +57,12 @@ export function TrafficCharts({ cluster }: { cluster: Cluster }) {
     setSamples((old) => withSample(old, sample));
   };
   const { error } = useLoad(poll, [], POLL_MS);
-  const points = useMemo(() => pointsOf(samples, host || undefined), [samples, host]);
+  const history = useLoad((signal) => getHistory(host || undefined, signal), [host], HISTORY_POLL_MS);
+  const points = useMemo(
+    () => withHistory(history.data, pointsOf(samples, host || undefined)),
+    [history.data, samples, host],
+  );
+  const may = useGlobalRights();
   const options = [
     ...cluster.hosts.map((one) => [one.id, hostName(one)] as const),
     ...(cluster.gateways ?? []).map((one) => [one.id, one.name] as const),
@@ -66,12 +75,13 @@ export function TrafficCharts({ cluster }: { cluster: Cluster }) {
           <SelectField label="Host" options={[["", "All hosts"], ...options]} value={host} onChange={setHost} />
         )}
       </div>
-      <ErrorNotice error={error} />
+      <ErrorNotice error={error ?? history.error} />
       <div class="halves">
         {CHARTS.map((spec) => (
           <Chart key={`${host} ${spec.title}`} spec={spec} points={points} />
         ))}
       </div>
+      {may.trace && <Ranking host={host || undefined} />}
     </>
   );
 }

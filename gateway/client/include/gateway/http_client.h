@@ -38,6 +38,14 @@ struct http_upload {
     void *context;
 };
 
+/* A response body that is consumed while it arrives. */
+struct http_download {
+    /* Gets `response_body` whenever that of a 200 has grown, and removes what it used. Each call
+     * renews the time limit. An error closes the connection and becomes the result. */
+    enum err (*consume)(void *context, struct bytes *body);
+    void *context;
+};
+
 struct http_call {
     const char *method;
     const char *target;   /* path and query, percent-encoded */
@@ -46,6 +54,7 @@ struct http_call {
     const struct http_upload *upload; /* for PUT, in place of `body`; never sent twice */
     /* The response body is appended here, up to its `max`; NULL: it is discarded. */
     struct bytes *response_body;
+    const struct http_download *download; /* may be NULL */
     /* For a response that stays open: end the call with OK, and close the connection, as soon as
      * the body begins. */
     bool ends_at_body;

@@ -81,34 +81,33 @@ void admin_show_metrics(struct io *io, const struct admin *admin, struct exchang
     respond(io, exchange, 200, bytes_slice(&text));
 }
 
-void admin_show_log_level(struct io *io, const struct admin *admin, struct exchange *exchange)
+struct admin_result admin_show_log_level(struct io *io, const struct admin_call *call)
 {
-    (void)admin; /* the level is the process's */
+    (void)io;
+    (void)call; /* the level is the process's */
     unsigned level = LOG_DEBUG;
     while (level > LOG_ERROR && !log_enabled((enum log_level)level))
         level--;
-    admin_respond_json(io, exchange, 200,
-                       json_pack("{s:s}", "level", log_level_text((enum log_level)level)));
+    return admin_ok(json_pack("{s:s}", "level", log_level_text((enum log_level)level)));
 }
 
-void admin_set_log_level(struct io *io, const struct admin *admin, struct exchange *exchange)
+struct admin_result admin_set_log_level(struct io *io, const struct admin_call *call)
 {
-    AUTO_VALUE(admin_query) query = admin_query_of(exchange);
-    AUTO_STRING name = slice_to_text(admin_query_text(&query, "level"));
+    AUTO_STRING name = slice_to_text(admin_query_text(call->query, "level"));
     enum log_level level = LOG_INFO;
     bool is_level = log_level_parse(name, &level);
     assert(is_level);
     log_set_level(level);
-    admin_show_log_level(io, admin, exchange);
+    return admin_show_log_level(io, call);
 }
 
-void admin_restart(struct io *io, const struct admin *admin, struct exchange *exchange)
+struct admin_result admin_restart(struct io *io, const struct admin_call *call)
 {
-    AUTO_VALUE(admin_query) query = admin_query_of(exchange);
-    bool is_dry_run = admin_query_switch(&query, "dry-run");
+    (void)io;
+    bool is_dry_run = admin_query_switch(call->query, "dry-run");
     if (!is_dry_run)
-        *admin->restart_requested = true;
-    admin_respond_json(io, exchange, 200, json_pack("{s:b}", "dry_run", is_dry_run));
+        *call->admin->restart_requested = true;
+    return admin_ok(json_pack("{s:b}", "dry_run", is_dry_run));
 }
 
 /* --- dispatching --- */
@@ -156,7 +155,7 @@ static void call_handler(struct io *io, const struct admin *admin, struct exchan
 }
 
 static void run_handler(struct io *io, struct admin *admin, struct exchange *exchange,
-                        const struct admin_route *route, admin_route_fn *handler,
+                        const struct admin_route *route, admin_handler_fn *handler,
                         const struct admin_caller *caller)
 {
     if (!admin_request_check(io, route, exchange))
@@ -167,10 +166,10 @@ static void run_handler(struct io *io, struct admin *admin, struct exchange *exc
     bool is_refused = route->needs_primary && !admin_check_site_open(io, admin, exchange);
     if (!is_refused && caller->principal != NULL && route->run_as != NULL)
         route->run_as(io, admin, exchange, caller);
-    else if (!is_refused && handler != NULL)
-        handler(io, admin, exchange);
+    else if (!is_refused && handler == NULL)
+        route->run(io, admin, exchange);
     else if (!is_refused)
-        call_handler(io, admin, exchange, route->handle, caller);
+        call_handler(io, admin, exchange, handler, caller);
     (void)io_set_deadline(io, former_ns); /* a value, not a result */
 }
 
@@ -180,7 +179,7 @@ static void run_for_caller(struct io *io, struct admin *admin, struct exchange *
 {
     if (admin_authorize(io, admin->node, caller, exchange) &&
         admin_check_delegation(io, caller, exchange))
-        run_handler(io, admin, exchange, route, route->run, caller);
+        run_handler(io, admin, exchange, route, route->handle, caller);
     if (admin_route_changes(route))
         admin_audit(caller, exchange);
 }
@@ -198,7 +197,7 @@ static void run_route(struct io *io, struct admin *admin, struct exchange *excha
     } else if (!authenticates) {
         bool is_anonymous = route->run_anonymous != NULL &&
                             !admin_is_local_administrator(io, &admin->auth, exchange, &caller);
-        run_handler(io, admin, exchange, route, is_anonymous ? route->run_anonymous : route->run,
+        run_handler(io, admin, exchange, route, is_anonymous ? route->run_anonymous : route->handle,
                     &caller);
     } else if (admin_authenticate(io, &admin->auth, admin->node, exchange, &caller)) {
         run_for_caller(io, admin, exchange, route, &caller);

@@ -50,8 +50,8 @@ void admin_deinit(struct admin *admin);
 
 /* --- admin.c --- */
 
-admin_route_fn admin_show_live, admin_show_ready, admin_show_metrics, admin_show_log_level,
-    admin_set_log_level, admin_restart;
+admin_route_fn admin_show_live, admin_show_ready, admin_show_metrics;
+admin_handler_fn admin_show_log_level, admin_set_log_level, admin_restart;
 
 /* --- admin_cluster.c --- */
 
@@ -59,11 +59,11 @@ admin_route_fn admin_show_cluster;
 
 /* --- admin_storage.c --- */
 
-admin_route_fn admin_list_drives, admin_drain, admin_undrain, admin_show_scrub, admin_begin_scrub;
+admin_handler_fn admin_list_drives, admin_drain, admin_undrain, admin_show_scrub, admin_begin_scrub;
 
 /* --- admin_tasks.c --- */
 
-admin_route_fn admin_list_tasks;
+admin_handler_fn admin_list_tasks;
 void admin_render_task_metrics(struct io *io, struct bytes *out);
 
 /* --- admin_access.c --- */
@@ -73,21 +73,19 @@ admin_handler_fn admin_list_access, admin_change_user, admin_set_group, admin_sh
 
 /* --- admin_site.c --- */
 
-admin_route_fn admin_show_site, admin_add_site, admin_switch_site, admin_cancel_site_switch,
+admin_handler_fn admin_show_site, admin_add_site, admin_switch_site, admin_cancel_site_switch,
     admin_promote_site, admin_resume_site, admin_remove_site, admin_discard_site_bucket,
     admin_list_site_points, admin_list_site_changes, admin_keep_site_points,
     admin_list_site_unshared;
-struct admin_caller;
-void admin_keep_site_points_as(struct io *io, const struct admin *admin, struct exchange *exchange,
-                               const struct admin_caller *caller);
+
 /* Whether this site accepts changes of shared settings. Otherwise it has responded. */
 bool admin_check_site_open(struct io *io, const struct admin *admin, struct exchange *exchange);
 
 /* --- admin_places.c --- */
 
-admin_route_fn admin_show_places;
+admin_handler_fn admin_show_places;
 
 /* --- admin_affected.c --- */
 
 enum { ADMIN_AFFECTED_PAGE_MAX = 100 };
-admin_route_fn admin_list_affected;
+admin_handler_fn admin_list_affected;

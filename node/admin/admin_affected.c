@@ -1,8 +1,8 @@
 /* GET /affected: the object versions that are below the redundancy target, a page at a time. */
 #include "admin.h"
+#include "admin_call.h"
 #include "admin_health.h"
 #include "admin_json.h"
-#include "admin_request.h"
 #include "base/codec.h"
 #include "base/mem.h"
 #include "base/text.h"
@@ -99,30 +99,23 @@ static bool read_query(const struct admin_query *query, struct walk *walk)
            slice_equal_text(walk->versions.bucket, walk->versions.at.bucket);
 }
 
-void admin_list_affected(struct io *io, const struct admin *admin, struct exchange *exchange)
+struct admin_result admin_list_affected(struct io *io, const struct admin_call *call)
 {
     static const char action[] = "list affected objects";
-    AUTO_VALUE(admin_query) query = admin_query_of(exchange);
     struct walk walk = {
-        .versions = {
-            .node = admin->node, .duration_ms = PAGE_MS, .visit = visit, .context = &walk}};
-    if (!read_query(&query, &walk)) {
-        admin_refuse(
-            io, exchange, 400, action,
+        .versions = {.node = call->node, .duration_ms = PAGE_MS, .visit = visit, .context = &walk}};
+    if (!read_query(call->query, &walk))
+        return admin_failure(
+            400, action,
             "the bucket or prefix is too long, or the marker is not that of the last page");
-        return;
-    }
     walk.objects = json_array();
     enum err err = version_audit_affected(io, &walk.versions, walk.unavailable_only);
-    if (err == OK) {
-        admin_respond_json(
-            io, exchange, 200,
+    if (err == OK)
+        return admin_ok(
             json_pack("{s:o, s:b, s:o}", "objects", walk.objects, "incomplete",
                       (int)walk.versions.has_skipped, "marker",
                       walk.versions.truncated ? encode_marker(&walk.versions.at) : json_null()));
-        return;
-    }
     json_decref(walk.objects);
-    admin_refuse(io, exchange, err == ERR_NOT_FOUND ? 404 : 503, action, "%s",
-                 err == ERR_NOT_FOUND ? "the bucket does not exist" : err_text(err));
+    return admin_failure(err == ERR_NOT_FOUND ? 404 : 503, action, "%s",
+                         err == ERR_NOT_FOUND ? "the bucket does not exist" : err_text(err));
 }

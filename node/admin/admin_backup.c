@@ -3,7 +3,6 @@
 
 #include "admin_ids.h"
 #include "admin_json.h"
-#include "admin_request.h"
 #include "backup_runner.h"
 #include "base/mem.h"
 
@@ -87,11 +86,11 @@ struct call {
 };
 typedef enum err call_fn(struct io *io, struct call *call);
 
-static void serve(struct io *io, const struct admin *admin, struct exchange *exchange,
-                  const char *what, call_fn *fn)
+static struct admin_result serve(struct io *io, const struct admin_call *outer, const char *what,
+                                 call_fn *fn)
 {
     struct call call = {
-        .node = admin->node, .runner = node_backup(admin->node), .exchange = exchange};
+        .node = outer->node, .runner = node_backup(outer->node), .exchange = outer->exchange};
     struct backup_view view;
     enum err err = call.runner == NULL ? ERR_NOT_LEADER : OK; /* the metadata is read-only */
     if (err == OK && fn != NULL)
@@ -99,20 +98,17 @@ static void serve(struct io *io, const struct admin *admin, struct exchange *exc
     if (err == OK && call.response == NULL)
         err = backup_runner_view(io, call.runner, &view);
     if (err == ERR_INVALID)
-        admin_refuse(io, exchange, 400, what, "%s", call.cause);
-    else if (err == ERR_NOT_FOUND)
-        admin_refuse(io, exchange, 409, what,
-                     "no destination is set; run `shale admin backup schedule`");
-    else if (err != OK)
-        admin_refuse_err(io, exchange, what, err);
-    else
-        admin_respond_json(io, exchange, 200,
-                           call.response != NULL ? call.response : describe(call.node, &view));
+        return admin_failure(400, what, "%s", call.cause);
+    if (err == ERR_NOT_FOUND)
+        return admin_failure(409, what, "no destination is set; run `shale admin backup schedule`");
+    if (err != OK)
+        return admin_failure_of(what, err);
+    return admin_ok(call.response != NULL ? call.response : describe(call.node, &view));
 }
 
-void admin_show_backup(struct io *io, const struct admin *admin, struct exchange *exchange)
+struct admin_result admin_show_backup(struct io *io, const struct admin_call *call)
 {
-    serve(io, admin, exchange, "show the backups", NULL);
+    return serve(io, call, "show the backups", NULL);
 }
 
 static enum err list(struct io *io, struct call *call)
@@ -128,9 +124,9 @@ static enum err list(struct io *io, struct call *call)
     return OK;
 }
 
-void admin_list_backups(struct io *io, const struct admin *admin, struct exchange *exchange)
+struct admin_result admin_list_backups(struct io *io, const struct admin_call *call)
 {
-    serve(io, admin, exchange, "list the backups", list);
+    return serve(io, call, "list the backups", list);
 }
 
 static enum err request(struct io *io, struct call *call)
@@ -141,9 +137,9 @@ static enum err request(struct io *io, struct call *call)
     return OK;
 }
 
-void admin_request_backup(struct io *io, const struct admin *admin, struct exchange *exchange)
+struct admin_result admin_request_backup(struct io *io, const struct admin_call *call)
 {
-    serve(io, admin, exchange, "take a backup", request);
+    return serve(io, call, "take a backup", request);
 }
 
 static enum err disable(struct io *io, struct call *call)
@@ -151,9 +147,9 @@ static enum err disable(struct io *io, struct call *call)
     return backup_runner_disable(io, call->runner);
 }
 
-void admin_disable_backups(struct io *io, const struct admin *admin, struct exchange *exchange)
+struct admin_result admin_disable_backups(struct io *io, const struct admin_call *call)
 {
-    serve(io, admin, exchange, "disable the backups", disable);
+    return serve(io, call, "disable the backups", disable);
 }
 
 /* --- the schedule --- */
@@ -251,7 +247,7 @@ static enum err schedule(struct io *io, struct call *call)
     return err;
 }
 
-void admin_schedule_backups(struct io *io, const struct admin *admin, struct exchange *exchange)
+struct admin_result admin_schedule_backups(struct io *io, const struct admin_call *call)
 {
-    serve(io, admin, exchange, "set the backup schedule", schedule);
+    return serve(io, call, "set the backup schedule", schedule);
 }

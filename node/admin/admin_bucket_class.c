@@ -2,7 +2,6 @@
 #include "admin_bucket_class.h"
 
 #include "admin_json.h"
-#include "admin_request.h"
 #include "meta/class_names.h"
 
 /* ERR_NOT_FOUND: no such bucket. ERR_INVALID: no such class. */
@@ -25,34 +24,31 @@ static enum err access_bucket(struct io *io, struct meta_client *meta,
     return OK;
 }
 
-static void serve(struct io *io, const struct admin *admin, struct exchange *exchange,
-                  const char *action)
+static struct admin_result serve(struct io *io, const struct admin_call *call, const char *action)
 {
-    AUTO_VALUE(admin_query) query = admin_query_of(exchange);
     json_t *response = NULL;
-    enum err err = access_bucket(io, node_meta_client(admin->node), &query, &response);
+    enum err err = access_bucket(io, call->meta, call->query, &response);
     if (err == OK)
-        admin_respond_json(io, exchange, 200, response);
-    else if (err == ERR_NOT_FOUND)
-        admin_refuse(io, exchange, 404, action, "no such bucket");
-    else if (err == ERR_INVALID)
-        admin_refuse(
-            io, exchange, 400, action,
+        return admin_ok(response);
+    if (err == ERR_NOT_FOUND)
+        return admin_failure(404, action, "no such bucket");
+    if (err == ERR_INVALID)
+        return admin_failure(
+            400, action,
             "no such class; use one of Amazon's names, such as STANDARD_IA, or add the class "
             "with `shale admin classes set`");
-    else if (err == ERR_UNSUPPORTED)
-        admin_refuse(io, exchange, 409, action,
-                     "storage classes need format version 7; finish the upgrade first");
-    else
-        admin_refuse_err(io, exchange, action, err);
+    if (err == ERR_UNSUPPORTED)
+        return admin_failure(409, action,
+                             "storage classes need format version 7; finish the upgrade first");
+    return admin_failure_of(action, err);
 }
 
-void admin_show_bucket_class(struct io *io, const struct admin *admin, struct exchange *exchange)
+struct admin_result admin_show_bucket_class(struct io *io, const struct admin_call *call)
 {
-    serve(io, admin, exchange, "show the default storage class");
+    return serve(io, call, "show the default storage class");
 }
 
-void admin_set_bucket_class(struct io *io, const struct admin *admin, struct exchange *exchange)
+struct admin_result admin_set_bucket_class(struct io *io, const struct admin_call *call)
 {
-    serve(io, admin, exchange, "set the default storage class");
+    return serve(io, call, "set the default storage class");
 }

@@ -3,7 +3,6 @@
 
 #include "admin_ids.h"
 #include "admin_json.h"
-#include "admin_request.h"
 #include "backup_runner.h"
 #include "base/log.h"
 #include "base/mem.h"
@@ -21,16 +20,16 @@ void admin_describe_holds(struct node *node, json_t *response)
                   address));
 }
 
-void admin_release_holds(struct io *io, const struct admin *admin, struct exchange *exchange)
+struct admin_result admin_release_holds(struct io *io, const struct admin_call *call)
 {
-    uint64_t bytes = backup_runner_replica_holds(node_backup(admin->node)).bytes;
-    enum err err = meta_replica_holds_give_up(io, node_meta_client(admin->node));
+    uint64_t bytes = backup_runner_replica_holds(node_backup(call->node)).bytes;
+    enum err err = meta_replica_holds_give_up(io, call->meta);
     if (err != OK && err != ERR_UNSUPPORTED) { /* earlier format versions hold nothing */
-        admin_refuse(io, exchange, 503, "release all held space",
-                     "%s; try again when `shale admin ranges` shows every range as available",
-                     err_text(err));
-        return;
+        return admin_failure(
+            503, "release all held space",
+            "%s; try again when `shale admin ranges` shows every range as available",
+            err_text(err));
     }
     log_info("admin: released the space held for lagging replicas bytes=%" PRIu64, bytes);
-    admin_respond_json(io, exchange, 200, json_pack("{s:o}", "bytes", admin_json_number(bytes)));
+    return admin_ok(json_pack("{s:o}", "bytes", admin_json_number(bytes)));
 }

@@ -3,7 +3,6 @@
 
 #include "admin_json.h"
 #include "admin_kms_status.h"
-#include "admin_request.h"
 #include "base/mem.h"
 
 #include <stdlib.h>
@@ -18,8 +17,7 @@ struct call {
 };
 typedef enum err call_fn(struct io *io, struct call *call);
 
-static void refuse(struct io *io, struct exchange *exchange, const char *what, enum err err,
-                   const struct kms_failure *failure)
+static struct admin_result refuse(const char *what, enum err err, const struct kms_failure *failure)
 {
     bool is_explained = failure->message[0] != '\0';
     unsigned status = !is_explained || err == ERR_CLOSED ? 503
@@ -31,22 +29,20 @@ static void refuse(struct io *io, struct exchange *exchange, const char *what, e
             ? mem_format("%s%s%s", failure->message, failure->detail[0] != '\0' ? ": " : "",
                          failure->detail)
             : mem_format("cannot %s: %s; try again when the cluster is ready", what, err_text(err));
-    admin_respond_error(io, exchange, status, text);
+    return admin_error(status, text);
 }
 
-static void serve(struct io *io, const struct admin *admin, struct exchange *exchange,
-                  const char *what, call_fn *fn)
+static struct admin_result serve(struct io *io, const struct admin_call *outer, const char *what,
+                                 call_fn *fn)
 {
-    AUTO_VALUE(admin_query) query = admin_query_of(exchange);
-    struct call call = {.node = admin->node,
-                        .kms = node_kms(admin->node),
-                        .name = admin_query_text(&query, "name"),
-                        .force = admin_query_switch(&query, "force")};
+    struct call call = {.node = outer->node,
+                        .kms = node_kms(outer->node),
+                        .name = admin_query_text(outer->query, "name"),
+                        .force = admin_query_switch(outer->query, "force")};
     enum err err = fn(io, &call);
     if (err == OK)
-        admin_respond_json(io, exchange, 200, call.response);
-    else
-        refuse(io, exchange, what, err, &call.failure);
+        return admin_ok(call.response);
+    return refuse(what, err, &call.failure);
 }
 
 /* --- reading --- */
@@ -56,9 +52,9 @@ static enum err show_status(struct io *io, struct call *call)
     return admin_kms_describe(io, call->node, &call->response);
 }
 
-void admin_show_kms(struct io *io, const struct admin *admin, struct exchange *exchange)
+struct admin_result admin_show_kms(struct io *io, const struct admin_call *call)
 {
-    serve(io, admin, exchange, "show the state of the keys", show_status);
+    return serve(io, call, "show the state of the keys", show_status);
 }
 
 static enum err show_redacted(struct io *io, struct call *call)
@@ -78,9 +74,9 @@ static enum err show_redacted(struct io *io, struct call *call)
     return OK;
 }
 
-void admin_show_kms_redacted(struct io *io, const struct admin *admin, struct exchange *exchange)
+struct admin_result admin_show_kms_redacted(struct io *io, const struct admin_call *call)
 {
-    serve(io, admin, exchange, "show the state of the keys", show_redacted);
+    return serve(io, call, "show the state of the keys", show_redacted);
 }
 
 static int compare_names(const void *a, const void *b)
@@ -106,9 +102,9 @@ static enum err list_keys(struct io *io, struct call *call)
     return OK;
 }
 
-void admin_list_kms_keys(struct io *io, const struct admin *admin, struct exchange *exchange)
+struct admin_result admin_list_kms_keys(struct io *io, const struct admin_call *call)
 {
-    serve(io, admin, exchange, "list the keys", list_keys);
+    return serve(io, call, "list the keys", list_keys);
 }
 
 static enum err show_key(struct io *io, struct call *call)
@@ -125,9 +121,9 @@ static enum err show_key(struct io *io, struct call *call)
     return ERR_NOT_FOUND;
 }
 
-void admin_show_kms_key(struct io *io, const struct admin *admin, struct exchange *exchange)
+struct admin_result admin_show_kms_key(struct io *io, const struct admin_call *call)
 {
-    serve(io, admin, exchange, "show the key", show_key);
+    return serve(io, call, "show the key", show_key);
 }
 
 /* --- changing --- */
@@ -138,9 +134,9 @@ static enum err create_key(struct io *io, struct call *call)
     return show_key(io, call);
 }
 
-void admin_create_kms_key(struct io *io, const struct admin *admin, struct exchange *exchange)
+struct admin_result admin_create_kms_key(struct io *io, const struct admin_call *call)
 {
-    serve(io, admin, exchange, "create the key", create_key);
+    return serve(io, call, "create the key", create_key);
 }
 
 static enum err rotate_key(struct io *io, struct call *call)
@@ -149,9 +145,9 @@ static enum err rotate_key(struct io *io, struct call *call)
     return show_key(io, call);
 }
 
-void admin_rotate_kms_key(struct io *io, const struct admin *admin, struct exchange *exchange)
+struct admin_result admin_rotate_kms_key(struct io *io, const struct admin_call *call)
 {
-    serve(io, admin, exchange, "rotate the key", rotate_key);
+    return serve(io, call, "rotate the key", rotate_key);
 }
 
 static enum err disable_key(struct io *io, struct call *call)
@@ -160,9 +156,9 @@ static enum err disable_key(struct io *io, struct call *call)
     return show_key(io, call);
 }
 
-void admin_disable_kms_key(struct io *io, const struct admin *admin, struct exchange *exchange)
+struct admin_result admin_disable_kms_key(struct io *io, const struct admin_call *call)
 {
-    serve(io, admin, exchange, "disable the key", disable_key);
+    return serve(io, call, "disable the key", disable_key);
 }
 
 static enum err enable_key(struct io *io, struct call *call)
@@ -171,9 +167,9 @@ static enum err enable_key(struct io *io, struct call *call)
     return show_key(io, call);
 }
 
-void admin_enable_kms_key(struct io *io, const struct admin *admin, struct exchange *exchange)
+struct admin_result admin_enable_kms_key(struct io *io, const struct admin_call *call)
 {
-    serve(io, admin, exchange, "enable the key", enable_key);
+    return serve(io, call, "enable the key", enable_key);
 }
 
 static enum err rewrap(struct io *io, struct call *call)
@@ -182,7 +178,7 @@ static enum err rewrap(struct io *io, struct call *call)
     return show_status(io, call);
 }
 
-void admin_rewrap_kms(struct io *io, const struct admin *admin, struct exchange *exchange)
+struct admin_result admin_rewrap_kms(struct io *io, const struct admin_call *call)
 {
-    serve(io, admin, exchange, "rewrap the keys", rewrap);
+    return serve(io, call, "rewrap the keys", rewrap);
 }

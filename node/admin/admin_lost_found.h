@@ -1,6 +1,6 @@
 /* The lost-and-found bucket for the operator. */
 #pragma once
-#include "admin.h"
+#include "admin_call.h"
 
 /* POST /recovery/discard */
-void admin_discard_lost_found(struct io *io, const struct admin *admin, struct exchange *exchange);
+admin_handler_fn admin_discard_lost_found;

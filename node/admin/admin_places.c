@@ -1,8 +1,8 @@
 /* Where an object's bytes are, and how many drives or hosts may go before it cannot be read. */
 #include "admin.h"
+#include "admin_call.h"
 #include "admin_health.h"
 #include "admin_json.h"
-#include "admin_request.h"
 #include "base/text.h"
 #include "node/health.h"
 #include "storaged/locate.h"
@@ -86,20 +86,16 @@ static enum err look(struct io *io, struct node *node, struct slice bucket_name,
     return OK;
 }
 
-void admin_show_places(struct io *io, const struct admin *admin, struct exchange *exchange)
+struct admin_result admin_show_places(struct io *io, const struct admin_call *call)
 {
-    AUTO_VALUE(admin_query) query = admin_query_of(exchange);
-    struct slice key = admin_query_text(&query, "key");
-    if (key.bytes > META_KEY_BYTES_MAX) {
-        admin_refuse(io, exchange, 400, "locate the object", "the key is too long");
-        return;
-    }
+    struct slice key = admin_query_text(call->query, "key");
+    if (key.bytes > META_KEY_BYTES_MAX)
+        return admin_failure(400, "locate the object", "the key is too long");
     json_t *answer = NULL;
-    enum err err = look(io, admin->node, admin_query_text(&query, "bucket"), key, &answer);
+    enum err err = look(io, call->node, admin_query_text(call->query, "bucket"), key, &answer);
     if (err == OK)
-        admin_respond_json(io, exchange, 200, answer);
-    else if (err == ERR_NOT_FOUND || err == ERR_STALE)
-        admin_respond_error(io, exchange, 404, "the object does not exist");
-    else
-        admin_respond_error(io, exchange, 503, err_text(err));
+        return admin_ok(answer);
+    if (err == ERR_NOT_FOUND || err == ERR_STALE)
+        return admin_error(404, "the object does not exist");
+    return admin_error(503, err_text(err));
 }

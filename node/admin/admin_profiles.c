@@ -3,7 +3,6 @@
 
 #include "admin_estimate.h"
 #include "admin_json.h"
-#include "admin_request.h"
 #include "base/mem.h"
 #include "meta/class_names.h"
 #include "meta/features.h"
@@ -38,34 +37,30 @@ static enum err load(struct io *io, struct node *node, struct class_names *out_n
     return meta_class_names(io, node_meta_client(node), out_names);
 }
 
-void admin_show_redundancy(struct io *io, const struct admin *admin, struct exchange *exchange)
+struct admin_result admin_show_redundancy(struct io *io, const struct admin_call *call)
 {
     struct class_names names;
-    enum err err = load(io, admin->node, &names);
+    enum err err = load(io, call->node, &names);
     if (err != OK)
-        admin_refuse_err(io, exchange, "show the redundancy", err);
-    else
-        admin_respond_json(io, exchange, 200,
-                           describe_class(node_storage(admin->node), STORAGE_CLASS_STANDARD,
-                                          class_name(&names, STORAGE_CLASS_STANDARD)));
+        return admin_failure_of("show the redundancy", err);
+    return admin_ok(describe_class(node_storage(call->node), STORAGE_CLASS_STANDARD,
+                                   class_name(&names, STORAGE_CLASS_STANDARD)));
 }
 
-void admin_list_classes(struct io *io, const struct admin *admin, struct exchange *exchange)
+struct admin_result admin_list_classes(struct io *io, const struct admin_call *call)
 {
     struct class_names names;
-    enum err err = load(io, admin->node, &names);
-    if (err != OK) {
-        admin_refuse_err(io, exchange, "list the storage classes", err);
-        return;
-    }
+    enum err err = load(io, call->node, &names);
+    if (err != OK)
+        return admin_failure_of("list the storage classes", err);
     json_t *classes = json_array();
     for (unsigned id = 0; id < STORAGE_CLASS_COUNT; id++) {
         const char *name = class_name(&names, (uint8_t)id);
         if (name != NULL)
             (void)json_array_append_new(
-                classes, describe_class(node_storage(admin->node), (uint8_t)id, name));
+                classes, describe_class(node_storage(call->node), (uint8_t)id, name));
     }
-    admin_respond_json(io, exchange, 200, json_pack("{s:o}", "classes", classes));
+    return admin_ok(json_pack("{s:o}", "classes", classes));
 }
 
 /* --- parameters --- */
@@ -143,38 +138,35 @@ static enum err carry_out(struct io *io, struct node *node, struct request *requ
                                change->allows_lower_parity);
 }
 
-static void change(struct io *io, struct node *node, struct exchange *exchange, const char *action)
+static struct admin_result change(struct io *io, const struct admin_call *call, const char *action)
 {
-    AUTO_VALUE(admin_query) query = admin_query_of(exchange);
     struct request request = {
-        .name = admin_query_text(&query, "class"),
-        .profile = admin_query_text(&query, "profile"),
-        .is_dry_run = admin_query_switch(&query, "dry-run"),
+        .name = admin_query_text(call->query, "class"),
+        .profile = admin_query_text(call->query, "profile"),
+        .is_dry_run = admin_query_switch(call->query, "dry-run"),
         .change = {.sets_profile = true,
-                   .allows_lower_parity = admin_query_switch(&query, "allow-lower-parity")},
+                   .allows_lower_parity = admin_query_switch(call->query, "allow-lower-parity")},
     };
     if (request.name.data == NULL)
         request.name = slice_of_text(storage_class_builtin_name(STORAGE_CLASS_STANDARD));
-    enum err err = carry_out(io, node, &request);
-    if (request.status != 0) {
-        admin_refuse(io, exchange, request.status, action, "%s", request.cause);
-    } else if (err != OK) {
-        admin_refuse_err(io, exchange, action, err);
-    } else {
-        AUTO_STRING name = slice_to_text(request.name);
-        json_t *body = describe_class(node_storage(node), request.change.storage_class, name);
-        (void)json_object_set_new(body, "dry_run", json_boolean(request.is_dry_run));
-        (void)json_object_set_new(body, "estimate", admin_estimate_json(&request.estimate));
-        admin_respond_json(io, exchange, 200, body);
-    }
+    enum err err = carry_out(io, call->node, &request);
+    if (request.status != 0)
+        return admin_failure(request.status, action, "%s", request.cause);
+    if (err != OK)
+        return admin_failure_of(action, err);
+    AUTO_STRING name = slice_to_text(request.name);
+    json_t *body = describe_class(node_storage(call->node), request.change.storage_class, name);
+    (void)json_object_set_new(body, "dry_run", json_boolean(request.is_dry_run));
+    (void)json_object_set_new(body, "estimate", admin_estimate_json(&request.estimate));
+    return admin_ok(body);
 }
 
-void admin_set_redundancy(struct io *io, const struct admin *admin, struct exchange *exchange)
+struct admin_result admin_set_redundancy(struct io *io, const struct admin_call *call)
 {
-    change(io, admin->node, exchange, "set the redundancy");
+    return change(io, call, "set the redundancy");
 }
 
-void admin_set_class(struct io *io, const struct admin *admin, struct exchange *exchange)
+struct admin_result admin_set_class(struct io *io, const struct admin_call *call)
 {
-    change(io, admin->node, exchange, "change the storage class");
+    return change(io, call, "change the storage class");
 }

@@ -2,7 +2,6 @@
 #include "admin_range_recovery.h"
 
 #include "admin_json.h"
-#include "admin_request.h"
 #include "base/mem.h"
 #include "base/text.h"
 #include "meta/range_recovery.h"
@@ -37,13 +36,12 @@ static bool parse_ids(struct slice text, struct request *request)
     }
 }
 
-static bool parse_request(const struct exchange *exchange, struct request *request)
+static bool parse_request(const struct admin_call *call, struct request *request)
 {
-    AUTO_VALUE(admin_query) query = admin_query_of(exchange);
-    request->is_dry_run = admin_query_switch(&query, "dry_run");
-    request->accepts_loss = admin_query_switch(&query, "accept_loss");
-    request->abandons = admin_query_switch(&query, "abandon");
-    if (!parse_ids(admin_query_text(&query, "id"), request))
+    request->is_dry_run = admin_query_switch(call->query, "dry_run");
+    request->accepts_loss = admin_query_switch(call->query, "accept_loss");
+    request->abandons = admin_query_switch(call->query, "abandon");
+    if (!parse_ids(admin_query_text(call->query, "id"), request))
         return false;
     for (uint32_t i = 0; i < request->count; i++)
         request->orders[i].kind = request->abandons ? RANGE_FROM_NOTHING : RANGE_FROM_REPLICA;
@@ -87,8 +85,7 @@ static json_t *describe(const struct range_order *order, bool is_dry_run)
 }
 
 /* The first range that succeeded is the answer, and carries the others. */
-static void respond(struct io *io, struct exchange *exchange, const struct request *request,
-                    uint32_t named_count)
+static struct admin_result respond(const struct request *request, uint32_t named_count)
 {
     json_t *answer = NULL;
     json_t *others = json_array();
@@ -109,13 +106,12 @@ static void respond(struct io *io, struct exchange *exchange, const struct reque
     assert(!errors.overflow);
     if (answer == NULL) {
         json_decref(others);
-        admin_respond_error(io, exchange, status, (const char *)errors.data);
-        return;
+        return admin_error(status, (const char *)errors.data);
     }
     json_object_set_new(answer, "others", others);
     if (status != 0)
         json_object_set_new(answer, "failures", json_string((const char *)errors.data));
-    admin_respond_json(io, exchange, 200, answer);
+    return admin_ok(answer);
 }
 
 static void carry_out(struct io *io, struct node *node, struct request *request)
@@ -137,17 +133,19 @@ static void carry_out(struct io *io, struct node *node, struct request *request)
     }
 }
 
-void admin_recover_range(struct io *io, const struct admin *admin, struct exchange *exchange)
+struct admin_result admin_recover_range(struct io *io, const struct admin_call *call)
 {
     struct request *request = mem_new(struct request);
-    if (parse_request(exchange, request)) {
+    struct admin_result result;
+    if (parse_request(call, request)) {
         uint32_t named_count = request->count;
-        carry_out(io, admin->node, request);
-        respond(io, exchange, request, named_count);
+        carry_out(io, call->node, request);
+        result = respond(request, named_count);
     } else {
-        admin_respond_error(io, exchange, 400,
-                            "cannot recover a range: specify its id, and either dry_run=true or "
-                            "accept_loss=true");
+        result =
+            admin_error(400, "cannot recover a range: specify its id, and either dry_run=true or "
+                             "accept_loss=true");
     }
     mem_free(request);
+    return result;
 }

@@ -1,6 +1,6 @@
 /* The forced recovery of a key range for the operator. */
 #pragma once
-#include "admin.h"
+#include "admin_call.h"
 
 /* POST /ranges/recover */
-void admin_recover_range(struct io *io, const struct admin *admin, struct exchange *exchange);
+admin_handler_fn admin_recover_range;

@@ -3,7 +3,6 @@
 
 #include "admin_ids.h"
 #include "admin_json.h"
-#include "admin_request.h"
 #include "base/mem.h"
 #include "base/text.h"
 #include "range_plan.h"
@@ -17,15 +16,14 @@ enum { BUCKETS_PAGE = 1000, SPLIT_RETRY_MS = 50 };
 static const char *const THRESHOLD_NAMES[RANGE_THRESHOLD_COUNT] = {
     [RANGE_SPLIT_BYTES] = "split_bytes", [RANGE_SPLIT_OPERATIONS] = "split_operations"};
 
-static void refuse_with(struct io *io, const struct admin *admin, struct exchange *exchange,
-                        const char *action, enum err err)
+static struct admin_result refuse_with(const struct admin_call *call, const char *action,
+                                       enum err err)
 {
-    const char *obstacle = admin->readiness.reason;
+    const char *obstacle = call->admin->readiness.reason;
     if (err == ERR_UNSUPPORTED || err == ERR_OUTCOME_UNKNOWN)
-        admin_refuse_err(io, exchange, action, err);
-    else
-        admin_refuse(io, exchange, 503, action, "the metadata is unavailable; %s",
-                     obstacle[0] != '\0' ? obstacle : "try again when the cluster is ready");
+        return admin_failure_of(action, err);
+    return admin_failure(503, action, "the metadata is unavailable; %s",
+                         obstacle[0] != '\0' ? obstacle : "try again when the cluster is ready");
 }
 
 /* --- listing --- */
@@ -149,22 +147,20 @@ static enum err describe_all(struct io *io, struct node *node, json_t *answer)
 }
 
 /* Takes `answer`. */
-static void respond(struct io *io, const struct admin *admin, struct exchange *exchange,
-                    const char *action, enum err err, json_t *answer)
+static struct admin_result respond(const struct admin_call *call, const char *action, enum err err,
+                                   json_t *answer)
 {
-    if (err == OK) {
-        admin_respond_json(io, exchange, 200, answer);
-        return;
-    }
+    if (err == OK)
+        return admin_ok(answer);
     json_decref(answer);
-    refuse_with(io, admin, exchange, action, err);
+    return refuse_with(call, action, err);
 }
 
-void admin_list_ranges(struct io *io, const struct admin *admin, struct exchange *exchange)
+struct admin_result admin_list_ranges(struct io *io, const struct admin_call *call)
 {
     json_t *answer = json_object();
-    enum err err = describe_all(io, admin->node, answer);
-    respond(io, admin, exchange, "list the key ranges", err, answer);
+    enum err err = describe_all(io, call->node, answer);
+    return respond(call, "list the key ranges", err, answer);
 }
 
 /* --- thresholds --- */
@@ -186,26 +182,23 @@ static bool parse_threshold(const struct admin_query *query, enum range_threshol
     return false;
 }
 
-void admin_set_range_threshold(struct io *io, const struct admin *admin, struct exchange *exchange)
+struct admin_result admin_set_range_threshold(struct io *io, const struct admin_call *call)
 {
     static const char action[] = "set the split threshold";
-    AUTO_VALUE(admin_query) query = admin_query_of(exchange);
     enum range_threshold threshold = RANGE_SPLIT_BYTES;
     uint64_t value = 0;
-    if (!parse_threshold(&query, &threshold, &value)) {
-        admin_refuse(io, exchange, 400, action,
-                     "specify either a size of at least %" PRIu64
-                     " KiB (split_bytes) or at least %" PRIu64
-                     " operations per second (split_operations); off and default are also accepted",
-                     range_threshold_min(RANGE_SPLIT_BYTES) >> 10,
-                     range_threshold_min(RANGE_SPLIT_OPERATIONS));
-        return;
-    }
-    json_t *answer = json_pack("{s:b}", "can_split", (int)can_split(admin->node));
-    enum err err = range_threshold_put(io, node_meta_client(admin->node), threshold, value);
+    if (!parse_threshold(call->query, &threshold, &value))
+        return admin_failure(
+            400, action,
+            "specify either a size of at least %" PRIu64 " KiB (split_bytes) or at least %" PRIu64
+            " operations per second (split_operations); off and default are also accepted",
+            range_threshold_min(RANGE_SPLIT_BYTES) >> 10,
+            range_threshold_min(RANGE_SPLIT_OPERATIONS));
+    json_t *answer = json_pack("{s:b}", "can_split", (int)can_split(call->node));
+    enum err err = range_threshold_put(io, call->meta, threshold, value);
     if (err == OK)
-        err = describe_settings(io, admin->node, answer);
-    respond(io, admin, exchange, action, err, answer);
+        err = describe_settings(io, call->node, answer);
+    return respond(call, action, err, answer);
 }
 
 /* --- splitting --- */
@@ -249,54 +242,48 @@ static enum err split(struct io *io, struct node *node, struct key_position at, 
 
 static_assert((int)S3_KEY_BYTES_MAX <= (int)META_KEY_BYTES_MAX, "every key can be a bound");
 
-static void respond_to_split(struct io *io, const struct admin *admin, struct exchange *exchange,
-                             enum err err, uint64_t group, bool is_recorded)
+static struct admin_result respond_to_split(const struct admin_call *call, enum err err,
+                                            uint64_t group, bool is_recorded)
 {
     static const char action[] = "split the key range";
     if (err == OK || is_recorded)
-        admin_respond_json(io, exchange, 200,
-                           json_pack("{s:o, s:b, s:b}", "id", admin_json_number(group), "created",
-                                     (int)is_recorded, "pending", (int)(err != OK)));
-    else if (err == ERR_NOT_FOUND)
-        admin_refuse(io, exchange, 404, action, "the bucket does not exist");
-    else if (err == ERR_PRECONDITION)
-        admin_refuse(io, exchange, 409, action,
-                     "the bucket is kept together so that its directories can be renamed "
-                     "without copying data; to give that up, run `shale admin ranges keep-together "
-                     "BUCKET off`");
-    else if (err == ERR_LIMIT)
-        admin_refuse(io, exchange, 409, action, "these hosts cannot keep more ranges");
-    else if (err == ERR_BUSY)
-        admin_refuse(io, exchange, 409, action,
-                     "its previous split is not complete; try again later");
-    else
-        refuse_with(io, admin, exchange, action, err);
+        return admin_ok(json_pack("{s:o, s:b, s:b}", "id", admin_json_number(group), "created",
+                                  (int)is_recorded, "pending", (int)(err != OK)));
+    if (err == ERR_NOT_FOUND)
+        return admin_failure(404, action, "the bucket does not exist");
+    if (err == ERR_PRECONDITION)
+        return admin_failure(
+            409, action,
+            "the bucket is kept together so that its directories can be renamed "
+            "without copying data; to give that up, run `shale admin ranges keep-together "
+            "BUCKET off`");
+    if (err == ERR_LIMIT)
+        return admin_failure(409, action, "these hosts cannot keep more ranges");
+    if (err == ERR_BUSY)
+        return admin_failure(409, action, "its previous split is not complete; try again later");
+    return refuse_with(call, action, err);
 }
 
-void admin_split_range(struct io *io, const struct admin *admin, struct exchange *exchange)
+struct admin_result admin_split_range(struct io *io, const struct admin_call *call)
 {
-    AUTO_VALUE(admin_query) query = admin_query_of(exchange);
-    struct meta_client *meta = node_meta_client(admin->node);
-    struct key_position at = {.key = admin_query_text(&query, "key")};
-    if (s3_key_prefix_check(at.key) != S3_OK) {
-        admin_refuse(io, exchange, 400, "split the key range",
-                     "specify a bucket, and optionally a key of up to 1024 bytes of UTF-8");
-        return;
-    }
-    if (!can_split(admin->node) || node_has_recovery_hold(admin->node)) {
-        admin_refuse(io, exchange, 409, "split the key range",
-                     can_split(admin->node) ? "a recovery has yet to be accepted"
-                                            : "that needs at least three hosts with the meta role");
-        return;
-    }
+    struct meta_client *meta = call->meta;
+    struct key_position at = {.key = admin_query_text(call->query, "key")};
+    if (s3_key_prefix_check(at.key) != S3_OK)
+        return admin_failure(400, "split the key range",
+                             "specify a bucket, and optionally a key of up to 1024 bytes of UTF-8");
+    if (!can_split(call->node) || node_has_recovery_hold(call->node))
+        return admin_failure(409, "split the key range",
+                             can_split(call->node)
+                                 ? "a recovery has yet to be accepted"
+                                 : "that needs at least three hosts with the meta role");
     struct bucket bucket = {0};
     uint64_t group = 0;
     bool is_recorded = false;
-    enum err err = meta_bucket_find(io, meta, admin_query_text(&query, "bucket"), &bucket);
+    enum err err = meta_bucket_find(io, meta, admin_query_text(call->query, "bucket"), &bucket);
     at.bucket_id = bucket.id;
     if (err == OK)
-        err = split(io, admin->node, at, &group, &is_recorded);
-    respond_to_split(io, admin, exchange, err, group, is_recorded);
+        err = split(io, call->node, at, &group, &is_recorded);
+    return respond_to_split(call, err, group, is_recorded);
 }
 
 /* --- keeping a bucket together --- */
@@ -334,31 +321,28 @@ static enum err describe_bucket(struct io *io, struct meta_client *meta, struct 
     return OK;
 }
 
-static void respond_for_bucket(struct io *io, const struct admin *admin, struct exchange *exchange,
-                               const char *action, const enum bucket_splits *splits)
+static struct admin_result respond_for_bucket(struct io *io, const struct admin_call *call,
+                                              const char *action, const enum bucket_splits *splits)
 {
-    AUTO_VALUE(admin_query) query = admin_query_of(exchange);
     json_t *answer = NULL;
-    enum err err = describe_bucket(io, node_meta_client(admin->node),
-                                   admin_query_text(&query, "bucket"), splits, &answer);
+    enum err err =
+        describe_bucket(io, call->meta, admin_query_text(call->query, "bucket"), splits, &answer);
     if (err == ERR_NOT_FOUND)
-        admin_refuse(io, exchange, 404, action, "the bucket does not exist");
-    else
-        respond(io, admin, exchange, action, err, answer);
+        return admin_failure(404, action, "the bucket does not exist");
+    return respond(call, action, err, answer);
 }
 
-void admin_show_bucket_ranges(struct io *io, const struct admin *admin, struct exchange *exchange)
+struct admin_result admin_show_bucket_ranges(struct io *io, const struct admin_call *call)
 {
-    respond_for_bucket(io, admin, exchange, "show the key ranges of the bucket", NULL);
+    return respond_for_bucket(io, call, "show the key ranges of the bucket", NULL);
 }
 
-void admin_keep_bucket_together(struct io *io, const struct admin *admin, struct exchange *exchange)
+struct admin_result admin_keep_bucket_together(struct io *io, const struct admin_call *call)
 {
     static const char action[] = "set whether the bucket is kept together";
-    AUTO_VALUE(admin_query) query = admin_query_of(exchange);
-    struct slice value = admin_query_text(&query, "keep_together");
+    struct slice value = admin_query_text(call->query, "keep_together");
     enum bucket_splits splits = slice_equal_text(value, "on")    ? SPLITS_FORBIDDEN
                                 : slice_equal_text(value, "off") ? SPLITS_ALLOWED
                                                                  : SPLITS_BY_DEFAULT;
-    respond_for_bucket(io, admin, exchange, action, &splits);
+    return respond_for_bucket(io, call, action, &splits);
 }

@@ -3,7 +3,6 @@
 
 #include "admin_ids.h"
 #include "admin_json.h"
-#include "admin_request.h"
 #include "base/host_role.h"
 #include "base/mem.h"
 #include "cluster/cluster.h"
@@ -179,8 +178,8 @@ static enum err read_report(struct io *io, struct node *node, struct absent_host
 }
 
 /* The acceptors are known without the metadata, and may be why it is unavailable. */
-static void refuse_unavailable(struct io *io, struct node *node, struct exchange *exchange,
-                               const char *action, enum err err)
+static struct admin_result refuse_unavailable(struct io *io, struct node *node, const char *action,
+                                              enum err err)
 {
     AUTO_VALUE(bytes) list = {.max = 4096};
     json_t *fencing = admin_describe_fencing(io, node);
@@ -199,40 +198,37 @@ static void refuse_unavailable(struct io *io, struct node *node, struct exchange
     AUTO_STRING text =
         mem_format("cannot %s the recovery: %s; try again when the cluster is ready%s", action,
                    err_text(err), acceptors);
-    admin_respond_error(io, exchange, 503, text);
+    return admin_error(503, text);
 }
 
-static void respond_report(struct io *io, const struct admin *admin, struct exchange *exchange,
-                           struct absent_hosts *absent)
+static struct admin_result respond_report(struct io *io, const struct admin_call *call,
+                                          struct absent_hosts *absent)
 {
     json_t *report = NULL;
     uint64_t former_ns = io_set_deadline(io, io_now_ns(io) + CALL_NS);
-    enum err err = read_report(io, admin->node, absent, &report);
+    enum err err = read_report(io, call->node, absent, &report);
     (void)io_set_deadline(io, former_ns);
     if (err == OK)
-        admin_respond_json(io, exchange, 200, report);
-    else
-        refuse_unavailable(io, admin->node, exchange, "show", err);
+        return admin_ok(report);
+    return refuse_unavailable(io, call->node, "show", err);
 }
 
-void admin_show_recovery(struct io *io, const struct admin *admin, struct exchange *exchange)
+struct admin_result admin_show_recovery(struct io *io, const struct admin_call *call)
 {
-    respond_report(io, admin, exchange, &(struct absent_hosts){0});
+    return respond_report(io, call, &(struct absent_hosts){0});
 }
 
-void admin_accept_recovery(struct io *io, const struct admin *admin, struct exchange *exchange)
+struct admin_result admin_accept_recovery(struct io *io, const struct admin_call *call)
 {
     AUTO_STRING objection = NULL;
     struct absent_hosts absent;
-    AUTO_VALUE(admin_query) query = admin_query_of(exchange);
-    enum err err =
-        recovery_accept(io, admin->node, admin_query_switch(&query, "force"), &absent, &objection);
-    if (err == OK) {
-        respond_report(io, admin, exchange, &absent);
-    } else if (err == ERR_STALE) {
+    enum err err = recovery_accept(io, call->node, admin_query_switch(call->query, "force"),
+                                   &absent, &objection);
+    if (err == OK)
+        return respond_report(io, call, &absent);
+    if (err == ERR_STALE) {
         AUTO_STRING text = mem_format("cannot accept the recovery: %s", objection);
-        admin_respond_error(io, exchange, 409, text);
-    } else {
-        refuse_unavailable(io, admin->node, exchange, "accept", err);
+        return admin_error(409, text);
     }
+    return refuse_unavailable(io, call->node, "accept", err);
 }

@@ -1,13 +1,13 @@
 /* Forced recoveries on the admin listener (meta/recovery.h). */
 #pragma once
-#include "admin.h"
+#include "admin_call.h"
 
 #include <jansson.h>
 
 /* GET /recovery */
-admin_route_fn admin_show_recovery;
+admin_handler_fn admin_show_recovery;
 /* POST /recovery/accept */
-admin_route_fn admin_accept_recovery;
+admin_handler_fn admin_accept_recovery;
 
 /* The field "fencing" of /recovery and /cluster: whether the register fences recoveries. */
 json_t *admin_describe_fencing(struct io *io, struct node *node);

@@ -3,7 +3,6 @@
 
 #include "admin_estimate.h"
 #include "admin_json.h"
-#include "admin_request.h"
 #include "base/mem.h"
 #include "meta/voters.h"
 #include "node/removal.h"
@@ -29,13 +28,11 @@ static json_t *describe_stage(const struct leaving_host *leaving)
     return json_string(leaving->stopping ? "stopping" : "draining");
 }
 
-static void refuse(struct io *io, struct exchange *exchange, const char *action, enum err err,
-                   const char *refusal)
+static struct admin_result refuse(const char *action, enum err err, const char *refusal)
 {
     if (refusal[0] == '\0')
-        admin_refuse_err(io, exchange, action, err);
-    else
-        admin_refuse(io, exchange, err == ERR_NOT_FOUND ? 404 : 409, action, "%s", refusal);
+        return admin_failure_of(action, err);
+    return admin_failure(err == ERR_NOT_FOUND ? 404 : 409, action, "%s", refusal);
 }
 
 void admin_mark_removals(struct node *node, json_t *hosts)
@@ -60,9 +57,9 @@ static void add_removed(void *context, const struct host_tombstone *tombstone)
 }
 
 /* Tombstones are read last, so a host that is in neither list was not removed. */
-void admin_list_removals(struct io *io, const struct admin *admin, struct exchange *exchange)
+struct admin_result admin_list_removals(struct io *io, const struct admin_call *call)
 {
-    struct meta_client *meta = node_meta_client(admin->node);
+    struct meta_client *meta = call->meta;
     struct host_removals removals;
     json_t *removed = json_array();
     enum err err = meta_removals_find(io, meta, &removals);
@@ -70,8 +67,7 @@ void admin_list_removals(struct io *io, const struct admin *admin, struct exchan
         err = meta_tombstones_visit(io, meta, add_removed, removed);
     if (err != OK) {
         json_decref(removed);
-        refuse(io, exchange, "list the removals", err, "");
-        return;
+        return refuse("list the removals", err, "");
     }
     json_t *hosts = json_array();
     for (uint32_t i = 0; i < removals.count; i++) {
@@ -79,8 +75,7 @@ void admin_list_removals(struct io *io, const struct admin *admin, struct exchan
         (void)json_object_set_new(host, "removal", describe_stage(&removals.of[i]));
         (void)json_array_append_new(hosts, host);
     }
-    admin_respond_json(io, exchange, 200,
-                       json_pack("{s:o, s:o}", "hosts", hosts, "removed", removed));
+    return admin_ok(json_pack("{s:o, s:o}", "hosts", hosts, "removed", removed));
 }
 
 /* --- parameters --- */
@@ -114,36 +109,33 @@ static json_t *describe_outcome(struct node *node, const struct removal_outcome 
                      outcome->has_estimate ? admin_estimate_json(&outcome->estimate) : json_null());
 }
 
-void admin_remove_hosts(struct io *io, const struct admin *admin, struct exchange *exchange)
+struct admin_result admin_remove_hosts(struct io *io, const struct admin_call *call)
 {
-    AUTO_VALUE(admin_query) query = admin_query_of(exchange);
-    struct removal_request request = {.dry_run = admin_query_switch(&query, "dry-run"),
+    struct removal_request request = {.dry_run = admin_query_switch(call->query, "dry-run"),
                                       .allows_lower_parity =
-                                          admin_query_switch(&query, "allow-lower-parity")};
-    if (!read_names(admin_query_text(&query, "hosts"), &request)) {
-        admin_refuse(io, exchange, 400, "remove the hosts",
-                     "expected hosts=HOST[,HOST...] with at most %d hosts", META_HOSTS_MAX);
-        return;
-    }
+                                          admin_query_switch(call->query, "allow-lower-parity")};
+    if (!read_names(admin_query_text(call->query, "hosts"), &request))
+        return admin_failure(400, "remove the hosts",
+                             "expected hosts=HOST[,HOST...] with at most %d hosts", META_HOSTS_MAX);
     struct removal_outcome *outcome = mem_new(struct removal_outcome);
-    enum err err = node_remove_hosts(io, admin->node, &request, outcome);
+    enum err err = node_remove_hosts(io, call->node, &request, outcome);
+    struct admin_result result;
     /* A dry run shows the estimate together with its verdict. */
     if (err == OK || (err == ERR_INVALID && request.dry_run && outcome->has_estimate))
-        admin_respond_json(io, exchange, 200,
-                           describe_outcome(admin->node, outcome, request.dry_run));
+        result = admin_ok(describe_outcome(call->node, outcome, request.dry_run));
     else
-        refuse(io, exchange, request.name_count == 1 ? "remove the host" : "remove the hosts", err,
-               outcome->refusal);
+        result = refuse(request.name_count == 1 ? "remove the host" : "remove the hosts", err,
+                        outcome->refusal);
     mem_free(outcome);
+    return result;
 }
 
-void admin_cancel_removal(struct io *io, const struct admin *admin, struct exchange *exchange)
+struct admin_result admin_cancel_removal(struct io *io, const struct admin_call *call)
 {
-    AUTO_VALUE(admin_query) query = admin_query_of(exchange);
     char refusal[REMOVAL_TEXT_BYTES];
-    enum err err = node_cancel_removal(io, admin->node, admin_query_text(&query, "host"), refusal);
+    enum err err =
+        node_cancel_removal(io, call->node, admin_query_text(call->query, "host"), refusal);
     if (err == OK)
-        admin_list_removals(io, admin, exchange);
-    else
-        refuse(io, exchange, "cancel the removal", err, refusal);
+        return admin_list_removals(io, call);
+    return refuse("cancel the removal", err, refusal);
 }

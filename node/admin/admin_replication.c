@@ -4,7 +4,6 @@
 
 #include "admin_json.h"
 #include "admin_replication_verify.h"
-#include "admin_request.h"
 #include "base/mem.h"
 #include "gateway/replication_setup.h"
 #include "replication_status.h"
@@ -20,7 +19,7 @@ struct call {
     struct gateway *gateway;
     struct meta_client *meta;
     struct exchange *exchange;
-    struct admin_query query;
+    const struct admin_query *query;
     struct slice bucket;
     char *target; /* or NULL */
     json_t *fields;
@@ -34,7 +33,7 @@ typedef enum err call_fn(struct io *io, struct call *call);
 
 static void call_deinit(struct call *call)
 {
-    admin_query_deinit(&call->query);
+
     mem_free(call->target);
     json_decref(call->fields);
     bytes_deinit(&call->error);
@@ -60,7 +59,7 @@ static enum err show_bucket(struct io *io, struct call *call)
 
 static enum err show(struct io *io, struct call *call)
 {
-    struct slice after = admin_query_text(&call->query, "after");
+    struct slice after = admin_query_text(call->query, "after");
     if (after.bytes > META_BUCKET_NAME_BYTES_MAX || (after.bytes > 0 && call->bucket.bytes > 0))
         return refuse(call, "`after` must be the `next` of a response about all buckets");
     if (call->bucket.bytes > 0)
@@ -79,7 +78,7 @@ static enum err show(struct io *io, struct call *call)
 
 static enum err verify(struct io *io, struct call *call)
 {
-    return admin_replication_verify_page(io, call->gateway, &call->query, call->target,
+    return admin_replication_verify_page(io, call->gateway, call->query, call->target,
                                          &call->response, &call->error);
 }
 
@@ -115,18 +114,17 @@ static const char *field(const struct call *call, const char *name)
 static enum err read_settings(struct io *io, struct call *call)
 {
     TRY(read_fields(io, call));
-    call->bytes_per_second = admin_query_number(&call->query, "bytes_per_second");
-    call->is_paused = admin_query_switch(&call->query, "paused");
+    call->bytes_per_second = admin_query_number(call->query, "bytes_per_second");
+    call->is_paused = admin_query_switch(call->query, "paused");
     call->settings = (struct link_settings){
         .access_key = field(call, "access_key"),
         .secret_key = field(call, "secret_key"),
         .region = field(call, "region"),
         .ca = field(call, "ca"),
-        .bytes_per_second = admin_query_text(&call->query, "bytes_per_second").data != NULL
+        .bytes_per_second = admin_query_text(call->query, "bytes_per_second").data != NULL
                                 ? &call->bytes_per_second
                                 : NULL,
-        .is_paused =
-            admin_query_text(&call->query, "paused").data != NULL ? &call->is_paused : NULL,
+        .is_paused = admin_query_text(call->query, "paused").data != NULL ? &call->is_paused : NULL,
     };
     return OK;
 }
@@ -158,11 +156,10 @@ static enum err add(struct io *io, struct call *call)
     struct link_request request = {.bucket = call->bucket,
                                    .url = call->target,
                                    .settings = call->settings,
-                                   .has_no_rule = admin_query_switch(&call->query, "no_rule"),
-                                   .prefix = admin_query_text(&call->query, "prefix"),
-                                   .has_deletions = admin_query_switch(&call->query, "deletions"),
-                                   .storage_class =
-                                       admin_query_text(&call->query, "storage_class")};
+                                   .has_no_rule = admin_query_switch(call->query, "no_rule"),
+                                   .prefix = admin_query_text(call->query, "prefix"),
+                                   .has_deletions = admin_query_switch(call->query, "deletions"),
+                                   .storage_class = admin_query_text(call->query, "storage_class")};
     if (request.has_no_rule &&
         (request.prefix.bytes > 0 || request.has_deletions || request.storage_class.bytes > 0))
         return refuse(call, "a prefix, deletions and a storage class need a rule");
@@ -215,63 +212,60 @@ static unsigned status_of(enum err err, bool is_of_target)
     return err == ERR_IO && is_of_target ? 502 : 503;
 }
 
-static void serve(struct io *io, const struct admin *admin, struct exchange *exchange,
-                  const char *what, call_fn *fn)
+static struct admin_result serve(struct io *io, const struct admin_call *outer, const char *what,
+                                 call_fn *fn)
 {
     AUTO_VALUE(call)
-    call = {.gateway = node_gateway(admin->node),
-            .meta = node_meta_client(admin->node),
-            .exchange = exchange,
-            .query = admin_query_of(exchange),
+    call = {.gateway = node_gateway(outer->node),
+            .meta = outer->meta,
+            .exchange = outer->exchange,
+            .query = outer->query,
             .error = {.max = REPLICATION_ERROR_BYTES_MAX}};
-    struct slice target = admin_query_text(&call.query, "target");
-    call.bucket = admin_query_text(&call.query, "bucket");
+    struct slice target = admin_query_text(call.query, "target");
+    call.bucket = admin_query_text(call.query, "bucket");
     call.target = target.bytes > 0 ? slice_to_text(target) : NULL;
     enum err err = slice_find(target, '\0') < target.bytes
                        ? refuse(&call, "the target is malformed")
                        : fn(io, &call);
-    if (err == OK) {
-        admin_respond_json(io, exchange, 200,
-                           call.response != NULL ? TAKE(call.response) : json_object());
-        return;
-    }
+    if (err == OK)
+        return admin_ok(call.response != NULL ? TAKE(call.response) : json_object());
     unsigned status = status_of(err, call.error.bytes > 0);
     if (call.error.bytes == 0)
         replication_append_cause(&call.error, err);
-    admin_refuse(io, exchange, status, what, "%.*s", SLICE_PRINT(bytes_slice(&call.error)));
+    return admin_failure(status, what, "%.*s", SLICE_PRINT(bytes_slice(&call.error)));
 }
 
-void admin_show_replication(struct io *io, const struct admin *admin, struct exchange *exchange)
+struct admin_result admin_show_replication(struct io *io, const struct admin_call *call)
 {
-    serve(io, admin, exchange, "show the replication", show);
+    return serve(io, call, "show the replication", show);
 }
 
-void admin_verify_replication(struct io *io, const struct admin *admin, struct exchange *exchange)
+struct admin_result admin_verify_replication(struct io *io, const struct admin_call *call)
 {
-    serve(io, admin, exchange, "verify the target", verify);
+    return serve(io, call, "verify the target", verify);
 }
 
-void admin_add_replication(struct io *io, const struct admin *admin, struct exchange *exchange)
+struct admin_result admin_add_replication(struct io *io, const struct admin_call *call)
 {
-    serve(io, admin, exchange, "add the target", add);
+    return serve(io, call, "add the target", add);
 }
 
-void admin_set_replication(struct io *io, const struct admin *admin, struct exchange *exchange)
+struct admin_result admin_set_replication(struct io *io, const struct admin_call *call)
 {
-    serve(io, admin, exchange, "change the target", set);
+    return serve(io, call, "change the target", set);
 }
 
-void admin_skip_replication(struct io *io, const struct admin *admin, struct exchange *exchange)
+struct admin_result admin_skip_replication(struct io *io, const struct admin_call *call)
 {
-    serve(io, admin, exchange, "skip the failed versions", skip);
+    return serve(io, call, "skip the failed versions", skip);
 }
 
-void admin_resync_replication(struct io *io, const struct admin *admin, struct exchange *exchange)
+struct admin_result admin_resync_replication(struct io *io, const struct admin_call *call)
 {
-    serve(io, admin, exchange, "resynchronize the target", resync);
+    return serve(io, call, "resynchronize the target", resync);
 }
 
-void admin_remove_replication(struct io *io, const struct admin *admin, struct exchange *exchange)
+struct admin_result admin_remove_replication(struct io *io, const struct admin_call *call)
 {
-    serve(io, admin, exchange, "remove the target", remove_link);
+    return serve(io, call, "remove the target", remove_link);
 }

@@ -56,7 +56,7 @@ struct admin_route {
     const char *lasting_act; /* what it does, if delegated credentials must not (I143) */
     uint64_t needs;
     enum route_access access;
-    admin_route_fn *run_anonymous; /* replaces `run` for a caller who is not authenticated */
+    admin_handler_fn *run_anonymous; /* replaces `handle` for a caller who is not authenticated */
     const struct admin_parameter *parameters; /* up to one without a name */
     const char *const *fields; /* of a JSON body, up to a NULL; see admin_parse_fields */
     bool takes_document;       /* a body that the handler validates as a whole */

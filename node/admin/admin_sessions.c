@@ -2,7 +2,6 @@
 #include "admin_sessions.h"
 
 #include "admin_json.h"
-#include "admin_request.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "gateway/random_word.h"
@@ -11,8 +10,8 @@
 
 #define METADATA_TIMEOUT_NS (10 * IO_NS_PER_S)
 
-void admin_end_session(struct io *io, struct node *node, struct exchange *exchange,
-                       const struct revocation *revocation)
+struct admin_result admin_end_session(struct io *io, struct node *node,
+                                      const struct revocation *revocation)
 {
     uint64_t former_ns = io_set_deadline(io, io_now_ns(io) + METADATA_TIMEOUT_NS);
     enum err err = revocation_add(io, node_meta_client(node), revocation);
@@ -20,20 +19,18 @@ void admin_end_session(struct io *io, struct node *node, struct exchange *exchan
     gateway_forget_access(node_gateway(node));
     if (err == OK) {
         log_info("admin: session revoked session=%.*s", SLICE_PRINT(revocation->session));
-        admin_respond_json(io, exchange, 200, json_object());
-    } else if (err == ERR_LIMIT) {
-        admin_respond_error(io, exchange, 409,
-                            "cannot revoke the session: too many are revoked already; remove the "
-                            "key that requested it, or disable its user");
-    } else if (err == ERR_UNSUPPORTED) {
-        admin_respond_error(io, exchange, 409,
-                            "cannot revoke the session: this needs format version 11; finish the "
-                            "upgrade, or remove the key that requested it");
-    } else {
-        admin_respond_error(io, exchange, 503,
-                            "cannot revoke the session: the metadata is unavailable; retry when "
-                            "the cluster has a quorum");
+        return admin_ok(json_object());
     }
+    if (err == ERR_LIMIT)
+        return admin_error(409,
+                           "cannot revoke the session: too many are revoked already; remove the "
+                           "key that requested it, or disable its user");
+    if (err == ERR_UNSUPPORTED)
+        return admin_error(409,
+                           "cannot revoke the session: this needs format version 11; finish the "
+                           "upgrade, or remove the key that requested it");
+    return admin_error(503, "cannot revoke the session: the metadata is unavailable; retry when "
+                            "the cluster has a quorum");
 }
 
 /* OK: it is a long-term key. */
@@ -48,26 +45,23 @@ static enum err find_key(struct io *io, struct node *node, struct slice access_k
 }
 
 /* Sessions are not stored, so only what cannot be one is refused. */
-void admin_revoke_session(struct io *io, const struct admin *admin, struct exchange *exchange)
+struct admin_result admin_revoke_session(struct io *io, const struct admin_call *call)
 {
     static const char action[] = "revoke the session";
-    AUTO_VALUE(admin_query) query = admin_query_of(exchange);
-    struct revocation revocation = {.session = admin_query_text(&query, "session")};
+    struct revocation revocation = {.session = admin_query_text(call->query, "session")};
     AUTO_STRING text = slice_to_text(revocation.session);
     if (revocation.session.bytes != ACCESS_KEY_RANDOM_CHARACTERS ||
-        !is_random_word(text, ACCESS_KEY_RANDOM_CHARACTERS)) {
-        admin_refuse(io, exchange, 400, action,
-                     "expected the access key of temporary credentials, which has %d capital "
-                     "letters and digits",
-                     ACCESS_KEY_RANDOM_CHARACTERS);
-        return;
-    }
-    enum err err = find_key(io, admin->node, revocation.session);
+        !is_random_word(text, ACCESS_KEY_RANDOM_CHARACTERS))
+        return admin_failure(
+            400, action,
+            "expected the access key of temporary credentials, which has %d capital "
+            "letters and digits",
+            ACCESS_KEY_RANDOM_CHARACTERS);
+    enum err err = find_key(io, call->node, revocation.session);
     if (err == ERR_NOT_FOUND)
-        admin_end_session(io, admin->node, exchange, &revocation);
-    else if (err == OK)
-        admin_refuse(io, exchange, 400, action,
-                     "this is a long-term access key; remove it with `shale admin key remove`");
-    else
-        admin_refuse_err(io, exchange, action, err);
+        return admin_end_session(io, call->node, &revocation);
+    if (err == OK)
+        return admin_failure(
+            400, action, "this is a long-term access key; remove it with `shale admin key remove`");
+    return admin_failure_of(action, err);
 }

@@ -1,10 +1,10 @@
 /* Revoking a single set of temporary credentials. */
 #pragma once
-#include "admin.h"
+#include "admin_call.h"
 #include "gateway/revocations.h"
 
-/* Store the revocation and respond: 200, 409 if it cannot be stored for now, or 503. */
-void admin_end_session(struct io *io, struct node *node, struct exchange *exchange,
-                       const struct revocation *revocation);
+/* Store the revocation. The result is 200, 409 if it cannot be stored for now, or 503. */
+struct admin_result admin_end_session(struct io *io, struct node *node,
+                                      const struct revocation *revocation);
 
-admin_route_fn admin_revoke_session;
+admin_handler_fn admin_revoke_session;

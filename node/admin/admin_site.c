@@ -2,8 +2,8 @@
 #include "admin.h"
 
 #include "admin_auth.h"
+#include "admin_call.h"
 #include "admin_json.h"
-#include "admin_request.h"
 #include "base/duration.h"
 #include "base/mem.h"
 #include "gateway/principal.h"
@@ -13,185 +13,165 @@
 
 enum { BODY_BYTES_MAX = 32 << 10 };
 
-/* NULL after a response. */
-static struct site *site_of(struct io *io, const struct admin *admin, struct exchange *exchange)
+static struct admin_result refuse_read_only(void)
 {
-    struct site *site = node_site(admin->node);
-    if (site == NULL)
-        admin_refuse(io, exchange, 503, "manage the site", "the metadata is read-only; recover it");
-    return site;
+    return admin_failure(503, "manage the site", "the metadata is read-only; recover it");
 }
 
-static void respond(struct io *io, struct site *site, struct exchange *exchange, const char *action,
-                    enum err err, const char *cause)
+static struct admin_result refuse_loss(const char *action)
+{
+    return admin_failure(409, action, "this can give up acknowledged changes; pass --accept-loss");
+}
+
+static struct admin_result refuse_time(void)
+{
+    return admin_failure(400, "read the time",
+                         "it must be like 2027-01-31T14:05:00Z, or an age such as 15m");
+}
+
+static struct admin_result respond(struct io *io, struct site *site, const char *action,
+                                   enum err err, const char *cause)
 {
     json_t *status = NULL;
     if (err == OK)
         err = site_status(io, site, &status);
     if (err == OK)
-        admin_respond_json(io, exchange, 200, status);
-    else if (cause != NULL)
-        admin_refuse(io, exchange, 409, action, "%s", cause);
-    else
-        admin_refuse_err(io, exchange, action, err);
+        return admin_ok(status);
+    if (cause != NULL)
+        return admin_failure(409, action, "%s", cause);
+    return admin_failure_of(action, err);
 }
 
-void admin_show_site(struct io *io, const struct admin *admin, struct exchange *exchange)
+struct admin_result admin_show_site(struct io *io, const struct admin_call *call)
 {
-    struct site *site = site_of(io, admin, exchange);
-    if (site != NULL)
-        respond(io, site, exchange, "read the status of the site", OK, NULL);
+    struct site *site = node_site(call->node);
+    if (site == NULL)
+        return refuse_read_only();
+    return respond(io, site, "read the status of the site", OK, NULL);
 }
 
-static void change(struct io *io, const struct admin *admin, struct exchange *exchange,
-                   const char *action,
-                   enum err (*command)(struct io *io, struct site *site, char **out_cause))
+static struct admin_result change(struct io *io, const struct admin_call *call, const char *action,
+                                  enum err (*command)(struct io *io, struct site *site,
+                                                      char **out_cause))
 {
-    struct site *site = site_of(io, admin, exchange);
+    struct site *site = node_site(call->node);
     AUTO_STRING cause = NULL;
     if (site == NULL)
-        return;
+        return refuse_read_only();
     enum err err = command(io, site, &cause);
-    respond(io, site, exchange, action, err, cause);
+    return respond(io, site, action, err, cause);
 }
 
-void admin_switch_site(struct io *io, const struct admin *admin, struct exchange *exchange)
+struct admin_result admin_switch_site(struct io *io, const struct admin_call *call)
 {
-    change(io, admin, exchange, "switch the sites", site_switch);
+    return change(io, call, "switch the sites", site_switch);
 }
 
-void admin_cancel_site_switch(struct io *io, const struct admin *admin, struct exchange *exchange)
+struct admin_result admin_cancel_site_switch(struct io *io, const struct admin_call *call)
 {
-    change(io, admin, exchange, "cancel the switch", site_cancel_switch);
+    return change(io, call, "cancel the switch", site_cancel_switch);
 }
 
-static bool is_accepted(struct io *io, struct exchange *exchange, const char *action)
-{
-    AUTO_VALUE(admin_query) query = admin_query_of(exchange);
-    bool accepts = admin_query_switch(&query, "accept_loss");
-    if (!accepts)
-        admin_refuse(io, exchange, 409, action,
-                     "this can give up acknowledged changes; pass --accept-loss");
-    return accepts;
-}
-
-/* A time, or a duration that ends now. *out_ms stays 0 if it is absent. False: it has responded. */
-static bool read_time(struct io *io, struct exchange *exchange, struct slice value,
-                      uint64_t *out_ms)
+/* A time, or a duration that ends now. *out_ms stays 0 if it is absent. False: it is neither. */
+static bool read_time(struct io *io, struct slice value, uint64_t *out_ms)
 {
     AUTO_STRING text = slice_to_text(value);
     uint64_t seconds = 0;
     if (duration_parse(text, &seconds) == OK && seconds * 1000 < io_wall_ms(io))
         *out_ms = io_wall_ms(io) - seconds * 1000;
-    else if (value.data == NULL)
-        return true;
-    else if (!s3_date_parse_extended(value, out_ms) || *out_ms == 0) {
-        admin_refuse(io, exchange, 400, "read the time",
-                     "it must be like 2027-01-31T14:05:00Z, or an age such as 15m");
-        return false;
-    }
+    else if (value.data != NULL)
+        return s3_date_parse_extended(value, out_ms) && *out_ms != 0;
     return true;
 }
 
-void admin_promote_site(struct io *io, const struct admin *admin, struct exchange *exchange)
+struct admin_result admin_promote_site(struct io *io, const struct admin_call *call)
 {
-    AUTO_VALUE(admin_query) query = admin_query_of(exchange);
     AUTO_STRING cause = NULL;
     uint64_t point_ms = 0;
-    struct site *site = site_of(io, admin, exchange);
-    if (site == NULL || !read_time(io, exchange, admin_query_text(&query, "to"), &point_ms) ||
-        !is_accepted(io, exchange, "promote the site"))
-        return;
+    struct site *site = node_site(call->node);
+    if (site == NULL)
+        return refuse_read_only();
+    if (!read_time(io, admin_query_text(call->query, "to"), &point_ms))
+        return refuse_time();
+    if (!admin_query_switch(call->query, "accept_loss"))
+        return refuse_loss("promote the site");
     enum err err = site_promote(io, site, point_ms, &cause);
-    respond(io, site, exchange, "promote the site", err, cause);
+    return respond(io, site, "promote the site", err, cause);
 }
 
-static void list(struct io *io, const struct admin *admin, struct exchange *exchange,
-                 const char *action, site_query_fn *command, struct site_query query)
+static struct admin_result list(struct io *io, const struct admin_call *call, const char *action,
+                                site_query_fn *command, struct site_query query)
 {
     AUTO_STRING cause = NULL;
     json_auto_t *response = query.response = json_object();
-    struct site *site = site_of(io, admin, exchange);
+    struct site *site = node_site(call->node);
     if (site == NULL)
-        return;
+        return refuse_read_only();
     enum err err = command(io, site, &query, &cause);
     if (err == OK)
-        admin_respond_json(io, exchange, 200, json_incref(response));
-    else
-        respond(io, site, exchange, action, err, cause);
+        return admin_ok(json_incref(response));
+    return respond(io, site, action, err, cause);
 }
 
-void admin_list_site_unshared(struct io *io, const struct admin *admin, struct exchange *exchange)
+struct admin_result admin_list_site_unshared(struct io *io, const struct admin_call *call)
 {
-    list(io, admin, exchange, "list what stays behind", site_list_unshared, (struct site_query){0});
+    return list(io, call, "list what stays behind", site_list_unshared, (struct site_query){0});
 }
 
-void admin_list_site_points(struct io *io, const struct admin *admin, struct exchange *exchange)
+struct admin_result admin_list_site_points(struct io *io, const struct admin_call *call)
 {
-    AUTO_VALUE(admin_query) query = admin_query_of(exchange);
     struct site_query points = {0};
-    if (read_time(io, exchange, admin_query_text(&query, "since"), &points.since_ms))
-        list(io, admin, exchange, "read the recovery points", site_list_points, points);
+    if (!read_time(io, admin_query_text(call->query, "since"), &points.since_ms))
+        return refuse_time();
+    return list(io, call, "read the recovery points", site_list_points, points);
 }
 
-void admin_list_site_changes(struct io *io, const struct admin *admin, struct exchange *exchange)
+struct admin_result admin_list_site_changes(struct io *io, const struct admin_call *call)
 {
-    AUTO_VALUE(admin_query) query = admin_query_of(exchange);
-    struct site_query changes = {.bucket = admin_query_text(&query, "bucket"),
-                                 .after = admin_query_text(&query, "after"),
-                                 .after_stamp = admin_query_number(&query, "after_stamp")};
-    if (read_time(io, exchange, admin_query_text(&query, "since"), &changes.since_ms))
-        list(io, admin, exchange, "list the changes", site_list_changes, changes);
+    struct site_query changes = {.bucket = admin_query_text(call->query, "bucket"),
+                                 .after = admin_query_text(call->query, "after"),
+                                 .after_stamp = admin_query_number(call->query, "after_stamp")};
+    if (!read_time(io, admin_query_text(call->query, "since"), &changes.since_ms))
+        return refuse_time();
+    return list(io, call, "list the changes", site_list_changes, changes);
 }
 
-static void keep_points(struct io *io, const struct admin *admin, struct exchange *exchange,
-                        bool is_root)
+struct admin_result admin_keep_site_points(struct io *io, const struct admin_call *call)
 {
-    AUTO_VALUE(admin_query) query = admin_query_of(exchange);
+    const struct principal *principal = call->caller->principal;
+    bool is_root =
+        principal == NULL || (principal_is_root(principal) && !principal_is_limited(principal));
     AUTO_STRING cause = NULL;
-    uint64_t seconds = admin_query_number(&query, "seconds");
-    struct site *site = site_of(io, admin, exchange);
+    uint64_t seconds = admin_query_number(call->query, "seconds");
+    struct site *site = node_site(call->node);
     if (site == NULL)
-        return;
+        return refuse_read_only();
     enum err err = site_keep_points(io, site, (struct site_keep){seconds, is_root}, &cause);
     if (err == OK)
-        admin_respond_json(io, exchange, 200,
-                           json_pack("{s:o}", "keep_seconds", admin_json_number(seconds)));
-    else
-        respond(io, site, exchange, "set the life of recovery points", err, cause);
+        return admin_ok(json_pack("{s:o}", "keep_seconds", admin_json_number(seconds)));
+    return respond(io, site, "set the life of recovery points", err, cause);
 }
 
-void admin_keep_site_points(struct io *io, const struct admin *admin, struct exchange *exchange)
+struct admin_result admin_resume_site(struct io *io, const struct admin_call *call)
 {
-    keep_points(io, admin, exchange, true);
+    return change(io, call, "resume copying", site_resume);
 }
 
-void admin_keep_site_points_as(struct io *io, const struct admin *admin, struct exchange *exchange,
-                               const struct admin_caller *caller)
+struct admin_result admin_remove_site(struct io *io, const struct admin_call *call)
 {
-    keep_points(io, admin, exchange,
-                principal_is_root(caller->principal) && !principal_is_limited(caller->principal));
+    return change(io, call, "end the pair", site_remove);
 }
 
-void admin_resume_site(struct io *io, const struct admin *admin, struct exchange *exchange)
+struct admin_result admin_discard_site_bucket(struct io *io, const struct admin_call *call)
 {
-    change(io, admin, exchange, "resume copying", site_resume);
-}
-
-void admin_remove_site(struct io *io, const struct admin *admin, struct exchange *exchange)
-{
-    change(io, admin, exchange, "end the pair", site_remove);
-}
-
-void admin_discard_site_bucket(struct io *io, const struct admin *admin, struct exchange *exchange)
-{
-    AUTO_VALUE(admin_query) query = admin_query_of(exchange);
     AUTO_STRING cause = NULL;
-    struct site *site = site_of(io, admin, exchange);
-    if (site == NULL || !is_accepted(io, exchange, "discard the bucket"))
-        return;
-    enum err err = site_discard(io, site, admin_query_text(&query, "bucket"), &cause);
-    respond(io, site, exchange, "discard the bucket", err, cause);
+    struct site *site = node_site(call->node);
+    if (site == NULL)
+        return refuse_read_only();
+    if (!admin_query_switch(call->query, "accept_loss"))
+        return refuse_loss("discard the bucket");
+    enum err err = site_discard(io, site, admin_query_text(call->query, "bucket"), &cause);
+    return respond(io, site, "discard the bucket", err, cause);
 }
 
 static json_t *read_fields(struct io *io, struct exchange *exchange, char **out_cause)
@@ -216,18 +196,15 @@ static json_t *read_fields(struct io *io, struct exchange *exchange, char **out_
     return json_incref(fields);
 }
 
-void admin_add_site(struct io *io, const struct admin *admin, struct exchange *exchange)
+struct admin_result admin_add_site(struct io *io, const struct admin_call *call)
 {
-    AUTO_VALUE(admin_query) query = admin_query_of(exchange);
     AUTO_STRING cause = NULL;
-    struct site *site = site_of(io, admin, exchange);
+    struct site *site = node_site(call->node);
     if (site == NULL)
-        return;
-    json_auto_t *fields = read_fields(io, exchange, &cause);
-    if (fields == NULL) {
-        admin_refuse(io, exchange, 400, "pair the sites", "%s", cause);
-        return;
-    }
+        return refuse_read_only();
+    json_auto_t *fields = read_fields(io, call->exchange, &cause);
+    if (fields == NULL)
+        return admin_failure(400, "pair the sites", "%s", cause);
     struct site_pairing pairing = {
         .peer_url = json_string_value(json_object_get(fields, "url")),
         .own_url = json_string_value(json_object_get(fields, "own_url")),
@@ -235,9 +212,9 @@ void admin_add_site(struct io *io, const struct admin *admin, struct exchange *e
         .own_ca = json_string_value(json_object_get(fields, "own_ca")),
         .access_key = json_string_value(json_object_get(fields, "access_key")),
         .secret_key = json_string_value(json_object_get(fields, "secret_key")),
-        .allows_http = admin_query_switch(&query, "allow_http")};
+        .allows_http = admin_query_switch(call->query, "allow_http")};
     enum err err = site_add(io, site, &pairing, &cause);
-    respond(io, site, exchange, "pair the sites", err, cause);
+    return respond(io, site, "pair the sites", err, cause);
 }
 
 bool admin_check_site_open(struct io *io, const struct admin *admin, struct exchange *exchange)

@@ -22,11 +22,11 @@ static json_t *describe_key(struct slice key)
     return admin_json_text(text);
 }
 
-/* An admin action alone does not reveal keys. `caller` is NULL for an administrator. */
+/* An admin action alone does not reveal keys. An administrator has no principal. */
 static bool may_list(struct snapshot_request *request, const struct admin_caller *caller)
 {
     static const char *const actions[] = {"s3:ListBucket", S3_READ_SNAPSHOT};
-    for (size_t i = 0; caller != NULL && i < sizeof actions / sizeof actions[0]; i++) {
+    for (size_t i = 0; caller->principal != NULL && i < sizeof actions / sizeof actions[0]; i++) {
         AUTO_VALUE(access_decision) decision = {0};
         struct access_question question = {.action = actions[i],
                                            .bucket = slice_of_text(request->bucket.name)};
@@ -35,8 +35,9 @@ static bool may_list(struct snapshot_request *request, const struct admin_caller
             return false;
         }
         if (!decision.allowed) {
-            admin_refuse(request->io, request->exchange, 403, request->action,
-                         "access denied: this also requires %s on the whole bucket", actions[i]);
+            request->result = admin_failure(
+                403, request->action, "access denied: this also requires %s on the whole bucket",
+                actions[i]);
             return false;
         }
     }
@@ -48,10 +49,11 @@ static const struct bucket_snapshot *open_snapshot(struct snapshot_request *requ
                                                    const struct admin_caller *caller,
                                                    struct slice after)
 {
-    if (s3_key_prefix_check(admin_query_text(&request->query, "prefix")) != S3_OK ||
+    if (s3_key_prefix_check(admin_query_text(request->query, "prefix")) != S3_OK ||
         s3_key_prefix_check(after) != S3_OK) {
-        admin_refuse(request->io, request->exchange, 400, request->action,
-                     "a prefix or key must be at most %d bytes of UTF-8", S3_KEY_BYTES_MAX);
+        request->result =
+            admin_failure(400, request->action, "a prefix or key must be at most %d bytes of UTF-8",
+                          S3_KEY_BYTES_MAX);
         return NULL;
     }
     return snapshot_request_open(request) && may_list(request, caller)
@@ -63,7 +65,7 @@ static const struct bucket_snapshot *open_snapshot(struct snapshot_request *requ
 static bool knows_prefix(struct snapshot_request *request, const struct bucket_snapshot *snapshot)
 {
     struct list_query query = {.bucket_id = request->bucket.id,
-                               .prefix = admin_query_text(&request->query, "prefix"),
+                               .prefix = admin_query_text(request->query, "prefix"),
                                .snapshot = snapshot->generation,
                                .max = 1};
     AUTO(list_page) page = NULL;
@@ -75,8 +77,9 @@ static bool knows_prefix(struct snapshot_request *request, const struct bucket_s
     if (err != OK)
         snapshot_request_fail(request, err);
     else
-        admin_refuse(request->io, request->exchange, 404, request->action,
-                     "no key in the snapshot or the bucket has this prefix; check its spelling");
+        request->result = admin_failure(
+            404, request->action,
+            "no key in the snapshot or the bucket has this prefix; check its spelling");
     return false;
 }
 
@@ -99,24 +102,23 @@ static json_t *describe_differences(const struct list_page *page)
     return json_pack("{s:o, s:o}", "differences", all, "next", next);
 }
 
-void admin_diff_snapshot_as(struct io *io, const struct admin *admin, struct exchange *exchange,
-                            const struct admin_caller *caller)
+struct admin_result admin_diff_snapshot(struct io *io, const struct admin_call *call)
 {
     AUTO_VALUE(snapshot_request)
-    request = snapshot_request_of(io, admin, exchange, "compare the snapshot");
-    struct slice after = admin_query_text(&request.query, "after");
-    const struct bucket_snapshot *snapshot = open_snapshot(&request, caller, after);
+    request = snapshot_request_of(io, call, "compare the snapshot");
+    struct slice after = admin_query_text(request.query, "after");
+    const struct bucket_snapshot *snapshot = open_snapshot(&request, call->caller, after);
     if (snapshot == NULL)
-        return;
+        return request.result;
     uint64_t compared = 0;
-    if (admin_query_text(&request.query, "other").data != NULL) {
+    if (admin_query_text(request.query, "other").data != NULL) {
         const struct bucket_snapshot *other = snapshot_request_find(&request, "other");
         if (other == NULL)
-            return;
+            return request.result;
         compared = other->generation;
     }
     struct list_query query = {.bucket_id = request.bucket.id,
-                               .prefix = admin_query_text(&request.query, "prefix"),
+                               .prefix = admin_query_text(request.query, "prefix"),
                                .after = after,
                                .snapshot = snapshot->generation,
                                .max = META_LIST_MAX};
@@ -125,12 +127,8 @@ void admin_diff_snapshot_as(struct io *io, const struct admin *admin, struct exc
     if (err != OK)
         snapshot_request_fail(&request, err);
     else if (page->count > 0 || after.bytes > 0 || knows_prefix(&request, snapshot))
-        admin_respond_json(io, exchange, 200, describe_differences(page));
-}
-
-void admin_diff_snapshot(struct io *io, const struct admin *admin, struct exchange *exchange)
-{
-    admin_diff_snapshot_as(io, admin, exchange, NULL);
+        request.result = admin_ok(describe_differences(page));
+    return request.result;
 }
 
 /* --- restores --- */
@@ -169,8 +167,9 @@ static enum err continue_restore(struct io *io, struct restore *restore)
 static struct event_origin origin_of(const struct snapshot_request *request, struct node *node,
                                      const struct admin_caller *caller)
 {
-    const char *user = caller != NULL ? principal_user(caller->principal) : "";
-    struct slice peer = caller != NULL ? slice_of_text(caller->source) : request->exchange->peer;
+    const char *user = caller->principal != NULL ? principal_user(caller->principal) : "";
+    struct slice peer =
+        caller->principal != NULL ? slice_of_text(caller->source) : request->exchange->peer;
     bool is_bracketed = slice_starts_with(peer, SLICE_LITERAL("["));
     return (struct event_origin){
         .bucket = slice_of_text(request->bucket.name),
@@ -193,11 +192,12 @@ static void refuse_restore(struct snapshot_request *request, const struct restor
             ? "the bucket is read-only, because it receives its objects by replication"
             : NULL;
     if (conflict != NULL)
-        admin_refuse(request->io, request->exchange, 409, request->action, "%s", conflict);
+        request->result = admin_failure(409, request->action, "%s", conflict);
     else if (err == ERR_BUSY && restore->full_target[0] != '\0')
-        admin_refuse(request->io, request->exchange, 503, request->action,
-                     "the backlog of notification target '%s' is full; wait until it has caught up",
-                     restore->full_target);
+        request->result = admin_failure(
+            503, request->action,
+            "the backlog of notification target '%s' is full; wait until it has caught up",
+            restore->full_target);
     else
         snapshot_request_fail(request, err);
 }
@@ -215,40 +215,34 @@ static json_t *describe_restore(const struct restore *restore, bool is_dry_run,
                      restore->is_done || is_dry_run ? json_null() : admin_json_text(marker));
 }
 
-void admin_restore_snapshot_as(struct io *io, const struct admin *admin, struct exchange *exchange,
-                               const struct admin_caller *caller)
+struct admin_result admin_restore_snapshot(struct io *io, const struct admin_call *call)
 {
     AUTO_VALUE(snapshot_request)
-    request = snapshot_request_of(io, admin, exchange, "restore the snapshot");
-    const struct bucket_snapshot *snapshot =
-        open_snapshot(&request, caller, slice_skip(admin_query_text(&request.query, "marker"), 1));
+    request = snapshot_request_of(io, call, "restore the snapshot");
+    const struct bucket_snapshot *snapshot = open_snapshot(
+        &request, call->caller, slice_skip(admin_query_text(request.query, "marker"), 1));
     if (snapshot == NULL)
-        return;
+        return request.result;
     json_auto_t *skipped_keys = json_array();
     struct restore restore = {.meta = request.meta,
                               .bucket = request.bucket,
                               .generation = snapshot->generation,
-                              .prefix = admin_query_text(&request.query, "prefix"),
-                              .origin = origin_of(&request, admin->node, caller),
+                              .prefix = admin_query_text(request.query, "prefix"),
+                              .origin = origin_of(&request, call->node, call->caller),
                               .on_skipped = note_skipped,
                               .context = skipped_keys};
-    if (!read_position(&request.query, &restore)) {
-        admin_refuse(io, exchange, 400, request.action,
-                     "to continue it, specify the safety and the marker of the last response, and "
-                     "no dry run");
-        return;
-    }
-    bool is_dry_run = admin_query_switch(&request.query, "dry_run");
+    if (!read_position(request.query, &restore))
+        return admin_failure(
+            400, request.action,
+            "to continue it, specify the safety and the marker of the last response, and "
+            "no dry run");
+    bool is_dry_run = admin_query_switch(request.query, "dry_run");
     enum err err = is_dry_run                  ? restore_check(io, &restore)
                    : restore.safety[0] == '\0' ? restore_begin(io, &restore)
                                                : continue_restore(io, &restore);
     if (err != OK)
         refuse_restore(&request, &restore, err);
     else if (is_dry_run || restore.safety[0] != '\0' || knows_prefix(&request, snapshot))
-        admin_respond_json(io, exchange, 200, describe_restore(&restore, is_dry_run, skipped_keys));
-}
-
-void admin_restore_snapshot(struct io *io, const struct admin *admin, struct exchange *exchange)
-{
-    admin_restore_snapshot_as(io, admin, exchange, NULL);
+        request.result = admin_ok(describe_restore(&restore, is_dry_run, skipped_keys));
+    return request.result;
 }

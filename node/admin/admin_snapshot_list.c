@@ -124,8 +124,7 @@ static void respond(struct snapshot_request *request, enum err err, json_t *buck
     if (err != OK)
         snapshot_request_fail(request, err);
     else
-        admin_respond_json(request->io, request->exchange, 200,
-                           json_pack("{s:O, s:s?}", "buckets", buckets, "next", next));
+        request->result = admin_ok(json_pack("{s:O, s:s?}", "buckets", buckets, "next", next));
 }
 
 void admin_respond_snapshots(struct snapshot_request *request)
@@ -142,7 +141,7 @@ static void respond_page(struct io *io, struct snapshot_request *request)
     uint64_t until_ns = io_now_ns(io) + PAGE_MS * IO_NS_PER_MS;
     const char *next = NULL;
     enum err err = meta_snapshot_buckets(
-        io, request->meta, admin_query_text(&request->query, "after"), PAGE_BUCKETS, &page);
+        io, request->meta, admin_query_text(request->query, "after"), PAGE_BUCKETS, &page);
     for (uint32_t i = 0; err == OK && next == NULL && i < page->count; i++) {
         err = add_bucket(io, request->meta, &page->buckets[i], true, buckets);
         if (i + 1 < page->count ? io_now_ns(io) >= until_ns : page->truncated)
@@ -151,16 +150,17 @@ static void respond_page(struct io *io, struct snapshot_request *request)
     respond(request, err, buckets, next);
 }
 
-void admin_list_snapshots(struct io *io, const struct admin *admin, struct exchange *exchange)
+struct admin_result admin_list_snapshots(struct io *io, const struct admin_call *call)
 {
     AUTO_VALUE(snapshot_request)
-    request = snapshot_request_of(io, admin, exchange, "list the snapshots");
-    if (admin_query_text(&request.query, "bucket").data == NULL)
+    request = snapshot_request_of(io, call, "list the snapshots");
+    if (admin_query_text(request.query, "bucket").data == NULL)
         respond_page(io, &request);
-    else if (admin_query_text(&request.query, "after").data != NULL)
-        admin_refuse(io, exchange, 400, request.action, "specify either bucket or after");
+    else if (admin_query_text(request.query, "after").data != NULL)
+        request.result = admin_failure(400, request.action, "specify either bucket or after");
     else if (snapshot_request_open(&request))
         admin_respond_snapshots(&request);
+    return request.result;
 }
 
 /* --- space --- */

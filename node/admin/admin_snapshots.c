@@ -13,24 +13,23 @@ enum { DAY_MS = 86400000, ATTEMPTS_MAX = 5 };
 
 /* Evaluates to false. */
 #define REFUSE(request, status, ...)                                                               \
-    (admin_refuse((request)->io, (request)->exchange, status, (request)->action, __VA_ARGS__),     \
-     false)
+    ((request)->result = admin_failure(status, (request)->action, __VA_ARGS__), false)
 
 /* --- requests --- */
 
-struct snapshot_request snapshot_request_of(struct io *io, const struct admin *admin,
-                                            struct exchange *exchange, const char *action)
+struct snapshot_request snapshot_request_of(struct io *io, const struct admin_call *call,
+                                            const char *action)
 {
     return (struct snapshot_request){.io = io,
-                                     .exchange = exchange,
-                                     .meta = node_meta_client(admin->node),
+                                     .exchange = call->exchange,
+                                     .meta = call->meta,
                                      .action = action,
-                                     .query = admin_query_of(exchange)};
+                                     .query = call->query};
 }
 
 void snapshot_request_deinit(struct snapshot_request *request)
 {
-    admin_query_deinit(&request->query);
+
     snapshot_list_free(request->list);
 }
 
@@ -49,7 +48,7 @@ void snapshot_request_fail(struct snapshot_request *request, enum err err)
         (void)REFUSE(request, 404, "no such %s",
                      request->list == NULL ? "bucket" : "snapshot"); /* likewise */
     else
-        admin_refuse_err(request->io, request->exchange, request->action, err);
+        request->result = admin_failure_of(request->action, err);
 }
 
 static enum err load(struct io *io, struct snapshot_request *request)
@@ -58,7 +57,7 @@ static enum err load(struct io *io, struct snapshot_request *request)
     TRY(meta_feature_level(io, request->meta, &level));
     if (!level_has(level, FEATURE_SNAPSHOTS))
         return ERR_UNSUPPORTED;
-    TRY(meta_bucket_find(io, request->meta, admin_query_text(&request->query, "bucket"),
+    TRY(meta_bucket_find(io, request->meta, admin_query_text(request->query, "bucket"),
                          &request->bucket));
     return meta_snapshot_list(io, request->meta, request->bucket.id, &request->list);
 }
@@ -83,7 +82,7 @@ const struct bucket_snapshot *snapshot_request_find(struct snapshot_request *req
                                                     const char *parameter)
 {
     const struct bucket_snapshot *snapshot =
-        snapshot_list_find(request->list, admin_query_text(&request->query, parameter));
+        snapshot_list_find(request->list, admin_query_text(request->query, parameter));
     bool is_usable = snapshot == NULL ? succeeds(request, ERR_NOT_FOUND)
                                       : snapshot->is_complete ||
                                             REFUSE(request, 409, "the snapshot is not complete");
@@ -95,7 +94,7 @@ const struct bucket_snapshot *snapshot_request_find(struct snapshot_request *req
 /* Nobody can undo a lock, so a mistyped year must be refused. */
 static bool read_lock(struct snapshot_request *request, uint64_t *out_until_ms)
 {
-    struct slice given = admin_query_text(&request->query, "lock_until");
+    struct slice given = admin_query_text(request->query, "lock_until");
     if (given.data == NULL)
         return true;
     AUTO_STRING text = slice_to_text(given);
@@ -120,7 +119,7 @@ static void respond_snapshot(struct snapshot_request *request,
                              const struct bucket_snapshot *snapshot)
 {
     json_t *body = admin_describe_snapshot(&request->bucket, snapshot, io_wall_ms(request->io));
-    admin_respond_json(request->io, request->exchange, 200, body);
+    request->result = admin_ok(body);
 }
 
 /* `snapshot` is as it was listed, before a change that was refused with ERR_LOCKED. */
@@ -133,34 +132,34 @@ static void refuse_locked(struct snapshot_request *request, const struct bucket_
     (void)REFUSE(request, 409, "it is locked until %s, and %s", until, rule); /* always false */
 }
 
-void admin_create_snapshot(struct io *io, const struct admin *admin, struct exchange *exchange)
+struct admin_result admin_create_snapshot(struct io *io, const struct admin_call *call)
 {
     AUTO_VALUE(snapshot_request)
-    request = snapshot_request_of(io, admin, exchange, "take the snapshot");
-    struct slice name = admin_query_text(&request.query, "name");
+    request = snapshot_request_of(io, call, "take the snapshot");
+    struct slice name = admin_query_text(request.query, "name");
     struct bucket_snapshot snapshot = {.origin = SNAPSHOT_MANUAL};
-    if (!snapshot_name_is_valid(name)) {
-        admin_refuse(io, exchange, 400, request.action,
-                     "its name must have 1 to %d lower-case letters, digits and inner hyphens",
-                     SNAPSHOT_NAME_BYTES_MAX);
-        return;
-    }
+    if (!snapshot_name_is_valid(name))
+        return admin_failure(
+            400, request.action,
+            "its name must have 1 to %d lower-case letters, digits and inner hyphens",
+            SNAPSHOT_NAME_BYTES_MAX);
     memcpy(snapshot.name, name.data, name.bytes);
     if (read_lock(&request, &snapshot.locked_until_ms) && snapshot_request_open(&request) &&
         succeeds(&request, meta_snapshot_create(io, request.meta, &request.bucket, &snapshot)))
         respond_snapshot(&request, &snapshot);
+    return request.result;
 }
 
-void admin_lock_snapshot(struct io *io, const struct admin *admin, struct exchange *exchange)
+struct admin_result admin_lock_snapshot(struct io *io, const struct admin_call *call)
 {
     AUTO_VALUE(snapshot_request)
-    request = snapshot_request_of(io, admin, exchange, "lock the snapshot");
+    request = snapshot_request_of(io, call, "lock the snapshot");
     uint64_t until_ms = 0;
     if (!read_lock(&request, &until_ms) || !snapshot_request_open(&request))
-        return;
+        return request.result;
     const struct bucket_snapshot *found = snapshot_request_find(&request, "name");
     if (found == NULL)
-        return;
+        return request.result;
     struct bucket_snapshot locked = *found;
     locked.locked_until_ms = until_ms;
     enum err err =
@@ -169,21 +168,20 @@ void admin_lock_snapshot(struct io *io, const struct admin *admin, struct exchan
         refuse_locked(&request, found, "a lock cannot be shortened");
     else if (succeeds(&request, err))
         respond_snapshot(&request, &locked);
+    return request.result;
 }
 
-void admin_delete_snapshot(struct io *io, const struct admin *admin, struct exchange *exchange)
+struct admin_result admin_delete_snapshot(struct io *io, const struct admin_call *call)
 {
     AUTO_VALUE(snapshot_request)
-    request = snapshot_request_of(io, admin, exchange, "delete the snapshot");
+    request = snapshot_request_of(io, call, "delete the snapshot");
     if (!snapshot_request_open(&request))
-        return;
+        return request.result;
     const struct bucket_snapshot *found =
-        snapshot_list_find(request.list, admin_query_text(&request.query, "name"));
-    if (found != NULL && found->locked_until_ms != 0 && !node_time_is_confirmed(admin->node)) {
-        admin_refuse(io, exchange, 503, request.action,
-                     "its lock cannot be checked until another host confirms the time");
-        return;
-    }
+        snapshot_list_find(request.list, admin_query_text(request.query, "name"));
+    if (found != NULL && found->locked_until_ms != 0 && !node_time_is_confirmed(call->node))
+        return admin_failure(503, request.action,
+                             "its lock cannot be checked until another host confirms the time");
     enum err err =
         found != NULL ? meta_snapshot_delete(io, request.meta, request.bucket.id, found->generation)
                       : ERR_NOT_FOUND;
@@ -191,6 +189,7 @@ void admin_delete_snapshot(struct io *io, const struct admin *admin, struct exch
         refuse_locked(&request, found, "that binds root too");
     else if (succeeds(&request, err))
         respond_snapshot(&request, found);
+    return request.result;
 }
 
 /* --- schedules --- */
@@ -200,7 +199,7 @@ void admin_delete_snapshot(struct io *io, const struct admin *admin, struct exch
 static enum err change_schedules(struct io *io, struct snapshot_request *request,
                                  const struct snapshot_schedule *settings, const char **out_cause)
 {
-    struct slice name = admin_query_text(&request->query, "name");
+    struct slice name = admin_query_text(request->query, "name");
     AUTO_VALUE(bytes) stored = {.max = META_BUCKET_CONFIG_BYTES_MAX};
     AUTO_VALUE(bytes) value = {.max = META_BUCKET_CONFIG_BYTES_MAX};
     struct snapshot_schedules schedules;
@@ -234,22 +233,22 @@ static void serve_schedule(struct snapshot_request *request,
         admin_respond_snapshots(request);
 }
 
-void admin_set_snapshot_schedule(struct io *io, const struct admin *admin,
-                                 struct exchange *exchange)
+struct admin_result admin_set_snapshot_schedule(struct io *io, const struct admin_call *call)
 {
     AUTO_VALUE(snapshot_request)
-    request = snapshot_request_of(io, admin, exchange, "set the schedule");
+    request = snapshot_request_of(io, call, "set the schedule");
     struct snapshot_schedule settings = {
-        .interval_s = admin_query_number(&request.query, "interval_seconds"),
-        .keep = admin_query_number(&request.query, "keep"),
-        .lock_s = admin_query_number(&request.query, "lock_seconds")};
+        .interval_s = admin_query_number(request.query, "interval_seconds"),
+        .keep = admin_query_number(request.query, "keep"),
+        .lock_s = admin_query_number(request.query, "lock_seconds")};
     serve_schedule(&request, &settings);
+    return request.result;
 }
 
-void admin_remove_snapshot_schedule(struct io *io, const struct admin *admin,
-                                    struct exchange *exchange)
+struct admin_result admin_remove_snapshot_schedule(struct io *io, const struct admin_call *call)
 {
     AUTO_VALUE(snapshot_request)
-    request = snapshot_request_of(io, admin, exchange, "remove the schedule");
+    request = snapshot_request_of(io, call, "remove the schedule");
     serve_schedule(&request, NULL);
+    return request.result;
 }

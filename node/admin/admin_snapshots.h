@@ -1,40 +1,41 @@
 /* The routes of snapshots (docs/reference/snapshots.md). */
 #pragma once
-#include "admin_request.h"
+#include "admin_call.h"
 #include "meta/bucket_snapshots.h"
 
 /* --- admin_snapshots.c --- */
 
-admin_route_fn admin_create_snapshot, admin_delete_snapshot, admin_lock_snapshot,
+admin_handler_fn admin_create_snapshot, admin_delete_snapshot, admin_lock_snapshot,
     admin_set_snapshot_schedule, admin_remove_snapshot_schedule;
 
-/* A request about one bucket. Each function that returns false or NULL has responded. */
+/* A request about one bucket. Each function that returns false or NULL has set `result`. */
 struct snapshot_request {
     struct io *io;
     struct exchange *exchange;
     struct meta_client *meta;
     const char *action; /* for messages */
-    struct admin_query query;
+    const struct admin_query *query;
+    struct admin_result result; /* the handler returns it */
     struct bucket bucket;
     struct snapshot_list *list;
 };
-struct snapshot_request snapshot_request_of(struct io *io, const struct admin *admin,
-                                            struct exchange *exchange, const char *action);
+struct snapshot_request snapshot_request_of(struct io *io, const struct admin_call *call,
+                                            const char *action);
 void snapshot_request_deinit(struct snapshot_request *request);
 /* Find the bucket of the parameter `bucket`, and its list. */
 bool snapshot_request_open(struct snapshot_request *request);
 /* The complete snapshot that this parameter names. */
 const struct bucket_snapshot *snapshot_request_find(struct snapshot_request *request,
                                                     const char *parameter);
-/* Respond with an error of meta/bucket_snapshots.h. */
+/* Set the result to an error of meta/bucket_snapshots.h. */
 void snapshot_request_fail(struct snapshot_request *request, enum err err);
 
 /* --- admin_snapshot_list.c --- */
 
-admin_route_fn admin_list_snapshots;
+admin_handler_fn admin_list_snapshots;
 json_t *admin_describe_snapshot(const struct bucket *bucket, const struct bucket_snapshot *snapshot,
                                 uint64_t now_ms);
-/* Respond with the entry of the request's bucket in the list. */
+/* Set the result to the entry of the request's bucket in the list. */
 void admin_respond_snapshots(struct snapshot_request *request);
 
 /* What only the snapshots of a bucket keep. */
@@ -53,8 +54,4 @@ struct snapshot_space admin_snapshot_space_of(struct io *io, struct meta_client 
 
 /* --- admin_snapshot_keys.c: these name keys, so a user must also be allowed to list them --- */
 
-admin_route_fn admin_diff_snapshot, admin_restore_snapshot;
-void admin_diff_snapshot_as(struct io *io, const struct admin *admin, struct exchange *exchange,
-                            const struct admin_caller *caller);
-void admin_restore_snapshot_as(struct io *io, const struct admin *admin, struct exchange *exchange,
-                               const struct admin_caller *caller);
+admin_handler_fn admin_diff_snapshot, admin_restore_snapshot;

@@ -1,7 +1,7 @@
 /* Drives and scrub on the admin listener. */
 #include "admin.h"
+#include "admin_call.h"
 #include "admin_json.h"
-#include "admin_request.h"
 #include "base/mem.h"
 #include "base/text.h"
 #include "rpc/gateway_id.h"
@@ -66,22 +66,22 @@ static void add_others(struct io *io, const struct storage *storage, json_t *ans
     (void)json_object_set_new(answer, "unknown_hosts", admin_json_number(unknown));
 }
 
-void admin_list_drives(struct io *io, const struct admin *admin, struct exchange *exchange)
+struct admin_result admin_list_drives(struct io *io, const struct admin_call *call)
 {
-    struct storage *storage = node_storage(admin->node);
+    struct storage *storage = node_storage(call->node);
     struct drive_status drives[STORAGE_DRIVES_MAX];
     uint32_t count = storage_drives(io, storage, drives, STORAGE_DRIVES_MAX);
     json_t *list = json_array();
     for (uint32_t i = 0; i < count; i++)
         (void)json_array_append_new(list, describe_drive(&drives[i]));
     json_t *answer = json_pack("{s:o}", "drives", list);
-    if (node_cluster(admin->node) != NULL)
+    if (node_cluster(call->node) != NULL)
         add_others(io, storage, answer);
-    admin_respond_json(io, exchange, 200, answer);
+    return admin_ok(answer);
 }
 
-static void refuse_drain(struct io *io, struct storage *storage, struct exchange *exchange,
-                         const struct drive_id *id)
+static struct admin_result refuse_drain(struct io *io, struct storage *storage,
+                                        const struct drive_id *id)
 {
     char text[256];
     struct drain_plan plan = storage_plan_drain(io, storage, id);
@@ -90,53 +90,47 @@ static void refuse_drain(struct io *io, struct storage *storage, struct exchange
                    "remain in service; add a drive first",
                    plan.drives_needed, plan.drives_needed == 1 ? "" : "s", plan.widest.data_shards,
                    plan.widest.parity_shards, plan.drives_left);
-    admin_respond_error(io, exchange, 409, text);
+    return admin_error(409, text);
 }
 
-static void set_drain(struct io *io, struct storage *storage, struct exchange *exchange,
-                      bool drains)
+static struct admin_result set_drain(struct io *io, const struct admin_call *call, bool drains)
 {
-    AUTO_VALUE(admin_query) query = admin_query_of(exchange);
+    struct storage *storage = node_storage(call->node);
     struct drive_id id;
-    if (text_parse_hex(admin_query_text(&query, "id"), id.bytes, sizeof id.bytes) != OK) {
-        admin_respond_error(io, exchange, 400,
-                            "specify the drive as ?id= with its 32-digit ID from GET /drives");
-        return;
-    }
+    if (text_parse_hex(admin_query_text(call->query, "id"), id.bytes, sizeof id.bytes) != OK)
+        return admin_error(400, "specify the drive as ?id= with its 32-digit ID from GET /drives");
     enum err err = storage_drain(io, storage, &id, drains);
     if (err == OK)
-        admin_respond_json(io, exchange, 200, json_pack("{s:b}", "drains", (int)drains));
-    else if (err == ERR_NOT_FOUND)
-        admin_respond_error(io, exchange, 404, "no drive has this ID");
-    else if (err == ERR_LIMIT)
-        refuse_drain(io, storage, exchange, &id);
-    else if (err == ERR_INVALID)
-        admin_respond_error(io, exchange, 409, "the drive is lost; its data is being rebuilt");
-    else if (err == ERR_FENCED && !drains)
-        admin_respond_error(io, exchange, 409,
-                            "cannot cancel the drain: the drive's host is being removed; run "
-                            "`shale admin hosts cancel-removal`");
-    else if (err == ERR_NOT_LEADER)
-        admin_respond_error(io, exchange, 503, READS_ONLY);
-    else
-        admin_respond_error(io, exchange, 503, err_text(err));
+        return admin_ok(json_pack("{s:b}", "drains", (int)drains));
+    if (err == ERR_NOT_FOUND)
+        return admin_error(404, "no drive has this ID");
+    if (err == ERR_LIMIT)
+        return refuse_drain(io, storage, &id);
+    if (err == ERR_INVALID)
+        return admin_error(409, "the drive is lost; its data is being rebuilt");
+    if (err == ERR_FENCED && !drains)
+        return admin_error(409, "cannot cancel the drain: the drive's host is being removed; run "
+                                "`shale admin hosts cancel-removal`");
+    if (err == ERR_NOT_LEADER)
+        return admin_error(503, READS_ONLY);
+    return admin_error(503, err_text(err));
 }
 
-void admin_drain(struct io *io, const struct admin *admin, struct exchange *exchange)
+struct admin_result admin_drain(struct io *io, const struct admin_call *call)
 {
-    set_drain(io, node_storage(admin->node), exchange, true);
+    return set_drain(io, call, true);
 }
 
-void admin_undrain(struct io *io, const struct admin *admin, struct exchange *exchange)
+struct admin_result admin_undrain(struct io *io, const struct admin_call *call)
 {
-    set_drain(io, node_storage(admin->node), exchange, false);
+    return set_drain(io, call, false);
 }
 
 /* --- scrub --- */
 
-void admin_show_scrub(struct io *io, const struct admin *admin, struct exchange *exchange)
+struct admin_result admin_show_scrub(struct io *io, const struct admin_call *call)
 {
-    struct storage *storage = node_storage(admin->node);
+    struct storage *storage = node_storage(call->node);
     struct scrub_status drives[STORAGE_DRIVES_MAX];
     uint32_t count = storage_scrub_state(io, storage, drives, STORAGE_DRIVES_MAX);
     json_t *list = json_array();
@@ -151,21 +145,16 @@ void admin_show_scrub(struct io *io, const struct admin *admin, struct exchange 
                             admin_json_number(drives[i].bytes), "errors",
                             admin_json_number(drives[i].errors)));
     }
-    admin_respond_json(io, exchange, 200,
-                       json_pack("{s:b, s:o}", "running", (int)running, "drives", list));
+    return admin_ok(json_pack("{s:b, s:o}", "running", (int)running, "drives", list));
 }
 
-void admin_begin_scrub(struct io *io, const struct admin *admin, struct exchange *exchange)
+struct admin_result admin_begin_scrub(struct io *io, const struct admin_call *call)
 {
-    if (node_id_is_gateway(storage_identity_of(node_storage(admin->node))->node_id)) {
-        admin_respond_error(io, exchange, 409,
-                            "cannot scrub: a gateway has no drives; send the request to each host "
-                            "that stores shards");
-        return;
-    }
-    if (storage_scrub(io, node_storage(admin->node)) != OK) {
-        admin_respond_error(io, exchange, 503, READS_ONLY);
-        return;
-    }
-    admin_respond_json(io, exchange, 202, json_pack("{s:b}", "running", 1));
+    if (node_id_is_gateway(storage_identity_of(node_storage(call->node))->node_id))
+        return admin_error(409,
+                           "cannot scrub: a gateway has no drives; send the request to each host "
+                           "that stores shards");
+    if (storage_scrub(io, node_storage(call->node)) != OK)
+        return admin_error(503, READS_ONLY);
+    return (struct admin_result){202, json_pack("{s:b}", "running", 1)};
 }

@@ -3,7 +3,6 @@
 #include "admin_targets.h"
 
 #include "admin_json.h"
-#include "admin_request.h"
 #include "base/mem.h"
 #include "gateway/target_definition.h"
 #include "gateway/target_transport.h"
@@ -213,62 +212,59 @@ static unsigned status_of(enum err err, bool has_cause)
     return err == ERR_IO && has_cause ? 502 : 503;
 }
 
-static void serve(struct io *io, const struct admin *admin, struct exchange *exchange,
-                  const char *what, call_fn *fn)
+static struct admin_result serve(struct io *io, const struct admin_call *outer, const char *what,
+                                 call_fn *fn)
 {
-    AUTO_VALUE(admin_query) query = admin_query_of(exchange);
     AUTO_VALUE(call)
     call = {
-        .meta = node_meta_client(admin->node),
-        .exchange = exchange,
-        .name = admin_query_text(&query, "name"),
-        .force = admin_query_switch(&query, "force"),
+        .meta = outer->meta,
+        .exchange = outer->exchange,
+        .name = admin_query_text(outer->query, "name"),
+        .force = admin_query_switch(outer->query, "force"),
         .error = {.max = TARGET_ERROR_BYTES_MAX},
     };
     enum err err = check_name(&call);
     if (err == OK)
         err = fn(io, &call);
-    if (err == OK) {
-        admin_respond_json(io, exchange, 200, TAKE(call.response));
-        return;
-    }
+    if (err == OK)
+        return admin_ok(TAKE(call.response));
     unsigned status = status_of(err, fn == test && call.error.bytes > 0);
     if (call.error.bytes == 0)
         target_append_cause(&call.error, err);
-    admin_refuse(io, exchange, status, what, "%.*s", SLICE_PRINT(bytes_slice(&call.error)));
+    return admin_failure(status, what, "%.*s", SLICE_PRINT(bytes_slice(&call.error)));
 }
 
-void admin_list_targets(struct io *io, const struct admin *admin, struct exchange *exchange)
+struct admin_result admin_list_targets(struct io *io, const struct admin_call *call)
 {
-    serve(io, admin, exchange, "list the targets", list);
+    return serve(io, call, "list the targets", list);
 }
 
-void admin_show_target(struct io *io, const struct admin *admin, struct exchange *exchange)
+struct admin_result admin_show_target(struct io *io, const struct admin_call *call)
 {
-    serve(io, admin, exchange, "show the target", show);
+    return serve(io, call, "show the target", show);
 }
 
-void admin_add_target(struct io *io, const struct admin *admin, struct exchange *exchange)
+struct admin_result admin_add_target(struct io *io, const struct admin_call *call)
 {
-    serve(io, admin, exchange, "add the target", add);
+    return serve(io, call, "add the target", add);
 }
 
-void admin_update_target(struct io *io, const struct admin *admin, struct exchange *exchange)
+struct admin_result admin_update_target(struct io *io, const struct admin_call *call)
 {
-    serve(io, admin, exchange, "update the target", update);
+    return serve(io, call, "update the target", update);
 }
 
-void admin_test_target(struct io *io, const struct admin *admin, struct exchange *exchange)
+struct admin_result admin_test_target(struct io *io, const struct admin_call *call)
 {
-    serve(io, admin, exchange, "deliver a test event", test);
+    return serve(io, call, "deliver a test event", test);
 }
 
-void admin_purge_target(struct io *io, const struct admin *admin, struct exchange *exchange)
+struct admin_result admin_purge_target(struct io *io, const struct admin_call *call)
 {
-    serve(io, admin, exchange, "discard the events", purge);
+    return serve(io, call, "discard the events", purge);
 }
 
-void admin_remove_target(struct io *io, const struct admin *admin, struct exchange *exchange)
+struct admin_result admin_remove_target(struct io *io, const struct admin_call *call)
 {
-    serve(io, admin, exchange, "remove the target", remove_target);
+    return serve(io, call, "remove the target", remove_target);
 }

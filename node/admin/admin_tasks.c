@@ -1,5 +1,6 @@
 /* The background tasks of this process (runtime/task.h), which all run on reactor 0. */
 #include "admin.h"
+#include "admin_call.h"
 #include "admin_json.h"
 #include "runtime/task.h"
 
@@ -13,9 +14,9 @@ static json_t *time_of(struct io *io, uint64_t ns)
     return ns == 0 ? json_null() : admin_json_time(wall_ms(io, ns));
 }
 
-void admin_list_tasks(struct io *io, const struct admin *admin, struct exchange *exchange)
+struct admin_result admin_list_tasks(struct io *io, const struct admin_call *call)
 {
-    (void)admin;
+    (void)call;
     json_t *list = json_array();
     LIST_EACH(struct task, task, task_all(io), node)
     {
@@ -32,7 +33,7 @@ void admin_list_tasks(struct io *io, const struct admin *admin, struct exchange 
                       "last_error", task->error != OK ? err_text(task->error) : NULL,
                       "consecutive_failures", admin_json_number(task->failures)));
     }
-    admin_respond_json(io, exchange, 200, json_pack("{s:o}", "tasks", list));
+    return admin_ok(json_pack("{s:o}", "tasks", list));
 }
 
 /* Tasks of one type share a series, which has the largest of their values. */

@@ -228,7 +228,7 @@ void console_logout(struct io *io, struct console_request *request)
     struct revocation revocation = {.session = request->session.credentials.access_key,
                                     .expires_ms = request->session.expires_ms,
                                     .user = principal_user(request->principal)};
-    admin_end_session(io, request->node, request->exchange, &revocation);
+    admin_respond(io, request->exchange, admin_end_session(io, request->node, &revocation));
 }
 
 /* --- recognizing a session --- */

@@ -18,7 +18,7 @@ shale_unit_test(site_points USES base node_site s3_remote)
 shale_unit_test(site_rounds USES base node_site)
 shale_unit_test(site_role USES base node_site)
 shale_unit_test(admin_ranges USES base node_admin node_ranges)
-foreach(function admin_describe_address admin_respond_error admin_respond_json meta_bucket_find
+foreach(function admin_describe_address meta_bucket_find
         meta_group_eligible_hosts meta_range_advance meta_range_report meta_range_split_begin
         meta_ranges_list node_has_recovery_hold node_meta node_meta_client node_storage
         range_settings_read storage_identity_of)

@@ -23,7 +23,7 @@ static struct {
     struct range_report report;
     unsigned splits_begun;
 
-    admin_route_fn *route;
+    admin_handler_fn *route;
     struct exchange exchange;
     bool is_done;
     unsigned status;
@@ -123,26 +123,17 @@ enum err __wrap_meta_range_split_begin(struct io *io, struct meta_client *client
     return OK;
 }
 
-void __wrap_admin_respond_json(struct io *io, struct exchange *exchange, unsigned status,
-                               json_t *body)
-{
-    world.status = status;
-    world.body = body;
-}
-
-void __wrap_admin_respond_error(struct io *io, struct exchange *exchange, unsigned status,
-                                const char *message)
-{
-    __wrap_admin_respond_json(io, exchange, status, json_pack("{s:s}", "error", message));
-}
-
 /* --- requests --- */
 
 static void route_fiber(struct io *io, void *argument)
 {
     static const struct admin admin;
     (void)io_set_deadline(io, io_now_ns(io) + 20 * IO_NS_PER_S); /* as the dispatcher does */
-    world.route(io, &admin, &world.exchange);
+    AUTO_VALUE(admin_query) query = admin_query_of(&world.exchange);
+    struct admin_result result =
+        world.route(io, &(struct admin_call){.admin = &admin, .query = &query});
+    world.status = result.status;
+    world.body = result.body;
     world.is_done = true;
 }
 
@@ -152,7 +143,7 @@ static bool is_done(void *context)
 }
 
 /* Returns the status. The body is valid until the next request. */
-static unsigned request(admin_route_fn *route, const char *target)
+static unsigned request(admin_handler_fn *route, const char *target)
 {
     AUTO(sim) sim = sim_new(&(struct sim_options){.seed = 1});
     json_decref(TAKE(world.body));

@@ -6,6 +6,7 @@
 #include "base/log.h"
 #include "data_directory.h"
 #include "minio_activity.h"
+#include "s3/json_fields.h"
 #include "storaged/drive_file.h"
 
 #include <errno.h>
@@ -19,11 +20,6 @@ static const char *const file_names[] = {
 void import_record_deinit(struct import_record *record)
 {
     json_decref(TAKE(record->finished));
-}
-
-static uint64_t number_of(const json_t *object, const char *name)
-{
-    return (uint64_t)json_integer_value(json_object_get(object, name));
 }
 
 /* The file's name alone decides the state, so damage to its content cannot repeat an import. */

@@ -5,6 +5,7 @@
 #include "base/duration.h"
 #include "base/mem.h"
 #include "base/text.h"
+#include "s3/json_fields.h"
 #include "table.h"
 
 #include <inttypes.h>
@@ -12,11 +13,6 @@
 enum { POLL_MS_MIN = 50, POLL_MS_MAX = 1000, UNSTARTED_S_MAX = 180, BODY_BYTES_MAX = 16 << 10 };
 
 /* --- output --- */
-
-static uint64_t number_of(const json_t *object, const char *name)
-{
-    return (uint64_t)json_integer_value(json_object_get(object, name));
-}
 
 /* Prints nothing if the field is not a string. */
 static void print_field(FILE *out, const char *lead, const json_t *object, const char *name)
@@ -231,7 +227,5 @@ int admin_backup(struct admin_run *run)
         return admin_get(run, "/backup/list", show_list);
     if (strcmp(word, "disable") != 0)
         return admin_get(run, "/backup", show);
-    json_t *answer = NULL;
-    int status = admin_ask(run, "POST", "/backup/disable", &answer);
-    return status != 0 ? status : admin_show(run, answer, show);
+    return admin_post(run, "/backup/disable", show);
 }

@@ -2,7 +2,6 @@
 #include "admin_gcs_key.h"
 
 #include "base/mem.h"
-#include "s3/uri.h"
 
 #include <openssl/pem.h>
 #include <openssl/rsa.h>
@@ -62,12 +61,7 @@ int admin_gcs_key(struct admin_run *run)
         run->usage_error = "the URL must be that of --gcs-address, such as https://HOST:PORT";
         return ADMIN_USAGE;
     }
-    AUTO_VALUE(bytes) target = {.max = S3_TARGET_BYTES_MAX};
-    bytes_append_text(&target, "/access/key?user=");
-    s3_uri_encode(&target, slice_of_text(run->words[2]), false);
-    bytes_append_byte(&target, 0);
-    if (target.overflow)
-        return ADMIN_USAGE;
+    AUTO_STRING url = ADMIN_URL("/access/key", "user", run->words[2]);
     EVP_PKEY *key = EVP_RSA_gen(KEY_BITS);
     json_auto_t *private_key = pem_of(key, true);
     json_auto_t *options = json_pack("{s:o}", "public_key", pem_of(key, false));
@@ -79,7 +73,7 @@ int admin_gcs_key(struct admin_run *run)
     AUTO_STRING body = json_dumps(options, JSON_COMPACT);
     json_auto_t *created = NULL;
     run->body = slice_of_text(body);
-    int status = admin_ask(run, "POST", (const char *)target.data, &created);
+    int status = admin_ask(run, "POST", url, &created);
     run->body = slice_of(NULL, 0);
     return status != 0 ? status : print_file(created, private_key, run->words[3]);
 }

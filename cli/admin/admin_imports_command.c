@@ -1,9 +1,9 @@
 /* See admin_imports_command.h. */
 #include "admin_imports_command.h"
 
-#include "admin_fields.h"
 #include "base/mem.h"
 #include "base/text.h"
+#include "s3/json_fields.h"
 
 #include <inttypes.h>
 
@@ -40,7 +40,5 @@ int admin_imports_acknowledge(struct admin_run *run)
     if (text_parse_u64(slice_of_text(run->words[2]), UINT64_MAX, &id) != OK)
         return ADMIN_USAGE;
     AUTO_STRING target = mem_format("/imports/acknowledge?id=%" PRIu64, id);
-    json_t *response = NULL;
-    int status = admin_ask(run, "POST", target, &response);
-    return status != 0 ? status : admin_show(run, response, show);
+    return admin_post(run, target, show);
 }

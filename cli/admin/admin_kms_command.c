@@ -1,11 +1,10 @@
 /* See admin_kms_command.h. */
 #include "admin_kms_command.h"
 
-#include "admin_fields.h"
 #include "base/mem.h"
 #include "base/text.h"
 #include "kms/envelope.h"
-#include "s3/uri.h"
+#include "s3/json_fields.h"
 #include "table.h"
 
 #include <inttypes.h>
@@ -214,13 +213,6 @@ int admin_kms_status(struct admin_run *run)
     return admin_show(run, details != NULL ? details : answer, show_status);
 }
 
-static int ask(struct admin_run *run, const char *method, const char *target, admin_show_fn *fn)
-{
-    json_t *answer = NULL;
-    int status = admin_ask(run, method, target, &answer);
-    return status != 0 ? status : admin_show(run, answer, fn);
-}
-
 static int refuse(struct admin_run *run, const char *cause)
 {
     run->usage_error = cause;
@@ -238,13 +230,9 @@ int admin_kms_key(struct admin_run *run)
         return refuse(run, "the name of the key is missing");
     if (force && strcmp(run->words[4], "force") != 0)
         return refuse(run, "the only word after the name is `force`");
-    AUTO_VALUE(bytes) target = {.max = S3_TARGET_BYTES_MAX};
-    bytes_append_format(&target, "/kms/key%s%s?%sname=", shows ? "" : "/", shows ? "" : action,
-                        force ? "force=true&" : "");
-    s3_uri_encode(&target, slice_of_text(run->words[3]), false);
-    bytes_append_byte(&target, '\0');
-    return target.overflow ? ADMIN_USAGE
-                           : ask(run, shows ? "GET" : "POST", (const char *)target.data, show_key);
+    AUTO_STRING path = mem_format("/kms/key%s%s", shows ? "" : "/", shows ? "" : action);
+    AUTO_STRING url = ADMIN_URL(path, "force", admin_switch(force), "name", run->words[3]);
+    return shows ? admin_get(run, url, show_key) : admin_post(run, url, show_key);
 }
 
 int admin_kms_rewrap(struct admin_run *run)
@@ -252,7 +240,7 @@ int admin_kms_rewrap(struct admin_run *run)
     bool force = run->word_count > 2;
     if (force && strcmp(run->words[2], "force") != 0)
         return refuse(run, "the only operand is `force`");
-    return ask(run, "POST", force ? "/kms/rewrap?force=true" : "/kms/rewrap", show_started);
+    return admin_post(run, force ? "/kms/rewrap?force=true" : "/kms/rewrap", show_started);
 }
 
 int admin_kms_generate(struct admin_run *run)

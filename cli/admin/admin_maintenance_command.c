@@ -3,7 +3,6 @@
 
 #include "admin_show_health.h"
 #include "base/mem.h"
-#include "s3/uri.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -14,29 +13,16 @@ int admin_run_log_level(struct admin_run *run)
 {
     if (run->word_count == 1)
         return admin_get(run, "/log", admin_show_log);
-    AUTO_VALUE(bytes) target = {.max = S3_TARGET_BYTES_MAX};
-    json_t *answer = NULL;
-    bytes_append_text(&target, "/log?level=");
-    s3_uri_encode(&target, slice_of_text(run->words[1]), false);
-    bytes_append(&target, SLICE_LITERAL("\0"));
-    int status = admin_ask(run, "POST", (const char *)target.data, &answer);
+    AUTO_STRING url = ADMIN_URL("/log", "level", run->words[1]);
     run->word_count = 1; /* --watch must not undo the changes of other administrators */
-    return status != 0 ? status : admin_show(run, answer, admin_show_log);
+    return admin_post(run, url, admin_show_log);
 }
 
-static int show_restart(const json_t *answer, FILE *out)
+int admin_print_restart(const json_t *answer, FILE *out)
 {
     bool restarts = json_is_false(json_object_get(answer, "dry_run"));
     fputs(restarts ? "restarting\n" : "a restart is allowed\n", out);
     return 0;
-}
-
-int admin_run_restart(struct admin_run *run)
-{
-    json_t *answer = NULL;
-    int status =
-        admin_ask(run, "POST", run->dry_run ? "/restart?dry-run=true" : "/restart", &answer);
-    return status != 0 ? status : admin_show(run, answer, show_restart);
 }
 
 /* What was asked for is done. */

@@ -4,9 +4,10 @@
 
 /* Each runs the command of `shale admin` with its name, and returns the exit status. */
 int admin_run_log_level(struct admin_run *run);
-int admin_run_restart(struct admin_run *run);
 int admin_run_scrub(struct admin_run *run);
 int admin_run_drives(struct admin_run *run);
+
+admin_show_fn admin_print_restart;
 
 /* Whether `name` is the ID or the directory of an entry of GET /drives. */
 bool admin_drive_is_called(const json_t *drive, const char *name);

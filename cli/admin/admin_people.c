@@ -2,20 +2,14 @@
 #include "admin_people.h"
 
 #include "base/mem.h"
+#include "s3/json_fields.h"
 #include "s3/policy.h"
-#include "s3/uri.h"
 #include "table.h"
 
 #include <openssl/crypto.h>
 #include <string.h>
 
 /* --- showing --- */
-
-static const char *text_of(const json_t *object, const char *name)
-{
-    const char *text = json_string_value(json_object_get(object, name));
-    return text != NULL ? text : "";
-}
 
 static void add_names(struct table *table, const json_t *names)
 {
@@ -143,7 +137,7 @@ static int show_owned_keys(const json_t *answer, FILE *out)
     return 0;
 }
 
-static int show_nothing(const json_t *answer, FILE *out)
+int admin_print_nothing(const json_t *answer, FILE *out)
 {
     (void)answer;
     (void)out;
@@ -162,85 +156,41 @@ static bool names_identities(const struct admin_run *run)
     return is_verb(run, "admit") || is_verb(run, "expel");
 }
 
-static void add_parameter(struct bytes *target, const char *name, struct slice value)
+/* The words after the name, with commas; identities can contain those, and get a line each. */
+static char *join_words(const struct admin_run *run)
 {
-    bytes_append_format(
-        target, "%s%s=", slice_find(bytes_slice(target), '?') < target->bytes ? "&" : "?", name);
-    s3_uri_encode(target, value, false);
-}
-
-/* The words from `first` on, with commas; identities can contain those, and get a line each. */
-static void add_words(struct bytes *target, const char *name, const struct admin_run *run,
-                      unsigned first)
-{
-    AUTO_VALUE(bytes) words = {.max = S3_TARGET_BYTES_MAX};
+    AUTO_VALUE(bytes) words = {.max = SIZE_MAX};
     const char *separator = names_identities(run) ? "\n" : ",";
-    for (unsigned i = first; i < run->word_count; i++)
-        bytes_append_format(&words, "%s%s", i == first ? "" : separator, run->words[i]);
-    add_parameter(target, name, bytes_slice(&words));
+    for (unsigned i = 3; i < run->word_count; i++)
+        bytes_append_format(&words, "%s%s", i == 3 ? "" : separator, run->words[i]);
+    return slice_to_text(bytes_slice(&words));
 }
 
-static int post(struct admin_run *run, struct bytes *target, admin_show_fn *fn)
+/* Only `set` creates a user or group. Any other verb names its parameter. */
+static int change(struct admin_run *run, const char *path)
 {
-    json_t *answer = NULL;
-    bytes_append(target, SLICE_LITERAL("\0"));
-    if (target->overflow)
-        return ADMIN_USAGE;
-    int status = admin_ask(run, "POST", (const char *)target->data, &answer);
-    run->body = slice_of(NULL, 0);
-    return status != 0 ? status : admin_show(run, answer, fn);
-}
-
-static int remove_one(struct admin_run *run, const char *kind)
-{
-    AUTO_VALUE(bytes) target = {.max = S3_TARGET_BYTES_MAX};
-    bytes_append_text(&target, "/access/remove");
-    add_parameter(&target, kind, slice_of_text(run->words[2]));
-    return run->word_count == 3 ? post(run, &target, show_nothing) : ADMIN_USAGE;
+    bool sets = is_verb(run, "set");
+    AUTO_STRING words = join_words(run);
+    AUTO_STRING url = ADMIN_URL(path, "name", run->words[2], "existing", admin_switch(!sets),
+                                sets ? "policies" : run->words[1], words);
+    return admin_post(run, url, admin_print_nothing);
 }
 
 int admin_user(struct admin_run *run)
 {
-    AUTO_VALUE(bytes) target = {.max = S3_TARGET_BYTES_MAX};
     if (run->word_count == 1)
         return admin_get(run, "/access", show_users);
-    if (run->word_count == 2)
-        return ADMIN_USAGE;
-    if (is_verb(run, "remove"))
-        return remove_one(run, "user");
-    bytes_append_text(&target, "/access/user");
-    add_parameter(&target, "name", slice_of_text(run->words[2]));
-    if (!is_verb(run, "set")) /* the only verb that creates a user */
-        add_parameter(&target, "existing", SLICE_LITERAL("true"));
-    if (is_verb(run, "set"))
-        add_words(&target, "policies", run, 3);
-    else if (is_verb(run, "groups"))
-        add_words(&target, "groups", run, 3);
-    else if (is_verb(run, "subjects"))
-        add_words(&target, "subjects", run, 3);
-    else if ((is_verb(run, "disable") || is_verb(run, "enable")) && run->word_count == 3)
-        add_parameter(&target, "disabled",
-                      slice_of_text(is_verb(run, "disable") ? "true" : "false"));
-    else
-        return ADMIN_USAGE;
-    return post(run, &target, show_nothing);
+    if (!is_verb(run, "disable") && !is_verb(run, "enable"))
+        return change(run, "/access/user");
+    AUTO_STRING url = ADMIN_URL("/access/user", "name", run->words[2], "existing", "true",
+                                "disabled", is_verb(run, "disable") ? "true" : "false");
+    return admin_post(run, url, admin_print_nothing);
 }
 
 int admin_group(struct admin_run *run)
 {
-    AUTO_VALUE(bytes) target = {.max = S3_TARGET_BYTES_MAX};
-    if (run->word_count == 1)
-        return admin_get(run, "/access", show_groups);
-    if (run->word_count > 2 && is_verb(run, "remove"))
-        return remove_one(run, "group");
-    if (run->word_count == 2 || (!is_verb(run, "set") && !names_identities(run)))
-        return ADMIN_USAGE;
-    bytes_append_text(&target, "/access/group");
-    add_parameter(&target, "name", slice_of_text(run->words[2]));
-    if (names_identities(run))
-        add_parameter(&target, "existing", SLICE_LITERAL("true"));
-    add_words(&target, names_identities(run) ? run->words[1] : "policies", run, 3);
-    return post(run, &target, show_nothing);
+    return run->word_count == 1 ? admin_get(run, "/access", show_groups)
+                                : change(run, "/access/group");
 }
 
 /* A pair that the user has already: its secret comes from standard input, which no list of
@@ -259,40 +209,22 @@ static json_t *read_pair(const char *access_key)
 
 int admin_key(struct admin_run *run)
 {
-    AUTO_VALUE(bytes) target = {.max = S3_TARGET_BYTES_MAX};
     if (run->word_count <= 2)
         return admin_get(run, "/access", show_owned_keys);
-    if (is_verb(run, "remove"))
-        return remove_one(run, "key");
-    if (run->word_count == 3 && is_verb(run, "list")) {
-        bytes_append_text(&target, "/access/keys");
-        add_parameter(&target, "user", slice_of_text(run->words[2]));
-        bytes_append(&target, SLICE_LITERAL("\0"));
-        return target.overflow ? ADMIN_USAGE : admin_get(run, (const char *)target.data, show_keys);
-    }
-    if (run->word_count < 3 || run->word_count > 4 || !is_verb(run, "add"))
-        return ADMIN_USAGE;
-    bytes_append_text(&target, "/access/key");
-    add_parameter(&target, "user", slice_of_text(run->words[2]));
+    AUTO_STRING url =
+        ADMIN_URL(is_verb(run, "list") ? "/access/keys" : "/access/key", "user", run->words[2]);
+    if (is_verb(run, "list"))
+        return admin_get(run, url, show_keys);
     json_t *pair = run->word_count == 4 ? read_pair(run->words[3]) : NULL;
     AUTO_STRING body = pair == NULL ? NULL : json_dumps(pair, JSON_COMPACT);
     run->body = slice_of(body, body == NULL ? 0 : strlen(body));
-    int status = post(run, &target, show_key);
+    int status = admin_post(run, url, show_key);
+    run->body = slice_of(NULL, 0);
     json_decref(pair);
     return status;
 }
 
-int admin_session(struct admin_run *run)
-{
-    AUTO_VALUE(bytes) target = {.max = S3_TARGET_BYTES_MAX};
-    if (run->word_count != 3)
-        return ADMIN_USAGE;
-    bytes_append_text(&target, "/access/revoke");
-    add_parameter(&target, "session", slice_of_text(run->words[2]));
-    return post(run, &target, show_nothing);
-}
-
-static int set_policy(struct admin_run *run, struct bytes *target)
+static int set_policy(struct admin_run *run, const char *url)
 {
     AUTO_VALUE(bytes) text = {.max = S3_POLICY_BYTES_MAX + 1};
     uint8_t piece[4096];
@@ -307,29 +239,19 @@ static int set_policy(struct admin_run *run, struct bytes *target)
     }
     (void)fclose(file); /* it was only read */
     run->body = bytes_slice(&text);
-    return post(run, target, show_nothing);
+    int status = admin_post(run, url, admin_print_nothing);
+    run->body = slice_of(NULL, 0);
+    return status;
 }
 
 int admin_policy(struct admin_run *run)
 {
-    AUTO_VALUE(bytes) target = {.max = S3_TARGET_BYTES_MAX};
-    if (run->word_count == 1)
-        return admin_get(run, "/access", show_policies);
-    if (run->word_count == 2)
-        return is_verb(run, "dialect") ? admin_get(run, "/access", show_dialect) : ADMIN_USAGE;
+    if (run->word_count <= 2)
+        return admin_get(run, "/access", run->word_count == 1 ? show_policies : show_dialect);
     if (is_verb(run, "dialect")) {
-        bytes_append_text(&target, "/access/dialect");
-        add_words(&target, "dialect", run, 2);
-        return post(run, &target, show_nothing);
+        AUTO_STRING url = ADMIN_URL("/access/dialect", "dialect", run->words[2]);
+        return admin_post(run, url, admin_print_nothing);
     }
-    if (is_verb(run, "remove"))
-        return remove_one(run, "policy");
-    bytes_append_text(&target, "/access/policy");
-    add_parameter(&target, "name", slice_of_text(run->words[2]));
-    if (is_verb(run, "set") && run->word_count == 4)
-        return set_policy(run, &target);
-    if (!is_verb(run, "show") || run->word_count != 3)
-        return ADMIN_USAGE;
-    bytes_append(&target, SLICE_LITERAL("\0"));
-    return admin_get(run, (const char *)target.data, show_policy);
+    AUTO_STRING url = ADMIN_URL("/access/policy", "name", run->words[2]);
+    return is_verb(run, "set") ? set_policy(run, url) : admin_get(run, url, show_policy);
 }

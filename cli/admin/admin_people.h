@@ -5,5 +5,5 @@
 int admin_user(struct admin_run *run);
 int admin_group(struct admin_run *run);
 int admin_key(struct admin_run *run);
-int admin_session(struct admin_run *run);
 int admin_policy(struct admin_run *run);
+admin_show_fn admin_print_nothing;

@@ -3,7 +3,6 @@
 
 #include "admin_show_estimate.h"
 #include "base/mem.h"
-#include "s3/uri.h"
 #include "table.h"
 
 #include <string.h>
@@ -84,21 +83,12 @@ int admin_classes_list(struct admin_run *run)
 /* `class` NULL: the default profile. */
 static int change(struct admin_run *run, const char *class, const char *profile)
 {
-    AUTO_VALUE(bytes) target = {.max = S3_TARGET_BYTES_MAX};
-    bytes_append_text(&target, class != NULL ? "/classes?profile=" : "/redundancy?profile=");
-    s3_uri_encode(&target, slice_of_text(profile), false);
-    if (class != NULL) {
-        bytes_append_text(&target, "&class=");
-        s3_uri_encode(&target, slice_of_text(class), false);
-    }
-    bytes_append_text(&target, run->dry_run ? "&dry-run=true" : "");
-    bytes_append_text(&target, run->allow_lower_parity ? "&allow-lower-parity=true" : "");
-    bytes_append_byte(&target, 0);
-    if (target.overflow || profile[0] == '\0' || (class != NULL && class[0] == '\0'))
+    if (profile[0] == '\0' || (class != NULL && class[0] == '\0'))
         return ADMIN_USAGE;
-    json_t *answer = NULL;
-    int status = admin_ask(run, "POST", (const char *)target.data, &answer);
-    return status != 0 ? status : admin_show(run, answer, show_change);
+    AUTO_STRING url = ADMIN_URL(class != NULL ? "/classes" : "/redundancy", "profile", profile,
+                                "class", class, "dry-run", admin_switch(run->dry_run),
+                                "allow-lower-parity", admin_switch(run->allow_lower_parity));
+    return admin_post(run, url, show_change);
 }
 
 int admin_redundancy_set(struct admin_run *run)

@@ -1,22 +1,16 @@
 /* See admin_ranges_command.h. */
 #include "admin_ranges_command.h"
 
-#include "admin_fields.h"
 #include "base/mem.h"
 #include "base/size.h"
 #include "base/text.h"
-#include "s3/uri.h"
+#include "s3/json_fields.h"
 #include "table.h"
 
 #include <inttypes.h>
 #include <string.h>
 
 /* --- output --- */
-
-static bool is_true(const json_t *object, const char *name)
-{
-    return json_is_true(json_object_get(object, name));
-}
 
 static int show_thresholds(const json_t *answer, FILE *out)
 {
@@ -28,7 +22,7 @@ static int show_thresholds(const json_t *answer, FILE *out)
         fprintf(out, "%s of metadata%s", table_size(bytes, size), operations != 0 ? " or " : "");
     if (operations != 0)
         fprintf(out, "%" PRIu64 " operations per second", operations);
-    if (bytes + operations != 0 && !is_true(answer, "can_split"))
+    if (bytes + operations != 0 && !flag_of(answer, "can_split"))
         fputs(", once there are three hosts with the meta role", out);
     fputc('\n', out);
     return 0;
@@ -51,8 +45,8 @@ static void add_voters(struct table *table, const json_t *voters)
     for (size_t i = 0; i < json_array_size(voters); i++) {
         const json_t *voter = json_array_get(voters, i);
         const char *address = text_of(voter, "address");
-        online += is_true(voter, "online");
-        if (is_true(voter, "leads"))
+        online += flag_of(voter, "online");
+        if (flag_of(voter, "leads"))
             leader = address[0] != '\0' ? address : "this host";
     }
     table_add(table, "%zu of %zu", online, json_array_size(voters));
@@ -98,8 +92,8 @@ static int show_ranges(const json_t *answer, FILE *out)
 static int show_split(const json_t *answer, FILE *out)
 {
     fprintf(out, "range %" PRIu64 " %s\n", number_of(answer, "id"),
-            is_true(answer, "pending")   ? "will start there; the split continues in the background"
-            : is_true(answer, "created") ? "now starts there"
+            flag_of(answer, "pending")   ? "will start there; the split continues in the background"
+            : flag_of(answer, "created") ? "now starts there"
                                          : "already starts there");
     return 0;
 }
@@ -120,24 +114,14 @@ int admin_ranges(struct admin_run *run)
     return admin_get(run, "/ranges", show_ranges);
 }
 
-static int post(struct admin_run *run, const char *target, admin_show_fn *fn)
-{
-    json_t *answer = NULL;
-    int status = admin_ask(run, "POST", target, &answer);
-    return status != 0 ? status : admin_show(run, answer, fn);
-}
-
 int admin_ranges_split(struct admin_run *run)
 {
     struct slice path = slice_of_text(run->words[2]);
     size_t slash = slice_find(path, '/');
-    AUTO_VALUE(bytes) target = {.max = 3 * path.bytes + 64};
-    bytes_append_text(&target, "/ranges/split?bucket=");
-    s3_uri_encode(&target, slice_first(path, slash), false);
-    bytes_append_text(&target, "&key=");
-    s3_uri_encode(&target, slice_skip(path, slash + 1), false);
-    AUTO_STRING text = slice_to_text(bytes_slice(&target));
-    return post(run, text, show_split);
+    AUTO_STRING bucket = slice_to_text(slice_first(path, slash));
+    AUTO_STRING key = slice_to_text(slice_skip(path, slash + 1));
+    AUTO_STRING text = ADMIN_URL("/ranges/split", "bucket", bucket, "key", key);
+    return admin_post(run, text, show_split);
 }
 
 int admin_ranges_threshold(struct admin_run *run)
@@ -148,7 +132,7 @@ int admin_ranges_threshold(struct admin_run *run)
     uint64_t value = 0;
     if (strcmp(word, "off") == 0 || strcmp(word, "default") == 0) {
         AUTO_STRING target = mem_format("/ranges/settings?%s=%s", name, word);
-        return post(run, target, show_thresholds);
+        return admin_post(run, target, show_thresholds);
     }
     if ((is_size ? size_parse(word, &value)
                  : text_parse_u64(slice_of_text(word), UINT64_MAX, &value)) != OK) {
@@ -159,19 +143,13 @@ int admin_ranges_threshold(struct admin_run *run)
         return ADMIN_USAGE;
     }
     AUTO_STRING target = mem_format("/ranges/settings?%s=%" PRIu64, name, value);
-    return post(run, target, show_thresholds);
+    return admin_post(run, target, show_thresholds);
 }
 
 int admin_ranges_keep_together(struct admin_run *run)
 {
-    struct slice bucket = slice_of_text(run->words[2]);
     bool sets = run->word_count > 3;
-    struct slice value = slice_of_text(sets ? run->words[3] : "");
-    AUTO_VALUE(bytes) target = {.max = 3 * (bucket.bytes + value.bytes) + 64};
-    bytes_append_text(&target, "/ranges/bucket?bucket=");
-    s3_uri_encode(&target, bucket, false);
-    bytes_append_text(&target, sets ? "&keep_together=" : "");
-    s3_uri_encode(&target, value, false);
-    AUTO_STRING text = slice_to_text(bytes_slice(&target));
-    return sets ? post(run, text, show_bucket) : admin_get(run, text, show_bucket);
+    AUTO_STRING text =
+        ADMIN_URL("/ranges/bucket", "bucket", run->words[2], "keep_together", run->words[3]);
+    return sets ? admin_post(run, text, show_bucket) : admin_get(run, text, show_bucket);
 }

@@ -3,6 +3,7 @@
 
 #include "base/mem.h"
 #include "base/size.h"
+#include "s3/json_fields.h"
 #include "table.h"
 
 #include <inttypes.h>
@@ -11,17 +12,6 @@
 enum { POLL_MS = 500, REPORT_S = 10 };
 
 /* --- output --- */
-
-static uint64_t number_of(const json_t *object, const char *name)
-{
-    return (uint64_t)json_integer_value(json_object_get(object, name));
-}
-
-static const char *text_of(const json_t *object, const char *name)
-{
-    const char *text = json_string_value(json_object_get(object, name));
-    return text != NULL ? text : "";
-}
 
 static bool is_in_state(const json_t *answer, const char *state)
 {
@@ -153,9 +143,7 @@ int admin_rebalance_status(struct admin_run *run)
 
 static int post(struct admin_run *run, const char *target, admin_show_fn *fn)
 {
-    json_t *answer = NULL;
-    int status = admin_ask(run, "POST", target, &answer);
-    return status != 0 ? status : admin_show(run, answer, fn);
+    return admin_post(run, target, fn);
 }
 
 int admin_rebalance_pause(struct admin_run *run)

@@ -3,6 +3,7 @@
 
 #include "admin_show_estimate.h"
 #include "base/mem.h"
+#include "s3/json_fields.h"
 #include "s3/uri.h"
 
 #include <string.h>
@@ -13,12 +14,6 @@ enum {
     REPORT_POLLS = 60,
     SETTLE_POLLS_MAX = 20,
 };
-
-static const char *text_of(const json_t *object, const char *name)
-{
-    const char *text = json_string_value(json_object_get(object, name));
-    return text != NULL ? text : "";
-}
 
 static void print_hosts(FILE *out, const char *before, const json_t *hosts, const char *after)
 {
@@ -168,24 +163,11 @@ int admin_remove_hosts_command(struct admin_run *run)
     return status;
 }
 
-static int show_cancelled(const json_t *answer, FILE *out)
+int admin_print_cancelled_removal(const json_t *answer, FILE *out)
 {
     const json_t *hosts = json_object_get(answer, "hosts");
     fputs("the removal is cancelled\n", out);
     if (json_array_size(hosts) > 0)
         print_hosts(out, "still removing ", hosts, "\n");
     return 0;
-}
-
-int admin_cancel_removal_command(struct admin_run *run)
-{
-    AUTO_VALUE(bytes) target = {.max = S3_TARGET_BYTES_MAX};
-    bytes_append_text(&target, "/hosts/cancel-removal?host=");
-    s3_uri_encode(&target, slice_of_text(run->words[2]), false);
-    bytes_append_byte(&target, 0);
-    if (target.overflow)
-        return ADMIN_USAGE;
-    json_t *answer = NULL;
-    int status = admin_ask(run, "POST", (const char *)target.data, &answer);
-    return status != 0 ? status : admin_show(run, answer, show_cancelled);
 }

@@ -5,4 +5,4 @@
 /* Begin the removal, or only estimate it; with --wait, return once it is complete. */
 int admin_remove_hosts_command(struct admin_run *run);
 /* Keep a host that is still draining. */
-int admin_cancel_removal_command(struct admin_run *run);
+admin_show_fn admin_print_cancelled_removal;

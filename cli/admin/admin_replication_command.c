@@ -1,11 +1,10 @@
 /* See admin_replication_command.h. */
 #include "admin_replication_command.h"
 
-#include "admin_fields.h"
 #include "base/mem.h"
 #include "base/secret_file.h"
 #include "base/size.h"
-#include "s3/uri.h"
+#include "s3/json_fields.h"
 #include "table.h"
 
 #include <assert.h>
@@ -22,22 +21,17 @@ static void print_line(FILE *out, const char *label, const char *text)
     fputc('\n', out);
 }
 
-static bool is_set(const json_t *object, const char *name)
-{
-    return json_is_true(json_object_get(object, name));
-}
-
 static void print_rule(FILE *out, const json_t *rule)
 {
     const char *prefix = text_of(rule, "prefix");
     const char *class = text_of(rule, "storage_class");
     AUTO_STRING text = mem_format(
         "%s%s%s%s%s%s%s%s%s", prefix[0] != '\0' ? "keys that start with " : "all keys", prefix,
-        is_set(rule, "has_tags") ? ", by tags" : "",
-        is_set(rule, "existing") ? "" : ", only new versions",
-        is_set(rule, "delete_markers") ? "" : ", without delete markers",
-        is_set(rule, "deletions") ? ", with permanent deletions" : "",
-        class[0] != '\0' ? ", as " : "", class, is_set(rule, "enabled") ? "" : " (disabled)");
+        flag_of(rule, "has_tags") ? ", by tags" : "",
+        flag_of(rule, "existing") ? "" : ", only new versions",
+        flag_of(rule, "delete_markers") ? "" : ", without delete markers",
+        flag_of(rule, "deletions") ? ", with permanent deletions" : "",
+        class[0] != '\0' ? ", as " : "", class, flag_of(rule, "enabled") ? "" : " (disabled)");
     print_line(out, "rule:", text);
 }
 
@@ -48,7 +42,7 @@ static void print_failures(FILE *out, const json_t *target)
     for (size_t i = 0; i < json_array_size(failures); i++) {
         const json_t *failure = json_array_get(failures, i);
         AUTO_STRING text = mem_format("%s (%sversion %s): %s", text_of(failure, "key"),
-                                      is_set(failure, "deletion") ? "deletion of " : "",
+                                      flag_of(failure, "deletion") ? "deletion of " : "",
                                       text_of(failure, "version_id"), text_of(failure, "reason"));
         print_line(out, "failed:", text);
     }
@@ -109,32 +103,22 @@ static int show_status(const json_t *answer, FILE *out)
 }
 
 /* Skips a NULL value. */
-static void add_parameter(struct bytes *target, const char *name, const char *value)
+static void add_parameter(char **target, const char *name, const char *value)
 {
-    if (value == NULL)
-        return;
-    bytes_append_format(
-        target, "%c%s=", memchr(target->data, '?', target->bytes) != NULL ? '&' : '?', name);
-    s3_uri_encode(target, slice_of_text(value), false);
-}
-
-static int ask(struct admin_run *run, const char *method, struct bytes *target, json_t **out_answer)
-{
-    bytes_append_byte(target, '\0');
-    return target->overflow ? ADMIN_USAGE
-                            : admin_ask(run, method, (const char *)target->data, out_answer);
+    AUTO_STRING former = *target;
+    *target = ADMIN_URL(former, name, value);
 }
 
 int admin_replication_status(struct admin_run *run)
 {
     json_auto_t *targets = json_array();
     for (AUTO_STRING after = NULL;;) {
-        AUTO_VALUE(bytes) target = {.max = S3_TARGET_BYTES_MAX};
+        AUTO_STRING target = NULL;
         json_auto_t *page = NULL;
-        bytes_append_text(&target, "/replication");
+        target = mem_format("/replication");
         add_parameter(&target, "bucket", run->word_count > 2 ? run->words[2] : NULL);
         add_parameter(&target, "after", after);
-        TRY(ask(run, "GET", &target, &page));
+        TRY(admin_ask(run, "GET", target, &page));
         (void)json_array_extend(targets, json_object_get(page, "targets")); /* it may have none */
         if (text_of(page, "next")[0] == '\0')
             break;
@@ -153,19 +137,19 @@ static int refuse(struct admin_run *run, const char *cause)
 }
 
 /* The route of the action, with its operands. */
-static int begin_target(struct admin_run *run, struct bytes *target)
+static int begin_target(struct admin_run *run, char **target)
 {
     const char *name = run->word_count > 3 ? run->words[3] : NULL;
     if (name != NULL && strpbrk(name, "@?") != NULL) /* the audit log would record it */
         return refuse(run, "the URL must have no credentials or query; set SHALE_TARGET_ACCESS_KEY "
                            "and SHALE_TARGET_SECRET_KEY");
-    bytes_append_format(target, "/replication/%s", run->words[1]);
+    *target = mem_format("/replication/%s", run->words[1]);
     add_parameter(target, "bucket", run->words[2]);
     add_parameter(target, "target", name);
     return 0;
 }
 
-static int add_rate_limit(struct admin_run *run, struct bytes *target)
+static int add_rate_limit(struct admin_run *run, char **target)
 {
     const char *word = run->replication.rate_limit;
     if (word == NULL)
@@ -205,15 +189,13 @@ static int add_ca(struct admin_run *run, json_t *body)
     return status;
 }
 
-static int post(struct admin_run *run, struct bytes *target, admin_show_fn *show)
+static int post(struct admin_run *run, char **target, admin_show_fn *show)
 {
-    json_t *answer = NULL;
     run->call_timeout_s = CHANGE_TIMEOUT_S;
-    TRY(ask(run, "POST", target, &answer));
-    return admin_show(run, answer, show);
+    return admin_post(run, *target, show);
 }
 
-static int post_settings(struct admin_run *run, struct bytes *target, bool with_credentials,
+static int post_settings(struct admin_run *run, char **target, bool with_credentials,
                          admin_show_fn *show)
 {
     const struct replication_flags *flags = &run->replication;
@@ -256,7 +238,7 @@ static int show_added(const json_t *answer, FILE *out)
     }
     if (json_array_size(changes) == 0)
         fputs("the target is set up already; nothing was changed\n", out);
-    if (is_set(answer, "cannot_unlock"))
+    if (flag_of(answer, "cannot_unlock"))
         fputs("note: releasing a legal hold or shortening a retention will not replicate, unless "
               "the key gets s3:BypassGovernanceRetention and s3:PutObjectLegalHold\n",
               out);
@@ -266,7 +248,7 @@ static int show_added(const json_t *answer, FILE *out)
 int admin_replication_add(struct admin_run *run)
 {
     const struct replication_flags *flags = &run->replication;
-    AUTO_VALUE(bytes) target = {.max = S3_TARGET_BYTES_MAX};
+    AUTO_STRING target = NULL;
     TRY(begin_target(run, &target));
     add_parameter(&target, "prefix", run->prefix);
     add_parameter(&target, "deletions", flags->deletions ? "true" : NULL);
@@ -285,7 +267,7 @@ static int show_changed(const json_t *answer, FILE *out)
 int admin_replication_set(struct admin_run *run)
 {
     const struct replication_flags *flags = &run->replication;
-    AUTO_VALUE(bytes) target = {.max = S3_TARGET_BYTES_MAX};
+    AUTO_STRING target = NULL;
     if (flags->pause && flags->resume)
         return refuse(run, "--pause and --resume exclude each other");
     TRY(begin_target(run, &target));
@@ -302,7 +284,7 @@ static int show_skipped(const json_t *answer, FILE *out)
 
 int admin_replication_skip(struct admin_run *run)
 {
-    AUTO_VALUE(bytes) target = {.max = S3_TARGET_BYTES_MAX};
+    AUTO_STRING target = NULL;
     TRY(begin_target(run, &target));
     return post(run, &target, show_skipped);
 }
@@ -316,7 +298,7 @@ static int show_resyncing(const json_t *answer, FILE *out)
 
 int admin_replication_resync(struct admin_run *run)
 {
-    AUTO_VALUE(bytes) target = {.max = S3_TARGET_BYTES_MAX};
+    AUTO_STRING target = NULL;
     TRY(begin_target(run, &target));
     return post(run, &target, show_resyncing);
 }
@@ -330,7 +312,7 @@ static int show_removed(const json_t *answer, FILE *out)
 
 int admin_replication_remove(struct admin_run *run)
 {
-    AUTO_VALUE(bytes) target = {.max = S3_TARGET_BYTES_MAX};
+    AUTO_STRING target = NULL;
     TRY(begin_target(run, &target));
     return post(run, &target, show_removed);
 }

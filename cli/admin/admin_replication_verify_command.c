@@ -2,9 +2,8 @@
  * too, so memory does not grow with their number. */
 #include "admin_replication_verify_command.h"
 
-#include "admin_fields.h"
 #include "base/mem.h"
-#include "s3/uri.h"
+#include "s3/json_fields.h"
 #include "table.h"
 
 #include <inttypes.h>
@@ -16,28 +15,13 @@ struct tally {
     uint64_t matching, pending, kept, unread, unconfirmed, compared_bytes;
 };
 
-/* Skips a NULL value. */
-static void add_parameter(struct bytes *target, const char *name, const char *value)
-{
-    if (value == NULL)
-        return;
-    bytes_append_format(target, "&%s=", name);
-    s3_uri_encode(target, slice_of_text(value), false);
-}
-
 static int ask_page(struct admin_run *run, const char *cursor, json_t **out_page)
 {
-    AUTO_VALUE(bytes) target = {.max = S3_TARGET_BYTES_MAX};
-    bytes_append_format(&target, "/replication/verify?data=%s",
-                        run->replication.data ? "true" : "false");
-    add_parameter(&target, "bucket", run->words[2]);
-    add_parameter(&target, "target", run->word_count > 3 ? run->words[3] : NULL);
-    add_parameter(&target, "prefix", run->prefix);
-    add_parameter(&target, "cursor", cursor);
-    bytes_append_byte(&target, '\0');
+    AUTO_STRING url =
+        ADMIN_URL("/replication/verify", "data", run->replication.data ? "true" : "false", "bucket",
+                  run->words[2], "target", run->words[3], "prefix", run->prefix, "cursor", cursor);
     run->call_timeout_s = PAGE_TIMEOUT_S;
-    return target.overflow ? ADMIN_USAGE
-                           : admin_ask(run, "GET", (const char *)target.data, out_page);
+    return admin_ask(run, "GET", url, out_page);
 }
 
 static void print_difference(const struct admin_run *run, const json_t *difference, bool is_first)

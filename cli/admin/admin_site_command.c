@@ -1,10 +1,9 @@
 /* See admin_site_command.h. */
 #include "admin_site_command.h"
 
-#include "admin_fields.h"
 #include "base/mem.h"
 #include "base/secret_file.h"
-#include "s3/uri.h"
+#include "s3/json_fields.h"
 
 #include <inttypes.h>
 
@@ -269,14 +268,7 @@ static int show_discarded(const json_t *site, FILE *out)
 
 int admin_site_discard(struct admin_run *run)
 {
-    AUTO_VALUE(bytes) target = {.max = S3_TARGET_BYTES_MAX};
-    json_t *site = NULL;
-    bytes_append_format(
-        &target, "/site/discard?accept_loss=%s&bucket=", run->accept_loss ? "true" : "false");
-    s3_uri_encode(&target, slice_of_text(run->words[2]), false);
-    bytes_append_byte(&target, '\0');
-    if (target.overflow)
-        return ADMIN_USAGE;
-    int status = admin_ask(run, "POST", (const char *)target.data, &site);
-    return status != 0 ? status : admin_show(run, site, show_discarded);
+    AUTO_STRING url = ADMIN_URL("/site/discard", "accept_loss", run->accept_loss ? "true" : "false",
+                                "bucket", run->words[2]);
+    return admin_post(run, url, show_discarded);
 }

@@ -1,11 +1,9 @@
 /* The commands for recovery points; see admin_site_command.h. */
 #include "admin_site_command.h"
 
-#include "admin_fields.h"
-#include "admin_snapshot_command.h"
 #include "base/duration.h"
 #include "base/mem.h"
-#include "s3/request.h"
+#include "s3/json_fields.h"
 #include "table.h"
 
 #include <inttypes.h>
@@ -16,11 +14,9 @@ enum { KEEP_S_MAX = 30 * 86400 }; /* the route has the same limit, but states it
 
 static int ask_points(struct admin_run *run, const char *since, json_t **out_points)
 {
-    AUTO_VALUE(bytes) target = {.max = S3_TARGET_BYTES_MAX};
-    bytes_append_text(&target, "/site/points");
-    snapshot_target_add(&target, "since", since);
+    AUTO_STRING url = ADMIN_URL("/site/points", "since", since);
     run->call_timeout_s = TIMEOUT_S;
-    return snapshot_ask(run, "GET", &target, out_points);
+    return admin_ask(run, "GET", url, out_points);
 }
 
 static bool has_changes(const json_t *points)
@@ -124,15 +120,12 @@ static int read_changes(struct admin_run *run, const char *since, json_t *bucket
     json_auto_t *last_key = NULL;
     json_int_t keys = 0;
     do {
-        AUTO_VALUE(bytes) target = {.max = S3_TARGET_BYTES_MAX};
-        bytes_append_text(&target, "/site/changes");
-        snapshot_target_add(&target, "bucket", text_of(bucket, "name"));
-        snapshot_target_add(&target, "since", since);
-        snapshot_target_add(&target, "after", page != NULL ? text_of(page, "next") : NULL);
-        snapshot_target_add(&target, "after_stamp",
-                            page != NULL ? text_of(page, "next_stamp") : NULL);
+        AUTO_STRING url =
+            ADMIN_URL("/site/changes", "bucket", text_of(bucket, "name"), "since", since, "after",
+                      page != NULL ? text_of(page, "next") : NULL, "after_stamp",
+                      page != NULL ? text_of(page, "next_stamp") : NULL);
         json_decref(TAKE(page));
-        int status = snapshot_ask(run, "GET", &target, &page);
+        int status = admin_ask(run, "GET", url, &page);
         if (status != 0)
             return status;
         json_t *changes = json_object_get(page, "changes");

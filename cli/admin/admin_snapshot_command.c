@@ -2,10 +2,9 @@
  * admin_snapshot_command.h. */
 #include "admin_snapshot_command.h"
 
-#include "admin_fields.h"
 #include "base/duration.h"
 #include "base/mem.h"
-#include "s3/uri.h"
+#include "s3/json_fields.h"
 #include "table.h"
 
 #include <inttypes.h>
@@ -13,34 +12,15 @@
 
 /* --- requests --- */
 
-void snapshot_target_add(struct bytes *target, const char *name, const char *value)
-{
-    if (value == NULL)
-        return;
-    bool has_query = slice_find(bytes_slice(target), '?') < target->bytes;
-    bytes_append_format(target, "%c%s=", has_query ? '&' : '?', name);
-    s3_uri_encode(target, slice_of_text(value), false);
-}
-
-int snapshot_ask(struct admin_run *run, const char *method, const struct bytes *target,
-                 json_t **out_answer)
-{
-    AUTO_STRING text = slice_to_text(bytes_slice(target));
-    return target->overflow ? ADMIN_USAGE : admin_ask(run, method, text, out_answer);
-}
-
 /* `bucket` NULL: all of them. */
 static int show_buckets(struct admin_run *run, const char *bucket, admin_show_fn *show)
 {
     json_auto_t *buckets = json_array();
     AUTO_STRING after = NULL;
     do {
-        AUTO_VALUE(bytes) target = {.max = S3_TARGET_BYTES_MAX};
         json_auto_t *page = NULL;
-        bytes_append_text(&target, "/snapshots");
-        snapshot_target_add(&target, "bucket", bucket);
-        snapshot_target_add(&target, "after", after);
-        int status = snapshot_ask(run, "GET", &target, &page);
+        AUTO_STRING url = ADMIN_URL("/snapshots", "bucket", bucket, "after", after);
+        int status = admin_ask(run, "GET", url, &page);
         if (status != 0)
             return status;
         (void)json_array_extend(buckets, json_object_get(page, "buckets")); /* only memory */
@@ -51,11 +31,6 @@ static int show_buckets(struct admin_run *run, const char *bucket, admin_show_fn
 }
 
 /* --- snapshots --- */
-
-static bool is_set(const json_t *object, const char *name)
-{
-    return json_is_true(json_object_get(object, name));
-}
 
 static void add_titles(struct table *table, const char *const *titles)
 {
@@ -80,7 +55,7 @@ static bool add_snapshot(struct table *table, const json_t *snapshot)
     table_add(table, "%s", text_of(snapshot, "origin"));
     table_add(table, "%s", state);
     table_add(table, "%s", table_size(number_of(json_object_get(snapshot, "held"), "bytes"), size));
-    add_time(table, is_set(snapshot, "locked") ? text_of(snapshot, "locked_until") : "");
+    add_time(table, flag_of(snapshot, "locked") ? text_of(snapshot, "locked_until") : "");
     table_add(table, "%s", text_of(snapshot, "alias"));
     return strcmp(state, "damaged") == 0 || strcmp(state, "unavailable") == 0;
 }
@@ -90,14 +65,14 @@ static void print_summary(const json_t *bucket, FILE *out)
     char size[TABLE_SIZE_BYTES];
     const json_t *held = json_object_get(bucket, "held");
     const json_t *restore = json_object_get(bucket, "restore");
-    if (json_array_size(json_object_get(bucket, "snapshots")) == 0 && !is_set(bucket, "freeing"))
+    if (json_array_size(json_object_get(bucket, "snapshots")) == 0 && !flag_of(bucket, "freeing"))
         return;
     admin_print_text(out, text_of(bucket, "bucket"));
     fprintf(out, ": snapshots hold %s%s in %" PRIu64 " replaced or deleted objects%s\n",
-            is_set(bucket, "ranges_unavailable") ? "at least " : "",
+            flag_of(bucket, "ranges_unavailable") ? "at least " : "",
             table_size(number_of(held, "bytes"), size), number_of(held, "objects"),
-            is_set(bucket, "freeing") ? "; deleted snapshots are still being freed" : "");
-    if (is_set(bucket, "ranges_unavailable"))
+            flag_of(bucket, "freeing") ? "; deleted snapshots are still being freed" : "");
+    if (flag_of(bucket, "ranges_unavailable"))
         fputs("  a key range is unavailable; see `shale admin ranges`\n", out);
     if (!json_is_object(restore))
         return;
@@ -152,7 +127,7 @@ static int show_snapshot(const json_t *snapshot, FILE *out)
 {
     fputs("read the snapshot as the bucket ", out);
     admin_print_text(out, text_of(snapshot, "alias"));
-    if (is_set(snapshot, "locked")) {
+    if (flag_of(snapshot, "locked")) {
         fputs("\nnobody, not even root, can delete it until ", out);
         admin_print_text(out, text_of(snapshot, "locked_until"));
     }
@@ -170,14 +145,11 @@ static int show_deleted(const json_t *snapshot, FILE *out)
 int admin_snapshot_change(struct admin_run *run)
 {
     const char *verb = run->words[1];
-    AUTO_VALUE(bytes) target = {.max = S3_TARGET_BYTES_MAX};
     json_t *answer = NULL;
-    bytes_append_format(&target, "/snapshots/%s", verb);
-    snapshot_target_add(&target, "bucket", run->words[2]);
-    snapshot_target_add(&target, "name", run->words[3]);
-    snapshot_target_add(&target, "lock_until",
-                        run->word_count > 4 ? run->words[4] : run->lock_until);
-    int status = snapshot_ask(run, "POST", &target, &answer);
+    AUTO_STRING path = mem_format("/snapshots/%s", verb);
+    AUTO_STRING url = ADMIN_URL(path, "bucket", run->words[2], "name", run->words[3], "lock_until",
+                                run->word_count > 4 ? run->words[4] : run->lock_until);
+    int status = admin_ask(run, "POST", url, &answer);
     return status != 0 ? status
                        : admin_show(run, answer,
                                     strcmp(verb, "delete") == 0 ? show_deleted : show_snapshot);
@@ -222,16 +194,13 @@ static int show_schedules(const json_t *answer, FILE *out)
     return is_overdue ? ADMIN_CARE : 0;
 }
 
-/* False: it is no duration. */
-static bool add_seconds(struct bytes *target, const char *name, const char *word)
+/* False: it is no duration. Without a word, *out_seconds stays NULL. */
+static bool read_seconds(const char *word, char **out_seconds)
 {
     uint64_t seconds = 0;
-    if (word == NULL)
-        return true;
-    if (duration_parse(word, &seconds) != OK)
-        return false;
-    bytes_append_format(target, "&%s=%" PRIu64, name, seconds);
-    return true;
+    if (word != NULL && duration_parse(word, &seconds) == OK)
+        *out_seconds = mem_format("%" PRIu64, seconds);
+    return word == NULL || *out_seconds != NULL;
 }
 
 int admin_snapshot_schedule(struct admin_run *run)
@@ -241,18 +210,17 @@ int admin_snapshot_schedule(struct admin_run *run)
     if (strcmp(run->words[2], "show") == 0)
         return show_buckets(run, operands[0], show_schedules);
     bool sets = strcmp(run->words[2], "set") == 0;
-    AUTO_VALUE(bytes) target = {.max = S3_TARGET_BYTES_MAX};
     json_t *answer = NULL;
-    bytes_append_text(&target, sets ? "/snapshots/schedule" : "/snapshots/schedule/remove");
-    snapshot_target_add(&target, "bucket", operands[0]);
-    snapshot_target_add(&target, "name", operands[1]);
-    snapshot_target_add(&target, "keep", operands[3]);
-    if (!add_seconds(&target, "interval_seconds", operands[2]) ||
-        !add_seconds(&target, "lock_seconds", operands[4])) {
+    AUTO_STRING interval = NULL;
+    AUTO_STRING lock = NULL;
+    if (!read_seconds(operands[2], &interval) || !read_seconds(operands[4], &lock)) {
         run->usage_error = "INTERVAL and LOCK must be durations such as 15m, 6h or 7d";
         return ADMIN_USAGE;
     }
-    int status = snapshot_ask(run, "POST", &target, &answer);
+    AUTO_STRING url = ADMIN_URL(sets ? "/snapshots/schedule" : "/snapshots/schedule/remove",
+                                "bucket", operands[0], "name", operands[1], "keep", operands[3],
+                                "interval_seconds", interval, "lock_seconds", lock);
+    int status = admin_ask(run, "POST", url, &answer);
     if (status == 0)
         (void)admin_show(run, answer, show_schedules); /* the change has succeeded */
     return status;

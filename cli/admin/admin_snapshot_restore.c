@@ -1,8 +1,8 @@
 /* `shale admin snapshot diff` and `restore`; see admin_snapshot_command.h. */
 #include "admin_snapshot_command.h"
 
-#include "admin_fields.h"
 #include "base/mem.h"
+#include "s3/json_fields.h"
 #include "s3/uri.h"
 
 #include <inttypes.h>
@@ -10,14 +10,6 @@
 #include <unistd.h>
 
 enum { SKIPPED_KEYS_MAX = 100 };
-
-static void begin_target(const struct admin_run *run, const char *path, struct bytes *target)
-{
-    bytes_append_text(target, path);
-    snapshot_target_add(target, "bucket", run->words[2]);
-    snapshot_target_add(target, "name", run->words[3]);
-    snapshot_target_add(target, "prefix", run->prefix);
-}
 
 /* --- differences --- */
 
@@ -50,12 +42,11 @@ static int print_differences(struct admin_run *run, struct tally *tally)
 {
     AUTO_STRING after = NULL;
     do {
-        AUTO_VALUE(bytes) target = {.max = S3_TARGET_BYTES_MAX};
         json_auto_t *page = NULL;
-        begin_target(run, "/snapshots/diff", &target);
-        snapshot_target_add(&target, "other", run->words[4]);
-        snapshot_target_add(&target, "after", after);
-        int status = snapshot_ask(run, "GET", &target, &page);
+        AUTO_STRING url =
+            ADMIN_URL("/snapshots/diff", "bucket", run->words[2], "name", run->words[3], "prefix",
+                      run->prefix, "other", run->words[4], "after", after);
+        int status = admin_ask(run, "GET", url, &page);
         if (status != 0)
             return status;
         const json_t *differences = json_object_get(page, "differences");
@@ -91,12 +82,12 @@ static int preview(struct admin_run *run)
 /* `last` is the previous response, or NULL to begin. */
 static int ask_restore(struct admin_run *run, const json_t *last, json_t **out_answer)
 {
-    AUTO_VALUE(bytes) target = {.max = S3_TARGET_BYTES_MAX};
-    begin_target(run, "/snapshots/restore", &target);
-    snapshot_target_add(&target, "dry_run", run->dry_run ? "true" : NULL);
-    snapshot_target_add(&target, "safety", json_string_value(json_object_get(last, "safety")));
-    snapshot_target_add(&target, "marker", json_string_value(json_object_get(last, "marker")));
-    return snapshot_ask(run, "POST", &target, out_answer);
+    AUTO_STRING url =
+        ADMIN_URL("/snapshots/restore", "bucket", run->words[2], "name", run->words[3], "prefix",
+                  run->prefix, "dry_run", run->dry_run ? "true" : NULL, "safety",
+                  json_string_value(json_object_get(last, "safety")), "marker",
+                  json_string_value(json_object_get(last, "marker")));
+    return admin_ask(run, "POST", url, out_answer);
 }
 
 static void add_step(json_t *total, const json_t *step)

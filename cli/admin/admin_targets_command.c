@@ -3,22 +3,11 @@
 
 #include "base/mem.h"
 #include "base/secret_file.h"
-#include "s3/uri.h"
+#include "s3/json_fields.h"
 #include "table.h"
 
 #include <assert.h>
 #include <inttypes.h>
-
-static uint64_t number_of(const json_t *object, const char *name)
-{
-    return (uint64_t)json_integer_value(json_object_get(object, name));
-}
-
-static const char *text_of(const json_t *object, const char *name)
-{
-    const char *text = json_string_value(json_object_get(object, name));
-    return text != NULL ? text : "";
-}
 
 /* --- output --- */
 
@@ -228,13 +217,6 @@ static bool fill_definition(const struct admin_run *run, json_t *body)
 
 /* --- commands --- */
 
-static int post(struct admin_run *run, const char *target, admin_show_fn *show)
-{
-    json_t *answer = NULL;
-    int status = admin_ask(run, "POST", target, &answer);
-    return status != 0 ? status : admin_show(run, answer, show);
-}
-
 static int run_define(struct admin_run *run, const char *target)
 {
     json_auto_t *body = json_object();
@@ -243,7 +225,7 @@ static int run_define(struct admin_run *run, const char *target)
     char *text = json_dumps(body, JSON_COMPACT);
     assert(text != NULL); /* out of memory */
     run->body = slice_of_text(text);
-    int status = post(run, target, show_stored);
+    int status = admin_post(run, target, show_stored);
     run->body = slice_of(NULL, 0);
     secret_free(text);
     return status;
@@ -259,19 +241,17 @@ int admin_targets(struct admin_run *run)
         run->usage_error = "expected the name of a target, not a URL";
         return ADMIN_USAGE;
     }
-    AUTO_VALUE(bytes) name = {.max = S3_TARGET_BYTES_MAX / 2};
-    s3_uri_encode(&name, slice_of_text(run->words[2]), false);
-    if (name.bytes == 0 || name.overflow || (forces && strcmp(run->words[3], "force") != 0))
+    if (run->words[2][0] == '\0' || (forces && strcmp(run->words[3], "force") != 0))
         return ADMIN_USAGE;
-    AUTO_STRING target = mem_format("/targets/%s?name=%.*s%s", verb,
-                                    SLICE_PRINT(bytes_slice(&name)), forces ? "&force=true" : "");
+    AUTO_STRING path = mem_format("/targets/%s", verb);
+    AUTO_STRING target = ADMIN_URL(path, "name", run->words[2], "force", admin_switch(forces));
     if (strcmp(verb, "show") == 0)
         return admin_get(run, target, show_target);
     if (strcmp(verb, "test") == 0)
-        return post(run, target, show_tested);
+        return admin_post(run, target, show_tested);
     if (strcmp(verb, "purge") == 0)
-        return post(run, target, show_discarded);
+        return admin_post(run, target, show_discarded);
     if (strcmp(verb, "remove") == 0)
-        return post(run, target, show_removed);
+        return admin_post(run, target, show_removed);
     return run_define(run, target);
 }

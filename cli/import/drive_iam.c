@@ -4,15 +4,10 @@
 #include "base/mem.h"
 #include "base/text.h"
 #include "drive_source.h"
+#include "s3/json_fields.h"
 #include "s3/minio_policy.h"
 
 #define IAM_DIRECTORY "config/iam"
-
-static const char *text_of(const json_t *object, const char *name)
-{
-    const char *text = json_string_value(json_object_get(object, name));
-    return text != NULL ? text : "";
-}
 
 /* --- from a file to an entry of the export; NULL: it is malformed --- */
 

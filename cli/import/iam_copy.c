@@ -6,6 +6,7 @@
 #include "ldap_copy.h"
 #include "policy_copy.h"
 #include "s3/date.h"
+#include "s3/json_fields.h"
 #include "s3/statement.h"
 #include "s3/uri.h"
 
@@ -21,12 +22,6 @@ struct copy {
     json_t *policies, *groups, *users;
     bool has_ldap_mappings; /* all that have a Deny */
 };
-
-static const char *text_of(const json_t *object, const char *name)
-{
-    const char *text = json_string_value(json_object_get(object, name));
-    return text != NULL ? text : "";
-}
 
 static json_t *find_record(const json_t *response, const char *kind, const char *field,
                            const char *name)

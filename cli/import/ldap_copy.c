@@ -4,13 +4,8 @@
 #include "base/mem.h"
 #include "gateway/external_identity.h"
 #include "ldap_groups.h"
+#include "s3/json_fields.h"
 #include "s3/statement.h"
-
-static const char *text_of(const json_t *object, const char *name)
-{
-    const char *text = json_string_value(json_object_get(object, name));
-    return text != NULL ? text : "";
-}
 
 /* Otherwise it is a local name, or the hash under which MinIO records a token's policy claim. */
 static bool is_dn(const char *name, const json_t *local)

@@ -6,19 +6,9 @@
 #include "gateway/permissions.h"
 #include "gateway/revocations.h"
 #include "meta/settings.h"
+#include "s3/json_fields.h"
 
 #include <openssl/crypto.h>
-
-static const char *text_of(const json_t *object, const char *field)
-{
-    const char *text = json_string_value(json_object_get(object, field));
-    return text != NULL ? text : "";
-}
-
-static uint64_t number_of(const json_t *object, const char *field)
-{
-    return (uint64_t)json_integer_value(json_object_get(object, field));
-}
 
 json_t *key_lineage_find(const json_t *lineage, const char *field, const char *value)
 {

@@ -4,6 +4,7 @@
 #include "base/mem.h"
 #include "base/secret_file.h"
 #include "gateway/replication_rules.h"
+#include "s3/json_fields.h"
 
 #define HEALTH_CHECK_DEFAULT_NS INT64_C(60000000000)
 
@@ -100,11 +101,6 @@ json_t *mc_list_remote_targets(struct mc_call *call)
 
 /* --- adding and changing --- */
 
-static bool is_set(const json_t *body, const char *field)
-{
-    return json_is_true(json_object_get(body, field));
-}
-
 static bool is_given(const struct mc_call *call, const char *parameter)
 {
     return strcmp(mc_parameter(call, parameter), "true") == 0;
@@ -118,17 +114,17 @@ static const char *find_unsupported(const struct mc_call *call, const json_t *bo
     const char *path = mc_text(body, "path");
     if (strcmp(mc_text(body, "type"), "replication") != 0)
         return "a target for anything but replication";
-    if (is_set(body, "replicationSync"))
+    if (flag_of(body, "replicationSync"))
         return "--sync, because a write never waits for a target";
-    if (is_given(call, "proxy") && !is_set(body, "disableProxy"))
+    if (is_given(call, "proxy") && !flag_of(body, "disableProxy"))
         return "--proxy, because reads are never passed to a target";
     if (is_given(call, "healthcheck") || (interval != 0 && interval != HEALTH_CHECK_DEFAULT_NS))
         return "--healthcheck-seconds, because it chooses when to contact a target";
     if (path[0] != '\0' && strcmp(path, "auto") != 0 && strcmp(path, "on") != 0)
         return "--path off, because it names the bucket in the path";
-    if (is_set(body, "insecureTLS"))
+    if (flag_of(body, "insecureTLS"))
         return "unverified TLS; give a CA to shale admin replication add";
-    if (is_set(body, "edge") || is_set(body, "edgeSyncBeforeExpiry"))
+    if (flag_of(body, "edge") || flag_of(body, "edgeSyncBeforeExpiry"))
         return "edge targets";
     if (mc_text(body, "storageclass")[0] != '\0')
         return "a storage class in a target; set it in the rule";
@@ -149,7 +145,8 @@ static char *url_of(bool https, const char *address, const char *bucket)
 
 static char *requested_url(const json_t *body)
 {
-    return url_of(is_set(body, "secure"), mc_text(body, "endpoint"), mc_text(body, "targetbucket"));
+    return url_of(flag_of(body, "secure"), mc_text(body, "endpoint"),
+                  mc_text(body, "targetbucket"));
 }
 
 static bool has_url(const struct replication_target *target, const char *url)

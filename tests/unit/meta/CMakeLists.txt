@@ -52,3 +52,8 @@ foreach(test meta_log log_crash server group)
 endforeach()
 shale_unit_test(log_salvage USES meta_log base)
 shale_unit_test(recovery_register USES meta_register runtime_sim base)
+
+shale_unit_test(iterators USES base meta)
+foreach(function access_page_free bucket_page_free meta_access_list meta_bucket_list)
+    target_link_options(test_iterators PRIVATE LINKER:--wrap=${function})
+endforeach()

@@ -1,7 +1,6 @@
 /* The routes of the key ranges, in states that a real cluster takes too long to reach. The linker
- * redirects their calls to the node, the metadata and the listener to the doubles below. */
+ * redirects their calls to the node and the metadata to the doubles below. */
 #include "admin_ids.h"
-#include "admin_json.h"
 #include "admin_ranges.h"
 #include "base/log.h"
 #include "base/mem.h"

@@ -1,6 +1,7 @@
 /* Requests of `shale bench`, signed with SigV4 and an unsigned payload. */
 #include "base/mem.h"
 #include "bench_private.h"
+#include "runtime/deadline.h"
 #include "s3/date.h"
 #include "s3/signer.h"
 
@@ -92,10 +93,8 @@ static bool request(struct bench_client *client, const char *method, const char 
         .body = body,
         .response_body = answer,
     };
-    uint64_t former_ns =
-        io_set_deadline(client->io, io_now_ns(client->io) + REQUEST_TIMEOUT_S * IO_NS_PER_S);
-    enum err err = http_client_call(client->io, client->http, &call, result);
-    (void)io_set_deadline(client->io, former_ns);
+    enum err err = WITH_TIMEOUT(client->io, REQUEST_TIMEOUT_S * IO_NS_PER_S,
+                                http_client_call(client->io, client->http, &call, result));
     if (err != OK)
         return fail(client, method, target, http_client_failure(client->http));
     if (result->status < 300)

@@ -7,6 +7,7 @@
 #include "hello.h"
 #include "kept.h"
 #include "key_wrap.h"
+#include "runtime/deadline.h"
 #include "runtime/task.h"
 #include <assert.h>
 #include <openssl/crypto.h>
@@ -372,9 +373,7 @@ static void ask_if_removed(struct io *io, struct cluster *cluster, struct rpc_pe
     AUTO_VALUE(rpc_answer) answer = {0};
     encode_u64(&head, cluster->hello.node_id);
     struct rpc_request request = {.kind = KIND_REMOVED, .head = bytes_slice(&head)};
-    uint64_t former_ns = io_set_deadline(io, io_now_ns(io) + ASK_NS);
-    enum err err = rpc_call(io, peer, &request, &answer);
-    (void)io_set_deadline(io, former_ns);
+    enum err err = WITH_DETACHED_TIMEOUT(io, ASK_NS, rpc_call(io, peer, &request, &answer));
     cluster->was_removed |= err == OK && answer.head.bytes == 1 && answer.head.data[0] == 1;
 }
 
@@ -593,10 +592,7 @@ static enum err exchange_with(struct io *io, struct cluster *cluster, struct rpc
     uint64_t seat = own_seat(cluster);
     write_members(cluster, &text);
     struct rpc_request request = {.kind = KIND_MEMBERS, .head = bytes_slice(&text)};
-    uint64_t former_ns = io_set_deadline(io, io_now_ns(io) + ASK_NS);
-    enum err err = rpc_call(io, peer, &request, &answer);
-    (void)io_set_deadline(io, former_ns);
-    TRY(err);
+    TRY(WITH_DETACHED_TIMEOUT(io, ASK_NS, rpc_call(io, peer, &request, &answer)));
     TRY(take_members(cluster, bytes_slice(&answer.head), id_of_peer(io, cluster, peer)));
     if (seat == 0 || has_seat(bytes_slice(&answer.head), seat))
         return OK;

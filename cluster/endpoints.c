@@ -4,6 +4,7 @@
 #include "base/mem.h"
 #include "rpc/gateway_id.h"
 #include "rpc/hint.h"
+#include "runtime/deadline.h"
 #include "runtime/task.h"
 #include <assert.h>
 #include <stdio.h>
@@ -167,10 +168,7 @@ static enum err call_host(struct io *io, struct endpoints *endpoints, uint64_t n
         return ERR_CLOSED;
     struct rpc_request request = {.kind = KIND_ENDPOINTS};
     AUTO_VALUE(rpc_answer) answer = {0};
-    uint64_t former_ns = io_set_deadline(io, io_now_ns(io) + CALL_TIMEOUT_NS);
-    enum err err = rpc_call(io, peer, &request, &answer);
-    (void)io_set_deadline(io, former_ns);
-    TRY(err);
+    TRY(WITH_DETACHED_TIMEOUT(io, CALL_TIMEOUT_NS, rpc_call(io, peer, &request, &answer)));
     return decode_table(bytes_slice(&answer.head), out_table);
 }
 

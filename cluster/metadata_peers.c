@@ -2,6 +2,7 @@
  * of the metadata, where alone the group is known. */
 #include "cluster/metadata_peers.h"
 #include "base/mem.h"
+#include "runtime/deadline.h"
 #include "runtime/sync.h"
 #include <assert.h>
 
@@ -58,11 +59,10 @@ static void send(void *context, uint64_t to_host, struct slice message)
     struct rpc_peer *peer = connections_find(io, peers->connections, to_host);
     if (peer == NULL || message.bytes > RPC_BODY_BYTES_MAX)
         return;
-    uint64_t former_ns = io_set_deadline(io, io_now_ns(io) + MESSAGE_NS);
+    SCOPED_DETACHED_TIMEOUT(io, MESSAGE_NS);
     struct rpc_request request = request_of(KIND_MESSAGE, message);
     rpc_send(io, peer, &request);
     request_release(&request);
-    (void)io_set_deadline(io, former_ns);
 }
 
 static enum err call(struct io *io, void *context, uint64_t to_host, struct slice question,

@@ -5,6 +5,7 @@
 #include "credentials.h"
 #include "inner_request.h"
 #include "protocol.h"
+#include "runtime/deadline.h"
 
 #include <inttypes.h>
 #include <openssl/crypto.h>
@@ -58,9 +59,8 @@ static enum s3_error read_form(struct io *io, struct context *context,
                                struct oauth_request *request)
 {
     TRY(access_enter_form(io, context));
-    uint64_t former_ns = io_set_deadline(io, io_now_ns(io) + FORM_NS_MAX);
-    enum err err = exchange_read_all(io, context->exchange, &request->form);
-    (void)io_set_deadline(io, former_ns); /* a value, not a result */
+    enum err err =
+        WITH_TIMEOUT(io, FORM_NS_MAX, exchange_read_all(io, context->exchange, &request->form));
     access_leave_form(io, context);
     if (err == ERR_LIMIT)
         return refuse(context, "The form is too long.");

@@ -3,6 +3,7 @@
 
 #include "base/mem.h"
 #include "gateway/http_client.h"
+#include "runtime/deadline.h"
 #include "url_part.h"
 
 #include <assert.h>
@@ -207,12 +208,8 @@ enum err fetch(struct io *io, struct lane *lane, const struct fetch_request *req
                              .headers = bytes_slice(&headers),
                              .body = body,
                              .response_body = &response->body};
-    uint64_t former_ns = io_deadline(io);
-    uint64_t end_ns = io_now_ns(io) + FETCH_SECONDS_MAX * IO_NS_PER_S;
-    (void)io_set_deadline(io, former_ns != 0 && former_ns < end_ns ? former_ns : end_ns);
-    enum err err = follow(io, lane, request, call, response);
-    (void)io_set_deadline(io, former_ns);
-    return err;
+    return WITH_TIMEOUT(io, FETCH_SECONDS_MAX * IO_NS_PER_S,
+                        follow(io, lane, request, call, response));
 }
 
 void fetch_response_deinit(struct fetch_response *response)

@@ -2,6 +2,7 @@
 #include "key_cache.h"
 
 #include "base/mem.h"
+#include "runtime/deadline.h"
 #include "runtime/sync.h"
 
 #include <assert.h>
@@ -225,9 +226,8 @@ static enum err load_entry(struct io *io, struct load *load)
 static void load_fiber(struct io *io, void *argument)
 {
     struct load *load = argument;
-    uint64_t former_ns = io_set_deadline(io, io_now_ns(io) + LOAD_MS * IO_NS_PER_MS);
+    SCOPED_DETACHED_TIMEOUT(io, LOAD_MS * IO_NS_PER_MS);
     load->err = load_entry(io, load);
-    (void)io_set_deadline(io, former_ns);
 }
 
 enum err key_cache_get(struct io *io, struct kms *kms, struct slice name, uint32_t *version,

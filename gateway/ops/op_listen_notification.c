@@ -8,6 +8,7 @@
 #include "authorize.h"
 #include "gateway/event_format.h"
 #include "meta/event_streams.h"
+#include "meta/iterators.h"
 #include "operations.h"
 #include "reauthorize.h"
 
@@ -19,7 +20,6 @@ enum {
     PING_S_DEFAULT = 10,
     PING_S_MAX = 3600,
     SEND_BYTES = 64 << 10,
-    BUCKET_PAGE = 1000,
 };
 #define REAUTHORIZE_NS IO_NS_PER_S
 
@@ -103,19 +103,12 @@ static enum s3_error parse_request(struct listener *listener)
 static enum err find_bucket_by_id(struct io *io, struct meta_client *meta, uint64_t id,
                                   struct bucket *out_bucket)
 {
-    struct bucket last = {0};
-    for (bool truncated = true; truncated;) {
-        AUTO(bucket_page) page = NULL;
-        TRY(meta_bucket_list(io, meta, slice_of(NULL, 0), slice_of_text(last.name), BUCKET_PAGE,
-                             &page));
-        for (uint32_t i = 0; i < page->count; i++) {
-            last = page->buckets[i];
-            if (last.id == id) /* a listed bucket does not tell whether it has a policy */
-                return meta_bucket_find(io, meta, slice_of_text(last.name), out_bucket);
-        }
-        truncated = page->truncated;
+    AUTO_VALUE(bucket_iterator) buckets = {.client = meta};
+    while (bucket_iterator_next(io, &buckets)) {
+        if (buckets.bucket->id == id) /* a listed bucket does not tell whether it has a policy */
+            return meta_bucket_find(io, meta, slice_of_text(buckets.bucket->name), out_bucket);
     }
-    return ERR_NOT_FOUND;
+    return buckets.err != OK ? buckets.err : ERR_NOT_FOUND;
 }
 
 static enum s3_error enter_bucket(struct io *io, struct listener *listener,
@@ -207,19 +200,10 @@ static enum s3_error compare_buckets(struct io *io, struct listener *listener)
     if (!listener->wants_created && !listener->wants_removed)
         return S3_OK;
     json_auto_t *current = json_object();
-    struct bucket last = {0};
-    for (bool truncated = true; truncated;) {
-        AUTO(bucket_page) page = NULL;
-        TRY(s3_error_from(meta_bucket_list(io, listener->context->gateway->options.meta,
-                                           slice_of(NULL, 0), slice_of_text(last.name), BUCKET_PAGE,
-                                           &page),
-                          "bucket list"));
-        for (uint32_t i = 0; i < page->count; i++) {
-            last = page->buckets[i];
-            TRY(note_bucket(io, listener, last.name, current));
-        }
-        truncated = page->truncated;
-    }
+    AUTO_VALUE(bucket_iterator) buckets = {.client = listener->context->gateway->options.meta};
+    while (bucket_iterator_next(io, &buckets))
+        TRY(note_bucket(io, listener, buckets.bucket->name, current));
+    TRY(s3_error_from(buckets.err, "bucket list"));
     (void)json_object_update(listener->removed, listener->known); /* fails without a former list */
     for (void *at = json_object_iter(current); at != NULL; at = json_object_iter_next(current, at))
         (void)json_object_del(listener->removed, json_object_iter_key(at)); /* it may be absent */

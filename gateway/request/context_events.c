@@ -3,6 +3,7 @@
 
 #include "base/log.h"
 #include "meta/bucket_snapshots.h"
+#include "runtime/deadline.h"
 
 #define REPORT_NS (2 * IO_NS_PER_S) /* the connection's next request waits for it */
 
@@ -83,9 +84,7 @@ void context_report_read(struct io *io, struct context *context, const struct ob
 {
     if (!context->bucket.reports_reads)
         return;
-    uint64_t deadline_ns = io_set_deadline(io, io_now_ns(io) + REPORT_NS);
-    enum err err = report_read(io, context, object);
-    io_set_deadline(io, deadline_ns);
+    enum err err = WITH_DETACHED_TIMEOUT(io, REPORT_NS, report_read(io, context, object));
     if (err != OK)
         log_debug("events: cannot queue the event of a read cause=%s", err_text(err));
 }

@@ -3,6 +3,7 @@
 
 #include "base/mem.h"
 #include "body.h"
+#include "runtime/deadline.h"
 #include "s3/chunked.h"
 
 #include <inttypes.h>
@@ -85,9 +86,7 @@ static enum s3_error next_event(struct io *io, struct form_body *body,
 enum s3_error form_body_read_fields(struct io *io, struct form_body *body)
 {
     enum s3_form_event event = S3_FORM_MORE;
-    uint64_t former_ns = io_set_deadline(io, io_now_ns(io) + FIELDS_NS_MAX);
-    enum s3_error read = next_event(io, body, &event);
-    (void)io_set_deadline(io, former_ns); /* a value, not a result */
+    enum s3_error read = WITH_TIMEOUT(io, FIELDS_NS_MAX, next_event(io, body, &event));
     if (read == S3_REQUEST_TIMEOUT)
         body->context->exchange->close = true; /* the rest would come as slowly */
     TRY(read);

@@ -22,6 +22,7 @@ shale_unit_test(http_version USES http base PkgConfig::MICROHTTPD PRIVATE http)
 # Operations over metadata and blocks in plain memory (cluster.c), which stand in for the clients of
 # both services.
 shale_test_support(fake_cluster cluster.c gateway runtime_sim)
+target_sources(fake_cluster PRIVATE ${PROJECT_SOURCE_DIR}/meta/iterators.c)
 foreach(name body_reader attributes object_operations)
     shale_unit_test(${name} USES fake_cluster gateway exchange s3 runtime base PRIVATE gateway)
 endforeach()

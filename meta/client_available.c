@@ -1,6 +1,8 @@
 /* Calls that pass over unavailable ranges; see install_calls.h. */
 #include "install_calls.h"
 
+#include "runtime/deadline.h"
+
 enum {
     READY_WAIT_MS = 3000,
     /* For a group that seems to have no leader. A sweep outlasts the first election of a child. */
@@ -11,12 +13,8 @@ enum {
 static uint64_t limit_wait(struct io *io, struct meta_client *client, uint64_t group,
                            uint64_t unready_wait_ms)
 {
-    uint64_t former_ns = io_deadline(io);
     uint64_t wait_ms = client_group_is_ready(client, group) ? READY_WAIT_MS : unready_wait_ms;
-    uint64_t deadline_ns = io_now_ns(io) + wait_ms * IO_NS_PER_MS;
-    if (former_ns == 0 || deadline_ns < former_ns)
-        (void)io_set_deadline(io, deadline_ns); /* a value, not a result */
-    return former_ns;
+    return io_set_deadline(io, deadline_within(io, wait_ms * IO_NS_PER_MS));
 }
 
 uint64_t client_limit_wait(struct io *io, struct meta_client *client, uint64_t group)

@@ -5,6 +5,7 @@
 #include "meta/features.h"
 #include "meta/recovery.h"
 #include "query_cluster.h"
+#include "runtime/deadline.h"
 #include "state_backup.h"
 
 #define GIVE_UP_CALL_NS (2 * IO_NS_PER_S)
@@ -60,9 +61,8 @@ static uint64_t try_release(struct io *io, struct meta_client *client, uint64_t 
                             uint64_t through)
 {
     uint64_t index = 0;
-    uint64_t former_ns = io_set_deadline(io, io_now_ns(io) + GIVE_UP_CALL_NS);
+    SCOPED_DETACHED_TIMEOUT(io, GIVE_UP_CALL_NS);
     (void)propose(io, client, group, HOLDS_RELEASE, through, &index); /* it keeps its blocks */
-    (void)io_set_deadline(io, former_ns);
     return index;
 }
 

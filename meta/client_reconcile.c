@@ -9,6 +9,7 @@
 #include "meta/recovery.h"
 #include "query_split.h"
 #include "range_recovery_calls.h"
+#include "runtime/deadline.h"
 #include "state_range_recovery.h"
 
 #include <inttypes.h>
@@ -66,9 +67,8 @@ bool client_reconcile_entries(struct io *io, struct meta_client *client,
             agrees = false;
             continue;
         }
-        uint64_t former_ns = io_set_deadline(io, io_now_ns(io) + CALL_NS);
+        SCOPED_DETACHED_TIMEOUT(io, CALL_NS);
         agrees &= reconcile_entry(io, client, &directory->entries[i]) == OK;
-        (void)io_set_deadline(io, former_ns);
     }
     return agrees;
 }

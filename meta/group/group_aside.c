@@ -8,6 +8,7 @@
 #include "group_survey.h"
 #include "query_split.h"
 #include "replica_path.h"
+#include "runtime/deadline.h"
 #include "state_range_recovery.h"
 
 #include <inttypes.h>
@@ -76,10 +77,8 @@ static enum err ask(struct io *io, struct meta_group *root, uint64_t id,
     TRY(group_of_range(io, root, id, &group));
     if (!meta_group_ready(group))
         return ERR_NOT_LEADER;
-    uint64_t former_ns = io_set_deadline(io, io_now_ns(io) + PROBE_NS);
-    enum err err = meta_group_query(io, group, type, query);
-    (void)io_set_deadline(io, former_ns);
-    return err;
+    SCOPED_DETACHED_TIMEOUT(io, PROBE_NS);
+    return meta_group_query(io, group, type, query);
 }
 
 /* A group that ends before its entry has a child that the directory does not list yet. */

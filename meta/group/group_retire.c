@@ -10,6 +10,7 @@
 #include "query_cluster.h"
 #include "replica_path.h"
 #include "runtime/boot_clock.h"
+#include "runtime/deadline.h"
 #include "server_core.h"
 
 #include <inttypes.h>
@@ -70,10 +71,7 @@ static void renew_early(struct io *io, struct group_ranges *ranges)
     if (now_ns < due_ns || !atomic_compare_exchange_strong(&ranges->renewal_due_ns, &due_ns,
                                                            now_ns + EARLY_RENEWAL_NS))
         return;
-    uint64_t former_ns = io_deadline(io);
-    uint64_t deadline_ns = io_now_ns(io) + EARLY_RENEWAL_NS;
-    if (former_ns == 0 || deadline_ns < former_ns)
-        (void)io_set_deadline(io, deadline_ns);
+    SCOPED_TIMEOUT(io, EARLY_RENEWAL_NS);
     uint64_t from = 0;
     enum err err = OK;
     do
@@ -81,7 +79,6 @@ static void renew_early(struct io *io, struct group_ranges *ranges)
     while (err == OK && from != 0);
     if (err == OK) /* otherwise each range asks for itself once its lease has ended */
         atomic_store(&ranges->renewal_due_ns, now_ns + RANGE_LEASE_NS / 2);
-    (void)io_set_deadline(io, former_ns);
 }
 
 enum err group_range_await_lease(struct io *io, void *context)

@@ -2,6 +2,7 @@
 #include "acceptor_store.h"
 
 #include "base/mem.h"
+#include "runtime/deadline.h"
 #include "runtime/sync.h"
 
 #include <assert.h>
@@ -191,10 +192,7 @@ static enum err vote(struct io *io, struct acceptor_store *store, struct slot *s
     assert(!ballot_is_lower(response.state.promised, next.state.promised)); /* I88 */
     next.state = response.state;
     if (response.is_granted) {
-        uint64_t former_ns = io_set_deadline(io, io_now_ns(io) + WRITE_NS);
-        enum err err = write_file(io, slot, &next);
-        (void)io_set_deadline(io, former_ns);
-        TRY(err);
+        TRY(WITH_DETACHED_TIMEOUT(io, WRITE_NS, write_file(io, slot, &next)));
     }
     *out_response = response;
     return OK;

@@ -7,6 +7,7 @@
 #include "meta/features.h"
 #include "meta/iterators.h"
 #include "meta/settings.h"
+#include "runtime/deadline.h"
 #include "site_record.h"
 
 #include <openssl/crypto.h>
@@ -113,9 +114,7 @@ char *abandoned_key_problem(struct io *io, struct meta_client *meta,
                             const uint8_t seal_key[META_SEAL_KEY_BYTES])
 {
     AUTO_VALUE(bytes) text = {.max = TEXT_BYTES_MAX};
-    uint64_t former_ns = io_set_deadline(io, io_now_ns(io) + SURVEY_NS);
-    survey(io, meta, seal_key, &text);
-    (void)io_set_deadline(io, former_ns); /* a value, not a result */
+    WITH_DETACHED_TIMEOUT(io, SURVEY_NS, survey(io, meta, seal_key, &text));
     return text.bytes == 0
                ? NULL
                : mem_format("the seal key was abandoned%.*s", SLICE_PRINT(bytes_slice(&text)));

@@ -6,6 +6,7 @@
 #include "meta/availability.h"
 #include "meta/features.h"
 #include "meta/settings.h"
+#include "runtime/deadline.h"
 #include "runtime/task.h"
 
 #include <inttypes.h>
@@ -128,9 +129,8 @@ void gateway_lease_release(struct io *io, struct gateway_lease *lease)
     atomic_store(&lease->is_held, false);
     if (!lease->may_be_registered)
         return;
-    uint64_t former_ns = io_set_deadline(io, io_now_ns(io) + ATTEMPT_NS);
+    SCOPED_DETACHED_TIMEOUT(io, ATTEMPT_NS);
     (void)meta_gateway_release(io, lease->meta, &lease->record); /* else the record expires */
-    (void)io_set_deadline(io, former_ns);
 }
 
 void gateway_lease_free(struct gateway_lease *lease)

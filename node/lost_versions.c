@@ -3,6 +3,7 @@
 
 #include "node/version_audit.h"
 #include "node_core.h"
+#include "runtime/deadline.h"
 #include "site.h"
 
 enum { STEP_MS = 500, TIMEOUT_MS = 20000, REPEAT_MS = 3000, REPEAT_FACTOR = 10 };
@@ -49,9 +50,8 @@ static bool note_first(const struct version_audit *walk, const struct list_entry
 static void inquire_at_home(struct io *io, void *argument)
 {
     struct inquiry *inquiry = argument;
-    uint64_t former_ns = io_set_deadline(io, io_now_ns(io) + TIMEOUT_MS * IO_NS_PER_MS);
+    SCOPED_DETACHED_TIMEOUT(io, TIMEOUT_MS * IO_NS_PER_MS);
     inquiry->err = run_walk(io, &inquiry->walk);
-    (void)io_set_deadline(io, former_ns); /* a value, not a result */
 }
 
 enum err node_find_lost(struct io *io, void *context, const char *bucket,

@@ -8,6 +8,7 @@
 #include "node_roles.h"
 #include "removal_files.h"
 #include "rpc/gateway_id.h"
+#include "runtime/deadline.h"
 #include "runtime/task.h"
 #include "seal_key.h"
 #include "storaged/drive_file.h"
@@ -139,10 +140,7 @@ enum err node_cluster_ask_key(struct io *io, const struct node_cluster *cluster,
         return ERR_CLOSED;
     struct rpc_request request = {.kind = KIND_SEAL_KEY, .head = cluster_seal_request()};
     AUTO_VALUE(rpc_answer) answer = {0};
-    uint64_t former_ns = io_set_deadline(io, io_now_ns(io) + ASK_NS);
-    enum err err = rpc_call(io, peer, &request, &answer);
-    (void)io_set_deadline(io, former_ns);
-    TRY(err);
+    TRY(WITH_DETACHED_TIMEOUT(io, ASK_NS, rpc_call(io, peer, &request, &answer)));
     return cluster_unseal(cluster->cluster, bytes_slice(&answer.head), out_key);
 }
 

@@ -3,6 +3,7 @@
 
 #include "base/log.h"
 #include "meta/features.h"
+#include "runtime/deadline.h"
 #include "storaged/format.h"
 
 enum {
@@ -54,9 +55,7 @@ static uint32_t ask_version(struct io *io, const struct node_cluster *cluster, c
     struct rpc_peer *peer = rpc_peer_new(io, cluster_rpc(cluster->cluster), address);
     struct rpc_request request = {.kind = KIND_FORMAT_VERSION};
     AUTO_VALUE(rpc_answer) answer = {0};
-    uint64_t former_ns = io_set_deadline(io, io_now_ns(io) + CALL_NS);
-    enum err err = rpc_call(io, peer, &request, &answer);
-    (void)io_set_deadline(io, former_ns);
+    enum err err = WITH_DETACHED_TIMEOUT(io, CALL_NS, rpc_call(io, peer, &request, &answer));
     rpc_peer_free(io, peer);
     if (err == ERR_UNSUPPORTED)
         return FEATURE_LEVEL_8; /* at most */

@@ -7,6 +7,7 @@
 #include "meta/recovery.h"
 #include "meta/settings.h"
 #include "node/catalog_merge.h"
+#include "runtime/deadline.h"
 
 #include <inttypes.h>
 
@@ -107,9 +108,8 @@ enum err recovery_accept(struct io *io, struct node *node, bool force,
     *out_absent = (struct absent_hosts){0};
     for (;;) {
         AUTO_STRING objection = NULL;
-        uint64_t former_ns = io_set_deadline(io, io_now_ns(io) + CALL_S * IO_NS_PER_S);
-        enum err err = attempt(io, node, force, out_absent, &objection);
-        (void)io_set_deadline(io, former_ns);
+        enum err err = WITH_DETACHED_TIMEOUT(io, CALL_S * IO_NS_PER_S,
+                                             attempt(io, node, force, out_absent, &objection));
         if (err == OK)
             return OK;
         uint64_t now_ns = io_now_ns(io);

@@ -8,6 +8,7 @@
 #include "meta/gateways.h"
 #include "meta/quota.h"
 #include "rpc/gateway_id.h"
+#include "runtime/deadline.h"
 #include "runtime/task.h"
 #include "storaged/format.h"
 #include "upgrade_core.h"
@@ -97,10 +98,7 @@ enum err upgrade_call_member(struct io *io, struct upgrade *upgrade, uint64_t no
         return ERR_CLOSED; /* it was just replaced; the next attempt asks its successor */
     struct rpc_request request = {.kind = KIND_FEATURE_LEVEL, .head = slice_of(&prepare, 1)};
     AUTO_VALUE(rpc_answer) answer = {0};
-    uint64_t former_ns = io_set_deadline(io, io_now_ns(io) + timeout_ns);
-    enum err err = rpc_call(io, peer, &request, &answer);
-    (void)io_set_deadline(io, former_ns);
-    TRY(err);
+    TRY(WITH_DETACHED_TIMEOUT(io, timeout_ns, rpc_call(io, peer, &request, &answer)));
     return decode_report(bytes_slice(&answer.head), out_report);
 }
 

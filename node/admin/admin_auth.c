@@ -7,6 +7,7 @@
 #include "base/hash.h"
 #include "base/log.h"
 #include "gateway/login_limiter.h"
+#include "runtime/deadline.h"
 #include "socket_owner.h"
 
 #include <inttypes.h>
@@ -82,9 +83,8 @@ static enum err verify_root(struct io *io, struct node *node, struct exchange *e
     struct identity *root = OPENSSL_secure_zalloc(sizeof *root);
     if (root == NULL)
         return FAIL(ERR_BUSY, "the secure heap is full");
-    uint64_t former_ns = io_set_deadline(io, io_now_ns(io) + METADATA_TIMEOUT_NS);
-    enum err err = meta_identity_root(io, node_meta_client(node), root);
-    (void)io_set_deadline(io, former_ns);
+    enum err err =
+        WITH_TIMEOUT(io, METADATA_TIMEOUT_NS, meta_identity_root(io, node_meta_client(node), root));
     if (err == OK && !admin_guard_knows(exchange, root->access_key, root->secret_key))
         err = FAIL(ERR_PRECONDITION, "wrong credentials");
     if (err == OK)

@@ -5,13 +5,14 @@
 #include "admin_json.h"
 #include "base/mem.h"
 #include "base/text.h"
+#include "meta/iterators.h"
 #include "range_plan.h"
 #include "range_survey.h"
 #include "s3/name.h"
 
 #include <inttypes.h>
 
-enum { BUCKETS_PAGE = 1000, SPLIT_RETRY_MS = 50 };
+enum { SPLIT_RETRY_MS = 50 };
 
 static const char *const THRESHOLD_NAMES[RANGE_THRESHOLD_COUNT] = {
     [RANGE_SPLIT_BYTES] = "split_bytes", [RANGE_SPLIT_OPERATIONS] = "split_operations"};
@@ -99,19 +100,10 @@ static void name_starts(const struct range_directory *directory, const struct bu
 static enum err name_buckets(struct io *io, struct meta_client *meta,
                              const struct range_directory *directory, json_t *ranges)
 {
-    AUTO_VALUE(bytes) after = {.max = META_BUCKET_NAME_BYTES_MAX};
-    for (bool more = directory->count > 1; more;) {
-        AUTO(bucket_page) page = NULL;
-        TRY(meta_bucket_list(io, meta, slice_of(NULL, 0), bytes_slice(&after), BUCKETS_PAGE,
-                             &page));
-        for (uint32_t i = 0; i < page->count; i++)
-            name_starts(directory, &page->buckets[i], ranges);
-        more = page->truncated && page->count > 0;
-        bytes_clear(&after);
-        if (more)
-            bytes_append_text(&after, page->buckets[page->count - 1].name);
-    }
-    return OK;
+    AUTO_VALUE(bucket_iterator) buckets = {.client = meta};
+    while (directory->count > 1 && bucket_iterator_next(io, &buckets))
+        name_starts(directory, buckets.bucket, ranges);
+    return buckets.err;
 }
 
 static enum err describe_settings(struct io *io, struct node *node, json_t *answer)

@@ -14,6 +14,7 @@
 #include "node/fencing.h"
 #include "node/lost_found.h"
 #include "node/recovery_check.h"
+#include "runtime/deadline.h"
 #include "storaged/topology.h"
 
 enum { REPLICA_NAMES_MAX = 1024 }; /* of one response */
@@ -205,9 +206,7 @@ static struct admin_result respond_report(struct io *io, const struct admin_call
                                           struct absent_hosts *absent)
 {
     json_t *report = NULL;
-    uint64_t former_ns = io_set_deadline(io, io_now_ns(io) + CALL_NS);
-    enum err err = read_report(io, call->node, absent, &report);
-    (void)io_set_deadline(io, former_ns);
+    enum err err = WITH_DETACHED_TIMEOUT(io, CALL_NS, read_report(io, call->node, absent, &report));
     if (err == OK)
         return admin_ok(report);
     return refuse_unavailable(io, call->node, "show", err);

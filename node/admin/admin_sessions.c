@@ -5,6 +5,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "gateway/random_word.h"
+#include "runtime/deadline.h"
 
 #include <openssl/crypto.h>
 
@@ -13,9 +14,8 @@
 struct admin_result admin_end_session(struct io *io, struct node *node,
                                       const struct revocation *revocation)
 {
-    uint64_t former_ns = io_set_deadline(io, io_now_ns(io) + METADATA_TIMEOUT_NS);
-    enum err err = revocation_add(io, node_meta_client(node), revocation);
-    (void)io_set_deadline(io, former_ns); /* a value, not a result */
+    enum err err = WITH_DETACHED_TIMEOUT(io, METADATA_TIMEOUT_NS,
+                                         revocation_add(io, node_meta_client(node), revocation));
     gateway_forget_access(node_gateway(node));
     if (err == OK) {
         log_info("admin: session revoked session=%.*s", SLICE_PRINT(revocation->session));

@@ -2,6 +2,7 @@
 #include "range_holds.h"
 
 #include "base/log.h"
+#include "runtime/deadline.h"
 
 #include <inttypes.h>
 
@@ -21,18 +22,14 @@ void range_holds_deinit(struct range_holds *holds)
 static enum err find(struct io *io, struct meta_client *meta, uint64_t group,
                      struct meta_holds *out_holds, bool *out_releasing)
 {
-    uint64_t former_ns = io_set_deadline(io, io_now_ns(io) + CALL_NS);
-    enum err err = meta_holds_find(io, meta, group, out_holds, out_releasing);
-    (void)io_set_deadline(io, former_ns);
-    return err;
+    SCOPED_DETACHED_TIMEOUT(io, CALL_NS);
+    return meta_holds_find(io, meta, group, out_holds, out_releasing);
 }
 
 static enum err release(struct io *io, struct meta_client *meta, uint64_t group, uint64_t through)
 {
-    uint64_t former_ns = io_set_deadline(io, io_now_ns(io) + RELEASE_NS);
-    enum err err = meta_holds_release(io, meta, group, through);
-    (void)io_set_deadline(io, former_ns);
-    return err;
+    SCOPED_DETACHED_TIMEOUT(io, RELEASE_NS);
+    return meta_holds_release(io, meta, group, through);
 }
 
 static void add(struct meta_holds *sum, const struct meta_holds *holds)

@@ -5,31 +5,24 @@
 #include "gateway/directory.h"
 #include "gateway/permissions.h"
 #include "ldap_groups.h"
+#include "meta/iterators.h"
 
 /* Those whose names begin as in ldap_groups.h. The caller releases them. */
 static json_t *list_groups(struct mc_call *call)
 {
     json_t *groups = json_array();
-    AUTO_VALUE(bytes) after = {.max = META_ACCESS_NAME_BYTES_MAX};
-    bytes_append_text(&after, PROVIDER_LDAP);
-    for (bool more = call->status == 0; more;) {
-        AUTO(access_page) page = NULL;
-        if (!mc_found(call, meta_access_list(call->io, node_meta_client(call->admin->node),
-                                             ACCESS_GROUP, bytes_slice(&after), &page)))
-            break;
-        for (uint32_t i = 0; i < page->count; i++) {
-            struct slice name = page->records[i].name, value = page->records[i].value;
-            if (!slice_starts_with(name, SLICE_LITERAL(PROVIDER_LDAP)))
-                return groups;
-            json_t *group = json_loadb((const char *)value.data, value.bytes, 0, NULL);
-            (void)json_object_set_new(group, "name",
-                                      json_stringn((const char *)name.data, name.bytes));
-            (void)json_array_append_new(groups, group);
-            bytes_clear(&after);
-            bytes_append(&after, name);
-        }
-        more = page->truncated && page->count > 0;
+    struct slice prefix = SLICE_LITERAL(PROVIDER_LDAP);
+    AUTO_VALUE(access_iterator)
+    records = {
+        .client = node_meta_client(call->admin->node), .kind = ACCESS_GROUP, .after = prefix};
+    while (call->status == 0 && access_iterator_next(call->io, &records) &&
+           slice_starts_with(records.name, prefix)) {
+        struct slice name = records.name, value = records.value;
+        json_t *group = json_loadb((const char *)value.data, value.bytes, 0, NULL);
+        (void)json_object_set_new(group, "name", json_stringn((const char *)name.data, name.bytes));
+        (void)json_array_append_new(groups, group);
     }
+    (void)mc_found(call, records.err); /* the call keeps a failure */
     return groups;
 }
 

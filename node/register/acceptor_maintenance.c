@@ -8,6 +8,7 @@
 #include "meta/features.h"
 #include "meta/removal.h"
 #include "meta/voters.h"
+#include "runtime/deadline.h"
 #include "runtime/sync.h"
 #include "storaged/topology.h"
 
@@ -388,9 +389,7 @@ enum err acceptor_maintenance_step(struct io *io, struct acceptor_maintenance *m
     m->has_vacated = false;
     if (value->state != REGISTER_OPEN)
         return ERR_STALE;
-    uint64_t former_ns = io_set_deadline(io, io_now_ns(io) + CALL_NS);
-    enum err err = maintain(io, m);
-    (void)io_set_deadline(io, former_ns);
+    enum err err = WITH_DETACHED_TIMEOUT(io, CALL_NS, maintain(io, m));
     m->has_vacated = err == OK;
     for (uint32_t i = 0; i < value->acceptors.count; i++)
         m->has_vacated &= host_removals_find(&m->removals, value->acceptors.of[i].host) == NULL;

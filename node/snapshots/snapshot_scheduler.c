@@ -2,6 +2,7 @@
 #include "snapshot_scheduler.h"
 
 #include "base/log.h"
+#include "runtime/deadline.h"
 #include "snapshot_status.h"
 
 enum {
@@ -246,9 +247,8 @@ static enum err continue_pass(struct io *io, struct scheduler *scheduler)
     TRY(meta_snapshot_buckets(io, scheduler->options.meta, slice_of_text(pass->after), PAGE_BUCKETS,
                               &page));
     for (uint32_t i = 0; i < page->count; i++) {
-        uint64_t former_ns = io_set_deadline(io, io_now_ns(io) + BUCKET_TIMEOUT_S * IO_NS_PER_S);
-        enum err err = visit_bucket(io, scheduler, &page->buckets[i]);
-        (void)io_set_deadline(io, former_ns); /* a value, not a result */
+        enum err err = WITH_DETACHED_TIMEOUT(io, BUCKET_TIMEOUT_S * IO_NS_PER_S,
+                                             visit_bucket(io, scheduler, &page->buckets[i]));
         if (io_canceled(io))
             return ERR_CANCELED;
         pass->err = err != OK ? err : pass->err;

@@ -16,6 +16,7 @@
 #include "progress.h"
 #include "readers.h"
 #include "record_list.h"
+#include "runtime/deadline.h"
 #include "runtime/task.h"
 #include "shard_probe.h"
 #include "wire.h"
@@ -329,9 +330,8 @@ struct home_call {
 static void run_at_home(struct io *io, void *argument)
 {
     struct home_call *call = argument;
-    uint64_t former_ns = io_set_deadline(io, io_now_ns(io) + (DRAIN_S + 1) * IO_NS_PER_S);
+    SCOPED_DETACHED_TIMEOUT(io, (DRAIN_S + 1) * IO_NS_PER_S);
     call->result = call->fn(io, call->request);
-    (void)io_set_deadline(io, former_ns);
 }
 
 static enum err at_home(const struct request *request,

@@ -9,6 +9,7 @@
 #include "meta/features.h"
 #include "meta/recovery.h"
 #include "meta/settings.h"
+#include "runtime/deadline.h"
 #include "runtime/task.h"
 
 #include <assert.h>
@@ -453,9 +454,8 @@ static enum err await_drive(struct io *io, const struct awaited *awaited)
 static void await_at_home(struct io *io, void *argument)
 {
     struct awaited *awaited = argument;
-    uint64_t former_ns = io_set_deadline(io, io_now_ns(io) + HANGING_WRITE_MS * IO_NS_PER_MS);
+    SCOPED_DETACHED_TIMEOUT(io, HANGING_WRITE_MS * IO_NS_PER_MS);
     awaited->err = await_drive(io, awaited);
-    (void)io_set_deadline(io, former_ns); /* a value, not a result */
 }
 
 enum err catalog_await(struct io *io, struct storage *storage, const struct drive *drive,

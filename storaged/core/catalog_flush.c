@@ -4,6 +4,7 @@
 #include "catalog_writer.h"
 #include "meta/features.h"
 #include "peer.h"
+#include "runtime/deadline.h"
 
 enum {
     LOOK_MS = 100,
@@ -100,9 +101,8 @@ static void flush_at_home(struct io *io, void *argument)
 {
     struct flush *flush = argument;
     if (flush->only != 0) {
-        uint64_t former_ns = io_set_deadline(io, io_now_ns(io) + GRACE_MS * IO_NS_PER_MS);
-        flush->err = ask_host(io, flush->storage, flush->only);
-        (void)io_set_deadline(io, former_ns); /* a value, not a result */
+        flush->err = WITH_DETACHED_TIMEOUT(io, GRACE_MS * IO_NS_PER_MS,
+                                           ask_host(io, flush->storage, flush->only));
         return;
     }
     struct fiber_group askers;

@@ -3,6 +3,7 @@
 
 #include "base/mem.h"
 #include "peer.h"
+#include "runtime/deadline.h"
 #include "wire.h"
 #include <stdlib.h>
 
@@ -64,13 +65,12 @@ static void ask(struct io *io, void *argument)
 {
     struct question question = *(struct question *)argument; /* valid until the first wait */
     struct target *target = question.probes[0].target;
-    uint64_t former_ns = io_set_deadline(io, io_now_ns(io) + ASK_NS);
+    SCOPED_DETACHED_TIMEOUT(io, ASK_NS);
     if (target->drive != NULL || ask_peer(io, &question) == ERR_UNSUPPORTED) {
         for (uint32_t i = 0; i < question.count; i++)
             *question.probes[i].out_presence =
                 (uint8_t)find(io, target, &question.probes[i].wanted);
     }
-    (void)io_set_deadline(io, former_ns);
 }
 
 static int compare_drives(const void *left, const void *right)

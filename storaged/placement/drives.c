@@ -13,6 +13,7 @@
 #include "drive.h"
 #include "ladder.h"
 #include "meta/features.h"
+#include "runtime/deadline.h"
 #include "storaged/format.h"
 #include <assert.h>
 #include <inttypes.h>
@@ -673,9 +674,7 @@ static bool look_again(struct io *io, struct storage *storage, uint32_t index)
 {
     struct known_drive *known = &storage->known[index];
     struct roster_found found;
-    uint64_t deadline = io_set_deadline(io, io_now_ns(io) + LOOK_TIMEOUT_S * IO_NS_PER_S);
-    look(io, known->entry.path, &found);
-    (void)io_set_deadline(io, deadline);
+    WITH_DETACHED_TIMEOUT(io, LOOK_TIMEOUT_S * IO_NS_PER_S, look(io, known->entry.path, &found));
     enum err err = found.err;
     bool empty = err == OK && found.kind == DRIVE_EMPTY && found.exists;
     bool changed = false;

@@ -10,6 +10,7 @@
 #include "open_set.h"
 #include "provision.h"
 #include "room.h"
+#include "runtime/deadline.h"
 #include "runtime/task.h"
 #include "saturation.h"
 #include "topology_state.h"
@@ -160,11 +161,10 @@ struct reconcile_call {
 static void reconcile_at_home(struct io *io, void *argument)
 {
     struct reconcile_call *call = argument;
-    uint64_t deadline_ns = io_set_deadline(io, io_now_ns(io) + META_TIMEOUT_S * IO_NS_PER_S);
+    SCOPED_DETACHED_TIMEOUT(io, META_TIMEOUT_S * IO_NS_PER_S);
     if (!storage_is_steward(call->storage))
         hosts_ask_for_volumes(io, call->storage);
     call->err = placement_reconcile(io, call->storage);
-    (void)io_set_deadline(io, deadline_ns);
 }
 
 /* So that the state of the drives says why. */

@@ -4,6 +4,7 @@
 #include "base/codec.h"
 #include "base/hash.h"
 #include "damage.h"
+#include "runtime/deadline.h"
 #include "storaged/audit.h"
 
 enum { AUDIT_WIRE_VERSION = 1 };
@@ -92,10 +93,7 @@ static enum err ask_coordinator(struct io *io, const struct storage *storage,
     request_walk(&codec, &wanted);
     struct rpc_request request = {
         .kind = WIRE_AUDIT, .class = RPC_CONSENSUS, .head = bytes_slice(&head)};
-    uint64_t former_ns = io_set_deadline(io, io_now_ns(io) + ASK_NS);
-    enum err err = rpc_call(io, peer, &request, &answer);
-    (void)io_set_deadline(io, former_ns);
-    TRY(err);
+    TRY(WITH_DETACHED_TIMEOUT(io, ASK_NS, rpc_call(io, peer, &request, &answer)));
     struct assessment worst = {0};
     codec = codec_reader(bytes_slice(&answer.head));
     assessment_walk(&codec, &worst);

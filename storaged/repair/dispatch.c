@@ -9,6 +9,7 @@
 #include "placement.h"
 #include "reencode.h"
 #include "repair.h"
+#include "runtime/deadline.h"
 #include <inttypes.h>
 #include <stdio.h>
 
@@ -230,7 +231,7 @@ static void launch_fiber(struct io *io, void *argument)
 {
     struct launch *launch = argument;
     const struct volume *row = launch->snapshot->rows[launch->job->volume];
-    uint64_t former_ns = io_set_deadline(io, io_now_ns(io) + REPAIR_META_TIMEOUT_S * IO_NS_PER_S);
+    SCOPED_TIMEOUT(io, REPAIR_META_TIMEOUT_S * IO_NS_PER_S);
     switch (launch->job->action) {
     case PLAN_MOVE:
         launch->err = start_move(io, launch, row);
@@ -242,7 +243,6 @@ static void launch_fiber(struct io *io, void *argument)
         launch->err = retire(io, launch->storage, row);
         break;
     }
-    (void)io_set_deadline(io, former_ns);
 }
 
 static void note_outcome(struct io *io, struct dispatch *dispatch, const struct launch *launch)

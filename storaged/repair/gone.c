@@ -4,6 +4,7 @@
 #include "job_wire.h"
 #include "peer.h"
 #include "repair.h"
+#include "runtime/deadline.h"
 
 #define ASK_NS (2 * IO_NS_PER_S)
 
@@ -16,9 +17,8 @@ static bool host_confirms(struct io *io, const struct storage *storage,
     struct rpc_request request = {.kind = WIRE_DRIVE_GONE,
                                   .class = RPC_CONSENSUS,
                                   .head = slice_of(record->id.bytes, sizeof record->id.bytes)};
-    uint64_t former_ns = io_set_deadline(io, io_now_ns(io) + ASK_NS);
-    enum err err = peer_ask(io, storage, record->node_id, &request, &answer);
-    (void)io_set_deadline(io, former_ns);
+    enum err err = WITH_DETACHED_TIMEOUT(io, ASK_NS,
+                                         peer_ask(io, storage, record->node_id, &request, &answer));
     return err == OK && answer.head.bytes == 1 && answer.head.data[0] == 1;
 }
 

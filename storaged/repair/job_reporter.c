@@ -5,6 +5,7 @@
 #include "jobs.h"
 #include "peer.h"
 #include "repair.h"
+#include "runtime/deadline.h"
 #include "runtime/task.h"
 #include "worker.h"
 
@@ -80,10 +81,7 @@ static enum err deliver(struct io *io, struct storage *storage, struct job_repor
     TRY(codec_finish(&codec, "job report"));
     struct rpc_request request = {
         .kind = WIRE_JOB_REPORT, .class = RPC_CONSENSUS, .head = bytes_slice(&head)};
-    uint64_t former_ns = io_set_deadline(io, io_now_ns(io) + SEND_NS);
-    enum err err = peer_ask(io, storage, coordinator, &request, &answer);
-    (void)io_set_deadline(io, former_ns);
-    TRY(err);
+    TRY(WITH_DETACHED_TIMEOUT(io, SEND_NS, peer_ask(io, storage, coordinator, &request, &answer)));
     codec = codec_reader(bytes_slice(&answer.head));
     job_reply_walk(&codec, out_reply);
     return codec_finish(&codec, "reply to a job report");

@@ -6,6 +6,7 @@
 #include "peer.h"
 #include "rebalance_settings.h"
 #include "repair.h"
+#include "runtime/deadline.h"
 #include "volumes.h"
 #include <assert.h>
 #include <inttypes.h>
@@ -109,10 +110,8 @@ static enum err status_here(struct io *io, struct storage *storage, bool fresh,
     if (!storage_is_steward(storage) || storage->reads_only)
         return ERR_NOT_LEADER;
     memset(out, 0, sizeof *out);
-    uint64_t former_ns = io_set_deadline(io, io_now_ns(io) + patience_ns(fresh));
-    enum err err = read_here(io, storage, fresh, out);
-    (void)io_set_deadline(io, former_ns);
-    return err;
+    SCOPED_DETACHED_TIMEOUT(io, patience_ns(fresh));
+    return read_here(io, storage, fresh, out);
 }
 
 /* --- asking for it --- */
@@ -142,10 +141,8 @@ enum err rebalance_status(struct io *io, struct storage *storage, bool fresh,
     struct rpc_request request = {
         .kind = WIRE_REBALANCE_STATUS, .class = RPC_CONSENSUS, .head = slice_of(&head, 1)};
     AUTO_VALUE(rpc_answer) answer = {0};
-    uint64_t former_ns = io_set_deadline(io, io_now_ns(io) + patience_ns(fresh) + IO_NS_PER_S);
-    enum err err = peer_ask(io, storage, coordinator, &request, &answer);
-    (void)io_set_deadline(io, former_ns);
-    TRY(err);
+    TRY(WITH_DETACHED_TIMEOUT(io, patience_ns(fresh) + IO_NS_PER_S,
+                              peer_ask(io, storage, coordinator, &request, &answer)));
     struct codec codec = codec_reader(bytes_slice(&answer.head));
     rebalance_status_walk(&codec, out);
     return codec_finish(&codec, "rebalance status of the coordinator");

@@ -12,6 +12,7 @@
 #include "base/mem.h"
 #include "node/maintenance.h"
 #include "replication_status.h"
+#include "runtime/deadline.h"
 #include "target_status.h"
 
 #include <string.h>
@@ -160,17 +161,15 @@ static void run_handler(struct io *io, struct admin *admin, struct exchange *exc
 {
     if (!admin_request_check(io, route, exchange))
         return;
-    uint64_t former_ns = io_deadline(io);
-    if (route->timeout_s != 0)
-        (void)io_set_deadline(io, io_now_ns(io) + route->timeout_s * IO_NS_PER_S);
-    bool is_refused = route->needs_primary && !admin_check_site_open(io, admin, exchange);
-    if (!is_refused && caller->principal != NULL && route->run_as != NULL)
-        route->run_as(io, admin, exchange, caller);
-    else if (!is_refused && handler == NULL)
-        route->run(io, admin, exchange);
-    else if (!is_refused)
+    SCOPED_DETACHED_DEADLINE(io, route->timeout_s != 0
+                                     ? io_now_ns(io) + route->timeout_s * IO_NS_PER_S
+                                     : io_deadline(io));
+    if (route->needs_primary && !admin_check_site_open(io, admin, exchange))
+        return;
+    if (handler != NULL)
         call_handler(io, admin, exchange, handler, caller);
-    (void)io_set_deadline(io, former_ns); /* a value, not a result */
+    else
+        route->run(io, admin, exchange);
 }
 
 /* A change is audited, also if it is refused. */

@@ -2,8 +2,8 @@
 #include "admin_keys.h"
 
 #include "admin_json.h"
-#include "admin_request.h"
 #include "gateway/key_options.h"
+#include "meta/iterators.h"
 
 #include <openssl/crypto.h>
 
@@ -36,20 +36,12 @@ static enum err add_key(struct io *io, struct meta_client *meta, struct slice ac
 
 static enum err add_keys(struct io *io, struct meta_client *meta, struct slice user, json_t *keys)
 {
-    AUTO_VALUE(bytes) after = {.max = META_ACCESS_NAME_BYTES_MAX};
-    for (bool more = true; more;) {
-        AUTO(access_page) page = NULL;
-        TRY(meta_access_list(io, meta, ACCESS_KEY, bytes_slice(&after), &page));
-        for (uint32_t i = 0; i < page->count; i++) {
-            if (slice_equal(page->records[i].value, user))
-                TRY(add_key(io, meta, page->records[i].name, keys));
-        }
-        more = page->truncated && page->count > 0;
-        bytes_clear(&after);
-        if (more)
-            bytes_append(&after, page->records[page->count - 1].name);
+    AUTO_VALUE(access_iterator) all = {.client = meta, .kind = ACCESS_KEY};
+    while (access_iterator_next(io, &all)) {
+        if (slice_equal(all.value, user))
+            TRY(add_key(io, meta, all.name, keys));
     }
-    return OK;
+    return all.err;
 }
 
 enum err admin_keys_of(struct io *io, struct meta_client *meta, struct slice user,
@@ -77,16 +69,13 @@ static enum err find_keys(struct io *io, struct meta_client *meta, struct slice 
     return admin_keys_of(io, meta, user, out_keys);
 }
 
-void admin_list_keys(struct io *io, const struct admin *admin, struct exchange *exchange)
+struct admin_result admin_list_keys(struct io *io, const struct admin_call *call)
 {
-    AUTO_VALUE(admin_query) query = admin_query_of(exchange);
     json_t *keys = NULL;
-    enum err err =
-        find_keys(io, node_meta_client(admin->node), admin_query_text(&query, "user"), &keys);
+    enum err err = find_keys(io, call->meta, admin_query_text(call->query, "user"), &keys);
     if (err == OK)
-        admin_respond_json(io, exchange, 200, json_pack("{s:o}", "keys", keys));
-    else if (err == ERR_NOT_FOUND)
-        admin_respond_error(io, exchange, 404, "cannot list the keys: no such user");
-    else
-        admin_respond_error(io, exchange, 503, "cannot list the keys: the metadata is unavailable");
+        return admin_ok(json_pack("{s:o}", "keys", keys));
+    if (err == ERR_NOT_FOUND)
+        return admin_error(404, "cannot list the keys: no such user");
+    return admin_error(503, "cannot list the keys: the metadata is unavailable");
 }

@@ -1,6 +1,6 @@
 /* The access keys of one user. */
 #pragma once
-#include "admin.h"
+#include "admin_call.h"
 #include <jansson.h>
 
 /* The object {"access_key", "user"} with the options of that key (gateway/key_options.h), which the
@@ -11,4 +11,4 @@ enum err admin_key_describe(struct io *io, struct meta_client *meta, struct slic
 enum err admin_keys_of(struct io *io, struct meta_client *meta, struct slice user,
                        json_t **out_keys);
 
-admin_route_fn admin_list_keys;
+admin_handler_fn admin_list_keys;

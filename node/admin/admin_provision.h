@@ -1,6 +1,6 @@
 /* POST /provision: apply a provisioning file to the running cluster. */
 #pragma once
-#include "admin.h"
+#include "admin_call.h"
 
 /* The body is {"file": PATH, "inputs": BUNDLE, "dry_run": BOOLEAN}; see plan_files.h. */
-admin_route_fn admin_provision;
+admin_handler_fn admin_provision;

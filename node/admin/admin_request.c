@@ -224,7 +224,8 @@ bool admin_request_check(struct io *io, const struct admin_route *route, struct 
                                  (!ignores_body || check_no_body(io, route, exchange, &cause))))
         return true;
     AUTO_STRING action = mem_format("%s %s", route->method, route->path);
-    admin_refuse(io, exchange, 400, action, "%.*s", SLICE_PRINT(bytes_slice(&cause)));
+    admin_respond(io, exchange,
+                  admin_failure(400, action, "%.*s", SLICE_PRINT(bytes_slice(&cause))));
     return false;
 }
 
@@ -237,22 +238,4 @@ json_t *admin_parse_fields(const struct exchange *exchange, struct slice body, c
     if (fields == NULL)
         *out_cause = slice_to_text(bytes_slice(&cause));
     return fields;
-}
-
-/* --- refusals --- */
-
-void admin_refuse(struct io *io, struct exchange *exchange, unsigned status, const char *action,
-                  const char *format, ...)
-{
-    char cause[4 * CAUSE_BYTES_MAX];
-    va_list arguments;
-    va_start(arguments, format);
-    (void)vsnprintf(cause, sizeof cause, format, arguments); /* a long one is cut */
-    va_end(arguments);
-    admin_respond(io, exchange, admin_failure(status, action, "%s", cause));
-}
-
-void admin_refuse_err(struct io *io, struct exchange *exchange, const char *action, enum err err)
-{
-    admin_respond(io, exchange, admin_failure_of(action, err));
 }

@@ -1,4 +1,4 @@
-/* The parameters of an admin request, their check against the route, and refusals. */
+/* The parameters of an admin request, and their check against the route. */
 #pragma once
 #include "admin_routes.h"
 #include "s3/uri.h"
@@ -33,9 +33,3 @@ bool admin_request_check(struct io *io, const struct admin_route *route, struct 
  * caller releases it. NULL: the request is to be refused with 400, and the caller frees *out_cause.
  */
 json_t *admin_parse_fields(const struct exchange *exchange, struct slice body, char **out_cause);
-
-/* Respond with the error "cannot ACTION: " and the formatted cause. */
-void admin_refuse(struct io *io, struct exchange *exchange, unsigned status, const char *action,
-                  const char *format, ...) __attribute__((format(printf, 5, 6)));
-/* The same for an error that means nothing specific to the route: 409 during an upgrade, or 503. */
-void admin_refuse_err(struct io *io, struct exchange *exchange, const char *action, enum err err);

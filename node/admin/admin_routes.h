@@ -50,9 +50,6 @@ struct admin_route {
     const char *path;
     admin_handler_fn *handle; /* a row has either this or `run` */
     admin_route_fn *run;
-    /* Replaces `run` for a caller who has a principal. */
-    void (*run_as)(struct io *io, const struct admin *admin, struct exchange *exchange,
-                   const struct admin_caller *caller);
     const char *lasting_act; /* what it does, if delegated credentials must not (I143) */
     uint64_t needs;
     enum route_access access;

@@ -222,8 +222,8 @@ bool admin_check_site_open(struct io *io, const struct admin *admin, struct exch
     AUTO_STRING cause = NULL;
     enum err err = meta_site_check_open(io, node_meta_client(admin->node), &cause);
     if (cause != NULL)
-        admin_refuse(io, exchange, 409, "change this setting", "%s", cause);
+        admin_respond(io, exchange, admin_failure(409, "change this setting", "%s", cause));
     else if (err != OK)
-        admin_refuse_err(io, exchange, "change this setting", err);
+        admin_respond(io, exchange, admin_failure_of("change this setting", err));
     return err == OK;
 }

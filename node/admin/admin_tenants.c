@@ -2,7 +2,6 @@
 #include "admin_tenants.h"
 
 #include "admin_json.h"
-#include "admin_request.h"
 #include "base/mem.h"
 #include "meta/features.h"
 #include "tenancy.h"
@@ -56,43 +55,38 @@ static enum err run(struct tenancy *tenancy, operation_fn *operation,
     return err;
 }
 
-static void serve(struct io *io, const struct admin *admin, struct exchange *exchange,
-                  const char *action, operation_fn *operation, const json_t *body)
+static struct admin_result serve(struct io *io, const struct admin_call *call, const char *action,
+                                 operation_fn *operation, const json_t *body)
 {
-    AUTO_VALUE(admin_query) query = admin_query_of(exchange);
     json_auto_t *texts = json_pack("{s:s}", "prefix", "");
-    const char *invalid = read_texts(&query, texts);
-    if (invalid != NULL) {
-        admin_refuse(io, exchange, 400, action, "invalid parameter '%s'", invalid);
-        return;
-    }
+    const char *invalid = read_texts(call->query, texts);
+    if (invalid != NULL)
+        return admin_failure(400, action, "invalid parameter '%s'", invalid);
     struct tenancy_request request = {
         .tenant = json_string_value(json_object_get(texts, "tenant")),
         .tenant_id = json_string_value(json_object_get(texts, "tenant_id")),
         .resource = json_string_value(json_object_get(texts, "id")),
-        .generation = admin_query_number(&query, "generation"),
+        .generation = admin_query_number(call->query, "generation"),
         .bucket = json_string_value(json_object_get(texts, "bucket")),
         .settings = json_object_get(body, "settings"),
         .shares = json_object_get(body, "shares"),
-        .quota_bytes = admin_query_number(&query, "quota"),
+        .quota_bytes = admin_query_number(call->query, "quota"),
         .issuer = json_string_value(json_object_get(texts, "issuer")),
         .access = json_string_value(json_object_get(texts, "access")),
         .prefix = json_string_value(json_object_get(texts, "prefix")),
     };
     AUTO_VALUE(tenancy)
-    tenancy = {.io = io, .node = admin->node, .meta = node_meta_client(admin->node)};
+    tenancy = {.io = io, .node = call->node, .meta = call->meta};
     json_t *result = NULL;
     enum err err = run(&tenancy, operation, &request, &result);
-    if (err == OK) {
-        admin_respond_json(io, exchange, 200, result);
-    } else if (err == ERR_INVALID && tenancy.reason != NULL) {
+    if (err == OK)
+        return admin_ok(result);
+    if (err == ERR_INVALID && tenancy.reason != NULL) {
         AUTO_STRING message = mem_format("cannot %s: %s", action, tenancy.cause);
-        admin_respond_json(
-            io, exchange, 409,
-            json_pack("{s:o, s:s}", "error", admin_json_text(message), "reason", tenancy.reason));
-    } else {
-        admin_refuse_err(io, exchange, action, err);
+        return (struct admin_result){409, json_pack("{s:o, s:s}", "error", admin_json_text(message),
+                                                    "reason", tenancy.reason)};
     }
+    return admin_failure_of(action, err);
 }
 
 static enum err list(struct tenancy *tenancy, const struct tenancy_request *request,
@@ -109,46 +103,39 @@ static enum err list(struct tenancy *tenancy, const struct tenancy_request *requ
     return OK;
 }
 
-void admin_list_tenants(struct io *io, const struct admin *admin, struct exchange *exchange)
+struct admin_result admin_list_tenants(struct io *io, const struct admin_call *call)
 {
-    serve(io, admin, exchange, "list the tenants", list, NULL);
+    return serve(io, call, "list the tenants", list, NULL);
 }
 
-void admin_declare_tenant_bucket(struct io *io, const struct admin *admin,
-                                 struct exchange *exchange)
+struct admin_result admin_declare_tenant_bucket(struct io *io, const struct admin_call *call)
 {
     static const char action[] = "provide the bucket";
     AUTO_VALUE(bytes) text = {.max = BODY_BYTES_MAX};
     AUTO_STRING cause = NULL;
-    if (exchange_read_all(io, exchange, &text) != OK) {
-        admin_refuse(io, exchange, 400, action,
-                     "the request body is incomplete or exceeds 128 KiB");
-        return;
-    }
-    json_auto_t *body = admin_parse_fields(exchange, bytes_slice(&text), &cause);
+    if (exchange_read_all(io, call->exchange, &text) != OK)
+        return admin_failure(400, action, "the request body is incomplete or exceeds 128 KiB");
+    json_auto_t *body = admin_parse_fields(call->exchange, bytes_slice(&text), &cause);
     if (body == NULL)
-        admin_refuse(io, exchange, 400, action, "%s", cause);
-    else
-        serve(io, admin, exchange, action, tenancy_declare, body);
+        return admin_failure(400, action, "%s", cause);
+    return serve(io, call, action, tenancy_declare, body);
 }
 
-void admin_assign_tenant_bucket(struct io *io, const struct admin *admin, struct exchange *exchange)
+struct admin_result admin_assign_tenant_bucket(struct io *io, const struct admin_call *call)
 {
     static const char action[] = "change the owner of the bucket";
-    AUTO_VALUE(admin_query) query = admin_query_of(exchange);
-    if ((admin_query_text(&query, "tenant").data == NULL) !=
-        (admin_query_text(&query, "tenant_id").data == NULL))
-        admin_refuse(io, exchange, 400, action, "pass both 'tenant' and 'tenant_id', or neither");
-    else
-        serve(io, admin, exchange, action, tenancy_assign, NULL);
+    if ((admin_query_text(call->query, "tenant").data == NULL) !=
+        (admin_query_text(call->query, "tenant_id").data == NULL))
+        return admin_failure(400, action, "pass both 'tenant' and 'tenant_id', or neither");
+    return serve(io, call, action, tenancy_assign, NULL);
 }
 
-void admin_grant_tenant(struct io *io, const struct admin *admin, struct exchange *exchange)
+struct admin_result admin_grant_tenant(struct io *io, const struct admin_call *call)
 {
-    serve(io, admin, exchange, "grant access", tenancy_grant, NULL);
+    return serve(io, call, "grant access", tenancy_grant, NULL);
 }
 
-void admin_revoke_tenant(struct io *io, const struct admin *admin, struct exchange *exchange)
+struct admin_result admin_revoke_tenant(struct io *io, const struct admin_call *call)
 {
-    serve(io, admin, exchange, "revoke the grant", tenancy_revoke, NULL);
+    return serve(io, call, "revoke the grant", tenancy_revoke, NULL);
 }

@@ -1,6 +1,6 @@
 /* The routes below /tenants, which offer the operations of tenancy.h. */
 #pragma once
-#include "admin.h"
+#include "admin_call.h"
 
-admin_route_fn admin_list_tenants, admin_declare_tenant_bucket, admin_assign_tenant_bucket,
+admin_handler_fn admin_list_tenants, admin_declare_tenant_bucket, admin_assign_tenant_bucket,
     admin_grant_tenant, admin_revoke_tenant;

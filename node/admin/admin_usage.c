@@ -2,7 +2,6 @@
 #include "admin_usage.h"
 
 #include "admin_json.h"
-#include "admin_request.h"
 #include "admin_snapshots.h"
 #include "base/mem.h"
 #include "meta/quota.h"
@@ -67,42 +66,33 @@ static json_t *describe(const struct bucket_report *report, const struct snapsho
                      describe_limit(report->quota.objects), "snapshots", held);
 }
 
-static void refuse_failed(struct io *io, struct exchange *exchange, const char *action,
-                          enum err err)
+static struct admin_result refuse_failed(const char *action, enum err err)
 {
     if (err == ERR_NOT_FOUND)
-        admin_refuse(io, exchange, 404, action, "no such bucket");
-    else
-        admin_refuse_err(io, exchange, action, err);
+        return admin_failure(404, action, "no such bucket");
+    return admin_failure_of(action, err);
 }
 
 /* --- routes --- */
 
-void admin_list_usage(struct io *io, const struct admin *admin, struct exchange *exchange)
+struct admin_result admin_list_usage(struct io *io, const struct admin_call *call)
 {
     static const char action[] = "list the usage";
-    AUTO_VALUE(admin_query) query = admin_query_of(exchange);
-    struct slice after = admin_query_text(&query, "after");
-    if (after.bytes > META_BUCKET_NAME_BYTES_MAX) {
-        admin_refuse(io, exchange, 400, action, "?after= is too long for the name of a bucket");
-        return;
-    }
+    struct slice after = admin_query_text(call->query, "after");
+    if (after.bytes > META_BUCKET_NAME_BYTES_MAX)
+        return admin_failure(400, action, "?after= is too long for the name of a bucket");
     AUTO(bucket_report_page) page = NULL;
-    enum err err = meta_bucket_usage_list(io, node_meta_client(admin->node), after, &page);
-    if (err != OK) {
-        refuse_failed(io, exchange, action, err);
-        return;
-    }
+    enum err err = meta_bucket_usage_list(io, call->meta, after, &page);
+    if (err != OK)
+        return refuse_failed(action, err);
     struct snapshot_space *spaces = mem_alloc_array(page->count, sizeof *spaces);
-    admin_find_snapshot_space(io, node_meta_client(admin->node), after, page->reports, page->count,
-                              spaces);
+    admin_find_snapshot_space(io, call->meta, after, page->reports, page->count, spaces);
     json_t *buckets = json_array();
     for (uint32_t i = 0; i < page->count; i++)
         (void)json_array_append_new(buckets, describe(&page->reports[i], &spaces[i]));
     mem_free(spaces);
     json_t *next = page->next[0] == '\0' ? json_null() : admin_json_text(page->next);
-    admin_respond_json(io, exchange, 200,
-                       json_pack("{s:o, s:o}", "buckets", buckets, "next", next));
+    return admin_ok(json_pack("{s:o, s:o}", "buckets", buckets, "next", next));
 }
 
 /* Apply `change`, unless it is NULL, and read the result. */
@@ -121,8 +111,8 @@ static enum err access_bucket(struct io *io, struct meta_client *meta, struct sl
     return OK;
 }
 
-static void respond_bucket(struct io *io, struct node *node, struct exchange *exchange,
-                           struct slice name, struct quota_change *change)
+static struct admin_result respond_bucket(struct io *io, struct node *node, struct slice name,
+                                          struct quota_change *change)
 {
     const char *action = change != NULL ? "set the quota" : "show the usage";
     struct bucket_report report;
@@ -131,42 +121,37 @@ static void respond_bucket(struct io *io, struct node *node, struct exchange *ex
     enum err err = access_bucket(io, node_meta_client(node), name, change, &report, &space);
     (void)io_set_deadline(io, former_ns); /* a value, not a result */
     if (err == OK)
-        admin_respond_json(io, exchange, 200, describe(&report, &space));
-    else if (change != NULL && err == ERR_UNSUPPORTED)
-        admin_refuse(io, exchange, 409, action,
-                     "quotas need format version 6; upgrade all hosts and bring them online");
-    else if (change != NULL && err == ERR_PRECONDITION)
-        admin_refuse(
-            io, exchange, 409, action,
+        return admin_ok(describe(&report, &space));
+    if (change != NULL && err == ERR_UNSUPPORTED)
+        return admin_failure(
+            409, action, "quotas need format version 6; upgrade all hosts and bring them online");
+    if (change != NULL && err == ERR_PRECONDITION)
+        return admin_failure(
+            409, action,
             "the bucket is still being counted after the upgrade; try again when its usage is "
             "shown");
-    else
-        refuse_failed(io, exchange, action, err);
+    return refuse_failed(action, err);
 }
 
-void admin_respond_usage(struct io *io, struct node *node, struct exchange *exchange,
-                         struct slice bucket_name)
+struct admin_result admin_usage_of(struct io *io, struct node *node, struct slice bucket_name)
 {
-    respond_bucket(io, node, exchange, bucket_name, NULL);
+    return respond_bucket(io, node, bucket_name, NULL);
 }
 
-void admin_show_quota(struct io *io, const struct admin *admin, struct exchange *exchange)
+struct admin_result admin_show_quota(struct io *io, const struct admin_call *call)
 {
-    AUTO_VALUE(admin_query) query = admin_query_of(exchange);
-    admin_respond_usage(io, admin->node, exchange, admin_query_text(&query, "bucket"));
+    return admin_usage_of(io, call->node, admin_query_text(call->query, "bucket"));
 }
 
-void admin_set_quota(struct io *io, const struct admin *admin, struct exchange *exchange)
+struct admin_result admin_set_quota(struct io *io, const struct admin_call *call)
 {
-    AUTO_VALUE(admin_query) query = admin_query_of(exchange);
     struct quota_change change = {
-        .sets_bytes = admin_query_text(&query, "bytes").data != NULL,
-        .sets_objects = admin_query_text(&query, "objects").data != NULL,
-        .quota = {.bytes = admin_query_number(&query, "bytes"),
-                  .objects = admin_query_number(&query, "objects")},
+        .sets_bytes = admin_query_text(call->query, "bytes").data != NULL,
+        .sets_objects = admin_query_text(call->query, "objects").data != NULL,
+        .quota = {.bytes = admin_query_number(call->query, "bytes"),
+                  .objects = admin_query_number(call->query, "objects")},
     };
     if (change.sets_bytes || change.sets_objects)
-        respond_bucket(io, admin->node, exchange, admin_query_text(&query, "bucket"), &change);
-    else
-        admin_refuse(io, exchange, 400, "set the quota", "specify bytes=N, objects=N or both");
+        return respond_bucket(io, call->node, admin_query_text(call->query, "bucket"), &change);
+    return admin_failure(400, "set the quota", "specify bytes=N, objects=N or both");
 }

@@ -1,14 +1,13 @@
 /* Bucket usage and quotas for the operator: the routes under /buckets, and the metrics. */
 #pragma once
-#include "admin.h"
+#include "admin_call.h"
 
 /* --- admin_usage.c --- */
 
-admin_route_fn admin_list_usage, admin_show_quota, admin_set_quota;
+admin_handler_fn admin_list_usage, admin_show_quota, admin_set_quota;
 
-/* Respond with the usage and quota of one bucket, or with 404 or 503. The caller is authorized. */
-void admin_respond_usage(struct io *io, struct node *node, struct exchange *exchange,
-                         struct slice bucket_name);
+/* The usage and quota of one bucket, or 404 or 503. The caller is authorized. */
+struct admin_result admin_usage_of(struct io *io, struct node *node, struct slice bucket_name);
 
 /* --- usage_metrics.c --- */
 

@@ -24,7 +24,7 @@ void console_show_usage(struct io *io, struct console_request *request)
         if (!console_decide(io, request, request->principal, &questions[i], &decision))
             return;
         if (decision.allowed) {
-            admin_respond_usage(io, request->node, request->exchange, bucket);
+            admin_respond(io, request->exchange, admin_usage_of(io, request->node, bucket));
             return;
         }
     }

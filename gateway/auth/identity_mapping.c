@@ -8,6 +8,7 @@
 #include "gateway/permissions.h"
 #include "gateway/sign_in_options.h"
 #include "meta/features.h"
+#include "meta/iterators.h"
 
 /* Bounds the lookups of one sign-in. */
 enum { CLAIMED_POLICIES_MAX = 1024 };
@@ -54,18 +55,10 @@ static void visit(struct mapping *mapping, struct slice name, struct slice value
 static enum err visit_all(struct io *io, struct mapping *mapping, enum access_kind kind,
                           record_fn *fn)
 {
-    AUTO_VALUE(bytes) after = {.max = META_ACCESS_NAME_BYTES_MAX};
-    for (bool more = true; more;) {
-        AUTO(access_page) page = NULL;
-        TRY(meta_access_list(io, mapping->meta, kind, bytes_slice(&after), &page));
-        for (uint32_t i = 0; i < page->count; i++)
-            visit(mapping, page->records[i].name, page->records[i].value, fn);
-        more = page->truncated && page->count > 0;
-        bytes_clear(&after);
-        if (more)
-            bytes_append(&after, page->records[page->count - 1].name);
-    }
-    return OK;
+    AUTO_VALUE(access_iterator) records = {.client = mapping->meta, .kind = kind};
+    while (access_iterator_next(io, &records))
+        visit(mapping, records.name, records.value, fn);
+    return records.err;
 }
 
 static void add_user(struct mapped_users *users, struct slice name, uint64_t id)

@@ -1,9 +1,9 @@
 /* See admin_status_command.h. */
 #include "admin_status_command.h"
 
-#include "admin_fields.h"
 #include "admin_show_health.h"
 #include "admin_upgrade_command.h"
+#include "s3/json_fields.h"
 #include "s3/uri.h"
 #include "table.h"
 

@@ -61,7 +61,8 @@ def test_every_example_gets_as_far_as_its_request(tmp_path):
     with socket.socket() as closed:
         closed.bind(("127.0.0.1", 0))
         for line in examples:
-            done = admin(line, closed.getsockname()[1], cwd=tmp_path)
+            awaits_server = re.search(r"-stop .*--wait", line)
+            done = admin(f"{line} --timeout=1" if awaits_server else line, closed.getsockname()[1], cwd=tmp_path)
             is_local = line.startswith(("kms generate", "provision check", "provision lint"))
             assert done.returncode == (0 if is_local else UNREACHED) and "warning" not in done.stderr, done
 

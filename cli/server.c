@@ -16,6 +16,7 @@
 #include "mc_api.h"
 #include "minio_health.h"
 #include "node/health.h"
+#include "node/maintenance.h"
 #include "node/node.h"
 #include "places.h"
 #include "preflight.h"
@@ -305,6 +306,7 @@ static enum err serve(struct io *io, struct server *server, struct node *node,
         server->bound_address = mem_format("%s", http_server_address(s3));
     announce(server, s3, admin, node);
     wait_for_signal(io, server, s3);
+    node_note_shutdown(node);
     server->admin.s3 = NULL;
     uint64_t drain_s = node_must_restart(node) ? FENCED_DRAIN_SECONDS_MAX : DRAIN_SECONDS_MAX;
     server->was_removed = node_was_removed(node);

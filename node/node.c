@@ -520,6 +520,7 @@ static enum err start(struct io *io, const struct node_options *options, struct 
         TRY(node_register_take_over(io, &node->reg, options, &node->cluster, node->readiness));
         readiness_begin_step(node->readiness, "waiting for the other hosts of --cluster");
         TRY(node_cluster_open(io, options, &node->cluster, &storage.identity));
+        stop_check_serve(node);
         if (options->roles != HOST_ROLE_GATEWAY)
             node->agent = recover_agent_new(node, &node->cluster);
         TRY(node_cluster_meet(io, options, &node->cluster, &storage.identity));
@@ -593,6 +594,7 @@ static struct node *node_new(struct io *io, const struct node_options *options,
     node->home = io;
     node->secrets = OPENSSL_secure_zalloc(sizeof *node->secrets);
     assert(node->secrets != NULL); /* its size is reckoned with */
+    node->maintenance = maintenance_new(node);
     node->readiness = readiness_new(&node->cluster, options->readiness_report);
     fiber_group_init(&node->spreading);
     fiber_group_init(&node->metadata.asking);

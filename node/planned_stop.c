@@ -177,19 +177,40 @@ static enum err end_own_stop(struct io *io, struct task *task)
     return task_done(task);
 }
 
+static enum err await_inventory(struct io *io, struct task *task)
+{
+    struct maintenance *maintenance = task->owner;
+    if (impact_awaits_inventory(io, maintenance->node->storage))
+        return task_skip(task);
+    atomic_store(&maintenance->has_started, true);
+    return task_done(task);
+}
+
+struct maintenance *maintenance_new(struct node *node)
+{
+    struct maintenance *maintenance = mem_new(struct maintenance);
+    maintenance->node = node;
+    fiber_mutex_init(&maintenance->probing);
+    return maintenance;
+}
+
 enum err maintenance_start(struct io *io, struct node *node)
 {
-    static const struct task_type type = TASK("end-planned-stop", end_own_stop, 1000);
-    node->maintenance = mem_new(struct maintenance);
-    node->maintenance->node = node;
-    fiber_mutex_init(&node->maintenance->probing);
+    static const struct task_type ending = TASK("end-planned-stop", end_own_stop, 1000);
+    static const struct task_type awaiting = TASK("await-inventory", await_inventory, 100);
     if (node_cluster(node) == NULL || node->lease != NULL || node->reads_only)
         return OK;
-    return task_start(io, &type, node->maintenance, NULL);
+    TRY(task_start(io, &awaiting, node->maintenance, NULL));
+    return task_start(io, &ending, node->maintenance, NULL);
+}
+
+void node_note_shutdown(struct node *node)
+{
+    atomic_store(&node->maintenance->is_stopping, true);
 }
 
 void maintenance_stop(struct io *io, struct maintenance *maintenance)
 {
-    if (maintenance != NULL)
-        task_stop(io, NULL, maintenance);
+    node_note_shutdown(maintenance->node);
+    task_stop(io, NULL, maintenance);
 }

@@ -9,6 +9,7 @@
 #include "node/removal.h"
 #include "node_core.h"
 #include "runtime/deadline.h"
+#include "runtime/fan_out.h"
 #include "storaged/topology.h"
 
 #include <inttypes.h>
@@ -16,6 +17,8 @@
 #include <stdio.h>
 
 enum { ASKERS_MAX = 32, PEERS_MIN = 3, PROBE_PAUSE_MS = 250 };
+enum { KIND_STEADY = 0x0e8 };
+#define ASK_NS (2 * IO_NS_PER_S)
 #define READ_NS (3 * IO_NS_PER_S)
 #define CHECK_NS (10 * IO_NS_PER_S)
 
@@ -81,6 +84,52 @@ struct stop_hosts stop_offline_hosts(struct node *node)
     return offline;
 }
 
+/* --- hosts that are starting or shutting down --- */
+
+static bool is_steady(const struct maintenance *state)
+{
+    return atomic_load(&state->has_started) && !atomic_load(&state->is_stopping);
+}
+
+static enum err handle_steady(struct io *io, void *state, const struct rpc_arrival *arrival,
+                              struct rpc_answer *answer)
+{
+    (void)io, (void)arrival, (void)answer; /* neither message has fields */
+    return is_steady(state) ? OK : ERR_PRECONDITION;
+}
+
+void stop_check_serve(struct node *node)
+{
+    rpc_handle(cluster_rpc(node_cluster(node)), KIND_STEADY, handle_steady, node->maintenance);
+}
+
+static void note_unsteady(struct stop_check *check, struct impact_host *host)
+{
+    host->stops = true;
+    check->unsteady.ids[check->unsteady.count++] = host->id;
+}
+
+struct steady_round {
+    struct node *node;
+    struct stop_check *check;
+};
+
+static void ask_steady(struct io *io, uint32_t index, void *context)
+{
+    const struct steady_round *round = context;
+    struct impact_host *host = &round->check->hosts.of[index];
+    if (host->id == round->node->cluster.own_id)
+        return;
+    struct rpc_peer *peer =
+        connections_find(io, cluster_connections(node_cluster(round->node)), host->id);
+    struct rpc_request request = {.kind = KIND_STEADY, .class = RPC_CONSENSUS};
+    AUTO_VALUE(rpc_answer) answer = {0};
+    SCOPED_TIMEOUT(io, ASK_NS);
+    enum err err = peer != NULL ? rpc_call(io, peer, &request, &answer) : ERR_CLOSED;
+    if (err != OK && err != ERR_UNSUPPORTED) /* an earlier release cannot tell */
+        note_unsteady(round->check, host);
+}
+
 /* --- reasons --- */
 
 static __attribute__((format(printf, 3, 4))) void
@@ -123,27 +172,36 @@ static void explain_storage(const struct storage_impact *impact, struct stop_ver
                    "new objects would be refused: too few drives with space would remain");
 }
 
-/* No obstacle by themselves, but usually its cause. */
-static void explain_absent(struct io *io, struct node *node, struct stop_check *check)
+enum absence { ABSENCE_OFFLINE, ABSENCE_UNSTEADY, ABSENCE_ANNOUNCED, ABSENCE_NONE };
+
+static enum absence absence_of(struct stop_check *check, uint64_t id)
 {
+    const struct impact_host *host = impact_find(&check->hosts, id);
+    if (host != NULL && !host->responds)
+        return ABSENCE_OFFLINE;
+    if (stop_hosts_include(&check->unsteady, id))
+        return ABSENCE_UNSTEADY;
+    return planned_stops_find(&check->stops, id).until_ms != 0 ? ABSENCE_ANNOUNCED : ABSENCE_NONE;
+}
+
+/* No obstacle by themselves, but usually its cause. */
+static void explain_absent(struct node *node, struct stop_check *check)
+{
+    static const char *const words[ABSENCE_NONE][2] = {{"offline", "offline already"},
+                                                       {"restarting", "starting or shutting down"},
+                                                       {"announced", "announced to stop"}};
     const struct members *members = cluster_members(node_cluster(node));
-    AUTO_VALUE(bytes) offline = {.max = sizeof *members};
-    AUTO_VALUE(bytes) announced = {.max = sizeof *members};
-    for (uint32_t i = 0; i < members->count; i++) {
-        const struct impact_host *host = impact_find(&check->hosts, members->of[i].node_id);
-        if (host == NULL)
-            continue;
-        struct bytes *list = host->responds ? &announced : &offline;
-        if (!host->responds ||
-            planned_stop_is_announced(planned_stops_find(&check->stops, host->id), io_wall_ms(io)))
-            bytes_append_format(list, "%s%s", list->bytes > 0 ? ", " : "", members->of[i].address);
+    for (unsigned absence = 0; absence < ABSENCE_NONE; absence++) {
+        AUTO_VALUE(bytes) list = {.max = sizeof *members};
+        for (uint32_t i = 0; i < members->count; i++) {
+            if (absence_of(check, members->of[i].node_id) == absence)
+                bytes_append_format(&list, "%s%s", list.bytes > 0 ? ", " : "",
+                                    members->of[i].address);
+        }
+        if (list.bytes > 0)
+            add_reason(&check->verdict, words[absence][0], "%s: %.*s", words[absence][1],
+                       SLICE_PRINT(bytes_slice(&list)));
     }
-    if (offline.bytes > 0)
-        add_reason(&check->verdict, "offline", "offline already: %.*s",
-                   SLICE_PRINT(bytes_slice(&offline)));
-    if (announced.bytes > 0)
-        add_reason(&check->verdict, "announced", "announced to stop: %.*s",
-                   SLICE_PRINT(bytes_slice(&announced)));
 }
 
 /* --- the metadata --- */
@@ -169,28 +227,29 @@ struct range_check {
     struct meta_client *meta;
     struct impact_hosts *hosts;
     const struct range_directory *directory;
-    uint32_t next, affected;
+    uint32_t affected;
     uint64_t failed_group;
     enum err err;
 };
 
-static void ask_leaders(struct io *io, void *argument)
+static void ask_leader(struct io *io, uint32_t index, void *context)
 {
-    struct range_check *ranges = argument;
-    while (ranges->err == OK && ranges->next < ranges->directory->count) {
-        uint64_t group = ranges->directory->entries[ranges->next++].range.group;
-        struct meta_voters voters;
-        enum err err = meta_range_current_voters(io, ranges->meta, group, &voters);
-        if (err != OK) {
-            ranges->err = err;
-            ranges->failed_group = group;
-            return;
-        }
-        bool is_affected = impact_on_majority(ranges->hosts, &voters.current) != IMPACT_NONE;
-        if (voters.former.count > 0)
-            is_affected |= impact_on_majority(ranges->hosts, &voters.former) != IMPACT_NONE;
-        ranges->affected += is_affected;
+    struct range_check *ranges = context;
+    uint64_t group = ranges->directory->entries[index].range.group;
+    struct meta_voters voters;
+    if (ranges->err != OK)
+        return;
+    SCOPED_TIMEOUT(io, READ_NS);
+    enum err err = meta_range_current_voters(io, ranges->meta, group, &voters);
+    if (err != OK) {
+        ranges->err = err;
+        ranges->failed_group = group;
+        return;
     }
+    bool is_affected = impact_on_majority(ranges->hosts, &voters.current) != IMPACT_NONE;
+    if (voters.former.count > 0)
+        is_affected |= impact_on_majority(ranges->hosts, &voters.former) != IMPACT_NONE;
+    ranges->affected += is_affected;
 }
 
 static enum err check_ranges(struct io *io, struct node *node, struct stop_check *check)
@@ -199,12 +258,7 @@ static enum err check_ranges(struct io *io, struct node *node, struct stop_check
     TRY(meta_ranges_list(io, node->meta_client, &directory));
     struct range_check ranges = {
         .meta = node->meta_client, .hosts = &check->hosts, .directory = directory};
-    struct fiber_group askers;
-    fiber_group_init(&askers);
-    for (uint32_t i = 1; i < directory->count && i < ASKERS_MAX; i++)
-        (void)fiber_group_spawn(io, &askers, ask_leaders, &ranges); /* the others ask more often */
-    ask_leaders(io, &ranges);
-    fiber_group_wait(io, &askers);
+    TRY(fan_out(io, directory->count, ASKERS_MAX, ask_leader, &ranges));
     if (ranges.affected > 0)
         add_reason(&check->verdict, "quorum",
                    "the metadata would lack a majority of working voters in %" PRIu32 " of %" PRIu32
@@ -258,6 +312,8 @@ enum err stop_check_begin(struct io *io, struct node *node, struct stop_check **
             check->stops.of[check->stops.count++] = stop;
         check->hosts.of[check->hosts.count++] =
             (struct impact_host){.id = stop.host, .stops = stop.until_ms != 0};
+        if (stop.host == node->cluster.own_id && !is_steady(node->maintenance))
+            note_unsteady(check, &check->hosts.of[i]);
     }
     *out_check = TAKE(check);
     return OK;
@@ -265,6 +321,9 @@ enum err stop_check_begin(struct io *io, struct node *node, struct stop_check **
 
 static enum err find_obstacles(struct io *io, struct node *node, struct stop_check *check)
 {
+    /* First, so that the drives of a steady host are reported as they were after its start. */
+    TRY(fan_out(io, check->hosts.count, META_HOSTS_MAX, ask_steady,
+                &(struct steady_round){node, check}));
     SCOPED_TIMEOUT(io, CHECK_NS);
     struct storage_impact impact;
     TRY(impact_poll(io, node->storage, &check->hosts));
@@ -282,7 +341,7 @@ enum err stop_check_run(struct io *io, struct node *node, struct stop_check *che
     if (err != OK)
         stop_verdict_add_failure(&check->verdict, err);
     if (check->verdict.count > 0)
-        explain_absent(io, node, check);
+        explain_absent(node, check);
     return err;
 }
 

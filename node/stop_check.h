@@ -6,6 +6,8 @@
 
 struct maintenance {
     struct node *node;
+    /* Others rely on this host only between the two: it responds earlier and longer than that. */
+    _Atomic bool has_started, is_stopping;
     /* node_can_stop_self */
     struct fiber_mutex probing;
     uint64_t probes, probed_ns; /* checks begun, and when the last one ended */
@@ -16,15 +18,19 @@ struct maintenance {
     bool was_chosen;        /* by the last check */
 };
 
-/* Sets node->maintenance, also on failure. */
+/* The caller frees it after the last request and RPC handler. */
+struct maintenance *maintenance_new(struct node *node);
+/* Respond to the checks of other hosts, as soon as the cluster port is open. */
+void stop_check_serve(struct node *node);
+/* The node serves. */
 enum err maintenance_start(struct io *io, struct node *node);
-/* Accepts NULL. The caller frees it after the last request. */
 void maintenance_stop(struct io *io, struct maintenance *maintenance);
 
 struct stop_check {
     struct planned_stops stored; /* as read */
     struct planned_stops stops;  /* those of them that have not ended */
     struct impact_hosts hosts;
+    struct stop_hosts unsteady; /* starting or shutting down, and counted as stopping */
     struct stop_verdict verdict;
 };
 void stop_check_free(struct stop_check *check);

@@ -10,7 +10,10 @@
 #include <inttypes.h>
 
 enum {
+    /* The pause grows by a twentieth of the wait, since each check asks all hosts. */
     POLL_MS = 1000,
+    POLL_MS_MAX = 20000,
+    POLL_GROWTH = 20,
     OUTAGE_S_MAX = 60, /* of the server while a command waits: an election or a restart */
     /* For load balancers to drop the host, and for hosts that terminate with it to notice. */
     LINGER_MS = 3000,
@@ -63,6 +66,14 @@ static json_t *try_verdict(struct admin_run *run, const char *method, const char
     return json_loadb((const char *)text.data, text.bytes, 0, NULL);
 }
 
+static uint64_t pause_ms_after(const struct admin_run *run, uint64_t waited_ms)
+{
+    uint64_t pause_ms = POLL_MS + waited_ms / POLL_GROWTH;
+    if (run->timeout_s != 0 && waited_ms + pause_ms > run->timeout_s * UINT64_C(1000))
+        pause_ms = run->timeout_s * UINT64_C(1000) - waited_ms;
+    return pause_ms < POLL_MS_MAX ? pause_ms : POLL_MS_MAX;
+}
+
 /* With --wait, ask until the verdict is yes. `awaits_server`: even if it never gave one. */
 static int ask_verdict(struct admin_run *run, const char *method, const char *target,
                        admin_show_fn *show, bool awaits_server)
@@ -85,7 +96,7 @@ static int ask_verdict(struct admin_run *run, const char *method, const char *ta
             json_decref(printed);
             printed = json_incref(verdict);
         }
-        if (io_sleep_ms(run->io, POLL_MS) != OK)
+        if (io_sleep_ms(run->io, pause_ms_after(run, (now_ns - begun_ns) / IO_NS_PER_MS)) != OK)
             break;
         json_decref(verdict);
     }

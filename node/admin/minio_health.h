@@ -4,7 +4,6 @@
  *   /minio/health/ready          200, 503 while the node does not serve
  *   /minio/health/cluster        200, 503 while a problem stops writes; 412 with ?maintenance=true
  *                                unless this host can stop
- *                                when that would be so without this host
  *   /minio/health/cluster/read   the same for reading
  *
  * Only GET and HEAD without a signature, which S3 refuses otherwise: so an object of that name in a

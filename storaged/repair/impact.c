@@ -9,12 +9,19 @@
 #include "hosts.h"
 #include "meta/usage.h"
 #include "room.h"
+#include "runtime/fan_out.h"
 #include "storaged/space.h"
 #include "topology_state.h"
 
 #include <assert.h>
 
 enum { PAGE_VOLUMES = 1024 };
+
+struct impact_scan {
+    struct storage *storage;
+    struct impact_hosts *hosts;
+    struct storage_impact result;
+};
 
 struct impact_host *impact_find(struct impact_hosts *hosts, uint64_t id)
 {
@@ -27,30 +34,20 @@ struct impact_host *impact_find(struct impact_hosts *hosts, uint64_t id)
 
 /* --- polling --- */
 
-struct host_poll {
-    struct storage *storage;
-    struct impact_host *host;
-};
-
-static void poll_fiber(struct io *io, void *argument)
+static void poll_host(struct io *io, uint32_t index, void *context)
 {
-    struct host_poll poll = *(const struct host_poll *)argument; /* the spawner's */
-    poll.host->responds = poll.host->id == poll.storage->identity.node_id ||
-                          hosts_poll(io, poll.storage, poll.host->id) == OK;
+    const struct impact_scan *scan = context;
+    struct impact_host *host = &scan->hosts->of[index];
+    host->responds = host->id == scan->storage->identity.node_id ||
+                     hosts_poll(io, scan->storage, host->id) == OK;
 }
 
 enum err impact_poll(struct io *io, struct storage *storage, struct impact_hosts *hosts)
 {
     assert(io == storage->home);
     assert(storage->peers.find != NULL);
-    struct fiber_group polls;
-    enum err err = OK;
-    fiber_group_init(&polls);
-    for (uint32_t i = 0; err == OK && i < hosts->count; i++)
-        err =
-            fiber_group_spawn(io, &polls, poll_fiber, &(struct host_poll){storage, &hosts->of[i]});
-    fiber_group_wait(io, &polls);
-    return err;
+    struct impact_scan scan = {.storage = storage, .hosts = hosts};
+    return fan_out(io, hosts->count, META_HOSTS_MAX, poll_host, &scan);
 }
 
 /* --- one set of fragments --- */
@@ -107,12 +104,6 @@ enum impact impact_of(struct impact_hosts *hosts, const struct fragment *fragmen
 
 /* --- stored blocks --- */
 
-struct impact_scan {
-    struct storage *storage;
-    struct impact_hosts *hosts;
-    struct storage_impact result;
-};
-
 static uint64_t host_of(const struct target *target)
 {
     return target->host != 0 ? target->host : target->storage->identity.node_id;
@@ -148,6 +139,7 @@ static struct finding examine_class(const struct impact_scan *scan,
             target_is_ok(entry->targets[slot]))
             finding.needed[finding.needed_count++] = host;
     }
+    /* A class without parity always needs its hosts, so waiting for it would never end. */
     if (finding.needed_count > 0 &&
         storage_class_policy(scan->storage, volume->storage_class).parity_floor == 0)
         finding.needed_count = 0;

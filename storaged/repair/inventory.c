@@ -10,6 +10,7 @@
 #include "needed.h"
 #include "placement.h"
 #include "runtime/task.h"
+#include "storaged/impact.h"
 #include <inttypes.h>
 
 enum {
@@ -159,4 +160,16 @@ enum err inventory_start(struct io *io, struct storage *storage, struct drive *d
     enum err err = task_start(io, &INVENTORY_TASK, storage, inventory);
     drive->needs_inventory = err != OK;
     return err;
+}
+
+bool impact_awaits_inventory(struct io *io, const struct storage *storage)
+{
+    LIST_EACH(const struct task, task, task_all(io), node)
+    {
+        const struct inventory *inventory = task->state;
+        if (task->type == &INVENTORY_TASK && task->owner == storage && task->success_ns == 0 &&
+            drive_is_ok(inventory->drive) && !atomic_load(&inventory->drive->health.lacks_shards))
+            return true;
+    }
+    return false;
 }

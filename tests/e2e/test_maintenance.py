@@ -4,9 +4,11 @@ checks the verdicts on many layouts."""
 import concurrent.futures
 import http.client
 import json
+import threading
 
 import pytest
 from test_host_removal import address_of, admin, assert_refused
+from test_rolling_restart import Upload
 from test_rolling_upgrade import release, switch
 from wire import eventually
 
@@ -74,6 +76,23 @@ def test_verdicts_follow_announcements_and_outages(new_cluster, noise):
     assert probe(second) == 412
     late = ask(first, "can-stop", [second], "--wait", "--timeout", "1")
     assert late.returncode == 1 and f"offline already: {address_of(third)}\n" in late.stdout
+
+
+def test_a_host_that_finishes_its_requests_counts_as_stopped(new_cluster, noise):
+    first, second, third = new_cluster(3).start().hosts
+    first.client().create_bucket(Bucket="rolling")
+    await_can_stop(first, second)
+    resume = threading.Event()
+    with concurrent.futures.ThreadPoolExecutor(2) as pool:
+        Upload(pool, third, "slow", noise, resume)
+        try:
+            assert eventually(lambda: third.metrics()["shale_s3_requests_active"] == 1, 30)
+            stopping = pool.submit(third.stop)
+            assert eventually(lambda: not third.is_ready(), 30)
+            assert "restarting" in reasons(first, [second])
+        finally:
+            resume.set()
+        stopping.result()
 
 
 @pytest.mark.full

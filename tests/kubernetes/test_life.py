@@ -289,6 +289,19 @@ def test_a_degraded_cluster_serves_and_gives_up_no_needed_pod(volumes):
         assert eventually(lambda: pod_field(2, ".metadata.uid") != needed and is_whole(3), 300, 1)
 
 
+def test_the_released_chart_is_upgraded_under_a_client(volumes, tmp_path):
+    """RELEASED_IMAGE_TAG names the image of that release, if the node has it."""
+    volumes("shale", "shale-test")
+    call("git", "-C", ROOT, "archive", "-o", tmp_path / "chart.tgz", "44423d2:deploy/helm")
+    released = {"image.tag": os.environ.get("RELEASED_IMAGE_TAG", "latest")}
+    call(HELM, "install", "shale", tmp_path / "chart.tgz", *values_of(3, **released))
+    assert eventually(lambda: is_whole(3), 300)
+    with default_client():
+        call(HELM, "upgrade", "shale", CHART, "--reuse-values", *settings(IMAGE))
+        assert eventually(lambda: is_whole(3), 300)
+    assert all("pre-stop" in pod_field(pod, ".spec.containers[0].lifecycle") for pod in range(3))
+
+
 def test_one_and_two_pods_are_rolled_without_waiting(volumes):
     volumes("shale", "shale-test")
     deploy(1)

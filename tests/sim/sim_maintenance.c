@@ -306,6 +306,32 @@ static void a_degraded_cluster_blocks_evictions_and_keeps_serving(struct world *
     CHECK(world, pre_stop(&world->hosts[victim == 4 ? 1 : 2]) && pre_stop(needed));
 }
 
+/* It keeps its identity and its vote, and only a comparison with the metadata shows the loss. */
+static enum err remove_segments(struct io *io, struct host *host, void *argument)
+{
+    (void)argument;
+    if (host->world->seed % 2 == 0)
+        TRY(io_remove_tree(io, "/d1/index"));
+    TRY(io_remove_tree(io, "/d1/segments"));
+    TRY(io_make_directory(io, "/d1/segments"));
+    return io_sync_directory(io, "/d1");
+}
+
+static void a_host_that_lost_its_shards_is_not_relied_on(struct world *world)
+{
+    uint32_t victim = one_of(world, all_of(world)), next = one_of(world, all_of(world) & ~victim);
+    fill(world);
+    stop_hosts(world, victim);
+    CHECK(world, on(first_of(world, victim), remove_segments, NULL) == OK);
+    start(first_of(world, victim));
+    for (unsigned polls = 0; !can_stop(first_of(world, next), next); polls++) {
+        CHECK(world, polls < 3000);
+        pass_time(world, SECOND_NS / 50);
+    }
+    stop_hosts(world, next);
+    CHECK(world, serves_everything(world));
+}
+
 /* --- announcements --- */
 
 static void of_simultaneous_stops_one_is_permitted(struct world *world)
@@ -379,6 +405,7 @@ static const struct story stories[] = {
     STORY(hosts_are_emptied_as_fast_as_any_host_permits, 3, 1),
     STORY(pods_are_emptied_as_fast_as_the_budget_permits, 3, 1),
     STORY(a_degraded_cluster_blocks_evictions_and_keeps_serving, 3, 2),
+    STORY(a_host_that_lost_its_shards_is_not_relied_on, 3, 1),
     STORY(of_simultaneous_stops_one_is_permitted, 3, 1),
     STORY(an_announced_stop_starts_no_rebuild, 7, 1),
 };

@@ -32,6 +32,9 @@ void node_can_stop(struct io *io, struct node *node, const struct stop_hosts *ho
  * spaced, so anonymous requests may call it. */
 bool node_can_stop_self(struct io *io, struct node *node);
 
+/* This process is shutting down, so checks must no longer count on it. */
+void node_note_shutdown(struct node *node);
+
 /* The stops that are announced or awaited now. */
 enum err node_list_stops(struct io *io, struct node *node, struct planned_stops *out_stops);
 /* If the hosts can stop, or `force` is set, defer the rebuild of their data until they have

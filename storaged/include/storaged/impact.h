@@ -22,6 +22,10 @@ enum impact { IMPACT_NONE, IMPACT_UNAVAILABLE, IMPACT_ALREADY_UNAVAILABLE, IMPAC
 /* NULL: not a member. */
 struct impact_host *impact_find(struct impact_hosts *hosts, uint64_t id);
 
+/* Whether a drive of this host, such as one with a rebuilt index, has yet to find out whether it
+ * lacks shards. */
+bool impact_awaits_inventory(struct io *io, const struct storage *storage);
+
 /* Ask every member for the state of its drives, and wait a few seconds at most. */
 enum err impact_poll(struct io *io, struct storage *storage, struct impact_hosts *hosts);
 

@@ -53,14 +53,14 @@ static int show_announced(const json_t *verdict, FILE *out)
     return 0;
 }
 
-/* NULL: the server has given none. *out_may_pass: that is worth another try. */
+/* NULL: the server has given none. *out_status is 0 without a response. */
 static json_t *try_verdict(struct admin_run *run, const char *method, const char *target,
-                           bool *out_may_pass)
+                           unsigned *out_status)
 {
     AUTO_VALUE(bytes) text = {.max = ADMIN_ANSWER_BYTES_MAX};
     struct http_result result;
     enum err err = admin_call(run, method, target, &text, &result);
-    *out_may_pass = err != OK || result.status == 503;
+    *out_status = err == OK ? result.status : 0;
     if (err != OK || (result.status != 200 && result.status != 412))
         return NULL;
     return json_loadb((const char *)text.data, text.bytes, 0, NULL);
@@ -74,22 +74,21 @@ static uint64_t pause_ms_after(const struct admin_run *run, uint64_t waited_ms)
     return pause_ms < POLL_MS_MAX ? pause_ms : POLL_MS_MAX;
 }
 
-/* With --wait, ask until the verdict is yes. `awaits_server`: even if it never gave one. */
+/* With --wait, ask until the verdict is yes. `awaits_start`: even if the first response is 503. */
 static int ask_verdict(struct admin_run *run, const char *method, const char *target,
-                       admin_show_fn *show, bool awaits_server)
+                       admin_show_fn *show, bool awaits_start)
 {
     uint64_t begun_ns = io_now_ns(run->io), answered_ns = begun_ns;
     json_t *printed = NULL, *verdict = NULL;
-    for (;;) {
-        bool may_pass = false;
-        verdict = try_verdict(run, method, target, &may_pass);
+    for (bool is_first = true;; is_first = false) {
+        unsigned status = 0;
+        verdict = try_verdict(run, method, target, &status);
         uint64_t now_ns = io_now_ns(run->io);
         answered_ns = verdict != NULL ? now_ns : answered_ns;
-        awaits_server |= verdict != NULL;
+        bool may_pass = status == 503 ? !is_first || awaits_start : status == 0 && !is_first;
         bool is_late = (run->timeout_s != 0 && now_ns - begun_ns >= run->timeout_s * IO_NS_PER_S) ||
                        now_ns - answered_ns >= OUTAGE_S_MAX * IO_NS_PER_S;
-        if (!run->wait || is_late ||
-            (verdict != NULL ? flag_of(verdict, "can_stop") : !(may_pass && awaits_server)))
+        if (!run->wait || is_late || (verdict != NULL ? flag_of(verdict, "can_stop") : !may_pass))
             break;
         if (verdict != NULL && !json_equal(verdict, printed)) {
             print_reasons(verdict, "waiting:\n", stderr);

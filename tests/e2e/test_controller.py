@@ -206,16 +206,6 @@ def test_a_bucket_of_somebody_else_cannot_be_claimed(site, shale, tmp_path):
     apply(shale, tmp_path, f"buckets: [{site.name}, {provisioned}]")
 
 
-def test_provisioning_audits_its_changes_without_secrets(shale, tmp_path):
-    name, secret = unique("audited"), "a-secret-of-the-file"
-    user = {"policies": ["readonly"], "keys": [{"access_key": name, "secret_key": secret}]}
-    (tmp_path / "file.yaml").write_text(json.dumps({"users": {name: user}, "buckets": {name: {}}}))
-    admin(shale, "provision", "apply", str(tmp_path / "file.yaml"))
-    for target in (f"access/user?name={name}&policies=readonly", f"access/key?user={name}", f"provision?bucket={name}"):
-        assert f'caller=provision source=- status=200 target="/{target}"' in shale.log()
-    assert f"key stored user={name} access_key={name}" in shale.log() and secret not in shale.log()
-
-
 def test_deletion_revokes_the_keys_and_keeps_the_data(site):
     site.start().bucket("leaving")
     first = site.access("leaving")

@@ -1225,7 +1225,7 @@ enum err meta_site_fence(struct io *io, struct meta_client *client, struct site_
 enum err meta_site_number(struct io *io, struct meta_client *client, enum site_row row,
                           uint64_t *out_number)
 {
-    (void)io, (void)client;
+    (void)io, (void)client, (void)row;
     *out_number = 0;
     return OK;
 }

@@ -526,6 +526,8 @@ MUTANTS = (
     Mutant("shared-entry-is-not-checked", "meta/client_free_lists.c",
            "return entry->is_shared || evidence->was_recovered", "return entry == NULL || evidence->was_recovered",
            ("test_references",)),
+    Mutant("lookup-deletes-the-next-bucket", "meta/state/state_bucket.c", "if (resumes && (",
+           "if (false && resumes && (", ("sim_interrupted", "1", "1", "a_slow_lookup")),
     Mutant("members-are-saved-on-closed-drives", "node/node.c", "node_cluster_leave_storage(io, &node->cluster);", "",
            ("sim_shutdown", "1", "1")),
     Mutant("received-table-makes-a-former-member", "cluster/cluster.c", "TRY(learn_members(io, cluster));",

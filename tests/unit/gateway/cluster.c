@@ -660,28 +660,7 @@ void setting_page_free(struct setting_page *page)
 }
 
 /* No replica is ever received. */
-void codec_replicated_version(struct codec *codec, struct replicated_version *version)
-{
-    fail();
-}
-
 /* No bucket has a replication target. */
-enum err replication_config_encode(struct bytes *out, const struct replication_config *config)
-{
-    return ERR_UNSUPPORTED;
-}
-
-enum err replication_config_decode(struct slice value, struct replication_config *out_config)
-{
-    return ERR_UNSUPPORTED;
-}
-
-const struct replication_link *replication_link_find(const struct replication_config *config,
-                                                     uint64_t link_id)
-{
-    return NULL;
-}
-
 void meta_secret_seal(struct io *io, const struct meta_client *client, struct slice name,
                       struct slice secret, struct bytes *out)
 {

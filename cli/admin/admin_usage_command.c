@@ -10,7 +10,12 @@
 #include <inttypes.h>
 #include <string.h>
 
-enum { COLUMNS_MAX = 8 }; /* the last is left out if no bucket has used snapshots */
+enum { COLUMNS_MIN = 7, HOLDERS = 2 };
+
+/* What keeps deleted data. Each has a column if it applies to any bucket. */
+static const struct {
+    const char *field, *heading;
+} HELD[HOLDERS] = {{"snapshots", "SNAPSHOTS"}, {"recovery_points", "RECOVERY POINTS"}};
 
 /* --- output --- */
 
@@ -25,9 +30,13 @@ static const char *text_of(const json_t *bucket, const char *name)
     return text != NULL ? text : "";
 }
 
-static bool has_snapshots(const json_t *bucket)
+static bool any_bucket_has(const json_t *answer, const char *field)
 {
-    return json_object_get(bucket, "snapshots") != NULL;
+    const json_t *buckets = json_object_get(answer, "buckets");
+    bool found = json_object_get(answer, field) != NULL;
+    for (size_t i = 0; i < json_array_size(buckets); i++)
+        found |= json_object_get(json_array_get(buckets, i), field) != NULL;
+    return found;
 }
 
 static bool is_full(const json_t *bucket, const char *limit_name, const char *total_name)
@@ -52,7 +61,7 @@ static void add_quota(struct table *table, const json_t *bucket)
               full ? " (FULL)" : "");
 }
 
-static void add_bucket(struct table *table, const json_t *bucket)
+static void add_bucket(struct table *table, const json_t *bucket, const bool shows[HOLDERS])
 {
     static const char *const pairs[][2] = {{"objects", "object_bytes"},
                                            {"noncurrent_versions", "noncurrent_bytes"},
@@ -80,32 +89,37 @@ static void add_bucket(struct table *table, const json_t *bucket)
     table_add(table, "%" PRIu64, number_of(bucket, "usage", "delete_markers"));
     table_add(table, "%s", table_size(number_of(bucket, "usage", "total_bytes"), size));
     add_quota(table, bucket);
-    if (table->columns == COLUMNS_MAX)
-        table_add(table, "%s",
-                  has_snapshots(bucket) ? table_size(number_of(bucket, "snapshots", "bytes"), size)
-                                        : "-");
+    for (unsigned i = 0; i < HOLDERS; i++) {
+        const json_t *bytes = json_object_get(json_object_get(bucket, HELD[i].field), "bytes");
+        if (shows[i])
+            table_add(table, "%s",
+                      bytes != NULL ? table_size((uint64_t)json_integer_value(bytes), size) : "-");
+    }
 }
 
 /* `answer` is one bucket, or has a list of them. */
 static int show(const json_t *answer, FILE *out)
 {
-    static const char *const headings[COLUMNS_MAX] = {
-        "BUCKET", "OBJECTS", "NONCURRENT", "UPLOADS", "MARKERS", "TOTAL", "QUOTA", "SNAPSHOTS"};
+    static const char *const headings[COLUMNS_MIN] = {"BUCKET",  "OBJECTS", "NONCURRENT", "UPLOADS",
+                                                      "MARKERS", "TOTAL",   "QUOTA"};
     const json_t *buckets = json_object_get(answer, "buckets");
-    bool shows_snapshots = has_snapshots(answer);
-    for (size_t i = 0; i < json_array_size(buckets); i++)
-        shows_snapshots |= has_snapshots(json_array_get(buckets, i));
-    AUTO_VALUE(table) table = {.columns = COLUMNS_MAX - !shows_snapshots};
+    const bool shows[HOLDERS] = {any_bucket_has(answer, HELD[0].field),
+                                 any_bucket_has(answer, HELD[1].field)};
+    AUTO_VALUE(table) table = {.columns = COLUMNS_MIN + shows[0] + shows[1]};
     if (buckets != NULL && json_array_size(buckets) == 0) {
         fputs("there are no buckets\n", out);
         return 0;
     }
-    for (unsigned i = 0; i < table.columns; i++)
+    for (unsigned i = 0; i < COLUMNS_MIN; i++)
         table_add(&table, "%s", headings[i]);
+    for (unsigned i = 0; i < HOLDERS; i++) {
+        if (shows[i])
+            table_add(&table, "%s", HELD[i].heading);
+    }
     if (buckets == NULL)
-        add_bucket(&table, answer);
+        add_bucket(&table, answer, shows);
     for (size_t i = 0; i < json_array_size(buckets); i++)
-        add_bucket(&table, json_array_get(buckets, i));
+        add_bucket(&table, json_array_get(buckets, i), shows);
     table_print(&table, out);
     return 0;
 }

@@ -137,6 +137,14 @@ static void count_key(struct totals *totals, const struct list_entry *entry, str
     }
 }
 
+static enum s3_error find_usage(struct io *io, struct context *context,
+                                struct bucket_report *out_report)
+{
+    enum err err =
+        meta_bucket_usage_find(io, context->gateway->options.meta, &context->bucket, out_report);
+    return context_written(context, &(struct write_conditions){0}, err, "bucket usage");
+}
+
 static enum s3_error add_keys(struct io *io, struct context *context, void *argument)
 {
     struct totals *totals = argument;
@@ -153,6 +161,10 @@ static enum s3_error add_keys(struct io *io, struct context *context, void *argu
             former = page->entries[i].key;
         }
     } while (page->truncated);
+    struct bucket_report report = {0};
+    if (prefix.bytes == 0)
+        TRY(find_usage(io, context, &report));
+    totals->quota_bytes = report.quota.bytes;
     return S3_OK;
 }
 
@@ -160,9 +172,7 @@ static enum s3_error add_usage(struct io *io, struct context *context, void *arg
 {
     struct totals *totals = argument;
     struct bucket_report report;
-    enum err err =
-        meta_bucket_usage_find(io, context->gateway->options.meta, &context->bucket, &report);
-    TRY(context_written(context, &(struct write_conditions){0}, err, "bucket usage"));
+    TRY(find_usage(io, context, &report));
     totals->bytes += bucket_usage_total_bytes(&report.usage);
     totals->quota_bytes = report.quota.bytes;
     return S3_OK;
@@ -209,7 +219,9 @@ enum s3_error webhdfs_get_content_summary(struct io *io, struct webhdfs_call *ca
                         "{\"ContentSummary\":{\"directoryCount\":%" PRIu64 ",\"fileCount\":%" PRIu64
                         ",\"length\":%" PRIu64 ",\"spaceConsumed\":%" PRIu64,
                         totals.directories, totals.files, totals.bytes, totals.bytes);
-    return webhdfs_respond_json(io, call, ",\"quota\":-1,\"spaceQuota\":-1,\"typeQuota\":{}}}");
+    bytes_append_format(&call->json, ",\"spaceQuota\":%" PRId64,
+                        totals.quota_bytes != 0 ? (int64_t)totals.quota_bytes : -1);
+    return webhdfs_respond_json(io, call, ",\"quota\":-1,\"typeQuota\":{}}}");
 }
 
 /* The usage and the quota of the bucket. The size of the cluster is for administrators to know. */

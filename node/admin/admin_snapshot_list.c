@@ -3,6 +3,7 @@
 
 #include "admin_json.h"
 #include "base/mem.h"
+#include "meta/retained.h"
 #include "snapshot_restore.h"
 
 enum { PAGE_BUCKETS = 16, PAGE_MS = 2000 };
@@ -174,13 +175,27 @@ static struct snapshot_space read_space(struct io *io, struct meta_client *meta,
     return (struct snapshot_space){.is_known = !usage->has_skipped, .held = usage->total};
 }
 
+static enum err add_points(struct io *io, struct meta_client *meta, uint64_t bucket_id,
+                           struct snapshot_space *space)
+{
+    struct retained_usage usage = {0};
+    TRY(meta_retained_usage(io, meta, bucket_id, &usage));
+    space->are_points_known = !usage.has_skipped;
+    space->points = usage.total;
+    return OK;
+}
+
 struct snapshot_space admin_snapshot_space_of(struct io *io, struct meta_client *meta,
                                               uint64_t bucket_id)
 {
     AUTO(snapshot_list) list = NULL;
-    if (meta_snapshot_list(io, meta, bucket_id, &list) != OK || list->issued == 0)
-        return (struct snapshot_space){.is_known = false};
-    return read_space(io, meta, bucket_id);
+    struct snapshot_space space = {.is_known = false};
+    if (meta_snapshot_list(io, meta, bucket_id, &list) == OK && list->issued != 0)
+        space = read_space(io, meta, bucket_id);
+    struct point_settings points;
+    if (meta_point_settings_find(io, meta, &points) == OK && points.oldest_ms != 0)
+        (void)add_points(io, meta, bucket_id, &space); /* or they stay unknown */
+    return space;
 }
 
 void admin_find_snapshot_space(struct io *io, struct meta_client *meta, struct slice after,
@@ -196,5 +211,17 @@ void admin_find_snapshot_space(struct io *io, struct meta_client *meta, struct s
         if (at < page->count && strcmp(page->buckets[at].name, reports[i].name) == 0 &&
             reports[i].state == BUCKET_USAGE_READY)
             out_spaces[i] = read_space(io, meta, page->buckets[at].id);
+    }
+    struct point_settings points;
+    bool reads_points = meta_point_settings_find(io, meta, &points) == OK;
+    for (uint32_t i = 0; reads_points && i < count; i++) {
+        out_spaces[i].are_points_known = points.oldest_ms == 0; /* the site has none */
+        if (out_spaces[i].are_points_known)
+            continue;
+        struct bucket bucket;
+        enum err err = meta_bucket_find(io, meta, slice_of_text(reports[i].name), &bucket);
+        if (err == OK && reports[i].state == BUCKET_USAGE_READY)
+            err = add_points(io, meta, bucket.id, &out_spaces[i]);
+        reads_points = err == OK || err == ERR_NOT_FOUND;
     }
 }

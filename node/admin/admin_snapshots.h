@@ -42,6 +42,8 @@ void admin_respond_snapshots(struct snapshot_request *request);
 struct snapshot_space {
     bool is_known; /* the bucket has used snapshots, and all its ranges have responded */
     struct bucket_quota held;
+    bool are_points_known;
+    struct bucket_quota points; /* what the recovery points of a site keep */
 };
 /* Fill `out_spaces`, which is zeroed, for these consecutive buckets. Whatever cannot be read in
  * time stays unknown. */

@@ -52,18 +52,23 @@ static json_t *describe_limit(uint64_t limit)
     return limit == 0 ? json_null() : admin_json_number(limit);
 }
 
+static json_t *describe_held(bool is_known, struct bucket_quota held)
+{
+    return !is_known ? NULL
+                     : json_pack("{s:o, s:o}", "objects", admin_json_number(held.objects), "bytes",
+                                 admin_json_number(held.bytes));
+}
+
 static json_t *describe(const struct bucket_report *report, const struct snapshot_space *space)
 {
-    json_t *held = !space->is_known
-                       ? NULL
-                       : json_pack("{s:o, s:o}", "objects", admin_json_number(space->held.objects),
-                                   "bytes", admin_json_number(space->held.bytes));
     bool is_ready = report->state == BUCKET_USAGE_READY;
-    return json_pack("{s:o, s:s, s:o, s:{s:o, s:o}, s:o*}", "bucket", admin_json_text(report->name),
-                     "state", state_text(report->state), "usage",
-                     is_ready ? describe_usage(&report->usage) : json_null(), "quota", "bytes",
-                     describe_limit(report->quota.bytes), "objects",
-                     describe_limit(report->quota.objects), "snapshots", held);
+    return json_pack(
+        "{s:o, s:s, s:o, s:{s:o, s:o}, s:o*, s:o*}", "bucket", admin_json_text(report->name),
+        "state", state_text(report->state), "usage",
+        is_ready ? describe_usage(&report->usage) : json_null(), "quota", "bytes",
+        describe_limit(report->quota.bytes), "objects", describe_limit(report->quota.objects),
+        "snapshots", describe_held(space->is_known, space->held), "recovery_points",
+        describe_held(space->are_points_known && space->points.objects > 0, space->points));
 }
 
 static struct admin_result refuse_failed(const char *action, enum err err)

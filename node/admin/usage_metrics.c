@@ -25,6 +25,7 @@ enum series {
     SERIES_QUOTA_BYTES,
     SERIES_QUOTA_OBJECTS,
     SERIES_SNAPSHOT_BYTES,
+    SERIES_POINT_BYTES,
     SERIES_COUNT,
 };
 
@@ -48,6 +49,8 @@ static const struct {
     [SERIES_QUOTA_BYTES] = {"shale_bucket_quota_bytes", "The byte quota, if there is one."},
     [SERIES_QUOTA_OBJECTS] = {"shale_bucket_quota_objects", "The object quota, if there is one."},
     [SERIES_SNAPSHOT_BYTES] = {"shale_bucket_snapshot_bytes", "Bytes that only snapshots keep."},
+    [SERIES_POINT_BYTES] = {"shale_bucket_recovery_point_bytes",
+                            "Bytes that recovery points keep."},
 };
 
 /* False: the bucket has no sample in this series. */
@@ -69,10 +72,13 @@ static bool sample(const struct bucket_report *report, const struct snapshot_spa
         [SERIES_QUOTA_BYTES] = report->quota.bytes,
         [SERIES_QUOTA_OBJECTS] = report->quota.objects,
         [SERIES_SNAPSHOT_BYTES] = space->held.bytes,
+        [SERIES_POINT_BYTES] = space->points.bytes,
     };
     *out_value = values[series];
     if (series == SERIES_SNAPSHOT_BYTES)
         return space->is_known;
+    if (series == SERIES_POINT_BYTES)
+        return is_ready && space->are_points_known;
     if (series == SERIES_QUOTA_BYTES || series == SERIES_QUOTA_OBJECTS)
         return values[series] != 0;
     return is_ready || series == SERIES_READY;

@@ -29,7 +29,8 @@ static json_t *describe_drive(const json_t *drive, bool host_is_online, json_int
 struct overview {
     const json_t *hosts; /* of GET /cluster; this host is the first, if it is a member */
     bool is_member;
-    const json_t *drives; /* GET /drives */
+    const json_t *drives;   /* GET /drives */
+    const json_t *versions; /* the hosts of GET /hosts/versions */
     const char *own_address;
     json_int_t drive_count, online_count;
 };
@@ -62,7 +63,18 @@ static json_t *list_drives(struct overview *overview, const json_t *host, bool i
     return list;
 }
 
-/* Only this host's version and view of the network are known. The uptime of another host is the
+static const char *version_of(const struct overview *overview, const json_t *host)
+{
+    for (size_t i = 0; i < json_array_size(overview->versions); i++) {
+        const json_t *other = json_array_get(overview->versions, i);
+        if (strcmp(mc_text(other, "id"), mc_text(host, "id")) == 0 &&
+            mc_text(other, "version")[0] != '\0')
+            return mc_text(other, "version");
+    }
+    return "unknown";
+}
+
+/* Only this host's view of the network is known. The uptime of another host is the
  * time for which it has been connected. */
 static json_t *list_servers(const struct mc_call *call, struct overview *overview)
 {
@@ -75,11 +87,12 @@ static json_t *list_servers(const struct mc_call *call, struct overview *overvie
         (void)json_object_set_new(network, address_of(overview, host), json_string(state));
         (void)json_array_append_new(
             servers,
-            json_pack(
-                "{s:s, s:s, s:I, s:s, s:O*, s:o, s:i, s:[i]}", "state", state, "endpoint",
-                address_of(overview, host), "uptime", is_online(host) ? number(host, "seconds") : 0,
-                "version", is_own ? call->version : "unknown", "network", i == 0 ? network : NULL,
-                "drives", list_drives(overview, host, is_own), "poolNumber", 1, "poolNumbers", 1));
+            json_pack("{s:s, s:s, s:I, s:s, s:O*, s:o, s:i, s:[i]}", "state", state, "endpoint",
+                      address_of(overview, host), "uptime",
+                      is_online(host) ? number(host, "seconds") : 0, "version",
+                      is_own ? call->version : version_of(overview, host), "network",
+                      i == 0 ? network : NULL, "drives", list_drives(overview, host, is_own),
+                      "poolNumber", 1, "poolNumbers", 1));
     }
     return servers;
 }
@@ -98,13 +111,16 @@ static void add_usage(struct mc_call *call, json_t *info)
             return;
         }
         for (size_t i = 0; i < json_array_size(list); i++, buckets++) {
-            const json_t *usage = json_object_get(json_array_get(list, i), "usage");
+            const json_t *bucket = json_array_get(list, i);
+            const json_t *usage = json_object_get(bucket, "usage");
             if (!json_is_object(usage))
                 return;
             objects += number(usage, "objects");
             noncurrent += number(usage, "noncurrent_versions");
             markers += number(usage, "delete_markers");
-            bytes += number(usage, "total_bytes");
+            bytes += number(usage, "total_bytes") +
+                     number(json_object_get(bucket, "snapshots"), "bytes") +
+                     number(json_object_get(bucket, "recovery_points"), "bytes");
         }
         mem_free(after);
         after = mem_format("%s", mc_text(page, "next"));
@@ -120,12 +136,14 @@ json_t *mc_show_server(struct mc_call *call)
 {
     json_auto_t *cluster = mc_get(call, "/cluster");
     json_auto_t *drives = mc_get(call, "/drives");
+    json_auto_t *versions = mc_get(call, "/hosts/versions");
     if (call->status != 0)
         return NULL;
     const struct s3_header *host = s3_head_find(&call->exchange->head, "host");
     AUTO_STRING own_address = slice_to_text(host != NULL ? host->value : SLICE_LITERAL(""));
     struct overview overview = {.hosts = json_object_get(cluster, "hosts"),
                                 .drives = drives,
+                                .versions = json_object_get(versions, "hosts"),
                                 .own_address = own_address,
                                 .is_member = !node_id_is_gateway(
                                     storage_identity_of(node_storage(call->admin->node))->node_id)};

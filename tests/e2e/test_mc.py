@@ -74,6 +74,7 @@ def test_info_and_ready(site, mc):
     assert eventually(lambda: "3 drives online, 0 drives offline" in mc.text("admin info s"), SECONDS_MAX)
     info = mc.json("admin info s")[0]["info"]
     assert [(server["state"], len(server["drives"])) for server in info["servers"]] == 3 * [("online", 1)]
+    assert len({server["version"] for server in info["servers"]}) == 1
     assert info["objects"]["count"] >= 1
     assert info["usage"]["size"] >= 4
 

@@ -219,6 +219,8 @@ def test_keys_that_are_no_paths_are_left_out(site, fs, bucket):
     set_quota(site.hosts[0], bucket, bytes=1000)
     status = fs.call("GETSTATUS", f"/{bucket}/d").json["FsStatus"]
     assert status == {"capacity": 1000, "used": 47, "remaining": 953}
+    for path, quota in ((f"/{bucket}", 1000), (f"/{bucket}/d", -1)):
+        assert fs.call("GETCONTENTSUMMARY", path).json["ContentSummary"]["spaceQuota"] == quota
 
 
 @pytest.mark.parametrize("key", ["d//x", "d/./x", "d/..", "d/12:00"])

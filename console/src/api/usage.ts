@@ -18,6 +18,9 @@ export interface BucketUsage {
     total_bytes: number;
   } | null;
   quota: Quota;
+  /** Deleted and replaced objects that still take space, but do not count toward the quota. */
+  snapshots?: { objects: number; bytes: number };
+  recovery_points?: { objects: number; bytes: number };
 }
 
 /** null: no limit. */

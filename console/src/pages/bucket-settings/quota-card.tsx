@@ -8,7 +8,7 @@ import { FormDialog, openDialog } from "../../ui/dialog";
 import { SelectField, TextField } from "../../ui/fields";
 import { Card, Facts } from "../../ui/layout";
 import { toast } from "../../ui/toast";
-import { QuotaMeter } from "../buckets/usage";
+import { HOLDERS, QuotaMeter } from "../buckets/usage";
 
 const UNITS = ["bytes", "KiB", "MiB", "GiB", "TiB"];
 const DEFAULT_UNIT = "GiB";
@@ -83,7 +83,8 @@ function limit(label: string, used: number, max: number | null, format: (value: 
   );
 }
 
-export function QuotaCard({ of: { bucket, state, usage, quota }, reload }: { of: BucketUsage; reload: () => void }) {
+export function QuotaCard({ of, reload }: { of: BucketUsage; reload: () => void }) {
+  const { bucket, state, usage, quota } = of;
   const button = useGlobalRights().setQuota && usage && (
     <Button onClick={() => openDialog(<QuotaDialog bucket={bucket} quota={quota} onSaved={reload} />)}>
       Edit quota
@@ -98,6 +99,10 @@ export function QuotaCard({ of: { bucket, state, usage, quota }, reload }: { of:
             ["Current", amount(usage.objects, "object", usage.object_bytes)],
             ["Older versions", amount(usage.noncurrent_versions, "version", usage.noncurrent_bytes)],
             ["Incomplete uploads", amount(usage.uploads, "upload", usage.upload_bytes)],
+            ...HOLDERS.flatMap(([field, holder]): [string, string][] => {
+              const held = of[field];
+              return held ? [[`Held by ${holder}`, amount(held.objects, "object", held.bytes)]] : [];
+            }),
             ["Size limit", limit("Size limit", usage.total_bytes, quota.bytes, formatBytes)],
             [
               "Object limit",

@@ -21,7 +21,7 @@ import { asListed } from "../../ui/table";
 import { Time } from "../../ui/values";
 import { folderLink } from "../links";
 import { CreateBucketDialog, creatableName } from "./create-dialog";
-import { QuotaCell, quotaFill } from "./usage";
+import { HOLDERS, QuotaCell, quotaFill } from "./usage";
 
 /** The figures fill in when they arrive; the list does not wait for them. */
 function BucketTable({ buckets, empty }: { buckets: Bucket[]; empty: ComponentChildren }) {
@@ -63,6 +63,16 @@ function BucketTable({ buckets, empty }: { buckets: Bucket[]; empty: ComponentCh
             rank: ({ name }) => usage.get(name)?.usage?.total_bytes,
             cell: figure(({ total_bytes }) => formatBytes(total_bytes)),
           },
+          ...HOLDERS.filter(([field]) => load.data?.some((one) => one[field]?.bytes)).map(([field, holder]) => ({
+            title: `Held by ${holder}`,
+            kind: "number" as const,
+            optional: true,
+            rank: ({ name }: Bucket) => usage.get(name)?.[field]?.bytes,
+            cell: ({ name }: Bucket) => {
+              const held = usage.get(name)?.[field];
+              return held ? formatBytes(held.bytes) : "–";
+            },
+          })),
           [...usage.values()].some((one) => quotaFill(one) !== undefined) && {
             title: "Quota",
             optional: true,

@@ -5,6 +5,20 @@ import { Meter } from "../../ui/values";
 
 const FILL_WARNING = 0.9;
 
+/** The fields of the usage that keep deleted data, and their names. */
+export const HOLDERS = [
+  ["snapshots", "snapshots"],
+  ["recovery_points", "recovery points"],
+] as const;
+
+/** Such as ["2 GiB held by snapshots"]. */
+export function heldSpace(buckets: BucketUsage[]): string[] {
+  return HOLDERS.flatMap(([field, name]) => {
+    const bytes = buckets.reduce((sum, one) => sum + (one[field]?.bytes ?? 0), 0);
+    return bytes > 0 ? [`${formatBytes(bytes)} held by ${name}`] : [];
+  });
+}
+
 /** The fraction of the tighter limit that is used; undefined without a quota. */
 export function quotaFill({ usage, quota }: BucketUsage): number | undefined {
   if (!usage || (quota.bytes === null && quota.objects === null)) return undefined;
@@ -38,5 +52,5 @@ export function usageLine(of: BucketUsage): string {
   const others = [noncurrent_bytes > 0 && "older versions", upload_bytes > 0 && "incomplete uploads"].filter(Boolean);
   const total = formatBytes(total_bytes);
   if (total !== formatBytes(object_bytes)) parts.push(`${total} with ${others.join(" and ")}`);
-  return [...parts, ...(fill === undefined ? [] : [`${percent(fill)} of the quota`])].join(" · ");
+  return [...parts, ...heldSpace([of]), ...(fill === undefined ? [] : [`${percent(fill)} of the quota`])].join(" · ");
 }

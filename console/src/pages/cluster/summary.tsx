@@ -2,14 +2,19 @@
 
 import type { Cluster, Drive, Host } from "../../api/cluster";
 import type { Health } from "../../api/problems";
+import { listUsage } from "../../api/usage";
 import { formatBytes, formatCount } from "../../lib/format";
+import { useLoad } from "../../lib/use-load";
+import { useGlobalRights } from "../../shell/global-rights";
 import { ProblemList } from "../../shell/problem-banner";
 import { Icon } from "../../ui/icon";
 import { Stat } from "../../ui/layout";
 import { TONE_ICONS, type Tone } from "../../ui/notice";
 import { Meter } from "../../ui/values";
+import { heldSpace } from "../buckets/usage";
 import { STATES, ToleranceStat } from "./redundancy";
 
+const USAGE_POLL_MS = 60_000;
 const HEADLINES: Record<Health, { text: string; tone: Tone }> = {
   ok: { text: "Healthy", tone: "good" },
   warning: { text: "Warning", tone: "warn" },
@@ -21,7 +26,13 @@ const HEADLINES: Record<Health, { text: string; tone: Tone }> = {
 export const isOnline = (host: Host, drive: Drive): boolean =>
   host.state === "here" && ["ok", "full", "draining"].includes(drive.state);
 
+function HeldSpace() {
+  const held = heldSpace(useLoad(listUsage, [], USAGE_POLL_MS).data ?? []);
+  return held.length > 0 ? <span class="hint">{held.join(", ")}, before redundancy</span> : null;
+}
+
 export function Summary({ cluster: { hosts, redundancy, health = "unknown", problems = [] } }: { cluster: Cluster }) {
+  const { dataUsage } = useGlobalRights();
   const drives = hosts.flatMap((host) => host.drives);
   const online = hosts.flatMap((host) => host.drives.filter((drive) => isOnline(host, drive)));
   const hostsOnline = hosts.filter((host) => host.state === "here").length;
@@ -59,6 +70,7 @@ export function Summary({ cluster: { hosts, redundancy, health = "unknown", prob
           <span class="hint">
             {formatBytes(totalBytes - freeBytes)} of {formatBytes(totalBytes)} used
           </span>
+          {dataUsage && <HeldSpace />}
         </Stat>
       </div>
       <ProblemList of={{ health, problems }} open />

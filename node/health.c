@@ -285,6 +285,7 @@ static enum err publish(struct io *io, struct task *task)
     publisher->target = health.data.target =
         health.data.known ? health.data.target : publisher->target;
     node->recent_health = health;
+    node->assessed_ns = io_now_ns(io);
     enum redundancy_state state = assessment_state(&health.data);
     atomic_store(&node->data_is_readable,
                  state == REDUNDANCY_OK || state == REDUNDANCY_BELOW_TARGET);

@@ -14,7 +14,7 @@
 #include <string.h>
 
 /* The summaries in the table repeat these. */
-enum { CERTIFICATE_NOTICE_S = 14 * 86400, REPLICATION_LAG_S_MAX = 3600, SITE_LAG_S_MAX = 900 };
+enum { REPLICATION_LAG_S_MAX = 3600, SITE_LAG_S_MAX = 900 };
 
 void check_metric(struct io *io, struct check *check)
 {
@@ -23,12 +23,14 @@ void check_metric(struct io *io, struct check *check)
     check_report_if(check, metrics_range(check->node->metrics, check->problem->metric).max > 0);
 }
 
+/* Some tasks retry only after minutes. If an outage has ended since, they must fail once more. */
 void check_tasks(struct io *io, struct check *check)
 {
     const struct task_type *reported = NULL;
     LIST_EACH(struct task, task, task_all(io), node)
     {
-        if (task->type == reported || !task_is_failing(io, task))
+        if (task->type == reported || !task_is_failing(io, task) ||
+            task->error_ns < check->node->outage_ended_ns)
             continue;
         check_report(check, "the task %s of this host keeps failing", task->type->name);
         reported = task->type;
@@ -37,18 +39,18 @@ void check_tasks(struct io *io, struct check *check)
 
 /* --- certificates, of all listeners --- */
 
-/* INT64_MAX without a certificate. */
-static int64_t seconds_to_expiry(struct io *io, struct node *node)
+/* Whether the earliest time in the metric has come. */
+static bool has_passed(struct io *io, const struct check *check, const char *metric)
 {
-    int64_t expiry_s = metrics_range(node->metrics, "shale_tls_certificate_expiry_seconds").min;
-    return expiry_s != 0 ? expiry_s - (int64_t)(io_wall_ms(io) / 1000) : INT64_MAX;
+    int64_t time_s = metrics_range(check->node->metrics, metric).min;
+    return time_s != 0 && time_s <= (int64_t)(io_wall_ms(io) / 1000);
 }
 
 void check_certificate_validity(struct io *io, struct check *check)
 {
     int64_t start_s =
         metrics_range(check->node->metrics, "shale_tls_certificate_start_seconds").max;
-    if (seconds_to_expiry(io, check->node) <= 0)
+    if (has_passed(io, check, "shale_tls_certificate_expiry_seconds"))
         check_report(check, "a TLS certificate of this host has expired");
     else if (start_s > (int64_t)(io_wall_ms(io) / 1000))
         check_report(check, "a TLS certificate of this host is not valid yet");
@@ -56,8 +58,8 @@ void check_certificate_validity(struct io *io, struct check *check)
 
 void check_certificate_expiry(struct io *io, struct check *check)
 {
-    int64_t left_s = seconds_to_expiry(io, check->node);
-    check_report_if(check, left_s > 0 && left_s < CERTIFICATE_NOTICE_S);
+    check_report_if(check, has_passed(io, check, "shale_tls_certificate_warning_seconds") &&
+                               !has_passed(io, check, "shale_tls_certificate_expiry_seconds"));
 }
 
 /* --- keys --- */

@@ -76,7 +76,7 @@ const struct problem PROBLEMS[] = {
      "has a TLS certificate that has expired or is not valid yet",
      "replace the certificate's files; the server reloads them within seconds", BIT(11), PER_HOST},
     {"certificate_expiring", SEVERITY_WARNING, check_certificate_expiry,
-     "has a TLS certificate that expires within 14 days",
+     "has a TLS certificate that expires soon",
      "replace the certificate's files; the server reloads them within seconds", BIT(12), PER_HOST},
     {"connections_exhausted", SEVERITY_WARNING, check_metric, "is queuing new connections",
      "raise its limit of open files or its memory, or reduce the number of clients",

@@ -16,6 +16,8 @@
 enum { MESSAGE_BYTES_MAX = 2048, ANNOUNCE_MS = 1000 };
 /* Short, because monitoring must keep responding while the quorum is being lost. */
 #define READ_NS (2 * IO_NS_PER_S)
+/* Longer than a step of HEALTH_TASK in which every wait times out. */
+#define ASSESSMENT_AGE_NS_MAX (15 * IO_NS_PER_S)
 
 const char *severity_name(enum severity severity)
 {
@@ -140,6 +142,8 @@ static struct problem_facts recent_facts(struct io *io, struct node *node)
 {
     struct problem_facts facts = facts_of(node, &node->recent_health);
     struct storage_health repair;
+    if (io_now_ns(io) - node->assessed_ns > ASSESSMENT_AGE_NS_MAX)
+        facts.health = (struct node_health){.data_advice = NULL}; /* unknown */
     facts.health.parts = node_metadata_parts(io, node);
     facts.health.metadata = metadata_assess(&facts.health.parts);
     if (storage_health(io, node_storage(node), &repair))
@@ -227,6 +231,18 @@ struct problem_report problems_find_recent(struct io *io, struct node *node)
 
 /* --- the task, which sends no request and reads no metadata --- */
 
+static void count_outages(struct io *io, struct node *node, const struct problem_facts *facts)
+{
+    uint32_t count = !node_ready(node);
+    count += problems_stop(node, SERVICE_READS);
+    count += problems_stop(node, SERVICE_WRITES);
+    for (uint32_t i = 0; i < facts->host_count; i++)
+        count += !facts->hosts[i].here;
+    if (count < node->outages)
+        node->outage_ended_ns = io_now_ns(io);
+    node->outages = count;
+}
+
 static enum err announce(struct io *io, struct task *task)
 {
     struct node *node = task->owner;
@@ -244,6 +260,7 @@ static enum err announce(struct io *io, struct task *task)
         found |= check.count > 0 ? problem->bit : 0;
     }
     atomic_store(&node->stopped_services, report.stopped);
+    count_outages(io, node, &facts);
     if (node_cluster(node) != NULL)
         connections_announce_problems(cluster_connections(node_cluster(node)), found);
     return OK;

@@ -37,7 +37,7 @@ struct http_tls {
     struct digests refused; /* reported already */
     uint32_t unreadable_looks;
     bool asked; /* to look now */
-    struct gauge *start, *expiry;
+    struct gauge *start, *warning, *expiry;
     struct counter *reloads;
     struct counter *reloads_refused;
 };
@@ -212,6 +212,11 @@ static void install(struct io *io, struct http_server *server, struct certificat
     int64_t begins_s = certificate_begins_s(certificate);
     int64_t expires_s = certificate_expires_s(certificate);
     int64_t now_s = (int64_t)(io_wall_ms(io) / 1000);
+    /* Short-lived certificates are usually renewed when a third of their lifetime remains. */
+    enum { NOTICE_S_MAX = 14 * 24 * 3600, NOTICE_SHARE = 6 };
+    int64_t notice_s = (expires_s - begins_s) / NOTICE_SHARE;
+    gauge_set(server->tls->warning,
+              expires_s - (notice_s < NOTICE_S_MAX ? notice_s : NOTICE_S_MAX));
     gauge_set(server->tls->start, begins_s);
     gauge_set(server->tls->expiry, expires_s);
     log_info("tls: certificate loaded serial=%s days_left=%" PRId64,
@@ -300,6 +305,9 @@ static struct http_tls *tls_new(const struct http_options *options)
     tls->start = metrics_gauge(
         options->metrics, "shale_tls_certificate_start_seconds", labels,
         "Start of the current certificate's validity in seconds since the Unix epoch.");
+    tls->warning = metrics_gauge(
+        options->metrics, "shale_tls_certificate_warning_seconds", labels,
+        "Time from which the status warns of the expiry, in seconds since the Unix epoch.");
     tls->expiry =
         metrics_gauge(options->metrics, "shale_tls_certificate_expiry_seconds", labels,
                       "Expiry time of the current certificate in seconds since the Unix epoch.");

@@ -1,6 +1,7 @@
 /* See minio_health.h. */
 #include "minio_health.h"
 
+#include "meta/voters.h"
 #include "node/maintenance.h"
 #include "node/problems.h"
 
@@ -42,15 +43,32 @@ static bool is_signed(const struct exchange *exchange, struct slice query)
            has_pair(query, SLICE_LITERAL("Signature="));
 }
 
+struct root_status {
+    struct meta_group *group;
+    uint32_t voters; /* also known to a process without a replica */
+    bool read_only;
+};
+
+static void read_root_status(struct io *io, void *argument)
+{
+    struct root_status *root = argument;
+    struct meta_group_status status;
+    struct meta_voters voters;
+    meta_group_status(io, root->group, &status);
+    meta_group_voters(root->group, &voters);
+    root->voters = voters.current.count;
+    root->read_only = status.read_only;
+}
+
 static unsigned judge(struct io *io, struct node *node, struct exchange *exchange, enum probe probe,
                       bool maintenance)
 {
-    struct meta_group_status status;
+    struct root_status status = {.group = node_meta(node)};
     if (probe == PROBE_LIVE)
         return 200;
     if (probe == PROBE_READY)
         return node_ready(node) ? 200 : 503;
-    meta_group_status(io, node_meta(node), &status);
+    io_call(io, io_reactor(io, 0), read_root_status, &status);
     const char *name = probe == PROBE_WRITE ? "X-Minio-Write-Quorum" : "X-Minio-Read-Quorum";
     exchange_header_format(exchange, name, "%u", status.voters / 2 + 1);
     if (maintenance)

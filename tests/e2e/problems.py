@@ -48,7 +48,7 @@ def console(host):
 def assert_problems(host, *codes):
     """Waits until the metrics, `shale admin status` and the console's banner show all of them.
 
-    test_problems.py requires a call for every code, so pass them as literals."""
+    test_problems.py requires a call for every code, so pass them as literals. Mark the test `full`."""
     assert eventually(lambda: {(code, 1) for code in codes} <= gauges(host).items(), SECONDS), status(host).stdout
 
     done, labels = None, {}

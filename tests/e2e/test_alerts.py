@@ -13,7 +13,7 @@ import subprocess
 import time
 
 import pytest
-from problems import assert_problems, probes
+from problems import assert_problems, probes, status
 from server import ROOT
 from test_admin_command import admin
 from test_https import Authority
@@ -119,9 +119,9 @@ def test_hosts_that_fail(new_cluster, tmp_path):
 
     followers[0].kill9()
     await_metrics(leader, **{DATA_STATE: 2}, shale_voters_missing=1, shale_blocks_degraded=1, shale_writes_state=2)
-    assert_problems(leader, "host_offline", "data_below_target", "metadata_below_target", "writes_degraded")
     alerts = ["ShaleHostDown", "ShaleBelowTarget", "ShaleDataDegraded", "ShaleVotersMissing", "ShaleWritesNarrow"]
     assert_fire(alerts, healthy, scrape(cluster.hosts), tmp_path)
+    assert_problems(leader, "host_offline", "data_below_target", "metadata_below_target")
 
     followers[1].kill9()
     await_metrics(leader, **{DATA_STATE: 4}, shale_meta_leader=0, shale_writes_state=4)
@@ -137,6 +137,7 @@ def test_hosts_that_fail(new_cluster, tmp_path):
     assert re.search(r"^metadata-probe +failing ", admin(leader, "tasks", status=1), re.M)
     for host in followers:
         host.start()
+    assert eventually(lambda: status(leader).returncode == 0, SECONDS), status(leader).stdout
     assert eventually(
         lambda: all(task["state"] in ("ok", "idle") for task in json.loads(leader.admin("/tasks")[1])["tasks"]), SECONDS
     )

@@ -5,7 +5,6 @@ import glob
 import time
 
 import pytest
-from problems import assert_problems
 from test_admin_command import admin
 from test_alerts import assert_fire, scrape
 from test_lifecycle import keys, set_rules
@@ -87,7 +86,6 @@ def test_a_clock_that_jumps_ahead_is_reported_and_not_used(cluster, tmp_path):
     assert [offset_days(host) for host in cluster.hosts] == [730, 0, 0]
     assert all(host.is_ready() for host in cluster.hosts[1:])
     assert_fire(["ShaleClockOffset"], healthy, scrape(cluster.hosts), tmp_path)
-    assert_problems(cluster.hosts[1], "clock_wrong")
     for host in cluster.hosts:
         assert eventually(lambda host=host: "five minutes off" in host.admin("/cluster")[1], SECONDS_MAX)
         assert "five minutes off" in admin(host, "status", status=1)

@@ -6,6 +6,7 @@ import re
 import pytest
 from browser import missing
 from problems import console
+from test_mc_protocol import AGENT
 from test_site import add, admin, contents, fill, up_to, wait
 from wire import request
 
@@ -27,7 +28,7 @@ def test_an_emptied_bucket_shows_what_keeps_its_data(new_server):
             text = admin(host, "usage", *operands)
             assert holder.upper() in text and re.search(r"^data .* 300 KiB", text, re.M), text
         assert f'shale_bucket_{metric}_bytes{{bucket="data"}} {300 << 10}\n' in host.admin("/metrics/buckets")[1]
-        info = request(host, "GET", "minio", "admin/v3/info")
+        info = request(host, "GET", "minio", "admin/v3/info", headers=AGENT)
         assert json.loads(info.body)["usage"]["size"] == 500 << 10
         with console(host) as page:
             page.shows(f"Held by {holder}", "300 KiB")

@@ -7,7 +7,6 @@ import misread_sample
 import pytest
 from importing import findings, proxy, run_drive_import, run_import, start_import, total
 from misread_sample import BODIES, PART_BYTES
-from problems import assert_problems
 from replicating import actions, admin, error_of
 from wire import eventually
 
@@ -91,7 +90,6 @@ def test_an_interrupted_import_stays_in_the_status(server, s3, bucket, new_serve
             has_begun = eventually(lambda: notices(new), 60)
             process.kill()
         assert has_begun and "interrupted" in actions(new)
-        assert_problems(new, "import_unresolved")
         is_down = False
         run_import(url, new, f"{bucket}-2")
         run_import(url, new, bucket, "--dry-run")

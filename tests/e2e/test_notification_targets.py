@@ -8,7 +8,6 @@ import types
 
 import botocore.exceptions
 import pytest
-from problems import assert_problems
 from receivers import SECONDS, NatsClient, NatsServer, Webhook, add_rule, jetstream_in, state_of, targets
 from server import BINARY, Server
 from test_admin_auth import shale_admin
@@ -183,7 +182,6 @@ def test_a_failing_target_is_visible_and_loses_nothing_silently(node, hook, tmp_
     assert [metrics[f'shale_notification_{name}{{target="down"}}'] for name in names] == [3, 3, 1, 1, 0]
     alerts = ["ShaleNotificationTargetFailing", "ShaleNotificationQueueFilling", "ShaleNotificationsDropped"]
     assert_fire(alerts, healthy, scrape([node]), tmp_path)
-    assert_problems(node, "notification_failing", "notification_queue_full")
 
     hook.status = 200
     await_queue(node, "down", events=0, delivered=3, failure=None)

@@ -8,13 +8,15 @@ import pytest
 from browser import missing
 from certificates import Authority
 from console_client import Console, allow, send
+from importing import proxy, start_import
 from problems import GUIDE, SECONDS, assert_problems, console, gauges, guide_with, probes, status, table
+from receivers import Webhook, add_rule, targets
 from server import ROOT
-from test_admin_command import admin
 from test_alerts import BODY, assert_fire, await_healthy, put_object, scrape
 from test_cluster_clocks import LIBRARY, set_clock
 from test_console_cluster import Tour
-from test_site import add, fill, up_to, wait
+from test_site import add, admin, fill, up_to, wait
+from test_space import fill as fill_disk
 from wire import eventually, request
 
 needs_faketime = pytest.mark.skipif(LIBRARY is None, reason="needs libfaketime")
@@ -44,17 +46,21 @@ def test_every_problem_is_caused_by_a_test_and_is_in_the_guide(new_server):
 
 
 @pytest.mark.full
-def test_every_host_reports_the_certificate_of_one(new_cluster, tmp_path):
+@needs_faketime
+def test_every_host_reports_the_certificate_of_one(new_cluster, tmp_path, monkeypatch):
     cluster, authority = new_cluster(3, 1), Authority(tmp_path)
     other, _, secure = cluster.hosts
-    with_certificate(secure, authority, 90)
+    with_certificate(secure, authority, 1)  # a short lifetime is no problem
     cluster.start()
     assert eventually(lambda: not any(gauges(other).values()), SECONDS)
     healthy = scrape([other])
 
-    authority.give("server", 2, days=5)
+    with monkeypatch.context() as earlier:
+        earlier.setenv("LD_PRELOAD", LIBRARY)
+        earlier.setenv("FAKETIME", "-85d")
+        authority.give("server", 2, days=90)
     assert_problems(other, "certificate_expiring")
-    assert "expires within 14 days" in admin(other, "status", status=0)
+    assert "expires soon" in admin(other, "status", status=0)
     assert_fire(["ShaleProblemWarning"], healthy, scrape([other]), tmp_path)
 
     authority.give("server", 3, days=0)
@@ -79,7 +85,7 @@ def test_a_certificate_from_the_future_is_invalid(new_server, tmp_path):
 
 @pytest.mark.full
 def test_the_probes_agree_with_requests(new_role_cluster, tmp_path):
-    cluster = new_role_cluster("mmmsssg").start()
+    cluster = new_role_cluster("mmmssg").start()
     gateway, stores, voters = cluster.hosts[-1], cluster.having("storaged"), cluster.having("meta")
     await_healthy([gateway])
     put_object(gateway)
@@ -93,14 +99,10 @@ def test_the_probes_agree_with_requests(new_role_cluster, tmp_path):
         assert request(gateway, "GET", "bucket", "key").status == reads
 
     stores[0].kill9()
-    assert eventually(lambda: gauges(gateway)["data_below_target"] == 1, SECONDS)
-    expect(200, 200)
-    assert_fire(["ShaleProblem"], healthy, scrape([gateway]), tmp_path)
-    stores[1].kill9()
-    expect(503, 503)
+    expect(503, 200)
     assert gateway.is_ready()
-    for host in stores[:2]:
-        host.start()
+    assert_fire(["ShaleProblem"], healthy, scrape([gateway]), tmp_path)
+    stores[0].start()
     expect(200, 200)
 
     for host in voters[:2]:
@@ -109,6 +111,52 @@ def test_the_probes_agree_with_requests(new_role_cluster, tmp_path):
     assert gauges(gateway)["site_failing"] == -1
     assert re.search(r"^unknown cannot check for .*site_failing", admin(gateway, "status", status=1), re.M)
     assert_fire(["ShaleProblemUnknown"], healthy, scrape([gateway]), tmp_path)
+
+
+@pytest.mark.full
+def test_a_full_drive_narrows_writes_and_fails_no_probe(loop_disk, new_server, tmp_path):
+    disk = loop_disk(1536)
+    server = new_server([tmp_path / "d0", tmp_path / "d1", disk.mount_point / "d2"]).start()
+    fill_disk(disk, 50 << 20)
+    assert_problems(server, "drive_full", "writes_degraded")
+    assert probes(server) == (200, 200)
+    put_object(server)
+    server.stop()
+
+
+@pytest.mark.full
+def test_unrelated_problems_are_listed_together(new_server, tmp_path):
+    source = new_server().start()
+    server = new_server([tmp_path / f"d{number}" for number in range(4)], ["--redundancy", "2+1"]).start()
+    admin(server, "redundancy", "set", "2+2")
+    put_object(server)
+    server.restart()  # with the same flag, which now has less parity than the host
+    fill(source, "private", key=b"x")
+    with proxy(source.port, lambda _, path, forward: None if path.endswith("/key") else forward()) as url:
+        with start_import(url, server, "private", "--retries", "1000") as process:
+            eventually(lambda: gauges(server)["import_unresolved"] == 1, SECONDS)
+            process.kill()
+    with Webhook() as hook:
+        targets(server, "add", "down", hook.url, "--max-events", "1")
+        add_rule(server, "private-events", "down")
+        hook.status = 502
+        server.client().put_object(Bucket="private-events", Key="key", Body=b"x")
+        assert_problems(
+            server, "layout_mismatch", "import_unresolved", "notification_failing", "notification_queue_full"
+        )
+        assert "private" not in server.admin("/problems")[1]
+
+
+@pytest.mark.full
+@needs_faketime
+def test_the_wrong_clock_of_another_host(new_cluster):
+    cluster = new_cluster(3, 1)
+    right, _, wrong = cluster.hosts
+    set_clock(wrong, 0)
+    cluster.start()
+    set_clock(wrong, 1)
+    assert_problems(right, "clock_wrong")
+    wrong.stop()
 
 
 @pytest.mark.full

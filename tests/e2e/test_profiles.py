@@ -3,7 +3,6 @@
 import json
 
 import pytest
-from problems import assert_problems
 from test_admin_command import admin
 from wire import eventually
 
@@ -48,7 +47,6 @@ def test_a_single_host_changes_its_profile_online(new_server, tmp_path, noise):
     server.restart()  # with the same flag, which now has less parity than the host
     assert put("restarted") == "2+2"
     assert "cannot apply --redundancy 2+1, new objects get 2+2" in json.loads(server.admin("/cluster")[1])["warning"]
-    assert_problems(server, "layout_mismatch")
 
     assert "--allow-lower-parity" in admin(server, "redundancy", "set", "auto", status=1)
     admin(server, "redundancy", "set", "auto", "--allow-lower-parity")

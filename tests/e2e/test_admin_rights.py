@@ -39,6 +39,7 @@ ROUTES = {
     "GET scrub": "ServerInfo",
     "POST scrub": "Heal",
     "GET tasks": "ServerInfo",
+    "GET problems": "ServerInfo",
     "GET trace?seconds=1": "ServerTrace",
     "GET top": "ServerTrace",
     "GET traffic/history": "ServerInfo",

@@ -6,9 +6,10 @@ import re
 import pytest
 from browser import missing
 from problems import console
+from server import ACCESS_KEY, SECRET_KEY
 from test_mc_protocol import AGENT
 from test_site import add, admin, contents, fill, up_to, wait
-from wire import request
+from wire import Signer, request
 
 
 @pytest.mark.full
@@ -28,7 +29,8 @@ def test_an_emptied_bucket_shows_what_keeps_its_data(new_server):
             text = admin(host, "usage", *operands)
             assert holder.upper() in text and re.search(r"^data .* 300 KiB", text, re.M), text
         assert f'shale_bucket_{metric}_bytes{{bucket="data"}} {300 << 10}\n' in host.admin("/metrics/buckets")[1]
-        info = request(host, "GET", "minio", "admin/v3/info", headers=AGENT)
+        info = request(host, "GET", "minio", "admin/v3/info", headers=AGENT, signer=Signer(ACCESS_KEY, SECRET_KEY, ""))
+        assert info.status == 200, info.body
         assert json.loads(info.body)["usage"]["size"] == 500 << 10
         with console(host) as page:
             page.shows(f"Held by {holder}", "300 KiB")

@@ -406,7 +406,7 @@ enum s3_error authorize_administrator(struct io *io, struct context *context, bo
     struct request_details details = {0};
     struct decision decision = {.allowed = true};
     AUTO_VALUE(policy_values) values = decision_values(io, context, &none, 0, &details);
-    for (unsigned i = 0; i < ADMIN_ACTION_COUNT && decision.allowed; i++) {
+    for (unsigned i = 0; i < ADMINISTRATOR_ACTION_COUNT && decision.allowed; i++) {
         struct s3_policy_question question =
             decision_question(&values, s3_admin_action_name((enum admin_action)i));
         TRY(decision_make(&question, &decision));

@@ -153,7 +153,7 @@ static enum s3_error check_other_user(struct io *io, const struct delegation *de
                                       struct s3_failure *failure)
 {
     bool is_allowed = !is_limited(delegation);
-    for (unsigned action = 0; action < ADMIN_ACTION_COUNT && is_allowed; action++) {
+    for (unsigned action = 0; action < ADMINISTRATOR_ACTION_COUNT && is_allowed; action++) {
         AUTO_VALUE(access_decision) decision = {0};
         struct access_question question = {.action =
                                                s3_admin_action_name((enum admin_action)action)};

@@ -69,7 +69,8 @@ static enum err require_actions(struct io *io, struct check *check)
 {
     uint64_t needs = check->route->needs | admin_query_needs(&check->query, check->route);
     enum err err = needs == 0 ? ERR_INVALID : OK;
-    for (unsigned action = 0; action < ADMIN_ACTION_COUNT && err == OK; action++) {
+    unsigned count = needs == NEEDS_ALL ? ADMINISTRATOR_ACTION_COUNT : (unsigned)ADMIN_ACTION_COUNT;
+    for (unsigned action = 0; action < count && err == OK; action++) {
         if ((needs >> action & 1) != 0)
             err = require(io, check, (enum admin_action)action, false);
     }

@@ -75,7 +75,7 @@ static bool has_every_admin_action(struct io *io, const struct console_request *
                                    bool *out_has)
 {
     *out_has = true;
-    for (unsigned i = 0; i < ADMIN_ACTION_COUNT && *out_has; i++) {
+    for (unsigned i = 0; i < ADMINISTRATOR_ACTION_COUNT && *out_has; i++) {
         AUTO_VALUE(access_decision) decision = {0};
         struct access_question question = {.action = s3_admin_action_name((enum admin_action)i)};
         if (!console_decide(io, request, request->principal, &question, &decision))

@@ -208,6 +208,12 @@ def test_a_trace_ends_with_its_session(hosts, root):
         assert b"access denied" in response.read()
 
 
+def test_an_administrator_needs_no_right_to_trace(root):
+    user = root.add_user(allow("admin:*"), deny("admin:ServerTrace"))
+    assert [user.call("GET", f"api/admin/{route}").status for route in ("replication", "top")] == [200, 403]
+    assert user.ok("POST", "api/permissions", {"questions": [{"action": "admin:*"}]})["allowed"] == [True]
+
+
 def test_limited_users_see_no_requests_of_others(hosts, root, tmp_path):
     user = root.add_user(allow("*"), allow("admin:ServerInfo", None))
     for words in (["trace"], ["top"], ["report", tmp_path / "r.zip"]):

@@ -10,7 +10,6 @@
 #define ADMIN_ACTION_LIST(X)                                                                       \
     X(ADMIN_SERVER_INFO, "admin:ServerInfo")                                                       \
     X(ADMIN_PROMETHEUS, "admin:Prometheus")                                                        \
-    X(ADMIN_SERVER_TRACE, "admin:ServerTrace")                                                     \
     X(ADMIN_INSPECT_DATA, "admin:InspectData")                                                     \
     X(ADMIN_DECOMMISSION, "admin:Decommission")                                                    \
     X(ADMIN_REBALANCE, "admin:Rebalance")                                                          \
@@ -46,7 +45,8 @@
     X(ADMIN_ATTACH_POLICY, "admin:AttachUserOrGroupPolicy")                                        \
     X(ADMIN_LIST_KEYS, "admin:ListServiceAccounts")                                                \
     X(ADMIN_CREATE_KEY, "admin:CreateServiceAccount")                                              \
-    X(ADMIN_REMOVE_KEY, "admin:RemoveServiceAccount")
+    X(ADMIN_REMOVE_KEY, "admin:RemoveServiceAccount")                                              \
+    X(ADMIN_SERVER_TRACE, "admin:ServerTrace")
 
 enum admin_action {
 #define X(name, text) name,
@@ -54,6 +54,10 @@ enum admin_action {
 #undef X
         ADMIN_ACTION_COUNT,
 };
+
+/* What requires "admin:*" requires the first so many, those of 0.11.0. A policy that lists them
+ * must keep working, and its holder could grant itself the later ones. */
+enum { ADMINISTRATOR_ACTION_COUNT = ADMIN_REMOVE_KEY + 1 };
 
 /* The name in policies, such as "admin:ServerInfo"; static. */
 const char *s3_admin_action_name(enum admin_action action);

@@ -60,6 +60,13 @@ static json_t *describe_text(struct slice text)
     return json_stringn((const char *)encoded.data, encoded.bytes);
 }
 
+/* admin_json_time has whole seconds. */
+static json_t *describe_time(uint64_t ms)
+{
+    json_auto_t *whole = admin_json_time(ms);
+    return json_sprintf("%.19s.%03uZ", json_string_value(whole), (unsigned)(ms % 1000));
+}
+
 static json_t *describe_request(const char *host, const struct trace_record *record)
 {
     static const char *const names[TRACE_TEXTS] = {
@@ -79,8 +86,8 @@ static json_t *describe_request(const char *host, const struct trace_record *rec
     json_t *line = json_pack(
         "{s:s, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o}", "type", "request", "host",
         admin_json_text(host), "id", json_sprintf("%016" PRIx64, record->id), "time",
-        admin_json_time(record->ended_ms - record->duration_ns / IO_NS_PER_MS), "end_time",
-        admin_json_time(record->ended_ms), "duration_ns", admin_json_number(record->duration_ns),
+        describe_time(record->ended_ms - record->duration_ns / IO_NS_PER_MS), "end_time",
+        describe_time(record->ended_ms), "duration_ns", admin_json_number(record->duration_ns),
         "status", admin_json_number(record->status), "received_bytes",
         admin_json_number(record->received_bytes), "sent_bytes",
         admin_json_number(record->sent_bytes));

@@ -23,7 +23,8 @@ GOAL_PERCENT = 2
 
 def profile(server: harness.Server, operation: str, path: str) -> float:
     before = completed(server, operation)
-    with server.bench(operations=operation, size="4KiB", connections=32, seconds=WINDOW_SECONDS + 2) as load:
+    operations = "put" if operation == "put" else "put,get"
+    with server.bench(operations=operations, size="4KiB", connections=32, seconds=WINDOW_SECONDS + 2) as load:
         while completed(server, operation) == before:
             assert load.poll() is None, "shale bench ended before the first request"
             time.sleep(0.1)

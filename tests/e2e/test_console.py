@@ -549,7 +549,7 @@ def test_the_cluster_page_opens_with_earlier_traffic_and_ranks_it(page, s3, buck
         page.until("/[0-9]/.test(document.querySelector('[aria-label=Throughput] .legend strong')?.innerText)")
     finally:
         page.devtools("Network.setBlockedURLs", urls=[])
-    page.pick("Rank by", "bytes")
+    page.pick("Order", "bytes")
     page.pick("Period", "hour")
     page.shows("Top buckets and users", bucket, "(root)")
 

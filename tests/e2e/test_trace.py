@@ -2,6 +2,7 @@
 
 import base64
 import contextlib
+import datetime
 import http.client
 import json
 import re
@@ -131,7 +132,9 @@ def test_the_duration_filter(hosts, bucket):
     with trace(hosts[1], "--json", "--min-duration=0.2s") as follower:
         request(hosts[0], "GET", bucket, "quick")
         put_slowly(hosts[0], bucket, "slow", 0.2)
-        assert all(line["duration_ns"] >= 2e8 for line in follower.requests('"slow"'))
+        for line in follower.requests('"slow"'):
+            start, end = (datetime.datetime.fromisoformat(line[field]) for field in ("time", "end_time"))
+            assert (end - start) // datetime.timedelta(milliseconds=1) == line["duration_ns"] // 10**6 >= 200
 
 
 @pytest.mark.parametrize(

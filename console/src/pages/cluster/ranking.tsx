@@ -31,8 +31,8 @@ function RankingCard({ subject, rows }: { subject: string; rows: Ranked[] }) {
           { title: subject, kind: "main", cell: (row) => row.name },
           { title: "Requests", kind: "number", cell: (row) => row.requests.toLocaleString() },
           { title: "Bytes", kind: "number", cell: (row) => formatBytes(row.received_bytes + row.sent_bytes) },
-          { title: "4xx", kind: "number", optional: true, cell: (row) => row.client_errors.toLocaleString() },
-          { title: "5xx", kind: "number", optional: true, cell: (row) => row.server_errors.toLocaleString() },
+          { title: "4xx", kind: "number", cell: (row) => row.client_errors.toLocaleString() },
+          { title: "5xx", kind: "number", cell: (row) => row.server_errors.toLocaleString() },
         ]}
       />
     </Card>
@@ -48,7 +48,7 @@ export function Ranking({ host }: { host: string | undefined }) {
     <>
       <div class="section-head">
         <h2 class="grow">Top buckets and users</h2>
-        <SelectField label="Rank by" options={ORDERS} value={sort} onChange={setSort} />
+        <SelectField label="Order" options={ORDERS} value={sort} onChange={setSort} />
         <SelectField label="Period" options={PERIODS} value={period} onChange={setPeriod} />
       </div>
       <ErrorNotice error={error} />

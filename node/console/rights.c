@@ -39,6 +39,7 @@ bool console_serve_outage_status(struct io *io, const struct console_request *re
 {
     bool asks_for_status = slice_equal_text(request->exchange->head.method, "GET") &&
                            (slice_equal_text(request->target, "/admin/cluster") ||
+                            slice_equal_text(request->target, "/admin/problems") ||
                             slice_equal_text(request->target, "/admin/drives") ||
                             slice_equal_text(request->target, "/admin/scrub"));
     if (!asks_for_status || !session_may_watch_outage(io, request))

@@ -38,6 +38,10 @@ def probes(host):
 
 @contextlib.contextmanager
 def console(host):
+    """Signed in as root: the page, or without a browser a client of its API."""
+    if browser.missing():
+        yield Console(host.admin_port).login()
+        return
     with tempfile.TemporaryDirectory(dir=host.log_path.parent, ignore_cleanup_errors=True) as folder:
         with contextlib.closing(ConsolePage(pathlib.Path(folder))) as page:
             page.load(host.admin_port)
@@ -45,10 +49,11 @@ def console(host):
             yield page
 
 
-def assert_problems(host, *codes):
+def assert_problems(host, *codes, signed_in=None):
     """Waits until the metrics, `shale admin status` and the console's banner show all of them.
 
-    test_problems.py requires a call for every code, so pass them as literals. Mark the test `full`."""
+    test_problems.py requires a call for every code, so pass them as literals. Mark the test `full`.
+    Signing in needs a quorum, so a test that loses it passes an earlier console() as `signed_in`."""
     assert eventually(lambda: {(code, 1) for code in codes} <= gauges(host).items(), SECONDS), status(host).stdout
 
     done, labels = None, {}
@@ -63,11 +68,13 @@ def assert_problems(host, *codes):
     assert done.returncode == bool(re.search(r"^(action|unknown) ", done.stdout, re.M)), done
     for code in codes:
         assert (labels[code] == "warning") == (f"| `{code}` | warning |" in GUIDE.read_text())
-    if browser.missing():
-        listed = Console(host.admin_port).login().ok("GET", "api/admin/problems")["problems"]
-        assert set(codes) <= {one["code"] for one in listed if one["state"] == "present"}
-        return
-    with console(host) as page:
+    if codes == ("gateway_missing",):
+        return  # only gateways serve the console
+    with contextlib.nullcontext(signed_in) if signed_in else console(host) as page:
+        if browser.missing():
+            listed = page.ok("GET", "api/admin/problems")["problems"]
+            assert set(codes) <= {one["code"] for one in listed if one["state"] == "present"}
+            return
         page.until("(one => one && (one.click(), true))(document.querySelector('.problems summary'))")
         for code in codes:
             page.until(f"document.querySelector('[data-code={code}][data-state=present]')?.checkVisibility()")

@@ -13,7 +13,7 @@ import subprocess
 import time
 
 import pytest
-from problems import assert_problems, probes, status
+from problems import assert_problems, console, probes, status
 from server import ROOT
 from test_admin_command import admin
 from test_https import Authority
@@ -123,7 +123,9 @@ def test_hosts_that_fail(new_cluster, tmp_path):
     assert_fire(alerts, healthy, scrape(cluster.hosts), tmp_path)
     assert_problems(leader, "host_offline", "data_below_target", "metadata_below_target")
 
-    followers[1].kill9()
+    with console(leader) as page:
+        followers[1].kill9()
+        assert_problems(leader, "metadata_unavailable", "not_ready", "task_failing", signed_in=page)
     await_metrics(leader, **{DATA_STATE: 4}, shale_meta_leader=0, shale_writes_state=4)
     assert request(leader, "PUT", "bucket", "key", body=BODY).status == 503
     await_metrics(leader, **{'shale_http_answers_total{server="s3",class="5xx"}': 1})
@@ -132,7 +134,6 @@ def test_hosts_that_fail(new_cluster, tmp_path):
 
     await_metrics(leader, **{'shale_task_failing{task="metadata-probe"}': 1})
     assert_fire(["ShaleTaskFailing"], healthy, scrape(cluster.hosts), tmp_path)
-    assert_problems(leader, "metadata_unavailable", "not_ready", "task_failing")
     assert "task: keeps failing; retrying name=metadata-probe" in leader.log()
     assert re.search(r"^metadata-probe +failing ", admin(leader, "tasks", status=1), re.M)
     for host in followers:

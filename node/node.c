@@ -324,6 +324,7 @@ static enum err start_site(struct io *io, const struct node_options *options, st
                                 .kms = node->kms,
                                 .transport = options->remote_transport,
                                 .metrics = node->metrics,
+                                .is_single_process = node_cluster(node) == NULL,
                                 .is_coordinator = is_steward,
                                 .find_lost = node_find_lost,
                                 .may_delete = may_delete_snapshots,

@@ -3,7 +3,7 @@
 
 #include "meta/site_fence.h"
 
-enum { POLL_MS = 200, POLLS_MAX = 15 };
+enum { POLL_MS = 200, POLLS_MAX = 75 };
 
 /* Without this, a steady flow of sign-ins would make every send of a backlog wait. The item is read
  * again because the version may be later than it. */
@@ -24,14 +24,27 @@ static enum err find_cleared(struct io *io, const struct send_job *job, bool *ou
     return OK;
 }
 
+/* The candidate outlasts its job, so a standby that takes longer than one wait still gets on. */
+static enum err read_copied(struct io *io, const struct send_job *job, uint64_t changes)
+{
+    struct access_gate *gate = job->gate;
+    uint64_t copied = 0;
+    TRY(meta_site_number(io, job->context->gateway->options.meta, SITE_ROW_ACCESS_COPIED, &copied));
+    gate->copied = copied;
+    if (copied < gate->awaited)
+        return OK;
+    if (gate->candidate > gate->counter)
+        gate->counter = gate->candidate;
+    gate->awaited = changes;
+    gate->candidate = job->counter;
+    return OK;
+}
+
 static enum err await_copy(struct io *io, struct send_job *job, uint64_t changes)
 {
-    struct meta_client *meta = job->context->gateway->options.meta;
     for (unsigned polls = 0; polls < POLLS_MAX; polls++) {
-        uint64_t copied = 0;
-        TRY(meta_site_number(io, meta, SITE_ROW_ACCESS_COPIED, &copied));
-        job->gate->copied = copied;
-        if (copied >= changes)
+        TRY(read_copied(io, job, changes));
+        if (job->gate->copied >= changes)
             return OK;
         TRY(io_sleep_ms(io, POLL_MS));
     }

@@ -7,8 +7,9 @@
 struct access_gate {
     uint64_t copied;  /* the last value of SITE_ROW_ACCESS_COPIED that was read */
     uint64_t counter; /* the standby has every change from before the items up to this one */
+    uint64_t awaited, candidate; /* once `copied` reaches the first, the second is such a counter */
 };
 
-/* After the version of the job has been read: wait a few seconds at most until the standby has the
+/* After the version of the job has been read: wait 15 seconds at most until the standby has the
  * earlier changes. ERR_BUSY: it has not, or that is unknown. */
 enum err access_gate_pass(struct io *io, struct send_job *job);

@@ -18,6 +18,7 @@ struct site_options {
     const struct http_transport *transport;
     struct metrics *metrics;
     uint8_t cluster_id[16];
+    bool is_single_process; /* so no other one caches users */
     bool (*is_coordinator)(void *context);
     /* As in struct gateway_options. */
     enum err (*find_lost)(struct io *io, void *context, const char *bucket,

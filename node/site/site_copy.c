@@ -263,16 +263,6 @@ enum err site_compare_access(struct site_copy *copy)
     return OK;
 }
 
-/* The primary's objects wait for this (I275), so it precedes the buckets, which can be many. */
-static enum err confirm_access(struct site_copy *copy)
-{
-    if (copy->peer->uncopied_access == 0 || copy->may_grant_more)
-        return OK;
-    json_t *request = json_pack("{s:o}", "root", site_id_json(copy->peer->root));
-    site_set_number(request, "changes", copy->peer->uncopied_access);
-    return site_call(copy->run, "copied", request, NULL);
-}
-
 enum err site_copy_all(struct site_copy *copy)
 {
     json_auto_t *replaced = NULL;
@@ -286,7 +276,7 @@ enum err site_copy_all(struct site_copy *copy)
     for (size_t i = 0; err == OK && i < SECTION_COUNT; i++) {
         err = copy_section(copy, SECTIONS[i]);
         if (err == OK && SECTIONS[i] == &SITE_REVOCATIONS) /* the last that decides access */
-            err = confirm_access(copy);
+            copy->has_access = !copy->may_grant_more;
     }
     copy->replaced = NULL;
     return err;

@@ -25,10 +25,9 @@ struct site_copy {
     json_t *wider;
     uint32_t wider_count;
     bool logs_wider; /* all of them */
-    /* The primary before the copy. If it waits for the copy of its users, it is told. */
-    const struct site_view *peer;
     /* The results. */
     bool may_grant_more; /* than the primary, since an item was not applied */
+    bool has_access;     /* every section that decides access was copied without that */
     bool has_failed;     /* an item could not be applied */
     bool is_incomplete;  /* that, or one has to wait */
     json_t *replaced;    /* SITE_ROW_REPLACED while site_copy_may_lose, or NULL */

@@ -27,6 +27,7 @@ enum {
     PAUSE_MS_MAX = 30000,
     STORE_MS = 2000,
     FORGET_S = 3600,
+    ACCESS_CACHE_S = 5, /* other hosts can use a removed key for so long (I144) */
 };
 
 enum gauge_name { PAIRED, SILENCE, LAG, BACKLOG, PROBLEMS, TWO_PRIMARIES, GAUGE_COUNT };
@@ -54,6 +55,10 @@ struct tenure {
     /* The last complete copy. */
     bool has_copy;
     struct site_view copied_own, copied_peer;
+    /* The primary's changes of access that are copied and not yet confirmed, if `changes` is set. */
+    struct copied_access {
+        uint64_t changes, root, due_ns;
+    } access;
     /* Whether a sweep over the buckets has found nothing, and nothing has happened since. */
     bool has_no_discarded, has_no_unsent;
     uint64_t sent_incarnation; /* in which the last sweep has found nothing unsent, or 0 */
@@ -98,22 +103,45 @@ static enum err note(struct site_run *run, const char *action, enum err err)
 
 /* --- the standby --- */
 
+/* An earlier count keeps its turn, or a steady flow of changes would never be confirmed. */
+static void note_access(struct site_run *run, struct tenure *tenure, const struct site_view *peer)
+{
+    uint64_t delay_ns = run->site->options.is_single_process ? 0 : ACCESS_CACHE_S * IO_NS_PER_S;
+    if (tenure->access.changes == 0)
+        tenure->access = (struct copied_access){peer->uncopied_access, peer->root,
+                                                io_now_ns(run->io) + delay_ns};
+}
+
+/* The primary's objects wait for this (I275). */
+static enum err confirm_access(struct site_run *run, struct tenure *tenure)
+{
+    if (tenure->access.changes == 0 || io_now_ns(run->io) < tenure->access.due_ns)
+        return OK;
+    json_t *request = json_pack("{s:o}", "root", site_id_json(tenure->access.root));
+    site_set_number(request, "changes", tenure->access.changes);
+    TRY(site_call(run, "copied", request, NULL));
+    tenure->access.changes = 0;
+    return OK;
+}
+
 static enum err copy_settings(struct site_run *run, struct tenure *tenure,
                               const struct site_view *peer)
 {
     struct site_record *record = &run->record;
-    if (tenure->has_copy && peer->uncopied_access == 0 &&
+    if (tenure->has_copy && (peer->uncopied_access == 0 || tenure->access.changes != 0) &&
         tenure->copied_peer.version == peer->version &&
         tenure->copied_peer.incarnation == peer->incarnation &&
         tenure->copied_own.version == run->own.version &&
         tenure->copied_own.incarnation == run->own.incarnation)
         return OK;
     struct site_copy copy = {.run = run,
-                             .peer = peer,
                              .follows_recovery = record->peer_root != peer->root,
                              .has_removal_log = peer->contacts != 0};
     tenure->has_copy = tenure->has_no_discarded = tenure->has_no_unsent = false;
-    TRY(site_copy_all(&copy));
+    enum err err = site_copy_all(&copy);
+    if (copy.has_access)
+        note_access(run, tenure, peer);
+    TRY(err);
     tenure->has_copy = !copy.is_incomplete;
     tenure->copied_own = run->own;
     tenure->copied_peer = *peer;
@@ -160,6 +188,7 @@ static enum err follow_primary(struct site_run *run, struct tenure *tenure,
         TRY(note(run, "compare the users", site_review(run, peer, &tenure->report)));
     if (!site_flags(&run->record).needs_review && run->record.is_settled)
         TRY(note(run, "copy the settings", copy_settings(run, tenure, peer)));
+    TRY(note(run, "confirm the copy of the users", confirm_access(run, tenure)));
     if (peer->is_complete)
         TRY(search_extras(run, tenure));
     TRY(site_progress_of_primary(run, &progress));
@@ -227,19 +256,25 @@ static enum err check_completeness(struct site_run *run, const struct site_view 
     return is_drained ? site_run_apply(run, ON_ALL_RECEIVED, NULL) : OK;
 }
 
+static enum err count_backlog(struct site_run *run, struct tenure *tenure)
+{
+    struct site_progress progress;
+    TRY(site_progress_of_own(run, &progress));
+    set_backlog(&tenure->report.lag, &progress);
+    return OK;
+}
+
 static enum err work_as_primary(struct site_run *run, struct tenure *tenure,
                                 const struct site_view *peer, const json_t *reported)
 {
-    if (peer->role != SITE_STANDBY || peer->epoch != run->record.epoch) {
-        struct site_progress progress;
-        TRY(site_progress_of_own(run, &progress));
-        set_backlog(&tenure->report.lag, &progress);
-        return OK;
-    }
+    if (peer->role != SITE_STANDBY || peer->epoch != run->record.epoch)
+        return count_backlog(run, tenure);
     struct site_report report;
     site_report_parse(reported, &report);
     tenure->report.lag = report.lag;
     site_problems_merge(&run->problems, "at the standby: ", &report.problems);
+    if (report.problems.count > 0) /* the standby may have been unable to ask */
+        TRY(count_backlog(run, tenure));
     if (report.lag.unsent == 0)
         TRY(check_completeness(run, peer));
     if (io_now_ns(run->io) < tenure->forget_ns)

@@ -5,6 +5,7 @@
 #include "base/mem.h"
 #include "meta/current_voters.h"
 #include "meta/ranges.h"
+#include "meta/storage_class.h"
 #include "node/fencing.h"
 #include "node/removal.h"
 #include "node_core.h"
@@ -161,7 +162,13 @@ static void explain_storage(const struct storage_impact *impact, struct stop_ver
     else if (impact->reads[IMPACT_UNAVAILABLE])
         add_reason(verdict, "data",
                    "objects would become unreadable: the other hosts have too few of their shards");
-    else if (impact->hits_open_volume)
+    else if (impact->exposed_classes != 0 &&
+             (impact->exposed_classes >> STORAGE_CLASS_STANDARD & 1) == 0)
+        add_reason(
+            verdict, "new_data",
+            "objects that are written until the stop could become unreadable in a storage class "
+            "with little parity; see `shale admin classes`, and reset it if it is unused");
+    else if (impact->exposed_classes != 0)
         add_reason(verdict, "new_data",
                    "objects that are written until the stop could become unreadable");
     if (impact->writes[IMPACT_ALREADY_UNAVAILABLE])

@@ -10,6 +10,7 @@
 #include "meta/usage.h"
 #include "room.h"
 #include "runtime/fan_out.h"
+#include "storaged/profiles.h"
 #include "storaged/space.h"
 #include "topology_state.h"
 
@@ -264,16 +265,38 @@ static uint64_t add_open_volumes(struct impact_scan *scan)
         pthread_mutex_lock(scan->storage->mutex);
         bool takes_writes = fitness_judge(scan->storage, entry, 0, 0, &load) <= FITS_SATURATED;
         pthread_mutex_unlock(scan->storage->mutex);
-        scan->result.hits_open_volume |=
-            takes_writes &&
-            examine_class(scan, entry, (struct block_class){0}).impact == IMPACT_UNAVAILABLE;
+        if (takes_writes &&
+            examine_class(scan, entry, (struct block_class){0}).impact == IMPACT_UNAVAILABLE)
+            scan->result.exposed_classes |= UINT64_C(1) << entry->volume.storage_class;
     }
     return classes;
 }
 
+/* Any client can name a class, whose first volumes may then lie wherever its policy allows. One
+ * that is no weaker than the default is judged by the default's volumes. */
+static void add_unused_classes(struct impact_scan *scan, uint64_t used)
+{
+    struct storage_policy standard = storage_policy(scan->storage);
+    uint32_t stopping = 0;
+    for (const struct impact_host *host = scan->hosts->of;
+         host < scan->hosts->of + scan->hosts->count; host++)
+        stopping +=
+            host->stops && host->responds &&
+            host_roles_include(storage_host_roles(scan->storage, host->id), HOST_ROLE_STORAGE);
+    for (unsigned id = 0; id < STORAGE_CLASS_COUNT; id++) {
+        struct storage_policy policy = storage_class_policy(scan->storage, (uint8_t)id);
+        bool is_weaker =
+            policy.host_failures < standard.host_failures || policy.domain != standard.domain;
+        if ((used >> id & 1) == 0 && is_weaker && policy.host_failures < stopping)
+            scan->result.exposed_classes |= UINT64_C(1) << id;
+    }
+}
+
 static enum err add_writes(struct io *io, struct impact_scan *scan)
 {
+    TRY(storage_profiles_refresh(io, scan->storage));
     uint64_t classes = add_open_volumes(scan);
+    add_unused_classes(scan, classes);
     struct write_pool *pool = mem_new(struct write_pool);
     room_list_usable(scan->storage, &pool->usable);
     for (uint32_t i = 0; i < pool->usable.count; i++)

@@ -60,6 +60,9 @@ def test_verdicts_follow_announcements_and_outages(new_cluster, noise):
     with concurrent.futures.ThreadPoolExecutor(20) as pool:
         assert set(pool.map(probe, [second] * 20)) == {200}
     assert reasons(first, [second, third]) == {"quorum", "data", "writes"}
+    assert admin(third, "classes", "set", "UNUSED", "3+0", "--allow-lower-parity").returncode == 0
+    assert reasons(first, [second]) == {"new_data"}
+    assert admin(third, "classes", "reset", "UNUSED").returncode == 0
     assert_refused(admin(first, "hosts", "can-stop", "nobody", "--wait"), "'nobody' matches no host")
     for flags in ([], ["--for", "25h"], ["--for", "0s"], ["--for", "soon"]):
         done = ask(first, "announce-stop", [third], *flags)

@@ -34,10 +34,12 @@ enum impact impact_of(struct impact_hosts *hosts, const struct fragment *fragmen
                       uint32_t needed);
 
 struct storage_impact {
-    bool reads[IMPACTS];   /* whether some live block has this impact */
-    bool writes[IMPACTS];  /* the same for the new blocks of some storage class in use */
-    bool is_degraded;      /* a block that would become unreadable lacks shards already */
-    bool hits_open_volume; /* a block that is written before the stop could become unreadable */
+    bool reads[IMPACTS];  /* whether some live block has this impact */
+    bool writes[IMPACTS]; /* the same for the new blocks of some storage class in use */
+    bool is_degraded;     /* a block that would become unreadable lacks shards already */
+    /* A bit for each storage class in which a block that is written before the stop could become
+     * unreadable. */
+    uint64_t exposed_classes;
 };
 /* After impact_poll. Sets `is_needed`. Errors as audit_open. */
 enum err storage_impact(struct io *io, struct storage *storage, struct impact_hosts *hosts,

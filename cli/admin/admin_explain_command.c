@@ -55,6 +55,8 @@ int admin_run_explain(struct admin_run *run)
 {
     const char *action = run->words[2];
     struct slice rest = slice_of_text(run->word_count > 3 ? run->words[3] : NULL);
+    if (slice_starts_with(rest, SLICE_LITERAL("s3://")))
+        rest = slice_skip(rest, strlen("s3://"));
     AUTO_STRING bucket = rest.data != NULL ? slice_to_text(slice_take_field(&rest, '/')) : NULL;
     AUTO_STRING key = slice_to_text(rest);
     bool is_s3 = slice_starts_with(slice_of_text(action), SLICE_LITERAL("s3:"));
@@ -66,5 +68,10 @@ int admin_run_explain(struct admin_run *run)
     AUTO_STRING url =
         ADMIN_URL("/access/explain", "user", run->words[1], "action", action, "bucket", bucket,
                   is_listing ? "prefix" : "key", is_listing || key[0] != '\0' ? key : NULL);
-    return admin_get(run, url, show_explanation);
+    json_t *explanation = NULL;
+    int status = admin_ask(run, "GET", url, &explanation);
+    run->usage_reported = status == ADMIN_CARE;
+    if (status != 0) /* a script must not take a question without an answer for a denial */
+        return status == ADMIN_CARE ? ADMIN_USAGE : status;
+    return admin_show(run, explanation, show_explanation);
 }

@@ -58,7 +58,9 @@ bool admin_drive_is_called(const json_t *drive, const char *name)
     size_t given = strlen(name);
     if (told == TOLD_BYTES && given > told)
         name += given - told;
-    return strcmp(name, id) == 0 || strcmp(name, directory) == 0;
+    /* Shells complete a directory with a slash. */
+    return strcmp(name, id) == 0 || (strncmp(name, directory, told) == 0 &&
+                                     (name[told] == '\0' || strcmp(name + told, "/") == 0));
 }
 
 /* The id of the drive that people call so; NULL after a complaint. */

@@ -190,6 +190,11 @@ static int write_archive(struct admin_run *run, const char *path)
 
 int admin_run_report(struct admin_run *run)
 {
+    const char *suffix = run->word_count > 1 ? strrchr(run->words[1], '.') : ".zip";
+    if (!slice_equal_nocase(slice_of_text(suffix), SLICE_LITERAL(".zip"))) { /* such as `list` */
+        run->usage_error = "FILE must end in .zip";
+        return ADMIN_USAGE;
+    }
     char name[64] = "";
     time_t now = (time_t)(io_wall_ms(run->io) / 1000);
     struct tm parts;

@@ -2,6 +2,7 @@
 #include "admin_explain.h"
 
 #include "base/mem.h"
+#include "s3/name.h"
 
 static const char *reason_text(enum access_reason reason)
 {
@@ -127,6 +128,9 @@ struct admin_result admin_explain(struct io *io, const struct admin_call *call)
                      .key = admin_query_text(call->query, "key"),
                      .prefix = admin_query_text(call->query, "prefix")},
     };
+    if (s3_bucket_is_alias(request.question.bucket))
+        return admin_failure(400, "evaluate a request to a snapshot",
+                             "ask about its bucket, for this action and for s3:ReadSnapshot");
     if (request.caller != NULL && slice_equal_text(request.user, principal_user(request.caller)))
         request.user = slice_of(NULL, 0); /* with the limits of the caller's key */
     return admin_explain_request(io, &request);

@@ -127,6 +127,10 @@ def test_show_selects_from_the_list(run):
         assert f"not found; see `shale admin {noun} list`" in run(f"{noun} show nothing", status=1)
 
 
+def test_a_drive_can_be_named_with_a_slash(host, run):
+    assert str(host.directories[0]) in run(f"drives show {host.directories[0]}/")
+
+
 def test_other_spellings_do_the_same(host, run):
     lines = [f"{noun} show" for noun in ("redundancy", "upgrade", "recovery", "backup", "kms", "site", "replication")]
     for line in [*lines, "policy list", "imports list", "kms key list", "replication list", "backup status"]:

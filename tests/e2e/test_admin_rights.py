@@ -44,7 +44,7 @@ ROUTES = {
     "GET top": "ServerTrace",
     "GET traffic/history": "ServerInfo",
     "GET metrics/traffic": "Prometheus",
-    "GET report": "ServerInfo ServerTrace",
+    "GET report": "ServerInfo Prometheus ServerTrace",
     "GET access/explain?user=x&action=admin:Heal": "ListUsers GetPolicy",
     "GET redundancy": "ServerInfo",
     "POST redundancy?profile=auto&dry-run=true": "ConfigUpdate",

@@ -218,7 +218,7 @@ def test_an_administrator_needs_no_right_to_trace(root):
 
 
 def test_limited_users_see_no_requests_of_others(hosts, root, tmp_path):
-    user = root.add_user(allow("*"), allow("admin:ServerInfo", None))
+    user = root.add_user(allow("*"), allow("admin:ServerInfo", None), allow("admin:Prometheus", None))
     for words in (["trace"], ["top"], ["report", tmp_path / "r.zip"]):
         assert "admin:ServerTrace" in admin(hosts[1], *words, key=user.key, status=1)
     assert not (tmp_path / "r.zip").exists()
@@ -340,11 +340,13 @@ def test_explain_agrees_with_real_requests(hosts, root, bucket):
         assert words in says and not CONTROLS.search(says)
     question = ("s3:PutObject", f"{bucket}/shut")
     assert admin(hosts[1], "explain", user.name, *question, key=user.key, status=1).endswith("you may not read.\n")
-    assert "admin:ListUsers" in admin(hosts[1], "explain", "(root)", *question, key=user.key, status=1)
+    assert "admin:ListUsers" in admin(hosts[1], "explain", "(root)", *question, key=user.key, status=2)
     assert "Root can" in admin(hosts[2], "explain", "(root)", *question)
     assert "Denied" in admin(hosts[0], "explain", "(anonymous)", *question, status=1)
-    assert "no such user" in admin(hosts[0], "explain", "nobody", *question, status=1)
-    assert "no request has this action" in admin(hosts[0], "explain", user.name, "s3:Get", bucket, status=1)
+    assert "no such user" in admin(hosts[0], "explain", "nobody", *question, status=2)
+    assert "no request has this action" in admin(hosts[0], "explain", user.name, "s3:Get", bucket, status=2)
+    assert "Allowed" in admin(hosts[0], "explain", user.name, "s3:PutObject", f"s3://{bucket}/open")
+    assert "s3:ReadSnapshot" in admin(hosts[0], "explain", user.name, "s3:GetObject", "b-s-s3alias/k", status=2)
     assert "needs a bucket" in admin(hosts[0], "explain", user.name, "s3:GetObject", status=2)
 
 
@@ -408,6 +410,7 @@ def test_a_report_has_every_host(hosts, tmp_path):
     for part, words in (("settings", "kernel: "), ("log", " info "), ("metrics", "shale_traces_active 0")):
         assert [words in text for name, text in files.items() if name.endswith(f"/{part}.txt")] == [True] * 3
     assert SECRET not in str(files) and path.stat().st_mode & 0o777 == 0o600
+    assert "end in .zip" in admin(hosts[1], "report", tmp_path / "help", status=2)
     assert "File exists" in admin(hosts[1], "report", path, status=1) and unzip(path) == files
 
 

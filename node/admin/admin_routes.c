@@ -126,7 +126,8 @@ const struct admin_route ADMIN_ROUTES[] = {
      TAKES({TEXT("host")})},
     {GET("/metrics/traffic", admin_show_traffic_metrics), .needs = NEEDS(PROMETHEUS),
      .ignores_query = true},
-    {GET("/report", admin_show_report), .needs = NEEDS(SERVER_INFO) | NEEDS(PROMETHEUS) | NEEDS(SERVER_TRACE),
+    {GET("/report", admin_show_report),
+     .needs = NEEDS(SERVER_INFO) | NEEDS(PROMETHEUS) | NEEDS(SERVER_TRACE),
      TAKES({TEXT("host")})},
     /* Users need no right to ask about themselves; see admin_rights.c. */
     {GET("/access/explain", admin_explain), .needs = NEEDS(LIST_USERS) | NEEDS(GET_POLICY),

@@ -55,7 +55,7 @@ struct tenure {
     /* The last complete copy. */
     bool has_copy;
     struct site_view copied_own, copied_peer;
-    /* The primary's changes of access that are copied and not yet confirmed, if `changes` is set. */
+    /* The primary's changes of access that are copied but not confirmed, if `changes` is set. */
     struct copied_access {
         uint64_t changes, root, due_ns;
     } access;

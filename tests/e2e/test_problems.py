@@ -102,7 +102,10 @@ def test_the_probes_agree_with_requests(new_role_cluster, tmp_path):
     expect(503, 200)
     assert gateway.is_ready()
     assert_fire(["ShaleProblem"], healthy, scrape([gateway]), tmp_path)
-    stores[0].start()
+    stores[1].kill9()
+    expect(503, 503)
+    for host in stores:
+        host.start()
     expect(200, 200)
 
     for host in voters[:2]:

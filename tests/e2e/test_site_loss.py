@@ -8,7 +8,20 @@ import time
 import pytest
 from replicating import links
 from test_rolling_upgrade import LATEST, level, release
-from test_site import add, admin, contents, fill, problems, promote_without, status_of, up_to, wait
+from test_site import (
+    add,
+    admin,
+    client_of,
+    contents,
+    fill,
+    new_key,
+    problems,
+    promote_without,
+    refusal,
+    status_of,
+    up_to,
+    wait,
+)
 
 BODY = os.urandom(300_000)
 
@@ -175,3 +188,20 @@ def test_a_pair_of_format_11_upgrades_one_site_at_a_time_with_a_backlog(two, fir
         assert (contents(b, "data"), contents(b, "gone")) == ({f"key{step + 1}": BODY}, None)
     assert all(status_of(host)["peer"]["access_key"] for host in two)
     admin(a, "site", "switch")
+
+
+@pytest.mark.full
+def test_no_host_of_the_standby_shows_a_later_object_to_a_removed_user(new_server, new_cluster):
+    primary, standby = new_server().start(), new_cluster(3, 1).start().hosts
+    key = new_key(primary, "leaver")
+    fill(primary, "data", earlier=b"1")
+    add(primary, standby[0])
+    wait(lambda: up_to(standby[0]), primary, standby[0])
+    clients = [client_of(host, key) for host in standby]
+    for client in clients:
+        client.head_object(Bucket="data", Key="earlier")
+    admin(primary, "user", "remove", "leaver")
+    fill(primary, "data", later=b"2")
+    wait(lambda: "later" in contents(standby[0], "data"), primary, standby[0])
+    for client in clients:
+        refusal(client.get_object, Bucket="data", Key="later")

@@ -31,6 +31,7 @@ def test_usage_equals_a_recount_in_the_api_and_the_metrics(server, s3):
     )
     series = {name: value for name, value in expected.items() if not name.startswith("total")}
     series |= {"used_bytes": expected["total_bytes"], "quota_bytes": 1 << 53, "usage_ready": 1}
+    series["recovery_point_bytes"] = 0
     assert metrics_of(server, "usage") == series
     assert 'shale_bucket_objects{bucket="usage"}' in admin(server, "metrics", "buckets")
 

@@ -51,7 +51,7 @@ void host_calls_handle(struct node *node, enum host_call_kind kind, struct host_
     assert(handler_of(node, kind)->run == NULL);
     *handler_of(node, kind) = handler;
     if (node_cluster(node) != NULL)
-        rpc_handle(cluster_rpc(node_cluster(node)), kind, serve, handler_of(node, kind));
+        rpc_handle(cluster_rpc(node_cluster(node)), (uint16_t)kind, serve, handler_of(node, kind));
 }
 
 /* --- whom to call --- */
@@ -125,7 +125,7 @@ static enum err ask(struct io *io, struct node *node, uint64_t id, const struct 
                      out_answer);
     }
     struct rpc_request request = {
-        .kind = call->kind, .class = RPC_CONSENSUS, .head = call->request};
+        .kind = (uint16_t)call->kind, .class = RPC_CONSENSUS, .head = call->request};
     if (node_id_is_gateway(id))
         return rpc_relay_call(io, node_relay(node), id, &request, out_answer);
     struct rpc_peer *peer = connections_find(io, cluster_connections(node_cluster(node)), id);

@@ -213,12 +213,13 @@ def test_more_clients_than_descriptors(new_server, tmp_path):
     server = new_server(flags=["--reactors", "1"])
     server.wrapper = ["prlimit", "--nofile=200:200"]
     healthy = scrape([server.start()])
-    with contextlib.ExitStack() as crowd:
+    with console(server) as page, contextlib.ExitStack() as crowd:  # idle clients do not outlast a slow sign-in
         for _ in range(300):
             crowd.enter_context(socket.create_connection(("127.0.0.1", server.port)))
         await_metrics(server, **{'shale_http_full{server="s3"}': 1})
-        assert_fire(["ShaleNewClientsWait"], healthy, scrape([server]), tmp_path)
-        assert_problems(server, "connections_exhausted")
+        crowded = scrape([server])
+        assert_problems(server, "connections_exhausted", signed_in=page)
+    assert_fire(["ShaleNewClientsWait"], healthy, crowded, tmp_path)
 
 
 @pytest.mark.full

@@ -1,4 +1,5 @@
 /* A host takes the coordinator's audit only while that hides nothing from it (I40). */
+#include "base/mem.h"
 #include "meta/usage.h"
 #include "peers_test.h"
 #include "repair.h"
@@ -14,16 +15,17 @@ enum err __wrap_meta_usage_list(struct io *io, struct meta_client *client, const
                                 uint32_t count, struct usage_page **out_page)
 {
     (void)io, (void)client, (void)ids, (void)count;
-    static struct block_class class;
-    static struct usage_page page = {.classes = &class, .count = 1};
-    class.volume = block.ref.id.volume;
-    *out_page = &page;
+    struct usage_page *page = *out_page = mem_new(struct usage_page);
+    page->classes = mem_new(struct block_class);
+    page->classes[page->count++].volume = block.ref.id.volume;
     return OK;
 }
 
 void __wrap_usage_page_free(struct usage_page *page)
 {
-    (void)page;
+    if (page != NULL)
+        mem_free(page->classes);
+    mem_free(page);
 }
 
 static void write_sample(struct io *io, struct node *node)

@@ -35,6 +35,10 @@ uint64_t __wrap_io_now_ns(struct io *io)
 {
     return 1;
 }
+uint64_t __wrap_io_deadline(struct io *io)
+{
+    return 0;
+}
 uint64_t __wrap_io_set_deadline(struct io *io, uint64_t deadline_ns)
 {
     return 0;

@@ -7,6 +7,7 @@
 #include "scheduler.h"
 #include "sim_disk.h"
 #include "sim_net.h"
+#include "sim_queues.h"
 #include "sim_random.h"
 
 enum { SIM_REACTORS_MAX = 8, SIM_MACHINES_MAX = 256, SIM_FAULTS_MAX = 64 };
@@ -44,6 +45,7 @@ struct sim_machine {
     char *names;  /* separated by spaces; owned */
     bool is_dark; /* without power: nobody answers */
     struct sim_way ways[SIM_MACHINES_MAX];
+    struct sim_queues queues;
 };
 
 enum sim_event_kind {
@@ -66,6 +68,8 @@ struct sim_event {
 
 struct sim {
     struct sim_options options;
+    struct sim_network_model network_model;
+    struct sim_disk_model disk_model;
     uint64_t now_ns;
     struct sim_event *heap; /* least first */
     uint32_t heap_count;

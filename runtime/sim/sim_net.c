@@ -177,6 +177,8 @@ void sim_end_send(struct sim_end *end, struct sim_packet *packet)
     if (added_ns > 0)
         count(sim, SIM_FAULT_SLOW_NET);
     uint64_t due_ns = sim->now_ns + sim_net_latency(sim) + added_ns;
+    if (end->machine != other_of(end)->machine)
+        due_ns += sim->network_model.round_trip_ns / 2;
     if (packet->kind == PACKET_DATA) {
         due_ns += packet->bytes * NS_PER_KIB / 1024;
         sim->totals.sends++;
@@ -366,6 +368,17 @@ static void hold(struct sim_end *from)
     watch(from);
 }
 
+/* Only the first packet of a connection queues at the interfaces, so connections share them. */
+static bool waits_for_turn(struct sim_end *from)
+{
+    struct sim_packet *packet = CONTAINER_OF(list_first(&from->queue), struct sim_packet, node);
+    if (packet->kind != PACKET_DATA || packet->has_turn)
+        return false;
+    packet->has_turn = true;
+    packet->due_ns = sim_queue_packet(from->machine, other_of(from)->machine, packet->bytes);
+    return packet->due_ns > sim_of(from)->now_ns;
+}
+
 void sim_net_arrive(struct sim_end *from)
 {
     struct sim_connection *connection = from->connection;
@@ -375,6 +388,8 @@ void sim_net_arrive(struct sim_end *from)
             /* dropped meanwhile */
         } else if (is_cut(from)) {
             hold(from);
+        } else if (waits_for_turn(from)) {
+            from->waiting_since_ns = 0;
         } else {
             from->waiting_since_ns = 0;
             struct list_node *node = list_pop_front(&from->queue);

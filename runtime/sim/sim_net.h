@@ -29,6 +29,7 @@ enum sim_packet_kind {
 struct sim_packet {
     struct list_node node; /* in a queue, or received by an end */
     enum sim_packet_kind kind;
+    bool has_turn; /* at the interfaces, and due_ns is its end */
     uint64_t due_ns;
     size_t bytes;
     size_t taken; /* of these, by the program */

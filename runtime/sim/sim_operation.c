@@ -124,7 +124,7 @@ void sim_operation_submit(struct io *io, struct io_operation *operation)
         machine->sim->totals.bytes_written += operation->parts[i].bytes;
     list_push_back(&machine->operations, &operation->node);
     sim_push_event(machine, SIM_EVENT_OPERATION, io->index, operation,
-                   machine->sim->now_ns + draw_latency(machine, operation));
+                   sim_queue_operation(machine, operation) + draw_latency(machine, operation));
 }
 
 /* --- carrying out --- */
@@ -458,6 +458,7 @@ static void run_unanswered(struct sim_machine *machine, struct io_operation *ope
 void sim_operations_cut(struct sim_machine *machine)
 {
     struct sim_random *random = &machine->crash_random;
+    sim_queues_clear(machine);
     while (!list_empty(&machine->operations)) {
         uint64_t skip = sim_random_below(random, machine->operations.count);
         struct list_node *node = list_first(&machine->operations);

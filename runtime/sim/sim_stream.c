@@ -220,6 +220,8 @@ static enum err sim_send(struct stream *stream, const struct slice *parts, unsig
         return ERR_WOULD_BLOCK;
     if (bytes > room)
         bytes = room;
+    if (end->machine->sim->network_model.bytes_per_s > 0 && bytes > SIM_TURN_BYTES)
+        bytes = SIM_TURN_BYTES;
     struct sim_packet *packet = sim_packet_new(PACKET_DATA, bytes);
     for (size_t done = 0; done < bytes; parts++) {
         struct slice part = slice_first(*parts, bytes - done);

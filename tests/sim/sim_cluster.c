@@ -5,7 +5,7 @@
  *
  * sim_cluster [--seeds N] [--base SEED] [--hosts N] [--faults N] [--versions] [--verbose]
  *             [--promise SCENARIO,...] [--growth] [--events] [--encrypt] [--roles] [--gateways]
- *             [--pack] [--splits] [--renames] [--snapshots]
+ *             [--pack] [--splits] [--renames] [--snapshots] [--slow]
  *
  * With --promise the layouts and faults come from the documented promise instead, and --faults is
  * the number of scenarios per seed (sim_scenarios.h). With --growth the cluster grows, shrinks and
@@ -18,6 +18,7 @@
  * --renames adds racing renames and appends to the random faults (sim_renames.h).
  * --splits splits and moves key ranges during any of these (sim_splits.h).
  * --snapshots takes, reads and restores snapshots, except with --promise (sim_snapshots.h).
+ * --slow draws hard disks and long, narrow links (runtime/sim_hardware.h).
  *
  * Each key belongs to one client, so it holds the last acknowledged content, or one whose outcome
  * nobody was told: that may still be on its way between two hosts, and takes effect once.
@@ -27,6 +28,7 @@
 #include "base/mem.h"
 #include "base/text.h"
 #include "meta/query_mode.h"
+#include "runtime/sim_hardware.h"
 #include "sim_buckets.h"
 #include "sim_events.h"
 #include "sim_growth.h"
@@ -760,7 +762,7 @@ struct arguments {
     uint64_t seeds, base, hosts, faults;
     uint32_t scenarios; /* 0: random faults under load */
     bool encrypts, packs, verbose, versions, growth, events, roles, gateways, splits, renames;
-    bool snapshots;
+    bool snapshots, is_slow;
 };
 
 static struct arguments parse_arguments(int argc, char **argv)
@@ -771,6 +773,7 @@ static struct arguments parse_arguments(int argc, char **argv)
         bool *flag = strcmp(argv[i], "--verbose") == 0     ? &given.verbose
                      : strcmp(argv[i], "--encrypt") == 0   ? &given.encrypts
                      : strcmp(argv[i], "--pack") == 0      ? &given.packs
+                     : strcmp(argv[i], "--slow") == 0      ? &given.is_slow
                      : strcmp(argv[i], "--splits") == 0    ? &given.splits
                      : strcmp(argv[i], "--renames") == 0   ? &given.renames
                      : strcmp(argv[i], "--snapshots") == 0 ? &given.snapshots
@@ -798,7 +801,7 @@ static struct arguments parse_arguments(int argc, char **argv)
         if (value == NULL) {
             puts("sim_cluster [--seeds N] [--base SEED] [--hosts N] [--faults N] [--versions] "
                  "[--encrypt] [--verbose] [--promise SCENARIO,...] [--growth] [--events] [--roles] "
-                 "[--gateways] [--pack] [--splits] [--renames] [--snapshots]");
+                 "[--gateways] [--pack] [--splits] [--renames] [--snapshots] [--slow]");
             exit(strcmp(argv[i], "--help") == 0 ? 0 : 2);
         }
         *value = number(next), i++;
@@ -845,6 +848,8 @@ static void run_seed(const struct arguments *given, uint64_t seed, struct world 
                             .is_timed = given->scenarios != 0 || given->growth,
                             .verbose = given->verbose};
     make_world(world);
+    if (given->is_slow)
+        sim_draw_slow_hardware(world->sim);
     struct event_world *events = given->events ? events_start(world, event_counts) : NULL;
     if (given->splits)
         splits_start(world, split_counts);

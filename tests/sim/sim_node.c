@@ -6,7 +6,9 @@
  * bears; at the end everything is whole, and readable with that many drives taken away.
  *
  * sim_node [--seeds N] [--base SEED] [--lives N] [--drives N] [--mutant NAME] [--encrypt]
- *          [--verbose]
+ *          [--slow] [--verbose]
+ *
+ * --slow draws a model of hard disks (runtime/sim_hardware.h).
  *
  * Each key belongs to one client fiber, so what a key may hold is a short list: the last
  * acknowledged state, and the states of requests since then whose outcome nobody was told.
@@ -15,6 +17,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/text.h"
+#include "runtime/sim_hardware.h"
 #include "runtime/sync.h"
 #include "sim_drives.h"
 #include "sim_encryption.h"
@@ -745,6 +748,7 @@ static void write_line(void *context, enum log_level level, const char *line)
 }
 
 struct run {
+    bool is_slow;
     unsigned lives;
     unsigned drives; /* 0: the seed decides */
     const struct mutant *mutant;
@@ -777,6 +781,8 @@ static void make_world(struct world *world, uint64_t seed, const struct run *run
     };
     log_set_sink(write_line, world);
     world->sim = sim_new(&options);
+    if (run->is_slow)
+        sim_draw_slow_hardware(world->sim);
     world->host.machine = sim_machine_new(world->sim, REACTORS);
     sim_machine_set_names(world->host.machine, "host1");
     if (run->mutant != NULL)
@@ -859,6 +865,8 @@ int main(int argc, char **argv)
             run.verbose = true;
         else if (strcmp(argv[i], "--encrypt") == 0)
             run.encrypts = true;
+        else if (strcmp(argv[i], "--slow") == 0)
+            run.is_slow = true;
         else if (strcmp(argv[i], "--seeds") == 0)
             seeds = number(next), i++;
         else if (strcmp(argv[i], "--base") == 0)
@@ -871,7 +879,7 @@ int main(int argc, char **argv)
             run.mutant = find_mutant(next), i++;
         else {
             puts("sim_node [--seeds N] [--base SEED] [--lives N] [--drives N] [--mutant NAME] "
-                 "[--encrypt] [--verbose]");
+                 "[--encrypt] [--slow] [--verbose]");
             return strcmp(argv[i], "--help") == 0 ? 0 : 2;
         }
     }

@@ -5,7 +5,7 @@
 #include "node/node.h"
 #include "runtime/sim.h"
 
-enum { REQUEST_ANSWER_BYTES_MAX = 16 << 20, REQUEST_VERSION_BYTES = 33 };
+enum { REQUEST_ANSWER_BYTES_MAX = 80 << 20, REQUEST_VERSION_BYTES = 33 };
 
 static const char sim_access_key[] = "SIMULATOR";
 static const char sim_secret_key[] = "simulator-secret";

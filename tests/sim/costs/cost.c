@@ -8,13 +8,17 @@
 
 /* --- counts --- */
 
-static void add_stores(struct cost *cost, const struct host *hosts, uint32_t count)
+static void add_hosts(struct cost *cost, const struct host *hosts, uint32_t count)
 {
     for (uint32_t i = 0; i < count; i++) {
         struct kv_memory_totals totals = kv_memory_totals(hosts[i].stores);
         cost->reads += (double)totals.reads;
         cost->bytes_written += (double)totals.bytes_written;
         cost->flushes += (double)totals.flushes;
+        struct sim_disk_totals disks = sim_disk_totals(hosts[i].machine, NULL);
+        cost->disk_reads += (double)disks.reads;
+        cost->disk_flushes += (double)disks.flushes;
+        cost->seeks += (double)disks.seeks;
     }
 }
 
@@ -25,7 +29,7 @@ struct cost cost_so_far(const struct world *world)
                         .messages = (double)totals.sends,
                         .bytes_sent = (double)totals.bytes_sent,
                         .bytes_written = (double)totals.bytes_written};
-    add_stores(&cost, world->hosts, world->machine_count);
+    add_hosts(&cost, world->hosts, world->machine_count);
     return cost;
 }
 
@@ -37,7 +41,10 @@ static struct cost combine(double x, struct cost a, double y, struct cost b)
                          .bytes_sent = x * a.bytes_sent + y * b.bytes_sent,
                          .reads = x * a.reads + y * b.reads,
                          .bytes_written = x * a.bytes_written + y * b.bytes_written,
-                         .flushes = x * a.flushes + y * b.flushes};
+                         .flushes = x * a.flushes + y * b.flushes,
+                         .disk_reads = x * a.disk_reads + y * b.disk_reads,
+                         .disk_flushes = x * a.disk_flushes + y * b.disk_flushes,
+                         .seeks = x * a.seeks + y * b.seeks};
 }
 
 struct cost cost_since(const struct world *world, struct cost start)
@@ -79,6 +86,39 @@ void expect_cost_within(const struct world *world, const char *what, struct cost
     CHECK(world, large.reads <= factor * small.reads || large.reads <= floor.reads);
     CHECK(world, large.bytes_written <= factor * small.bytes_written ||
                      large.bytes_written <= floor.bytes_written);
+}
+
+void expect_at_most(const struct world *world, const char *what, double count, double limit)
+{
+    printf("%s: %.2f, at most %g\n", what, count, limit);
+    (void)fflush(stdout); /* a failed check aborts */
+    CHECK(world, count <= limit);
+}
+
+static uint64_t median_duration(struct host *host, uint64_t round_trip_ns,
+                                void (*work)(struct host *host, void *argument), void *argument)
+{
+    struct sim *sim = host->world->sim;
+    sim_set_network_model(sim, (struct sim_network_model){.round_trip_ns = round_trip_ns});
+    uint64_t sum = 0, least = UINT64_MAX, most = 0;
+    for (unsigned i = 0; i < 3; i++) {
+        uint64_t start_ns = sim_now_ns(sim);
+        work(host, argument);
+        uint64_t ns = sim_now_ns(sim) - start_ns;
+        sum += ns;
+        least = ns < least ? ns : least;
+        most = ns > most ? ns : most;
+    }
+    return sum - least - most;
+}
+
+double count_round_trips(struct host *host, void (*work)(struct host *host, void *argument),
+                         void *argument)
+{
+    const uint64_t round_trip_ns = 100 * IO_NS_PER_MS;
+    uint64_t far_ns = median_duration(host, round_trip_ns, work, argument);
+    uint64_t near_ns = median_duration(host, 0, work, argument);
+    return ((double)far_ns - (double)near_ns) / (double)round_trip_ns;
 }
 
 /* --- work --- */
@@ -141,6 +181,16 @@ void send_requests(struct host *host, struct requests requests)
     for (uint32_t i = 0; i < connections; i++)
         CHECK(host->world, sim_spawn(host->machine, 0, run_connection, &client) == OK);
     wait_until(host->world, has_finished, &client);
+}
+
+static void send_given_requests(struct host *host, void *requests)
+{
+    send_requests(host, *(const struct requests *)requests);
+}
+
+double round_trips_of(struct host *host, struct requests requests)
+{
+    return count_round_trips(host, send_given_requests, &requests);
 }
 
 void split_evenly(struct host *host, uint32_t count)

@@ -1,0 +1,32 @@
+/* The queues of disks and network interfaces. See runtime/sim_hardware.h for the models. */
+#pragma once
+#include "runtime/sim_hardware.h"
+#include "scheduler.h"
+
+enum {
+    SIM_DISK_QUEUES_MAX = 256,
+    SIM_TURN_BYTES = 64 << 10, /* of one connection at an interface with limited bandwidth */
+};
+
+struct sim_disk_queue {
+    uint64_t directory_hash;
+    bool has_model;
+    struct sim_disk_model model;
+    struct sim_disk_totals totals;
+    uint64_t busy_until_ns;
+    uint64_t head_file_hash, head_offset;
+    uint64_t dirty_bytes;
+};
+
+struct sim_queues {
+    struct sim_disk_queue disks[SIM_DISK_QUEUES_MAX];
+    unsigned disk_count;
+    uint64_t sending_until_ns, receiving_until_ns;
+};
+
+/* Count the operation and queue it at its disk. Returns when the disk will have served it. */
+uint64_t sim_queue_operation(struct sim_machine *machine, const struct io_operation *operation);
+/* Returns when so many bytes will have passed both interfaces. */
+uint64_t sim_queue_packet(struct sim_machine *from, struct sim_machine *to, size_t bytes);
+/* The machine's operations in flight were abandoned. */
+void sim_queues_clear(struct sim_machine *machine);

@@ -86,6 +86,7 @@ struct group_port {
 
 /* Calls on their way to the host that leads. */
 struct group_forward {
+    uint64_t old_leader_term; /* whose leader refuses fields in REMOTE_READ_INDEX, as 0.11 does */
     struct list asking; /* reads: an index or a result was asked for in the round of their ticket */
     uint64_t round;
     struct list errands;                             /* fibers that ask and wait */

@@ -111,11 +111,25 @@ static void announce_applied(const struct meta_group *group)
 static enum err serve_read_index(struct io *io, struct meta_group *group, struct slice fields,
                                  struct bytes *out_fields)
 {
-    uint64_t index = 0;
-    if (fields.bytes > 0)
-        return FAIL(ERR_INVALID, "unexpected request fields bytes=%zu", fields.bytes);
+    uint64_t index = 0, asker = 0, term = 0, followed = 0;
+    if (fields.bytes > 0) {
+        struct decoder decoder = decoder_of(fields);
+        asker = decode_varint(&decoder);
+        term = decode_varint(&decoder);
+        followed = decode_varint(&decoder);
+        if (decode_finish(&decoder, "read index") != OK)
+            return ERR_INVALID;
+    }
     announce_applied(group);
-    TRY(group_read_index(io, group, &index));
+    TRY(group_await_lease(io, group));
+    if (group_leads(group) && group->leader->options.replica_id == followed &&
+        group->leader->applied_term == term &&
+        raft_is_confirmed_by(group->leader->raft, asker, term)) {
+        counter_add(group->leader_reads_total, 1);
+        index = group->leader->applied;
+    } else {
+        TRY(group_read_index(io, group, &index));
+    }
     announce_applied(group);
     encode_varint(out_fields, index);
     return OK;

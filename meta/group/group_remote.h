@@ -14,7 +14,8 @@
 enum { REMOTE_VERSION = 1, REMOTE_HEADER_BYTES = 2 };
 
 enum remote_kind {
-    /* Nothing -> varint: an index that covers whatever was acknowledged before the question. */
+    /* Nothing, or three varints: the asking replica, its term and its leader -> varint: an index
+     * that covers whatever was acknowledged before the question. */
     REMOTE_READ_INDEX = 1,
     REMOTE_PROPOSE = 2, /* struct remote_proposals -> struct remote_results */
     REMOTE_WORD = 3,    /* struct host_word -> struct host_word */

@@ -591,6 +591,14 @@ enum err raft_read(struct raft *raft, struct raft_read_ticket *out_ticket)
     return OK;
 }
 
+bool raft_is_confirmed_by(const struct raft *raft, uint64_t follower, uint64_t term)
+{
+    const uint64_t confirmed[] = {raft->id, follower};
+    return raft->role == RAFT_LEADER && raft->term == term && follower != raft->id &&
+           raft->commit >= raft->term_first_index &&
+           raft_membership_quorum(membership_of(raft), confirmed, 2);
+}
+
 /* ---- proposals ---- */
 
 static enum err join_slices(const struct slice *slices, uint32_t count, uint8_t **out_data,

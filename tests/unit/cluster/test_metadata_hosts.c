@@ -1182,6 +1182,35 @@ static void a_replica_that_is_cut_off_answers_no_query(void **state)
     world_free(world);
 }
 
+static void expect_no_read(struct io *io, struct host *host)
+{
+    AUTO(object) object = NULL;
+    (void)io_set_deadline(io, io_now_ns(io) + SECOND_NS);
+    enum err err = meta_object_find(io, host->client, host->world->bucket_id, SLICE_LITERAL("news"),
+                                    false, &object);
+    check(host->world, meta_err_passes(err), "a minority answers a read");
+}
+
+/* The follower's question confirms the leader, but two of five are no quorum. */
+static void a_leader_and_one_of_four_followers_answer_no_read(void **state)
+{
+    (void)state;
+    struct world *world = begin(1, 5);
+    world->faults_over = true;
+    run_until(world, clients_ended, 100, "clients do not end");
+    run_until(world, is_whole, 100, "the hosts do not become whole");
+    uint64_t leader = meta_group_leading_host(world->hosts[0].group) - 1;
+    uint64_t until_ns = sim_now_ns(world->sim) + 8 * SECOND_NS;
+    for (uint32_t inside = 0; inside < 2; inside++)
+        for (uint32_t outside = 2; outside < 5; outside++)
+            link_both(&world->hosts[(leader + inside) % 5], &world->hosts[(leader + outside) % 5],
+                      until_ns, false);
+    run_step(&world->hosts[(leader + 1) % 5], expect_no_read, 1);
+    pass_seconds(world, 8);
+    run_until(world, is_whole, 100, "the hosts do not become whole again");
+    world_free(world);
+}
+
 static void read_news(struct io *io, struct host *host)
 {
     uint64_t value = 0;
@@ -1265,6 +1294,7 @@ int main(void)
         cmocka_unit_test(a_learner_does_not_wait_for_a_leader_that_stepped_down),
         cmocka_unit_test(a_stopping_host_does_not_wait_for_a_leader_that_commits_nothing),
         cmocka_unit_test(a_stopping_leader_does_not_wait_for_a_forwarded_write),
+        cmocka_unit_test(a_leader_and_one_of_four_followers_answer_no_read),
         cmocka_unit_test(a_replica_that_is_cut_off_answers_no_query),
         cmocka_unit_test(concurrent_queries_share_requests_and_outlast_the_leader),
         cmocka_unit_test(a_large_result_arrives_in_pages),

@@ -212,6 +212,9 @@ struct raft_read_ticket {
  * `number`, and it failed when output.reads_failed_last does. A sole voter is granted at once.
  * ERR_NOT_LEADER: ask raft_leader. */
 enum err raft_read(struct raft *raft, struct raft_read_ticket *out_ticket);
+/* `follower` was still in `term` after some reads had begun, which is all that its reply to a round
+ * would prove (I7). True if this leader then needs no round for them, as with three voters. */
+bool raft_is_confirmed_by(const struct raft *raft, uint64_t follower, uint64_t term);
 
 /* What an output told to write. last_index belongs to one generation of the log; truncation
  * starts the next one. */

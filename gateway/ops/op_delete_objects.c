@@ -2,12 +2,16 @@
 #include "base/mem.h"
 #include "context_events.h"
 #include "deletion.h"
+#include "memory_queue.h"
 #include "operations.h"
 #include "runtime/sync.h"
 #include "version_id.h"
 #include "xml_body.h"
 
-enum { DELETERS = 16 }; /* fibers a request; the metadata commits what they wait for together */
+/* Each key is deleted on a fiber, and each range commits the waiting keys together, so the number
+ * of fibers decides how many rounds a request takes. A few requests at a time get many. */
+enum { DELETERS_MIN = 16, DELETERS_MAX = 500, WIDE_DELETIONS_MAX = 4 };
+enum { DELETER_BYTES = 32 << 10 }; /* the part of its stack that it touches */
 
 struct batch {
     struct context *context;
@@ -40,15 +44,40 @@ static void run_deleter(struct io *io, void *argument)
     }
 }
 
-static void run_batch(struct io *io, struct batch *batch)
+/* Takes only memory that transfers can spare, and does not wait for it. */
+static size_t reserve_deleters(struct memory_reservation *stacks, size_t key_count)
+{
+    size_t half_bytes = memory_queue_budget_bytes(stacks->queue) / 2;
+    size_t used_bytes = memory_queue_reserved_bytes(stacks->queue);
+    size_t count = used_bytes < half_bytes ? (half_bytes - used_bytes) / DELETER_BYTES : 0;
+    count = count < key_count ? count : key_count;
+    count = count < DELETERS_MAX ? count : DELETERS_MAX;
+    memory_reservation_resize(stacks, count * DELETER_BYTES);
+    return count > DELETERS_MIN ? count : DELETERS_MIN;
+}
+
+static void run_deleters(struct io *io, struct batch *batch, size_t count)
 {
     struct fiber_group deleters;
     fiber_group_init(&deleters);
-    for (int i = 1; i < DELETERS && batch->next < batch->body->object_count; i++)
+    for (size_t i = 1; i < count && batch->next < batch->body->object_count; i++)
         if (fiber_group_spawn(io, &deleters, run_deleter, batch) != OK)
             break; /* fewer fibers do it too */
     run_deleter(io, batch);
     fiber_group_wait(io, &deleters);
+}
+
+static void run_batch(struct io *io, struct batch *batch)
+{
+    struct gateway *gateway = batch->context->gateway;
+    if (batch->body->object_count > DELETERS_MIN) {
+        if (atomic_fetch_add(&gateway->wide_deletions, 1) < WIDE_DELETIONS_MAX) {
+            AUTO_VALUE(memory_reservation) stacks = {.queue = gateway->transfer_memory};
+            run_deleters(io, batch, reserve_deleters(&stacks, batch->body->object_count));
+        }
+        atomic_fetch_sub(&gateway->wide_deletions, 1);
+    }
+    run_deleters(io, batch, DELETERS_MIN); /* unless no key is left */
 }
 
 static void write_outcome(struct xml_writer *xml, struct context *context,

@@ -45,6 +45,7 @@ struct gateway {
     struct gateway_options options;
     struct buf_pool *pool; /* bodies in flight, within the next two budgets (admission.h) */
     struct memory_queue *transfer_memory, *small_memory;
+    _Atomic uint32_t wide_deletions; /* see op_delete_objects.c */
     struct digest_methods *methods;
     struct request_metrics *requests;
     struct access *access;

@@ -7,6 +7,7 @@ add_executable(sim_costs
                idle.c
                lifecycle.c
                requests.c
+               round_trips.c
                status.c
                transfers.c)
 set_target_properties(sim_costs PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/tests/sim)
@@ -47,6 +48,9 @@ foreach(story expiring_costs_the_same_with_more_objects
         deleting_the_rules_stops_a_pass
         the_versions_of_one_key_expire_in_one_pass
         a_pass_completes_on_a_host_that_keeps_restarting
+        small_requests_take_few_round_trips
+        multipart_requests_take_few_round_trips
+        deleting_1000_keys_takes_ten_round_trips
         a_slow_writer_leaves_few_packs
         empty_event_queues_cost_nothing
         updating_a_target_repeats_no_confirmed_event)

@@ -49,6 +49,11 @@ void requests_cost_the_same_with_more_objects(struct world *world);
 void requests_cost_the_same_with_16_ranges(struct world *world);
 void requests_cost_the_same_with_256_ranges(struct world *world);
 
+/* round_trips.c */
+void small_requests_take_few_round_trips(struct world *world);
+void multipart_requests_take_few_round_trips(struct world *world);
+void deleting_1000_keys_takes_ten_round_trips(struct world *world);
+
 /* status.c */
 void only_the_coordinator_asks_the_ranges_for_the_audit(struct world *world);
 void an_idle_minute_costs_the_same_with_more_objects(struct world *world);

@@ -10,6 +10,7 @@ Run it as root, on an idle machine: it creates a network namespace with only a l
 import argparse
 import collections
 import contextlib
+import importlib
 import json
 import os
 import pathlib
@@ -21,9 +22,11 @@ import time
 from collections.abc import Iterator
 from typing import NamedTuple
 
+import delay_line
 from processes import processor_seconds
 
 ADDRESS = "10.99.0.1"  # MinIO takes several processes on 127.0.0.1 for a mistake
+CLIENT_ADDRESS = "10.99.0.2"  # the same servers, without the delay
 KEYS = {"AWS_ACCESS_KEY_ID": "benchaccess", "AWS_SECRET_ACCESS_KEY": "benchsecretbench", "AWS_REGION": "us-east-1"}
 LOADS = "4KiB:32,4KiB:1,1MiB:32,16MiB:8"
 READY_ATTEMPTS_MAX = 60
@@ -36,6 +39,7 @@ class Setup(NamedTuple):
     hosts: int
     seconds: int
     certificates: pathlib.Path | None  # None: without TLS
+    hard_disks: int = 0  # of each host; 0: one ordinary directory
 
 
 class Result(NamedTuple):
@@ -47,19 +51,23 @@ def make_certificates(folder: pathlib.Path) -> pathlib.Path:
     """A self-signed certificate, under the names that MinIO expects."""
     (folder / "CAs").mkdir(parents=True)
     command = ["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes"]
-    command += ["-subj", "/CN=bench", "-addext", f"subjectAltName=IP:{ADDRESS}"]
+    command += ["-subj", "/CN=bench", "-addext", f"subjectAltName=IP:{ADDRESS},IP:{CLIENT_ADDRESS}"]
     command += ["-keyout", f"{folder}/private.key", "-out", f"{folder}/public.crt"]
     subprocess.run(command, check=True, capture_output=True)
     (folder / "CAs/public.crt").write_bytes((folder / "public.crt").read_bytes())
     return folder
 
 
-def url_of(setup: Setup, number: int) -> str:
-    return f"{'https' if setup.certificates else 'http'}://{ADDRESS}:{9000 + number}"
+def url_of(setup: Setup, number: int, address: str = ADDRESS) -> str:
+    return f"{'https' if setup.certificates else 'http'}://{address}:{9000 + number}"
+
+
+def drives_of(setup: Setup, work: pathlib.Path, number: int) -> list[str]:
+    return [f"{work}/{number}-{drive}/data" for drive in range(setup.hard_disks or 1)]
 
 
 def shale_arguments(setup: Setup, work: pathlib.Path, number: int) -> list[str]:
-    arguments = ["--admin-address", f"{ADDRESS}:{9200 + number}", f"{work}/{number}"]
+    arguments = ["--admin-address", f"{ADDRESS}:{9200 + number}", *drives_of(setup, work, number)]
     if setup.hosts > 1:
         arguments += ["--cluster", f"{ADDRESS}:910{{1...{setup.hosts}}}"]
         arguments += ["--cluster-address", f"{ADDRESS}:{9100 + number}"]
@@ -70,9 +78,9 @@ def shale_arguments(setup: Setup, work: pathlib.Path, number: int) -> list[str]:
 
 
 def minio_arguments(setup: Setup, work: pathlib.Path) -> list[str]:
-    drives = [f"{url_of(setup, number)}{work}/{number}" for number in range(1, setup.hosts + 1)]
+    drives = [url_of(setup, n) + drive for n in range(1, setup.hosts + 1) for drive in drives_of(setup, work, n)]
     certificates = setup.certificates or work / "no-certificates"
-    return ["--quiet", f"--certs-dir={certificates}", *(drives if setup.hosts > 1 else [f"{work}/1"])]
+    return ["--quiet", f"--certs-dir={certificates}", *(drives if setup.hosts > 1 else drives_of(setup, work, 1))]
 
 
 def start_host(setup: Setup, program: str, work: pathlib.Path, number: int) -> subprocess.Popen[bytes]:
@@ -81,19 +89,19 @@ def start_host(setup: Setup, program: str, work: pathlib.Path, number: int) -> s
         arguments = minio_arguments(setup, work)
         environment = {"MINIO_ROOT_USER": user, "MINIO_ROOT_PASSWORD": password, "HOME": str(work)}
         environment |= {"MINIO_UPDATE": "off", "MINIO_BROWSER": "off", "MINIO_CI_CD": "1"}
+        environment |= {"MINIO_STORAGE_CLASS_STANDARD": "EC:2"} if setup.hard_disks else {}
     else:
         arguments = shale_arguments(setup, work, number)
         environment = {"SHALE_ROOT_USER": user, "SHALE_ROOT_PASSWORD": password}
         environment |= {"SHALE_CLUSTER_SECRET": "0123456789abcdef" * 2} if setup.hosts > 1 else {}
-    (work / str(number)).mkdir()
     with open(work / f"{number}.log", "wb") as log:
-        command = [program, "server", "--address", f"{ADDRESS}:{9000 + number}", *arguments]
+        command = [program, "server", "--address", f":{9000 + number}", *arguments]
         return subprocess.Popen(command, env=environment, stdout=log, stderr=log)
 
 
 def start_load(setup: Setup, *arguments: str) -> subprocess.Popen[bytes]:
     trust = [f"--ca={setup.certificates}/public.crt"] if setup.certificates else []
-    urls = [url_of(setup, number) for number in range(1, setup.hosts + 1)]
+    urls = [url_of(setup, number, CLIENT_ADDRESS) for number in range(1, setup.hosts + 1)]
     command = [setup.client, "bench", "--json", *trust, *arguments, *urls]
     return subprocess.Popen(command, env=KEYS, stdout=subprocess.PIPE, stderr=subprocess.PIPE)
 
@@ -111,7 +119,13 @@ def wait_until_serving(setup: Setup) -> None:
 @contextlib.contextmanager
 def serving(setup: Setup, program: str) -> Iterator[list[int]]:
     """Yields the process ids."""
-    with tempfile.TemporaryDirectory(prefix="shale-hosts-") as folder:
+    with tempfile.TemporaryDirectory(prefix="shale-hosts-") as folder, contextlib.ExitStack() as disks:
+        for number in range(1, setup.hosts + 1):
+            for drive in map(pathlib.Path, drives_of(setup, pathlib.Path(folder), number)):
+                drive.parent.mkdir()
+                if setup.hard_disks:
+                    disks.enter_context(importlib.import_module("hard_disk").mounted(drive.parent))
+                drive.mkdir()
         hosts = [start_host(setup, program, pathlib.Path(folder), number + 1) for number in range(setup.hosts)]
         try:
             wait_until_serving(setup)
@@ -149,10 +163,13 @@ def measure(setup: Setup, pids: list[int], size: str, connections: str) -> dict[
     return results
 
 
-def report(programs: list[str], runs: dict[str, dict[str, list[Result]]]) -> None:
+def median_of(results: list[Result]) -> Result:
+    return Result(*map(statistics.median, zip(*results, strict=True)))
+
+
+def report(programs: list[str], rows: dict[str, list[Result]]) -> None:
     print(f"{'':16}" + "".join(f"{pathlib.Path(program).name:>20}{'ms':>9}{'ratio':>7}" for program in programs))
-    for name, by_program in runs.items():
-        medians = [Result(*map(statistics.median, zip(*by_program[program], strict=True))) for program in programs]
+    for name, medians in rows.items():
         cells = (f"{rate:18.1f}/s{ms:9.2f}{medians[0].per_second / rate:7.2f}" for rate, ms in medians)
         print(f"{name:16}" + "".join(cells))
 
@@ -162,33 +179,43 @@ def parse_arguments() -> argparse.Namespace:
     parser.add_argument("programs", nargs="+", type=os.path.abspath, metavar="SERVER")
     parser.add_argument("--hosts", type=int, choices=(1, 4), default=4)
     parser.add_argument("--tls", action="store_true", help="on every connection; otherwise on none")
+    parser.add_argument("--round-trip", type=float, default=0, metavar="MS", help="between hosts (delay_line.py)")
+    parser.add_argument("--hard-disks", action="store_true", help="six for one host, else one each (hard_disk.py)")
     parser.add_argument("--loads", default=LOADS, help="SIZE:CONNECTIONS,... (default: %(default)s)")
     parser.add_argument("--seconds", type=int, default=3, help="of each operation (default: %(default)s)")
     parser.add_argument("--runs", type=int, default=3)
+    parser.add_argument("--json", action="store_true", help="print the medians as JSON")
     return parser.parse_args()
 
 
 def enter_own_network() -> None:
     if "SHALE_BENCH_NETWORK" not in os.environ:
-        command = ["unshare", "--net", sys.executable, *sys.argv]
+        command = ["unshare", "--net", "--mount", sys.executable, *sys.argv]
         os.execvpe(command[0], command, os.environ | {"SHALE_BENCH_NETWORK": "1"})
     subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
-    subprocess.run(["ip", "address", "add", f"{ADDRESS}/32", "dev", "lo"], check=True)
+    for address in ADDRESS, CLIENT_ADDRESS:
+        subprocess.run(["ip", "address", "add", f"{address}/32", "dev", "lo"], check=True)
 
 
 def main() -> None:
     arguments = parse_arguments()
     enter_own_network()
     runs: dict[str, dict[str, list[Result]]] = collections.defaultdict(lambda: collections.defaultdict(list))
-    with tempfile.TemporaryDirectory(prefix="shale-certificates-") as folder:
+    delay = delay_line.delaying(ADDRESS, arguments.round_trip) if arguments.round_trip else contextlib.nullcontext()
+    hard_disks = (6 if arguments.hosts == 1 else 1) if arguments.hard_disks else 0
+    with tempfile.TemporaryDirectory(prefix="shale-certificates-") as folder, delay:
         certificates = make_certificates(pathlib.Path(folder)) if arguments.tls else None
-        setup = Setup(arguments.programs[0], arguments.hosts, arguments.seconds, certificates)
+        setup = Setup(arguments.programs[0], arguments.hosts, arguments.seconds, certificates, hard_disks)
         for program in arguments.programs * arguments.runs:
             with serving(setup, program) as pids:
                 for load in arguments.loads.split(","):
                     for name, result in measure(setup, pids, *load.split(":")).items():
                         runs[name][program].append(result)
-    report(arguments.programs, runs)
+    rows = {name: [median_of(results[program]) for program in arguments.programs] for name, results in runs.items()}
+    if arguments.json:
+        print(json.dumps(rows))
+    else:
+        report(arguments.programs, rows)
 
 
 if __name__ == "__main__":

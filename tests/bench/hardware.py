@@ -1,0 +1,63 @@
+#!/usr/bin/env python3
+"""Compare Shale with MinIO at 0, 2 and 20 ms between hosts and on modelled hard disks, with hosts.py.
+
+Prints a Markdown table and writes a chart of the ratios. Run it as root, on an idle machine.
+"""
+
+import argparse
+import json
+import math
+import pathlib
+import subprocess
+import sys
+
+NETWORK_LOADS = "--seconds=2", "--loads=4KiB:4,24MiB:4"
+SETUPS = {
+    "Four hosts, 0 ms": NETWORK_LOADS,
+    "Four hosts, 2 ms (modelled)": (*NETWORK_LOADS, "--round-trip=2"),
+    "Four hosts, 20 ms (modelled)": (*NETWORK_LOADS, "--round-trip=20"),
+    "Six hard disks (modelled)": ("--hosts=1", "--hard-disks", "--seconds=4", "--loads=128KiB:32,32MiB:8"),
+}
+WIDTH, ROW_HEIGHT, AXIS_X, DOUBLING_WIDTH = 760, 20, 400, 80
+
+
+def draw(ratios: dict[str, dict[str, float]]) -> str:
+    y = ROW_HEIGHT
+    shapes = [f'<text x="10" y="{y}">Requests per second of Shale relative to MinIO, on a logarithmic scale</text>']
+    for setup, loads in ratios.items():
+        y += ROW_HEIGHT // 2
+        shapes.append(f'<text x="10" y="{y + ROW_HEIGHT}">{setup}</text>')
+        for load, ratio in loads.items():
+            y += ROW_HEIGHT
+            left, right = sorted((AXIS_X, AXIS_X + round(DOUBLING_WIDTH * math.log2(ratio))))
+            colour = "#2f6f9f" if ratio >= 1 else "#c2571a"
+            shapes.append(f'<text x="215" y="{y}">{load}</text>')
+            shapes.append(f'<rect x="{left}" y="{y - 12}" width="{right - left}" height="15" fill="{colour}"/>')
+            shapes.append(f'<text x="{right + 6}" y="{y}">{ratio:.2f}</text>')
+    shapes.append(f'<path d="M{AXIS_X} 32V{y + 8}" stroke="black"/>')
+    shapes.append(f'<text x="{AXIS_X}" y="{y + 24}" text-anchor="middle">MinIO</text>')
+    head = f'<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 {WIDTH} {y + 36}" style="font: 13px sans-serif">'
+    return "\n".join([head, '<rect width="100%" height="100%" fill="white"/>', *shapes, "</svg>\n"])
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("shale")
+    parser.add_argument("minio")
+    parser.add_argument("chart", type=pathlib.Path, help="the SVG file to write")
+    arguments = parser.parse_args()
+    command = [sys.executable, str(pathlib.Path(__file__).with_name("hosts.py")), arguments.shale, arguments.minio]
+    ratios: dict[str, dict[str, float]] = {setup: {} for setup in SETUPS}
+    print("| Hardware | Operation and connections | Shale | MinIO | Ratio | Processor time per request: Shale, MinIO |")
+    print("|---" * 6 + "|")
+    for setup, flags in SETUPS.items():
+        medians = json.loads(subprocess.check_output([*command, "--json", *flags]))
+        for load, ((rate, ms), (other_rate, other_ms)) in medians.items():
+            ratios[setup][load] = rate / other_rate
+            cells = f"{rate:,.1f} | {other_rate:,.1f} | {rate / other_rate:.2f} | {ms:.1f} and {other_ms:.1f} ms"
+            print(f"| {setup} | {load} | {cells} |", flush=True)
+    arguments.chart.write_text(draw(ratios))
+
+
+if __name__ == "__main__":
+    main()

@@ -3,6 +3,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "scheduler.h"
+#include "runtime/lane_pool.h"
 #include <assert.h>
 #include <errno.h>
 #include <pthread.h>
@@ -11,7 +12,7 @@
 #include <string.h>
 #include <time.h>
 
-enum { LANE_THREADS_MAX = 16 };
+enum { LANE_THREADS_MAX = 96 };
 
 struct lane_threads {
     pthread_mutex_t mutex;
@@ -19,7 +20,7 @@ struct lane_threads {
     struct list jobs; /* under mutex */
     bool stop;        /* under mutex */
     uint32_t idle_ms; /* after which the thread ends; 0: never */
-    unsigned started_count;
+    _Atomic unsigned started_count; /* changed under mutex */
     pthread_t threads[LANE_THREADS_MAX];
 };
 
@@ -135,11 +136,11 @@ static struct lane_threads *threads_new(uint32_t idle_ms)
     return threads;
 }
 
-/* Those that are missing. With the mutex held, unless nobody else has the lane yet. */
-static enum err start_threads(struct lane *lane)
+/* Until there are `count`. With the mutex held, unless nobody else has the lane yet. */
+static enum err start_threads(struct lane *lane, unsigned count)
 {
     struct lane_threads *threads = lane->threads;
-    for (; threads->started_count < lane->thread_count; threads->started_count++) {
+    for (; threads->started_count < count; threads->started_count++) {
         int result = create_thread(lane, &threads->threads[threads->started_count]);
         if (result != 0)
             return FAIL(ERR_BUSY, "lane %s: cannot create a thread: %s", lane->name,
@@ -166,7 +167,19 @@ enum err lane_new(struct io *io, const char *name, unsigned thread_count, struct
     assert(thread_count <= LANE_THREADS_MAX);
     AUTO(lane) lane = lane_alloc(io, name, thread_count, 0);
     if (lane->threads != NULL)
-        TRY(start_threads(lane));
+        TRY(start_threads(lane, thread_count));
+    *out_lane = TAKE(lane);
+    return OK;
+}
+
+enum err lane_new_pool(struct io *io, const char *name, unsigned small_host_threads,
+                       struct lane **out_lane)
+{
+    unsigned count = io_reactor_count(io) * 3 / 2;
+    count = count > small_host_threads ? count : small_host_threads;
+    AUTO(lane) lane = lane_alloc(io, name, count < LANE_THREADS_MAX ? count : LANE_THREADS_MAX, 0);
+    if (lane->threads != NULL)
+        TRY(start_threads(lane, 1));
     *out_lane = TAKE(lane);
     return OK;
 }
@@ -193,7 +206,10 @@ static enum err queue_job(struct lane *lane, struct lane_job *job)
     struct lane_threads *threads = lane->threads;
     pthread_mutex_lock(&threads->mutex);
     assert(!threads->stop);
-    enum err err = start_threads(lane);
+    unsigned depth = lane_depth(lane);
+    enum err err = start_threads(lane, depth < lane->thread_count ? depth : lane->thread_count);
+    if (threads->started_count > 0) /* a pool that cannot grow goes on with those that it has */
+        err = OK;
     if (err == OK)
         list_push_back(&threads->jobs, &job->node);
     else
@@ -237,7 +253,7 @@ bool lane_is_current(const struct lane *lane)
     if (threads == NULL)
         return lane->running;
     pthread_t self = pthread_self();
-    for (unsigned i = 0; i < lane->thread_count; i++) {
+    for (unsigned i = 0; i < threads->started_count; i++) {
         if (pthread_equal(threads->threads[i], self))
             return true;
     }

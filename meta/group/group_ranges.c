@@ -14,6 +14,7 @@
 #include "query_split.h"
 #include "replica_path.h"
 #include "server_split.h"
+#include "runtime/lane_pool.h"
 
 #include <assert.h>
 #include <inttypes.h>
@@ -88,7 +89,7 @@ struct lane *group_ranges_read_lane(struct io *io, struct group_ranges *ranges,
             return ranges->read_lanes[i].lane;
     }
     AUTO(lane) lane = NULL;
-    if (lane_new(io, "meta-ranges", READ_THREADS, &lane) != OK ||
+    if (lane_new_pool(io, "meta-ranges", READ_THREADS, &lane) != OK ||
         ranges->read_lane_count == RANGE_LANES_MAX)
         return NULL;
     uint32_t at = ranges->read_lane_count++;

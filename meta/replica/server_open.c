@@ -10,6 +10,7 @@
 #include "base/mem.h"
 #include "base/text_list.h"
 #include "server_core.h"
+#include "runtime/lane_pool.h"
 #include <assert.h>
 #include <inttypes.h>
 #include <string.h>
@@ -233,7 +234,7 @@ static enum err open_lanes(struct io *io, struct meta_server *server)
     server->read_lane = server->seams.read_lane;
     if (server->read_lane != NULL)
         return OK;
-    return lane_new(io, "meta-read", SERVER_READ_THREADS, &server->read_lane);
+    return lane_new_pool(io, "meta-read", SERVER_READ_THREADS, &server->read_lane);
 }
 
 static enum err open_state(struct io *io, struct meta_server *server, bool create)

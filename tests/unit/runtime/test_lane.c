@@ -1,6 +1,8 @@
 /* runtime/lane.h on threads. */
 #include "runtime/lane.h"
+#include "runtime/lane_pool.h"
 #include "runtime/sync.h"
+#include "runtime/visit.h"
 #include <setjmp.h>
 #include <signal.h>
 #include <stdarg.h>
@@ -258,12 +260,92 @@ static void lanes_post_to_reactors(void **state)
     assert_int_equal(atomic_load(&scene.inside), 200);
 }
 
+static void hold_thread(struct lane *lane, void *argument)
+{
+    struct scene *scene = argument;
+    assert_true(lane_is_current(lane));
+    atomic_fetch_add(&scene->inside, 1);
+    while (!atomic_load(&scene->gate))
+        usleep(1000);
+}
+
+static void run_hold(struct io *io, void *argument)
+{
+    struct scene *scene = argument;
+    assert_int_equal(lane_run(io, scene->lane, hold_thread, scene), OK);
+}
+
+static void fill_pool(struct io *io, void *argument)
+{
+    struct scene *scene = argument;
+    assert_int_equal(lane_new_pool(io, "pool", 3, &scene->lane), OK);
+    fiber_group_init(&scene->group);
+    for (int i = 0; i < 20; i++)
+        assert_int_equal(fiber_group_spawn(io, &scene->group, run_hold, scene), OK);
+    do
+        assert_int_equal(io_sleep_ms(io, 20), OK);
+    while (atomic_load(&scene->inside) < scene->count);
+    assert_int_equal(atomic_load(&scene->inside), scene->count);
+    atomic_store(&scene->gate, true);
+    fiber_group_wait(io, &scene->group);
+    lane_free(scene->lane);
+}
+
+static void pool_grows_with_the_reactors(void **state)
+{
+    (void)state;
+    run_program(1, fill_pool, &(struct scene){.count = 3});
+    run_program(8, fill_pool, &(struct scene){.count = 12});
+}
+
+static enum err wait_for_ever(struct io *io, void *argument)
+{
+    (void)argument;
+    assert_int_equal(io_reactor_index(io), 1);
+    return io_park(io, 0);
+}
+
+static void visit_until_canceled(struct io *io, void *argument)
+{
+    struct scene *scene = argument;
+    scene->fiber = io_self(io);
+    for (int i = 0; i < 2; i++) /* during the visit, and before it */
+        assert_int_equal(io_visit(io, io_reactor(io, 1), wait_for_ever, NULL), ERR_CANCELED);
+}
+
+static enum err read_deadline(struct io *io, void *out_ns)
+{
+    *(uint64_t *)out_ns = io_deadline(io);
+    return ERR_EXISTS;
+}
+
+static void visits(struct io *io, void *argument)
+{
+    struct scene *scene = argument;
+    uint64_t deadline_ns = 0;
+    fiber_group_init(&scene->group);
+    assert_int_equal(fiber_group_spawn(io, &scene->group, visit_until_canceled, scene), OK);
+    io_cancel(io, scene->fiber);
+    fiber_group_wait(io, &scene->group);
+    (void)io_set_deadline(io, 12345);
+    assert_int_equal(io_visit(io, io_reactor(io, 1), read_deadline, &deadline_ns), ERR_EXISTS);
+    assert_int_equal(deadline_ns, 12345);
+}
+
+static void visit_has_the_deadline_and_cancellation_of_its_caller(void **state)
+{
+    (void)state;
+    run_program(2, visits, &(struct scene){0});
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(lane_of_one_thread_runs_jobs_one_by_one),
         cmocka_unit_test(lane_of_three_threads_runs_three_jobs_at_once),
         cmocka_unit_test(idle_lane_gives_up_its_thread_and_starts_another),
+        cmocka_unit_test(pool_grows_with_the_reactors),
+        cmocka_unit_test(visit_has_the_deadline_and_cancellation_of_its_caller),
         cmocka_unit_test(full_queue_refuses),
         cmocka_unit_test(cancel_works_only_before_the_job_is_queued),
         cmocka_unit_test(lanes_post_to_reactors),

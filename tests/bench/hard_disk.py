@@ -1,7 +1,7 @@
 """ext4 on a modelled hard disk: 8 ms for a seek, 200 MB/s, no write cache and no reordering.
 
-The disk is a loop device on a FUSE file, whose contents are kept in memory. This needs root, libfuse3 and the packages of
-requirements.txt.
+The disk is a loop device on a FUSE file, whose contents are kept in memory. This needs root, libfuse3 and the packages
+of requirements.txt.
 """
 
 import contextlib

@@ -54,6 +54,7 @@ enum err pending_writes_of_site(struct io *io, struct meta_client *meta,
     AUTO(bucket_page) page = NULL;
     if (writes->after[0] == '\0')
         *writes = NO_WRITES;
+    writes->is_site = true;
     enum err err = meta_bucket_list(io, meta, slice_of(NULL, 0), slice_of_text(writes->after),
                                     PAGE_BUCKETS, &page);
     writes->after[0] = '\0';
@@ -95,7 +96,7 @@ bool barrier_advance(struct deletion_barrier *barrier, const struct pending_writ
     if (has_ended && unsent_has_overdue(barrier->unsent_deleted, writes->unsent_deleted))
         barrier->rounds = 0;
     if (has_ended && (writes->unsent_deleted == barrier->unsent_deleted ||
-                      ++barrier->rounds == BARRIER_ROUNDS_MAX)) {
+                      (writes->is_site && ++barrier->rounds == BARRIER_ROUNDS_MAX))) {
         *barrier = (struct deletion_barrier){.released = barrier->candidate};
         return true;
     }

@@ -6,6 +6,7 @@
 
 /* A sweep over all key ranges of one link, or of all links to the other site. */
 struct pending_writes {
+    bool is_site;
     uint64_t oldest_ms;      /* UINT64_MAX: there is none; 0: its time is unknown */
     uint64_t unsent_deleted; /* as in struct link_report */
     uint64_t last_bucket_id;
@@ -28,8 +29,9 @@ static inline bool writes_have_arrived(const struct pending_writes *writes, uint
 }
 
 /* A write that is deleted before it has arrived may have moved on, so the barrier then waits for
- * the next writes too. With a steady flow of temporary files that would never end, so
- * it waits only for so many rounds from the last overdue version on (meta/unsent_count.h). */
+ * the next writes too. With a steady flow of temporary files that would never end. A standby keeps
+ * deleted versions in its recovery points, so its barrier waits only for so many rounds from the
+ * last overdue version on (meta/unsent_count.h). Other targets would lose them. */
 enum { BARRIER_ROUNDS_MAX = 4 };
 
 /* Of a link in one range. Starts zeroed. */

@@ -67,6 +67,7 @@ static void deletions_wait_exactly_for_earlier_writes(void **state)
         for (unsigned at = 0; CASES[i].sweeps[at].now_s != 0; at++) {
             const struct sweep *sweep = &CASES[i].sweeps[at];
             struct pending_writes writes = {
+                .is_site = true,
                 .oldest_ms = sweep->oldest_s == NONE ? NONE : sweep->oldest_s * 1000,
                 .unsent_deleted = sweep->unsent_deleted,
                 .last_bucket_id = 1 + at,
@@ -79,8 +80,24 @@ static void deletions_wait_exactly_for_earlier_writes(void **state)
     }
 }
 
+static void a_bucket_link_deletes_nothing_while_data_keeps_moving(void **state)
+{
+    (void)state;
+    struct deletion_barrier barrier = {0};
+    struct pending_writes writes = {.oldest_ms = NONE, .first_unknown_id = NONE};
+    barrier_prepare(&barrier, 7);
+    while (writes.unsent_deleted < 100) {
+        writes.unsent_deleted++;
+        assert_false(barrier_advance(&barrier, &writes, 1000));
+    }
+    assert_true(barrier_advance(&barrier, &writes, 1000));
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(deletions_wait_exactly_for_earlier_writes)};
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(deletions_wait_exactly_for_earlier_writes),
+        cmocka_unit_test(a_bucket_link_deletes_nothing_while_data_keeps_moving),
+    };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

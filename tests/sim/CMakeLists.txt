@@ -63,6 +63,7 @@ endfunction()
 
 shale_sim_seeds(node quick 0 sim_node)
 shale_sim_seeds(cluster quick 1 sim_cluster --faults 3)
+shale_sim_seeds(cluster_slow "quick;full" 2 sim_cluster --slow --faults 3)
 shale_sim_seeds(cluster_growth quick 1 sim_cluster --growth --faults 3)
 shale_sim_seeds(cluster_promise "quick;full" 1 sim_cluster --promise default --faults 3)
 shale_sim_seeds(cluster_versions "quick;full" 1001 sim_cluster --versions --faults 3)

@@ -6,6 +6,7 @@
 simulation_stages=(
     "sim-node         simulated hosts with one to eight drives"
     "sim-cluster      simulated clusters, checked against the documented fault tolerance"
+    "sim-slow         simulated hosts and clusters with hard disks and long, narrow links"
     "sim-features     simulated clusters with versions, encryption, events, roles and packs"
     "sim-growth       simulated clusters that grow, shrink and change their profiles"
     "sim-ranges       simulated clusters whose key ranges split, move and are recovered"
@@ -479,6 +480,13 @@ stage_sim_cluster() {
     simulate "100 sim_cluster --promise all --faults 3" \
         "3 sim_cluster --promise default --faults 3" \
         "3 sim_cluster --faults 3"
+}
+
+stage_sim_slow() {
+    simulate "20 sim_node --slow" \
+        "20 sim_cluster --slow --faults 3" \
+        "5 sim_cluster --slow --splits --pack --encrypt --versions --faults 3" \
+        "5 sim_cluster --slow --growth --faults 3"
 }
 
 stage_sim_features() {

@@ -368,14 +368,22 @@ static void hold(struct sim_end *from)
     watch(from);
 }
 
-/* Only the first packet of a connection queues at the interfaces, so connections share them. */
+/* Only the first packets of a connection queue at the interfaces, so connections share them. */
 static bool waits_for_turn(struct sim_end *from)
 {
     struct sim_packet *packet = CONTAINER_OF(list_first(&from->queue), struct sim_packet, node);
     if (packet->kind != PACKET_DATA || packet->has_turn)
         return false;
-    packet->has_turn = true;
-    packet->due_ns = sim_queue_packet(from->machine, other_of(from)->machine, packet->bytes);
+    size_t bytes = 0;
+    LIST_EACH(struct sim_packet, next, &from->queue, node)
+    {
+        if (next != packet && (next->kind != PACKET_DATA || next->due_ns > sim_of(from)->now_ns ||
+                               bytes + next->bytes > SIM_TURN_BYTES))
+            break;
+        next->has_turn = true;
+        bytes += next->bytes;
+    }
+    packet->due_ns = sim_queue_packet(from->machine, other_of(from)->machine, bytes);
     return packet->due_ns > sim_of(from)->now_ns;
 }
 

@@ -140,7 +140,10 @@ static enum err admit(struct io *io, struct request *request)
 {
     if (request->handler == NULL)
         return ERR_UNSUPPORTED;
-    if (is_full(request->served, load_of(request->served, &request->frame)))
+    /* Responses may have filled the connection while its reader waited for this frame. */
+    if (request->served->greeting.class != RPC_CONSENSUS)
+        TRY(wait_for_room(io, request->served));
+    else if (is_full(request->served, load_of(request->served, &request->frame)))
         return ERR_BUSY;
     return get_body(io, request);
 }

@@ -4,6 +4,8 @@
 #include "admission.h"
 #include "base/mem.h"
 #include "gateway/chunk_cipher.h"
+#include "read_window.h"
+#include "runtime/reactor_roles.h"
 #include "runtime/sync.h"
 #include "storaged/block_parts.h"
 
@@ -14,12 +16,15 @@ enum {
     EXTENT_BYTES_USUAL = 5 << 20,
     BUSY_WAIT_MS = 5,
     RELOADS_MAX = 3,
+    CACHED_READ_TURNS = 2, /* of the reactor, in which a read from the page cache ends */
     /* Of what needs several pieces: two of them stay in the processor's cache from the file to the
      * socket, which is worth 10 to 15 % of a long answer. In a cluster, halving the number of
      * requests to other hosts is worth more. */
     STREAMED_PIECE_BYTES = 512 << 10,
 };
 #define BUSY_WAIT_NS_MAX (5 * IO_NS_PER_S)
+/* A consumer that spends this long on one piece loses what was read ahead. */
+#define CONSUME_NS_MAX IO_NS_PER_S
 static_assert((int)TRANSFER_PIECE_BYTES_MAX <= (int)BLOCK_READ_BYTES_MAX);
 static_assert(BLOCK_PART_ALIGN_BYTES % CHUNK_BYTES == 0, "a part is decrypted by itself");
 
@@ -27,7 +32,7 @@ struct object_reader {
     struct context *context;
     const struct object *object;
     struct object *reloaded; /* NULL, or `object`: the same version, looked up again */
-    uint64_t offset;         /* of the next byte to read */
+    uint64_t offset;         /* of the next byte to fetch */
     uint64_t end;
     bool has_chunks;                   /* the object is encrypted */
     struct chunk_decryptor *decryptor; /* NULL: pieces are the stored bytes */
@@ -38,16 +43,39 @@ struct object_reader {
     uint32_t extra_count;  /* its share of the gateway's extra_extents */
     bool begun;            /* a piece was read */
     struct download_memory memory;
+    struct read_window window;
+    struct list fetches;       /* in order, without the one that the consumer has */
+    struct fiber_group fibers; /* of the fetches and the reclaimer */
+    struct signal fetched;
+    uint32_t streaming_count; /* of streamed fetches that are running */
+    struct io *worker;        /* runs all of those, because they share the decryptor */
+    struct fiber *reclaimer;  /* NULL: none runs */
+    uint64_t consuming_ns;    /* since when the consumer has a piece; 0: it has none */
 };
 
-/* A piece on its way: filled by a fiber of its own while the one before is being used. */
+/* One piece of the range. */
 struct fetch {
+    struct list_node node;
     struct object_reader *reader;
-    enum s3_error error;
+    uint64_t offset; /* in the object */
+    uint32_t extent_index;
     uint32_t stored_offset, stored_bytes; /* what is read of the block */
     bool is_streamed; /* the response takes several sends anyway, so the piece may have parts */
-    struct block_parts parts; /* none: the range has ended */
+    uint64_t deadline_ns;
+    struct fiber *fiber; /* NULL: it has ended */
+    enum s3_error error;
+    struct block_parts parts;
+    struct piece_times times;
 };
+
+static void fetch_free(struct fetch *fetch)
+{
+    block_parts_deinit(&fetch->parts);
+    mem_free(fetch);
+}
+DEFINE_AUTO(fetch, fetch_free)
+
+/* --- extents --- */
 
 static void drop_extents(struct object_reader *reader)
 {
@@ -146,20 +174,6 @@ static enum err load_more_extents(struct io *io, struct object_reader *reader)
     return err;
 }
 
-static enum err find_extent(struct io *io, struct object_reader *reader, struct extent *out_extent)
-{
-    for (;; reader->extent_index++) {
-        if (reader->extent_index == reader->extent_count)
-            TRY(load_more_extents(io, reader));
-        const struct extent *extent = &reader->extents[reader->extent_index];
-        if (reader->offset < extent->offset + extent->bytes) {
-            read_guard_narrow(reader->guard, extent, reader->extent_count - reader->extent_index);
-            *out_extent = *extent;
-            return OK;
-        }
-    }
-}
-
 enum err object_reader_open(struct io *io, struct context *context, const struct object *object,
                             const struct encryption *encryption, struct range range,
                             struct read_guard *guard, struct object_reader **out_reader)
@@ -169,6 +183,9 @@ enum err object_reader_open(struct io *io, struct context *context, const struct
     AUTO(object_reader) reader = mem_new(struct object_reader);
     reader->context = context;
     reader->object = object;
+    list_init(&reader->fetches);
+    fiber_group_init(&reader->fibers);
+    signal_init(&reader->fetched);
     reader->has_chunks = object->encryption.bytes > 0;
     if (reader->has_chunks && encryption != NULL) {
         assert(encryption->has_key);
@@ -191,6 +208,8 @@ uint32_t object_reader_part_number(const struct object_reader *reader)
     return reader->extents[0].part_number;
 }
 
+/* --- one piece --- */
+
 static bool yields_chunks(const struct object_reader *reader)
 {
     return reader->has_chunks && reader->decryptor == NULL;
@@ -212,7 +231,7 @@ static enum err decode(const struct object_reader *reader, const struct extent *
             from = extent->offset + chunks_plain_bytes(stored_offset);
             bytes = chunks_plain_bytes(stored_bytes);
         }
-        uint64_t start = i == 0 ? reader->offset : from;
+        uint64_t start = i == 0 ? fetch->offset : from;
         uint64_t end = from + bytes < reader->end ? from + bytes : reader->end;
         assert(from <= start && start < end);
         part->offset += (size_t)(start - from);
@@ -226,7 +245,7 @@ static enum err decode(const struct object_reader *reader, const struct extent *
 static void locate(const struct object_reader *reader, const struct extent *extent,
                    struct fetch *fetch)
 {
-    uint64_t from = reader->offset - extent->offset;
+    uint64_t from = fetch->offset - extent->offset;
     uint64_t end = reader->end - extent->offset;
     if (reader->has_chunks) {
         from = from / CHUNK_PLAIN_BYTES * CHUNK_BYTES;
@@ -274,42 +293,7 @@ enum err object_read_stored(struct io *io, struct context *context, const struct
     return OK;
 }
 
-static enum err read_block(struct io *io, struct object_reader *reader, const struct extent *extent,
-                           struct fetch *fetch)
-{
-    TRY(read_stored(io, reader->context->gateway, &extent->ref, fetch->stored_offset, fetch));
-    return decode(reader, extent, fetch);
-}
-
-struct distant_read {
-    struct object_reader *reader;
-    const struct extent *extent;
-    struct fetch *fetch;
-    enum err err;
-};
-
-static void read_there(struct io *io, void *argument)
-{
-    struct distant_read *read = argument;
-    io_set_request(io, read->reader->context->exchange->request_id);
-    read->err = read_block(io, read->reader, read->extent, read->fetch);
-}
-
-/* Few streams leave processors idle: one reads and checks what another one sends. */
-static enum err read_in_parallel(struct io *io, struct object_reader *reader,
-                                 const struct extent *extent, struct fetch *fetch)
-{
-    const struct gateway *gateway = reader->context->gateway;
-    unsigned count = gateway->reactor_count;
-    if (!reader->begun || atomic_load(&gateway->streams) > count / 2)
-        return read_block(io, reader, extent, fetch);
-    struct distant_read read = {.reader = reader, .extent = extent, .fetch = fetch};
-    unsigned other = (io_reactor_index(io) + count / 2) % count;
-    io_call(io, io_reactor(io, other), read_there, &read);
-    return read.err;
-}
-
-static enum s3_error fetch_inline(struct object_reader *reader, struct fetch *fetch)
+static enum err fetch_inline(struct object_reader *reader, struct fetch *fetch)
 {
     struct extent extent = extent_of_small(reader->object);
     assert(reader->end <= extent.bytes);
@@ -318,7 +302,7 @@ static enum s3_error fetch_inline(struct object_reader *reader, struct fetch *fe
     part.buf = reserved_buf(reader->context, part.bytes);
     memcpy(part.buf->data, reader->object->inline_bytes.data + fetch->stored_offset, part.bytes);
     fetch->parts.of[fetch->parts.count++] = part;
-    return s3_error_from(decode(reader, &extent, fetch), "object read");
+    return decode(reader, &extent, fetch);
 }
 
 /* The whole version is read whatever the range, because its checksum covers all of it. */
@@ -334,99 +318,276 @@ static enum err fetch_packed(struct io *io, struct object_reader *reader, struct
     return decode(reader, &extent, fetch);
 }
 
-static enum err fetch_block(struct io *io, struct object_reader *reader, struct fetch *fetch)
+static enum err fetch_parts(struct io *io, struct object_reader *reader, struct fetch *fetch)
 {
-    struct extent extent;
-    TRY(find_extent(io, reader, &extent));
-    locate(reader, &extent, fetch);
+    if (reader->object->layout == LAYOUT_INLINE)
+        return fetch_inline(reader, fetch);
+    if (reader->object->layout == LAYOUT_PACKED)
+        return fetch_packed(io, reader, fetch);
+    const struct extent *extent = &reader->extents[fetch->extent_index];
+    TRY(read_stored(io, reader->context->gateway, &extent->ref, fetch->stored_offset, fetch));
+    return decode(reader, extent, fetch);
+}
+
+static void fetch_here(struct io *io, struct fetch *fetch)
+{
+    block_parts_deinit(&fetch->parts);
+    fetch->error = s3_error_from(fetch_parts(io, fetch->reader, fetch), "object read");
+}
+
+static void fetch_there(struct io *io, void *argument)
+{
+    struct fetch *fetch = argument;
+    io_set_request(io, fetch->reader->context->exchange->request_id);
+    fetch_here(io, fetch);
+}
+
+/* Few streams leave processors idle: one reads and checks what another one sends. */
+static struct io *choose_worker(struct io *io, const struct object_reader *reader)
+{
+    const struct gateway *gateway = reader->context->gateway;
+    unsigned first = first_worker_reactor(gateway->reactor_count);
+    unsigned count = gateway->reactor_count - first;
+    if (!reader->begun || atomic_load(&gateway->streams) > count / 2)
+        return io;
+    return io_reactor(io, first + (io_reactor_index(io) + count / 2 - first) % count);
+}
+
+/* Background work yields to the whole window as to one request. */
+static void fetch_streamed(struct io *io, struct object_reader *reader, struct fetch *fetch)
+{
+    struct storage_client *storage = reader->context->gateway->options.storage;
+    if (reader->streaming_count++ == 0) {
+        storage_demand_begin(io, storage);
+        reader->worker = choose_worker(io, reader);
+    }
+    if (reader->worker == io)
+        fetch_here(io, fetch);
+    else
+        io_call(io, reader->worker, fetch_there, fetch);
+    if (--reader->streaming_count == 0)
+        storage_demand_end(io, storage);
+}
+
+static void fetch_run(struct io *io, struct fetch *fetch)
+{
+    uint64_t begun_ns = io_now_ns(io);
+    assert(fetch->is_streamed || fetch->reader->streaming_count == 0);
+    if (fetch->is_streamed)
+        fetch_streamed(io, fetch->reader, fetch);
+    else
+        fetch_here(io, fetch);
+    fetch->times.fetch_ns = io_now_ns(io) - begun_ns;
+}
+
+static void fetch_fiber(struct io *io, void *argument)
+{
+    struct fetch *fetch = argument;
+    (void)io_set_deadline(io, fetch->deadline_ns);
+    fetch->fiber = io_self(io);
+    fetch_run(io, fetch);
+    fetch->fiber = NULL;
+    signal_wake_all(io, &fetch->reader->fetched);
+}
+
+/* --- the window --- */
+
+static bool has_own_blocks(const struct object_reader *reader)
+{
+    return reader->object->layout != LAYOUT_INLINE && reader->object->layout != LAYOUT_PACKED;
+}
+
+static bool lacks_extent(const struct object_reader *reader)
+{
+    return has_own_blocks(reader) && reader->extent_index == reader->extent_count;
+}
+
+/* Choose what to read of the present extent, and advance the reader past it. */
+static void plan_piece(struct object_reader *reader, struct fetch *fetch)
+{
+    const struct extent *extent = &reader->extents[reader->extent_index];
+    locate(reader, extent, fetch);
     size_t bytes_max = reader->memory.piece_bytes;
     /* The first piece is a whole stripe: what is lost shows before anything was answered. */
-    bool shrinks = reader->begun && !reader->context->gateway->options.is_clustered;
+    bool shrinks = reader->window.piece_count == READ_WINDOW_PIECES_MIN &&
+                   !reader->context->gateway->options.is_clustered;
     size_t streamed =
         shrinks && bytes_max > STREAMED_PIECE_BYTES ? STREAMED_PIECE_BYTES : bytes_max;
+    bool is_first = !reader->begun && list_empty(&reader->fetches);
     fetch->is_streamed =
-        bytes_max == TRANSFER_PIECE_BYTES_MAX && (reader->begun || fetch->stored_bytes > bytes_max);
+        bytes_max == TRANSFER_PIECE_BYTES_MAX && (!is_first || fetch->stored_bytes > bytes_max);
     /* Pieces end where cells do, so that the next one starts on one. */
     if (fetch->stored_bytes > bytes_max)
         fetch->stored_bytes = (uint32_t)(streamed - fetch->stored_offset % streamed);
-    return read_in_parallel(io, reader, &extent, fetch);
+    uint32_t stored_end = fetch->stored_offset + fetch->stored_bytes;
+    uint64_t end =
+        extent->offset + (reader->has_chunks ? chunks_plain_bytes(stored_end) : stored_end);
+    assert(end > reader->offset);
+    reader->offset = end < reader->end ? end : reader->end;
+    reader->extent_index += end >= extent->offset + extent->bytes;
 }
 
-static enum s3_error fetch_next(struct io *io, struct object_reader *reader, struct fetch *fetch)
+static void start_fetch(struct io *io, struct object_reader *reader)
 {
-    if (reader->offset == reader->end)
-        return S3_OK;
-    if (reader->object->layout == LAYOUT_INLINE) {
-        TRY(fetch_inline(reader, fetch));
-    } else if (reader->object->layout == LAYOUT_PACKED) {
-        TRY(s3_error_from(fetch_packed(io, reader, fetch), "object read"));
-    } else {
-        TRY(s3_error_from(fetch_block(io, reader, fetch), "object read"));
+    struct fetch *fetch = mem_new(struct fetch);
+    fetch->reader = reader;
+    fetch->offset = reader->offset;
+    fetch->extent_index = reader->extent_index;
+    fetch->deadline_ns = reader->begun ? 0 : io_deadline(io);
+    if (has_own_blocks(reader))
+        plan_piece(reader, fetch);
+    else
+        reader->offset = reader->end;
+    list_push_back(&reader->fetches, &fetch->node);
+    if (!fetch->is_streamed || fiber_group_spawn(io, &reader->fibers, fetch_fiber, fetch) != OK)
+        fetch_run(io, fetch);
+}
+
+/* Drop the last fetches that have ended, and go back to where they began. */
+static void rewind_window(struct object_reader *reader, uint32_t kept_count)
+{
+    while (reader->fetches.count > kept_count) {
+        struct fetch *fetch = CONTAINER_OF(reader->fetches.head.previous, struct fetch, node);
+        if (fetch->fiber != NULL)
+            return;
+        reader->offset = fetch->offset;
+        reader->extent_index = fetch->extent_index;
+        list_remove(&reader->fetches, &fetch->node);
+        fetch_free(fetch);
     }
-    for (unsigned i = 0; i < fetch->parts.count; i++) {
-        size_t bytes = fetch->parts.of[i].bytes;
-        reader->offset += yields_chunks(reader) ? chunks_plain_bytes(bytes) : bytes;
+}
+
+/* A client may take the first pieces quickly, if only into its socket, and then stop for hours. */
+static void reclaim(struct io *io, void *argument)
+{
+    struct object_reader *reader = argument;
+    reader->reclaimer = io_self(io);
+    while (reader->fetches.count >= READ_WINDOW_PIECES_MIN &&
+           io_sleep_until(io, io_now_ns(io) + CONSUME_NS_MAX / 2) == OK) {
+        if (reader->consuming_ns == 0 || io_now_ns(io) - reader->consuming_ns < CONSUME_NS_MAX)
+            continue;
+        reader->window.piece_count = READ_WINDOW_PIECES_MIN;
+        rewind_window(reader, READ_WINDOW_PIECES_MIN - 1);
+        download_memory_hold(&reader->memory, reader->fetches.count + 1);
     }
+    reader->reclaimer = NULL;
+}
+
+/* Half a window at a time, so that each drive gets a run of adjacent reads and seeks once. */
+static enum err refill_window(struct io *io, struct object_reader *reader)
+{
+    struct list *fetches = &reader->fetches;
+    /* Fetches refer to the loaded extents, and rely on the guard that loading replaces. */
+    if (list_empty(fetches) && lacks_extent(reader))
+        TRY(load_more_extents(io, reader));
+    uint32_t count =
+        download_memory_adapt(&reader->memory, fetches->count, reader->window.piece_count,
+                              atomic_load(&reader->context->gateway->streams));
+    bool refills = fetches->count <= count / 2;
+    while (refills && fetches->count < count && reader->offset < reader->end &&
+           !lacks_extent(reader))
+        start_fetch(io, reader);
+    if (count > READ_WINDOW_PIECES_MIN)
+        download_memory_hold(&reader->memory, fetches->count);
+    if (fetches->count > READ_WINDOW_PIECES_MIN && reader->reclaimer == NULL)
+        (void)fiber_group_spawn(io, &reader->fibers, reclaim, reader); /* after the next piece */
+    return OK;
+}
+
+/* The fetch has timeouts of its own. */
+static enum err await_fetch(struct io *io, struct fetch *fetch)
+{
+    uint64_t begun_ns = io_now_ns(io);
+    for (unsigned i = 0; i < CACHED_READ_TURNS && fetch->fiber != NULL; i++)
+        TRY(io_yield(io));
+    uint64_t yielded_ns = io_now_ns(io);
+    struct object_reader *reader = fetch->reader;
+    if (!reader->begun && fetch->fiber != NULL &&
+        signal_wait(io, &reader->fetched, yielded_ns + READ_STALL_NS_MIN) == ERR_TIMEOUT) {
+        read_window_open_early(&reader->window, atomic_load(&reader->context->gateway->streams));
+        TRY(refill_window(io, reader));
+    }
+    while (fetch->fiber != NULL)
+        TRY(signal_wait(io, &reader->fetched, UINT64_MAX));
+    fetch->times.yield_ns = yielded_ns - begun_ns;
+    fetch->times.stall_ns = io_now_ns(io) - yielded_ns;
+    return OK;
+}
+
+static enum s3_error take_fetch(struct io *io, struct object_reader *reader,
+                                struct fetch **out_fetch)
+{
+    struct fetch *fetch = CONTAINER_OF(list_first(&reader->fetches), struct fetch, node);
+    if (fetch->fiber != NULL)
+        TRY(s3_error_from(await_fetch(io, fetch), "object read"));
+    /* The window itself may have been too much for another host. */
+    if (fetch->error == S3_SLOW_DOWN && reader->begun && fetch->is_streamed) {
+        reader->window.piece_count = READ_WINDOW_PIECES_MIN;
+        fetch_run(io, fetch);
+    }
+    TRY(fetch->error);
+    if (has_own_blocks(reader))
+        read_guard_narrow(reader->guard, &reader->extents[fetch->extent_index],
+                          reader->extent_count - fetch->extent_index);
+    list_remove(&reader->fetches, &fetch->node);
     reader->begun = true;
+    *out_fetch = fetch;
     return S3_OK;
 }
 
-static void fetch_run(struct io *io, void *argument)
-{
-    struct fetch *fetch = argument;
-    fetch->error = fetch_next(io, fetch->reader, fetch);
-    if (fetch->error != S3_OK)
-        block_parts_deinit(&fetch->parts);
-}
-
-/* Releases the parts. */
-static enum s3_error hand_over(struct io *io, struct block_parts *parts, object_piece_fn *piece,
+static enum s3_error hand_over(struct io *io, struct object_reader *reader, object_piece_fn *piece,
                                void *argument)
 {
-    enum s3_error error = S3_OK;
-    for (unsigned i = 0; i < parts->count && error == S3_OK; i++)
-        error = piece(io, argument, parts->of[i].buf, parts->of[i].offset, parts->of[i].bytes);
-    block_parts_deinit(parts);
-    return error;
+    AUTO(fetch) fetch = NULL;
+    TRY(take_fetch(io, reader, &fetch));
+    reader->consuming_ns = io_now_ns(io);
+    for (unsigned i = 0; i < fetch->parts.count; i++) {
+        const struct io_part *part = &fetch->parts.of[i];
+        TRY(piece(io, argument, part->buf, part->offset, part->bytes));
+    }
+    fetch->times.consume_ns = io_now_ns(io) - reader->consuming_ns;
+    reader->consuming_ns = 0;
+    read_window_update(&reader->window, fetch->times);
+    return S3_OK;
 }
 
-static enum s3_error run_pieces(struct io *io, struct object_reader *reader, struct fetch current,
-                                object_piece_fn *piece, void *argument)
+static enum s3_error run_pieces(struct io *io, struct object_reader *reader, object_piece_fn *piece,
+                                void *argument)
 {
-    while (current.error == S3_OK && current.parts.count > 0) {
-        struct fetch next = {.reader = reader};
-        struct fiber_group ahead;
-        fiber_group_init(&ahead);
-        /* Nobody reads ahead while memory is scarce: slow clients would keep all of it. */
-        bool started = reader->offset < reader->end &&
-                       reader->memory.piece_bytes == TRANSFER_PIECE_BYTES_MAX &&
-                       fiber_group_spawn(io, &ahead, fetch_run, &next) == OK;
-        enum s3_error error = hand_over(io, &current.parts, piece, argument);
-        fiber_group_wait(io, &ahead);
-        if (error != S3_OK) {
-            block_parts_deinit(&next.parts);
-            return error;
-        }
-        if (reader->offset < reader->end)
-            download_memory_adapt(&reader->memory, started);
-        if (!started || next.error == S3_SLOW_DOWN) {
-            next = (struct fetch){.reader = reader};
-            fetch_run(io, &next);
-        }
-        current = next;
+    while (!list_empty(&reader->fetches)) {
+        TRY(hand_over(io, reader, piece, argument));
+        if (reader->offset < reader->end || !list_empty(&reader->fetches))
+            TRY(s3_error_from(refill_window(io, reader), "object read"));
     }
-    return current.error;
+    assert(reader->offset == reader->end);
+    return S3_OK;
+}
+
+/* A read keeps its buffers until the drive responds, even if it is canceled. So the fetches of a
+ * client that has left run to their end, under its reservation. */
+static void close_window(struct io *io, struct object_reader *reader)
+{
+    if (reader->reclaimer != NULL)
+        io_cancel(io, reader->reclaimer);
+    LIST_EACH(struct fetch, fetch, &reader->fetches, node)
+    {
+        if (fetch->fiber != NULL && io_canceled(io))
+            io_cancel(io, fetch->fiber);
+    }
+    fiber_group_wait(io, &reader->fibers);
+    rewind_window(reader, 0);
 }
 
 enum s3_error object_reader_run(struct io *io, struct object_reader *reader, object_piece_fn *piece,
                                 void *argument)
 {
     TRY(admit_download(io, reader->context, reader->end - reader->offset, &reader->memory));
-    struct fetch first = {.reader = reader};
-    fetch_run(io, &first);
+    if (reader->offset < reader->end)
+        start_fetch(io, reader);
     bool more = reader->offset < reader->end;
     atomic_fetch_add(&reader->context->gateway->streams, more);
-    enum s3_error error = run_pieces(io, reader, first, piece, argument);
+    enum s3_error error = run_pieces(io, reader, piece, argument);
+    close_window(io, reader);
     atomic_fetch_sub(&reader->context->gateway->streams, more);
     memory_reservation_deinit(&reader->memory.reservation);
     return error;

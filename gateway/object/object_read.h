@@ -1,5 +1,5 @@
 /* Reading an object's bytes in order, whatever its layout: in pieces of at most
- * BLOCK_READ_BYTES_MAX, the next one being read while the caller works on the one before, unless
+ * BLOCK_READ_BYTES_MAX, of which a window (read_window.h) is read ahead of the caller, unless
  * memory is scarce.
  *
  * The caller holds a read_guard from before it looks the object up until the reader is freed. The

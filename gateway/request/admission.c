@@ -177,10 +177,49 @@ enum s3_error admit_download(struct io *io, struct context *context, uint64_t by
                    PIECES_HELD * buffer_bytes(piece_bytes, bytes) + memory->send_bytes);
 }
 
-void download_memory_adapt(struct download_memory *memory, bool has_read_ahead)
+enum {
+    /* With the parity from which half of it is decoded. */
+    WINDOW_PIECE_BYTES = TRANSFER_PIECE_BYTES_MAX * 3 / 2,
+    /* Windows leave room below the half of the budget at which pieces shrink. */
+    WINDOW_EIGHTHS_MAX = 3,
+};
+
+static size_t window_bytes(const struct download_memory *memory, uint32_t count)
+{
+    size_t extra_count = count > PIECES_HELD ? count - PIECES_HELD : 0;
+    return memory->send_bytes + (size_t)PIECES_HELD * TRANSFER_PIECE_BYTES_MAX +
+           extra_count * WINDOW_PIECE_BYTES;
+}
+
+static size_t window_count_max(const struct download_memory *memory, uint32_t stream_count)
+{
+    assert(stream_count > 0);
+    const struct memory_queue *queue = memory->reservation.queue;
+    size_t limit = memory_queue_budget_bytes(queue) / 8 * WINDOW_EIGHTHS_MAX;
+    size_t used = memory_queue_reserved_bytes(queue) - memory->reservation.bytes +
+                  window_bytes(memory, PIECES_HELD);
+    size_t idle = limit > used ? limit - used : 0;
+    size_t share = limit / stream_count;
+    return PIECES_HELD + (idle < share ? idle : share) / WINDOW_PIECE_BYTES;
+}
+
+uint32_t download_memory_adapt(struct download_memory *memory, uint32_t held_count,
+                               uint32_t wanted_count, uint32_t stream_count)
 {
     memory->piece_bytes = download_piece_bytes(memory->reservation.queue);
-    size_t other_bytes = has_read_ahead ? TRANSFER_PIECE_BYTES_MAX : memory->piece_bytes;
-    memory_reservation_resize(&memory->reservation,
-                              memory->piece_bytes + other_bytes + memory->send_bytes);
+    /* Nobody reads ahead while memory is scarce: slow clients would keep all of it. */
+    bool is_scarce = memory->piece_bytes < TRANSFER_PIECE_BYTES_MAX;
+    size_t count_max = is_scarce ? 1 : window_count_max(memory, stream_count);
+    uint32_t count = wanted_count < count_max ? wanted_count : (uint32_t)count_max;
+    size_t bytes = window_bytes(memory, count > held_count ? count : held_count);
+    if (is_scarce && held_count < PIECES_HELD)
+        bytes -= (PIECES_HELD - held_count) * (TRANSFER_PIECE_BYTES_MAX - memory->piece_bytes);
+    memory_reservation_resize(&memory->reservation, bytes);
+    return count;
+}
+
+void download_memory_hold(struct download_memory *memory, uint32_t count)
+{
+    if (window_bytes(memory, count) < memory->reservation.bytes)
+        memory_reservation_resize(&memory->reservation, window_bytes(memory, count));
 }

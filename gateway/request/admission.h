@@ -25,8 +25,13 @@ struct download_memory {
 /* Reserve what reading `bytes` of an object needs. The caller ends the reservation. */
 enum s3_error admit_download(struct io *io, struct context *context, uint64_t bytes,
                              struct download_memory *memory);
-/* Adapt the size of the next pieces to the load, after one has been sent. */
-void download_memory_adapt(struct download_memory *memory, bool has_read_ahead);
+/* After a piece has been sent, with `held_count` read ahead: adapt the size of the next pieces to
+ * the load. Reserves and returns a window of 1 to `wanted_count` pieces. Beyond two, it is one of
+ * `stream_count` equal shares of the memory that is idle. */
+uint32_t download_memory_adapt(struct download_memory *memory, uint32_t held_count,
+                               uint32_t wanted_count, uint32_t stream_count);
+/* Reduce the reservation to a window of so many pieces. */
+void download_memory_hold(struct download_memory *memory, uint32_t count);
 
 /* Before a page is read: raise the request's memory for documents to `bytes`. */
 enum s3_error admit_listing(struct io *io, struct context *context, size_t bytes);

@@ -105,9 +105,11 @@ static enum err read_for_client(struct io *io, struct storage *storage, const st
     uint64_t since_ns = io_now_ns(io);
     enum err err = OK;
     do {
-        pace_meter_begin(&storage->clients, io_now_ns(io));
+        if (piece->parts == NULL)
+            pace_meter_begin(&storage->clients, io_now_ns(io));
         err = read_anywhere(io, storage, ref, piece);
-        pace_meter_end(&storage->clients, io_now_ns(io));
+        if (piece->parts == NULL)
+            pace_meter_end(&storage->clients, io_now_ns(io));
     } while (err == ERR_FENCED && hosts_await_restart(io, storage, since_ns));
     TRY(err);
     counter_add(storage->read_bytes, piece->bytes);

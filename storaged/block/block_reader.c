@@ -16,6 +16,10 @@
 
 enum {
     HEDGE_NS_MIN = 3000000,
+    /* A drive that was rarely read may have served from the page cache so far, and now seek. */
+    HEDGE_UNKNOWN_NS_MIN = 30000000,
+    /* A long transfer queues behind runs like its own, and would be hedged a window at a time. */
+    HEDGE_STREAMED_NS_MIN = 500000000,
     /* A drive that owes so many answers hangs. Each holds a buffer until it comes, and new ones
      * would use up the pool that all drives share. */
     OVERDUE_MAX = 8,
@@ -46,7 +50,7 @@ struct ask {
     enum ask_state state;
     enum err err;
     struct shard_piece piece; /* bytes 0: its state alone */
-    uint64_t hedge_ns;
+    uint64_t begun_ns;
     bool hedged;   /* somebody else was asked in its place */
     bool given_up; /* by its reading, which may hold no read guard any more */
 };
@@ -57,7 +61,8 @@ struct block_reading {
     struct volume_entry *entry;
     const struct block_ref *ref;
     struct geometry geometry;
-    bool predicted; /* the geometry is what a writer chooses, not what a shard reported */
+    bool predicted;   /* the geometry is what a writer chooses, not what a shard reported */
+    bool is_streamed; /* one of many pieces, for which throughput counts more than latency */
     struct ask *asks[META_SHARDS_MAX]; /* by slot */
     struct signal answered;
 };
@@ -127,10 +132,16 @@ static void ask_fiber(struct io *io, void *argument)
     ask_unref(ask);
 }
 
-static uint64_t hedge_after_ns(const struct target *target)
+/* By the drive's latency now, not when the read began: it rises as the reads that were queued ahead
+ * end. So a busy drive or link postpones the hedge, and a silent one does not. */
+static uint64_t hedge_due_ns(const struct ask *ask)
 {
-    uint64_t late_ns = latency_late_ns(&target->read_latency);
-    return late_ns > HEDGE_NS_MIN ? late_ns : HEDGE_NS_MIN;
+    const struct latency *latency = &ask->entry->targets[ask->slot]->read_latency;
+    uint64_t late_ns = latency_late_ns(latency);
+    uint64_t min_ns = ask->reading->is_streamed      ? HEDGE_STREAMED_NS_MIN
+                      : atomic_load(&latency->known) ? HEDGE_NS_MIN
+                                                     : HEDGE_UNKNOWN_NS_MIN;
+    return ask->begun_ns + (late_ns > min_ns ? late_ns : min_ns);
 }
 
 static void drop_ask(struct block_reading *reading, unsigned slot)
@@ -169,7 +180,7 @@ static void ask_slot(struct io *io, struct block_reading *reading, unsigned slot
     if (!target_is_ok(target))
         err = ERR_FENCED;
     if (err == OK) {
-        ask->hedge_ns = io_now_ns(io) + hedge_after_ns(target);
+        ask->begun_ns = io_now_ns(io);
         err = fiber_group_spawn(io, &storage_reactor(io, reading->storage)->group, ask_fiber, ask);
     }
     if (err == OK)
@@ -232,8 +243,11 @@ static uint64_t next_hedge_ns(const struct block_reading *reading)
     uint64_t next_ns = 0;
     for (unsigned slot = 0; slot < slots_of(reading); slot++) {
         const struct ask *ask = reading->asks[slot];
-        if (is_running(ask) && !ask->hedged && (next_ns == 0 || ask->hedge_ns < next_ns))
-            next_ns = ask->hedge_ns;
+        if (!is_running(ask) || ask->hedged)
+            continue;
+        uint64_t due_ns = hedge_due_ns(ask);
+        if (next_ns == 0 || due_ns < next_ns)
+            next_ns = due_ns;
     }
     return next_ns;
 }
@@ -258,7 +272,7 @@ static enum err wait_answer(struct io *io, struct block_reading *reading)
         return err == ERR_TIMEOUT ? FAIL(ERR_BUSY, "drives did not respond in time") : err;
     for (unsigned slot = 0; slot < slots_of(reading); slot++) {
         struct ask *ask = reading->asks[slot];
-        if (!is_running(ask) || ask->hedged || ask->hedge_ns > io_now_ns(io))
+        if (!is_running(ask) || ask->hedged || hedge_due_ns(ask) > io_now_ns(io))
             continue;
         ask->hedged = true;
         atomic_fetch_add(&reading->entry->targets[slot]->overdue, 1);
@@ -764,7 +778,8 @@ enum err block_read_from(struct io *io, struct storage *storage, struct volume_e
     struct block_reading reading = {.storage = storage,
                                     .pool = piece->parts != NULL ? piece->pool : storage->pool,
                                     .entry = entry,
-                                    .ref = ref};
+                                    .ref = ref,
+                                    .is_streamed = piece->parts != NULL};
     signal_init(&reading.answered);
     if (slots_of(&reading) == 1)
         return read_single(io, &reading, piece);

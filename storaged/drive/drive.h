@@ -169,6 +169,7 @@ struct drive {
     uint32_t dead_count, dead_capacity;
     struct footer_entry footers[DRIVE_FOOTERS_MAX];
     uint64_t footer_clock;
+    struct shard_opening *openings; /* shard_reader.c */
     struct counter *corrupt_cells;
 
     uint64_t *absent; /* segments without a usable file, rising; constant once the drive is open */

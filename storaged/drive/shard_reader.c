@@ -132,6 +132,57 @@ bool shard_has_moved(struct io *io, struct drive *drive, const struct shard_key 
            (now.segment != place->segment || now.offset != place->offset);
 }
 
+/* A reader that is loading a shard's footer or opening its file. Other readers of that shard on the
+ * same reactor wait for it, so that the pieces of a window reach the disk together and in order. */
+struct shard_opening {
+    struct shard_opening *next;
+    const struct io *io;
+    const struct place *place;
+    struct signal ended;
+};
+
+/* The link to the opening of the same shard and reactor, or the last link. The mutex is held. */
+static struct shard_opening **find_opening(struct drive *drive, const struct shard_opening *own)
+{
+    struct shard_opening **link = &drive->openings;
+    while (*link != NULL &&
+           ((*link)->io != own->io || (*link)->place->segment != own->place->segment ||
+            (*link)->place->offset != own->place->offset))
+        link = &(*link)->next;
+    return link;
+}
+
+static enum err prepare(struct io *io, struct shard_reader *reader)
+{
+    if (reader->place.cell_count != record_cells(reader->place.payload_bytes))
+        TRY(load_footer(io, reader, &reader->key));
+    struct file *file = NULL;
+    return drive_segment_file(io, reader->drive, reader->segment, false, &file);
+}
+
+static enum err prepare_in_turn(struct io *io, struct shard_reader *reader)
+{
+    struct drive *drive = reader->drive;
+    struct shard_opening own = {.io = io, .place = &reader->place};
+    signal_init(&own.ended);
+    pthread_mutex_lock(&drive->mutex);
+    struct shard_opening **link = find_opening(drive, &own);
+    struct shard_opening *first = *link;
+    if (first == NULL)
+        *link = &own;
+    pthread_mutex_unlock(&drive->mutex);
+    if (first != NULL) {
+        TRY(signal_wait(io, &first->ended, 0));
+        return prepare(io, reader);
+    }
+    enum err err = prepare(io, reader);
+    pthread_mutex_lock(&drive->mutex);
+    *find_opening(drive, &own) = own.next;
+    pthread_mutex_unlock(&drive->mutex);
+    signal_wake_all(io, &own.ended);
+    return err;
+}
+
 enum err shard_reader_open(struct io *io, struct drive *drive, const struct shard_wanted *wanted,
                            struct shard_reader *out)
 {
@@ -142,9 +193,8 @@ enum err shard_reader_open(struct io *io, struct drive *drive, const struct shar
     if (out->segment == NULL)
         return FAIL(ERR_CORRUPT, "the shard's segment is missing segment=%" PRIu64,
                     out->place.segment);
-    if (out->place.cell_count == record_cells(out->place.payload_bytes))
-        return OK;
-    enum err err = load_footer(io, out, &wanted->key);
+    bool is_long = out->place.payload_bytes > GEOMETRY_UNIT_BYTES_MAX;
+    enum err err = is_long ? prepare_in_turn(io, out) : prepare(io, out);
     if (err != OK)
         shard_reader_deinit(out);
     return err;

@@ -21,7 +21,8 @@ static inline void block_parts_deinit(struct block_parts *parts)
 }
 
 /* As block_read, but the shards are read into buffers of `pool`, and stay where they arrive. A late
- * drive can hold such a buffer after the call, so `pool` must outlive the storage and its peers. */
+ * drive can hold such a buffer after the call, so `pool` must outlive the storage and its peers.
+ * The caller keeps several in flight, and brackets them together with storage_demand_begin. */
 enum err block_read_parts(struct io *io, struct storage_client *client, const struct block_ref *ref,
                           uint32_t offset, uint32_t bytes, struct buf_pool *pool,
                           struct block_parts *out_parts);

@@ -4,10 +4,12 @@ add_executable(sim_costs
                collection.c
                buckets.c
                cost.c
+               downloads.c
                idle.c
                lifecycle.c
                requests.c
                round_trips.c
+               saturation.c
                status.c
                transfers.c)
 set_target_properties(sim_costs PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/tests/sim)
@@ -17,6 +19,9 @@ shale_sim_test(costs_requests_objects "quick;full" sim_costs 1 1 requests_cost_t
 shale_sim_test(costs_requests_16 "quick;full" sim_costs 1 1 requests_cost_the_same_with_16)
 shale_sim_test(costs_requests_256 full sim_costs 1 1 requests_cost_the_same_with_256)
 shale_sim_test(download_local "quick;full" sim_costs 1 1 a_download_fetches)
+shale_sim_test(download_round_trips "quick;full" sim_costs 1 1 a_large_download_waits)
+shale_sim_test(download_seeks "quick;full" sim_costs 1 1 cold_downloads)
+shale_sim_test(download_stalled "quick;full" sim_costs 1 1 a_client_that_stalls)
 shale_sim_test(download_slow "quick;full" sim_costs 1 1 a_download_does_not_wait)
 shale_sim_test(download_corrupt "quick;full" sim_costs 1 4 a_download_replaces)
 shale_sim_test(costs_audit "quick;full" sim_costs 1 1 only_the_coordinator_asks)

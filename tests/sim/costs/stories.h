@@ -15,6 +15,12 @@ void an_orphan_goes_when_its_dead_writer_returns(struct world *world);
 void a_partitioned_drive_catches_up(struct world *world);
 void a_shared_block_is_freed_as_promptly_as_others(struct world *world);
 
+/* downloads.c */
+void a_large_download_waits_for_few_round_trips(struct world *world);
+void a_large_copy_waits_little_longer_than_an_upload(struct world *world);
+void cold_downloads_read_long_runs(struct world *world);
+void a_client_that_stalls_or_leaves_loses_its_window(struct world *world);
+
 /* idle.c */
 void idle_writes_are_the_same_with_16_ranges(struct world *world);
 void idle_writes_are_the_same_with_256_ranges(struct world *world);
@@ -53,6 +59,10 @@ void requests_cost_the_same_with_256_ranges(struct world *world);
 void small_requests_take_few_round_trips(struct world *world);
 void multipart_requests_take_few_round_trips(struct world *world);
 void deleting_1000_keys_takes_ten_round_trips(struct world *world);
+
+/* saturation.c */
+void links_of_100_mbit_are_only_slow(struct world *world);
+void links_of_10_mbit_are_only_slow(struct world *world);
 
 /* status.c */
 void only_the_coordinator_asks_the_ranges_for_the_audit(struct world *world);

@@ -1,0 +1,37 @@
+/* See read_window.h. */
+#include "read_window.h"
+
+#include "runtime/io.h"
+
+enum { AVERAGE_WEIGHT = 4, MISSED_PIECES_MIN = 2, EARLY_PIECES = 12 };
+/* The consumer can use up the window in this time. */
+#define SUPPLY_NS_MAX (2 * IO_NS_PER_S)
+/* The product of the window and the latency: 32 pieces up to 250 ms, and two at 4 s. */
+#define BACKLOG_NS_MAX (8 * IO_NS_PER_S)
+
+static uint64_t minimum(uint64_t a, uint64_t b)
+{
+    return a < b ? a : b;
+}
+
+void read_window_open_early(struct read_window *window, uint32_t stream_count)
+{
+    assert(stream_count > 0);
+    window->piece_count = 1 + (EARLY_PIECES - 1) / stream_count;
+}
+
+void read_window_update(struct read_window *window, struct piece_times times)
+{
+    uint64_t former_ns = window->consume_ns == 0 ? times.consume_ns : window->consume_ns;
+    window->consume_ns = (former_ns * (AVERAGE_WEIGHT - 1) + times.consume_ns) / AVERAGE_WEIGHT;
+
+    uint64_t count = window->piece_count;
+    uint64_t missed = times.stall_ns / (window->consume_ns + times.yield_ns + 1);
+    /* Twice as many, because the window is refilled only when it is half empty. */
+    if (times.stall_ns >= READ_STALL_NS_MIN && missed >= MISSED_PIECES_MIN)
+        count += 2 * missed;
+    count = minimum(count, READ_WINDOW_PIECES_MAX);
+    count = minimum(count, SUPPLY_NS_MAX / (window->consume_ns + 1));
+    count = minimum(count, BACKLOG_NS_MAX / (times.fetch_ns + 1));
+    window->piece_count = count > READ_WINDOW_PIECES_MIN ? (uint32_t)count : READ_WINDOW_PIECES_MIN;
+}

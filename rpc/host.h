@@ -24,6 +24,7 @@ struct service {
     struct list connections;  /* struct served */
     struct fiber_group group; /* of fibers that accept or serve */
     bool stopping;
+    unsigned assigned_counts[RPC_CLASS_COUNT]; /* of connections; guarded by assign_mutex */
 };
 
 struct rpc {
@@ -34,6 +35,7 @@ struct rpc {
     bool prefers_plain;            /* it has an identity, but does not require TLS */
     struct buf_pool *wire_pool;    /* for encrypted bytes; nobody waits for it */
     struct notes notes;
+    pthread_mutex_t assign_mutex;
     pthread_mutex_t hello_mutex;
     struct bytes hello, plain_hello; /* guarded by hello_mutex */
     _Atomic(struct handler *) handlers[RPC_KIND_COUNT];

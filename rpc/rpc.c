@@ -31,6 +31,8 @@ static struct rpc *host_new(struct io *io, const struct rpc_options *options)
     notes_init(&rpc->notes);
     int result = pthread_mutex_init(&rpc->hello_mutex, NULL);
     assert(result == 0);
+    result = pthread_mutex_init(&rpc->assign_mutex, NULL);
+    assert(result == 0);
     for (unsigned i = 0; i < count; i++) {
         rpc->services[i].rpc = rpc;
         list_init(&rpc->services[i].connections);
@@ -51,6 +53,7 @@ static void host_free(struct rpc *rpc)
     bytes_deinit(&rpc->plain_hello);
     notes_deinit(&rpc->notes);
     pthread_mutex_destroy(&rpc->hello_mutex);
+    pthread_mutex_destroy(&rpc->assign_mutex);
     mem_free(rpc);
 }
 

@@ -8,6 +8,8 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "greeting.h"
+#include "runtime/reactor_roles.h"
+#include "runtime/stream_move.h"
 #include "sender.h"
 #include <assert.h>
 
@@ -31,6 +33,8 @@ struct load {
 struct served {
     struct list_node node; /* in service->connections */
     struct service *service;
+    bool is_assigned;      /* to that service, after its greeting */
+    struct stream *stream; /* of the link */
     struct link *link;
     struct fiber *reader;
     struct greeting greeting;
@@ -299,8 +303,33 @@ static enum err converse(struct io *io, struct served *served)
     return result;
 }
 
+/* To the reactor with the fewest connections of its class. A small host leaves consensus where it
+ * arrived: it is little work, and most of its handlers run on the home reactor anyway. */
+static void assign(struct served *served)
+{
+    struct rpc *rpc = served->service->rpc;
+    enum rpc_class class = served->greeting.class;
+    unsigned first = first_worker_reactor(rpc->reactor_count);
+    pthread_mutex_lock(&rpc->assign_mutex);
+    if (class != RPC_CONSENSUS || first > 0) {
+        served->service = &rpc->services[first];
+        for (unsigned i = first + 1; i < rpc->reactor_count; i++) {
+            if (rpc->services[i].assigned_counts[class] <= served->service->assigned_counts[class])
+                served->service = &rpc->services[i];
+        }
+    }
+    served->service->assigned_counts[class]++;
+    served->is_assigned = true;
+    pthread_mutex_unlock(&rpc->assign_mutex);
+}
+
 static void served_free(struct served *served)
 {
+    if (served->is_assigned) {
+        pthread_mutex_lock(&served->service->rpc->assign_mutex);
+        served->service->assigned_counts[served->greeting.class]--;
+        pthread_mutex_unlock(&served->service->rpc->assign_mutex);
+    }
     sender_deinit(&served->sender);
     greeting_deinit(&served->greeting);
     link_free(served->link);
@@ -314,16 +343,41 @@ static void serve(struct io *io, void *argument)
     io_set_request(io, 0);
     served->reader = io_self(io);
     list_push_back(&served->service->connections, &served->node);
-    enum err result = greet(io, served);
-    if (result == OK)
-        result = converse(io, served);
-    if (result != ERR_CANCELED)
+    if (converse(io, served) != ERR_CANCELED)
         link_end(io, served->link);
     fiber_group_wait(io, &served->handlers);
     sender_finish(io, &served->sender);
     fiber_group_wait(io, &served->senders);
     list_remove(&served->service->connections, &served->node);
     served_free(served);
+}
+
+static void adopt(struct io *io, void *argument)
+{
+    struct served *served = argument;
+    struct service *service = served->service;
+    if (stream_attach(io, served->stream) != OK || service->stopping ||
+        fiber_group_spawn(io, &service->group, serve, served) != OK)
+        served_free(served);
+}
+
+static void greet_and_assign(struct io *io, void *argument)
+{
+    struct served *served = argument;
+    struct service *service = served->service;
+    served->reader = io_self(io);
+    list_push_back(&service->connections, &served->node);
+    enum err result = greet(io, served);
+    list_remove(&service->connections, &served->node);
+    if (result != OK) {
+        served_free(served);
+        return;
+    }
+    assign(served);
+    stream_detach(io, served->stream);
+    /* A call, so that rpc_stop finds the connection in one of the two services. */
+    io_call(io, io_reactor(io, (unsigned)(served->service - service->rpc->services)), adopt,
+            served);
 }
 
 static void take(struct io *io, struct service *service, struct stream *stream)
@@ -337,12 +391,13 @@ static void take(struct io *io, struct service *service, struct stream *stream)
     }
     struct served *served = mem_new(struct served);
     served->service = service;
+    served->stream = stream;
     served->link = link_new(TAKE(held));
     served->receiver.link = served->link;
     sender_init(&served->sender, FRAME_PONG, STALL_NS);
     fiber_group_init(&served->handlers);
     fiber_group_init(&served->senders);
-    if (fiber_group_spawn(io, &service->group, serve, served) != OK)
+    if (fiber_group_spawn(io, &service->group, greet_and_assign, served) != OK)
         served_free(served);
 }
 

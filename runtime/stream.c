@@ -1,6 +1,7 @@
 /* The front of streams: names are resolved, arguments checked, whole messages moved. */
 #include "runtime/stream.h"
 #include "base/log.h"
+#include "runtime/stream_move.h"
 #include "scheduler.h"
 #include "stream_backend.h"
 #include <assert.h>
@@ -252,6 +253,24 @@ enum err stream_receive_all(struct io *io, struct stream *stream, void *out, siz
     for (size_t done = 0; done < bytes; done += got)
         TRY(stream_receive(io, stream, (uint8_t *)out + done, bytes - done, &got));
     return OK;
+}
+
+/* --- another reactor --- */
+
+void stream_detach(struct io *io, struct stream *stream)
+{
+    assert(stream->io == io);
+    assert(!stream->busy[STREAM_SENDS]);
+    assert(!stream->busy[STREAM_RECEIVES]);
+    backend_of(io)->detach(stream);
+    stream->io = NULL;
+}
+
+enum err stream_attach(struct io *io, struct stream *stream)
+{
+    assert(stream->io == NULL);
+    stream->io = io;
+    return backend_of(io)->attach(stream);
 }
 
 /* --- the end --- */

@@ -53,6 +53,9 @@ struct stream_backend {
     enum err (*receive)(struct stream *stream, void *out, size_t bytes_max, size_t *out_bytes);
     /* Until another try may go on, `end` was called (OK as well), or the fiber's deadline. */
     enum err (*wait)(struct io *io, struct stream *stream, enum stream_side side);
+    /* Release and acquire what the stream has on the reactor stream->io. */
+    void (*detach)(struct stream *stream);
+    enum err (*attach)(struct stream *stream);
     void (*end)(struct stream *stream);
     /* Ended already. */
     void (*free)(struct stream *stream);

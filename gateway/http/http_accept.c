@@ -6,6 +6,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "http_private.h"
+#include "runtime/reactor_roles.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -33,14 +34,16 @@ static bool has_descriptors(const struct reactor *reactor)
 }
 
 /* The one with the fewest connections, or this one when the difference is not worth the way. Of few
- * connections the first reactor gets the odd one: the metadata is at home there. */
+ * connections the first reactor gets the odd one: the metadata is at home there. On a large host it
+ * gets only those for which the others have no room. */
 static struct reactor *find_reactor(struct reactor *reactor)
 {
     struct http_server *server = reactor->server;
     struct reactor *found = reactor;
     uint32_t own = atomic_load_explicit(&reactor->connection_count, memory_order_relaxed);
-    uint32_t fewest = own - own / 8;
-    for (unsigned i = 0; i < server->reactor_count; i++) {
+    unsigned first = first_worker_reactor(server->reactor_count);
+    uint32_t fewest = reactor < &server->reactors[first] ? UINT32_MAX : own - own / 8;
+    for (unsigned i = first; i < server->reactor_count; i++) {
         struct reactor *other = &server->reactors[i];
         uint32_t count = atomic_load_explicit(&other->connection_count, memory_order_relaxed);
         if (count < fewest || (count == fewest && other < found)) {
@@ -48,7 +51,8 @@ static struct reactor *find_reactor(struct reactor *reactor)
             fewest = count;
         }
     }
-    return found;
+    bool overflows = first > 0 && found->connection_count >= server->options.connections_max;
+    return overflows ? &server->reactors[0] : found;
 }
 
 struct handover {

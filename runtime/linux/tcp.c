@@ -86,15 +86,27 @@ static void tcp_end(struct stream *stream)
     }
 }
 
+static void tcp_detach(struct stream *stream)
+{
+    struct reactor *reactor = reactor_of(stream->io);
+    for (unsigned side = 0; side < 2; side++)
+        poller_free(stream->io, TAKE(tcp_stream_of(stream)->pollers[side]));
+    assert(reactor->stream_count > 0);
+    reactor->stream_count--;
+}
+
+static enum err tcp_attach(struct stream *stream)
+{
+    if (++reactor_of(stream->io)->stream_count > STREAMS_MAX)
+        return FAIL(ERR_BUSY, "stream limit reached count=%d", STREAMS_MAX);
+    return OK;
+}
+
 static void tcp_free(struct stream *stream)
 {
     struct tcp_stream *freed = tcp_stream_of(stream);
-    struct reactor *reactor = reactor_of(stream->io);
-    for (unsigned side = 0; side < 2; side++)
-        poller_free(stream->io, freed->pollers[side]);
+    tcp_detach(stream);
     (void)close(freed->fd); /* whoever needs to know that bytes arrived was answered */
-    assert(reactor->stream_count > 0);
-    reactor->stream_count--;
     mem_free(freed);
 }
 
@@ -323,6 +335,8 @@ const struct stream_backend tcp_streams = {
     .send = tcp_send,
     .receive = tcp_receive,
     .wait = tcp_wait,
+    .detach = tcp_detach,
+    .attach = tcp_attach,
     .end = tcp_end,
     .free = tcp_free,
 };

@@ -286,6 +286,17 @@ static enum err sim_wait(struct io *io, struct stream *stream, enum stream_side 
     return signal_wait(io, &end_of(stream)->ready[side], 0);
 }
 
+static void sim_detach(struct stream *stream)
+{
+    (void)stream; /* nobody waits, so packets wake nobody */
+}
+
+static enum err sim_attach(struct stream *stream)
+{
+    end_of(stream)->reactor_index = stream->io->index;
+    return OK;
+}
+
 static void sim_end(struct stream *stream)
 {
     struct sim_end *end = end_of(stream);
@@ -311,6 +322,8 @@ const struct stream_backend sim_streams = {
     .send = sim_send,
     .receive = sim_receive,
     .wait = sim_wait,
+    .detach = sim_detach,
+    .attach = sim_attach,
     .end = sim_end,
     .free = sim_free_stream,
 };

@@ -42,13 +42,13 @@ struct host {
 static inline enum err judge_hello(struct io *io, void *context, struct rpc_identity *peer,
                                    struct bytes *out_reason)
 {
-    (void)io;
     struct host *host = context;
     if (host->accepted.bytes > 0 && !slice_equal(host->accepted, peer->hello)) {
         bytes_append_format(out_reason, "not my kind of host hello=%.*s", SLICE_PRINT(peer->hello));
         return ERR_MISMATCH;
     }
-    memcpy(host->key, peer->key, sizeof host->key);
+    if (io_reactor_count(io) == 1) /* several would race */
+        memcpy(host->key, peer->key, sizeof host->key);
     peer->id = peer->hello.bytes;
     return OK;
 }

@@ -164,6 +164,49 @@ static void each_of_many_callers_gets_its_own_answer(void **state)
     run(2, two_crowds, state);
 }
 
+struct reactor_counts {
+    _Atomic unsigned of[8];
+};
+
+static enum err count_by_reactor(struct io *io, void *context, const struct rpc_arrival *arrival,
+                                 struct rpc_answer *answer)
+{
+    (void)arrival, (void)answer;
+    struct reactor_counts *counts = context;
+    counts->of[io_reactor_index(io)]++;
+    return OK;
+}
+
+static void open_many_connections(struct io *io, void *argument)
+{
+    enum { CONNECTIONS = 14 };
+    struct pair *pair = argument;
+    struct rpc_peer *peers[CONNECTIONS];
+    struct reactor_counts counts = {0};
+    pair_start(io, pair);
+    rpc_handle(pair->server.rpc, KIND_UNKNOWN, count_by_reactor, &counts);
+    for (unsigned i = 0; i < CONNECTIONS; i++) {
+        struct rpc_request request = request_of(KIND_UNKNOWN, "");
+        peers[i] = rpc_peer_new(io, pair->caller.rpc, rpc_address(pair->server.rpc));
+        assert_int_equal(rpc_call(io, peers[i], &request, NULL), OK);
+        /* Connections of the other class must not shift the distribution. */
+        request = (struct rpc_request){.kind = KIND_ECHO, .class = RPC_CONSENSUS};
+        assert_int_equal(rpc_call(io, peers[i], &request, NULL), OK);
+    }
+    unsigned first = io_reactor_count(io) == 8;
+    for (unsigned i = first; i < io_reactor_count(io); i++)
+        assert_int_equal(counts.of[i], CONNECTIONS / (io_reactor_count(io) - first));
+    for (unsigned i = 0; i < CONNECTIONS; i++)
+        rpc_peer_free(io, peers[i]);
+    pair_stop(io, pair);
+}
+
+static void shards_are_spread_evenly_and_spare_the_first_of_eight_reactors(void **state)
+{
+    run(2, open_many_connections, state);
+    run(8, open_many_connections, state);
+}
+
 /* --- one-way --- */
 
 static void send_notes(struct io *io, void *argument)
@@ -272,6 +315,7 @@ int main(void)
         BOTH_WAYS(heads_and_bodies_of_all_sizes_come_back),
         BOTH_WAYS(errors_say_whether_a_handler_ran),
         BOTH_WAYS(each_of_many_callers_gets_its_own_answer),
+        BOTH_WAYS(shards_are_spread_evenly_and_spare_the_first_of_eight_reactors),
         BOTH_WAYS(requests_of_a_connection_begin_in_order),
         BOTH_WAYS(a_deadline_ends_the_call_and_its_handler),
         BOTH_WAYS(a_canceled_call_leaves_nothing_behind),

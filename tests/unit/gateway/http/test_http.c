@@ -2202,9 +2202,9 @@ static void clients_may_come_before_all_reactors_serve(void **state)
 /* However the kernel spreads them. */
 static void few_clients(struct server *server)
 {
-    enum { CLIENTS = 6 };
+    enum { CLIENTS = 14 };
     struct client clients[CLIENTS];
-    unsigned counts[2] = {0};
+    unsigned counts[8] = {0};
     for (unsigned i = 0; i < CLIENTS; i++) {
         client_open(&clients[i], server);
         send_text(&clients[i], "GET /reactor HTTP/1.1\r\nHost: a\r\n\r\n");
@@ -2213,8 +2213,9 @@ static void few_clients(struct server *server)
         counts[answer.body[0] - '0']++;
         answer_free(&answer);
     }
-    assert_int_equal(counts[0], CLIENTS / 2);
-    assert_int_equal(counts[1], CLIENTS / 2);
+    unsigned first = server->reactor_count == 8;
+    for (unsigned i = first; i < server->reactor_count; i++)
+        assert_int_equal(counts[i], CLIENTS / (server->reactor_count - first));
     for (unsigned i = 0; i < CLIENTS; i++)
         client_close(&clients[i]);
 }
@@ -2223,6 +2224,13 @@ static void a_few_clients_are_spread_evenly(void **state)
 {
     (void)state;
     struct server server = {.reactor_count = 2};
+    with_server(&server, few_clients);
+}
+
+static void eight_reactors_keep_clients_off_the_first(void **state)
+{
+    (void)state;
+    struct server server = {.reactor_count = 8};
     with_server(&server, few_clients);
 }
 
@@ -2591,6 +2599,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(stopping_finishes_what_runs),
         cmocka_unit_test(a_response_without_length_ends_with_the_client_or_the_server),
         cmocka_unit_test(stopping_cuts_what_does_not_end),
+        cmocka_unit_test(eight_reactors_keep_clients_off_the_first),
         cmocka_unit_test(reactors_share_the_port),
         cmocka_unit_test(a_few_clients_are_spread_evenly),
         cmocka_unit_test(answers_wait_for_no_acknowledgement),

@@ -42,6 +42,16 @@ static void end(struct io *io, struct calls *calls, struct call *call, enum err 
     calls_remove(calls, call);
     call->done = true;
     call->result = result;
+    if (call->fiber != NULL)
+        io_wake(io, call->fiber);
+}
+
+void calls_note_sent(struct io *io, struct calls *calls, uint64_t id)
+{
+    struct call *call = find(calls, id);
+    if (call == NULL || !call->awaits_send)
+        return;
+    call->awaits_send = false;
     io_wake(io, call->fiber);
 }
 

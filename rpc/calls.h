@@ -5,13 +5,14 @@
 
 enum { CALLS_BUCKETS = 64 };
 
-/* On the stack of the fiber that waits. */
+/* On the stack of the fiber that waits, or part of a struct rpc_pending. */
 struct call {
     struct list_node node;
     uint64_t id;
-    struct fiber *fiber;
+    struct fiber *fiber;       /* NULL: none waits now */
     struct io_part into;       /* as in struct rpc_request */
     struct rpc_answer *answer; /* NULL: only the result is wanted */
+    bool awaits_send;          /* the fiber waits only until the request has left */
     bool done;                 /* no longer in the table */
     enum err result;
 };
@@ -27,6 +28,8 @@ void calls_init(struct calls *calls);
 void calls_add(struct calls *calls, struct call *call);
 /* The caller does not wait any more. */
 void calls_remove(struct calls *calls, struct call *call);
+/* The request of this call has left. */
+void calls_note_sent(struct io *io, struct calls *calls, uint64_t id);
 /* Read what follows the header of an answer or rejection, and wake who waits for it. `pool`: for
  * bodies without a place, NULL for the heap. After an error the connection is over. */
 enum err calls_read_answer(struct io *io, struct calls *calls, struct receiver *receiver,

@@ -4,6 +4,7 @@
 #include "greeting.h"
 #include "peer.h"
 #include "rpc/idle.h"
+#include "rpc/pipeline.h"
 #include <stdio.h>
 
 enum {
@@ -276,22 +277,29 @@ void channel_close(struct io *io, struct channel *channel)
 
 /* --- requests --- */
 
-static void put(struct io *io, struct channel *channel, enum frame_type type, uint64_t call_id,
+/* `call` NULL: one-way. */
+static void put(struct io *io, struct channel *channel, const struct call *call,
                 const struct rpc_request *request)
 {
     uint64_t deadline_ns = io_deadline(io);
-    struct frame frame = {.type = type, .kind = request->kind, .call_id = call_id};
+    struct frame frame = {.type = call != NULL ? FRAME_REQUEST : FRAME_ONE_WAY,
+                          .kind = request->kind,
+                          .call_id = call != NULL ? call->id : 0};
     struct outgoing *outgoing = outgoing_new(&frame, request->head, request->body);
     outgoing->deadline_ns = deadline_ns == 0 ? io_now_ns(io) + IO_DEFAULT_TIMEOUT_NS : deadline_ns;
+    if (call != NULL && call->awaits_send)
+        outgoing->calls = &channel->calls;
     sender_put(io, &channel->sender, outgoing);
 }
 
-static enum err wait_for_answer(struct io *io, struct channel *channel, struct call *call)
+/* For the response, or for the departure of the request if call->awaits_send. */
+static enum err await_call(struct io *io, struct channel *channel, struct call *call)
 {
     uint64_t deadline_ns = io_deadline(io);
     if (deadline_ns == 0)
         deadline_ns = io_now_ns(io) + IO_DEFAULT_TIMEOUT_NS;
-    while (!call->done) {
+    bool awaits_answer = !call->awaits_send;
+    while (!call->done && (awaits_answer || call->awaits_send)) {
         enum err result = io_park(io, deadline_ns);
         if (result == OK || call->done)
             continue;
@@ -310,23 +318,29 @@ static enum err await_up(struct io *io, struct channel *channel)
     return be_up(io, channel);
 }
 
-enum err channel_call(struct io *io, struct channel *channel, const struct rpc_request *request,
-                      struct rpc_answer *out_answer)
+static enum err make_call(struct io *io, struct channel *channel, const struct rpc_request *request,
+                          struct call *call)
 {
     if (io_canceled(io))
         return ERR_CANCELED;
     if (channel->calls.count >= CALLS_MAX)
         return FAIL(ERR_BUSY, "too many calls to a host count=%u", channel->calls.count);
-    struct call call = {.fiber = io_self(io), .into = request->into, .answer = out_answer};
     fiber_group_enter(&channel->users);
     enum err result = await_up(io, channel);
     if (result == OK) {
-        calls_add(&channel->calls, &call);
-        put(io, channel, FRAME_REQUEST, call.id, request);
-        result = wait_for_answer(io, channel, &call);
+        calls_add(&channel->calls, call);
+        put(io, channel, call, request);
+        result = await_call(io, channel, call);
     }
     fiber_group_leave(io, &channel->users);
     return result;
+}
+
+enum err channel_call(struct io *io, struct channel *channel, const struct rpc_request *request,
+                      struct rpc_answer *out_answer)
+{
+    struct call call = {.fiber = io_self(io), .into = request->into, .answer = out_answer};
+    return make_call(io, channel, request, &call);
 }
 
 bool channel_send(struct io *io, struct channel *channel, const struct rpc_request *request)
@@ -334,6 +348,50 @@ bool channel_send(struct io *io, struct channel *channel, const struct rpc_reque
     if (sender_count(&channel->sender) >= ONE_WAY_MAX ||
         channel->sender.bytes + request->body.bytes > ONE_WAY_BYTES_MAX || be_up(io, channel) != OK)
         return false;
-    put(io, channel, FRAME_ONE_WAY, 0, request);
+    put(io, channel, NULL, request);
     return true;
+}
+
+/* --- pipelined calls --- */
+
+struct rpc_pending {
+    struct channel *channel; /* valid until the call is done, because closing it ends all calls */
+    struct call call;
+    struct rpc_answer answer;
+};
+
+struct rpc_pending *channel_begin(struct io *io, struct channel *channel,
+                                  const struct rpc_request *request)
+{
+    struct rpc_pending *pending = mem_new(struct rpc_pending);
+    struct call *call = &pending->call;
+    pending->channel = channel;
+    *call = (struct call){.fiber = io_self(io), .answer = &pending->answer, .awaits_send = true};
+    call->result = make_call(io, channel, request, call);
+    call->done = call->done || call->result != OK;
+    call->fiber = NULL;
+    return pending;
+}
+
+bool rpc_pending_is_done(const struct rpc_pending *pending)
+{
+    return pending->call.done;
+}
+
+enum err rpc_pending_wait(struct io *io, struct rpc_pending *pending, struct rpc_answer *out_answer)
+{
+    pending->call.fiber = io_self(io);
+    enum err result = await_call(io, pending->channel, &pending->call);
+    pending->call.done = true;
+    *out_answer = pending->answer;
+    pending->answer = (struct rpc_answer){0};
+    return result;
+}
+
+void rpc_pending_free(struct rpc_pending *pending)
+{
+    if (!pending->call.done)
+        calls_remove(&pending->channel->calls, &pending->call);
+    rpc_answer_deinit(&pending->answer);
+    mem_free(pending);
 }

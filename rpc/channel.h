@@ -28,6 +28,8 @@ void channel_init(struct channel *channel, struct rpc_peer *peer, enum rpc_class
 void channel_connect(struct io *io, struct channel *channel);
 enum err channel_call(struct io *io, struct channel *channel, const struct rpc_request *request,
                       struct rpc_answer *out_answer);
+struct rpc_pending *channel_begin(struct io *io, struct channel *channel,
+                                  const struct rpc_request *request);
 /* False: dropped. */
 bool channel_send(struct io *io, struct channel *channel, const struct rpc_request *request);
 /* Ends the connection and all calls, and waits for them. */

@@ -4,6 +4,7 @@
 #include "base/mem.h"
 #include "rpc/hint.h"
 #include "rpc/idle.h"
+#include "rpc/pipeline.h"
 #include <assert.h>
 #include <stdio.h>
 
@@ -56,6 +57,13 @@ enum err rpc_call(struct io *io, struct rpc_peer *peer, const struct rpc_request
                   struct rpc_answer *out_answer)
 {
     return channel_call(io, channel_of(io, peer, request->class), request, out_answer);
+}
+
+struct rpc_pending *rpc_call_begin(struct io *io, struct rpc_peer *peer,
+                                   const struct rpc_request *request)
+{
+    assert(request->into.buf == NULL);
+    return channel_begin(io, channel_of(io, peer, request->class), request);
 }
 
 void rpc_send(struct io *io, struct rpc_peer *peer, const struct rpc_request *request)

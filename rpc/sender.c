@@ -2,6 +2,7 @@
 #include "sender.h"
 #include "base/crc.h"
 #include "base/mem.h"
+#include "calls.h"
 #include <assert.h>
 
 enum {
@@ -201,7 +202,12 @@ static enum err send_queue(struct io *io, struct sender *sender, struct link *li
         if (!list_empty(&sender->queue) && batch->bytes < PIECE_BYTES_MAX)
             continue;
         TRY(flush(io, sender, link, batch));
-        drop_all(sender, &sender->leaving);
+        LIST_EACH(struct outgoing, outgoing, &sender->leaving, node)
+        {
+            if (outgoing->calls != NULL)
+                calls_note_sent(io, outgoing->calls, outgoing->frame.call_id);
+            drop(sender, &sender->leaving, outgoing);
+        }
         signal_wake_all(io, &sender->left);
     }
     return OK;

@@ -19,6 +19,7 @@ struct outgoing {
     struct frame frame;
     uint64_t deadline_ns; /* of requests: the header says what is left of it when it leaves */
     struct io_part body;  /* owns a reference */
+    struct calls *calls;  /* to notify when it has left, or NULL */
     bool has_body_crc;
     uint32_t body_crc;
     uint8_t head[];

@@ -26,6 +26,7 @@
 enum {
     WRITERS_MAX = 4096,
     WRITER_IDLE_S = 30,
+    WINDOW_POOL_SHARE = 8,
     DRAIN_S = 2,
     LEAVE_POLL_MS = 50,
     MEMORY_POLL_MS = 10
@@ -34,14 +35,16 @@ enum {
 #define LEAVE_IDLE_NS (3 * IO_NS_PER_S)
 #define LEAVE_NS_MAX (10 * IO_NS_PER_S)
 
-/* A shard that another host writes, between two of its parts. */
+/* A shard that another host writes. The handlers of its parts take turns. */
 struct served_writer {
     struct list_node node;
     uint64_t host, id;
-    uint32_t next; /* part */
-    bool busy;
+    uint32_t arrived, ended; /* numbers of handlers */
+    bool has_last;           /* no part may follow */
+    enum err err;            /* of the first part that failed */
+    struct signal turn;
     uint64_t used_ns;
-    const struct drive *drive;
+    struct target *target;
     struct shard_writer *shard;
     struct shard_options options;
     struct block_hint hint;
@@ -66,6 +69,11 @@ struct storage_service {
 static struct service_reactor *reactor_of(struct io *io, struct storage_service *service)
 {
     return &service->reactors[io_reactor_index(io)];
+}
+
+static bool is_busy(const struct served_writer *writer)
+{
+    return writer->ended != writer->arrived;
 }
 
 static void free_writer(struct service_reactor *reactor, struct served_writer *writer)
@@ -222,12 +230,13 @@ static void expire_writers(const struct request *request)
     uint64_t now_ns = io_now_ns(request->io);
     LIST_EACH(struct served_writer, writer, &request->reactor->writers, node)
     {
-        if (writer->busy || now_ns - writer->used_ns < WRITER_IDLE_S * IO_NS_PER_S)
+        if (is_busy(writer) || now_ns - writer->used_ns < WRITER_IDLE_S * IO_NS_PER_S)
             continue;
         free_writer(request->reactor, writer);
     }
 }
 
+/* Never waits, so that the next part finds the writer. */
 static enum err open_writer(const struct request *request, const struct wire_write *write,
                             struct served_writer **out_writer)
 {
@@ -241,18 +250,12 @@ static enum err open_writer(const struct request *request, const struct wire_wri
     struct served_writer *writer = mem_new(struct served_writer);
     writer->host = request->arrival->peer->id;
     writer->id = write->writer;
-    writer->drive = target->drive;
+    writer->target = target;
     writer->hint_memory = record_copy_hint(&write->hint, &writer->hint);
     writer->options = write->options;
     writer->options.hint = &writer->hint;
     writer->options.pool = request->storage->pool;
-    enum err err =
-        shard_writer_open(request->io, request->storage, target, &writer->options, &writer->shard);
-    if (err != OK) {
-        mem_free(writer->hint_memory);
-        mem_free(writer);
-        return err;
-    }
+    signal_init(&writer->turn);
     list_push_back(&request->reactor->writers, &writer->node);
     *out_writer = writer;
     return OK;
@@ -266,7 +269,7 @@ static enum err find_writer(const struct request *request, const struct wire_wri
     LIST_EACH(struct served_writer, writer, &request->reactor->writers, node)
     {
         if (writer->host != request->arrival->peer->id || writer->id != write->writer ||
-            writer->next != write->part || writer->busy)
+            writer->arrived != write->part || writer->has_last)
             continue;
         *out_writer = writer;
         return OK;
@@ -280,11 +283,41 @@ static bool is_scarce(const struct buf *buf)
            buf_pool_used_bytes(buf->pool) > buf_pool_budget_bytes(buf->pool) / 2;
 }
 
+/* Queued parts shrink the window, so they stay well below the share of the pool at which a
+ * connection is no longer read. A host that can still be rolled back grants none (I345). */
+static uint32_t window_bytes(const struct storage *storage, const struct buf *body)
+{
+    if (body == NULL || body->pool == NULL || storage->format_version < FEATURE_WRITE_WINDOWS)
+        return 0;
+    size_t share = buf_pool_budget_bytes(body->pool) / WINDOW_POOL_SHARE;
+    size_t used = buf_pool_used_bytes(body->pool);
+    size_t bytes = share > used ? share - used : 0;
+    return bytes < WIRE_WINDOW_BYTES_MAX ? (uint32_t)bytes : WIRE_WINDOW_BYTES_MAX;
+}
+
+/* Parts do not keep their buffers behind one that waits for a hung drive. */
+static enum err await_turn(struct io *io, struct served_writer *writer, uint32_t part)
+{
+    while (writer->err == OK && writer->ended != part) {
+        if (!target_is_ok(writer->target))
+            return ERR_FENCED;
+        if (io_now_ns(io) >= io_deadline(io))
+            return ERR_TIMEOUT;
+        if (signal_wait(io, &writer->turn, io_now_ns(io) + IO_NS_PER_S) == ERR_CANCELED)
+            return ERR_CANCELED;
+    }
+    return writer->err;
+}
+
 static enum err take_part(const struct request *request, const struct wire_write *write,
                           struct served_writer *writer)
 {
     static_assert((int)RPC_CHUNK_BYTES == (int)RECORD_CELL_BYTES);
     const struct rpc_arrival *arrival = request->arrival;
+    TRY(await_turn(request->io, writer, write->part));
+    if (write->part == 0)
+        TRY(shard_writer_open(request->io, request->storage, writer->target, &writer->options,
+                              &writer->shard));
     if (arrival->body.buf != NULL)
         TRY(shard_writer_append_summed(request->io, writer->shard, arrival->body,
                                        arrival->chunk_crcs));
@@ -294,7 +327,7 @@ static enum err take_part(const struct request *request, const struct wire_write
     TRY(shard_writer_finish(request->io, writer->shard, write->block_bytes));
     TRY(shard_writer_wait(request->io, writer->shard));
     if (!writer->options.replaces) /* repair needs no lease */
-        TRY(leases_admit_shard(request->io, request->storage, writer->drive,
+        TRY(leases_admit_shard(request->io, request->storage, writer->target->drive,
                                writer->options.key.block, writer->options.epoch));
     struct hash128 hash = shard_writer_hash(writer->shard);
     bytes_append(&request->answer->head, slice_of(&hash, sizeof hash));
@@ -309,12 +342,18 @@ static enum err serve_write(const struct request *request)
     wire_write_walk(&codec, &write);
     TRY(codec_finish(&codec, "shard part"));
     TRY(find_writer(request, &write, &writer));
-    writer->busy = true;
+    writer->arrived++;
+    writer->has_last = write.last;
     enum err err = take_part(request, &write, writer);
-    writer->busy = false;
-    writer->next++;
+    if (err == OK && !write.last)
+        encode_u32(&request->answer->head,
+                   window_bytes(request->storage, request->arrival->body.buf));
+    if (writer->err == OK)
+        writer->err = err;
+    writer->ended++;
     writer->used_ns = io_now_ns(request->io);
-    if (err != OK || write.last)
+    signal_wake_all(request->io, &writer->turn);
+    if (!is_busy(writer) && (writer->err != OK || writer->has_last))
         free_writer(request->reactor, writer);
     return err;
 }
@@ -723,7 +762,7 @@ static void find_active_writer(struct io *io, void *argument)
     struct writer_search *search = argument;
     LIST_EACH(struct served_writer, writer, &reactor_of(io, search->service)->writers, node)
     {
-        if (writer->busy || io_now_ns(io) - writer->used_ns < LEAVE_IDLE_NS)
+        if (is_busy(writer) || io_now_ns(io) - writer->used_ns < LEAVE_IDLE_NS)
             search->found = true;
     }
 }

@@ -3,6 +3,7 @@
 
 #include "base/mem.h"
 #include "rpc/gateway_id.h"
+#include "rpc/pipeline.h"
 #include "wire.h"
 
 enum { HEAD_BYTES_MAX = 8 << 10, BODY_BYTES_MAX = 4 << 20 };
@@ -18,6 +19,27 @@ static void hosts_note_lost(const struct storage *storage, uint64_t host)
     }
 }
 
+static enum err find_peer(struct io *io, const struct storage *storage, uint64_t host,
+                          struct rpc_peer **out_peer)
+{
+    *out_peer = storage->peers.find(io, storage->peers.context, host);
+    if (*out_peer != NULL)
+        return OK;
+    hosts_note_lost(storage, host); /* another one has its place */
+    return FAIL(ERR_FENCED, "unknown cluster host");
+}
+
+static enum err map_result(const struct storage *storage, uint64_t host, uint16_t kind,
+                           const struct rpc_answer *answer, enum err err)
+{
+    /* Every release knows the kinds up to WIRE_PLACE, unless its storage is not running. */
+    bool no_storage = err == ERR_UNSUPPORTED && !answer->handled && kind <= WIRE_PLACE;
+    if (err != ERR_CLOSED && !no_storage)
+        return err;
+    hosts_note_lost(storage, host);
+    return ERR_FENCED;
+}
+
 enum err peer_ask(struct io *io, const struct storage *storage, uint64_t host,
                   const struct rpc_request *request, struct rpc_answer *answer)
 {
@@ -26,18 +48,9 @@ enum err peer_ask(struct io *io, const struct storage *storage, uint64_t host,
         enum err err = peers->call_gateway(io, peers->context, host, request, answer);
         return err == ERR_CLOSED || err == ERR_UNSUPPORTED ? ERR_FENCED : err;
     }
-    struct rpc_peer *peer = peers->find(io, peers->context, host);
-    if (peer == NULL) { /* another one has its place */
-        hosts_note_lost(storage, host);
-        return FAIL(ERR_FENCED, "unknown cluster host");
-    }
-    enum err err = rpc_call(io, peer, request, answer);
-    /* Every release knows the kinds up to WIRE_PLACE, unless its storage is not running. */
-    bool no_storage = err == ERR_UNSUPPORTED && !answer->handled && request->kind <= WIRE_PLACE;
-    if (err != ERR_CLOSED && !no_storage)
-        return err;
-    hosts_note_lost(storage, host);
-    return ERR_FENCED;
+    struct rpc_peer *peer = NULL;
+    TRY(find_peer(io, storage, host, &peer));
+    return map_result(storage, host, request->kind, answer, rpc_call(io, peer, request, answer));
 }
 
 static enum err ask(struct io *io, const struct target *target, const struct rpc_request *request,
@@ -123,12 +136,20 @@ enum err peer_read(struct io *io, struct target *target, const struct shard_want
 
 /* --- writing: the last part that came waits, so that a short shard is one request --- */
 
+/* A part that has left this process, so that it holds no buffer, and is not answered yet. */
+struct sent_part {
+    struct rpc_pending *call;
+    uint32_t window_bytes; /* that it uses */
+};
+
 struct peer_writer {
     struct target *target;
     struct wire_write write;
     uint8_t *hint_memory;
     struct io_part waiting; /* buffer referenced */
     struct hash128 hash;
+    uint32_t answered; /* parts; `sent` has those from here to write.part */
+    struct sent_part sent[WIRE_WINDOW_PARTS_MAX];
 };
 
 struct peer_writer *peer_writer_new(struct io *io, struct target *target,
@@ -149,26 +170,90 @@ static void drop_waiting(struct peer_writer *writer)
     writer->waiting = (struct io_part){0};
 }
 
-static enum err send_part(struct io *io, struct peer_writer *writer, struct rpc_answer *answer)
+static uint32_t unanswered(const struct peer_writer *writer)
 {
+    return writer->write.part - writer->answered;
+}
+
+static struct sent_part *oldest_part(struct peer_writer *writer)
+{
+    assert(unanswered(writer) > 0);
+    return &writer->sent[writer->answered % WIRE_WINDOW_PARTS_MAX];
+}
+
+static void drop_oldest(struct peer_writer *writer)
+{
+    struct sent_part *part = oldest_part(writer);
+    rpc_pending_free(part->call);
+    atomic_fetch_sub(&writer->target->window_used_bytes, part->window_bytes);
+    writer->answered++;
+}
+
+static enum err await_oldest(struct io *io, struct peer_writer *writer)
+{
+    struct target *target = writer->target;
+    AUTO_VALUE(rpc_answer) answer = {0};
+    enum err err = rpc_pending_wait(io, oldest_part(writer)->call, &answer);
+    drop_oldest(writer);
+    if (err != OK) {
+        atomic_store(&target->window_bytes, 0);
+        return map_result(target->storage, target->host, WIRE_WRITE, &answer, err);
+    }
+    struct decoder decoder = decoder_of(bytes_slice(&answer.head));
+    if (writer->write.last && unanswered(writer) == 0)
+        decode_copy(&decoder, &writer->hash, sizeof writer->hash);
+    else
+        atomic_store(&target->window_bytes, answer.head.bytes > 0 ? decode_u32(&decoder) : 0);
+    return decode_finish(&decoder, "shard write response");
+}
+
+static enum err await_all(struct io *io, struct peer_writer *writer)
+{
+    while (unanswered(writer) > 0)
+        TRY(await_oldest(io, writer));
+    return OK;
+}
+
+/* Reactors that race here can exceed the window by one part each. */
+static bool fits_window(const struct peer_writer *writer, uint32_t bytes)
+{
+    const struct target *target = writer->target;
+    return unanswered(writer) < WIRE_WINDOW_PARTS_MAX &&
+           atomic_load(&target->window_used_bytes) + bytes <= atomic_load(&target->window_bytes);
+}
+
+static enum err send_part(struct io *io, struct peer_writer *writer, bool is_last)
+{
+    struct target *target = writer->target;
+    struct rpc_peer *peer = NULL;
+    /* Even an empty part occupies a fiber of the other host. */
+    uint32_t bytes =
+        writer->waiting.bytes > RPC_CHUNK_BYTES ? (uint32_t)writer->waiting.bytes : RPC_CHUNK_BYTES;
+    while (unanswered(writer) > 0 &&
+           (rpc_pending_is_done(oldest_part(writer)->call) || !fits_window(writer, bytes)))
+        TRY(await_oldest(io, writer));
+    TRY(find_peer(io, target->storage, target->host, &peer));
     AUTO_VALUE(bytes) head = {.max = HEAD_BYTES_MAX};
     struct codec codec = codec_writer(&head);
+    writer->write.last = is_last;
     wire_write_walk(&codec, &writer->write);
     struct rpc_request request = {
         .kind = WIRE_WRITE, .class = RPC_BULK, .head = bytes_slice(&head), .body = writer->waiting};
-    enum err err = ask(io, writer->target, &request, answer);
+    struct sent_part *part = &writer->sent[writer->write.part % WIRE_WINDOW_PARTS_MAX];
+    part->window_bytes = unanswered(writer) > 0 ? bytes : 0;
+    atomic_fetch_add(&target->window_used_bytes, part->window_bytes);
+    part->call = rpc_call_begin(io, peer, &request);
     writer->write.part++;
     drop_waiting(writer);
-    return err;
+    return rpc_pending_is_done(part->call) ? await_all(io, writer) : OK;
 }
 
 enum err peer_writer_append(struct io *io, struct peer_writer *writer, struct buf *buf,
                             size_t offset, size_t bytes)
 {
     while (bytes > 0) {
-        AUTO_VALUE(rpc_answer) answer = {0};
         if (writer->waiting.buf != NULL)
-            TRY(send_part(io, writer, &answer));
+            TRY(send_part(io, writer, false));
         size_t taken = bytes < BODY_BYTES_MAX ? bytes : BODY_BYTES_MAX;
         writer->waiting = (struct io_part){.buf = buf_ref(buf), .offset = offset, .bytes = taken};
         offset += taken;
@@ -179,27 +264,23 @@ enum err peer_writer_append(struct io *io, struct peer_writer *writer, struct bu
 
 enum err peer_writer_flush(struct io *io, struct peer_writer *writer)
 {
-    AUTO_VALUE(rpc_answer) answer = {0};
-    return writer->waiting.bytes >= GEOMETRY_UNIT_BYTES_MAX ? send_part(io, writer, &answer) : OK;
+    return writer->waiting.bytes >= GEOMETRY_UNIT_BYTES_MAX ? send_part(io, writer, false) : OK;
 }
 
 /* The keepalive is the next part, which may be empty. Before the first part the host has nothing to
  * lose. */
 enum err peer_writer_keep_open(struct io *io, struct peer_writer *writer)
 {
-    AUTO_VALUE(rpc_answer) answer = {0};
-    return writer->write.part > 0 ? send_part(io, writer, &answer) : OK;
+    if (writer->write.part > 0)
+        TRY(send_part(io, writer, false));
+    return await_all(io, writer);
 }
 
 enum err peer_writer_finish(struct io *io, struct peer_writer *writer, uint32_t block_bytes)
 {
-    AUTO_VALUE(rpc_answer) answer = {0};
-    writer->write.last = true;
     writer->write.block_bytes = block_bytes;
-    TRY(send_part(io, writer, &answer));
-    struct decoder decoder = decoder_of(bytes_slice(&answer.head));
-    decode_copy(&decoder, &writer->hash, sizeof writer->hash);
-    return decode_finish(&decoder, "shard hash");
+    TRY(send_part(io, writer, true));
+    return await_all(io, writer);
 }
 
 struct hash128 peer_writer_hash(const struct peer_writer *writer)
@@ -210,6 +291,8 @@ struct hash128 peer_writer_hash(const struct peer_writer *writer)
 void peer_writer_free(struct peer_writer *writer)
 {
     drop_waiting(writer);
+    while (unanswered(writer) > 0)
+        drop_oldest(writer);
     mem_free(writer->hint_memory);
     mem_free(writer);
 }

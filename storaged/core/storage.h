@@ -142,8 +142,8 @@ struct storage {
     struct known_drive known[STORAGE_DRIVES_MAX];
     uint32_t known_count;
     uint64_t table_version;
-    uint32_t lost_in_tables; /* drives that the next start would count as lost */
-    uint32_t format_version; /* storaged/format.h */
+    uint32_t lost_in_tables;         /* drives that the next start would count as lost */
+    _Atomic uint32_t format_version; /* storaged/format.h */
     _Atomic uint8_t parity_floor;
     struct fiber_mutex membership; /* held while the table of known drives changes */
     bool life_full;                /* said once */

@@ -311,6 +311,7 @@ void targets_deinit(struct storage *storage)
         if (storage->targets[i]->name != storage->targets[i]->id_name)
             mem_free(storage->targets[i]->name);
         mem_free(storage->targets[i]->id_name);
+        mem_free(storage->targets[i]->write_speed);
         mem_free(storage->targets[i]);
     }
 }

@@ -27,6 +27,9 @@ struct target {
     /* Of another host: when it last reported the drive online, and first after an outage. */
     _Atomic uint64_t served_ns, returned_ns;
 
+    /* Of another host: the write window that it has granted last, and its use (wire.h). */
+    _Atomic uint32_t window_bytes, window_used_bytes;
+
     _Atomic uint32_t load;    /* shards being written */
     _Atomic uint32_t late;    /* shards that their blocks went on without */
     _Atomic uint32_t overdue; /* reads that others were asked in the place of */
@@ -34,7 +37,9 @@ struct target {
     _Atomic uint32_t prompt_shards, lagging_shards;
     _Atomic uint8_t penalty;
     struct latency read_latency;
-    _Atomic bool slow;          /* reads go around it */
+    struct write_speed *write_speed; /* of a drive here; owned; home reactor */
+    _Atomic bool writes_slowly;      /* as its host judges; implies `slow` within a second */
+    _Atomic bool slow;               /* reads go around it */
     _Atomic bool draining;      /* takes no new shards: by its standing, or for the next reason */
     _Atomic bool metadata_only; /* its host lacks the storage role */
     uint32_t slow_ticks;        /* until it is given another chance; home reactor */

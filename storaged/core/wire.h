@@ -12,7 +12,7 @@ enum wire_kind {
     WIRE_CHECK = 0x201,    /* the same */
     WIRE_IDENTIFY = 0x202, /* wire_shard -> wire_origin */
     WIRE_READ = 0x203,     /* wire_shard -> shard_state, body */
-    WIRE_WRITE = 0x204,    /* wire_write, body -> hash of the payload with the last part */
+    WIRE_WRITE = 0x204,    /* wire_write, body -> window u32, or finally the payload hash */
     WIRE_DRIVES = 0x205,   /* nothing, or one byte for just the failed ones -> wire_drives */
     WIRE_PUNCH = 0x206,    /* wire_keys -> nothing */
     WIRE_GUARDS = 0x207,   /* nothing -> nothing, when the readers of now have ended */
@@ -37,7 +37,12 @@ struct wire_origin {
 };
 void wire_origin_walk(struct codec *codec, struct wire_origin *origin);
 
-/* Parts of one shard, one after the other; the body of each is more of its payload. */
+/* Parts of one shard, one after the other; the body of each is more of its payload.
+ *
+ * Each shard may have one part unanswered. Further parts count against a window that all shards
+ * from one host to one drive share. The responses grant it; an empty one grants none (I345). */
+enum { WIRE_WINDOW_BYTES_MAX = 32 << 20, WIRE_WINDOW_PARTS_MAX = 64 /* of one shard */ };
+enum { FEATURE_WRITE_WINDOWS = 12 };
 struct wire_write {
     struct drive_id drive;
     uint64_t writer; /* random, of this shard */

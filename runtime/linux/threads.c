@@ -2,6 +2,7 @@
  * descriptors. */
 #include "base/mem.h"
 #include "reactor.h"
+#include "runtime/writeback.h"
 #include <assert.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -72,8 +73,13 @@ static int write_file(const struct io_operation *operation)
     unsigned count = transfer_iovecs(operation, vectors);
     int fd = open_file_of(operation->file)->fd;
     off_t offset = (off_t)(operation->offset + operation->out_bytes);
-    if ((operation->flags & WRITE_DURABLE) == 0)
-        return result_of(pwritev(fd, vectors, (int)count, offset));
+    if ((operation->flags & WRITE_DURABLE) == 0) {
+        int put = result_of(pwritev(fd, vectors, (int)count, offset));
+        /* Without the WAIT flags, an error of writeback is left for the next sync to report. */
+        if (put > 0 && (operation->flags & WRITE_STARTS_WRITEBACK) != 0)
+            (void)sync_file_range(fd, 0, 0, SYNC_FILE_RANGE_WRITE);
+        return put;
+    }
     int result = result_of(pwritev2(fd, vectors, (int)count, offset, RWF_DSYNC));
     if (result == -ENOSYS || result == -EOPNOTSUPP)
         result = write_and_sync(fd, vectors, count, offset);

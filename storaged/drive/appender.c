@@ -3,10 +3,16 @@
 
 #include "base/log.h"
 #include "base/mem.h"
+#include "runtime/writeback.h"
 #include "shard.h"
 #include <assert.h>
 
-enum { DRAIN_DELAY_MS = 5 };
+enum {
+    DRAIN_DELAY_MS = 5,
+    /* Bounds the dirty pages, and so the time of one sync, which must not look like a hang. */
+    UNSYNCED_BYTES_MAX = 20 << 20,
+    WRITEBACK_RUN_BYTES = 2 << 20,
+};
 
 void appender_init(struct appender *appender, struct drive *drive, struct fiber_group *group,
                    bool is_clustered)
@@ -130,9 +136,22 @@ enum err appender_reserve(struct io *io, struct appender *appender, enum append_
 
 /* --- writes --- */
 
-static bool is_buffered(const struct write_op *op)
+static bool flushes_itself(const struct write_op *op)
 {
-    return !file_is_direct(op->file);
+    return op->must_be_durable && op->bytes > 0 && file_is_direct(op->file);
+}
+
+/* A lone stream goes to the device while it arrives. Interleaved ones would cost a seek for each
+ * piece, so they stay in the page cache until a sync writes them in order. */
+static bool ends_long_run(struct appender *appender, uint64_t offset, uint64_t bytes)
+{
+    if (offset != appender->run_end)
+        appender->run_start = offset;
+    appender->run_end = offset + bytes;
+    if (appender->run_end - appender->run_start < WRITEBACK_RUN_BYTES)
+        return false;
+    appender->run_start = appender->run_end;
+    return true;
 }
 
 /* Take the first op of the queue and those right behind it in the same file. */
@@ -161,12 +180,19 @@ static enum err write_group(struct io *io, struct appender *appender, struct wri
 {
     struct io_part parts[IO_PARTS_MAX];
     unsigned part_count = 0;
+    uint64_t bytes = 0;
     for (unsigned i = 0; i < count; i++) {
+        assert(flushes_itself(group[i]) == flushes_itself(group[0]));
+        bytes += group[i]->bytes;
         memcpy(parts + part_count, group[i]->parts, group[i]->part_count * sizeof parts[0]);
         part_count += group[i]->part_count;
     }
+    if (bytes == 0)
+        return OK;
     TRY(drive_check(appender->drive));
-    unsigned flags = is_buffered(group[0]) ? 0 : WRITE_DURABLE;
+    unsigned flags = flushes_itself(group[0]) ? WRITE_DURABLE : 0;
+    if (!file_is_direct(group[0]->file) && ends_long_run(appender, group[0]->offset, bytes))
+        flags |= WRITE_STARTS_WRITEBACK;
     drive_write_begin(io, appender->drive);
     (void)io_set_deadline(io, io_now_ns(io) + IO_PATIENCE_NS);
     enum err err = io_write(io, group[0]->file, parts, part_count, group[0]->offset, flags);
@@ -178,7 +204,7 @@ static enum err write_group(struct io *io, struct appender *appender, struct wri
     return err;
 }
 
-/* One sync makes durable all that the page cache has got until now. */
+/* One sync makes durable all that was written to the file until now. */
 static void sync_written(struct io *io, struct appender *appender)
 {
     struct list synced;
@@ -191,6 +217,7 @@ static void sync_written(struct io *io, struct appender *appender)
         list_remove(&appender->written, &op->node);
         list_push_back(&synced, &op->node);
     }
+    appender->unsynced_bytes = 0;
     /* Also on a drive that seems to hang: a long sync looks like that. */
     enum err err = atomic_load(&appender->drive->health.fenced) ? ERR_FENCED : OK;
     if (err == OK) {
@@ -200,6 +227,7 @@ static void sync_written(struct io *io, struct appender *appender)
         drive_write_end(io, appender->drive);
         if (write_is_undefined(err))
             drive_fence(appender->drive, "sync", err);
+        appender->failed_syncs += err == ERR_NO_SPACE;
     }
     while (!list_empty(&synced))
         shard_written(io, CONTAINER_OF(list_pop_front(&synced), struct write_op, node), err);
@@ -212,6 +240,11 @@ static void settle_group(struct io *io, struct appender *appender, struct write_
                          unsigned count)
 {
     for (unsigned i = 0; i < count; i++) {
+        appender->unsynced_bytes += group[i]->bytes;
+        if (!group[i]->must_be_durable && appender->unsynced_bytes <= UNSYNCED_BYTES_MAX) {
+            shard_written(io, group[i], OK);
+            continue;
+        }
         list_push_back(&appender->written, &group[i]->node);
         shard_buffered(io, group[i]);
     }
@@ -230,7 +263,7 @@ static void write_fiber(struct io *io, void *argument)
     while (!list_empty(&appender->queue)) {
         unsigned count = take_group(appender, group, IO_PARTS_MAX);
         enum err err = write_group(io, appender, group, count);
-        if (err == OK && is_buffered(group[0])) {
+        if (err == OK && !flushes_itself(group[0])) {
             settle_group(io, appender, group, count);
             continue;
         }

@@ -5,9 +5,11 @@
  * streams do not mix; header, payload and footer are written as bytes arrive and what was not
  * needed at the end is given back.
  *
- * An O_DIRECT write is durable by itself (RWF_DSYNC): with several in flight the kernel merges the
- * flushes. What goes through the page cache is made durable by a sync for all that was written
- * until then. No segment gets both kinds: a direct write that cannot invalidate a dirty folio next
+ * A one-shot O_DIRECT write is durable by itself (RWF_DSYNC): with several in flight the kernel
+ * merges the flushes. Every other record is made durable by a sync after its last write, which
+ * serves all records that wait (I346).
+ *
+ * No segment gets both direct and buffered writes: a direct write that cannot invalidate a dirty folio next
  * to it makes the file's next sync fail. Neighbours that wait while WRITES_MAX are in flight go out
  * as one write. A write goes on when its writer is gone; a record that gets whole that way is an
  * orphan. */
@@ -42,7 +44,10 @@ struct appender {
     struct open_segment open[APPEND_MODE_COUNT];
     struct list queue; /* of struct write_op */
     unsigned writes_in_flight;
-    struct list written; /* of struct write_op: in the page cache, not durable yet */
+    struct list written;         /* of struct write_op: waiting for a sync */
+    uint64_t unsynced_bytes;     /* written since the last sync began */
+    uint64_t failed_syncs;       /* for lack of space, which fences no drive */
+    uint64_t run_start, run_end; /* consecutive buffered writes whose writeback has not begun */
     bool syncing;
     bool draining;
 };

@@ -146,6 +146,8 @@ struct drive {
     struct budget_holder holder; /* for the index */
     _Atomic uint32_t writes_out;
     _Atomic uint64_t heard_ns; /* when it answered a write last, or was given the first of these */
+    /* Totals: the time with a write outstanding, and the work done in it (write_speed.h). */
+    _Atomic uint64_t busy_ns, flush_count, written_bytes;
     _Atomic uint64_t rewrites; /* shards begun that may be here already */
     _Atomic bool rolled_back;  /* fenced because it is an older copy of itself */
 

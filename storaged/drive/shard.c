@@ -44,9 +44,11 @@ struct shard {
     uint32_t submitted_bytes; /* of payload */
     uint64_t extent_bytes;
     unsigned writes;
-    uint64_t bytes_in_flight; /* not durable yet */
+    uint64_t bytes_in_flight; /* of these writes */
     uint64_t bytes_held;      /* of these, in our buffers */
     bool finished;            /* the last write was begun */
+    bool needs_sync;          /* of a stream, until its final sync was begun */
+    uint64_t failed_syncs;    /* of the appender, when the record was reserved */
     bool freed;               /* by its writer */
     bool done;                /* durable, or given up */
     uint64_t rewrites_before; /* of the drive, when this was begun */
@@ -62,11 +64,18 @@ static uint32_t one_shot_bytes_max(const struct shard *shard)
                                                     : GEOMETRY_UNIT_BYTES_MAX;
 }
 
+/* Repair writes many records at a time, which share a sync and are sorted by writeback. */
+static bool is_repair(const struct shard *shard)
+{
+    return shard->options.replaces && !shard->options.uses_reserve;
+}
+
 static bool is_uncached(const struct shard *shard)
 {
     uint64_t block_bytes =
         (uint64_t)shard->options.payload_bytes_expected * shard->options.geometry.data_shards;
-    return shard->appender->is_clustered && block_bytes >= UNCACHED_BLOCK_BYTES_MIN;
+    return shard->appender->is_clustered && block_bytes >= UNCACHED_BLOCK_BYTES_MIN &&
+           !is_repair(shard);
 }
 
 static uint32_t chunk_bytes(const struct shard *shard)
@@ -77,7 +86,7 @@ static uint32_t chunk_bytes(const struct shard *shard)
                                                                           : GEOMETRY_UNIT_BYTES_MAX;
 }
 
-/* Each uncached write is flushed, so units wait for each other, but only behind a running write:
+/* Each uncached write may seek, so units wait for each other, but only behind a running write:
  * the shards of a slow upload must not hold memory. */
 static bool may_write_early(const struct shard *shard)
 {
@@ -280,6 +289,7 @@ static struct write_op *new_write(struct shard *shard, uint32_t header_payload_b
     op->shard = shard;
     op->file = shard->place.file;
     op->offset = shard->place.offset;
+    op->must_be_durable = !shard->streamed;
     if (shard->submitted_bytes == 0) {
         struct buf *header = header_buf(shard, header_payload_bytes, block_bytes);
         if (shard->has_lead) {
@@ -353,6 +363,16 @@ static void complete(struct io *io, struct shard *shard)
     appender_drain(io, shard->appender);
 }
 
+/* I346: writes end in any order, so the sync is not attached to the one with the footer. */
+static void submit_sync(struct io *io, struct shard *shard)
+{
+    assert(shard->writes == 0);
+    struct write_op *op = mem_new(struct write_op);
+    *op = (struct write_op){.shard = shard, .file = shard->place.file, .must_be_durable = true};
+    shard->needs_sync = false;
+    (void)submit(io, shard, op); /* sets shard->err */
+}
+
 void shard_buffered(struct io *io, struct write_op *op)
 {
     drop_buffers(op);
@@ -366,10 +386,15 @@ void shard_written(struct io *io, struct write_op *op, enum err err)
     shard->bytes_in_flight -= op->bytes;
     drop_buffers(op);
     mem_free(op);
+    /* The kernel reports lost pages to one sync, which may have been that of another record. */
+    if (err == OK && shard->failed_syncs != shard->appender->failed_syncs)
+        err = ERR_NO_SPACE;
     if (err != OK && shard->err == OK)
         shard->err = err;
     if (shard->err == OK && !shard->finished && !shard->freed && may_write_early(shard))
         (void)submit(io, shard, new_write(shard, declared_bytes(shard), 0)); /* sets shard->err */
+    if (shard->err == OK && shard->finished && shard->needs_sync && shard->writes == 0)
+        submit_sync(io, shard);
     if (shard->writes == 0 && !shard->done && (shard->finished || shard->freed)) {
         if (shard->finished && shard->err == OK)
             complete(io, shard);
@@ -386,6 +411,7 @@ static enum err reserve(struct io *io, struct shard *shard, enum append_mode mod
     TRY(appender_reserve(io, shard->appender, mode, bytes, &place));
     shard->place = place;
     shard->reserved = true;
+    shard->failed_syncs = shard->appender->failed_syncs;
     shard->extent_bytes = bytes;
     shard->record.offset = place.offset;
     shard->record.durable_offset = place.durable_offset;
@@ -402,6 +428,7 @@ static enum err begin_stream(struct io *io, struct shard *shard)
                         bytes));
     }
     shard->streamed = true;
+    shard->needs_sync = true;
     return reserve(io, shard, is_uncached(shard) ? APPEND_UNCACHED : APPEND_CACHED,
                    record_total_bytes(RECORD_STREAMED, bytes, &shard->record.hint));
 }
@@ -498,7 +525,9 @@ static enum err finish_record(struct io *io, struct shard *shard)
     uint64_t total = record_total_bytes(shard->streamed ? RECORD_STREAMED : RECORD_ONE_SHOT,
                                         record->payload_bytes, &record->hint);
     if (!shard->reserved)
-        TRY(reserve(io, shard, total <= DIRECT_BYTES_MAX ? APPEND_SHORT : APPEND_CACHED, total));
+        TRY(reserve(io, shard,
+                    total <= DIRECT_BYTES_MAX && !is_repair(shard) ? APPEND_SHORT : APPEND_CACHED,
+                    total));
     record->kind = shard->streamed ? RECORD_STREAMED : RECORD_ONE_SHOT;
     drive_extent_trim(shard->appender->drive, shard->place.segment, shard->place.offset, total);
     shard->extent_bytes = total;

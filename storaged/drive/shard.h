@@ -19,6 +19,7 @@ struct write_op {
     struct file *file;
     uint64_t offset;
     uint64_t bytes;
+    bool must_be_durable; /* when it ends; without bytes, it stands for all earlier writes */
     unsigned part_count;
     struct io_part parts[IO_PARTS_MAX]; /* buffers referenced */
 };
@@ -26,7 +27,7 @@ struct write_op {
  * queued. */
 enum err appender_write(struct io *io, struct appender *appender, struct write_op *op);
 void shard_written(struct io *io, struct write_op *op, enum err err);
-/* Called before that, when the page cache has the bytes: their buffers are not needed any more. */
+/* Called before that, if the write waits for a sync: its buffers are not needed any more. */
 void shard_buffered(struct io *io, struct write_op *op);
 /* Bring pending rows to the index soon. */
 void appender_drain(struct io *io, struct appender *appender);

@@ -43,6 +43,10 @@ const struct problem PROBLEMS[] = {
     {"drive_full", SEVERITY_ERROR, check_full_drives, "has a full drive",
      "add drives, or delete objects or snapshots; `shale admin usage` shows what takes the space",
      BIT(9), PER_HOST},
+    {"drive_slow", SEVERITY_WARNING, check_metric,
+     "has a drive that writes much more slowly than the others",
+     "check or replace the drive that `shale admin drives` marks as slow",
+     .metric = "shale_drives_slow", BIT(21), PER_HOST},
     {"transport_mixed", SEVERITY_ERROR, check_transports, "only some hosts have `--cluster-plain`",
      "set it on all or none", ACTION},
 

@@ -394,7 +394,7 @@ static struct wire_drive describe(const struct target *target)
         .id = target->id,
         .serves = target_is_ok(target),
         .full = atomic_load(&target->health->space->full),
-        .slow = atomic_load(&target->slow),
+        .slow = atomic_load(&target->writes_slowly),
         .total_bytes = atomic_load(&target->health->space->total_bytes),
         .free_bytes = atomic_load(&target->health->space->free_bytes),
         .reserve_bytes = atomic_load(&target->health->space->reserve_bytes),

@@ -193,6 +193,10 @@ static enum err check_writes(struct io *io, struct task *task)
     struct drive *drive = *(struct drive **)task->state;
     task->subject = drive->directory;
     drive_check_writes(io, drive);
+    /* New blocks avoid a slow drive, so only these writes show when it has recovered. */
+    const struct target *target = targets_find(task->owner, &drive->superblock->drive);
+    if (target != NULL && atomic_load(&target->writes_slowly))
+        task->next_ns = io_now_ns(io) + 2 * IO_NS_PER_S;
     return atomic_load(&drive->health.fenced) ? task_done(task) : OK;
 }
 

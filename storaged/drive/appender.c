@@ -154,6 +154,12 @@ static bool ends_long_run(struct appender *appender, uint64_t offset, uint64_t b
     return true;
 }
 
+static void count_flush(struct drive *drive, uint64_t bytes)
+{
+    atomic_fetch_add(&drive->written_bytes, bytes);
+    atomic_fetch_add(&drive->flush_count, 1);
+}
+
 /* Take the first op of the queue and those right behind it in the same file. */
 static unsigned take_group(struct appender *appender, struct write_op **group, unsigned max)
 {
@@ -197,6 +203,8 @@ static enum err write_group(struct io *io, struct appender *appender, struct wri
     (void)io_set_deadline(io, io_now_ns(io) + IO_PATIENCE_NS);
     enum err err = io_write(io, group[0]->file, parts, part_count, group[0]->offset, flags);
     drive_write_end(io, appender->drive);
+    if (flushes_itself(group[0]))
+        count_flush(appender->drive, bytes);
     if (write_is_undefined(err))
         drive_fence(appender->drive, "write", err);
     if (err == ERR_NO_SPACE)
@@ -217,6 +225,7 @@ static void sync_written(struct io *io, struct appender *appender)
         list_remove(&appender->written, &op->node);
         list_push_back(&synced, &op->node);
     }
+    uint64_t bytes = appender->unsynced_bytes;
     appender->unsynced_bytes = 0;
     /* Also on a drive that seems to hang: a long sync looks like that. */
     enum err err = atomic_load(&appender->drive->health.fenced) ? ERR_FENCED : OK;
@@ -225,6 +234,7 @@ static void sync_written(struct io *io, struct appender *appender)
         (void)io_set_deadline(io, io_now_ns(io) + IO_PATIENCE_NS);
         err = io_sync(io, file);
         drive_write_end(io, appender->drive);
+        count_flush(appender->drive, bytes);
         if (write_is_undefined(err))
             drive_fence(appender->drive, "sync", err);
         appender->failed_syncs += err == ERR_NO_SPACE;

@@ -22,7 +22,9 @@ void drive_write_begin(struct io *io, struct drive *drive)
 
 void drive_write_end(struct io *io, struct drive *drive)
 {
-    atomic_store(&drive->heard_ns, io_now_ns(io));
+    uint64_t now_ns = io_now_ns(io);
+    uint64_t since_ns = atomic_exchange(&drive->heard_ns, now_ns);
+    atomic_fetch_add(&drive->busy_ns, now_ns > since_ns ? now_ns - since_ns : 0);
     atomic_fetch_sub(&drive->writes_out, 1);
 }
 
@@ -54,6 +56,7 @@ void drive_check_writes(struct io *io, struct drive *drive)
     (void)io_set_deadline(io, io_now_ns(io) + IO_PATIENCE_NS);
     enum err err = io_write(io, drive->lock, &part, 1, SUPERBLOCK_BYTES, WRITE_DURABLE);
     drive_write_end(io, drive);
+    atomic_fetch_add(&drive->flush_count, 1);
     if (write_is_undefined(err))
         drive_fence(drive, "write check", err);
 }

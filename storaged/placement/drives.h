@@ -31,7 +31,7 @@ static inline bool drive_is_ok(const struct drive *drive)
            !atomic_load(&drive->health.hangs);
 }
 enum drive_state drives_state(const struct known_drive *known);
-/* Marks the drives whose reads are slow beside those of their peers. */
+/* Marks the drives whose reads or writes are slow beside those of their peers. */
 void drives_judge_latency(struct storage *storage, bool ages);
 /* Gauges of drives and volumes. */
 void drives_show(struct storage *storage);

@@ -6,6 +6,7 @@
 #include "drive.h"
 #include "drives.h"
 #include "volumes.h"
+#include "write_speed.h"
 #include <inttypes.h>
 #include <stdlib.h>
 
@@ -52,8 +53,55 @@ static uint64_t median_without(const uint64_t *sorted, uint32_t count, uint64_t 
     return sorted[sorted[middle] < own_ns ? middle : middle + 1];
 }
 
+static bool takes_shards(const struct target *target)
+{
+    return target_is_ok(target) && !atomic_load(&target->draining);
+}
+
+static struct write_peers peers_of(const struct storage *storage, const struct target *target)
+{
+    uint64_t sorted[STORAGE_DRIVES_MAX] = {0};
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < storage->known_count; i++) {
+        const struct target *peer = storage->known[i].target;
+        if (peer != target && takes_shards(peer) && peer->write_speed != NULL &&
+            peer->write_speed->service_ns > 0)
+            sorted[count++] = peer->write_speed->service_ns;
+    }
+    qsort(sorted, count, sizeof *sorted, compare_u64_at);
+    return (struct write_peers){sorted[count / 2], atomic_load(&target->penalty) > 0};
+}
+
+static bool judge_writes(const struct storage *storage, struct target *target)
+{
+    if (target->write_speed == NULL)
+        target->write_speed = mem_new(struct write_speed);
+    struct write_speed *speed = target->write_speed;
+    struct write_peers peers = peers_of(storage, target);
+    struct write_totals totals = {.flush_count = atomic_load(&target->drive->flush_count)};
+    totals.bytes = atomic_load(&target->drive->written_bytes);
+    totals.busy_ns = atomic_load(&target->drive->busy_ns);
+    write_speed_update(speed, totals, peers);
+    if (atomic_exchange(&target->writes_slowly, speed->is_slow) != speed->is_slow)
+        log_write(speed->is_slow ? LOG_WARN : LOG_INFO,
+                  "storage: %s directory=%s flush_ms=%" PRIu64 " peers_ms=%" PRIu64,
+                  speed->is_slow ? "slow drive, new blocks will avoid it"
+                                 : "a slow drive has recovered",
+                  target->name, speed->service_ns / IO_NS_PER_MS, peers.service_ns / IO_NS_PER_MS);
+    return speed->is_slow;
+}
+
 void drives_judge_latency(struct storage *storage, bool ages)
 {
+    int64_t slow_writers = 0;
+    for (uint32_t i = 0; i < storage->known_count; i++) {
+        if (target_is_ok(storage->known[i].target))
+            slow_writers += judge_writes(storage, storage->known[i].target);
+    }
+    gauge_set(metrics_gauge(storage->metrics, "shale_drives_slow", NULL,
+                            "Drives of this host that write much more slowly than the others."),
+              slow_writers);
+
     uint32_t ok = 0;
     uint32_t slow = 0;
     uint32_t count = atomic_load(&storage->target_count);
@@ -80,8 +128,11 @@ void drives_judge_latency(struct storage *storage, bool ages)
                          target->name, p99_ns / IO_NS_PER_MS, peers_ns / IO_NS_PER_MS);
             }
             target->slow_ticks = SLOW_TICKS;
-        } else if (atomic_load(&target->slow) && target->slow_ticks-- == 0) {
-            atomic_store(&target->slow, false);
+        } else if (target->slow_ticks > 0) {
+            target->slow_ticks--;
+        } else if (atomic_load(&target->writes_slowly)) {
+            atomic_store(&target->slow, true);
+        } else if (atomic_exchange(&target->slow, false)) {
             log_info("storage: retrying reads on a slow drive directory=%s", target->name);
         }
     }

@@ -51,7 +51,8 @@ enum fitness fitness_judge(struct storage *storage, const struct volume_entry *e
         }
         full += !target_has_space(target, bytes / entry->volume.data_shards);
         slow += atomic_load(&target->slow);
-        saturated += atomic_load(&target->penalty) > penalty_max;
+        saturated +=
+            atomic_load(&target->penalty) > penalty_max || atomic_load(&target->writes_slowly);
         unsure += atomic_load(&target->draining) || atomic_load(&target->late) > 0 ||
                   room_is_tight(target, tight_bytes);
         *out_load += atomic_load(&target->load);

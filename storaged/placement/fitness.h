@@ -6,7 +6,7 @@
 enum fitness {
     FITS_BEST,      /* the best rung, every drive well */
     FITS_SLOW,      /* the same, a drive is slow */
-    FITS_SATURATED, /* the same, a host is saturated and the rung fits without it (I83) */
+    FITS_SATURATED, /* the same, a host or drive lags and the rung fits without it (I83) */
     FITS_OTHER,     /* another profile with the promised parity */
     FITS_UNSURE,    /* a drive is to be emptied, hangs, or is nearly full */
     FITS_WEAKER,    /* less parity than the best rung, or badly spread during an upgrade */

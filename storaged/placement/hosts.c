@@ -100,6 +100,7 @@ static void take_drive(struct io *io, struct target *target, const struct wire_d
     target_resolve_name(target);
     struct space_info space = {.total_bytes = drive->total_bytes, .free_bytes = drive->free_bytes};
     budget_report(io, health->space, &space, drive->reserve_bytes, drive->full);
+    atomic_store(&target->writes_slowly, drive->slow);
     target->block_bytes_max = drive->block_bytes_max;
     target->heard_ns = io_now_ns(io);
     memcpy(target->directory, drive->name, sizeof target->directory);
@@ -164,13 +165,15 @@ uint64_t hosts_digest_term(const struct target *target)
     const struct drive_health *health = target->health;
     uint64_t free_bytes = atomic_load(&health->space->free_bytes);
     uint64_t reserve_bytes = atomic_load(&health->space->reserve_bytes);
-    AUTO_VALUE(bytes) state = {.max = sizeof target->id + 3 * sizeof(uint64_t) + 2};
+    AUTO_VALUE(bytes) state = {.max = sizeof target->id + 3 * sizeof(uint64_t) + 3};
     bytes_append(&state, slice_of(target->id.bytes, sizeof target->id.bytes));
     encode_u64(&state, leading_bits(atomic_load(&health->space->total_bytes)));
     encode_u64(&state, leading_bits(free_bytes)); /* status shows it also within the reserve */
     encode_u64(&state, leading_bits(free_bytes > reserve_bytes ? free_bytes - reserve_bytes : 0));
     encode_u8(&state, atomic_load(&health->space->full));
     encode_u8(&state, atomic_load(&health->lacks_shards));
+    if (atomic_load(&target->writes_slowly)) /* otherwise the digest is that of 0.11.0 */
+        encode_u8(&state, 1);
     return hash64_of(bytes_slice(&state)) << 1; /* even, so that a digest is never 0 */
 }
 

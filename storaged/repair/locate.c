@@ -94,7 +94,7 @@ uint32_t storage_other_drives(struct io *io, const struct storage *storage, stru
         out[count] = (struct other_drive){
             .id = target->id,
             .state = state_of(target),
-            .slow = atomic_load(&target->slow),
+            .slow = atomic_load(&target->writes_slowly), /* `slow` may be its distance */
             .metadata_only = atomic_load(&target->metadata_only),
             .saturated = atomic_load(&target->penalty) > 0,
             .total_bytes = atomic_load(&target->health->space->total_bytes),

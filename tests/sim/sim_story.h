@@ -8,7 +8,8 @@
 #define SECOND_NS IO_NS_PER_S
 enum { HOSTS_MAX = 128, GATEWAYS_MAX = 2, SMALL = 100, LARGE = 100000, PATIENCE_S = 120 };
 
-static const char *const drives[] = {"/d1", "/d2"};
+static const char *const drives[] = {"/d1", "/d2", "/d3", "/d4",  "/d5",  "/d6",
+                                     "/d7", "/d8", "/d9", "/d10", "/d11", "/d12"};
 static const char *const replicas[] = {"/d1/meta", "/d2/meta"};
 
 struct host {

@@ -11,7 +11,8 @@ add_executable(sim_costs
                round_trips.c
                saturation.c
                status.c
-               transfers.c)
+               transfers.c
+               uploads.c)
 set_target_properties(sim_costs PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/tests/sim)
 target_link_libraries(sim_costs PRIVATE sim_support)
 
@@ -44,6 +45,20 @@ shale_sim_test(bucket_revocation quick sim_costs 1 1 a_bucket_change_revokes)
 foreach(story the_root_does_no_work only_busy_hosts no_bucket_lease a_bucket_change_outwaits
         a_new_leader_outwaits leases_return commit_notices)
     shale_sim_test(${story} "quick;full" sim_costs 1 1 ${story})
+endforeach()
+foreach(story a_large_upload_waits_for_few_round_trips
+        a_lone_upload_is_written_in_long_runs
+        a_cluster_writes_an_upload_in_long_runs
+        small_uploads_share_their_flushes
+        uploads_avoid_a_slow_drive_of_one_host
+        a_slow_drive_that_the_profile_needs_is_used)
+    shale_sim_test(costs_${story} "quick;full" sim_costs 1 1 ${story})
+endforeach()
+foreach(story uploads_avoid_a_slow_drive_of_four_hosts
+        uploads_avoid_a_slow_drive_of_eight_hosts
+        large_uploads_avoid_a_slow_drive
+        busy_or_distant_drives_are_not_slow)
+    shale_sim_test(costs_${story} full sim_costs 1 1 ${story})
 endforeach()
 shale_sim_test(range_leases full sim_costs 1 1 the_root_is_not_asked)
 foreach(story expiring_costs_the_same_with_more_objects

@@ -69,6 +69,18 @@ void only_the_coordinator_asks_the_ranges_for_the_audit(struct world *world);
 void an_idle_minute_costs_the_same_with_more_objects(struct world *world);
 void an_idle_host_costs_the_same_with_more_hosts(struct world *world);
 
+/* uploads.c */
+void a_large_upload_waits_for_few_round_trips(struct world *world);
+void a_lone_upload_is_written_in_long_runs(struct world *world);
+void a_cluster_writes_an_upload_in_long_runs(struct world *world);
+void small_uploads_share_their_flushes(struct world *world);
+void uploads_avoid_a_slow_drive_of_one_host(struct world *world);
+void uploads_avoid_a_slow_drive_of_four_hosts(struct world *world);
+void uploads_avoid_a_slow_drive_of_eight_hosts(struct world *world);
+void large_uploads_avoid_a_slow_drive(struct world *world);
+void a_slow_drive_that_the_profile_needs_is_used(struct world *world);
+void busy_or_distant_drives_are_not_slow(struct world *world);
+
 /* transfers.c */
 void a_download_fetches_only_what_its_host_lacks(struct world *world);
 void a_download_does_not_wait_for_a_slow_local_shard(struct world *world);

@@ -2,6 +2,8 @@
  * service. The test drives them from outside the simulator, one step at a time. */
 #pragma once
 #include "drives_test.h"
+#include "meta/features.h"
+#include "storaged/format.h"
 
 enum { PEERS_MAX = 4 };
 
@@ -11,7 +13,8 @@ struct peer_host {
     uint64_t id;
     char name[8];
     struct rpc_peer *others[PEERS_MAX];
-    uint64_t digest; /* as announced */
+    const struct buf_pool *incoming; /* while it runs */
+    uint64_t digest;                 /* as announced */
     bool running, ready, stopping;
 };
 
@@ -19,6 +22,7 @@ struct peers {
     struct sim *sim;
     struct meta_group *meta;
     uint32_t count;
+    bool may_roll_back;  /* the drives keep their first format version */
     bool passes_digests; /* as the monitors of a large cluster do */
     struct peer_host hosts[PEERS_MAX];
 };
@@ -103,6 +107,8 @@ static inline void peer_serve(struct io *io, struct peer_host *host,
     node->meta = meta_client_new(node->server);
     node->client = storage_client_new(node->storage);
     assert_int_equal(storage_start(io, node->storage, node->meta), OK);
+    if (!host->peers->may_roll_back)
+        assert_int_equal(storage_raise_format_version(io, node->storage, FEATURE_LEVEL_LATEST), OK);
     host->ready = true;
     while (!host->stopping && io_sleep_ms(io, 10) == OK)
         ;
@@ -118,6 +124,7 @@ static inline void peer_fiber(struct io *io, void *argument)
                                   .hello = slice_of_text(host->name),
                                   .judge = peers_admit,
                                   .pool = pool};
+    host->incoming = pool;
     struct rpc *rpc = NULL;
     assert_int_equal(rpc_new(io, &options, &rpc), OK);
     for (uint32_t i = 0; i < host->peers->count; i++) {
@@ -187,13 +194,15 @@ static inline void peer_crash(struct peer_host *host, bool power)
 }
 
 /* Started, and all know each other. */
-static inline struct peers *peers_new(uint64_t seed, uint32_t count, uint32_t drives)
+static inline struct peers *peers_begin(uint64_t seed, uint32_t count, uint32_t drives,
+                                        bool may_roll_back)
 {
     struct peers *peers = mem_new(struct peers);
     log_set_sink(drop_line, NULL);
     peers->sim = sim_new(&(struct sim_options){.seed = seed, .net_window_bytes = 1 << 20});
     peers->meta = fake_meta_new();
     peers->count = count;
+    peers->may_roll_back = may_roll_back;
     for (uint32_t i = 0; i < count; i++) {
         struct peer_host *host = &peers->hosts[i];
         *host = (struct peer_host){.node = {.sim = peers->sim,
@@ -212,6 +221,11 @@ static inline struct peers *peers_new(uint64_t seed, uint32_t count, uint32_t dr
         peer_start(&peers->hosts[i]);
     peers_pass(peers, 12000);
     return peers;
+}
+
+static inline struct peers *peers_new(uint64_t seed, uint32_t count, uint32_t drives)
+{
+    return peers_begin(seed, count, drives, false);
 }
 
 static inline void peers_free(struct peers *peers)

@@ -1,5 +1,6 @@
 /* The bytes of large blocks on their way between hosts, drives and the caller's buffers. */
 #include "peers_test.h"
+#include "runtime/sim_hardware.h"
 #include "storaged/block_parts.h"
 
 enum { MIB = 1 << 20 };
@@ -163,12 +164,82 @@ static void the_shards_of_a_stalled_upload_do_not_wait_in_memory(void **state)
     peers_free(peers);
 }
 
+/* I345: the previous release rejects a part that arrives before the last one was answered. */
+static void a_host_that_can_be_rolled_back_gets_one_part_at_a_time(void **state)
+{
+    (void)state;
+    const uint64_t round_trip_ns = 100 * IO_NS_PER_MS;
+    for (unsigned may_roll_back = 0; may_roll_back <= 1; may_roll_back++) {
+        struct peers *peers = peers_begin(1, 3, 1, may_roll_back);
+        struct call call = {.bytes = 8 * MIB, .piece_bytes = MIB, .is_declared = true};
+        (void)run_on(&peers->hosts[0], write_and_commit, &call);
+        sim_set_network_model(peers->sim,
+                              (struct sim_network_model){.round_trip_ns = round_trip_ns});
+        uint64_t start_ns = sim_now_ns(peers->sim);
+        (void)run_on(&peers->hosts[0], write_and_commit, &call);
+        uint64_t round_trips = (sim_now_ns(peers->sim) - start_ns) / round_trip_ns;
+        assert_true(may_roll_back ? round_trips >= 16 : round_trips <= 2);
+        peers_free(peers);
+    }
+}
+
+/* No later sync can cover for a missing one here. */
+static void a_stream_is_durable_when_it_is_acknowledged(void **state)
+{
+    (void)state;
+    for (uint32_t seed = 1; seed <= 4; seed++) { /* direct, and through the page cache */
+        struct peers *peers = peers_new(seed, 3, 1);
+        struct call call = {.bytes = 5 * MIB + 1, .piece_bytes = MIB, .is_declared = seed % 2 == 0};
+        (void)run_on(&peers->hosts[0], write_and_commit, &call);
+        for (uint32_t i = 0; i < peers->count; i++)
+            peer_crash(&peers->hosts[i], true);
+        for (uint32_t i = 0; i < peers->count; i++)
+            peer_start(&peers->hosts[i]);
+        peers_pass(peers, 12000);
+        (void)run_on(&peers->hosts[0], read_all, &call);
+        peers_free(peers);
+    }
+}
+
+static void write_without_one_shard(struct io *io, struct call *call)
+{
+    struct lease lease;
+    assert_int_equal(write_block(io, call->node->client, call->block.seed, call->bytes, MIB, true,
+                                 &call->block.ref, &lease),
+                     OK);
+    assert_int_equal(__builtin_popcount(call->block.ref.missing), 1);
+}
+
+static void a_hung_drive_holds_one_window_and_not_for_long(void **state)
+{
+    (void)state;
+    struct peers *peers = peers_new(1, 4, 1);
+    struct peer_host *host = &peers->hosts[3];
+    struct call call = {.bytes = 4 * MIB, .piece_bytes = MIB, .is_declared = true};
+    (void)run_on(&peers->hosts[0], write_and_commit, &call);
+    sim_set_fault(host->node.machine,
+                  &(struct sim_fault){.prefix = "/d0/segments", .latency_ns = 40 * IO_NS_PER_S});
+    call.bytes = 32 * MIB;
+    (void)run_on(&peers->hosts[0], write_without_one_shard, &call);
+    assert_true(buf_pool_used_bytes(host->incoming) > 4 * MIB);
+    assert_true(buf_pool_used_bytes(host->incoming) < 12 * MIB);
+    peers_pass(peers, 15000);
+    assert_true(buf_pool_used_bytes(host->incoming) < 4 * MIB);
+    sim_clear_faults(host->node.machine);
+    peers_pass(peers, 60000);
+    assert_int_equal(buf_pool_used_bytes(host->incoming), 0);
+    peers_free(peers);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_host_fetches_no_more_than_it_lacks),
         cmocka_unit_test(any_pieces_can_be_read_back_after_a_power_cut),
         cmocka_unit_test(the_shards_of_a_stalled_upload_do_not_wait_in_memory),
+        cmocka_unit_test(a_host_that_can_be_rolled_back_gets_one_part_at_a_time),
+        cmocka_unit_test(a_stream_is_durable_when_it_is_acknowledged),
+        cmocka_unit_test(a_hung_drive_holds_one_window_and_not_for_long),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -41,7 +41,7 @@ static void push_offset(uint64_t **offsets, uint32_t *count, uint32_t *capacity,
     (*offsets)[(*count)++] = offset;
 }
 
-static void note_unfinished(struct recovery *recovery, const struct segment_event *event)
+static void note_unfinished(struct recovery *recovery, uint64_t offset, uint64_t bytes)
 {
     struct drive *drive = recovery->drive;
     if (recovery->segment->has_unread)
@@ -51,14 +51,14 @@ static void note_unfinished(struct recovery *recovery, const struct segment_even
         drive->dead = mem_resize(drive->dead, drive->dead_capacity * sizeof(struct dead_extent));
     }
     drive->dead[drive->dead_count++] =
-        (struct dead_extent){recovery->segment->identity.segment, event->offset, event->bytes};
+        (struct dead_extent){recovery->segment->identity.segment, offset, bytes};
 }
 
 static void on_event(void *context, const struct segment_event *event)
 {
     struct recovery *recovery = context;
     if (event->kind == SEGMENT_UNFINISHED) {
-        note_unfinished(recovery, event);
+        note_unfinished(recovery, event->offset, event->bytes);
         return;
     }
     assert(recovery->event_count < EVENTS_BATCH);
@@ -188,6 +188,23 @@ static void report(struct io *io, const struct recovery *recovery)
                  directory, segment, scan->damaged_from);
 }
 
+/* A stream is synced only at its end, so a power cut can take the header that tells how much it had
+ * reserved. Below the durable offset, unknown bytes are damage instead, and stay. */
+static void note_torn_streams(struct recovery *recovery, const struct segment_entry *entries,
+                              uint32_t count, uint64_t end)
+{
+    uint64_t from = recovery->segment->watermark;
+    if (from < recovery->scan.durable_offset)
+        from = recovery->scan.durable_offset;
+    for (uint32_t i = 0; i <= count; i++) {
+        uint64_t to = i < count ? entries[i].offset : end;
+        if (to > from)
+            note_unfinished(recovery, from, to - from);
+        if (i < count && to + entries[i].bytes > from)
+            from = to + entries[i].bytes;
+    }
+}
+
 /* Entries come by offset from the index, which now has all of them. */
 static enum err seal(struct io *io, struct recovery *recovery)
 {
@@ -214,6 +231,8 @@ static enum err seal(struct io *io, struct recovery *recovery)
         segment->end = end;
         return drive_index_put_segment(io, drive, segment);
     }
+    if (segment->kind == SEGMENT_STREAMED && count < SEGMENT_ENTRIES_MAX) /* all are listed */
+        note_torn_streams(recovery, entries, count, end);
     enum err err = drive_segment_seal(io, drive, segment, entries, count, end);
     mem_free(entries);
     return err;

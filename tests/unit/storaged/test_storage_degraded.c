@@ -304,14 +304,13 @@ static void write_with_slow_syncs(struct io *io, struct node *node)
     uint64_t begun_ns = io_now_ns(io);
     assert_int_equal(write_block(io, node->client, 1, 8 << 20, 1 << 20, true, &block.ref, &lease),
                      OK);
-    /* One for the first MiB, and one for all that came meanwhile. */
-    assert_int_equal((io_now_ns(io) - begun_ns) / sync_ns, 2);
+    assert_int_equal((io_now_ns(io) - begun_ns) / sync_ns, 1);
     sim_clear_faults(node->machine);
     assert_int_equal(check_block(io, node->client, &block, node->pool), OK);
     node_stop(io, node);
 }
 
-static void a_long_block_is_written_on_while_its_drive_syncs(void **state)
+static void a_long_block_waits_for_one_sync(void **state)
 {
     (void)state;
     struct many *many = many_new(6, 1);
@@ -560,7 +559,7 @@ int main(void)
         cmocka_unit_test(an_idle_drive_that_fails_only_on_writes_is_fenced),
         cmocka_unit_test(no_space_on_one_drive_fails_no_block),
         cmocka_unit_test(reads_do_not_wait_for_a_drive_that_hangs),
-        cmocka_unit_test(a_long_block_is_written_on_while_its_drive_syncs),
+        cmocka_unit_test(a_long_block_waits_for_one_sync),
         cmocka_unit_test(a_slow_drive_is_read_around_for_a_while),
         cmocka_unit_test(a_late_response_still_counts_when_m_drives_fail),
         cmocka_unit_test(bad_shards_are_decoded_around_and_reported),

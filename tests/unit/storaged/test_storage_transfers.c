@@ -218,7 +218,7 @@ static void a_hung_drive_holds_one_window_and_not_for_long(void **state)
     struct call call = {.bytes = 4 * MIB, .piece_bytes = MIB, .is_declared = true};
     (void)run_on(&peers->hosts[0], write_and_commit, &call);
     sim_set_fault(host->node.machine,
-                  &(struct sim_fault){.prefix = "/d0/segments", .latency_ns = 40 * IO_NS_PER_S});
+                  &(struct sim_fault){.prefix = "/d0", .latency_ns = 40 * IO_NS_PER_S});
     call.bytes = 32 * MIB;
     (void)run_on(&peers->hosts[0], write_without_one_shard, &call);
     assert_true(buf_pool_used_bytes(host->incoming) > 4 * MIB);

@@ -19,13 +19,9 @@ static void configure_sizes(struct host *host, struct node_options *options)
 /* Returns a follower, if there is one. It has opened its leases. */
 static struct host *restart_with_real_sizes(struct world *world)
 {
+    world_deinit(world); /* a drive's largest block is fixed when it is formatted */
     world->configure = configure_sizes;
-    for (uint32_t i = 0; i < world->host_count; i++) {
-        world->hosts[i].stopping = true;
-        wait_until(world, has_ended, &world->hosts[i]);
-        start(&world->hosts[i]);
-        wait_until(world, is_united, world);
-    }
+    world_begin(world, world->host_count);
     pass_time(world, 15 * SECOND_NS);
     bool first_leads = world->host_count > 1 && gauge_of(&world->hosts[0], "shale_meta_leader") > 0;
     struct host *host = &world->hosts[first_leads];

@@ -281,6 +281,17 @@ static enum err begin_writes(struct io *io, struct catalog_write *write, const s
     return OK;
 }
 
+static bool only_slow_drives_write(const struct storage *storage)
+{
+    for (uint32_t i = 0; i < atomic_load(&storage->drive_count); i++) {
+        const struct target *target = targets_find(storage, &storage->drives[i]->superblock->drive);
+        if (storage->catalog.writing_since_ns[i] != 0 &&
+            (target == NULL || !atomic_load(&target->writes_slowly)))
+            return false;
+    }
+    return true;
+}
+
 /* ERR_TIMEOUT: a drive is still writing. */
 static enum err write_to_drives(struct io *io, struct catalog_write *write,
                                 const struct drive *only)
@@ -291,8 +302,9 @@ static enum err write_to_drives(struct io *io, struct catalog_write *write,
         TRY(begin_writes(io, write, only, &latest_ns));
         if (latest_ns == 0)
             return write->err;
-        uint64_t patience_ms =
-            only == NULL && any_drive_is_current(storage) ? SLOW_WRITE_MS : HANGING_WRITE_MS;
+        uint64_t patience_ms = HANGING_WRITE_MS;
+        if (only == NULL && any_drive_is_current(storage))
+            patience_ms = only_slow_drives_write(storage) ? 0 : SLOW_WRITE_MS;
         if (io_now_ns(io) - latest_ns >= patience_ms * IO_NS_PER_MS)
             return ERR_TIMEOUT;
         (void)signal_wait(io, &storage->catalog.caught_up,

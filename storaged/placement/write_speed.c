@@ -7,6 +7,8 @@ enum {
     SLOW_FACTOR = 4,
     RECOVERED_FACTOR = 2,
     SLOW_SAMPLES = 6,
+    WEIGHT_MAX = 3, /* so that one stall is never enough */
+    NS_PER_S = 1000 * 1000 * 1000,
     RECOVERED_SAMPLES = 10,
     RELAPSES_MAX = 5,
     TRIAL_TICKS = 600,
@@ -14,10 +16,14 @@ enum {
 
 static void judge_healthy(struct write_speed *speed, uint64_t sample_ns, struct write_peers peers)
 {
-    if (sample_ns <= SLOW_NS_MIN || sample_ns <= SLOW_FACTOR * peers.service_ns)
+    if (sample_ns <= SLOW_NS_MIN || sample_ns <= SLOW_FACTOR * peers.service_ns) {
         speed->evidence -= speed->evidence > 0;
-    else
-        speed->evidence += speed->evidence < SLOW_SAMPLES;
+        return;
+    }
+    /* A very slow drive yields few samples, so each counts for the seconds that it spans. */
+    uint64_t weight = 1 + sample_ns / NS_PER_S;
+    if (speed->evidence < SLOW_SAMPLES)
+        speed->evidence += weight < WEIGHT_MAX ? (uint32_t)weight : WEIGHT_MAX;
     if (speed->evidence < SLOW_SAMPLES || (peers.service_ns == 0 && !peers.is_host_saturated))
         return;
     speed->is_slow = true;

@@ -42,6 +42,7 @@ static void only_an_outlier_is_slow(void **state)
         {5000, 0, {20 * MS, false}, NEVER},       /* test writes wake it */
         {400, MIB, {0, false}, NEVER},            /* nothing to compare with */
         {400, MIB, {0, true}, 6},
+        {5000, MIB, {20 * MS, false}, 2},
         {20, MIB, {0, true}, NEVER}, /* a distant host */
     };
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
@@ -56,7 +57,11 @@ static void occasional_stalls_are_ignored(void **state)
     (void)state;
     struct write_speed speed = {0};
     for (unsigned i = 0; i < NEVER; i++) {
-        add_sample(&speed, i % 10 < 3 ? 5000 : 20, MIB, (struct write_peers){20 * MS, false});
+        add_sample(&speed,
+                   i % 10 == 0  ? 9000
+                   : i % 10 < 3 ? 500
+                                : 20,
+                   MIB, (struct write_peers){20 * MS, false});
         assert_false(speed.is_slow);
     }
 }

@@ -70,6 +70,7 @@ struct sim {
     struct sim_options options;
     struct sim_network_model network_model;
     struct sim_disk_model disk_model;
+    uint64_t page_cache_bytes;
     uint64_t now_ns;
     struct sim_event *heap; /* least first */
     uint32_t heap_count;

@@ -1,6 +1,7 @@
 /* See sim_queues.h. */
 #include "sim_queues.h"
 #include "base/hash.h"
+#include "base/mem.h"
 #include "sim_machine.h"
 #include <string.h>
 
@@ -50,8 +51,10 @@ static struct sim_disk_queue *disk_of(struct sim_machine *machine, const char *p
         if (queues->disks[i].directory_hash == hash)
             return &queues->disks[i];
     /* A test that fills the root with files gets one disk for the rest of them. */
-    if (queues->disk_count < SIM_DISK_QUEUES_MAX)
+    if (queues->disk_count < SIM_DISK_QUEUES_MAX) {
+        list_init(&queues->disks[queues->disk_count].cache);
         queues->disks[queues->disk_count++].directory_hash = hash;
+    }
     return &queues->disks[queues->disk_count - 1];
 }
 
@@ -108,7 +111,7 @@ static uint64_t flush(struct sim_disk_queue *disk)
     return bytes;
 }
 
-uint64_t sim_queue_operation(struct sim_machine *machine, const struct io_operation *operation)
+static uint64_t queue_at_disk(struct sim_machine *machine, const struct io_operation *operation)
 {
     const struct sim *sim = machine->sim;
     if (operation->kind == IO_OPEN || operation->kind == IO_STAT)
@@ -136,10 +139,71 @@ uint64_t sim_queue_operation(struct sim_machine *machine, const struct io_operat
                    seeks * model.seek_ns + bytes * IO_NS_PER_S / model.bytes_per_s);
 }
 
+static void shrink_cache(struct sim_disk_queue *disk, uint64_t bytes)
+{
+    while (disk->cached_bytes > bytes) {
+        struct sim_cached_read *read =
+            CONTAINER_OF(list_pop_front(&disk->cache), struct sim_cached_read, node);
+        disk->cached_bytes -= read->bytes;
+        mem_free(read);
+    }
+}
+
+void sim_set_page_cache(struct sim *sim, uint64_t bytes)
+{
+    sim->page_cache_bytes = bytes;
+    for (unsigned i = 0; i < sim->machine_count; i++) {
+        for (unsigned j = 0; j < sim->machines[i]->queues.disk_count; j++)
+            shrink_cache(&sim->machines[i]->queues.disks[j], 0);
+    }
+}
+
+/* Raises wanted->ready_ns. */
+static bool is_cached(struct sim_disk_queue *disk, struct sim_cached_read *wanted)
+{
+    for (uint64_t offset = wanted->offset, before = UINT64_MAX; offset != before;) {
+        before = offset;
+        LIST_EACH(struct sim_cached_read, read, &disk->cache, node)
+        {
+            if (read->file_hash != wanted->file_hash || offset - read->offset >= read->bytes)
+                continue;
+            offset = read->offset + read->bytes;
+            wanted->ready_ns =
+                read->ready_ns > wanted->ready_ns ? read->ready_ns : wanted->ready_ns;
+            if (offset >= wanted->offset + wanted->bytes)
+                return true;
+        }
+    }
+    return false;
+}
+
+uint64_t sim_queue_operation(struct sim_machine *machine, const struct io_operation *operation)
+{
+    const struct sim *sim = machine->sim;
+    if (sim->page_cache_bytes == 0 || operation->kind != IO_READ || operation->file->direct ||
+        operation->bytes == 0)
+        return queue_at_disk(machine, operation);
+    struct sim_disk_queue *disk = disk_of(machine, operation->file->path);
+    struct sim_cached_read read = {.file_hash = hash64_of(slice_of_text(operation->file->path)),
+                                   .offset = operation->offset,
+                                   .bytes = operation->bytes,
+                                   .ready_ns = sim->now_ns};
+    if (is_cached(disk, &read))
+        return read.ready_ns;
+    read.ready_ns = queue_at_disk(machine, operation);
+    struct sim_cached_read *kept = mem_copy(&read, sizeof read);
+    list_push_back(&disk->cache, &kept->node);
+    disk->cached_bytes += read.bytes;
+    shrink_cache(disk, sim->page_cache_bytes);
+    return read.ready_ns;
+}
+
 void sim_queues_clear(struct sim_machine *machine)
 {
-    for (unsigned i = 0; i < machine->queues.disk_count; i++)
+    for (unsigned i = 0; i < machine->queues.disk_count; i++) {
         machine->queues.disks[i].busy_until_ns = 0;
+        shrink_cache(&machine->queues.disks[i], 0);
+    }
 }
 
 void sim_draw_slow_hardware(struct sim *sim)

@@ -8,6 +8,12 @@ enum {
     SIM_TURN_BYTES = 64 << 10, /* of one connection at an interface with limited bandwidth */
 };
 
+/* A buffered read that the disk has served, or will have at `ready_ns`. */
+struct sim_cached_read {
+    struct list_node node;
+    uint64_t file_hash, offset, bytes, ready_ns;
+};
+
 struct sim_disk_queue {
     uint64_t directory_hash;
     bool has_model;
@@ -16,6 +22,8 @@ struct sim_disk_queue {
     uint64_t busy_until_ns;
     uint64_t head_file_hash, head_offset;
     uint64_t dirty_bytes;
+    struct list cache; /* oldest first */
+    uint64_t cached_bytes;
 };
 
 struct sim_queues {
@@ -28,5 +36,5 @@ struct sim_queues {
 uint64_t sim_queue_operation(struct sim_machine *machine, const struct io_operation *operation);
 /* Returns when so many bytes will have passed both interfaces. */
 uint64_t sim_queue_packet(struct sim_machine *from, struct sim_machine *to, size_t bytes);
-/* The machine's operations in flight were abandoned. */
+/* The machine's operations in flight were abandoned, and its caches are lost. */
 void sim_queues_clear(struct sim_machine *machine);

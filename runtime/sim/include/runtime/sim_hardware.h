@@ -14,7 +14,7 @@ void sim_set_network_model(struct sim *sim, struct sim_network_model model);
 /* Each top-level directory of a machine is a disk that serves one operation at a time, in order.
  *
  * A read or a direct write seeks unless it begins within 1 MiB after the previous one in the same
- * file. No read is cached. Buffered writes wait for the disk's next flush, and cost it one seek.
+ * file. Buffered writes wait for the disk's next flush, and cost it one seek.
  * A flush (io_sync or WRITE_DURABLE) seeks once more, to the journal. Operations on names are
  * counted but free, and the stores of kv/memory.h do not use the disk. */
 struct sim_disk_model {
@@ -27,6 +27,9 @@ void sim_set_default_disk_model(struct sim *sim, struct sim_disk_model model);
 /* `directory` is for example "/d1". */
 void sim_set_disk_model(struct sim_machine *machine, const char *directory,
                         struct sim_disk_model model);
+/* From now on, each disk has a cache of the last `bytes` that buffered reads fetched from it. It
+ * starts empty, and reads from it are neither counted nor queued. By default there is none. */
+void sim_set_page_cache(struct sim *sim, uint64_t bytes);
 
 struct sim_disk_totals {
     uint64_t reads, writes, flushes, seeks;

@@ -65,6 +65,23 @@ static void users_of_one_disk_wait_for_each_other_and_seek(void **state)
     assert_int_equal(sim_disk_totals(machine, NULL).flushes, 3);
 }
 
+static void the_page_cache_serves_only_what_fits(void **state)
+{
+    (void)state;
+    AUTO(sim) sim = new_sim();
+    struct sim_machine *machine = sim_machine_new(sim, 1);
+    struct disk_user user = {"/a", "/a/1", 0};
+    for (uint64_t megabytes = 2; megabytes <= 3; megabytes++) {
+        uint64_t before = sim_disk_totals(machine, "/a").reads;
+        sim_set_page_cache(sim, megabytes * MEGABYTE);
+        for (unsigned i = 0; i < 2; i++) {
+            assert_int_equal(sim_spawn(machine, 0, use_disk, &user), OK);
+            (void)sim_run(sim, never, NULL, sim_now_ns(sim) + IO_NS_PER_S);
+        }
+        assert_int_equal(sim_disk_totals(machine, "/a").reads - before, megabytes == 3 ? 3 : 6);
+    }
+}
+
 static uint8_t payload[MEGABYTE];
 
 static void send_megabyte(struct io *io, void *argument)
@@ -109,6 +126,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(users_of_one_disk_wait_for_each_other_and_seek),
         cmocka_unit_test(senders_share_the_interface_of_their_receiver),
+        cmocka_unit_test(the_page_cache_serves_only_what_fits),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -81,8 +81,8 @@ void plan_explain(const struct plan_obstacle *obstacle, char out_text[BACKLOG_TE
     }
     if (obstacle->kind == OBSTACLE_SATURATED) {
         (void)snprintf(out_text, BACKLOG_TEXT_BYTES, /* it fits */
-                       "cannot balance the drives: the data would go to a saturated host (shale "
-                       "admin status); balancing continues when its load falls");
+                       "cannot balance the drives: the data would go to a saturated host or a slow "
+                       "drive (shale admin status); balancing continues when it recovers");
         return;
     }
     if (obstacle->kind == OBSTACLE_RANGE) {

@@ -253,9 +253,24 @@ void planner_free(struct planner *planner)
 
 /* --- jobs --- */
 
-static enum tier tier_of(const struct plan_job *job)
+static unsigned tier_of(const struct planner *planner, const struct plan_job *job)
 {
-    return job->reason == WORK_REBUILD ? TIER_REBUILD : TIER_OTHER;
+    struct diagnosis diagnosis = planner->diagnoses[job->volume];
+    if (job->reason != WORK_REBUILD)
+        return TIER_OTHER;
+    return diagnosis.spare >= 0 && diagnosis.spare < TIER_OTHER ? (unsigned)diagnosis.spare
+                                                                : TIER_OTHER - 1;
+}
+
+static bool is_occupied(const struct drive_load *load, unsigned tier)
+{
+    uint32_t jobs = 0;
+    float bytes = 0;
+    for (unsigned i = tier == TIER_OTHER ? tier : 0; i <= tier; i++) {
+        jobs += load->jobs[i];
+        bytes += load->job_bytes[i];
+    }
+    return jobs >= (bytes < (float)DRIVE_SMALL_BYTES ? DRIVE_SMALL_JOBS : DRIVE_JOBS);
 }
 
 /* The drives whose job slots a job occupies: those it writes to and, for a copy, those it reads. A
@@ -311,8 +326,9 @@ void planner_account(struct planner *planner, const struct plan_job *job)
     unsigned count = list_occupied(planner, job, drives);
     for (unsigned i = 0; i < count; i++) {
         struct drive_load *load = &planner->loads[drives[i]];
-        load->jobs[tier_of(job)]++;
-        load->job_bytes[tier_of(job)] += shard_bytes(job->bytes, job->placement.profile);
+        load->jobs[tier_of(planner, job)]++;
+        load->job_bytes[tier_of(planner, job)] +=
+            (float)shard_bytes(job->bytes, job->placement.profile);
         planner->host_rebuilds[planner->cluster->drives[drives[i]].site.host] +=
             job->reason == WORK_REBUILD && job->bytes > 0;
     }
@@ -332,9 +348,7 @@ bool planner_is_busy(const struct planner *planner, const struct plan_job *job)
     uint16_t drives[2 * META_SHARDS_MAX];
     unsigned count = list_occupied(planner, job, drives);
     for (unsigned i = 0; i < count; i++) {
-        const struct drive_load *load = &planner->loads[drives[i]];
-        bool are_small = load->job_bytes[tier_of(job)] < DRIVE_SMALL_BYTES;
-        if (load->jobs[tier_of(job)] >= (are_small ? DRIVE_SMALL_JOBS : DRIVE_JOBS))
+        if (is_occupied(&planner->loads[drives[i]], tier_of(planner, job)))
             return true;
     }
     return false;

@@ -34,8 +34,9 @@ struct diagnosis {
     bool has_job;
 };
 
-/* Rebuilds have job slots of their own, so that other jobs, which may be paused, delay none. */
-enum tier { TIER_REBUILD, TIER_OTHER, TIERS };
+/* Rebuilds have job slots of their own, so that other jobs, which may be paused, delay none. Their
+ * tier is the number of spare shards, and they wait only for rebuilds of that tier or less. */
+enum { TIER_OTHER = CODEC_PARITY_SHARDS_MAX, TIERS };
 
 struct drive_load {
     double stored; /* bytes once the running and planned jobs are done */
@@ -43,8 +44,8 @@ struct drive_load {
     double small;  /* in slots below the noise level of balancing */
     double share;  /* what it would store in a balanced cluster */
     uint64_t room_bytes;
-    uint32_t jobs[TIERS];
-    uint64_t job_bytes[TIERS];
+    uint16_t jobs[TIERS];
+    float job_bytes[TIERS];
 };
 
 struct planner {

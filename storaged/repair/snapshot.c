@@ -103,14 +103,15 @@ static void take_drives(struct io *io, const struct storage *storage, struct sna
             (void)snprintf(snapshot->names[i], PLAN_NAME_BYTES, "%s%s%s", /* may be cut off */
                            target->name, target->drive == NULL ? " " : "",
                            target->drive == NULL ? target->directory : "");
-        snapshot->drives[i] =
-            (struct plan_drive){.site = site_of(snapshot, record->node_id),
-                                .standing = standing_of(snapshot, record),
-                                .online = target_is_ok(target),
-                                .is_saturated = target != NULL && atomic_load(&target->penalty) > 0,
-                                .capacity_bytes = total > 0 ? total : record->capacity_bytes,
-                                .room_bytes = room_of(target),
-                                .name = target != NULL ? snapshot->names[i] : NULL};
+        snapshot->drives[i] = (struct plan_drive){
+            .site = site_of(snapshot, record->node_id),
+            .standing = standing_of(snapshot, record),
+            .online = target_is_ok(target),
+            .is_saturated = target != NULL && (atomic_load(&target->penalty) > 0 ||
+                                               atomic_load(&target->writes_slowly)),
+            .capacity_bytes = total > 0 ? total : record->capacity_bytes,
+            .room_bytes = room_of(target),
+            .name = target != NULL ? snapshot->names[i] : NULL};
         snapshot->drive_slots[probe(snapshot, &record->id)] = (uint16_t)(i + 1);
     }
     for (uint32_t i = 0; i < count; i++)

@@ -68,12 +68,39 @@ static void a_rebuild_does_not_wait_for_a_saturated_host(void **state)
     assert_int_equal(model->plan.remaining[WORK_REBUILD].volumes, 0);
 }
 
+static unsigned lost_slots(const struct model *model, const struct plan_job *job)
+{
+    const struct plan_placement *source = &model->volumes[job->volume].placement;
+    unsigned lost = 0;
+    for (unsigned slot = 0; slot < plan_width(source->profile); slot++)
+        lost += model->drives[source->drives[slot]].standing == DRIVE_LOST;
+    return lost;
+}
+
+static void volumes_without_a_spare_shard_do_not_wait_for_other_rebuilds(void **state)
+{
+    (void)state;
+    AUTO(model) model = model_new(1);
+    model_add_hosts(model, 9, 1, 1024 * GIB, 0);
+    model_write(model, 400, GIB, true);
+    model_set_host(model, 3, DRIVE_LOST, false);
+    do
+        model_round(model);
+    while (model->plan.job_count > 0); /* until every drive is busy */
+    model_set_host(model, 4, DRIVE_LOST, false);
+    model_round(model);
+    assert_true(model->plan.job_count > 0);
+    for (uint32_t i = 0; i < model->plan.job_count; i++)
+        assert_int_equal(lost_slots(model, &model->plan.jobs[i]), 2);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(balancing_remains_while_a_host_restarts),
         cmocka_unit_test(balancing_waits_for_a_saturated_host),
         cmocka_unit_test(a_rebuild_does_not_wait_for_a_saturated_host),
+        cmocka_unit_test(volumes_without_a_spare_shard_do_not_wait_for_other_rebuilds),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,12 +1,20 @@
 /* See health.h. */
 #include "health.h"
 
+#include "jobs.h"
 #include "repair.h"
 
 #define FORGET_NS (5 * IO_NS_PER_S)
 
-static uint64_t estimate_seconds(struct io *io, const struct repair *repair, uint64_t degraded)
+static uint64_t estimate_seconds(struct io *io, const struct storage *storage, uint64_t degraded)
 {
+    /* Blocks were degraded long before their rebuild began, and stay so until its job commits. */
+    struct storage_backlog backlog;
+    if (storage_backlog(storage, &backlog) && backlog.remaining[WORK_REBUILD].volumes > 0) {
+        uint64_t rate = backlog.jobs > 0 ? jobs_rate(storage) : 0;
+        return rate > 0 ? 1 + backlog.remaining[WORK_REBUILD].bytes / rate : 0;
+    }
+    const struct repair *repair = storage->repair;
     uint64_t done = repair_blocks_done(repair) - repair->blocks_then;
     if (degraded == 0 || repair->degraded_since_ns == 0 || done == 0)
         return 0;
@@ -22,7 +30,7 @@ struct storage_health health_here(struct io *io, const struct storage *storage)
         .unreadable_blocks = (uint64_t)gauge_value(repair->unreadable_gauge),
         .repairing_volumes = (uint64_t)gauge_value(repair->volumes_gauge),
     };
-    health.seconds_left = estimate_seconds(io, repair, health.degraded_blocks);
+    health.seconds_left = estimate_seconds(io, storage, health.degraded_blocks);
     return health;
 }
 

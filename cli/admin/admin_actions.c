@@ -317,6 +317,14 @@ const struct action admin_actions[] = {
      .help = "Limit the bytes moved per second in the whole cluster, such as `50MiB`; `off` "
              "removes the limit. Rebuilds are not limited.",
      .example = "rebalance limit 50MiB"},
+    {.name = "rebalance repair-share",
+     .operands = "PERCENT",
+     RUN(admin_rebalance_repair_share),
+     .scope = JSON,
+     .choices = "auto",
+     .help = "Let the rebuilding of lost shards take at least this share of the time beside "
+             "clients, from 10 to 100; `auto` restores the default.",
+     .example = "rebalance repair-share 80"},
     {.name = "scrub",
      RUN(admin_run_scrub, .ends = true),
      .scope = JSON | WATCH,

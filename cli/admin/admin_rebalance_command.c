@@ -3,6 +3,7 @@
 
 #include "base/mem.h"
 #include "base/size.h"
+#include "base/text.h"
 #include "s3/json_fields.h"
 #include "table.h"
 
@@ -70,6 +71,16 @@ static int show_limit(const json_t *answer, FILE *out)
     return 0;
 }
 
+static int show_repair_share(const json_t *answer, FILE *out)
+{
+    uint64_t percent = number_of(answer, "repair_share_percent");
+    if (percent == 0)
+        fputs("repair share: automatic\n", out);
+    else
+        fprintf(out, "repair share: at least %" PRIu64 "%% of the time\n", percent);
+    return 0;
+}
+
 static int show_pause(const json_t *answer, FILE *out)
 {
     fputs(json_is_true(json_object_get(answer, "paused"))
@@ -128,7 +139,8 @@ static void print_jobs(const json_t *jobs, FILE *out)
 static int show_all(const json_t *answer, FILE *out)
 {
     int status = show_line(answer, out);
-    (void)show_limit(answer, out); /* always 0 */
+    (void)show_limit(answer, out);        /* always 0 */
+    (void)show_repair_share(answer, out); /* likewise */
     print_remaining(json_object_get(answer, "remaining"), out);
     print_jobs(json_object_get(answer, "jobs"), out);
     return status;
@@ -169,6 +181,24 @@ int admin_rebalance_limit(struct admin_run *run)
     }
     AUTO_STRING target = mem_format("/rebalance/limit?bytes_per_second=%" PRIu64, limit);
     return post(run, target, show_limit);
+}
+
+int admin_rebalance_repair_share(struct admin_run *run)
+{
+    const char *word = run->words[2];
+    if (strcmp(word, "auto") == 0)
+        return post(run, "/rebalance/repair-share?percent=auto", show_repair_share);
+    struct slice text = slice_of_text(word);
+    if (text.bytes > 0 && word[text.bytes - 1] == '%')
+        text.bytes--;
+    uint64_t percent = 0;
+    if (text_parse_u64(text, 100, &percent) != OK || percent < 10) {
+        run->usage_error =
+            "cannot set the repair share: specify a percentage from 10 to 100, or auto";
+        return ADMIN_USAGE;
+    }
+    AUTO_STRING target = mem_format("/rebalance/repair-share?percent=%" PRIu64, percent);
+    return post(run, target, show_repair_share);
 }
 
 /* Restarts, elections and older hosts behind a load balancer are waited out, but a wrong address

@@ -8,6 +8,8 @@ int admin_rebalance_status(struct admin_run *run);
 int admin_rebalance_pause(struct admin_run *run);
 /* `rebalance limit RATE|off` */
 int admin_rebalance_limit(struct admin_run *run);
+/* `rebalance repair-share PERCENT|auto` */
+int admin_rebalance_repair_share(struct admin_run *run);
 /* `rebalance wait`: 0 once nothing remains to be moved, ADMIN_CARE after run->timeout_s. */
 int admin_rebalance_wait(struct admin_run *run);
 

@@ -41,9 +41,10 @@ static json_t *describe(struct node *node, const struct rebalance_status *status
     json_t *jobs = json_array();
     for (uint32_t i = 0; i < status->job_count; i++)
         (void)json_array_append_new(jobs, describe_job(node, &status->jobs[i]));
-    return json_pack("{s:s, s:b, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o}", "state",
+    return json_pack("{s:s, s:b, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o}", "state",
                      rebalance_state_name(status->state), "paused", (int)status->settings.paused,
                      "limit_bytes_per_second", number_or_null(status->settings.limit_bytes_per_s),
+                     "repair_share_percent", number_or_null(status->settings.repair_share_percent),
                      "bytes_left", admin_json_number(status->bytes_left), "bytes_per_second",
                      admin_json_number(status->bytes_per_s), "seconds_left",
                      number_or_null(status->seconds_left), "wait_seconds",
@@ -96,4 +97,13 @@ struct admin_result admin_limit_rebalance(struct io *io, const struct admin_call
     if (err == OK)
         return admin_ok(json_pack("{s:o}", "limit_bytes_per_second", number_or_null(limit)));
     return refuse("limit the rebalance", err);
+}
+
+struct admin_result admin_set_repair_share(struct io *io, const struct admin_call *call)
+{
+    uint8_t percent = (uint8_t)admin_query_number(call->query, "percent");
+    enum err err = rebalance_set_repair_share(io, node_storage(call->node), percent);
+    if (err == OK)
+        return admin_ok(json_pack("{s:o}", "repair_share_percent", number_or_null(percent)));
+    return refuse("set the repair share", err);
 }

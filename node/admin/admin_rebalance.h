@@ -10,3 +10,5 @@ admin_handler_fn admin_pause_rebalance;
 admin_handler_fn admin_resume_rebalance;
 /* POST /rebalance/limit?bytes_per_second=N|none */
 admin_handler_fn admin_limit_rebalance;
+/* POST /rebalance/repair-share?percent=N|auto */
+struct admin_result admin_set_repair_share(struct io *io, const struct admin_call *call);

@@ -146,6 +146,8 @@ const struct admin_route ADMIN_ROUTES[] = {
     {POST("/rebalance/resume", admin_resume_rebalance), .needs = NEEDS(REBALANCE), .timeout_s = 10},
     {POST("/rebalance/limit", admin_limit_rebalance), .needs = NEEDS(REBALANCE), .timeout_s = 10,
      TAKES({LIMIT("bytes_per_second"), REQUIRED})},
+    {POST("/rebalance/repair-share", admin_set_repair_share), .needs = NEEDS(REBALANCE),
+     .timeout_s = 10, TAKES({NUMBER("percent", 10, 100), OR("auto"), REQUIRED})},
 
     /* The bounds of ranges are object keys. */
     {GET("/ranges", admin_list_ranges), .needs = NEEDS(INSPECT_DATA), .ignores_query = true,

@@ -11,6 +11,7 @@ enum {
 };
 #define SUM_MASK (UINT64_MAX >> COUNT_BITS)
 static const double DEMAND_WEIGHT = 4; /* of one operation under way against all of repair */
+static const double LIGHT_DEMAND_WEIGHT = 0.6;
 static const double DEMAND_MIN = 1e-4; /* less is left of requests that ended seconds ago */
 static const double SHARE_MIN = 0.02;
 static const double CREDIT_S_MAX = 0.25;
@@ -65,18 +66,31 @@ double pace_share(const struct pace *pace, int spare)
     double least = spare <= 0 ? 0.5 : spare == 1 ? 0.2 : 0.1;
     double sharers = spare == PACE_NOT_URGENT && pace->sharers > 1 ? pace->sharers : 1;
     least = least / sharers > SHARE_MIN ? least / sharers : SHARE_MIN;
-    double share = 1 / (1 + DEMAND_WEIGHT * (pace->demand + pace->elsewhere) * sharers);
+    least = least > pace->share_min ? least : pace->share_min;
+    double demand = pace->demand + pace->elsewhere;
+    double weight = DEMAND_WEIGHT;
+    /* On hard disks, a few requests a second already keep one under way for much of the time. Lost
+     * redundancy yields fully only when requests queue. */
+    if (spare != PACE_NOT_URGENT && demand < DEMAND_WEIGHT)
+        weight = demand > LIGHT_DEMAND_WEIGHT ? demand : LIGHT_DEMAND_WEIGHT;
+    double share = 1 / (1 + weight * demand * sharers);
     return share > least ? share : least;
 }
 
 uint64_t pace_rest_until(struct pace *pace, uint64_t now_ns, uint64_t busy_ns, int spare)
 {
-    if (now_ns < pace->resting_ns)
+    /* Work that ends during a rest delayed it, so the rest begins anew for the whole stretch. */
+    bool is_late = now_ns < pace->resting_ns;
+    if (is_late && busy_ns < now_ns - pace->rest_begun_ns)
         return pace->resting_ns;
-    /* Nothing was done before the block, or a stretch of others. */
-    uint64_t most_ns = busy_ns + STRETCH_MS * IO_NS_PER_MS;
-    if (now_ns - pace->working_ns > most_ns)
-        pace->working_ns = now_ns - most_ns;
+    if (!is_late) {
+        pace->working_ns =
+            pace->working_ns > pace->resting_ns ? pace->working_ns : pace->resting_ns;
+        /* Nothing was done before the block, or a stretch of others. */
+        uint64_t most_ns = busy_ns + STRETCH_MS * IO_NS_PER_MS;
+        if (now_ns - pace->working_ns > most_ns)
+            pace->working_ns = now_ns - most_ns;
+    }
     uint64_t worked_ns = now_ns - pace->working_ns;
     if (worked_ns < STRETCH_MS * IO_NS_PER_MS)
         return now_ns;
@@ -84,7 +98,7 @@ uint64_t pace_rest_until(struct pace *pace, uint64_t now_ns, uint64_t busy_ns, i
     double rest_ns = (double)worked_ns * (1 - share) / share;
     double rest_ns_max = (double)(REST_MS_MAX * IO_NS_PER_MS);
     pace->resting_ns = now_ns + (uint64_t)(rest_ns < rest_ns_max ? rest_ns : rest_ns_max);
-    pace->working_ns = pace->resting_ns;
+    pace->rest_begun_ns = now_ns;
     return pace->resting_ns;
 }
 

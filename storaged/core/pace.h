@@ -29,9 +29,11 @@ struct pace {
     double demand;       /* client operations under way, on average */
     uint64_t working_ns; /* since when without a rest */
     uint64_t resting_ns; /* until when */
+    uint64_t rest_begun_ns;
     /* Set by the caller. */
     double elsewhere; /* the demand on other hosts */
     uint32_t sharers; /* hosts doing work that is not urgent; 0 counts as 1 */
+    double share_min; /* as the operator has raised it */
 };
 /* In the place of `spare`: the work restores no redundancy. */
 enum { PACE_NOT_URGENT = 1000 };

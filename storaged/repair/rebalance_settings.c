@@ -1,4 +1,4 @@
-/* See rebalance_settings.h. Each value has a row of its own, so that concurrent changes of the two
+/* See rebalance_settings.h. Each value has a row of its own, so that concurrent changes
  * do not overwrite each other. A missing row means zero. */
 #include "rebalance_settings.h"
 
@@ -9,7 +9,8 @@
 #include "repair.h"
 #include <assert.h>
 
-enum { ROW_PAUSED = 0, ROW_LIMIT = 1 };
+enum { ROW_PAUSED = 0, ROW_LIMIT = 1, ROW_REPAIR_SHARE = 2 };
+#define FEATURE_REPAIR_SHARE ((enum feature)FEATURE_LEVEL_12)
 
 static void row_walk(struct codec *codec, uint64_t *value)
 {
@@ -23,15 +24,17 @@ enum err rebalance_settings_read(struct io *io, struct meta_client *meta,
     AUTO(setting_page) page = NULL;
     struct rebalance_settings settings = {0};
     TRY(meta_setting_list(io, meta, SETTING_REBALANCE, 0, &page));
-    for (uint32_t i = 0; i < page->count && page->settings[i].id <= ROW_LIMIT; i++) {
+    for (uint32_t i = 0; i < page->count && page->settings[i].id <= ROW_REPAIR_SHARE; i++) {
         struct codec codec = codec_reader(bytes_slice(&page->settings[i].value));
         uint64_t value = 0;
         row_walk(&codec, &value);
         TRY(codec_finish(&codec, "rebalance setting"));
         if (page->settings[i].id == ROW_PAUSED)
             settings.paused = value != 0;
-        else
+        else if (page->settings[i].id == ROW_LIMIT)
             settings.limit_bytes_per_s = value;
+        else
+            settings.repair_share_percent = (uint8_t)(value < 100 ? value : 100);
     }
     *out_settings = settings;
     return OK;
@@ -39,7 +42,10 @@ enum err rebalance_settings_read(struct io *io, struct meta_client *meta,
 
 enum err rebalance_settings_load(struct io *io, struct storage *storage)
 {
-    return rebalance_settings_read(io, storage->meta, &storage->repair->settings);
+    struct repair *repair = storage->repair;
+    TRY(rebalance_settings_read(io, storage->meta, &repair->settings));
+    repair->pace.share_min = repair->settings.repair_share_percent / 100.0;
+    return OK;
 }
 
 static enum err store(struct io *io, struct storage *storage, uint64_t row, uint64_t value)
@@ -49,6 +55,8 @@ static enum err store(struct io *io, struct storage *storage, uint64_t row, uint
     TRY(meta_feature_level(io, storage->meta, &level));
     if (!level_has(level, FEATURE_REBALANCING))
         return FAIL(ERR_UNSUPPORTED, "rebalance settings need feature level 7");
+    if (row == ROW_REPAIR_SHARE && !level_has(level, FEATURE_REPAIR_SHARE))
+        return FAIL(ERR_UNSUPPORTED, "the repair share needs feature level 12");
     AUTO_VALUE(bytes) encoded = {.max = META_SETTING_BYTES_MAX};
     struct codec codec = codec_writer(&encoded);
     if (value != 0)
@@ -70,4 +78,10 @@ enum err rebalance_set_limit(struct io *io, struct storage *storage, uint64_t by
 {
     assert(bytes_per_s <= INT64_MAX);
     return store(io, storage, ROW_LIMIT, bytes_per_s);
+}
+
+enum err rebalance_set_repair_share(struct io *io, struct storage *storage, uint8_t percent)
+{
+    assert(percent <= 100);
+    return store(io, storage, ROW_REPAIR_SHARE, percent);
 }

@@ -54,6 +54,7 @@ ROUTES = {
     "POST rebalance/pause": "Rebalance",
     "POST rebalance/resume": "Rebalance",
     "POST rebalance/limit?bytes_per_second=none": "Rebalance",
+    "POST rebalance/repair-share?percent=auto": "Rebalance",
     "GET ranges": "InspectData",
     "POST ranges/split?bucket=none": "Rebalance",
     "GET ranges/bucket?bucket=none": "InspectData",

@@ -68,6 +68,7 @@ def populate(site, folder, url):
         "profile": "1+2",
         "class": "GLACIER",
         "bytes_per_second": "1000",
+        "percent": "80",
         "split_bytes": "off",
         "keep_together": "on",
         "generation": "1",
@@ -109,7 +110,7 @@ def state(site):
         [pick(key, "name", "enabled", "version") for key in get(site, "/kms/keys")["keys"]],
         [drive["state"] for drive in get(site, "/drives")["drives"]],
         pick(get(site, "/backup"), "schedule", "requested"),
-        pick(get(site, "/rebalance"), "paused", "limit_bytes_per_second"),
+        pick(get(site, "/rebalance"), "paused", "limit_bytes_per_second", "repair_share_percent"),
         pick(get(site, "/ranges"), "split_bytes", "split_operations"),
     ]
 

@@ -62,6 +62,11 @@ def test_a_profile_is_previewed_and_applied_while_the_rebalance_is_paused(page, 
     page.submit("Save")
     page.shows("50 MiB/s", "Data movement is paused")
     assert get(cluster, "/rebalance")["limit_bytes_per_second"] == 50 << 20
+    page.click("Set repair share")
+    page.fill({"Percent of the time": "80"})
+    page.submit("Save")
+    page.shows("At least 80%")
+    assert get(cluster, "/rebalance")["repair_share_percent"] == 80
 
     page.click("Change STANDARD")
     page.fill({"Data + parity shards": "8+2"})

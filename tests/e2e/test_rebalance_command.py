@@ -37,6 +37,9 @@ def test_pause_limit_and_wait_on_a_single_host(new_server, tmp_path):
     for wrong in ("0", "fast", "10X", ""):
         admin(server, "rebalance", "limit", wrong, status=2)
     admin(server, "rebalance", "wait", "--timeout", "soon", status=2)
+    assert "at least 80%" in admin(server, "rebalance", "repair-share", "80%")
+    for wrong in ("9", "101", "half", "%", ""):
+        admin(server, "rebalance", "repair-share", wrong, status=2)
 
     server.restart()
     drive = drain_first_shard(server, "o/0")
@@ -44,6 +47,8 @@ def test_pause_limit_and_wait_on_a_single_host(new_server, tmp_path):
     assert "paused: " in says and "did not finish within 1 s" in says
     says = admin(server, "rebalance", status=1)
     assert "rate limit: 1.5 MiB/s" in says and "\ndrain " in says
+    assert "repair share: at least 80%" in says
+    assert "automatic" in admin(server, "rebalance", "repair-share", "auto")
     await_metrics(server, shale_rebalance_paused=1, shale_rebalance_limit_bytes_per_second=3 << 19)
     assert eventually(lambda: server.metrics()['shale_rebalance_remaining_bytes{reason="drain"}'] > 0)
     assert written(server) == 0

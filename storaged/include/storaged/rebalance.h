@@ -31,7 +31,8 @@ struct job_progress {
 
 struct rebalance_settings {
     bool paused;
-    uint64_t limit_bytes_per_s; /* for the whole cluster; 0: none */
+    uint64_t limit_bytes_per_s;   /* for the whole cluster; 0: none */
+    uint8_t repair_share_percent; /* of the time, at least, beside clients; 0: automatic */
 };
 
 enum rebalance_state {
@@ -74,3 +75,5 @@ enum err rebalance_settings_read(struct io *io, struct meta_client *meta,
 enum err rebalance_set_paused(struct io *io, struct storage *storage, bool paused);
 /* Store the rate limit; 0 removes it. Errors as above. */
 enum err rebalance_set_limit(struct io *io, struct storage *storage, uint64_t bytes_per_s);
+/* Store repair's least share, 0..100. ERR_UNSUPPORTED: the cluster is below feature level 12. */
+enum err rebalance_set_repair_share(struct io *io, struct storage *storage, uint8_t percent);

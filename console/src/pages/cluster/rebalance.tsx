@@ -1,6 +1,6 @@
 // What remains to be moved, and the controls for it.
 import { useState } from "preact/hooks";
-import { getRebalance, type Rebalance, setLimit, setPaused, type WorkReason } from "../../api/rebalance";
+import { getRebalance, type Rebalance, setLimit, setPaused, setRepairShare, type WorkReason } from "../../api/rebalance";
 import { formatBytes, formatDuration, sentence } from "../../lib/format";
 import { useAction } from "../../lib/use-action";
 import { useLoad } from "../../lib/use-load";
@@ -65,6 +65,27 @@ function LimitDialog({ limit, onSaved }: { limit: number | null; onSaved: () => 
   );
 }
 
+function RepairShareDialog({ share, onSaved }: { share: number | null; onSaved: () => void }) {
+  const [percent, setPercent] = useState(`${share ?? ""}`);
+  const submit = async () => {
+    await setRepairShare(percent === "" ? null : Number(percent));
+    onSaved();
+  };
+  return (
+    <FormDialog title="Set the repair share" submit="Save" onSubmit={submit}>
+      <TextField
+        label="Percent of the time"
+        hint="The least that rebuilding lost shards takes beside clients, from 10 to 100. A higher share slows requests down. Leave it empty for the default."
+        type="number"
+        min={10}
+        max={100}
+        value={percent}
+        onChange={setPercent}
+      />
+    </FormDialog>
+  );
+}
+
 function Progress({ status }: { status: Rebalance }) {
   const limit = status.limit_bytes_per_second;
   const remaining = status.remaining.filter(({ volumes, bytes }) => volumes + bytes > 0);
@@ -78,6 +99,7 @@ function Progress({ status }: { status: Rebalance }) {
           status.state === "running" && ["Jobs", status.jobs.length.toLocaleString()],
           status.state === "running" && ["Rate", perSecond(status.bytes_per_second)],
           ["Rate limit", limit === null ? "None" : perSecond(limit)],
+          ["Repair share", status.repair_share_percent ? `At least ${status.repair_share_percent}%` : "Automatic"],
         ]}
       />
     </>
@@ -93,6 +115,9 @@ export function RebalanceCard() {
     <>
       <Button onClick={() => openDialog(<LimitDialog limit={status.limit_bytes_per_second} onSaved={reload} />)}>
         Set limit
+      </Button>
+      <Button onClick={() => openDialog(<RepairShareDialog share={status.repair_share_percent} onSaved={reload} />)}>
+        Set repair share
       </Button>
       <Button busy={action.busy} onClick={() => action.run(() => setPaused(!status.paused).then(reload))}>
         {status.paused ? "Resume" : "Pause"}

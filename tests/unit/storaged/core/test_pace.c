@@ -140,6 +140,18 @@ static void hosts_divide_the_share_of_work_that_is_not_urgent(void **state)
     assert_true(run(&world, 0, 0, 7, 0) > 0.45);
 }
 
+static void batches_that_end_during_a_rest_count_toward_the_share(void **state)
+{
+    (void)state;
+    struct world world = new_world();
+    world.pace.elsewhere = 10;
+    uint64_t until_ns = 0;
+    for (uint64_t ms = 400; ms <= 800; ms += 400)
+        until_ns =
+            pace_rest_until(&world.pace, world.now_ns + ms * IO_NS_PER_MS, ms * IO_NS_PER_MS, 1);
+    assert_in_range((until_ns - world.now_ns) / IO_NS_PER_MS, 5 * 800, 5 * 850);
+}
+
 /* Blocks of `bytes` are written as soon as the budget allows it; returns bytes per second. */
 static double spend(struct pace_budget *budget, uint64_t *now_ns, double rate, int64_t bytes)
 {
@@ -187,6 +199,7 @@ int main(void)
         cmocka_unit_test(hosts_divide_the_share_of_work_that_is_not_urgent),
         cmocka_unit_test(the_rate_limit_holds_for_any_block_size_and_after_idle_time),
         cmocka_unit_test(a_changed_rate_limit_applies_to_what_is_owed),
+        cmocka_unit_test(batches_that_end_during_a_rest_count_toward_the_share),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -624,6 +624,27 @@ static void clients_of_any_host_slow_every_worker(void **state)
     assert_true(pace_is_alone(pace));
 }
 
+/* Sets `number` to the result. */
+static void set_repair_share(struct io *io, struct node *node)
+{
+    number = rebalance_set_repair_share(io, node->storage, (uint8_t)number);
+}
+
+static void the_repair_share_waits_for_the_upgrade_and_shows_on_every_host(void **state)
+{
+    (void)state;
+    act(1, set_repair_share, 80);
+    assert_int_equal(number, ERR_UNSUPPORTED);
+    act(0, raise_level, FEATURE_LEVEL_12);
+    act(1, set_repair_share, 80);
+    assert_int_equal(number, OK);
+    for (uint32_t host = 0; host < HOSTS; host++) {
+        status = (struct rebalance_status){0};
+        act(host, read_status, 0);
+        assert_int_equal(status.settings.repair_share_percent, 80);
+    }
+}
+
 /* Sets `number` to the standing of `drive`. */
 static void read_standing(struct io *io, struct node *node)
 {
@@ -947,6 +968,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(a_drain_ends_promptly_and_frees_the_drive),
         TEST(a_job_survives_its_worker_or_coordinator_failing_at_any_time),
+        TEST(the_repair_share_waits_for_the_upgrade_and_shows_on_every_host),
         TEST(a_silent_worker_is_replaced_and_stops),
         TEST(the_limit_holds_for_the_whole_cluster),
         TEST(a_pause_outlasts_the_coordinator_and_stops_all_but_rebuilds),

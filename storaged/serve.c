@@ -13,6 +13,7 @@
 #include "leases.h"
 #include "peer_inventory.h"
 #include "placement.h"
+#include "prefetch.h"
 #include "progress.h"
 #include "readers.h"
 #include "record_list.h"
@@ -660,6 +661,16 @@ static enum err serve_progress(const struct request *request)
     return at_home(request, tell_progress);
 }
 
+static enum err prefetch_shards(struct io *io, const struct request *request)
+{
+    return prefetch_serve(io, request->storage, request->arrival->head);
+}
+
+static enum err serve_prefetch(const struct request *request)
+{
+    return at_home(request, prefetch_shards);
+}
+
 /* --- the service --- */
 
 #define HANDLER(name)                                                                              \
@@ -691,6 +702,7 @@ HANDLER(job_report)
 HANDLER(job_news)
 HANDLER(drive_gone)
 HANDLER(progress)
+HANDLER(prefetch)
 
 struct storage_service *storage_service_new(struct io *io, struct rpc *rpc)
 {
@@ -727,6 +739,7 @@ struct storage_service *storage_service_new(struct io *io, struct rpc *rpc)
     rpc_handle(rpc, WIRE_JOB_NEWS, handle_job_news, service);
     rpc_handle(rpc, WIRE_DRIVE_GONE, handle_drive_gone, service);
     rpc_handle(rpc, WIRE_REBALANCE_STATUS, handle_progress, service);
+    rpc_handle(rpc, WIRE_PREFETCH, handle_prefetch, service);
     return service;
 }
 

@@ -110,7 +110,7 @@ static struct storage *storage_new(struct io *io, const struct storage_options *
     leases_init(storage);
     storage->topology = mem_new(struct topology);
     storage->load = host_load_new(storage->metrics);
-    storage->repair = repair_new(storage->metrics);
+    storage->repair = repair_new(storage->metrics, storage->options.buffer_bytes);
     storage->repair_queue.degraded_gauge = storage->repair->degraded_gauge;
     storage->repair_queue.count_gauge = storage->repair->queue_gauge;
     gauge_set(storage->repair->queue_gauge, 0); /* the metrics can outlive a storage */

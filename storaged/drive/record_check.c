@@ -1,11 +1,40 @@
 /* See record_check.h. */
 #include "record_check.h"
 
+#include "base/crc.h"
 #include "base/hash.h"
-#include "base/mem.h"
+#include <assert.h>
 #include <inttypes.h>
+#include <string.h>
 
-enum { PIECE_BYTES = 1 << 20 };
+enum {
+    RUN_BYTES = 3 << 19, /* of one read */
+    /* Until the footer is decoded, it is unknown how much of a record's end is payload. */
+    END_BYTES = RECORD_FOOTER_BYTES_MAX + RECORD_ALIGN_BYTES,
+};
+
+/* --- headers and footers --- */
+
+/* The footer ends the record, of which `tail` is the last part. Its first block has its length. */
+static enum err decode_footer(struct slice tail, const struct segment_identity *identity,
+                              const struct index_record *record, struct record *out)
+{
+    for (uint32_t bytes = RECORD_ALIGN_BYTES;
+         bytes <= RECORD_FOOTER_BYTES_MAX && bytes <= tail.bytes; bytes *= 2) {
+        struct slice footer = slice_skip(tail, tail.bytes - bytes);
+        if (record_claimed_bytes(footer.data, identity) == bytes)
+            return record_decode(footer, identity, RECORD_FOOTER, record->offset, out);
+    }
+    return FAIL(ERR_CORRUPT, "streamed record without a footer");
+}
+
+static enum err match_row(const struct record *found, const struct index_record *record)
+{
+    if (!block_id_equal(found->block, record->key.block) || found->slot != record->key.slot ||
+        record_total_bytes(found->kind, found->payload_bytes, &found->hint) != record->bytes)
+        return FAIL(ERR_CORRUPT, "record does not match its index row");
+    return OK;
+}
 
 static enum err read_exactly(struct io *io, struct file *file, struct buf *buf, size_t at,
                              uint64_t bytes, uint64_t offset)
@@ -15,92 +44,171 @@ static enum err read_exactly(struct io *io, struct file *file, struct buf *buf, 
     return got == bytes ? OK : FAIL(ERR_CORRUPT, "record beyond the end of its segment");
 }
 
-/* The footer ends the record; its first block says how long it is. */
-static enum err read_footer(struct io *io, struct file *file,
-                            const struct segment_identity *identity,
-                            const struct index_record *record, struct buf *memory,
-                            struct record *out)
-{
-    uint64_t end = record->offset + record->bytes;
-    for (uint32_t bytes = RECORD_ALIGN_BYTES; bytes <= RECORD_FOOTER_BYTES_MAX; bytes *= 2) {
-        if (record->bytes < RECORD_HEADER_BYTES + bytes)
-            break;
-        TRY(read_exactly(io, file, memory, RECORD_HEADER_BYTES, bytes, end - bytes));
-        const uint8_t *footer = memory->data + RECORD_HEADER_BYTES;
-        if (record_claimed_bytes(footer, identity) == bytes)
-            return record_decode(slice_of(footer, bytes), identity, RECORD_FOOTER, record->offset,
-                                 out);
-    }
-    return FAIL(ERR_CORRUPT, "streamed record without a footer");
-}
-
 static enum err identify(struct io *io, struct file *file, const struct segment_identity *identity,
                          const struct index_record *record, struct buf *memory, struct record *out)
 {
     TRY(read_exactly(io, file, memory, 0, RECORD_HEADER_BYTES, record->offset));
     TRY(record_decode(buf_slice(memory, 0, RECORD_HEADER_BYTES), identity, RECORD_HEADER,
                       record->offset, out));
-    if (out->kind == RECORD_STREAMED)
-        TRY(read_footer(io, file, identity, record, memory, out));
-    if (!block_id_equal(out->block, record->key.block) || out->slot != record->key.slot ||
-        record_total_bytes(out->kind, out->payload_bytes, &out->hint) != record->bytes)
-        return FAIL(ERR_CORRUPT, "record does not match its index row");
-    return OK;
-}
-
-static enum err check_payload(struct io *io, struct file *file, const struct record *record)
-{
-    AUTO(buf) buf = buf_new(PIECE_BYTES);
-    AUTO(hasher) hasher = hasher_new();
-    for (uint32_t at = 0; at < record->payload_bytes; at += PIECE_BYTES) {
-        uint32_t rest = record->payload_bytes - at;
-        uint32_t bytes = rest < PIECE_BYTES ? rest : PIECE_BYTES;
-        TRY(read_exactly(io, file, buf, 0, record_align(bytes),
-                         record->offset + RECORD_HEADER_BYTES + at));
-        for (uint32_t cell = 0; cell < bytes; cell += RECORD_CELL_BYTES) {
-            uint32_t index = (at + cell) / RECORD_CELL_BYTES;
-            uint32_t cell_bytes = record_cell_bytes(record->payload_bytes, index);
-            if (!record_cell_matches(record->cell_crcs, record->payload_bytes, index,
-                                     buf_slice(buf, cell, cell_bytes)))
-                return FAIL(ERR_CORRUPT, "checksum mismatch in cell %u", index);
-        }
-        hasher_update(hasher, buf_slice(buf, 0, bytes));
+    if (out->kind == RECORD_STREAMED && record->bytes >= RECORD_FOOTER_BYTES_MAX) {
+        TRY(read_exactly(io, file, memory, RECORD_HEADER_BYTES, RECORD_FOOTER_BYTES_MAX,
+                         record->offset + record->bytes - RECORD_FOOTER_BYTES_MAX));
+        TRY(decode_footer(buf_slice(memory, RECORD_HEADER_BYTES, RECORD_FOOTER_BYTES_MAX), identity,
+                          record, out));
     }
-    struct hash128 hash = hasher_value(hasher);
-    return hash128_equal(&hash, &record->payload_hash) ? OK
-                                                       : FAIL(ERR_CORRUPT, "payload hash mismatch");
+    return match_row(out, record);
 }
 
-enum err record_identify(struct io *io, struct drive *drive, const struct index_record *record,
-                         struct buf *memory, struct record *out)
+static enum err identify_through(struct io *io, struct drive *drive, bool direct,
+                                 const struct index_record *record, struct buf *memory,
+                                 struct record *out)
 {
     TRY(drive_check(drive));
     struct segment_file *segment = drive_segment_acquire(drive, record->segment);
     if (segment == NULL)
         return FAIL(ERR_NOT_FOUND, "missing segment=%" PRIu64, record->segment);
     struct file *file = NULL;
-    enum err err = drive_segment_file(io, drive, segment, true, &file);
+    enum err err = drive_segment_file(io, drive, segment, direct, &file);
     if (err == OK)
         err = identify(io, file, &segment->identity, record, memory, out);
     drive_segment_release(drive, segment);
     return err == ERR_MISMATCH ? ERR_CORRUPT : err;
 }
 
-enum err record_check(struct io *io, struct drive *drive, const struct index_record *record)
+enum err record_identify(struct io *io, struct drive *drive, const struct index_record *record,
+                         struct buf *memory, struct record *out)
 {
+    enum err err = identify_through(io, drive, false, record, memory, out);
+    if (err == ERR_CORRUPT || err == ERR_IO)
+        err = identify_through(io, drive, true, record, memory, out);
+    return err;
+}
+
+/* --- whole records, from front to back --- */
+
+/* A part of a segment in memory. It only moves forward, so no byte is read twice. */
+struct window {
+    struct file *file;
+    struct buf *buf;
+    uint64_t from, to; /* what it holds */
+    uint64_t end;      /* nothing is read beyond it */
+};
+
+/* The slice is valid until the next call. */
+static enum err window_view(struct io *io, struct window *window, uint64_t offset, size_t bytes,
+                            struct slice *out)
+{
+    struct buf *buf = window->buf;
+    if (offset < window->from || offset + bytes > window->to) {
+        size_t kept = offset >= window->from && offset < window->to ? window->to - offset : 0;
+        if (kept > 0)
+            memmove(buf->data, buf->data + (offset - window->from), kept);
+        window->from = offset;
+        window->to = offset + kept;
+        uint64_t rest = window->end - window->to;
+        size_t got = rest < buf->capacity - kept ? (size_t)rest : buf->capacity - kept;
+        TRY(io_read(io, window->file, buf, kept, got, window->to, &got));
+        window->to += got / RECORD_ALIGN_BYTES * RECORD_ALIGN_BYTES;
+    }
+    if (offset + bytes > window->to)
+        return FAIL(ERR_CORRUPT, "record beyond the end of its segment");
+    *out = buf_slice(buf, offset - window->from, bytes);
+    return OK;
+}
+
+/* Of the payload as it was read. */
+struct sums {
+    struct hasher *hasher;
+    uint32_t bytes;
+    uint32_t cell_crcs[RECORD_CELLS_MAX];
+};
+
+static void add_cell(struct sums *sums, struct slice cell)
+{
+    assert(sums->bytes < RECORD_PAYLOAD_BYTES_MAX);
+    sums->cell_crcs[sums->bytes / RECORD_CELL_BYTES] = crc32c_update(0, cell);
+    hasher_update(sums->hasher, cell);
+    sums->bytes += (uint32_t)cell.bytes;
+}
+
+static enum err match_sums(const struct sums *sums, const struct record *found)
+{
+    assert(sums->bytes == found->payload_bytes);
+    for (uint32_t cell = 0; cell < record_cells(sums->bytes); cell++) {
+        if (sums->cell_crcs[cell] != found->cell_crcs[cell])
+            return FAIL(ERR_CORRUPT, "checksum mismatch in cell %u", cell);
+    }
+    struct hash128 hash = hasher_value(sums->hasher);
+    return hash128_equal(&hash, &found->payload_hash) ? OK
+                                                      : FAIL(ERR_CORRUPT, "payload hash mismatch");
+}
+
+static enum err check_one(struct io *io, struct window *window,
+                          const struct segment_identity *identity,
+                          const struct index_record *record)
+{
+    if (record->bytes < RECORD_HEADER_BYTES ||
+        record->bytes > RECORD_HEADER_BYTES + RECORD_PAYLOAD_BYTES_MAX + RECORD_FOOTER_BYTES_MAX)
+        return FAIL(ERR_CORRUPT, "index row has an invalid record size");
+    AUTO(hasher) hasher = hasher_new();
+    struct sums sums = {.hasher = hasher};
+    struct record found;
+    struct slice view = {0};
+    TRY(window_view(io, window, record->offset, RECORD_HEADER_BYTES, &view));
+    TRY(record_decode(view, identity, RECORD_HEADER, record->offset, &found));
+    uint64_t at = record->offset + RECORD_HEADER_BYTES;
+    uint64_t end = record->offset + record->bytes;
+    for (; at + RECORD_CELL_BYTES + END_BYTES <= end; at += RECORD_CELL_BYTES) {
+        TRY(window_view(io, window, at, RECORD_CELL_BYTES, &view));
+        add_cell(&sums, view);
+    }
+    TRY(window_view(io, window, at, (size_t)(end - at), &view));
+    if (found.kind == RECORD_STREAMED)
+        TRY(decode_footer(view, identity, record, &found));
+    TRY(match_row(&found, record));
+    for (view = slice_first(view, found.payload_bytes - sums.bytes); view.bytes > 0;) {
+        struct slice cell = slice_first(view, RECORD_CELL_BYTES);
+        add_cell(&sums, cell);
+        view = slice_skip(view, cell.bytes);
+    }
+    return match_sums(&sums, &found);
+}
+
+static enum err check_all(struct io *io, struct file *file, const struct segment_identity *identity,
+                          const struct index_record *records, uint32_t count, uint32_t *out_intact)
+{
+    struct window window = {.file = file};
+    for (uint32_t i = 0; i < count; i++) {
+        if (records[i].offset + records[i].bytes > window.end)
+            window.end = records[i].offset + records[i].bytes;
+    }
+    uint64_t bytes = window.end - records[0].offset;
+    AUTO(buf) buf = buf_new(bytes < RUN_BYTES ? (size_t)bytes : RUN_BYTES);
+    window.buf = buf;
+    for (; *out_intact < count; ++*out_intact)
+        TRY(check_one(io, &window, identity, &records[*out_intact]));
+    return OK;
+}
+
+enum err record_check_run(struct io *io, struct drive *drive, const struct index_record *records,
+                          uint32_t count, uint32_t *out_intact)
+{
+    assert(count > 0);
+    assert(records[0].segment == records[count - 1].segment);
+    *out_intact = 0;
     TRY(drive_check(drive));
-    struct segment_file *segment = drive_segment_acquire(drive, record->segment);
+    struct segment_file *segment = drive_segment_acquire(drive, records[0].segment);
     if (segment == NULL)
-        return FAIL(ERR_NOT_FOUND, "missing segment=%" PRIu64, record->segment);
-    AUTO(buf) memory = buf_new(RECORD_HEADER_BYTES + RECORD_FOOTER_BYTES_MAX);
-    struct record *found = mem_new(struct record);
+        return FAIL(ERR_NOT_FOUND, "missing segment=%" PRIu64, records[0].segment);
     struct file *file = NULL;
     enum err err = drive_segment_file(io, drive, segment, true, &file);
     if (err == OK)
-        err = identify(io, file, &segment->identity, record, memory, found);
-    if (err == OK)
-        err = check_payload(io, file, found);
-    mem_free(found);
+        err = check_all(io, file, &segment->identity, records, count, out_intact);
     drive_segment_release(drive, segment);
     return err == ERR_MISMATCH ? ERR_CORRUPT : err;
+}
+
+enum err record_check(struct io *io, struct drive *drive, const struct index_record *record)
+{
+    return record_check_run(io, drive, record, 1, &(uint32_t){0});
 }

@@ -68,3 +68,14 @@ void rebalance_status_walk(struct codec *codec, struct rebalance_status *status)
     codec_number(codec, &status->seconds_left, UINT64_MAX);
     jobs_walk(codec, status->jobs, &status->job_count, REBALANCE_JOBS_MAX);
 }
+
+void prefetch_walk(struct codec *codec, struct prefetch *prefetch)
+{
+    codec_version(codec, 1);
+    codec_raw(codec, prefetch->drive.bytes, sizeof prefetch->drive.bytes);
+    codec_number(codec, &prefetch->volume, UINT64_MAX);
+    CODEC_NUMBER(codec, prefetch->slot, META_SHARDS_MAX - 1);
+    codec_count(codec, &prefetch->count, PREFETCH_SHARDS_MAX, 1);
+    for (uint32_t i = 0; i < prefetch->count; i++)
+        codec_number(codec, &prefetch->sequences[i], UINT64_MAX);
+}

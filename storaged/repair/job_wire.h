@@ -9,11 +9,13 @@ enum {
     WIRE_JOB_NEWS = 0x223,         /* nothing -> nothing; see job_news.h */
     WIRE_DRIVE_GONE = 0x224,       /* drive id -> u8: the drive was emptied or left the host */
     WIRE_REBALANCE_STATUS = 0x225, /* u8 fresh -> rebalance_status */
+    WIRE_PREFETCH = 0x260,         /* prefetch -> nothing; from format version 12 */
 };
 
 enum {
     JOB_REPORT_JOBS_MAX = 512, /* more than the planner starts for the drives of one host */
     JOB_FINDINGS_MAX = 1024,
+    PREFETCH_SHARDS_MAX = 1024,
 };
 
 /* A worker found a block unreadable, or has read such a block after all. */
@@ -47,3 +49,13 @@ void job_reply_walk(struct codec *codec, struct job_reply *reply);
 
 /* Encode or decode the coordinator's status. */
 void rebalance_status_walk(struct codec *codec, struct rebalance_status *status);
+
+/* The shards that a job is about to read from one drive (prefetch.h). */
+struct prefetch {
+    struct drive_id drive;
+    uint64_t volume;
+    uint8_t slot;
+    uint32_t count;
+    uint64_t sequences[PREFETCH_SHARDS_MAX];
+};
+void prefetch_walk(struct codec *codec, struct prefetch *prefetch);

@@ -11,7 +11,7 @@
 #include "storage.h"
 
 enum {
-    JOBS_PER_WORKER = 4, /* run at a time; more are queued, and rebuilds go first */
+    JOBS_PER_WORKER = 4, /* run at a time, or one for each batch (throttle.h); the rest queue */
     JOB_SILENT_S = 10,
 };
 

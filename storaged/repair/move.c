@@ -5,6 +5,7 @@
 #include "block_reader.h"
 #include "drain.h"
 #include "gone.h"
+#include "job_pass.h"
 #include "meta/collection.h"
 #include "placement.h"
 #include "rebuild.h"
@@ -250,13 +251,35 @@ static bool needs_offline_drive(const struct pass *pass, const struct block_ref 
     return after.hosts < before.hosts || after.zones < before.zones;
 }
 
-static enum err move_block(struct io *io, void *context, const struct block_ref *ref,
+/* A shard whose drive still serves is copied, and the others are decoded. */
+static uint32_t sources_of(const struct volume_entry *source, uint32_t turn)
+{
+    uint32_t sources = 0;
+    for (uint32_t slots = source->volume.repair.slots; slots != 0; slots &= slots - 1) {
+        int slot = __builtin_ctz(slots);
+        sources |=
+            target_is_ok(source->targets[slot]) ? 1u << slot : job_pass_healthy_slots(source, turn);
+    }
+    return sources;
+}
+
+static uint64_t buffer_bytes_of(const struct volume *row, uint32_t block_bytes)
+{
+    return rebuild_buffer_bytes(row, row->repair.slots, block_bytes);
+}
+
+static enum err move_block(struct io *io, void *context, struct job_block block,
                            uint64_t *out_bytes)
 {
+    const struct block_ref *ref = block.ref;
     struct pass *pass = context;
     struct repair *repair = pass->storage->repair;
-    struct rebuild rebuild = {
-        .storage = pass->storage, .entry = pass->entry, .ref = ref, .pool = repair->pool};
+    struct rebuild rebuild = {.storage = pass->storage,
+                              .entry = pass->entry,
+                              .ref = ref,
+                              .pool = repair->pool,
+                              .preferred = block.prefetched,
+                              .reactor = block.reactor};
     enum err err = find_missing(io, pass, ref, &rebuild);
     uint32_t wanted = rebuild.wanted;
     if (err == OK && wanted != 0)
@@ -281,7 +304,8 @@ static enum err pass_volume(struct io *io, struct pass *pass)
     pass->blocks = 0;
     pass->incomplete = pass->awaits_drive = pass->knows_gone = false;
     struct needed_scan scan = {.volume = pass->volume->id, .has_leases = pass->has_leases};
-    TRY(job_run_blocks(io, pass->run, scan, UINT64_MAX, move_block, pass));
+    static const struct job_copier copier = {sources_of, buffer_bytes_of, move_block};
+    TRY(job_pass_run(io, pass->run, scan, UINT64_MAX, &copier, pass));
     repair_show(pass->storage);
     return OK;
 }

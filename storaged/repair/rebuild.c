@@ -1,5 +1,6 @@
 /* See rebuild.h. A block passes through stripe by stripe: k units are read, the missing data units
- * are computed for the hash, the wanted ones for their shards. */
+ * are computed for the hash, the wanted ones for their shards. The sources are read together,
+ * several stripes at a time. */
 #include "rebuild.h"
 
 #include "base/hash.h"
@@ -8,13 +9,26 @@
 #include "drives.h"
 #include "needed.h"
 #include "placement.h"
+#include "repair.h"
+#include "runtime/deadline.h"
+#include "runtime/fan_out.h"
+#include "runtime/visit.h"
 #include "volumes.h"
 #include <assert.h>
+
+enum {
+    READ_BYTES_MAX = 1 << 20,   /* of one source */
+    WINDOW_BYTES_MAX = 4 << 20, /* of all sources together */
+    WRITER_BYTES = 2 << 20,     /* that a target holds while it writes */
+};
+static_assert(WINDOW_BYTES_MAX / CODEC_DATA_SHARDS_MAX >= GEOMETRY_UNIT_BYTES_MAX);
 
 /* A slot that is read. */
 struct source {
     struct shard_state state;
-    struct shard_piece unit; /* the present one */
+    struct shard_piece piece; /* what was read last: */
+    uint32_t from, to;        /* this range of the payload */
+    bool is_damaged;          /* somewhere ahead, so it is read unit by unit */
     bool open;
     bool present; /* open, or known to be empty */
     bool tried;
@@ -26,6 +40,7 @@ struct job {
     struct source sources[META_SHARDS_MAX];
     struct shard_writer *shards[META_SHARDS_MAX]; /* being written, by slot */
     struct buf *units[META_SHARDS_MAX];           /* computed, of the present stripe */
+    uint32_t stripe;                              /* the present one */
     struct hasher *hasher;
     struct shard_origin origin;
     uint32_t newly_bad; /* sources found damaged that nobody is about to repair */
@@ -45,6 +60,11 @@ static enum err check_stop(const struct job *job)
 static bool has_bit(uint32_t mask, unsigned slot)
 {
     return (mask >> slot & 1) != 0;
+}
+
+static uint32_t smaller(uint32_t a, uint32_t b)
+{
+    return a < b ? a : b;
 }
 
 /* --- targets --- */
@@ -100,15 +120,15 @@ static void drop_targets(struct job *job)
 
 /* --- sources --- */
 
-static void drop_unit(struct source *source)
+static void drop_piece(struct source *source)
 {
-    if (source->unit.buf != NULL)
-        buf_unref(TAKE(source->unit.buf));
+    buf_unref(TAKE(source->piece.buf));
+    source->from = source->to = 0;
 }
 
 static void close_source(struct source *source)
 {
-    drop_unit(source);
+    drop_piece(source);
     source->open = false;
     source->present = false;
 }
@@ -141,7 +161,6 @@ static enum err open_source(struct io *io, struct job *job, unsigned slot)
 {
     const struct rebuild *rebuild = job->rebuild;
     struct source *source = &job->sources[slot];
-    source->tried = true;
     struct shard_wanted wanted = volume_wants(&rebuild->entry->volume, rebuild->ref, slot);
     TRY(target_find(io, rebuild->entry->targets[slot], &wanted, &source->state));
     source->open = true;
@@ -167,17 +186,18 @@ static unsigned count_present(const struct job *job)
     return present;
 }
 
-/* Drives that are well first; data before parity, which costs a computation. */
+/* Drives that are well first, then prefetched ones; data before parity, which is decoded. */
 static unsigned next_source(const struct job *job)
 {
     unsigned best = META_SHARDS_MAX;
-    unsigned best_rank = 2;
+    unsigned best_rank = 3;
     for (unsigned slot = 0; slot < slots_of(job); slot++) {
         const struct target *target = job->rebuild->entry->targets[slot];
         if (job->sources[slot].tried || job->sources[slot].present ||
             has_bit(job->rebuild->avoid | job->rebuild->wanted, slot) || !target_is_ok(target))
             continue;
-        unsigned rank = atomic_load(&target->slow) || has_bit(job->rebuild->ref->missing, slot);
+        bool is_poor = atomic_load(&target->slow) || has_bit(job->rebuild->ref->missing, slot);
+        unsigned rank = is_poor ? 2 : !has_bit(job->rebuild->preferred, slot);
         if (rank < best_rank) {
             best = slot;
             best_rank = rank;
@@ -196,20 +216,56 @@ static enum err verdict(const struct job *job)
                : FAIL(ERR_CORRUPT, "too few intact shards");
 }
 
-static enum err open_sources(struct io *io, struct job *job)
+typedef enum err source_fn(struct io *io, struct job *job, unsigned slot);
+
+struct question {
+    struct job *job;
+    uint32_t slots;
+    source_fn *fn;
+    uint64_t deadline_ns;
+    enum err results[META_SHARDS_MAX];
+};
+
+static void ask_source(struct io *io, uint32_t slot, void *context)
 {
-    while (count_present(job) < job->rebuild->entry->volume.data_shards ||
-           job->geometry.unit_bytes == 0) {
-        unsigned slot = next_source(job);
-        if (slot == META_SHARDS_MAX)
-            return verdict(job);
-        enum err err = open_source(io, job, slot);
+    struct question *question = context;
+    SCOPED_DETACHED_DEADLINE(io, question->deadline_ns);
+    if (has_bit(question->slots, slot))
+        question->results[slot] = question->fn(io, question->job, slot);
+}
+
+/* Call `fn` for all the slots at once, and give up the sources for which it fails. */
+static enum err ask_sources(struct io *io, struct job *job, uint32_t slots, source_fn *fn)
+{
+    struct question question = {job, slots, fn, io_deadline(io), {OK}};
+    TRY(fan_out(io, slots_of(job), slots_of(job), ask_source, &question));
+    for (; slots != 0; slots &= slots - 1) {
+        unsigned slot = (unsigned)__builtin_ctz(slots);
+        enum err err = question.results[slot];
         if (err == ERR_BUSY || err == ERR_CANCELED)
             return err;
         if (err != OK)
             give_up_source(job, slot, err);
-        else
-            count_empty(job);
+    }
+    return OK;
+}
+
+static enum err open_sources(struct io *io, struct job *job)
+{
+    unsigned needed = job->rebuild->entry->volume.data_shards;
+    while (count_present(job) < needed) {
+        uint32_t slots = 0;
+        for (unsigned count = count_present(job); count < needed; count++) {
+            unsigned slot = next_source(job);
+            if (slot == META_SHARDS_MAX)
+                break;
+            job->sources[slot].tried = true;
+            slots |= 1u << slot;
+        }
+        if (slots == 0)
+            return verdict(job);
+        TRY(ask_sources(io, job, slots, open_source));
+        count_empty(job);
     }
     return OK;
 }
@@ -234,40 +290,57 @@ static struct block_hint read_hint(struct io *io, struct job *job)
     return (struct block_hint){.bucket_id = 0};
 }
 
-static enum err read_unit(struct io *io, struct job *job, unsigned slot, uint32_t offset,
-                          uint32_t bytes)
+static enum err read_piece(struct io *io, struct job *job, unsigned slot, uint32_t offset,
+                           uint32_t bytes)
 {
     const struct rebuild *rebuild = job->rebuild;
     struct source *source = &job->sources[slot];
     struct shard_wanted wanted = volume_wants(&rebuild->entry->volume, rebuild->ref, slot);
-    drop_unit(source);
-    return target_read(io, rebuild->entry->targets[slot], &wanted, offset, bytes, rebuild->pool,
-                       NULL, &source->unit);
+    drop_piece(source);
+    enum err err = target_read(io, rebuild->entry->targets[slot], &wanted, offset, bytes,
+                               rebuild->pool, NULL, &source->piece);
+    TRY(err == ERR_IO ? ERR_CORRUPT : err);
+    source->from = offset;
+    source->to = offset + bytes;
+    return OK;
+}
+
+/* The unit of the present stripe, and some after it. A source serves up to its first damaged unit,
+ * because the one that replaces it may be damaged before that. */
+static enum err read_units(struct io *io, struct job *job, unsigned slot)
+{
+    struct source *source = &job->sources[slot];
+    uint32_t unit_bytes = job->geometry.unit_bytes;
+    uint32_t offset = job->stripe * unit_bytes;
+    uint32_t rest = geometry_shard_bytes(job->geometry, job->rebuild->ref->bytes, slot) - offset;
+    uint32_t window = READ_BYTES_MAX; /* a size of the pool */
+    while (window * job->geometry.data_shards > WINDOW_BYTES_MAX)
+        window /= 2;
+    uint32_t bytes = smaller(rest, window / unit_bytes * unit_bytes);
+    if (bytes > unit_bytes && !source->is_damaged) {
+        enum err err = read_piece(io, job, slot, offset, bytes);
+        if (err != ERR_CORRUPT)
+            return err;
+        source->is_damaged = true;
+    }
+    return read_piece(io, job, slot, offset, smaller(rest, unit_bytes));
 }
 
 /* Units of a stripe from k sources; others take the place of those that fail. */
 static enum err read_stripe(struct io *io, struct job *job, uint32_t stripe)
 {
-    uint32_t done = 0;
+    job->stripe = stripe;
     for (;;) {
-        bool failed = false;
+        uint32_t slots = 0;
         for (unsigned slot = 0; slot < slots_of(job); slot++) {
-            struct source *source = &job->sources[slot];
-            uint32_t bytes =
-                geometry_unit_bytes(job->geometry, job->rebuild->ref->bytes, stripe, slot);
-            if (!source->open || bytes == 0 || has_bit(done, slot))
-                continue;
-            enum err err = read_unit(io, job, slot, stripe * job->geometry.unit_bytes, bytes);
-            if (err == ERR_BUSY || err == ERR_CANCELED)
-                return err;
-            if (err == OK)
-                done |= 1u << slot;
-            else
-                give_up_source(job, slot, err == ERR_IO ? ERR_CORRUPT : err);
-            failed = failed || err != OK;
+            const struct source *source = &job->sources[slot];
+            if (source->open && source->to <= stripe * job->geometry.unit_bytes &&
+                geometry_unit_bytes(job->geometry, job->rebuild->ref->bytes, stripe, slot) > 0)
+                slots |= 1u << slot;
         }
-        if (!failed)
+        if (slots == 0)
             return OK;
+        TRY(ask_sources(io, job, slots, read_units));
         TRY(open_sources(io, job));
     }
 }
@@ -288,6 +361,7 @@ static enum err compute(struct job *job, uint32_t stripe, struct slice data[CODE
     struct codec_output outputs[CODEC_SHARDS_MAX] = {{.bytes = 0}};
     uint32_t present = 0;
     uint32_t computed = 0;
+    uint32_t offset = stripe * job->geometry.unit_bytes;
     for (unsigned slot = 0; slot < slots_of(job); slot++) {
         uint32_t bytes = geometry_unit_bytes(job->geometry, rebuild->ref->bytes, stripe, slot);
         const struct source *source = &job->sources[slot];
@@ -295,7 +369,8 @@ static enum err compute(struct job *job, uint32_t stripe, struct slice data[CODE
         if (source->present || (bytes == 0 && slot < job->geometry.data_shards)) {
             present |= 1u << slot;
             if (bytes > 0)
-                data[slot] = buf_slice(source->unit.buf, source->unit.at, bytes);
+                data[slot] =
+                    buf_slice(source->piece.buf, source->piece.at + offset - source->from, bytes);
         } else if (slot < job->geometry.data_shards || has_bit(rebuild->wanted, slot)) {
             TRY(buf_pool_get(rebuild->pool, bytes, &job->units[slot]));
             outputs[slot] = (struct codec_output){job->units[slot]->data, bytes};
@@ -357,11 +432,11 @@ static enum err copy_payload(struct io *io, struct job *job, struct source *sour
     uint32_t payload_bytes = source->state.payload_bytes;
     for (uint32_t at = 0; at < payload_bytes;) {
         uint32_t rest = payload_bytes - at;
-        uint32_t bytes = rest < GEOMETRY_UNIT_BYTES_MAX ? rest : GEOMETRY_UNIT_BYTES_MAX;
+        uint32_t bytes = smaller(rest, READ_BYTES_MAX);
         TRY(check_stop(job));
-        TRY(read_unit(io, job, slot, at, bytes));
-        struct buf *buf = source->unit.buf;
-        assert(source->unit.at == 0);
+        TRY(read_piece(io, job, slot, at, bytes));
+        struct buf *buf = source->piece.buf;
+        assert(source->piece.at == 0);
         hasher_update(job->hasher, buf_slice(buf, 0, bytes));
         TRY(of_target(job, shard_writer_append(io, job->shards[slot], buf, 0, bytes)));
         at += bytes;
@@ -414,14 +489,11 @@ static enum err copy_some(struct io *io, struct job *job)
     return OK;
 }
 
-enum err rebuild_block(struct io *io, struct rebuild *rebuild)
+static enum err rebuild_here(struct io *io, void *argument)
 {
-    assert(rebuild->wanted != 0);
+    struct rebuild *rebuild = argument;
     struct job *job = mem_new(struct job);
     job->rebuild = rebuild;
-    rebuild->bad = 0;
-    rebuild->bytes = 0;
-    rebuild->target_failed = false;
     enum err err = copy_some(io, job);
     if (err == OK && rebuild->wanted != 0)
         err = decode_all(io, job);
@@ -434,4 +506,24 @@ enum err rebuild_block(struct io *io, struct rebuild *rebuild)
     mem_free(job->origin.memory);
     mem_free(job);
     return err;
+}
+
+uint64_t rebuild_buffer_bytes(const struct volume *volume, uint32_t wanted, uint32_t block_bytes)
+{
+    /* A short shard is held twice: as it was computed, and behind its header. */
+    uint64_t writer_bytes = smaller(3 * (block_bytes / volume->data_shards), WRITER_BYTES);
+    return smaller(block_bytes, WINDOW_BYTES_MAX) +
+           writer_bytes * (unsigned)__builtin_popcount(wanted);
+}
+
+enum err rebuild_block(struct io *io, struct rebuild *rebuild)
+{
+    assert(io == rebuild->storage->home);
+    assert(rebuild->wanted != 0);
+    rebuild->bad = 0;
+    rebuild->bytes = 0;
+    rebuild->target_failed = false;
+    if (rebuild->reactor == NULL)
+        rebuild->reactor = repair_next_reactor(rebuild->storage, OFFLOAD_COPY);
+    return io_visit(io, rebuild->reactor, rebuild_here, rebuild);
 }

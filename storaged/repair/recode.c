@@ -6,6 +6,8 @@
 #include "base/mem.h"
 #include "block_reader.h"
 #include "needed.h"
+#include "runtime/fan_out.h"
+#include "runtime/visit.h"
 #include "volumes.h"
 
 #include <assert.h>
@@ -16,6 +18,7 @@ struct copy {
     struct geometry geometry; /* of the destination */
     struct shard_writer *shards[META_SHARDS_MAX];
     struct hasher *hasher;
+    enum err finish_err;
     /* The part of the source that was read last, and how much of it has been used. */
     struct buf *piece;
     size_t piece_at;
@@ -55,14 +58,16 @@ enum err recode_is_complete(struct io *io, struct recode *recode, bool *out_comp
 
 /* A shard on a local drive stays in memory until it is too long for a one-shot record. Copies are
  * then written in larger chunks than the units of a stripe. */
-uint64_t recode_buffer_bytes(const struct recode *recode)
+uint64_t recode_buffer_bytes(const struct volume *destination, uint32_t block_bytes)
 {
-    unsigned data_shards = recode->destination->volume.data_shards;
-    uint64_t shard_bytes = recode->ref->bytes / data_shards + 1;
+    unsigned data_shards = destination->data_shards;
+    uint64_t shard_bytes = block_bytes / data_shards + 1;
     uint64_t window_bytes = RECORD_ONE_SHOT_BYTES_MAX +
                             (data_shards == 1 ? 2 * SHARD_CHUNK_BYTES : GEOMETRY_UNIT_BYTES_MAX);
-    return BLOCK_READ_BYTES_MAX + volume_slots(recode->destination) *
-                                      (shard_bytes < window_bytes ? shard_bytes : window_bytes);
+    uint64_t piece_bytes = block_bytes < BLOCK_READ_BYTES_MAX ? block_bytes : BLOCK_READ_BYTES_MAX;
+    /* The pool rounds short shards up to a power of two. */
+    return 2 * piece_bytes + (data_shards + destination->parity_shards) *
+                                 (2 * shard_bytes < window_bytes ? 2 * shard_bytes : window_bytes);
 }
 
 /* --- the source --- */
@@ -194,18 +199,24 @@ static enum err copy_stripe(struct io *io, struct copy *copy, uint32_t stripe)
     return err;
 }
 
+static void finish_shard(struct io *io, uint32_t slot, void *context)
+{
+    struct copy *copy = context;
+    struct recode *recode = copy->recode;
+    enum err err = shard_writer_finish(io, copy->shards[slot], recode->ref->bytes);
+    if (err == OK)
+        err = shard_writer_wait(io, copy->shards[slot]);
+    if (err == OK)
+        recode->bytes += geometry_shard_bytes(copy->geometry, recode->ref->bytes, slot);
+    else if (copy->finish_err == OK)
+        copy->finish_err = err;
+}
+
 static enum err finish_shards(struct io *io, struct copy *copy)
 {
-    struct recode *recode = copy->recode;
     uint32_t slots = geometry_shards(copy->geometry);
-    for (unsigned slot = 0; slot < slots; slot++)
-        TRY(of_destination(recode,
-                           shard_writer_finish(io, copy->shards[slot], recode->ref->bytes)));
-    for (unsigned slot = 0; slot < slots; slot++) {
-        TRY(of_destination(recode, shard_writer_wait(io, copy->shards[slot])));
-        recode->bytes += geometry_shard_bytes(copy->geometry, recode->ref->bytes, slot);
-    }
-    return OK;
+    TRY(fan_out(io, slots, slots, finish_shard, copy));
+    return of_destination(copy->recode, copy->finish_err);
 }
 
 static enum err copy_block(struct io *io, struct copy *copy, const struct block_hint *hint)
@@ -224,8 +235,9 @@ static enum err copy_block(struct io *io, struct copy *copy, const struct block_
     return finish_shards(io, copy);
 }
 
-enum err recode_block(struct io *io, struct recode *recode)
+static enum err recode_here(struct io *io, void *argument)
 {
+    struct recode *recode = argument;
     const struct volume *destination = &recode->destination->volume;
     struct copy copy = {.recode = recode};
     struct shard_origin origin = {.memory = NULL};
@@ -243,4 +255,9 @@ enum err recode_block(struct io *io, struct recode *recode)
     hasher_free(copy.hasher);
     mem_free(origin.memory);
     return err;
+}
+
+enum err recode_block(struct io *io, struct recode *recode)
+{
+    return io_visit(io, recode->reactor, recode_here, recode);
 }

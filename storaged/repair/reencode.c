@@ -4,6 +4,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "gone.h"
+#include "job_pass.h"
 #include "meta/collection.h"
 #include "meta/reencode.h"
 #include "recode.h"
@@ -18,7 +19,6 @@ enum {
     PASSES_MAX = 4,
     READ_TRIES = 3, /* before a block counts as unreadable */
     READ_RETRY_MS = 100,
-    JOB_BUFFER_BYTES = REPAIR_BUFFER_BYTES / 2,
 };
 
 enum err reencode_choose_end(struct io *io, struct storage *storage, const struct volume *source,
@@ -78,8 +78,6 @@ struct job {
     bool has_leases;   /* closing ones, which an unavailable key range has not refused */
     bool has_complete; /* some block has all its new shards */
     bool defers;       /* blocks that need offline drives stay in the source */
-    uint64_t buffer_bytes;
-    struct signal buffers_freed;
     uint32_t stranded_count;
     uint64_t stranded[META_STRANDED_MAX];
 };
@@ -183,20 +181,18 @@ static enum err stop_waiting(struct io *io, struct job *job)
 
 /* --- one block --- */
 
-/* Wide profiles need so many buffers per block that parallel copies would starve each other. */
-static enum err copy_within_budget(struct io *io, struct job *job, struct recode *recode)
+/* Reads take the data shards, but prefer a parity shard of this host to a remote one. */
+static uint32_t sources_of(const struct volume_entry *source, uint32_t turn)
 {
-    uint64_t bytes = recode_buffer_bytes(recode);
-    uint64_t bytes_max = job->run->storage->options.buffer_bytes;
-    if (bytes_max > JOB_BUFFER_BYTES)
-        bytes_max = JOB_BUFFER_BYTES;
-    while (job->buffer_bytes > 0 && job->buffer_bytes + bytes > bytes_max)
-        TRY(signal_wait(io, &job->buffers_freed, 0));
-    job->buffer_bytes += bytes;
-    enum err err = recode_block(io, recode);
-    job->buffer_bytes -= bytes;
-    signal_wake_all(io, &job->buffers_freed);
-    return err;
+    (void)turn;
+    uint32_t slots = job_pass_healthy_slots(source, 0);
+    uint32_t local = 0;
+    for (unsigned slot = 0; slot < volume_slots(source); slot++) {
+        const struct target *target = source->targets[slot];
+        if (target_is_ok(target) && target->drive != NULL && !atomic_load(&target->slow))
+            local |= 1u << slot;
+    }
+    return (slots & ~local) != 0 ? slots | local : slots;
 }
 
 static bool is_unreadable(const struct recode *recode, enum err err)
@@ -205,9 +201,9 @@ static bool is_unreadable(const struct recode *recode, enum err err)
 }
 
 /* Copy from the source, or else from a volume that stored the block before it (I132). */
-static enum err copy_from_any(struct io *io, struct job *job, struct recode *recode)
+static enum err copy_from_any(struct io *io, struct recode *recode)
 {
-    enum err err = copy_within_budget(io, job, recode);
+    enum err err = recode_block(io, recode);
     if (!is_unreadable(recode, err))
         return err;
     struct block_ref ref = *recode->ref;
@@ -219,7 +215,7 @@ static enum err copy_from_any(struct io *io, struct job *job, struct recode *rec
         former.ref = &ref;
         ref.id.volume = former.source->volume.id;
         ref.missing = 0;
-        enum err result = copy_within_budget(io, job, &former);
+        enum err result = recode_block(io, &former);
         recode->bytes = former.bytes;
         recode->target_failed = former.target_failed;
         if (!is_unreadable(recode, result))
@@ -237,7 +233,7 @@ static enum err copy_block(struct io *io, struct job *job, struct recode *recode
         AUTO(volume_entry) source = NULL;
         TRY(volumes_find(io, storage, job->source, &source));
         recode->source = source;
-        enum err err = copy_from_any(io, job, recode);
+        enum err err = copy_from_any(io, recode);
         job->copied += err == OK;
         *out_complete = err == OK;
         if (!is_unreadable(recode, err))
@@ -254,9 +250,10 @@ static enum err copy_block(struct io *io, struct job *job, struct recode *recode
     }
 }
 
-static enum err visit_block(struct io *io, void *context, const struct block_ref *ref,
+static enum err visit_block(struct io *io, void *context, struct job_block block,
                             uint64_t *out_bytes)
 {
+    const struct block_ref *ref = block.ref;
     struct job *job = context;
     struct job_run *run = job->run;
     *out_bytes = 0;
@@ -268,7 +265,8 @@ static enum err visit_block(struct io *io, void *context, const struct block_ref
                             .destination = job->destination,
                             .ref = ref,
                             .pool = run->storage->repair->pool,
-                            .stopped = &run->stopped};
+                            .stopped = &run->stopped,
+                            .reactor = block.reactor};
     bool complete = false;
     enum err err = recode_is_complete(io, &recode, &complete);
     if (err == OK && !complete && !is_stranded(job, ref->id.sequence))
@@ -287,6 +285,7 @@ static enum err visit_block(struct io *io, void *context, const struct block_ref
  * since it acknowledged them. */
 static enum err fill(struct io *io, struct job *job)
 {
+    static const struct job_copier copier = {sources_of, recode_buffer_bytes, visit_block};
     struct volume_range range = job->destination->volume.range;
     job->end = range.to;
     for (unsigned pass = 0; pass < PASSES_MAX; pass++) {
@@ -297,7 +296,7 @@ static enum err fill(struct io *io, struct job *job)
         struct needed_scan scan = {.volume = job->source,
                                    .from = job->is_retry ? 0 : range.from,
                                    .has_leases = job->has_leases};
-        TRY(job_run_blocks(io, job->run, scan, job->end, visit_block, job));
+        TRY(job_pass_run(io, job->run, scan, job->end, &copier, job));
         if (job->waiting > 0)
             TRY(stop_waiting(io, job));
         else if (job->copied == copied_before)
@@ -358,7 +357,6 @@ enum err reencode_run(struct io *io, struct job_run *run)
     assert(io == run->storage->home);
     struct job *job = mem_new(struct job);
     job->run = run;
-    signal_init(&job->buffers_freed);
     enum err err = find_volumes(io, job);
     if (err == OK)
         err = fill(io, job);

@@ -10,12 +10,17 @@
 #include "worker.h"
 #include <inttypes.h>
 
+enum { POOL_MARGIN_BYTES = 48 << 20 }; /* for prefetches, single shards and low estimates */
+
 /* --- life --- */
 
-struct repair *repair_new(struct metrics *metrics)
+struct repair *repair_new(struct metrics *metrics, uint64_t buffer_bytes)
 {
     struct repair *repair = mem_new(struct repair);
-    repair->pool = buf_pool_new(REPAIR_BUFFER_BYTES);
+    throttle_init(&repair->throttle, buffer_bytes);
+    repair->pool = buf_pool_new(repair->throttle.buffer_bytes + POOL_MARGIN_BYTES);
+    for (unsigned i = 0; i < STORAGE_DRIVES_LIFE_MAX; i++)
+        fiber_mutex_init(&repair->prefetching[i]);
     repair->bytes = metrics_counter(metrics, "shale_repair_bytes_total", NULL,
                                     "Bytes of shards written by repair.");
     repair->blocks = metrics_counter(metrics, "shale_repair_blocks_total", NULL,
@@ -37,7 +42,6 @@ struct repair *repair_new(struct metrics *metrics)
     repair->jobs = jobs_new();
     repair->worker = worker_new();
     job_reporter_init(&repair->reporter);
-    throttle_init(&repair->throttle);
     progress_gauges_init(&repair->gauges, metrics);
     for (unsigned kind = 0; kind < JOB_KINDS; kind++) {
         AUTO_STRING labels = mem_format("kind=\"%s\"", job_kind_name(kind));
@@ -61,6 +65,14 @@ void repair_free(struct repair *repair)
 }
 
 /* --- when to work, and how much --- */
+
+struct io *repair_next_reactor(struct storage *storage, enum offload_kind kind)
+{
+    if (storage->reactor_count == 1)
+        return storage->home;
+    uint64_t turn = storage->repair->offloads[kind]++;
+    return storage->reactors[1 + turn % (storage->reactor_count - 1)].io;
+}
 
 bool repair_pause(struct io *io, struct storage *storage, uint64_t busy_ns, int spare)
 {

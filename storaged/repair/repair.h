@@ -23,9 +23,6 @@
 #include "throttle.h"
 
 enum {
-    REPAIR_WORKERS = 4,        /* blocks at a time while no client is served */
-    REPAIR_WORKERS_BESIDE = 2, /* and else */
-    REPAIR_BUFFER_BYTES = 64 << 20,
     REPAIR_UNREADABLE_MAX = 1024,
     REPAIR_VOLUMES_MAX = 1024, /* unreadable ones that are listed */
     REPAIR_META_TIMEOUT_S = 10,
@@ -44,8 +41,14 @@ struct repair_volume {
     uint64_t blocks; /* live ones */
 };
 
+/* Work for other reactors. Each kind has its own rotation: with one for all, the heavier kind could
+ * always fall on the same reactors. */
+enum offload_kind { OFFLOAD_COPY, OFFLOAD_READ, OFFLOAD_KINDS };
+
 struct repair {
     struct buf_pool *pool;
+    uint64_t offloads[OFFLOAD_KINDS];
+    struct fiber_mutex prefetching[STORAGE_DRIVES_LIFE_MAX]; /* by drive index; prefetch.h */
     struct absence absences[META_HOSTS_MAX * STORAGE_DRIVES_MAX];
     uint32_t absence_count;
     /* Live blocks of the volumes that have offline drives, and of those with too few others. */
@@ -83,12 +86,16 @@ struct repair {
     struct audit_cache audits;
 };
 
-struct repair *repair_new(struct metrics *metrics);
+/* Jobs keep their buffers within `buffer_bytes`. */
+struct repair *repair_new(struct metrics *metrics, uint64_t buffer_bytes);
 /* Nothing that was written from its pool is under way any more. */
 void repair_free(struct repair *repair);
 
 /* --- shared by the fibers --- */
 
+/* The reactors other than home, in turn; home if it is the only one. Work sent there may use
+ * nothing of `struct repair` except its pool. */
+struct io *repair_next_reactor(struct storage *storage, enum offload_kind kind);
 /* After a block that took `busy_ns` and of which `spare` more shards may be lost: rest as the pace
  * wants it (pace.h). False: the storage stops. */
 bool repair_pause(struct io *io, struct storage *storage, uint64_t busy_ns, int spare);

@@ -234,23 +234,25 @@ static struct worker_job *next_task(const struct storage *storage, uint64_t now_
         if (task->state != TASK_WAITING || !task->listed || task->again_ns > now_ns ||
             (!task->run.urgent && jobs_are_paused(storage)))
             continue;
-        if (best == NULL ||
-            (task->run.urgent && (!best->run.urgent || task->run.spare < best->run.spare)))
+        if (best == NULL || job_run_rank(&task->run) < job_run_rank(&best->run))
             best = task;
     }
     return best;
 }
 
-/* The youngest throttled job gives way. It keeps what it has written. */
-static void make_room(struct worker *worker)
+/* The youngest of the least urgent jobs gives way to a lower rank. It keeps what it has written. */
+static void make_room(struct worker *worker, unsigned rank)
 {
+    unsigned rank_min = rank + 1;
     struct worker_job *youngest = NULL;
     for (uint32_t i = 0; i < worker->task_count; i++) {
         struct worker_job *task = worker->tasks[i];
         if (task->state == TASK_RUNNING && task->run.stopped)
             return;
-        if (task->state == TASK_RUNNING && !task->run.urgent)
+        if (task->state == TASK_RUNNING && job_run_rank(&task->run) >= rank_min) {
             youngest = task;
+            rank_min = job_run_rank(&task->run);
+        }
     }
     if (youngest != NULL)
         youngest->run.stopped = true;
@@ -263,9 +265,9 @@ static enum err start_tasks(struct io *io, struct storage *storage)
         struct worker_job *task = next_task(storage, io_now_ns(io));
         if (task == NULL)
             break;
-        if (worker->running.running >= JOBS_PER_WORKER) {
-            if (task->run.urgent)
-                make_room(worker);
+        if (worker->running.running >= JOBS_PER_WORKER &&
+            worker->running.running >= throttle_batches_max(storage)) {
+            make_room(worker, job_run_rank(&task->run));
             break;
         }
         task->state = TASK_RUNNING;
@@ -295,6 +297,8 @@ static enum err run_round(struct io *io, struct storage *storage)
     jobs_prune(io, storage);
     AUTO(volume_list) jobs = volumes_list(storage, VOLUMES_JOBS);
     take_jobs(io, storage, jobs);
+    if (worker->task_count == 0)
+        buf_pool_trim(repair->pool);
     if (repair->has_workers && (worker->task_count > 0 || storage_is_steward(storage)))
         TRY(rebalance_settings_load(io, storage));
     AUTO(drive_page) drives = NULL;

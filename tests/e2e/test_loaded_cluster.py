@@ -1,4 +1,4 @@
-"""Three hosts use most features at once, under load, while one of them restarts.
+"""Three hosts use most features at once, under load, while one of them restarts with a new drive.
 
 The stages `tsan` and `e2e-asan` run this file with the sanitizers, which can only find faults in code that runs.
 """
@@ -6,6 +6,7 @@ The stages `tsan` and `e2e-asan` run this file with the sanitizers, which can on
 import concurrent.futures
 import itertools
 import json
+import shutil
 import threading
 
 import pytest
@@ -21,6 +22,7 @@ pytestmark = pytest.mark.full
 
 FLAGS = ["--reactors", "2", "--pack-delay", "1", "--lifecycle-day", "1"]
 SECONDS_MAX = 300
+REBUILT = 'shale_rebalance_written_bytes_total{kind="rebuild"}'
 RETRIES = {"total_max_attempts": 10, "mode": "standard"}
 
 
@@ -80,7 +82,10 @@ def test_all_features_at_once(new_cluster, tmp_path):
                 admin(first, *words)
             third.stop()
             serve_some_requests()
+            shutil.rmtree(third.directories[-1])
+            third.directories[-1].mkdir()
             third.start()
+            assert eventually(lambda: any(host.metrics()[REBUILT] for host in cluster.hosts), SECONDS_MAX)
             serve_some_requests()
         finally:
             stopping.set()

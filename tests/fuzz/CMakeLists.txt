@@ -76,6 +76,7 @@ shale_fuzz_target(hosts erasure runtime_sim PRIVATE cluster meta node storaged)
 shale_fuzz_target(recover node_recover)
 shale_fuzz_target(register meta_register)
 shale_fuzz_target(raft_log raft PRIVATE meta)
+shale_fuzz_target(prefetch PRIVATE storaged)
 shale_fuzz_target(segment PRIVATE storaged)
 shale_fuzz_target(site node_site)
 

@@ -245,7 +245,7 @@ MUTANTS = (
            ("sim_catalog", "1", "1", "revoked")),
     Mutant("unavailable-range-has-no-referrer", "meta/references_block.c", "    if (is_complete)\n",
            "    if (is_complete || true)\n", ("test_references",)),
-    Mutant("move-finishes-without-a-range", "storaged/repair/job_run.c", "if (scan.has_gaps)", "if (false)",
+    Mutant("move-finishes-without-a-range", "storaged/repair/job_pass.c", "if (scan.has_gaps)", "if (false)",
            ("test_repair",)),
     Mutant("rebuild-omits-the-unavailable-range", "storaged/repair/needed.c", "if (status[i] != BLOCK_NEVER)",
            "if (status[i] == BLOCK_LIVE)", ("sim_range_repair", "1", "1", "hosts_are_replaced")),

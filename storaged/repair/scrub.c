@@ -11,20 +11,29 @@
 #include "orphans.h"
 #include "placement.h"
 #include "record_check.h"
+#include "repair.h"
 #include "runtime/task.h"
+#include "runtime/visit.h"
 #include <assert.h>
 #include <inttypes.h>
 
 enum {
-    PAGE_RECORDS = 64,
+    PAGE_RECORDS = 1024,
+    RUN_BYTES = 16 << 20, /* that are read between two pauses */
     NOTE_SCRUB = 1,
     NOTE_VERSION = 1,
     NOTE_BYTES_MAX = 64,
     PAUSE_S_MAX = 3600,
     RETRY_MS = 1000,
     QUEUE_WAIT_MS = 200,
-    COMPARE_PAUSE_MS = 1000, /* between pages, when nobody waits for the pass */
+    COMPARE_PAUSE_MS_MAX = 1000, /* between pages, when nobody waits for the pass */
+    OVERTIME_SPEEDUP = 8,
 };
+
+/* Parts of the period. The rest is left for restarts, and for records written during the pass. */
+static const double READ_SHARE = 0.8, COMPARE_SHARE = 0.1;
+/* The most that a pass catches up at full speed after it has been held up. */
+static const double ARREARS_SHARE = 0.01;
 
 /* One drive's. */
 struct scrubbing {
@@ -32,6 +41,8 @@ struct scrubbing {
     struct drive *drive;
     const struct target *target; /* the same */
     struct drive_scrub *state;
+    uint64_t due_ns; /* when the work done so far should have ended */
+    struct index_record records[PAGE_RECORDS];
     bool has_ended; /* the pass; its results stay visible until the next begins */
 };
 
@@ -94,6 +105,38 @@ static void load(struct io *io, const struct scrubbing *scrubbing)
         *state = loaded;
 }
 
+/* --- the schedule --- */
+
+static double period_ns(const struct scrubbing *scrubbing)
+{
+    uint32_t pass_s = scrubbing->storage->options.scrub_pass_s;
+    return (double)((pass_s > 0 ? pass_s : SCRUB_PASS_S) * IO_NS_PER_S);
+}
+
+/* The pause after work that is entitled to `share` of the period, less the time that it took. */
+static uint64_t pause_ms(struct io *io, struct scrubbing *scrubbing, double share, uint64_t ms_max)
+{
+    uint64_t now_ns = io_now_ns(io);
+    uint64_t arrears_ns = (uint64_t)(ARREARS_SHARE * period_ns(scrubbing));
+    uint64_t latest_ns = now_ns + (scrubbing->state->running ? 0 : ms_max * IO_NS_PER_MS);
+    scrubbing->due_ns += (uint64_t)((share < 1 ? share : 1) * period_ns(scrubbing));
+    if (scrubbing->due_ns > latest_ns)
+        scrubbing->due_ns = latest_ns;
+    if (scrubbing->due_ns + arrears_ns < now_ns)
+        scrubbing->due_ns = now_ns - arrears_ns;
+    return scrubbing->due_ns > now_ns ? (scrubbing->due_ns - now_ns) / IO_NS_PER_MS : 0;
+}
+
+/* A pass that has read as much as the drive holds is chasing new writes, and must overtake them. */
+static uint64_t read_pause_ms(struct io *io, struct scrubbing *scrubbing, uint64_t bytes)
+{
+    uint64_t live_bytes = 1 + drive_contents_of(scrubbing->drive).live_bytes;
+    double share = READ_SHARE * (double)bytes / (double)live_bytes;
+    if (scrubbing->state->bytes > live_bytes)
+        share /= (double)OVERTIME_SPEEDUP;
+    return pause_ms(io, scrubbing, share, PAUSE_S_MAX * UINT64_C(1000));
+}
+
 /* --- reading --- */
 
 static void count_error(const struct scrubbing *scrubbing)
@@ -154,6 +197,14 @@ static enum err report_record(struct io *io, const struct scrubbing *scrubbing,
     return OK;
 }
 
+static void advance(const struct scrubbing *scrubbing, const struct index_record *record)
+{
+    scrubbing->state->segment = record->segment;
+    scrubbing->state->offset = record->offset;
+    scrubbing->state->bytes += record->bytes;
+    counter_add(scrubbing->storage->scrub->bytes, record->bytes);
+}
+
 static enum err scrub_record(struct io *io, const struct scrubbing *scrubbing,
                              const struct index_record *record)
 {
@@ -164,38 +215,45 @@ static enum err scrub_record(struct io *io, const struct scrubbing *scrubbing,
         err = report_record(io, scrubbing, record);
     if (damaged && meta_err_passes(err))
         return err; /* it is read again, until the metadata can say whether it matters */
-    scrubbing->state->segment = record->segment;
-    scrubbing->state->offset = record->offset;
-    scrubbing->state->bytes += record->bytes;
-    counter_add(scrubbing->storage->scrub->bytes, record->bytes);
+    advance(scrubbing, record);
     return err;
 }
 
-/* So that all that lives on the drive is read in one pass of the usual length. */
-static uint64_t pause_ms(const struct scrubbing *scrubbing, uint64_t bytes)
+struct run {
+    struct drive *drive;
+    const struct index_record *records;
+    uint32_t count, intact;
+};
+
+static enum err check_run(struct io *io, void *argument)
 {
-    uint64_t live_bytes = 1 + drive_contents_of(scrubbing->drive).live_bytes;
-    uint32_t pass_s = scrubbing->storage->options.scrub_pass_s;
-    double pass_ms = 1000.0 * (pass_s > 0 ? pass_s : SCRUB_PASS_S);
-    uint64_t ms = (uint64_t)((double)bytes / (double)live_bytes * pass_ms);
-    return ms < PAUSE_S_MAX * UINT64_C(1000) ? ms : PAUSE_S_MAX * UINT64_C(1000);
+    struct run *run = argument;
+    return record_check_run(io, run->drive, run->records, run->count, &run->intact);
 }
 
-/* One page from the position on, unless a request or the end cuts it off. */
-static enum err scrub_records(struct io *io, const struct scrubbing *scrubbing, uint32_t *out_count,
+/* One run of records from the position on, unless a request or the end cuts it off. */
+static enum err scrub_records(struct io *io, struct scrubbing *scrubbing, uint32_t *out_count,
                               uint64_t *out_bytes)
 {
-    struct index_record records[PAGE_RECORDS];
+    struct index_record *records = scrubbing->records;
     struct drive_scrub *state = scrubbing->state;
     TRY(drive_index_records(io, scrubbing->drive, state->segment, state->offset, records,
                             PAGE_RECORDS, out_count));
     if (*out_count == 0)
         return OK;
-    for (uint32_t i = 0; i < *out_count && goes_on(io, scrubbing) && !was_asked(scrubbing); i++) {
-        TRY(scrub_record(io, scrubbing, &records[i]));
-        *out_bytes += records[i].bytes;
+    struct run run = {.drive = scrubbing->drive, .records = records};
+    while (run.count < *out_count && records[run.count].segment == records[0].segment &&
+           *out_bytes < RUN_BYTES)
+        *out_bytes += records[run.count++].bytes;
+    /* After an error the records are read one by one, which shows whose it is. */
+    (void)io_visit(io, repair_next_reactor(scrubbing->storage, OFFLOAD_READ), check_run, &run);
+    for (uint32_t i = 0; i < run.count && goes_on(io, scrubbing) && !was_asked(scrubbing); i++) {
+        if (i < run.intact)
+            advance(scrubbing, &records[i]);
+        else
+            TRY(scrub_record(io, scrubbing, &records[i]));
     }
-    TRY(collector_sweep(io, scrubbing->storage, scrubbing->drive, records, *out_count));
+    TRY(collector_sweep(io, scrubbing->storage, scrubbing->drive, records, run.count));
     save(io, scrubbing);
     return OK;
 }
@@ -232,7 +290,7 @@ static enum err compare_page(struct io *io, const struct scrubbing *scrubbing,
     return OK;
 }
 
-static enum err compare_slot(struct io *io, const struct scrubbing *scrubbing,
+static enum err compare_slot(struct io *io, struct scrubbing *scrubbing,
                              const struct volume *volume, unsigned slot)
 {
     AUTO(volume_entry) entry = volumes_peek(scrubbing->storage, volume->id);
@@ -244,13 +302,16 @@ static enum err compare_slot(struct io *io, const struct scrubbing *scrubbing,
             continue;
         if (entry->targets[slot] == scrubbing->target)
             TRY(compare_page(io, scrubbing, entry, slot, page));
-        if (!scrubbing->state->running && goes_on(io, scrubbing))
-            (void)storage_sleep(io, scrubbing->storage, COMPARE_PAUSE_MS); /* the loop checks */
+        uint64_t records = 1 + drive_contents_of(scrubbing->drive).record_count;
+        uint64_t ms = pause_ms(io, scrubbing, COMPARE_SHARE * page->count / (double)records,
+                               COMPARE_PAUSE_MS_MAX);
+        if (ms > 0 && goes_on(io, scrubbing))
+            (void)storage_sleep(io, scrubbing->storage, ms); /* the loop checks */
     }
     return OK;
 }
 
-static enum err compare(struct io *io, const struct scrubbing *scrubbing)
+static enum err compare(struct io *io, struct scrubbing *scrubbing)
 {
     const struct drive_id *id = &scrubbing->drive->superblock->drive;
     TRY(volumes_refresh(io, scrubbing->storage));
@@ -311,7 +372,7 @@ static enum err step(struct io *io, struct task *task)
         TRY(verify_index(io, scrubbing));
     TRY(scrub_records(io, scrubbing, &count, &bytes));
     if (count > 0) {
-        task->pause_ms = state->running ? 0 : pause_ms(scrubbing, bytes);
+        task->pause_ms = read_pause_ms(io, scrubbing, bytes);
         return OK;
     }
     TRY(compare(io, scrubbing));
@@ -325,7 +386,7 @@ static enum err step(struct io *io, struct task *task)
     orphan_search_request(scrubbing->storage, scrubbing->drive);
     save(io, scrubbing);
     /* The next one begins anew, a while later when there was nothing to read. */
-    task->pause_ms = pause_ms(scrubbing, RECORD_ALIGN_BYTES) + RETRY_MS;
+    task->pause_ms = read_pause_ms(io, scrubbing, RECORD_ALIGN_BYTES) + RETRY_MS;
     return OK;
 }
 
@@ -337,6 +398,7 @@ enum err scrub_start(struct io *io, struct storage *storage, struct drive *drive
     struct scrubbing *scrubbing = mem_new(struct scrubbing);
     *scrubbing = (struct scrubbing){.storage = storage,
                                     .drive = drive,
+                                    .due_ns = io_now_ns(io),
                                     .target = targets_find(storage, &drive->superblock->drive),
                                     .state = &storage->scrub->drives[drive->index]};
     scrubbing->state->served = storage->scrub->requests;

@@ -1,7 +1,7 @@
 /* Every record of every drive is read again and again, and what the drive has is compared with what
  * the metadata wants of it: rot is found while there is redundancy to repair it from.
  *
- * A fiber for each drive on the home reactor. A pass takes SCRUB_PASS_S by itself, its position is
+ * A fiber for each drive on the home reactor. A pass ends within SCRUB_PASS_S, its position is
  * kept in the drive's index store; one that was asked for runs at full speed, from the start, and
  * reads the index store too. */
 #pragma once

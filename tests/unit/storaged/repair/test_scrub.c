@@ -213,6 +213,61 @@ static void a_pass_by_itself_goes_on_over_restarts(void **state)
     many_free(many);
 }
 
+/* Reading takes about half of the period. */
+static void scrub_slow_drive(struct io *io, struct node *node)
+{
+    enum { PASSES = 10 };
+    assert_int_equal(node_start(io, node), OK);
+    uint64_t live_bytes = status_at(io, node, "/d0").live_bytes;
+    uint64_t before = counter_value(node->storage->scrub->bytes);
+    sim_set_fault(node->machine,
+                  &(struct sim_fault){.prefix = "/d0/segments", .latency_ns = 3 * IO_NS_PER_S});
+    assert_int_equal(io_sleep_ms(io, UINT64_C(1000) * PASSES * node->scrub_pass_s), OK);
+    assert_in_range((counter_value(node->storage->scrub->bytes) - before) / live_bytes, PASSES,
+                    PASSES * 3 / 2);
+    sim_clear_faults(node->machine);
+    node_stop(io, node);
+}
+
+static void the_period_holds_although_reading_takes_time(void **state)
+{
+    (void)state;
+    struct many *many = many_new(6, 1);
+    node_run(&many->node, start_write_stop);
+    many->node.scrub_pass_s = 50;
+    node_run(&many->node, scrub_slow_drive);
+    many_free(many);
+}
+
+static void scrub_bad_sector(struct io *io, struct node *node)
+{
+    struct index_record records[BLOCKS];
+    uint32_t count = 0;
+    assert_int_equal(node_start(io, node), OK);
+    assert_int_equal(
+        drive_index_records(io, node->storage->drives[0], 0, 0, records, BLOCKS, &count), OK);
+    const struct index_record *bad = &records[count - 2];
+    assert_int_equal(bad[-1].segment, bad[1].segment);
+    AUTO_STRING path = mem_format("/d0/segments/%016llx.seg", (unsigned long long)bad->segment);
+    sim_set_fault(node->machine, &(struct sim_fault){.prefix = path,
+                                                     .bad_from = bad->offset + 4096,
+                                                     .bad_to = bad->offset + 8192});
+    scrub_all(io, node);
+    assert_int_equal(errors_of(io, node), 1);
+    assert_int_equal(counter_value(node->storage->repair->blocks), 1);
+    sim_clear_faults(node->machine);
+    node_stop(io, node);
+}
+
+static void a_bad_sector_is_not_blamed_on_its_neighbours(void **state)
+{
+    (void)state;
+    struct many *many = many_new(6, 6);
+    node_run(&many->node, start_write_stop);
+    node_run(&many->node, scrub_bad_sector);
+    many_free(many);
+}
+
 /* --- the index store --- */
 
 static void condemn_index(struct io *io, struct node *node)
@@ -247,6 +302,8 @@ int main(void)
         cmocka_unit_test(shards_that_are_not_there_are_written_again),
         cmocka_unit_test(a_pass_by_itself_goes_on_over_restarts),
         cmocka_unit_test(a_damaged_index_is_made_anew_from_the_records),
+        cmocka_unit_test(the_period_holds_although_reading_takes_time),
+        cmocka_unit_test(a_bad_sector_is_not_blamed_on_its_neighbours),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

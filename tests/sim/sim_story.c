@@ -324,11 +324,12 @@ static void log_line(void *context, enum log_level level, const char *line)
 
 static void init_host(struct world *world, struct host *host, char letter, uint32_t number)
 {
-    *host = (struct host){.world = world,
-                          .machine = sim_machine_new(world->sim, 1),
-                          .stores = kv_memory_world_new(),
-                          .metrics = metrics_new(),
-                          .is_gateway = letter == 'g'};
+    *host = (struct host){
+        .world = world,
+        .machine = sim_machine_new(world->sim, world->reactor_count > 0 ? world->reactor_count : 1),
+        .stores = kv_memory_world_new(),
+        .metrics = metrics_new(),
+        .is_gateway = letter == 'g'};
     fiber_group_init(&host->tasks);
     snprintf(host->name, sizeof host->name, "%c%u", letter, (uint8_t)(number + 1));
     sim_machine_set_names(host->machine, host->name);
@@ -391,7 +392,9 @@ static void live(const struct story *story, uint64_t seed)
     struct world world = {.seed = seed,
                           .story = story->name,
                           .host_count = story->hosts,
-                          .drive_count = story->drives};
+                          .drive_count = story->drives,
+                          .reactor_count = story->reactors,
+                          .configure = story->configure};
     uint32_t hosts_max = story->hosts_max > story->hosts ? story->hosts_max : story->hosts;
     uint32_t machine_count = hosts_max > MACHINES_MIN ? hosts_max : MACHINES_MIN;
     world_begin(&world, machine_count);

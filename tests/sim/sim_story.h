@@ -32,6 +32,7 @@ struct world {
     uint64_t seed;
     const char *story;
     uint32_t host_count, drive_count, machine_count;
+    uint32_t reactor_count;   /* of each machine; 0: one */
     struct pack_options pack; /* of each later start */
     uint64_t day_ms;          /* likewise, of lifecycle rules; 0: a day */
     bool abandons_seal_key;   /* likewise */
@@ -59,9 +60,13 @@ struct story {
     void (*tell)(struct world *world);
     uint32_t hosts, drives;
     uint32_t hosts_max; /* to which it grows, if that is more than six */
+    uint32_t reactors;
+    void (*configure)(struct host *host, struct node_options *options); /* of the world */
 };
 /* clang-format off */
-#define GROWING_STORY(name, hosts, drives, hosts_max) {#name, name, hosts, drives, hosts_max}
+#define GROWING_STORY(name, hosts, drives, hosts_max) {#name, name, hosts, drives, hosts_max, 1, NULL}
+#define CONFIGURED_STORY(name, hosts, drives, reactors, configure) \
+    {#name, name, hosts, drives, hosts, reactors, configure}
 #define STORY(name, hosts, drives) GROWING_STORY(name, hosts, drives, hosts)
 /* clang-format on */
 

@@ -7,6 +7,7 @@ add_executable(sim_costs
                downloads.c
                idle.c
                lifecycle.c
+               rebuilds.c
                requests.c
                round_trips.c
                saturation.c
@@ -40,6 +41,20 @@ shale_sim_test(leaks_shared "quick;full" sim_costs 1 1 a_shared_block)
 shale_sim_test(costs_idle_ranges "quick;full" sim_costs 1 1 idle_writes_are_the_same_with_16)
 shale_sim_test(costs_idle_ranges_256 full sim_costs 1 1 idle_writes_are_the_same_with_256)
 shale_sim_test(costs_idle_writes "quick;full" sim_costs 1 1 idle_writes_are_the_same_with_more)
+
+foreach(story a_rebuild_reads_and_writes_in_long_runs
+        small_objects_are_rebuilt_in_batches
+        distant_hosts_rebuild_large_objects_quickly
+        distant_hosts_rebuild_small_objects_quickly)
+    shale_sim_test(costs_${story} full sim_costs 1 1 ${story})
+endforeach()
+foreach(story moves_and_reencoding_work_in_batches
+        the_scrub_reads_in_long_runs
+        the_time_remaining_ignores_the_wait_for_a_new_drive
+        a_raised_share_speeds_up_a_running_rebuild
+        a_second_failure_puts_the_least_protected_blocks_first)
+    shale_sim_test(costs_${story} "quick;full" sim_costs 1 1 ${story})
+endforeach()
 
 shale_sim_test(bucket_revocation quick sim_costs 1 1 a_bucket_change_revokes)
 foreach(story the_root_does_no_work only_busy_hosts no_bucket_lease a_bucket_change_outwaits

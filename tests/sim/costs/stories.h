@@ -2,6 +2,19 @@
 #pragma once
 #include "sim_story.h"
 
+/* rebuilds.c */
+void large_drives(struct host *host, struct node_options *options);
+void small_batches(struct host *host, struct node_options *options);
+void a_rebuild_reads_and_writes_in_long_runs(struct world *world);
+void small_objects_are_rebuilt_in_batches(struct world *world);
+void distant_hosts_rebuild_large_objects_quickly(struct world *world);
+void distant_hosts_rebuild_small_objects_quickly(struct world *world);
+void moves_and_reencoding_work_in_batches(struct world *world);
+void the_scrub_reads_in_long_runs(struct world *world);
+void the_time_remaining_ignores_the_wait_for_a_new_drive(struct world *world);
+void a_raised_share_speeds_up_a_running_rebuild(struct world *world);
+void a_second_failure_puts_the_least_protected_blocks_first(struct world *world);
+
 /* collection.c */
 void deletions_cost_the_same_with_more_objects(struct world *world);
 void deletions_cost_the_same_with_16_ranges(struct world *world);

@@ -17,9 +17,19 @@
 #define MIX3(b, c, d) ((b) ^ ((c) ^ (d)))
 #define MIX4(b, c, d) ((c) ^ ((b) | ~(d)))
 
+/* Hides how a value was computed, or the compiler reorders the sums of a step and makes one more
+ * addition wait for b. */
+#define PIN_SCALAR(value) __asm__("" : "+r"(value))
+#ifdef __x86_64__
+#define PIN_VECTOR(value) __asm__("" : "+v"(value))
+#else
+#define PIN_VECTOR(value) (void)(value)
+#endif
+
 /* What does not need b, the result of the step before, comes first. */
 #define STEP(mix, a, b, c, d, word, constant, shift)                                               \
     a += words[word] + (uint32_t)(constant);                                                       \
+    PIN(a);                                                                                        \
     a += mix(b, c, d);                                                                             \
     a = (a << (shift) | a >> (32 - (shift))) + b;
 #define FOUR(mix, s1, s2, s3, s4, w1, k1, w2, k2, w3, k3, w4, k4)                                  \
@@ -50,6 +60,7 @@
 
 /* --- one stream --- */
 
+#define PIN PIN_SCALAR
 static void hash_blocks(uint32_t state[4], const uint8_t *data, size_t bytes)
 {
     assert(bytes % MD5_BLOCK_BYTES == 0);
@@ -111,6 +122,8 @@ void md5_value(const struct md5 *md5, uint8_t out[MD5_BYTES])
 typedef uint32_t lane_states[4][MD5_LANES_MAX];
 typedef void hash_lanes_fn(lane_states states, const uint8_t *const data[], size_t bytes);
 
+#undef PIN
+#define PIN PIN_VECTOR
 #define DEFINE_HASH_LANES(name, n, target)                                                         \
     target static void name(lane_states states, const uint8_t *const data[], size_t bytes)         \
     {                                                                                              \

@@ -67,6 +67,15 @@ static int write_and_sync(int fd, const struct iovec *vectors, unsigned count, o
     return fdatasync(fd) == 0 ? put : -EIO;
 }
 
+/* Without the WAIT flags, an error of writeback is left for the next sync to report. */
+static void start_writeback(int fd, off_t from, off_t to)
+{
+    from -= from % WRITEBACK_RUN_BYTES;
+    to -= to % WRITEBACK_RUN_BYTES;
+    if (to > from)
+        (void)sync_file_range(fd, from, to - from, SYNC_FILE_RANGE_WRITE);
+}
+
 static int write_file(const struct io_operation *operation)
 {
     struct iovec vectors[IO_PARTS_MAX];
@@ -75,9 +84,8 @@ static int write_file(const struct io_operation *operation)
     off_t offset = (off_t)(operation->offset + operation->out_bytes);
     if ((operation->flags & WRITE_DURABLE) == 0) {
         int put = result_of(pwritev(fd, vectors, (int)count, offset));
-        /* Without the WAIT flags, an error of writeback is left for the next sync to report. */
         if (put > 0 && (operation->flags & WRITE_STARTS_WRITEBACK) != 0)
-            (void)sync_file_range(fd, 0, 0, SYNC_FILE_RANGE_WRITE);
+            start_writeback(fd, offset, offset + put);
         return put;
     }
     int result = result_of(pwritev2(fd, vectors, (int)count, offset, RWF_DSYNC));

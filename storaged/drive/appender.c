@@ -11,7 +11,6 @@ enum {
     DRAIN_DELAY_MS = 5,
     /* Bounds the dirty pages, and so the time of one sync, which must not look like a hang. */
     UNSYNCED_BYTES_MAX = 20 << 20,
-    WRITEBACK_RUN_BYTES = 2 << 20,
 };
 
 void appender_init(struct appender *appender, struct drive *drive, struct fiber_group *group,
@@ -141,19 +140,6 @@ static bool flushes_itself(const struct write_op *op)
     return op->must_be_durable && op->bytes > 0 && file_is_direct(op->file);
 }
 
-/* A lone stream goes to the device while it arrives. Interleaved ones would cost a seek for each
- * piece, so they stay in the page cache until a sync writes them in order. */
-static bool ends_long_run(struct appender *appender, uint64_t offset, uint64_t bytes)
-{
-    if (offset != appender->run_end)
-        appender->run_start = offset;
-    appender->run_end = offset + bytes;
-    if (appender->run_end - appender->run_start < WRITEBACK_RUN_BYTES)
-        return false;
-    appender->run_start = appender->run_end;
-    return true;
-}
-
 static void count_flush(struct drive *drive, uint64_t bytes)
 {
     atomic_fetch_add(&drive->written_bytes, bytes);
@@ -197,7 +183,7 @@ static enum err write_group(struct io *io, struct appender *appender, struct wri
         return OK;
     TRY(drive_check(appender->drive));
     unsigned flags = flushes_itself(group[0]) ? WRITE_DURABLE : 0;
-    if (!file_is_direct(group[0]->file) && ends_long_run(appender, group[0]->offset, bytes))
+    if (!file_is_direct(group[0]->file) && !group[0]->must_be_durable)
         flags |= WRITE_STARTS_WRITEBACK;
     drive_write_begin(io, appender->drive);
     (void)io_set_deadline(io, io_now_ns(io) + IO_PATIENCE_NS);

@@ -44,10 +44,9 @@ struct appender {
     struct open_segment open[APPEND_MODE_COUNT];
     struct list queue; /* of struct write_op */
     unsigned writes_in_flight;
-    struct list written;         /* of struct write_op: waiting for a sync */
-    uint64_t unsynced_bytes;     /* written since the last sync began */
-    uint64_t failed_syncs;       /* for lack of space, which fences no drive */
-    uint64_t run_start, run_end; /* consecutive buffered writes whose writeback has not begun */
+    struct list written;     /* of struct write_op: waiting for a sync */
+    uint64_t unsynced_bytes; /* written since the last sync began */
+    uint64_t failed_syncs;   /* for lack of space, which fences no drive */
     bool syncing;
     bool draining;
 };

@@ -9,10 +9,10 @@
  * merges the flushes. Every other record is made durable by a sync after its last write, which
  * serves all records that wait (I346).
  *
- * No segment gets both direct and buffered writes: a direct write that cannot invalidate a dirty folio next
- * to it makes the file's next sync fail. Neighbours that wait while WRITES_MAX are in flight go out
- * as one write. A write goes on when its writer is gone; a record that gets whole that way is an
- * orphan. */
+ * No segment gets both direct and buffered writes: a direct write that cannot invalidate a dirty
+ * folio next to it makes the file's next sync fail. Neighbours that wait while WRITES_MAX are in
+ * flight go out as one write. A write goes on when its writer is gone; a record that gets whole
+ * that way is an orphan. */
 #pragma once
 #include "drive_index.h"
 #include "erasure/geometry.h"

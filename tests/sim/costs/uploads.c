@@ -105,7 +105,7 @@ struct load {
 };
 
 /* Returns the seconds for each PUT. */
-static double write_for(struct load *load, unsigned seconds, uint32_t batch)
+static double write_for(struct load *load, double seconds, uint32_t batch)
 {
     struct world *world = load->host->world;
     struct cost start = cost_so_far(world);
@@ -184,7 +184,7 @@ static void slow_down(struct host *owner, uint32_t drive)
 /* Consecutive seeds take the drives in turn, with and without a metadata replica. */
 static void check_avoids_slow_drive(struct world *world, uint32_t bytes)
 {
-    enum { MEASURED = 20 * CONNECTIONS };
+    enum { MEASURED = 40 * CONNECTIONS };
     struct load load = {.host = restart_with_real_sizes(world), .bytes = bytes};
     struct host *owner = &world->hosts[world->seed % world->host_count];
     uint32_t drive = (uint32_t)(world->seed / world->host_count % world->drive_count);
@@ -197,8 +197,8 @@ static void check_avoids_slow_drive(struct world *world, uint32_t bytes)
     struct cost start = cost_so_far(world);
     while (!all_report(world, owner, drive) && cost_since(world, start).seconds < 2 * REACTION_S)
         (void)write_for(&load, 1, CONNECTIONS);
-    (void)write_for(&load, 5, CONNECTIONS);
-    expect_at_most(world, "seconds to react", cost_since(world, start).seconds, REACTION_S);
+    expect_at_most(world, "seconds until reported", cost_since(world, start).seconds, REACTION_S);
+    (void)write_for(&load, REACTION_S - cost_since(world, start).seconds, CONNECTIONS);
     expect_at_most(world, "share of the rate lost", 1 - healthy_s / write_for(&load, 1, MEASURED),
                    0.2);
     pass_time(world, 60 * SECOND_NS);
@@ -233,7 +233,7 @@ void uploads_avoid_a_slow_drive_of_eight_hosts(struct world *world)
 
 void large_uploads_avoid_a_slow_drive(struct world *world)
 {
-    check_avoids_slow_drive(world, MIB + MIB / 4);
+    check_avoids_slow_drive(world, MIB + MIB / 16);
 }
 
 void a_slow_drive_that_the_profile_needs_is_used(struct world *world)

@@ -201,6 +201,22 @@ static void a_stream_is_durable_when_it_is_acknowledged(void **state)
     }
 }
 
+static void unsynced_bytes_are_bounded(void **state)
+{
+    (void)state;
+    struct peers *peers = peers_new(1, 2, 1);
+    struct peer_host *host = &peers->hosts[0];
+    struct call call = {.bytes = 2 * MIB, .piece_bytes = MIB};
+    (void)run_on(host, write_and_commit, &call); /* opens a segment */
+    sim_set_fault(host->node.machine,
+                  &(struct sim_fault){.prefix = "/d0/segments", .sync_latency_ns = IO_NS_PER_S});
+    uint64_t start_ns = sim_now_ns(peers->sim);
+    call.bytes = 32 * MIB;
+    (void)run_on(host, write_and_commit, &call);
+    assert_int_equal((sim_now_ns(peers->sim) - start_ns) / IO_NS_PER_S, 2);
+    peers_free(peers);
+}
+
 static void write_without_one_shard(struct io *io, struct call *call)
 {
     struct lease lease;
@@ -239,6 +255,7 @@ int main(void)
         cmocka_unit_test(the_shards_of_a_stalled_upload_do_not_wait_in_memory),
         cmocka_unit_test(a_host_that_can_be_rolled_back_gets_one_part_at_a_time),
         cmocka_unit_test(a_stream_is_durable_when_it_is_acknowledged),
+        cmocka_unit_test(unsynced_bytes_are_bounded),
         cmocka_unit_test(a_hung_drive_holds_one_window_and_not_for_long),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,6 +1,13 @@
 // What remains to be moved, and the controls for it.
 import { useState } from "preact/hooks";
-import { getRebalance, type Rebalance, setLimit, setPaused, setRepairShare, type WorkReason } from "../../api/rebalance";
+import {
+  getRebalance,
+  type Rebalance,
+  setLimit,
+  setPaused,
+  setRepairShare,
+  type WorkReason,
+} from "../../api/rebalance";
 import { formatBytes, formatDuration, sentence } from "../../lib/format";
 import { useAction } from "../../lib/use-action";
 import { useLoad } from "../../lib/use-load";
@@ -78,7 +85,6 @@ function RepairShareDialog({ share, onSaved }: { share: number | null; onSaved: 
         hint="The least that rebuilding lost shards takes beside clients, from 10 to 100. A higher share slows requests down. Leave it empty for the default."
         type="number"
         min={10}
-        max={100}
         value={percent}
         onChange={setPercent}
       />

@@ -17,6 +17,7 @@ enum {
     DEFERRED_BODY_BYTES_MAX = 64 << 10,
     STREAM_BLOCK_BYTES_MIN = 64 << 10,
     STREAM_BLOCK_BYTES_MAX = 512 << 10,
+    SHARED_BLOCK_BYTES_MAX = 128 << 10, /* if connections share the processor's cache */
     REQUEST_ID_TEXT_BYTES = 17,
 };
 
@@ -98,8 +99,10 @@ static size_t stream_block_bytes(const struct request *request)
     uint64_t bytes = request->exchange.content_bytes / 8;
     if (bytes > request->sending.bytes)
         bytes = request->sending.bytes;
-    if (bytes > STREAM_BLOCK_BYTES_MAX)
-        return STREAM_BLOCK_BYTES_MAX;
+    bool is_shared = request->connection->reactor->connection_count > 1;
+    size_t bytes_max = is_shared ? SHARED_BLOCK_BYTES_MAX : STREAM_BLOCK_BYTES_MAX;
+    if (bytes > bytes_max)
+        return bytes_max;
     return bytes < STREAM_BLOCK_BYTES_MIN ? STREAM_BLOCK_BYTES_MIN : bytes;
 }
 

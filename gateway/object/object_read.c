@@ -16,11 +16,12 @@ enum {
     EXTENT_BYTES_USUAL = 5 << 20,
     BUSY_WAIT_MS = 5,
     RELOADS_MAX = 3,
-    CACHED_READ_TURNS = 2, /* of the reactor, in which a read from the page cache ends */
+    CACHED_READ_TURNS = 3, /* of the reactor, in which a read from the page cache ends */
     /* Of what needs several pieces: two of them stay in the processor's cache from the file to the
      * socket, which is worth 10 to 15 % of a long answer. In a cluster, halving the number of
      * requests to other hosts is worth more. */
     STREAMED_PIECE_BYTES = 512 << 10,
+    LOCKSTEP_PIECE_BYTES = 256 << 10,
 };
 #define BUSY_WAIT_NS_MAX (5 * IO_NS_PER_S)
 /* A consumer that spends this long on one piece loses what was read ahead. */
@@ -342,13 +343,19 @@ static void fetch_there(struct io *io, void *argument)
     fetch_here(io, fetch);
 }
 
+static bool has_idle_reactors(const struct gateway *gateway)
+{
+    unsigned count = gateway->reactor_count - first_worker_reactor(gateway->reactor_count);
+    return atomic_load(&gateway->streams) <= count / 2;
+}
+
 /* Few streams leave processors idle: one reads and checks what another one sends. */
 static struct io *choose_worker(struct io *io, const struct object_reader *reader)
 {
     const struct gateway *gateway = reader->context->gateway;
     unsigned first = first_worker_reactor(gateway->reactor_count);
     unsigned count = gateway->reactor_count - first;
-    if (!reader->begun || atomic_load(&gateway->streams) > count / 2)
+    if (!reader->begun || !has_idle_reactors(gateway))
         return io;
     return io_reactor(io, first + (io_reactor_index(io) + count / 2 - first) % count);
 }
@@ -402,6 +409,20 @@ static bool lacks_extent(const struct object_reader *reader)
     return has_own_blocks(reader) && reader->extent_index == reader->extent_count;
 }
 
+static bool is_processor_bound(const struct object_reader *reader)
+{
+    return reader->window.piece_count == READ_WINDOW_PIECES_MIN &&
+           !reader->context->gateway->options.is_clustered;
+}
+
+/* Reading ahead from the page cache gains nothing on a busy host, and the bytes would leave the
+ * processor's cache before they are sent. */
+static bool reads_in_lockstep(const struct object_reader *reader)
+{
+    return is_processor_bound(reader) && reader->window.recent_stalls == 0 &&
+           !has_idle_reactors(reader->context->gateway);
+}
+
 /* Choose what to read of the present extent, and advance the reader past it. */
 static void plan_piece(struct object_reader *reader, struct fetch *fetch)
 {
@@ -409,10 +430,9 @@ static void plan_piece(struct object_reader *reader, struct fetch *fetch)
     locate(reader, extent, fetch);
     size_t bytes_max = reader->memory.piece_bytes;
     /* The first piece is a whole stripe: what is lost shows before anything was answered. */
-    bool shrinks = reader->window.piece_count == READ_WINDOW_PIECES_MIN &&
-                   !reader->context->gateway->options.is_clustered;
-    size_t streamed =
-        shrinks && bytes_max > STREAMED_PIECE_BYTES ? STREAMED_PIECE_BYTES : bytes_max;
+    size_t streamed = bytes_max;
+    if (bytes_max > STREAMED_PIECE_BYTES && is_processor_bound(reader))
+        streamed = reads_in_lockstep(reader) ? LOCKSTEP_PIECE_BYTES : STREAMED_PIECE_BYTES;
     bool is_first = !reader->begun && list_empty(&reader->fetches);
     fetch->is_streamed =
         bytes_max == TRANSFER_PIECE_BYTES_MAX && (!is_first || fetch->stored_bytes > bytes_max);
@@ -480,9 +500,9 @@ static enum err refill_window(struct io *io, struct object_reader *reader)
     /* Fetches refer to the loaded extents, and rely on the guard that loading replaces. */
     if (list_empty(fetches) && lacks_extent(reader))
         TRY(load_more_extents(io, reader));
-    uint32_t count =
-        download_memory_adapt(&reader->memory, fetches->count, reader->window.piece_count,
-                              atomic_load(&reader->context->gateway->streams));
+    uint32_t wanted = reads_in_lockstep(reader) ? 1 : reader->window.piece_count;
+    uint32_t count = download_memory_adapt(&reader->memory, fetches->count, wanted,
+                                           atomic_load(&reader->context->gateway->streams));
     bool refills = fetches->count <= count / 2;
     while (refills && fetches->count < count && reader->offset < reader->end &&
            !lacks_extent(reader))
@@ -501,15 +521,17 @@ static enum err await_fetch(struct io *io, struct fetch *fetch)
     for (unsigned i = 0; i < CACHED_READ_TURNS && fetch->fiber != NULL; i++)
         TRY(io_yield(io));
     uint64_t yielded_ns = io_now_ns(io);
+    fetch->times.yield_ns = yielded_ns - begun_ns;
+    if (fetch->fiber == NULL)
+        return OK;
     struct object_reader *reader = fetch->reader;
-    if (!reader->begun && fetch->fiber != NULL &&
+    if (!reader->begun &&
         signal_wait(io, &reader->fetched, yielded_ns + READ_STALL_NS_MIN) == ERR_TIMEOUT) {
         read_window_open_early(&reader->window, atomic_load(&reader->context->gateway->streams));
         TRY(refill_window(io, reader));
     }
     while (fetch->fiber != NULL)
         TRY(signal_wait(io, &reader->fetched, UINT64_MAX));
-    fetch->times.yield_ns = yielded_ns - begun_ns;
     fetch->times.stall_ns = io_now_ns(io) - yielded_ns;
     return OK;
 }

@@ -18,12 +18,14 @@ void read_window_open_early(struct read_window *window, uint32_t stream_count)
 {
     assert(stream_count > 0);
     window->piece_count = 1 + (EARLY_PIECES - 1) / stream_count;
+    window->recent_stalls = 1;
 }
 
 void read_window_update(struct read_window *window, struct piece_times times)
 {
     uint64_t former_ns = window->consume_ns == 0 ? times.consume_ns : window->consume_ns;
     window->consume_ns = (former_ns * (AVERAGE_WEIGHT - 1) + times.consume_ns) / AVERAGE_WEIGHT;
+    window->recent_stalls = (uint8_t)(window->recent_stalls << 1 | (times.stall_ns > 0));
 
     uint64_t count = window->piece_count;
     uint64_t missed = times.stall_ns / (window->consume_ns + times.yield_ns + 1);

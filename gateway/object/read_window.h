@@ -11,7 +11,8 @@ enum { READ_WINDOW_PIECES_MIN = 2, READ_WINDOW_PIECES_MAX = 32, READ_STALL_NS_MI
 /* Zeros are the state before the first piece. */
 struct read_window {
     uint32_t piece_count;
-    uint64_t consume_ns; /* moving average */
+    uint8_t recent_stalls; /* a bit for each of the last eight pieces */
+    uint64_t consume_ns;   /* moving average */
 };
 
 struct piece_times {

@@ -151,7 +151,7 @@ void a_large_copy_waits_little_longer_than_an_upload(struct world *world)
     get_sample(host, &copy);
 }
 
-void cold_downloads_read_long_runs(struct world *world)
+static struct host *fill_hard_disks(struct world *world)
 {
     begin_with_full_sizes(world);
     struct host *host = &world->hosts[0];
@@ -163,12 +163,33 @@ void cold_downloads_read_long_runs(struct world *world)
     start(host);
     pass_time(world, 10 * SECOND_NS);
     sim_set_default_disk_model(world->sim, SIM_HARD_DISK);
+    return host;
+}
+
+void cold_downloads_read_long_runs(struct world *world)
+{
+    struct host *host = fill_hard_disks(world);
     struct cost before = cost_so_far(world);
     send_requests(host, (struct requests){"GET", 0, COLD_OBJECTS, COLD_BYTES, COLD_OBJECTS});
     double seeks = cost_since(world, before).seeks / (double)COLD_OBJECTS;
     expect_at_most(world, "seeks of a cold 32 MiB GET", seeks, 24);
     CHECK(world, seeks >= 4); /* it was cold */
     expect_at_most(world, "hedged reads", count_hedges(host), 0);
+}
+
+/* Without avoiding it, each of the 16 half windows would wait for its hedges or its seeks. */
+void a_download_soon_avoids_a_bad_drive(struct world *world)
+{
+    static const uint64_t seeks_ms[] = {200, 5000};
+    for (size_t i = 0; i < sizeof seeks_ms / sizeof seeks_ms[0]; i++) {
+        struct host *host = fill_hard_disks(world);
+        struct sim_disk_model bad = {seeks_ms[i] * IO_NS_PER_MS, SIM_HARD_DISK.bytes_per_s};
+        sim_set_disk_model(host->machine, "/d6", bad);
+        struct cost before = cost_so_far(world);
+        send_requests(host, (struct requests){"GET", 0, COLD_OBJECTS, COLD_BYTES, 1});
+        expect_at_most(world, "seconds for 256 MiB", cost_since(world, before).seconds, 1.6);
+        sim_set_disk_model(host->machine, "/d6", SIM_HARD_DISK);
+    }
 }
 
 static size_t reserved_bytes(const struct host *host)

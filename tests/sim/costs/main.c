@@ -58,6 +58,7 @@ int main(int argc, char **argv)
         STORY(a_download_fetches_only_what_its_host_lacks, 4, 1),
         STORY(a_large_download_waits_for_few_round_trips, 4, 1),
         STORY(a_large_copy_waits_little_longer_than_an_upload, 4, 1),
+        STORY(a_download_soon_avoids_a_bad_drive, 1, 2),
         STORY(cold_downloads_read_long_runs, 1, 2),
         STORY(a_client_that_stalls_or_leaves_loses_its_window, 4, 1),
         STORY(links_of_100_mbit_are_only_slow, 4, 2),

@@ -31,6 +31,7 @@ void a_shared_block_is_freed_as_promptly_as_others(struct world *world);
 /* downloads.c */
 void a_large_download_waits_for_few_round_trips(struct world *world);
 void a_large_copy_waits_little_longer_than_an_upload(struct world *world);
+void a_download_soon_avoids_a_bad_drive(struct world *world);
 void cold_downloads_read_long_runs(struct world *world);
 void a_client_that_stalls_or_leaves_loses_its_window(struct world *world);
 

@@ -377,8 +377,10 @@ static bool waits_for_turn(struct sim_end *from)
     size_t bytes = 0;
     LIST_EACH(struct sim_packet, next, &from->queue, node)
     {
-        if (next != packet && (next->kind != PACKET_DATA || next->due_ns > sim_of(from)->now_ns ||
-                               bytes + next->bytes > SIM_TURN_BYTES))
+        if (next->kind != PACKET_DATA)
+            continue;
+        if (next != packet &&
+            (next->due_ns > sim_of(from)->now_ns || bytes + next->bytes > SIM_TURN_BYTES))
             break;
         next->has_turn = true;
         bytes += next->bytes;

@@ -20,6 +20,9 @@ enum {
 #define HINT_NS (1500 * IO_NS_PER_MS)
 /* A connect that has been unanswered for this long gives way to a new hint. */
 #define STUCK_NS (500 * IO_NS_PER_MS)
+#define PONG_LATE_NS ((BEAT_MS + 250) * IO_NS_PER_MS) /* after the ping before it */
+#define CONGESTION_NS (3 * IO_NS_PER_S)               /* lasts so long after its last sign */
+#define CONGESTED_CALL_NS_MAX (600 * IO_NS_PER_S)
 
 /* What there is while the connection is. */
 struct connection {
@@ -118,10 +121,21 @@ static void send_requests(struct io *io, void *argument)
     link_end(io, connection->link);
 }
 
-static void note_pong(struct rpc_peer *peer, const struct frame *frame, uint64_t now_ns)
+static void note_pong(struct channel *channel, const struct frame *frame, uint64_t now_ns)
 {
-    if (frame->call_id != 0 && frame->call_id <= now_ns)
-        atomic_store(&peer->latency_ns, now_ns - frame->call_id);
+    if (frame->call_id == 0 || frame->call_id > now_ns)
+        return;
+    channel->pinged_ns = frame->call_id;
+    atomic_store(&channel->peer->latency_ns, now_ns - frame->call_id);
+}
+
+/* A sender whose queue never empties sends no ping, which has the same effect as a late one. */
+static void note_congestion(struct channel *channel, uint64_t heard_ns)
+{
+    if (channel->class != RPC_BULK || heard_ns < channel->pinged_ns + PONG_LATE_NS)
+        return;
+    channel->congested_ns = heard_ns;
+    atomic_store(&channel->peer->congested_until_ns, heard_ns + CONGESTION_NS);
 }
 
 static enum err read_frame(struct io *io, struct connection *connection)
@@ -132,12 +146,13 @@ static enum err read_frame(struct io *io, struct connection *connection)
     struct frame frame;
     TRY(receiver_frame(io, &connection->receiver, &frame));
     atomic_store(&peer->heard_ns, connection->receiver.heard_ns);
+    note_congestion(channel, connection->receiver.heard_ns);
     switch (frame.type) {
     case FRAME_ANSWER:
     case FRAME_REJECTION:
         return calls_read_answer(io, &channel->calls, &connection->receiver, &frame, pool);
     case FRAME_PONG:
-        note_pong(peer, &frame, io_now_ns(io));
+        note_pong(channel, &frame, io_now_ns(io));
         return OK;
     case FRAME_HELLO:
     case FRAME_REFUSAL:
@@ -169,6 +184,7 @@ static enum err converse(struct io *io, struct connection *connection)
     enum err result = fiber_group_spawn(io, &senders, send_requests, connection);
     connection->receiver.silence_ns = SILENCE_NS;
     uint64_t used_ns = io_now_ns(io);
+    channel->pinged_ns = used_ns;
     while (result == OK && channel->state == CHANNEL_UP) {
         result = read_frame(io, connection);
         if (result == OK && is_idle(channel, connection->receiver.heard_ns, &used_ns))
@@ -281,27 +297,37 @@ void channel_close(struct io *io, struct channel *channel)
 static void put(struct io *io, struct channel *channel, const struct call *call,
                 const struct rpc_request *request)
 {
-    uint64_t deadline_ns = io_deadline(io);
     struct frame frame = {.type = call != NULL ? FRAME_REQUEST : FRAME_ONE_WAY,
                           .kind = request->kind,
+                          .budget_ms = IO_DEFAULT_TIMEOUT_NS / IO_NS_PER_MS,
                           .call_id = call != NULL ? call->id : 0};
     struct outgoing *outgoing = outgoing_new(&frame, request->head, request->body);
-    outgoing->deadline_ns = deadline_ns == 0 ? io_now_ns(io) + IO_DEFAULT_TIMEOUT_NS : deadline_ns;
+    outgoing->deadline_ns = io_deadline(io);
     if (call != NULL && call->awaits_send)
         outgoing->calls = &channel->calls;
     sender_put(io, &channel->sender, outgoing);
 }
 
+/* The default timeout runs from the last sign of congestion. */
+static uint64_t call_deadline_ns(struct io *io, const struct channel *channel, uint64_t begun_ns)
+{
+    if (io_deadline(io) != 0)
+        return io_deadline(io);
+    uint64_t wait_ns = IO_DEFAULT_TIMEOUT_NS;
+    if (channel->congested_ns > begun_ns)
+        wait_ns += channel->congested_ns - begun_ns;
+    return begun_ns + (wait_ns < CONGESTED_CALL_NS_MAX ? wait_ns : CONGESTED_CALL_NS_MAX);
+}
+
 /* For the response, or for the departure of the request if call->awaits_send. */
 static enum err await_call(struct io *io, struct channel *channel, struct call *call)
 {
-    uint64_t deadline_ns = io_deadline(io);
-    if (deadline_ns == 0)
-        deadline_ns = io_now_ns(io) + IO_DEFAULT_TIMEOUT_NS;
+    uint64_t begun_ns = io_now_ns(io);
     bool awaits_answer = !call->awaits_send;
     while (!call->done && (awaits_answer || call->awaits_send)) {
-        enum err result = io_park(io, deadline_ns);
-        if (result == OK || call->done)
+        enum err result = io_park(io, call_deadline_ns(io, channel, begun_ns));
+        if (result == OK || call->done ||
+            (result == ERR_TIMEOUT && io_now_ns(io) < call_deadline_ns(io, channel, begun_ns)))
             continue;
         calls_remove(&channel->calls, call);
         sender_withdraw(&channel->sender, call->id);

@@ -19,6 +19,8 @@ struct channel {
     bool closing;
     bool was_used;         /* since the driver last looked */
     unsigned failures;     /* in a row */
+    uint64_t pinged_ns;    /* when the last ping that was answered left */
+    uint64_t congested_ns; /* when a frame last arrived while a pong was late; 0: never */
     uint64_t retry_ns;     /* no try before */
     uint64_t hint_version; /* of the peer, when the last try began */
     uint64_t dialing_ns;   /* since when it waits for DNS or TCP; 0: it does not */

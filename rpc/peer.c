@@ -2,6 +2,7 @@
 #include "peer.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "rpc/congestion.h"
 #include "rpc/hint.h"
 #include "rpc/idle.h"
 #include "rpc/pipeline.h"
@@ -17,8 +18,9 @@ struct rpc_peer *rpc_peer_new(struct io *io, struct rpc *rpc, const char *addres
     assert(result == 0);
     rpc_peer_set_address(peer, address);
     for (unsigned i = 0; i < count; i++)
-        for (unsigned class = 0; class < RPC_CLASS_COUNT; class ++)
-            channel_init(&peer->reactors[i].classes[class], peer, (enum rpc_class) class);
+        for (unsigned j = 0; j < CHANNEL_COUNT; j++)
+            channel_init(&peer->reactors[i].of[j], peer,
+                         j == RPC_CONSENSUS ? RPC_CONSENSUS : RPC_BULK);
     (void)atomic_fetch_add(&rpc->peer_count, 1);
     return peer;
 }
@@ -27,8 +29,8 @@ static void close_here(struct io *io, void *argument)
 {
     struct rpc_peer *peer = argument;
     struct reactor_channels *here = &peer->reactors[io_reactor_index(io)];
-    for (unsigned class = 0; class < RPC_CLASS_COUNT; class ++)
-        channel_close(io, &here->classes[class]);
+    for (unsigned i = 0; i < CHANNEL_COUNT; i++)
+        channel_close(io, &here->of[i]);
 }
 
 void rpc_peer_free(struct io *io, struct rpc_peer *peer)
@@ -45,7 +47,7 @@ void rpc_peer_free(struct io *io, struct rpc_peer *peer)
 static struct channel *channel_of(struct io *io, struct rpc_peer *peer, enum rpc_class class)
 {
     assert((unsigned)class < RPC_CLASS_COUNT);
-    return &peer->reactors[io_reactor_index(io)].classes[class];
+    return &peer->reactors[io_reactor_index(io)].of[class];
 }
 
 void rpc_peer_connect(struct io *io, struct rpc_peer *peer, enum rpc_class class)
@@ -56,7 +58,10 @@ void rpc_peer_connect(struct io *io, struct rpc_peer *peer, enum rpc_class class
 enum err rpc_call(struct io *io, struct rpc_peer *peer, const struct rpc_request *request,
                   struct rpc_answer *out_answer)
 {
-    return channel_call(io, channel_of(io, peer, request->class), request, out_answer);
+    struct channel *channel = request->class == RPC_BULK && request->into.buf != NULL
+                                  ? &peer->reactors[io_reactor_index(io)].of[CHANNEL_READS]
+                                  : channel_of(io, peer, request->class);
+    return channel_call(io, channel, request, out_answer);
 }
 
 struct rpc_pending *rpc_call_begin(struct io *io, struct rpc_peer *peer,
@@ -73,6 +78,11 @@ void rpc_send(struct io *io, struct rpc_peer *peer, const struct rpc_request *re
 }
 
 /* --- state --- */
+
+bool rpc_peer_is_congested(struct io *io, const struct rpc_peer *peer)
+{
+    return io_now_ns(io) < atomic_load(&peer->congested_until_ns);
+}
 
 void rpc_set_closes_idle(struct rpc *rpc, bool closes)
 {

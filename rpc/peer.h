@@ -2,14 +2,19 @@
 #pragma once
 #include "channel.h"
 
+/* One for each class, and one of RPC_BULK for calls with `into`. Each connection then carries long
+ * bodies in one direction only, so reads and writes do not queue behind each other. */
+enum { CHANNEL_READS = RPC_CLASS_COUNT, CHANNEL_COUNT };
+
 struct reactor_channels {
-    struct channel classes[RPC_CLASS_COUNT];
+    struct channel of[CHANNEL_COUNT];
 };
 
 struct rpc_peer {
     struct rpc *rpc;
     _Atomic unsigned connections;
     _Atomic uint64_t latency_ns, heard_ns, failures, dropped;
+    _Atomic uint64_t congested_until_ns;
     _Atomic uint64_t hint_version; /* +1 with each new hint */
     _Atomic bool prefers_hint;     /* try the hint before the address */
     pthread_mutex_t mutex;         /* guards what follows */

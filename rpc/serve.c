@@ -21,8 +21,9 @@ enum {
     POOL_SHARE = 4, /* a connection gets bodies from no more than this part of the pool */
     MEMORY_PAUSE_MS = 2,
 };
-/* A peer that takes no megabyte in so long is gone, or as good as. */
-#define STALL_NS (20 * IO_NS_PER_S)
+/* For a megabyte or two, on a slow link that many connections share. A peer that reads nothing at
+ * all loses its stream earlier. */
+#define STALL_NS (120 * IO_NS_PER_S)
 
 /* Handlers that run. */
 struct load {
@@ -49,7 +50,7 @@ struct request {
     struct served *served;
     const struct handler *handler;
     struct frame frame;
-    uint64_t deadline_ns;
+    uint64_t deadline_ns, receive_ns;
     struct io_part body;  /* owns a reference */
     uint32_t *chunk_crcs; /* owned, or NULL */
     uint8_t head[];
@@ -91,7 +92,8 @@ static void handle(struct io *io, void *argument)
     const struct rpc_arrival arrival = {.peer = &served->greeting.identity,
                                         .head = slice_of(request->head, request->frame.head_bytes),
                                         .body = request->body,
-                                        .chunk_crcs = request->chunk_crcs};
+                                        .chunk_crcs = request->chunk_crcs,
+                                        .receive_ns = request->receive_ns};
     AUTO_VALUE(rpc_answer) reply = {.head.max = RPC_HEAD_BYTES_MAX};
     enum err result = request->handler->fn(io, request->handler->context, &arrival, &reply);
     if (reply.head.overflow || reply.body.bytes > RPC_BODY_BYTES_MAX)
@@ -173,11 +175,13 @@ static enum err read_payload(struct io *io, struct request *request)
     struct receiver *receiver = &request->served->receiver;
     const struct frame *frame = &request->frame;
     uint32_t crc = 0;
+    uint64_t begun_ns = receiver->heard_ns;
     TRY(receiver_take(io, receiver, request->head, frame->head_bytes, &crc));
     if (frame->body_bytes > 0) {
         TRY(receiver_take(io, receiver, request->body.buf->data, frame->body_bytes, NULL));
         crc = sum_body(request, crc);
     }
+    request->receive_ns = receiver->heard_ns - begun_ns;
     return crc == frame->payload_crc ? OK : FAIL(ERR_CORRUPT, "frame checksum mismatch");
 }
 

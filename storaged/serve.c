@@ -27,6 +27,9 @@
 enum {
     WRITERS_MAX = 4096,
     WRITER_IDLE_S = 30,
+    /* While parts arrive this slowly, the next one of an idle writer may be queued behind them. */
+    SLOW_PART_MS = 20,
+    WRITER_QUEUED_S = 600,
     WINDOW_POOL_SHARE = 8,
     DRAIN_S = 2,
     LEAVE_POLL_MS = 50,
@@ -57,6 +60,7 @@ struct service_reactor {
     struct storage *storage; /* NULL: there is none */
     struct fiber_group serving;
     struct list writers;
+    uint64_t congested_until_ns;
 };
 
 struct storage_service {
@@ -229,9 +233,11 @@ static enum err serve_read(const struct request *request)
 static void expire_writers(const struct request *request)
 {
     uint64_t now_ns = io_now_ns(request->io);
+    uint64_t idle_s =
+        now_ns < request->reactor->congested_until_ns ? WRITER_QUEUED_S : WRITER_IDLE_S;
     LIST_EACH(struct served_writer, writer, &request->reactor->writers, node)
     {
-        if (is_busy(writer) || now_ns - writer->used_ns < WRITER_IDLE_S * IO_NS_PER_S)
+        if (is_busy(writer) || now_ns - writer->used_ns < idle_s * IO_NS_PER_S)
             continue;
         free_writer(request->reactor, writer);
     }
@@ -342,6 +348,8 @@ static enum err serve_write(const struct request *request)
     struct codec codec = codec_reader(request->arrival->head);
     wire_write_walk(&codec, &write);
     TRY(codec_finish(&codec, "shard part"));
+    if (request->arrival->receive_ns >= SLOW_PART_MS * IO_NS_PER_MS)
+        request->reactor->congested_until_ns = io_now_ns(request->io) + WRITER_IDLE_S * IO_NS_PER_S;
     TRY(find_writer(request, &write, &writer));
     writer->arrived++;
     writer->has_last = write.last;

@@ -10,6 +10,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "drives.h"
+#include "peer.h"
 #include "volumes.h"
 #include <assert.h>
 #include <inttypes.h>
@@ -261,6 +262,16 @@ static bool any_running(const struct block_reading *reading)
     return false;
 }
 
+static bool waits_for_link(struct io *io, const struct block_reading *reading)
+{
+    for (unsigned slot = 0; slot < slots_of(reading); slot++) {
+        if (is_running(reading->asks[slot]) &&
+            peer_is_congested(io, reading->storage, reading->entry->targets[slot]->host))
+            return true;
+    }
+    return false;
+}
+
 /* Wait for an answer or a slot that gets late. ERR_TIMEOUT: a slot is late and is marked so. */
 static enum err wait_answer(struct io *io, struct block_reading *reading)
 {
@@ -268,6 +279,8 @@ static enum err wait_answer(struct io *io, struct block_reading *reading)
     uint64_t deadline_ns = io_deadline(io);
     bool hedges = hedge_ns != 0 && (deadline_ns == 0 || hedge_ns < deadline_ns);
     enum err err = signal_wait(io, &reading->answered, hedges ? hedge_ns : 0);
+    if (err == ERR_TIMEOUT && !hedges && deadline_ns == 0 && waits_for_link(io, reading))
+        return OK; /* the call has a limit of its own */
     if (err != ERR_TIMEOUT || !hedges)
         return err == ERR_TIMEOUT ? FAIL(ERR_BUSY, "drives did not respond in time") : err;
     for (unsigned slot = 0; slot < slots_of(reading); slot++) {

@@ -15,6 +15,7 @@
 #include "host_load.h"
 #include "hosts.h"
 #include "leases.h"
+#include "peer.h"
 #include "placement.h"
 #include "salvage.h"
 #include "stripe_buffer.h"
@@ -290,6 +291,13 @@ static enum err wait_for_progress(struct io *io, struct block_stripes *stripes, 
     return err == ERR_TIMEOUT && (looks || until_ns != 0) ? OK : err;
 }
 
+/* Leaving such a shard out would only add its repair to the same link. */
+static bool waits_for_link(struct io *io, const struct slot *slot)
+{
+    const struct target *target = slot_target(slot);
+    return peer_is_congested(io, target->storage, target->host);
+}
+
 static bool has_room(const struct slot *slot)
 {
     if (slot->stripes->is_frugal)
@@ -324,7 +332,7 @@ static enum err wait_for_room(struct io *io, struct block_stripes *stripes)
             if (has_room(slot))
                 continue;
             /* Only from now on: while all drives are busy, none of them lags. */
-            if (slot->lag_ns == 0)
+            if (slot->lag_ns == 0 || waits_for_link(io, slot))
                 slot->lag_ns = now_ns;
             if (slot->lag_ns + LAG_NS_MIN <= now_ns)
                 leave_out(slot);
@@ -383,10 +391,12 @@ static enum err wait_durable(struct io *io, struct block_stripes *stripes)
             until_ns = lag_end_ns(stripes, begun_ns);
         if (until_ns != 0 && io_now_ns(io) >= until_ns) {
             for (unsigned i = 0; i < slot_count(stripes); i++) {
-                if (stripes->slots[i].state == SLOT_OPEN)
+                if (stripes->slots[i].state == SLOT_OPEN && !waits_for_link(io, &stripes->slots[i]))
                     leave_out(&stripes->slots[i]);
             }
-            return OK;
+            if (count_slots(stripes, SLOT_OPEN) == 0)
+                return OK;
+            until_ns = io_now_ns(io) + LOOK_NS;
         }
         TRY(wait_for_progress(io, stripes, until_ns));
     }

@@ -2,6 +2,7 @@
 #include "peer.h"
 
 #include "base/mem.h"
+#include "rpc/congestion.h"
 #include "rpc/gateway_id.h"
 #include "rpc/pipeline.h"
 #include "wire.h"
@@ -57,6 +58,13 @@ static enum err ask(struct io *io, const struct target *target, const struct rpc
                     struct rpc_answer *answer)
 {
     return peer_ask(io, target->storage, target->host, request, answer);
+}
+
+bool peer_is_congested(struct io *io, const struct storage *storage, uint64_t host)
+{
+    const struct storage_peers *peers = &storage->peers;
+    const struct rpc_peer *peer = host != 0 ? peers->find(io, peers->context, host) : NULL;
+    return peer != NULL && rpc_peer_is_congested(io, peer);
 }
 
 /* --- reading --- */

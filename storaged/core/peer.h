@@ -23,6 +23,10 @@ enum err peer_writer_finish(struct io *io, struct peer_writer *writer, uint32_t 
 struct hash128 peer_writer_hash(const struct peer_writer *writer);
 void peer_writer_free(struct peer_writer *writer);
 
+/* Whether the link to a host (0: this one) is full, so that its drives are not to blame for a
+ * delay. See rpc/congestion.h. */
+bool peer_is_congested(struct io *io, const struct storage *storage, uint64_t host);
+
 /* Delete what the drive has of these shards. */
 enum err peer_punch(struct io *io, struct target *target, const struct shard_key *keys,
                     uint32_t count);

@@ -32,12 +32,13 @@ enum drive_state drives_state(const struct known_drive *known)
 }
 
 /* Of the drives that serve and were read enough. Returns their number. */
-static uint32_t sort_p99_ns(const struct storage *storage, uint64_t out[STORAGE_TARGETS_MAX])
+static uint32_t sort_p99_ns(const struct storage *storage, bool only_remote, uint64_t *out)
 {
     uint32_t count = 0;
     for (uint32_t i = 0; i < atomic_load(&storage->target_count); i++) {
         struct target *target = storage->targets[i];
-        if (target_is_ok(target) && atomic_load(&target->read_latency.known))
+        if (target_is_ok(target) && atomic_load(&target->read_latency.known) &&
+            (!only_remote || target->drive == NULL))
             out[count++] = atomic_load(&target->read_latency.p99_ns);
     }
     qsort(out, count, sizeof *out, compare_u64_at);
@@ -110,13 +111,17 @@ void drives_judge_latency(struct storage *storage, bool ages)
         ok += target_is_ok(storage->targets[i]);
         slow += target_is_ok(storage->targets[i]) && atomic_load(&storage->targets[i]->slow);
     }
-    uint64_t sorted[STORAGE_TARGETS_MAX];
-    uint32_t sorted_count = sort_p99_ns(storage, sorted);
+    /* A long or full link would make any remote drive slow in comparison with the local ones. */
+    uint64_t *sorted = mem_alloc_array(2 * (size_t)count + 1, sizeof *sorted);
+    uint64_t *remote = sorted + count;
+    uint32_t sorted_count = sort_p99_ns(storage, false, sorted);
+    uint32_t remote_count = sort_p99_ns(storage, true, remote);
     uint32_t slow_max = ok / 10 > 1 ? ok / 10 : 1;
     for (uint32_t i = 0; i < count; i++) {
         struct target *target = storage->targets[i];
         uint64_t p99_ns = atomic_load(&target->read_latency.p99_ns);
-        uint64_t peers_ns = median_without(sorted, sorted_count, p99_ns);
+        uint64_t peers_ns = target->drive == NULL ? median_without(remote, remote_count, p99_ns)
+                                                  : median_without(sorted, sorted_count, p99_ns);
         bool is_slow = target_is_ok(target) && atomic_load(&target->read_latency.known) &&
                        p99_ns > SLOW_NS_MIN && peers_ns != UINT64_MAX &&
                        p99_ns > SLOW_FACTOR * peers_ns;
@@ -136,6 +141,7 @@ void drives_judge_latency(struct storage *storage, bool ages)
             log_info("storage: retrying reads on a slow drive directory=%s", target->name);
         }
     }
+    mem_free(sorted);
 }
 
 /* --- gauges --- */

@@ -13,7 +13,8 @@ enum { LOOK_MS = 1000, RESTART_POLL_MS = 50, DIGEST_SPACE_BITS = 8 };
 #define RESTART_NS (10 * IO_NS_PER_S)
 #define ASK_NS (2 * IO_NS_PER_S)
 #define ASK_OVERDUE_NS IO_NS_PER_S
-#define ASK_DRAIN_NS (4 * IO_NS_PER_S) /* the other host waits for its writers */
+#define ASK_CONGESTED_NS (6 * IO_NS_PER_S) /* long queues, and a retransmission through them */
+#define ASK_DRAIN_NS (4 * IO_NS_PER_S)     /* the other host waits for its writers */
 #define SILENT_NS (3 * IO_NS_PER_S)
 /* A host that reached nobody for so long reads no shards of others either. */
 #define CUT_OFF_NS (15 * IO_NS_PER_S)
@@ -237,7 +238,10 @@ static void look_fiber(struct io *io, void *argument)
     struct storage *storage = look.storage;
     AUTO_VALUE(rpc_answer) answer = {0};
     struct rpc_request request = {.kind = WIRE_DRIVES, .class = RPC_CONSENSUS};
-    (void)io_set_deadline(io, io_now_ns(io) + (look.is_overdue ? ASK_OVERDUE_NS : ASK_NS));
+    uint64_t patience_ns = look.is_overdue ? ASK_OVERDUE_NS : ASK_NS;
+    if (peer_is_congested(io, storage, look.host))
+        patience_ns = ASK_CONGESTED_NS;
+    (void)io_set_deadline(io, io_now_ns(io) + patience_ns);
     enum err err = peer_ask(io, storage, look.host, &request, &answer);
     if (err == OK) {
         if (!look.is_unchanged || has_offline_drive(storage, look.host))

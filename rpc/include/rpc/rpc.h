@@ -1,15 +1,15 @@
 /* Calls between hosts: a request goes to a handler of the other host, its answer comes back.
  *
  * A host has one `struct rpc`, which listens, and a `struct rpc_peer` for each host that it calls.
- * Requests go over connections of the caller's own, one for each reactor and class, opened when
- * first used. The first thing on a connection are the hellos: each side shows the other its hello
+ * Requests go over connections of the caller's own, one for each reactor and class and one for bulk
+ * calls with `into`, opened when first used. The first thing on a connection are the hellos: each side shows the other its hello
  * and the public key that it proved, and each side's judge lets the other in or refuses it.
  *
  * An answer that did not come (ERR_CLOSED, ERR_TIMEOUT, ERR_CANCELED) says nothing about the
  * request: it may have been carried out, or may still be. A handler runs once at most for a
  * request.
  *
- * Reactors: everything works from each of them. A handler runs on the reactor that accepted the
+ * Reactors: everything works from each of them. A handler runs on the reactor that serves the
  * connection, and requests of one connection begin in their order. */
 #pragma once
 #include "base/buf.h"
@@ -96,6 +96,7 @@ struct rpc_arrival {
     /* The CRC32C of each RPC_CHUNK_BYTES of the body, with which the frame was verified. NULL if
      * the body is shorter than one chunk. */
     const uint32_t *chunk_crcs;
+    uint64_t receive_ns; /* how long the head and the body took to arrive */
 };
 
 /* Runs on a fiber of its own that has what is left of the caller's deadline. Its error goes to the

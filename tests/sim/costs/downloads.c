@@ -10,11 +10,9 @@ enum { COLD_OBJECTS = 8, COLD_BYTES = 32 * MIB, STREAM_MEMORY_BYTES = 5 * MIB / 
 /* A host with 4 GiB of memory, and blocks of the full size. */
 static void configure_host(struct host *host, struct node_options *options)
 {
-    static const char *const directories[] = {"/d1", "/d2", "/d3", "/d4", "/d5", "/d6"};
+    (void)host;
     options->storage_segment_bytes = (uint64_t)128 * MIB;
     options->body_budget_bytes = (size_t)960 * MIB;
-    options->directories = directories;
-    options->directory_count = host->world->host_count == 1 ? 6 : 1;
 }
 
 static void begin_with_full_sizes(struct world *world)

@@ -21,7 +21,8 @@ struct load {
 
 static void watch_log(void *context, enum log_level level, const char *line)
 {
-    static const char *const outages[] = {"offline", "online", "unreachable", "slow drive"};
+    static const char *const outages[] = {"offline", "online", "unreachable", "not ready",
+                                          "slow drive"};
     struct load *load = context;
     (void)level;
     for (size_t i = 0; i < sizeof outages / sizeof outages[0]; i++)

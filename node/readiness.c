@@ -252,9 +252,12 @@ static enum err probe(struct io *io, struct task *task)
     struct readiness *readiness = task->owner;
     if (readiness->group == NULL)
         return task_idle(task);
+    uint64_t begun_ns = io_now_ns(io);
     TRY(meta_group_ready(readiness->group) ? meta_group_probe(io, readiness->group)
                                            : ERR_NOT_LEADER);
     readiness->probed_ns = io_now_ns(io);
+    /* On a full link, a pause after a slow probe would use up the time of the next. */
+    task->next_ns = begun_ns + PROBE_MS * IO_NS_PER_MS;
     return check_step(io, task);
 }
 

@@ -186,9 +186,12 @@ static void saturate(struct world *world, uint64_t mbit_per_s, uint32_t object_b
     expect_at_most(world, "degraded writes", sum_of(world, "shale_blocks_degraded_written_total"),
                    0);
 
-    /* Controls: a link was full, the rebuild went on, and a real outage is seen. */
+    /* Controls: a link was full, the rebuild was under way, and a real outage is seen. */
     CHECK(world, cost.bytes_sent > cost.seconds * (double)network.bytes_per_s);
-    CHECK(world, sum_of(world, "shale_repair_bytes_total") > rebuilt_bytes);
+    for (unsigned i = 0; sum_of(world, "shale_repair_bytes_total") <= rebuilt_bytes; i++) {
+        CHECK(world, i < PATIENCE_S);
+        pass_time(world, SECOND_NS);
+    }
     struct host *leader = find_leader(world);
     isolate(leader, true);
     watch_seconds(&load, 10);

@@ -184,6 +184,7 @@ enum err object_reader_open(struct io *io, struct context *context, const struct
     AUTO(object_reader) reader = mem_new(struct object_reader);
     reader->context = context;
     reader->object = object;
+    reader->window.is_local = !context->gateway->options.is_clustered;
     list_init(&reader->fetches);
     fiber_group_init(&reader->fibers);
     signal_init(&reader->fetched);
@@ -411,8 +412,7 @@ static bool lacks_extent(const struct object_reader *reader)
 
 static bool is_processor_bound(const struct object_reader *reader)
 {
-    return reader->window.piece_count == READ_WINDOW_PIECES_MIN &&
-           !reader->context->gateway->options.is_clustered;
+    return reader->window.piece_count == READ_WINDOW_PIECES_MIN && reader->window.is_local;
 }
 
 /* Reading ahead from the page cache gains nothing on a busy host, and the bytes would leave the

@@ -6,8 +6,10 @@
 enum { AVERAGE_WEIGHT = 4, MISSED_PIECES_MIN = 2, EARLY_PIECES = 12 };
 /* The consumer can use up the window in this time. */
 #define SUPPLY_NS_MAX (2 * IO_NS_PER_S)
-/* The product of the window and the latency: 32 pieces up to 250 ms, and two at 4 s. */
+/* The product of the window and the latency: 32 pieces up to 250 ms, and two at 4 s. Without a
+ * link the queue is at the disks, where shorter runs would make it longer. */
 #define BACKLOG_NS_MAX (8 * IO_NS_PER_S)
+#define LOCAL_BACKLOG_NS_MAX (64 * IO_NS_PER_S)
 
 static uint64_t minimum(uint64_t a, uint64_t b)
 {
@@ -34,6 +36,7 @@ void read_window_update(struct read_window *window, struct piece_times times)
         count += 2 * missed;
     count = minimum(count, READ_WINDOW_PIECES_MAX);
     count = minimum(count, SUPPLY_NS_MAX / (window->consume_ns + 1));
-    count = minimum(count, BACKLOG_NS_MAX / (times.fetch_ns + 1));
+    uint64_t backlog_ns = window->is_local ? LOCAL_BACKLOG_NS_MAX : BACKLOG_NS_MAX;
+    count = minimum(count, backlog_ns / (times.fetch_ns + 1));
     window->piece_count = count > READ_WINDOW_PIECES_MIN ? (uint32_t)count : READ_WINDOW_PIECES_MIN;
 }

@@ -4,12 +4,14 @@
  * in the page cache, which is fastest while its buffers stay in the processor's cache. It shrinks
  * for a slow consumer, and when pieces take so long that more of them would only queue. */
 #pragma once
+#include <stdbool.h>
 #include <stdint.h>
 
 enum { READ_WINDOW_PIECES_MIN = 2, READ_WINDOW_PIECES_MAX = 32, READ_STALL_NS_MIN = 1000000 };
 
 /* Zeros are the state before the first piece. */
 struct read_window {
+    bool is_local; /* all drives are on this host; set by the owner */
     uint32_t piece_count;
     uint8_t recent_stalls; /* a bit for each of the last eight pieces */
     uint64_t consume_ns;   /* moving average */

@@ -168,6 +168,8 @@ static enum err tick_drive(struct io *io, struct task *task)
         (void)io_set_deadline(io, io_now_ns(io) + IO_PATIENCE_NS);
         drive_tick(io, tick->drive, storage->options.checks_mounts);
         tick->due_ns = io_now_ns(io) + TICK_MS * IO_NS_PER_MS;
+        if (!task->is_stopping)
+            TRY(inventory_start(io, storage, tick->drive));
     } else if (task->steps > 1) {
         poll_space(io, tick->drive);
     }

@@ -6,6 +6,7 @@
 #include "base/text_list.h"
 #include "drive_index.h"
 #include "recovery.h"
+#include "segment_check.h"
 #include <assert.h>
 #include <inttypes.h>
 #include <stdio.h>
@@ -300,6 +301,7 @@ void drive_tick(struct io *io, struct drive *drive, bool checks_mount)
     if (drive_check(drive) != OK)
         return;
     (void)drive_index_drain(io, drive); /* fences the drive itself */
+    segment_check_some(io, drive);
     drive_tidy_segments(io, drive);
     uint64_t unflushed = kv_unflushed_bytes(drive->kv);
     drive->tick_count++;
@@ -388,7 +390,6 @@ enum err drive_open(struct io *io, const struct drive_options *options, struct d
     drive->superblock = mem_new(struct superblock);
     drive->home = io;
     drive->budgets = options->budgets;
-    drive->index = options->index;
     drive->corrupt_cells = options->corrupt_cells;
     drive->segment_next = 1;
     pthread_mutex_init(&drive->mutex, NULL);

@@ -33,6 +33,8 @@ enum {
 
 enum segment_state { SEGMENT_OPEN = 1, SEGMENT_CLOSING = 2, SEGMENT_SEALED = 3 };
 enum extent_state { EXTENT_ACTIVE = 1, EXTENT_DURABLE = 2, EXTENT_DONE = 3 };
+/* What is known of a segment's file (segment_check.h), by rising urgency. */
+enum segment_finding { SEGMENT_INTACT, SEGMENT_UNCHECKED, SEGMENT_TRUNCATED, SEGMENT_UNUSABLE };
 struct segment_extent {
     uint64_t offset;
     uint64_t bytes;
@@ -44,6 +46,7 @@ struct segment_file {
     struct segment_identity identity;
     enum segment_kind kind;
     enum segment_state state;
+    _Atomic enum segment_finding finding;
     uint64_t end;        /* of what is reserved, later of the file */
     uint64_t watermark;  /* every record below is in the index */
     uint64_t live_bytes; /* of records in the index */
@@ -174,9 +177,10 @@ struct drive {
     struct shard_opening *openings; /* shard_reader.c */
     struct counter *corrupt_cells;
 
-    uint64_t *absent; /* segments without a usable file, rising; constant once the drive is open */
-    uint32_t absent_count;
+    uint64_t *absent; /* segments without a usable file, rising */
+    _Atomic uint32_t absent_count;
     bool needs_inventory; /* home reactor */
+    bool has_unchecked;   /* likewise: a segment may have a finding */
 
     bool punch_refused; /* said once */
     enum err tidy_err;  /* result of the last drive_tidy_segments */
@@ -193,8 +197,7 @@ struct drive_options {
     struct kv_provider *kv;
     uint64_t segment_bytes; /* 0 = what the superblock says */
     uint64_t drive_bytes_min;
-    struct list *budgets; /* for budget_open */
-    unsigned index;
+    struct list *budgets;          /* for budget_open */
     struct counter *corrupt_cells; /* that failed their checksum on the device */
 };
 
@@ -283,4 +286,6 @@ enum err drive_punch(struct io *io, struct drive *drive, struct segment_file *se
 
 /* Used with the mutex held. */
 struct segment_file *drive_segment_find(struct drive *drive, uint64_t segment);
+/* Out of the table; the last user frees it. */
+void drive_segment_remove(struct drive *drive, struct segment_file *segment);
 void drive_extent_move(struct segment_file *segment, uint64_t offset, enum extent_state state);

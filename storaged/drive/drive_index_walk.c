@@ -70,7 +70,9 @@ static enum err restore_rows(struct lane *lane, struct index_job *job)
         }
         TRY(restore_one(lane, job, batch, &job->entries[i]));
     }
+    pthread_mutex_lock(&drive->mutex);
     put_segment_row(batch, job->segment);
+    pthread_mutex_unlock(&drive->mutex);
     return kv_write(lane, drive->kv, batch);
 }
 

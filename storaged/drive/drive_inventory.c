@@ -15,6 +15,7 @@ enum {
 
 void inventory_note_loss(struct io *io, struct drive *drive)
 {
+    drive->needs_inventory = true;
     if (atomic_exchange(&drive->health.lacks_shards, true))
         return;
     /* If this fails, the comparison still runs now; only a restart would leave it to the scrub. */
@@ -23,15 +24,25 @@ void inventory_note_loss(struct io *io, struct drive *drive)
 
 void inventory_note_absent(struct drive *drive, uint64_t segment)
 {
-    assert(drive->absent_count == 0 || drive->absent[drive->absent_count - 1] < segment);
-    drive->absent = mem_resize(drive->absent, (drive->absent_count + 1) * sizeof segment);
-    drive->absent[drive->absent_count++] = segment;
+    pthread_mutex_lock(&drive->mutex);
+    uint32_t at = drive->absent_count++;
+    drive->absent = mem_resize(drive->absent, (at + 1) * sizeof segment);
+    for (; at > 0 && drive->absent[at - 1] > segment; at--)
+        drive->absent[at] = drive->absent[at - 1];
+    assert(at == 0 || drive->absent[at - 1] < segment);
+    drive->absent[at] = segment;
+    pthread_mutex_unlock(&drive->mutex);
 }
 
-bool inventory_is_absent(const struct drive *drive, uint64_t segment)
+bool inventory_is_absent(struct drive *drive, uint64_t segment)
 {
-    return drive->absent_count > 0 && bsearch(&segment, drive->absent, drive->absent_count,
-                                              sizeof segment, segment_compare_offsets) != NULL;
+    if (drive->absent_count == 0)
+        return false;
+    pthread_mutex_lock(&drive->mutex);
+    bool is_absent = bsearch(&segment, drive->absent, drive->absent_count, sizeof segment,
+                             segment_compare_offsets) != NULL;
+    pthread_mutex_unlock(&drive->mutex);
+    return is_absent;
 }
 
 /* The rows of absent segments stay in the index, in case the files are put back. The note
@@ -61,6 +72,8 @@ void inventory_note_complete(struct io *io, struct drive *drive)
     encode_note(drive, &note);
     /* A lost note costs another comparison. */
     (void)drive_index_put_note(io, drive, NOTE_INVENTORY, bytes_slice(&note));
-    if (atomic_exchange(&drive->health.lacks_shards, false))
+    if (drive->needs_inventory) /* a loss was noted after the comparison began */
+        (void)drive_index_put_note(io, drive, NOTE_INVENTORY, slice_of_text("-"));
+    else if (atomic_exchange(&drive->health.lacks_shards, false))
         log_info("repair: all shards of the drive are restored directory=%s", drive->directory);
 }

@@ -3,17 +3,17 @@
 #pragma once
 #include "drive_index.h"
 
-/* During recovery: stored records are damaged or gone. Call it before the evidence is changed. */
+/* Stored records are damaged or gone. Call it on the home reactor, before the evidence changes. */
 void inventory_note_loss(struct io *io, struct drive *drive);
 
-/* During recovery, in rising order: the index lists a segment that has no usable file. */
+/* On the home reactor: the index lists a segment that has no usable file. */
 void inventory_note_absent(struct drive *drive, uint64_t segment);
 
 /* At the end of recovery: decide whether the drive must be compared with the metadata. */
 void inventory_decide(struct io *io, struct drive *drive);
 
-/* Whether the segment had no usable file when the drive was opened. From any reactor. */
-bool inventory_is_absent(const struct drive *drive, uint64_t segment);
+/* Whether the segment is known to have no usable file. From any reactor. */
+bool inventory_is_absent(struct drive *drive, uint64_t segment);
 
 /* A comparison found every shard: record that, and clear `lacks_shards`. */
 void inventory_note_complete(struct io *io, struct drive *drive);

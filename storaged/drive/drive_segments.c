@@ -3,6 +3,7 @@
 #include "base/mem.h"
 #include "drive.h"
 #include "drive_index.h"
+#include "segment_check.h"
 #include <assert.h>
 #include <inttypes.h>
 #include <stdio.h>
@@ -54,6 +55,16 @@ void drive_segment_insert(struct drive *drive, struct segment_file *segment)
     if (segment->identity.segment >= drive->segment_next)
         drive->segment_next = segment->identity.segment + 1;
     pthread_mutex_unlock(&drive->mutex);
+}
+
+void drive_segment_remove(struct drive *drive, struct segment_file *segment)
+{
+    uint32_t at = lower_bound(drive, segment->identity.segment);
+    assert(drive->segments[at] == segment);
+    drive->segment_count--;
+    memmove(drive->segments + at, drive->segments + at + 1,
+            (drive->segment_count - at) * sizeof(struct segment_file *));
+    segment->doomed = true;
 }
 
 struct segment_file *drive_segment_acquire(struct drive *drive, uint64_t id)
@@ -140,6 +151,7 @@ enum err drive_segment_file(struct io *io, struct drive *drive, struct segment_f
         *out_file = file;
         return OK;
     }
+    TRY(segment_check(io, drive, segment));
     char path[DRIVE_PATH_BYTES_MAX];
     drive_segment_path(drive, segment->identity.segment, path);
     AUTO(file) opened = NULL;
@@ -459,15 +471,11 @@ enum err drive_segment_seal(struct io *io, struct drive *drive, struct segment_f
  * the file is, or a row without a file would look like a loss. */
 static enum err delete_segment(struct io *io, struct drive *drive, struct segment_file *segment)
 {
+    TRY(segment_check(io, drive, segment));
     TRY(drive_index_drop_segment(io, drive, segment->identity.segment));
     TRY(drive_index_flush(io, drive));
     pthread_mutex_lock(&drive->mutex);
-    uint32_t at = lower_bound(drive, segment->identity.segment);
-    assert(drive->segments[at] == segment);
-    drive->segment_count--;
-    memmove(drive->segments + at, drive->segments + at + 1,
-            (drive->segment_count - at) * sizeof(struct segment_file *));
-    segment->doomed = true;
+    drive_segment_remove(drive, segment);
     struct file *held = segment->users > 1 ? segment->direct : NULL;
     pthread_mutex_unlock(&drive->mutex);
     char path[DRIVE_PATH_BYTES_MAX];

@@ -7,6 +7,7 @@
 #include "base/text_list.h"
 #include "drive_inventory.h"
 #include "read_around.h"
+#include "segment_check.h"
 #include <assert.h>
 #include <inttypes.h>
 #include <stdlib.h>
@@ -279,91 +280,17 @@ static const struct segment_row *find_row(const struct segment_row *rows, uint32
     return NULL;
 }
 
-static void ignore_unreadable(void *context, uint64_t offset)
-{
-    (void)context, (void)offset;
-}
-
-/* The header of the file, or what the index knows of it. ERR_NOT_FOUND: the file was just
- * being made and holds nothing. */
-static enum err read_identity(struct io *io, struct drive *drive, uint64_t id,
-                              const struct segment_row *row, struct segment_header *out)
-{
-    char path[DRIVE_PATH_BYTES_MAX];
-    drive_segment_path(drive, id, path);
-    AUTO(file) file = NULL;
-    TRY(io_open(io, path, FILE_DIRECT, &file));
-    AUTO(buf) buf = buf_new(SEGMENT_HEADER_BYTES);
-    size_t bytes = 0;
-    uint32_t left = SEGMENT_HEADER_BYTES / RECORD_ALIGN_BYTES; /* one whole copy is enough */
-    TRY(read_around(io, file, buf, 0, SEGMENT_HEADER_BYTES, &left, ignore_unreadable, NULL,
-                    &bytes));
-    enum err err = segment_header_decode(slice_of(buf->data, bytes), out);
-    bool ours = err == OK && out->identity.segment == id &&
-                memcmp(out->identity.drive.bytes, drive->superblock->drive.bytes, 16) == 0 &&
-                memcmp(out->identity.cluster_id, drive->superblock->node.cluster_id, 16) == 0;
-    if (ours || err == ERR_UNSUPPORTED)
-        return err;
-    if (err == OK)
-        return FAIL(ERR_MISMATCH, "segment file belongs to another drive path=%s", path);
-    if (row != NULL) {
-        log_error("recovery: segment header is damaged, using the index instead path=%s", path);
-        out->kind = row->kind;
-        out->identity = (struct segment_identity){.drive = drive->superblock->drive, .segment = id};
-        memcpy(out->identity.cluster_id, drive->superblock->node.cluster_id, 16);
-        memcpy(out->identity.nonce, row->nonce, RECORD_NONCE_BYTES);
-        return OK;
-    }
-    struct file_info info;
-    TRY(io_file_info(io, file, &info));
-    if (info.bytes <= SEGMENT_HEADER_BYTES)
-        return ERR_NOT_FOUND;
-    return err;
-}
-
-/* The mark is stored because sealing extends the file again, which hides the truncation. */
-static enum err mark_truncated(struct io *io, struct drive *drive, struct segment_file *segment,
-                               const struct segment_entry *record)
-{
-    struct index_entry entry = {.key = {.block = record->block, .slot = record->slot}};
-    enum err err = drive_index_find(io, drive, &entry.key, &entry.place);
-    if (err != OK)
-        return err == ERR_NOT_FOUND ? OK : err;
-    if (entry.place.bad || entry.place.segment != segment->identity.segment ||
-        entry.place.offset != record->offset)
-        return OK;
-    log_error("recovery: a stored record is beyond the end of its file directory=%s "
-              "segment=%" PRIu64 " offset=%" PRIu64,
-              drive->directory, entry.place.segment, record->offset);
-    inventory_note_loss(io, drive);
-    entry.place.bad = true;
-    return drive_index_restore(io, drive, segment, &entry, 1);
-}
-
-/* Find the records that the index lists beyond the end of the file. */
-static enum err check_length(struct io *io, struct drive *drive, struct segment_file *segment,
-                             const char *path)
-{
-    struct file_info info;
-    TRY(io_stat(io, path, &info));
-    if (segment->state == SEGMENT_SEALED && info.bytes >= segment->end)
-        return OK;
-    struct segment_entry *entries = NULL;
-    uint32_t count = 0;
-    enum err err = drive_index_entries(io, drive, segment->identity.segment, &entries, &count);
-    for (uint32_t i = 0; err == OK && i < count; i++) {
-        if (entries[i].offset + entries[i].bytes > info.bytes)
-            err = mark_truncated(io, drive, segment, &entries[i]);
-    }
-    mem_free(entries);
-    return err;
-}
-
 static enum err take_segment(struct io *io, struct drive *drive, uint64_t id,
                              const struct segment_row *row)
 {
     struct segment_header header = {.kind = SEGMENT_ONE_SHOT};
-    enum err err = read_identity(io, drive, id, row, &header);
+    if (row != NULL)
+        header = (struct segment_header){.identity = segment_identity_of_row(drive, row),
+                                         .kind = row->kind};
+    struct segment_header known = header;
+    bool is_sealed = row != NULL && row->sealed;
+    enum err err =
+        is_sealed ? OK : segment_read_header(io, drive, id, row != NULL ? &known : NULL, &header);
     char path[DRIVE_PATH_BYTES_MAX];
     drive_segment_path(drive, id, path);
     if (err == ERR_NOT_FOUND)
@@ -386,12 +313,15 @@ static enum err take_segment(struct io *io, struct drive *drive, uint64_t id,
         segment->watermark = row->watermark;
         segment->live_bytes = row->live_bytes;
         segment->live_count = row->live_count;
-        if (row->sealed)
-            segment->state = SEGMENT_SEALED;
+    }
+    if (is_sealed) {
+        segment->state = SEGMENT_SEALED;
+        segment->finding = SEGMENT_UNCHECKED;
+        drive->has_unchecked = true;
     }
     drive_segment_insert(drive, segment);
-    err = row == NULL ? OK : check_length(io, drive, segment, path);
-    if (err == OK && segment->state != SEGMENT_SEALED)
+    err = row == NULL || is_sealed ? OK : segment_check_length(io, drive, segment);
+    if (err == OK && !is_sealed)
         err = scan_segment(io, drive, segment);
     drive_segment_release(drive, segment);
     return err;

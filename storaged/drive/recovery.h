@@ -1,7 +1,7 @@
 /* What a start finds on a drive: bring segments and index together again.
  *
- * Segments that the index knows as sealed are taken as they are. Every other one is scanned
- * from its watermark on, its rows are put, and it is sealed: nothing is ever appended to a
+ * Segments that the index knows as sealed are not touched (segment_check.h). Every other one is
+ * scanned from its watermark on, its rows are put, and it is sealed: nothing is ever appended to a
  * segment of an earlier start. Damage is never dropped silently: a record that says who it is
  * but fails its checksums gets a row marked bad (reads give ERR_CORRUPT), everything else is
  * logged.

@@ -270,8 +270,7 @@ static enum err format_one(struct io *io, struct storage *storage, const struct 
 static enum err open_one(struct io *io, struct storage *storage, struct known_drive *known,
                          struct drive **out_drive)
 {
-    uint32_t index = atomic_load(&storage->drive_count);
-    if (index == STORAGE_DRIVES_LIFE_MAX) {
+    if (atomic_load(&storage->drive_count) == STORAGE_DRIVES_LIFE_MAX) {
         if (!storage->life_full)
             log_error(
                 "storage: %d drives have been opened since startup; restart the server to add more",
@@ -285,7 +284,6 @@ static enum err open_one(struct io *io, struct storage *storage, struct known_dr
         .segment_bytes = storage->options.segment_bytes,
         .drive_bytes_min = bytes_min(&storage->options),
         .budgets = &storage->budgets,
-        .index = index,
         .corrupt_cells = storage->corrupt_cells,
     };
     enum err err = drive_open(io, &options, out_drive);
@@ -305,7 +303,7 @@ static enum err open_one(struct io *io, struct storage *storage, struct known_dr
 static void publish(struct storage *storage, struct known_drive *known, struct drive *drive)
 {
     uint32_t index = atomic_load(&storage->drive_count);
-    assert(drive->index == index);
+    drive->index = index;
     known->drive = drive;
     known->target = targets_add_drive(storage, drive);
     known->entry.vacated = false;
@@ -406,22 +404,51 @@ static bool bears(struct storage *storage, struct roster *roster, uint32_t known
     return storage->options.accepts_loss || roster_bears_absent(roster);
 }
 
+struct opening {
+    struct storage *storage;
+    struct known_drive *known;
+    uint64_t deadline_ns;
+    struct drive *drive;
+};
+
+static void open_fiber(struct io *io, void *argument)
+{
+    struct opening *opening = argument;
+    (void)io_set_deadline(io, opening->deadline_ns);
+    (void)open_one(io, opening->storage, opening->known, &opening->drive); /* sets open_err */
+}
+
+/* Each drive waits for its own device. They are published in the order of the table. */
+static void open_together(struct io *io, struct storage *storage)
+{
+    struct opening openings[STORAGE_DRIVES_MAX] = {0};
+    struct fiber_group group;
+    fiber_group_init(&group);
+    for (uint32_t i = 0; i < storage->known_count; i++) {
+        openings[i] = (struct opening){storage, &storage->known[i], io_deadline(io), NULL};
+        if (storage->known[i].state == ROSTER_HERE &&
+            fiber_group_spawn(io, &group, open_fiber, &openings[i]) != OK)
+            open_fiber(io, &openings[i]);
+    }
+    fiber_group_wait(io, &group);
+    for (uint32_t i = 0; i < storage->known_count; i++) {
+        if (openings[i].drive != NULL)
+            publish(storage, &storage->known[i], openings[i].drive);
+    }
+}
+
 /* Those that are here; one that does not open counts as missing where the redundancy bears it. */
 static enum err open_known(struct io *io, struct storage *storage, struct roster *roster)
 {
     uint32_t at = 0;
+    open_together(io, storage);
     for (uint32_t i = 0; i < roster->known_count; i++) {
         if (roster->known[i].state == ROSTER_NEVER_MADE)
             continue;
         struct known_drive *known = &storage->known[at++];
-        if (known->state != ROSTER_HERE)
+        enum err err = known->open_err;
+        if (err == OK)
             continue;
-        struct drive *drive = NULL;
-        enum err err = open_one(io, storage, known, &drive);
-        if (err == OK) {
-            publish(storage, known, drive);
-            continue;
-        }
         if (err == ERR_CANCELED || err == ERR_LOCKED || err == ERR_UNSUPPORTED ||
             !bears(storage, roster, i)) {
             if (err == ERR_NO_SPACE)

@@ -151,14 +151,26 @@ static enum err step(struct io *io, struct task *task)
 static const struct task_type INVENTORY_TASK =
     TASK("inventory", step, PAUSE_MS, .completes_step = true);
 
+static bool is_comparing(struct io *io, const struct drive *drive)
+{
+    LIST_EACH(const struct task, task, task_all(io), node)
+    {
+        const struct inventory *inventory = task->state;
+        if (task->type == &INVENTORY_TASK && inventory->drive == drive && !inventory->is_complete)
+            return true;
+    }
+    return false;
+}
+
 enum err inventory_start(struct io *io, struct storage *storage, struct drive *drive)
 {
-    if (!drive->needs_inventory)
+    if (!drive->needs_inventory || is_comparing(io, drive))
         return OK;
+    drive->needs_inventory = false;
     struct inventory *inventory = mem_new(struct inventory);
     *inventory = (struct inventory){.storage = storage, .drive = drive, .base_ms = PAUSE_MS};
     enum err err = task_start(io, &INVENTORY_TASK, storage, inventory);
-    drive->needs_inventory = err != OK;
+    drive->needs_inventory |= err != OK;
     return err;
 }
 

@@ -9,6 +9,7 @@
 #include "group_hosts.h"
 #include "group_level.h"
 #include "group_load.h"
+#include "group_preference.h"
 #include "group_ranges.h"
 #include "group_reconcile.h"
 #include "group_start.h"
@@ -42,6 +43,7 @@ static void add_drive(struct reconciler *r, const struct meta_group_drive *wante
                                   .usable = wanted->usable,
                                   .hangs = wanted->hangs,
                                   .full = wanted->full,
+                                  .rank = wanted->rank,
                                   .listed = true,
                                   .unknown = true,
                                   .leftovers = true};
@@ -73,6 +75,7 @@ enum err meta_group_set_drives(struct io *io, struct meta_group *group,
         drive->listed = true;
         drive->usable = drives[i].usable;
         drive->hangs = drives[i].hangs;
+        drive->rank = drives[i].rank;
         drive->full = drives[i].full || (drive->full && drives[i].tight);
     }
     group_reconcile_wake(group);
@@ -500,10 +503,7 @@ static void read_status(struct io *io, void *argument)
         out->voters_of_all_hosts = query->group->hosts->voters.current.count;
     if (server != NULL && server->role == RAFT_LEADER && !server->failed)
         fill_leader(server, out);
-    uint32_t listed = 0;
-    for (uint32_t i = 0; i < r->drive_count; i++)
-        listed += r->drives[i]->listed;
-    out->voters_wanted = plan_wanted_of(listed).voters;
+    out->voters_wanted = plan_wanted_of(group_voting_drives(r)).voters;
     for (uint32_t i = 0; i < r->drive_count && out->replica_count < META_DRIVES_MAX; i++) {
         struct meta_replica_status *replica = &out->replicas[out->replica_count++];
         memcpy(replica->drive, r->drives[i]->drive, sizeof replica->drive);

@@ -43,9 +43,9 @@ bool group_drive_takes_replica(struct io *io, const struct reconciler *r,
                                const struct group_drive *drive)
 {
     return !r->options.replicaless && drive->listed && drive->usable && !drive->full &&
-           drive->server == NULL && (!drive->unknown || drive->broken) &&
-           !group_drive_in_use(r, drive) && io_now_ns(io) >= drive->no_space_until_ns &&
-           !given_up(io, drive);
+           drive->rank != DRIVE_RANK_RETIRING && drive->server == NULL &&
+           (!drive->unknown || drive->broken) && !group_drive_in_use(r, drive) &&
+           io_now_ns(io) >= drive->no_space_until_ns && !given_up(io, drive);
 }
 
 bool group_offers_room(struct io *io, const struct reconciler *r)

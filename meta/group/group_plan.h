@@ -27,7 +27,7 @@ struct plan_replica {
     bool runs;
     bool silent;   /* its host is, for a while: runs, as far as is known */
     bool ready;    /* has nearly everything */
-    bool full;     /* is on a full drive and is to leave it */
+    bool full;     /* is to leave its drive: that is full, or see group_preference.h */
     bool joins;    /* was made to become a member */
     bool leaving;  /* its host is being removed or is replicaless, so it must not vote */
     bool overdue;  /* silent for so long that another host may take its place */

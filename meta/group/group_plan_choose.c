@@ -497,8 +497,11 @@ static bool is_surplus(const struct plan_view *view, const struct census *census
     bool has_size = voters >= census->wanted.voters;
     if (counts_by_drive(view, learner)) {
         uint32_t own_learners = 0;
-        for (uint32_t i = 0; i < members->learner_count; i++)
-            own_learners += counts_by_drive(view, plan_find(view, members->learners[i]));
+        for (uint32_t i = 0; i < members->learner_count; i++) {
+            const struct plan_replica *other = plan_find(view, members->learners[i]);
+            /* Those that are to leave their drives go first. */
+            own_learners += counts_by_drive(view, other) && (learner->full || !other->full);
+        }
         /* Its drive filled up before it could take the place of a voter. */
         bool is_useless = census->wanted.learners == 0 && learner->full;
         return has_size && census->running_voters == voters &&
@@ -559,7 +562,7 @@ struct plan_choice plan_choose(const struct plan_view *view)
     if (exchange.gain > 0) {
         target->voters[exchange.at] = exchange.successor->id;
         keep_learners(view, target);
-        choice.why = "a voter is moving off a full drive";
+        choice.why = "a voter is moving to a better drive";
         if (stays_on_host(view, exchange))
             return choice;
         demote_voters(view, target);

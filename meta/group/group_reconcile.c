@@ -6,7 +6,9 @@
 #include "group_hosts.h"
 #include "group_leaving.h"
 #include "group_lend.h"
+#include "group_preference.h"
 #include "group_ranges.h"
+#include "group_space.h"
 #include "group_split.h"
 #include "group_view.h"
 #include "group_voters.h"
@@ -131,7 +133,6 @@ static void look_at_drive(struct io *io, const struct reconciler *r,
     const struct meta_server *server = drive->server;
     bool runs = server != NULL && !server->failed;
     bool takes = group_drive_takes_replica(io, r, drive);
-    view->drives += drive->listed;
     view->place |= takes && io_now_ns(io) >= drive->absent_until_ns;
     view->drives_able += runs || drive->returns || takes ||
                          (drive->listed && drive->usable && group_drive_in_use(r, drive));
@@ -144,7 +145,7 @@ static void look_at_drive(struct io *io, const struct reconciler *r,
                               .host = r->group->peers.own_host,
                               .runs = true,
                               .ready = group_keeps_up(r->group->leader, id),
-                              .full = drive->full,
+                              .full = group_drive_sheds(drive),
                               .joins = drive->joins};
 }
 
@@ -159,6 +160,9 @@ static void look(struct io *io, const struct reconciler *r,
                               .own_host = r->group->peers.own_host};
     for (uint32_t i = 0; i < r->drive_count; i++)
         look_at_drive(io, r, r->drives[i], out);
+    out->drives = group_voting_drives(r);
+    if (out->drives_able > out->drives && out->drives > 0)
+        out->drives_able = out->drives;
     group_look_at_hosts(r->group, out);
     if (out->hosts < r->options.hosts_min)
         out->hosts = r->options.hosts_min;
@@ -187,17 +191,27 @@ static void time_shrinking(struct io *io, struct reconciler *r, struct plan_view
         r->shrink_since_ns != 0 && io_now_ns(io) - r->shrink_since_ns >= RECONCILE_SHRINK_NS;
 }
 
-/* A leader takes writes only while its own log has room. */
+/* A leader takes writes only while its own log has room, and only as fast as its drive. */
+static bool leads_better(const struct reconciler *r, const struct plan_view *view, uint64_t voter)
+{
+    const struct group_drive *own = drive_of(r, view->leader);
+    const struct group_drive *drive = drive_of(r, voter); /* NULL: on another host */
+    if (drive == NULL || group_drive_sheds(drive) || !plan_is_current(view, voter))
+        return false;
+    return group_drive_sheds(own) ||
+           (own->rank == DRIVE_RANK_ORDINARY && drive->rank == DRIVE_RANK_PREFERRED &&
+            !drive->hangs && group_replica_has_space(drive->server));
+}
+
 static void leave_full_leader(const struct reconciler *r, const struct plan_view *view)
 {
     const struct raft_membership *m = &view->membership;
     struct meta_server *leader = r->group->leader;
-    if (!drive_of(r, leader->options.replica_id)->full || server_stalls_for_space(leader))
+    if (server_stalls_for_space(leader))
         return;
     for (uint32_t i = 0; i < m->voter_count; i++) {
         uint64_t voter = m->voters[(leader->successor + i) % m->voter_count];
-        const struct group_drive *drive = drive_of(r, voter); /* NULL: on another host */
-        if (drive == NULL || drive->full || !plan_is_current(view, voter))
+        if (!leads_better(r, view, voter))
             continue;
         if (raft_transfer_leader(leader->raft, voter) == OK) {
             leader->successor += i + 1;
@@ -227,10 +241,12 @@ static void make(struct io *io, struct reconciler *r)
 {
     for (uint32_t i = 0; i < r->drive_count; i++) {
         struct group_drive *drive = r->drives[i];
-        if (!group_drive_takes_replica(io, r, drive) || io_now_ns(io) < drive->absent_until_ns)
+        if (!group_drive_takes_replica(io, r, drive) || io_now_ns(io) < drive->absent_until_ns ||
+            group_prefers_other(io, r, drive))
             continue;
         if (group_drive_is_here(io, r, drive)) {
-            group_make_replica(io, r, drive);
+            if (r->group->hosts != NULL || group_leads(r->group)) /* not during a transfer */
+                group_make_replica(io, r, drive);
             return;
         }
         drive->absent_until_ns = io_now_ns(io) + RECONCILE_AGAIN_MS * IO_NS_PER_MS;
@@ -352,6 +368,19 @@ static bool postpones_copy(struct io *io, const struct meta_group *group)
            (group_split_awaits_parent(io, group) || !group_ranges_may_copy(group->range->ranges));
 }
 
+/* A leader of two hosts admits no second learner, so this one is deleted and then copied anew. */
+static void retire_learner(struct io *io, struct reconciler *r)
+{
+    for (uint32_t i = 0; i < r->drive_count; i++) {
+        const struct meta_server *server = r->drives[i]->server;
+        if (r->drives[i]->rank == DRIVE_RANK_RETIRING && server != NULL && !server->failed &&
+            meta_group_eligible_hosts(r->group) < 3 && group_offers_room(io, r) &&
+            !raft_membership_is_voter(raft_membership_get(server->raft, NULL),
+                                      server->options.replica_id))
+            group_delete_replica(io, r, r->drives[i]);
+    }
+}
+
 /* Another host leads and plans; this one makes and gives up replicas as it is told. */
 static bool follow_leader(struct io *io, struct reconciler *r)
 {
@@ -364,7 +393,7 @@ static bool follow_leader(struct io *io, struct reconciler *r)
     for (uint32_t i = 0; i < r->drive_count; i++) {
         const struct group_drive *drive = r->drives[i];
         running += drive->server != NULL && !drive->server->failed;
-        full += drive->server != NULL && !drive->server->failed && drive->full;
+        full += drive->server != NULL && !drive->server->failed && group_drive_sheds(drive);
         coming += drive->listed && drive->usable && (drive->returns || drive->busy);
     }
     obey(io, r, host, running);
@@ -378,8 +407,10 @@ static bool follow_leader(struct io *io, struct reconciler *r)
     bool may_tidy = host->word.settled || (host->flags & HEARTBEAT_COMPLETE) != 0;
     r->settled = host->word.settled && (running > 0 || is_spared);
     signal_wake_all(io, &r->group->changed);
-    if (may_tidy && (running > 0 || is_spared))
+    if (may_tidy && (running > 0 || is_spared)) {
         tidy_up(io, r);
+        retire_learner(io, r);
+    }
     return running == 0 && makes;
 }
 
@@ -449,6 +480,7 @@ static bool reconcile(struct io *io, struct reconciler *r)
     open_found(io, r);
     note_returning(io, r);
     group_split_look(io, r);
+    group_mark_displaced(io, r);
     return help_lagging(io, r) || changes || follow_plan(io, r);
 }
 

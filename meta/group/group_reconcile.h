@@ -23,6 +23,8 @@ struct group_drive {
     char *directory;
     uint8_t drive[16];
     struct budget *budget; /* a reference, or NULL */
+    enum drive_rank rank;
+    bool displaced; /* its replica is to move to a drive of a better rank */
     bool usable;
     bool hangs;
     bool full;      /* takes no new replica, and gives its own away */

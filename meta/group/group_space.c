@@ -4,6 +4,7 @@
 #include "base/log.h"
 #include "group_core.h"
 #include "group_hosts.h"
+#include "group_preference.h"
 #include "group_ranges.h"
 #include "group_reconcile.h"
 #include "server_core.h"
@@ -101,7 +102,7 @@ bool group_replica_is_full(const struct meta_group *group, const struct meta_ser
 {
     const struct reconciler *r = group->reconciler;
     for (uint32_t i = 0; i < r->drive_count; i++) {
-        if (r->drives[i]->server == server && r->drives[i]->full)
+        if (r->drives[i]->server == server && group_drive_sheds(r->drives[i]))
             return true;
     }
     return !group_replica_has_space(server);

@@ -5,6 +5,7 @@
 #include "group_core.h"
 #include "group_hosts.h"
 #include "group_leaving.h"
+#include "group_preference.h"
 #include "group_ranges.h"
 #include "group_space.h"
 #include "meta/voters.h"
@@ -95,10 +96,7 @@ static uint32_t count_wanted(const struct meta_group *group, const struct meta_v
         votes_here = votes_here || current->of[i].host == 0;
     if (!votes_here) /* the drives of the other host decide, and that host reports them */
         return current->count;
-    uint32_t drives = 0;
-    for (uint32_t i = 0; i < r->drive_count; i++)
-        drives += r->drives[i]->listed;
-    return plan_wanted_of(drives).voters;
+    return plan_wanted_of(group_voting_drives(r)).voters;
 }
 
 /* Without a leader this host calls the voters itself, and then only what it hears counts. */

@@ -32,6 +32,9 @@ enum {
 struct budget;
 struct meta_group;
 
+/* See group_preference.h. */
+enum drive_rank { DRIVE_RANK_ORDINARY, DRIVE_RANK_PREFERRED, DRIVE_RANK_RETIRING };
+
 struct meta_group_drive {
     const char *directory; /* DIR/meta; the DIR exists while usable */
     uint8_t drive[16];     /* of its superblock: another id is another drive, also in its place */
@@ -39,6 +42,7 @@ struct meta_group_drive {
     bool hangs; /* keeps its replica, which does not count as running meanwhile */
     bool full;  /* keeps its replica until there is a place for it on another drive */
     bool tight; /* still counts as full if it was: replicas must not come and go with their size */
+    enum drive_rank rank;
     struct budget *budget; /* runtime/budget.h; NULL: each replica has its own */
 };
 

@@ -265,8 +265,8 @@ static void look_at_drives(struct doctor *doctor)
 {
     const struct server_options *options = doctor->options;
     char *unfit[OPTIONS_DIRECTORIES_MAX] = {NULL};
-    places_examine(options->directories, options->directory_count, unfit);
-    for (uint32_t i = 0; i < options->directory_count; i++) {
+    places_examine(options->directories, options_drive_count(options), unfit);
+    for (uint32_t i = 0; i < options_drive_count(options); i++) {
         look_at_drive(doctor, options->directories[i], unfit[i]);
         mem_free(unfit[i]);
     }

@@ -127,6 +127,20 @@ static enum err set_names(const struct flag_value *value, bool (*is_valid)(struc
     return OK;
 }
 
+static bool is_local_path(struct slice text)
+{
+    return text.bytes > 0 && text.data[0] != '-' &&
+           !slice_starts_with(text, SLICE_LITERAL("http://")) &&
+           !slice_starts_with(text, SLICE_LITERAL("https://"));
+}
+
+static enum err set_metadata_drive(void *settings, const struct flag_value *value)
+{
+    struct server_options *options = settings;
+    return set_names(value, is_local_path, "a local directory", options->metadata_patterns,
+                     &options->metadata_pattern_count);
+}
+
 static enum err set_cors_origin(void *settings, const struct flag_value *value)
 {
     struct server_options *options = settings;
@@ -534,6 +548,13 @@ const struct flag server_flags[] = {
      .default_text = "1+0, 1+1, 2+1, 2+2 or 3+2 for one to five drives, and 4+2 for six or more",
      .help = "Store new blocks as K data shards (1 to 16) and M parity shards (0 to 8). In a "
              "cluster, the safest value of any host applies to all."},
+    {.name = "metadata-drive",
+     .scope = STORAGE,
+     .value = "DIR",
+     .set = set_metadata_drive,
+     .help = "Keep the Raft logs, the metadata stores and the drives' indexes in this directory, "
+             "usually an SSD. It takes no shards. Repeat the flag, separate directories with "
+             "commas, or give a range such as `/mnt/ssd{1...3}`."},
     {.name = "accept-loss",
      .scope = STORAGE | META,
      FIELD(accept_loss),
@@ -826,6 +847,27 @@ static enum err add_directories(struct server_options *options, const struct com
     return OK;
 }
 
+static enum err add_metadata_drives(struct server_options *options, const struct command *command)
+{
+    uint32_t data_count = options->directory_count;
+    for (uint32_t i = 0; i < options->metadata_pattern_count; i++) {
+        const char *pattern = options->metadata_patterns[i];
+        uint32_t room = OPTIONS_DIRECTORIES_MAX - options->directory_count;
+        if (expand_ranges(pattern, room, add_directory, options) != OK)
+            return command_refuse(command,
+                                  "cannot use --metadata-drive %s: expected a directory or a range "
+                                  "such as /mnt/ssd{1...3}, and at most %d drives of both kinds",
+                                  pattern, OPTIONS_DIRECTORIES_MAX);
+    }
+    options->metadata_drive_count = options->directory_count - data_count;
+    options->directory_count = data_count;
+    if (options->metadata_drive_count == 1 && options->cluster.count < 3 &&
+        host_roles_include(options->roles, HOST_ROLE_META))
+        command_warn("with one --metadata-drive and fewer than three hosts, writes still wait for "
+                     "the metadata on the data drives; add a second one");
+    return OK;
+}
+
 static enum err check_cluster(struct server_options *options, const struct command *command)
 {
     char host_name[HOST_NAME_BYTES_MAX + 1] = "";
@@ -974,6 +1016,7 @@ enum err server_options_derive(void *settings, struct command_line *line)
 enum err server_options_complete(struct server_options *options, const struct command_line *line)
 {
     TRY(add_directories(options, line));
+    TRY(add_metadata_drives(options, line->command));
     TRY(check_proxies(options, line));
     TRY(check_console(options, line->command));
     TRY(complete_sign_in(options, line->command));

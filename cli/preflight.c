@@ -38,7 +38,7 @@ static void answer(void *context, enum log_level level, const char *line)
 
 uint32_t preflight_drive_files(const struct server_options *options)
 {
-    return FILES_OF_DRIVE * options->directory_count;
+    return FILES_OF_DRIVE * options_drive_count(options);
 }
 
 static enum err raise_file_limit(const struct server_options *options)

@@ -359,7 +359,8 @@ static enum err run_node(struct io *io, struct server *server, const struct http
     struct node_options node_options = {
         .roles = options->roles,
         .directories = options->directories,
-        .directory_count = options->directory_count,
+        .directory_count = options_drive_count(options),
+        .metadata_drive_count = options->metadata_drive_count,
         .unfit = (const char *const *)server->unfit,
         .kv = server->kv,
         .metrics = server->metrics,
@@ -509,7 +510,7 @@ static void run(struct server *server)
     const struct server_options *options = server->options;
     struct runtime_options runtime_options = {.reactor_count = options->resources.reactor_count,
                                               .io_way = options->io_way};
-    places_examine(options->directories, options->directory_count, server->unfit);
+    places_examine(options->directories, options_drive_count(options), server->unfit);
     server->report.settings = server_settings_describe(options);
     server->report.log = recent_log_new();
     log_set_sink(note_errors, server);
@@ -533,7 +534,7 @@ static void run(struct server *server)
     log_set_sink(NULL, NULL);
     recent_log_free(server->report.log);
     mem_free(server->report.settings);
-    for (uint32_t i = 0; i < options->directory_count; i++)
+    for (uint32_t i = 0; i < options_drive_count(options); i++)
         mem_free(server->unfit[i]);
 }
 

@@ -8,6 +8,7 @@
 #include "node/fencing.h"
 #include "node_core.h"
 #include "node_register.h"
+#include "runtime/budget.h"
 #include "runtime/task.h"
 #include "storaged/audit.h"
 #include "storaged/topology.h"
@@ -108,6 +109,34 @@ static struct tolerance target_of(struct node *node, const struct meta_voters *v
     return tolerance_metadata_target(layout, is_outdated ? 3 : voters->wanted);
 }
 
+/* Metadata drives that fail together with another drive, because they share its file system. If
+ * all drives share one, as in a trial, each directory counts as a drive, as it does for the data. */
+static int32_t count_shared(struct node *node)
+{
+    struct drive_status drives[STORAGE_DRIVES_MAX];
+    uint32_t count = storage_drives(node->home, node_storage(node), drives, STORAGE_DRIVES_MAX);
+    int32_t shared = 0;
+    bool has_several = false;
+    for (uint32_t i = 0; i < count; i++) {
+        bool shares = false;
+        for (uint32_t j = 0; drives[i].budget != NULL && j < count; j++) {
+            if (drives[j].budget == NULL)
+                continue;
+            bool is_same = drives[i].budget->pool == drives[j].budget->pool;
+            has_several |= !is_same;
+            shares |= is_same && (j < i || !drives[j].is_metadata_drive);
+        }
+        shared += shares && drives[i].is_metadata_drive && !drives[i].is_removable;
+    }
+    return has_several ? shared : 0;
+}
+
+static void deduct_drives(struct tolerance *tolerance, int32_t drives)
+{
+    if (tolerance->drives > 0)
+        tolerance->drives = tolerance->drives > drives ? tolerance->drives - drives : 0;
+}
+
 static struct assessment assess_group(struct node *node, const struct meta_voters *voters,
                                       const struct tolerance_layout *layout)
 {
@@ -118,6 +147,11 @@ static struct assessment assess_group(struct node *node, const struct meta_voter
     if (voters->former.count > 0) {
         struct assessment former = assess_voters(node, &voters->former, layout, target);
         assessment_merge(&own, &former);
+    }
+    if (layout->host_count < 3) { /* the voters are on the drives of one host */
+        int32_t shared = count_shared(node);
+        deduct_drives(&own.tolerates, shared);
+        deduct_drives(&own.target, shared);
     }
     return own;
 }

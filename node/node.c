@@ -303,6 +303,8 @@ static bool lacks_space(struct io *io, void *context)
     struct other_drive *others = mem_alloc_array(OTHERS_MAX, sizeof *others);
     uint64_t free_bytes = 0, wanted_bytes = 0;
     for (uint32_t i = storage_drives(io, node->storage, own, STORAGE_DRIVES_MAX); i-- > 0;) {
+        if (own[i].is_metadata_drive)
+            continue;
         free_bytes += own[i].free_bytes;
         wanted_bytes += own[i].reserve_bytes + own[i].total_bytes / MARGIN_SHARE;
     }
@@ -494,6 +496,7 @@ static enum err start(struct io *io, const struct node_options *options, struct 
         .roles = options->roles,
         .directories = options->directories,
         .directory_count = options->directory_count,
+        .metadata_drive_count = options->metadata_drive_count,
         .unfit = options->unfit,
         .kv = options->kv,
         .metrics = options->metrics,

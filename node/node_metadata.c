@@ -35,6 +35,13 @@ static bool is_usable(const struct drive_status *status)
            status->state == DRIVE_STATE_HANGING || status->state == DRIVE_STATE_FULL;
 }
 
+static enum drive_rank rank_of(const struct drive_status *status)
+{
+    if (!status->is_metadata_drive)
+        return DRIVE_RANK_ORDINARY;
+    return status->is_retiring ? DRIVE_RANK_RETIRING : DRIVE_RANK_PREFERRED;
+}
+
 static enum err list_drives(const struct node_metadata *metadata, struct group_drives *out)
 {
     out->count = storage_drives(metadata->home, metadata->storage, out->status, STORAGE_DRIVES_MAX);
@@ -53,6 +60,7 @@ static enum err list_drives(const struct node_metadata *metadata, struct group_d
         out->drives[i] = (struct meta_group_drive){.directory = out->paths[i],
                                                    .budget = status->budget,
                                                    .usable = is_usable(status),
+                                                   .rank = rank_of(status),
                                                    .hangs = status->state == DRIVE_STATE_HANGING,
                                                    .full = status->full && others,
                                                    .tight = status->tight && others};

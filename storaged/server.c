@@ -10,10 +10,12 @@
 #include "free_lists.h"
 #include "host_load.h"
 #include "hosts.h"
+#include "index_copy.h"
 #include "inventory.h"
 #include "lease_closing.h"
 #include "meta/collection.h"
 #include "meta/features.h"
+#include "metadata_drives.h"
 #include "orphan_search.h"
 #include "placement.h"
 #include "repair.h"
@@ -214,7 +216,8 @@ static enum err write_check_start(struct io *io, struct storage *storage, struct
 static enum err start_drive_tasks(struct io *io, struct storage *storage)
 {
     static enum err (*const starts[])(struct io *, struct storage *, struct drive *) = {
-        tick_start, write_check_start, inventory_start, scrub_start, compaction_start};
+        tick_start,  write_check_start, inventory_start,
+        scrub_start, compaction_start,  metadata_drives_start};
     const uint32_t kinds = sizeof starts / sizeof starts[0];
     for (uint32_t *at = &storage->drive_task_count;
          *at < kinds * atomic_load(&storage->drive_count); (*at)++)
@@ -344,16 +347,23 @@ static void close_fiber(struct io *io, void *drive)
     drive_close(io, drive);
 }
 
-/* At the same time: each writes what its index lacks. */
+/* At the same time: each writes what its index lacks. Those that can hold copies come last. */
 static void close_drives(struct io *io, struct storage *storage)
 {
+    struct drive *open[STORAGE_DRIVES_LIFE_MAX];
     struct fiber_group group;
+    memcpy((void *)open, (const void *)storage->drives, sizeof open);
     fiber_group_init(&group);
-    for (uint32_t i = 0; i < atomic_load(&storage->drive_count); i++) {
-        if (fiber_group_spawn(io, &group, close_fiber, storage->drives[i]) != OK)
-            drive_close(io, storage->drives[i]);
+    for (unsigned round = 0; round < 2; round++) {
+        for (uint32_t i = 0; i < atomic_load(&storage->drive_count); i++) {
+            if (open[i] == NULL || (round == 0 && open[i]->copy == NULL))
+                continue;
+            if (fiber_group_spawn(io, &group, close_fiber, open[i]) != OK)
+                drive_close(io, open[i]);
+            open[i] = NULL;
+        }
+        fiber_group_wait(io, &group);
     }
-    fiber_group_wait(io, &group);
 }
 
 /* A device that never answered still has its buffers: the kernel may write them yet. */
@@ -453,13 +463,19 @@ static struct drive_status status_of(struct storage *storage, const struct known
         .id = known->entry.id,
         .state = drives_state(known),
         .fresh = known->fresh,
-        .metadata_only = !host_roles_include(storage->options.roles, HOST_ROLE_STORAGE),
+        .is_metadata_drive = known->entry.for_metadata,
+        .is_retiring = known->entry.for_metadata &&
+                       (known->entry.draining || drives_is_omitted(storage, known)),
+        .is_removable = known->entry.for_metadata && known->entry.vacated,
+        .metadata_only = known->entry.for_metadata ||
+                         !host_roles_include(storage->options.roles, HOST_ROLE_STORAGE),
         .slots = volumes_slots_on(storage, &known->entry.id),
     };
     struct drive *drive = known->drive;
     if (drive == NULL)
         return status;
     status.directory = drive->directory;
+    status.has_index_copy = index_copy_serves(drive->copy);
     status.budget = drive->health.space;
     status.total_bytes = atomic_load(&drive->health.space->total_bytes);
     status.free_bytes = atomic_load(&drive->health.space->free_bytes);

@@ -272,9 +272,11 @@ static void add_drives(const json_t *list, const char *host, struct table *table
         sum->free_bytes += metadata_only ? 0 : left;
         table_add(table, "%s", host != NULL ? host : text_of(drive, "host"));
         table_add(table, "%s", text_of(drive, "directory"));
-        table_add(table, "%s%s%s%s", state, is_set(drive, "slow") ? ", slow" : "",
+        table_add(table, "%s%s%s%s%s%s", state, is_set(drive, "slow") ? ", slow" : "",
                   is_set(drive, "saturated") ? ", saturated" : "",
-                  metadata_only ? ", metadata only" : "");
+                  metadata_only ? ", metadata only" : "",
+                  is_set(drive, "removable") ? ", removable" : "",
+                  is_set(drive, "index_copied") ? ", index copied" : "");
         table_add(table, "%s", total > 0 ? table_size(total, size) : "");
         if (total > 0)
             table_add(table, "%.0f %%", 100 - 100 * (double)left / (double)total);

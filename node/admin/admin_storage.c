@@ -20,13 +20,14 @@ static json_t *describe_drive(const struct drive_status *drive)
     char id[2 * sizeof drive->id.bytes + 1];
     text_hex(slice_of(drive->id.bytes, sizeof drive->id.bytes), id);
     return json_pack(
-        "{s:s, s:o, s:s, s:b, s:b, s:o, s:o, s:o, s:o, s:o, s:i, s:b, s:b}", "id", id, "directory",
-        admin_json_text(drive->directory), "state", drive_state_text(drive->state), "fresh",
-        (int)drive->fresh, "slow", (int)drive->slow, "total_bytes",
+        "{s:s, s:o, s:s, s:b, s:b, s:o, s:o, s:o, s:o, s:o, s:i, s:b, s:b, s:b, s:b}", "id", id,
+        "directory", admin_json_text(drive->directory), "state", drive_state_text(drive->state),
+        "fresh", (int)drive->fresh, "slow", (int)drive->slow, "total_bytes",
         admin_json_number(drive->total_bytes), "free_bytes", admin_json_number(drive->free_bytes),
         "reserve_bytes", admin_json_number(drive->reserve_bytes), "live_bytes",
         admin_json_number(drive->live_bytes), "records", admin_json_number(drive->record_count),
-        "slots", (int)drive->slots, "metadata_only", (int)drive->metadata_only, "saturated",
+        "slots", (int)drive->slots, "removable", (int)drive->is_removable, "index_copied",
+        (int)drive->has_index_copy, "metadata_only", (int)drive->metadata_only, "saturated",
         (int)drive->saturated);
 }
 

@@ -1,6 +1,7 @@
 /* See roster.h. */
 #include "roster.h"
 
+#include "meta/features.h"
 #include <assert.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -166,13 +167,18 @@ static void take_table(const struct superblock *newest, struct roster *roster)
                                   .found = ROSTER_NONE};
 }
 
-static enum err add_known(struct roster *roster, const struct drive_id *id,
+static enum err add_known(struct roster *roster, const struct superblock *superblock,
                           struct roster_known **out_known)
 {
     if (roster->known_count == STORAGE_DRIVES_MAX)
         return refuse(roster, ERR_LIMIT, "more than %d drives", STORAGE_DRIVES_MAX);
     *out_known = &roster->known[roster->known_count++];
-    **out_known = (struct roster_known){.entry = {.id = *id}, .state = ROSTER_MISSING};
+    **out_known =
+        (struct roster_known){.entry = {.id = superblock->drive}, .state = ROSTER_MISSING};
+    for (uint32_t i = 0; i < superblock->drive_count; i++) {
+        if (drive_id_equal(&superblock->drives[i].id, &superblock->drive))
+            (*out_known)->entry.for_metadata = superblock->drives[i].for_metadata;
+    }
     return OK;
 }
 
@@ -190,7 +196,7 @@ static enum err place_drive(const struct roster_found *found, uint32_t count, ui
     if (known == NULL) {
         if (superblock->table_version < roster->table_version)
             return OK;
-        TRY(add_known(roster, &superblock->drive, &known));
+        TRY(add_known(roster, superblock, &known));
     }
     known->found = index;
     if (known->state == ROSTER_LOST)
@@ -237,7 +243,7 @@ static enum err place_successor(const struct roster_found *found, uint32_t index
     struct roster_known *known = find_known(roster, &found->superblock->drive);
     if (known != NULL)
         return OK;
-    TRY(add_known(roster, &found->superblock->drive, &known));
+    TRY(add_known(roster, found->superblock, &known));
     known->found = index;
     known->state = ROSTER_HERE;
     roster->actions[index] = ROSTER_OPEN;
@@ -267,7 +273,8 @@ static enum err place_unreadable(const struct roster_found *found, uint32_t inde
 {
     struct roster_known *known = known_at(roster, found->directory);
     for (uint32_t i = 0; known == NULL && i < roster->known_count; i++) {
-        if (roster->known[i].state == ROSTER_MISSING && roster->known[i].found == ROSTER_NONE)
+        if (roster->known[i].state == ROSTER_MISSING && roster->known[i].found == ROSTER_NONE &&
+            roster->known[i].entry.for_metadata == found->for_metadata)
             known = &roster->known[i];
     }
     if (known == NULL)
@@ -282,7 +289,7 @@ static enum err place_unreadable(const struct roster_found *found, uint32_t inde
 static bool is_absent(const struct roster_known *known)
 {
     return known->state != ROSTER_HERE && known->state != ROSTER_NEVER_MADE &&
-           !known->entry.vacated;
+           !known->entry.vacated && !known->entry.for_metadata;
 }
 
 /* It took the place of one that is lost. No block has shards on both: the older one got no slot any
@@ -335,6 +342,11 @@ static enum err check_fit(const struct roster_found *found, uint32_t count, stru
         if (roster->actions[i] == ROSTER_FORMAT && found[i].unfit != NULL)
             return refuse(roster, ERR_INVALID, "cannot format %s as a drive: %s",
                           found[i].directory, found[i].unfit);
+        if (roster->actions[i] == ROSTER_FORMAT && found[i].for_metadata && !found[i].exists)
+            return refuse(roster, ERR_INVALID,
+                          "the metadata drive %s does not exist; mount or create it, or correct "
+                          "--metadata-drive",
+                          found[i].directory);
     }
     return OK;
 }
@@ -362,6 +374,49 @@ static enum err place_all(const struct roster_found *found, uint32_t count, stru
             TRY(place_unreadable(&found[i], i, roster));
     }
     return check_fit(found, count, roster);
+}
+
+/* A drive keeps its purpose, and a forgotten or mistyped flag must not cost a replica. */
+static enum err check_purposes(const struct roster_found *found, bool accepts_loss,
+                               struct roster *roster)
+{
+    for (uint32_t i = 0; i < roster->known_count; i++) {
+        const struct roster_known *known = &roster->known[i];
+        const struct superblock_drive *entry = &known->entry;
+        if (known->state == ROSTER_LOST || known->state == ROSTER_NEVER_MADE)
+            continue;
+        if (known->found != ROSTER_NONE && found[known->found].for_metadata != entry->for_metadata)
+            return refuse(roster, ERR_INVALID,
+                          "%s is a %s; to change that, drain, remove and empty it",
+                          found[known->found].directory,
+                          entry->for_metadata ? "metadata drive and needs --metadata-drive"
+                                              : "data drive and cannot be a --metadata-drive");
+        if (known->found == ROSTER_NONE && entry->for_metadata && !entry->vacated &&
+            entry->mount_counter > 0 && !accepts_loss)
+            return refuse(
+                roster, ERR_INVALID,
+                "the metadata drive %s is not given; add it with --metadata-drive; to remove it, "
+                "drain it first, or if it has failed, start once with --accept-loss",
+                entry->path);
+    }
+    return OK;
+}
+
+/* The previous release would store shards on a metadata drive. A new host has no way back to it. */
+static enum err check_version(const struct roster_found *found, uint32_t count,
+                              const struct superblock *newest, struct roster *roster)
+{
+    bool is_allowed = level_has(newest->version, FEATURE_METADATA_DRIVES);
+    for (uint32_t i = 0; i < newest->drive_count; i++)
+        is_allowed |= newest->drives[i].for_metadata;
+    for (uint32_t i = 0; !is_allowed && i < count; i++) {
+        if (found[i].for_metadata)
+            return refuse(roster, ERR_INVALID,
+                          "--metadata-drive needs format version %d; first run this release "
+                          "without it, until `shale admin upgrade` shows that version",
+                          FEATURE_METADATA_DRIVES);
+    }
+    return OK;
 }
 
 /* Nothing of the node is known: all of it is to be made, or nothing. */
@@ -392,7 +447,9 @@ enum err roster_decide(const struct roster_found *found, uint32_t count, bool ac
     if (newest == NULL)
         return decide_new(found, count, out_roster);
     take_table(newest, out_roster);
+    TRY(check_version(found, count, newest, out_roster));
     TRY(place_all(found, count, out_roster));
+    TRY(check_purposes(found, accepts_loss, out_roster));
     if (!accepts_loss && !roster_bears_absent(out_roster))
         return FAIL(ERR_NOT_FOUND, "%s", out_roster->reason);
     return OK;

@@ -14,6 +14,7 @@ enum { ROSTER_REASON_BYTES = 2048, ROSTER_NONE = UINT32_MAX };
 struct roster_found {
     const char *directory;
     const char *unfit; /* storage_options.unfit */
+    bool for_metadata; /* given as a metadata drive */
     enum err err;      /* of the look at it; the rest but the name counts on OK only */
     enum drive_kind kind;
     bool exists; /* an empty place may also be no directory at all */
@@ -58,7 +59,7 @@ struct roster {
 };
 
 /* Decide; on an error *out_roster->reason says why the start is refused: ERR_EXISTS foreign files,
- * ERR_MISMATCH drives of several nodes or copies, ERR_INVALID a directory given twice,
+ * ERR_MISMATCH drives of several nodes or copies, ERR_INVALID a directory given twice or a mistake in the metadata drives,
  * ERR_NOT_FOUND more is missing than the parity floor bears, ERR_LIMIT too many drives, or the
  * error of the look at a directory that no redundancy covers. The order of directories does not
  * matter. */

@@ -21,8 +21,9 @@ bool storage_lacks_space(const struct storage *storage)
         const struct drive *drive = storage->drives[i];
         if (drive_check(drive) != OK)
             continue;
+        /* The replicas leave a full metadata drive, which is one without a copy of its index. */
         if (atomic_load(&drive->health.space->full))
-            full++;
+            full += storage->options.metadata_drive_count == 0 || drive->copy != NULL;
         else
             roomy++;
     }

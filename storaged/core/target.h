@@ -41,7 +41,9 @@ struct target {
     _Atomic bool writes_slowly;      /* as its host judges; implies `slow` within a second */
     _Atomic bool slow;               /* reads go around it */
     _Atomic bool draining;      /* takes no new shards: by its standing, or for the next reason */
-    _Atomic bool metadata_only; /* its host lacks the storage role */
+    _Atomic bool metadata_only; /* a metadata drive, or its host lacks the storage role */
+    bool is_metadata_drive;     /* of this host; home reactor */
+    _Atomic bool is_retiring;   /* a metadata drive that the operator drains */
     uint32_t slow_ticks;        /* until it is given another chance; home reactor */
     bool registered;            /* at the metadata service, in this life; home reactor */
     bool lost;                  /* of another host: given up, and rebuilt elsewhere */
@@ -127,3 +129,10 @@ enum err targets_add_remote(struct storage *storage, const struct drive_id *id, 
  * home reactor. */
 void target_resolve_name(struct target *target);
 void targets_deinit(struct storage *storage);
+
+/* By the operator; `draining` is also set on drives that never take shards. */
+static inline bool target_is_being_drained(const struct target *target)
+{
+    return atomic_load(atomic_load(&target->metadata_only) ? &target->is_retiring
+                                                           : &target->draining);
+}

@@ -5,6 +5,7 @@
 #include "base/mem.h"
 #include "base/text_list.h"
 #include "drive_index.h"
+#include "index_copy.h"
 #include "recovery.h"
 #include "segment_check.h"
 #include <assert.h>
@@ -378,6 +379,8 @@ static enum err open_all(struct io *io, struct drive *drive, const struct drive_
     uint32_t row_count = 0;
     bool rebuild = false;
     TRY(drive_index_open(io, drive, options->kv, &rows, &row_count, &rebuild));
+    if (options->copies_index)
+        drive->copy = index_copy_new(io, drive, options->kv);
     enum err err = drive_recover(io, drive, rows, row_count, rebuild);
     mem_free(rows);
     return err;

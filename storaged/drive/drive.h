@@ -157,6 +157,7 @@ struct drive {
     struct lane *index_lane; /* one thread: all writes */
     struct lane *read_lane;  /* of its own, so that a drive that hangs stops no other's lookups */
     struct kv *kv;
+    struct index_copy *copy; /* index_copy.h; constant, and NULL without metadata drives */
 
     pthread_mutex_t mutex;
     struct segment_file **segments; /* by rising id */
@@ -199,6 +200,7 @@ struct drive_options {
     uint64_t drive_bytes_min;
     struct list *budgets;          /* for budget_open */
     struct counter *corrupt_cells; /* that failed their checksum on the device */
+    bool copies_index;             /* index_copy.h */
 };
 
 /* --- drive.c --- */

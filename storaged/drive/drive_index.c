@@ -5,6 +5,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/text.h"
+#include "index_copy.h"
 #include "index_rows.h"
 #include <assert.h>
 #include <inttypes.h>
@@ -212,6 +213,8 @@ static enum err drain(struct lane *lane, struct drive *drive, uint32_t *out_coun
         count_rows(drive, NULL, rows, count, -1);
         return err;
     }
+    for (uint32_t i = 0; i < count; i++)
+        index_copy_note_change(drive->copy, &rows[i]->key);
     pthread_mutex_lock(&drive->mutex);
     for (uint32_t i = 0; i < count; i++)
         finish_pending(drive, rows[i]);
@@ -289,6 +292,9 @@ static enum err find_stored(struct io *io, struct drive *drive, const struct sha
                             struct place *out_place)
 {
     enum err err = get_place(NULL, drive, key, out_place);
+    if (err != ERR_WOULD_BLOCK)
+        return err;
+    err = index_copy_find(io, drive->copy, key, out_place);
     if (err != ERR_WOULD_BLOCK)
         return err;
     struct index_job job = {.drive = drive, .key = key, .place = out_place};
@@ -395,6 +401,8 @@ static void remove_job(struct lane *lane, void *argument)
     struct index_job *job = argument;
     bool *removed = mem_alloc_array(job->count, sizeof *removed);
     job->err = remove_rows(lane, job, removed);
+    for (uint32_t i = 0; i < job->count; i++)
+        index_copy_note_change(job->drive->copy, &job->records[i].key);
     mem_free(removed);
 }
 
@@ -526,8 +534,10 @@ static void write_rest(struct io *io, struct drive *drive)
                  drive->directory, count_pending(drive));
         return;
     }
-    if (drive_index_drain(io, drive) == OK) /* the watermarks of the last rows */
-        (void)drive_index_flush(io, drive); /* what is not flushed is found by the next scan */
+    if (drive_index_drain(io, drive) != OK) /* the watermarks of the last rows */
+        return;
+    index_copy_stamp(io, drive->copy);
+    (void)drive_index_flush(io, drive); /* what is not flushed is found by the next scan */
 }
 
 void drive_index_close(struct io *io, struct drive *drive)
@@ -536,6 +546,7 @@ void drive_index_close(struct io *io, struct drive *drive)
         return;
     write_rest(io, drive);
     drop_all_pending(drive);
+    index_copy_free(io, TAKE(drive->copy));
     struct index_job job = {.drive = drive};
     if (lane_run(io, drive->index_lane, close_job, &job) != OK && drive->kv != NULL)
         kv_close(TAKE(drive->kv));

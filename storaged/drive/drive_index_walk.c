@@ -1,6 +1,7 @@
 /* Walking through the index, and putting rows that recovery found. */
 #include "base/log.h"
 #include "base/mem.h"
+#include "index_copy.h"
 #include "index_rows.h"
 #include <assert.h>
 #include <inttypes.h>
@@ -80,6 +81,8 @@ static void restore_job(struct lane *lane, void *argument)
 {
     struct index_job *job = argument;
     job->err = restore_rows(lane, job);
+    for (uint32_t i = 0; i < job->count; i++)
+        index_copy_note_change(job->drive->copy, &job->entries[i].key);
 }
 
 enum err drive_index_restore(struct io *io, struct drive *drive, struct segment_file *segment,

@@ -180,11 +180,17 @@ struct place place_of_record(const struct record *record, uint64_t segment, uint
 enum err get_place(struct lane *lane, struct drive *drive, const struct shard_key *key,
                    struct place *out)
 {
+    return get_place_in(lane, drive->kv, key, out);
+}
+
+enum err get_place_in(struct lane *lane, struct kv *kv, const struct shard_key *key,
+                      struct place *out)
+{
     AUTO_VALUE(bytes) row_key = {.max = KEY_BYTES_MAX};
     AUTO_VALUE(bytes) value = {.max = ROW_BYTES_MAX};
     encode_block_key(&row_key, key);
-    TRY(lane == NULL ? kv_try_get(drive->kv, bytes_slice(&row_key), &value)
-                     : kv_get(lane, drive->kv, bytes_slice(&row_key), &value));
+    TRY(lane == NULL ? kv_try_get(kv, bytes_slice(&row_key), &value)
+                     : kv_get(lane, kv, bytes_slice(&row_key), &value));
     return decode_place(bytes_slice(&value), out);
 }
 

@@ -33,6 +33,9 @@ enum err find_record_row(struct lane *lane, struct drive *drive, uint64_t segmen
 /* From the store; with `lane` NULL from memory only. */
 enum err get_place(struct lane *lane, struct drive *drive, const struct shard_key *key,
                    struct place *out);
+/* The same from any store with such rows. */
+enum err get_place_in(struct lane *lane, struct kv *kv, const struct shard_key *key,
+                      struct place *out);
 /* Another record of the shard counts; may be said again. The mutex is not held. */
 void note_stale(struct drive *drive, const struct shard_key *key, const struct place *place);
 

@@ -14,7 +14,13 @@ enum {
     SUPERBLOCK_VERSION_WRITE_MIN = FEATURE_LEVEL_4,
     SUPERBLOCK_VERSION = FEATURE_LEVEL_LATEST,
 };
-enum { FLAG_MOUNT_POINT = 1, FLAG_LOST = 2, FLAG_VACATED = 4 };
+enum {
+    FLAG_MOUNT_POINT = 1,
+    FLAG_LOST = 2,
+    FLAG_VACATED = 4,
+    FLAG_METADATA = 8,
+    FLAG_DRAINING = 16
+};
 
 struct superblock_layout {
     uint64_t magic;
@@ -76,7 +82,9 @@ void superblock_encode(const struct superblock *superblock, uint8_t *out)
         const struct superblock_drive *drive = &superblock->drives[i];
         struct drive_layout entry = {
             .flags = (drive->was_mount_point ? FLAG_MOUNT_POINT : 0u) |
-                     (drive->lost ? FLAG_LOST : 0u) | (drive->vacated ? FLAG_VACATED : 0u),
+                     (drive->lost ? FLAG_LOST : 0u) | (drive->vacated ? FLAG_VACATED : 0u) |
+                     (drive->for_metadata ? FLAG_METADATA : 0u) |
+                     (drive->draining ? FLAG_DRAINING : 0u),
             .mount_counter = drive->mount_counter,
             .path_bytes = (uint32_t)strnlen(drive->path, IO_PATH_BYTES_MAX - 1),
         };
@@ -133,6 +141,8 @@ static enum err unpack(const struct superblock_layout *layout, const uint8_t *co
         out->drives[i].was_mount_point = (entry.flags & FLAG_MOUNT_POINT) != 0;
         out->drives[i].lost = (entry.flags & FLAG_LOST) != 0;
         out->drives[i].vacated = (entry.flags & FLAG_VACATED) != 0;
+        out->drives[i].for_metadata = (entry.flags & FLAG_METADATA) != 0;
+        out->drives[i].draining = (entry.flags & FLAG_DRAINING) != 0;
         out->drives[i].mount_counter = entry.mount_counter;
         memcpy(out->drives[i].path, entry.path, entry.path_bytes);
     }

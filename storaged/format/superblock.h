@@ -23,6 +23,8 @@ struct superblock_drive {
     bool was_mount_point;
     bool lost;                    /* declared: what it held is gone, it is never taken back */
     bool vacated;                 /* away, and all it held is elsewhere: no loss any more */
+    bool for_metadata;            /* a metadata drive, which holds no shards */
+    bool draining;                /* of such a drive: its last known standing */
     uint64_t mount_counter;       /* at least so high is its own: else it is an older copy */
     char path[IO_PATH_BYTES_MAX]; /* where it was seen last */
 };

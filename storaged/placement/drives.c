@@ -104,11 +104,13 @@ static void set_place(struct io *io, struct superblock_drive *entry, const char 
     entry->was_mount_point = is_mount_point(io, directory);
 }
 
-static struct known_drive *add_known(struct io *io, struct storage *storage, const char *directory)
+static struct known_drive *add_known(struct io *io, struct storage *storage, const char *directory,
+                                     bool for_metadata)
 {
     assert(storage->known_count < STORAGE_DRIVES_MAX);
     struct known_drive *known = &storage->known[storage->known_count++];
-    *known = (struct known_drive){.state = ROSTER_HERE, .fresh = true};
+    *known = (struct known_drive){
+        .entry.for_metadata = for_metadata, .state = ROSTER_HERE, .fresh = true};
     io_random(io, &known->entry.id, sizeof known->entry.id);
     set_place(io, &known->entry, directory);
     return known;
@@ -137,7 +139,8 @@ static uint32_t count_lost(const struct superblock *table)
 {
     uint32_t lost = 0;
     for (uint32_t i = 0; i < table->drive_count; i++)
-        lost += table->drives[i].lost && !table->drives[i].vacated;
+        lost +=
+            table->drives[i].lost && !table->drives[i].vacated && !table->drives[i].for_metadata;
     return lost;
 }
 
@@ -283,6 +286,7 @@ static enum err open_one(struct io *io, struct storage *storage, struct known_dr
         .kv = storage->options.kv,
         .segment_bytes = storage->options.segment_bytes,
         .drive_bytes_min = bytes_min(&storage->options),
+        .copies_index = storage->options.metadata_drive_count > 0 && !known->entry.for_metadata,
         .budgets = &storage->budgets,
         .corrupt_cells = storage->corrupt_cells,
     };
@@ -306,6 +310,12 @@ static void publish(struct storage *storage, struct known_drive *known, struct d
     drive->index = index;
     known->drive = drive;
     known->target = targets_add_drive(storage, drive);
+    if (known->entry.for_metadata) { /* also before the metadata lists it */
+        known->target->is_metadata_drive = true;
+        known->target->is_retiring = known->entry.draining;
+        atomic_store(&known->target->metadata_only, true);
+        atomic_store(&known->target->draining, true);
+    }
     known->entry.vacated = false;
     known->entry.mount_counter = drive->superblock->mount_counter;
     if (drive->superblock->version > storage->format_version)
@@ -345,6 +355,8 @@ static void take_roster(struct io *io, struct storage *storage, const struct ros
             continue;
         struct known_drive *known = &storage->known[storage->known_count++];
         *known = (struct known_drive){.entry = from->entry, .state = from->state};
+        if (from->entry.for_metadata && from->found == ROSTER_NONE)
+            known->entry.vacated = true; /* the roster has allowed that it is left out */
         if (from->state == ROSTER_HERE)
             set_place(io, &known->entry, found[from->found].directory);
         else
@@ -376,6 +388,8 @@ static enum err check_promise(struct storage *storage, uint32_t formats, const c
     uint32_t members = formats;
     uint32_t usable = formats;
     for (uint32_t i = 0; i < storage->known_count; i++) {
+        if (storage->known[i].entry.for_metadata)
+            continue;
         members += storage->known[i].state != ROSTER_LOST;
         usable += storage->known[i].state == ROSTER_HERE;
     }
@@ -506,7 +520,7 @@ static enum err format_new(struct io *io, struct storage *storage, const struct 
         if (!found[i].exists)
             TRY(io_make_directory(io, directory));
         TRY(make_hidden_folder(io, found[i].directory));
-        (void)add_known(io, storage, found[i].directory);
+        (void)add_known(io, storage, found[i].directory, found[i].for_metadata);
     }
     for (uint32_t i = first; i < storage->known_count; i++) {
         TRY(format_one(io, storage, &storage->known[i]));
@@ -541,7 +555,7 @@ static enum err open_all(struct io *io, struct storage *storage, struct roster *
     uint32_t formats = 0;
     const char *reason = NULL;
     for (uint32_t i = 0; i < storage->options.directory_count; i++)
-        formats += roster->actions[i] == ROSTER_FORMAT;
+        formats += roster->actions[i] == ROSTER_FORMAT && !found[i].for_metadata;
     take_roster(io, storage, roster, found);
     warn_of_given_up(storage, found);
     enum err err = check_promise(storage, formats, &reason);
@@ -553,7 +567,8 @@ static enum err open_all(struct io *io, struct storage *storage, struct roster *
     warn_of_shared_devices(storage);
     TRY(drives_write_tables(io, storage));
     /* In a cluster the drives of all hosts count; topology.c gives the warning. */
-    if (storage->known_count == 1 && storage->parity_floor == 0 && storage->peers.find == NULL &&
+    if (storage->known_count == 1 + storage->options.metadata_drive_count &&
+        storage->parity_floor == 0 && storage->peers.find == NULL &&
         host_roles_are_all(storage->options.roles))
         log_warn("storage: single drive, no redundancy: a drive failure loses all data");
     return OK;
@@ -566,6 +581,7 @@ enum err drives_open(struct io *io, struct storage *storage)
     for (uint32_t i = 0; i < options->directory_count; i++) {
         io_isolate(io, options->directories[i]);
         look(io, options->directories[i], &found[i]);
+        found[i].for_metadata = i >= options->directory_count - options->metadata_drive_count;
         found[i].unfit = options->unfit != NULL ? options->unfit[i] : NULL;
         if (found[i].err == OK && found[i].kind == DRIVE_SHALE && found[i].unfit != NULL)
             found[i].err = ERR_IO; /* it would not open */
@@ -654,7 +670,7 @@ static enum err replace(struct io *io, struct storage *storage, uint32_t index,
     enum roster_state state_before = old->state;
     old->state = ROSTER_LOST;
     storage->table_version++;
-    struct known_drive *new = add_known(io, storage, old->entry.path);
+    struct known_drive *new = add_known(io, storage, old->entry.path, old->entry.for_metadata);
     if (made != NULL)
         new->entry.id = *made;
     enum err err = made != NULL ? OK : format_one(io, storage, new);

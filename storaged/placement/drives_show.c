@@ -26,7 +26,7 @@ enum drive_state drives_state(const struct known_drive *known)
         return DRIVE_STATE_FENCED;
     if (atomic_load(&drive->health.hangs))
         return DRIVE_STATE_HANGING;
-    if (atomic_load(&known->target->draining) && !atomic_load(&known->target->metadata_only))
+    if (target_is_being_drained(known->target))
         return DRIVE_STATE_DRAINING;
     return budget_refuses_data(drive->health.space) ? DRIVE_STATE_FULL : DRIVE_STATE_OK;
 }

@@ -277,10 +277,16 @@ void placement_release(struct placed *placed)
 
 static enum err register_drive(struct io *io, struct storage *storage, struct target *target)
 {
+    uint32_t level = FEATURE_LEVEL_LATEST;
+    if (target->is_metadata_drive)
+        TRY(meta_feature_level(io, storage->meta, &level));
+    if (!level_has(level, FEATURE_METADATA_DRIVES))
+        return OK; /* later: an older host would place shards on it */
     struct drive_record record = {
         .id = target->id,
         .node_id = storage->identity.node_id,
-        .capacity_bytes = atomic_load(&target->health->space->total_bytes),
+        .capacity_bytes =
+            target->is_metadata_drive ? 0 : atomic_load(&target->health->space->total_bytes),
         .mount_counter = target->drive->superblock->mount_counter,
         .boot = storage->boot,
         .standing = DRIVE_IN_SERVICE,
@@ -386,7 +392,10 @@ static enum err learn_drives(struct io *io, struct storage *storage)
         struct target *target = targets_find(storage, &page->drives[i].id);
         if (target == NULL)
             continue;
-        bool metadata_only = !layout_stores_shards(layout, page->drives[i].node_id);
+        bool for_metadata = drive_is_for_metadata(&page->drives[i]);
+        atomic_store(&target->is_retiring,
+                     for_metadata && page->drives[i].standing == DRIVE_DRAINING);
+        bool metadata_only = for_metadata || !layout_stores_shards(layout, page->drives[i].node_id);
         bool roles_unknown =
             layout_err != OK && target->host != 0 && layout_find(layout, target->host) == NULL;
         atomic_store(&target->metadata_only, metadata_only);

@@ -266,7 +266,8 @@ uint8_t policy_parity_after_removal(struct layout layout, const struct drive_rec
 {
     for (uint32_t i = 0; i < count; i++) {
         const struct layout_host *host = layout_find(&layout, drives[i].node_id);
-        if (host != NULL && drives[i].standing == DRIVE_LOST && host->drives < STORAGE_DRIVES_MAX)
+        if (host != NULL && drives[i].standing == DRIVE_LOST &&
+            !drive_is_for_metadata(&drives[i]) && host->drives < STORAGE_DRIVES_MAX)
             layout.hosts[host - layout.hosts].drives++;
     }
     return policy_derive(&layout).profile.parity_shards;

@@ -71,7 +71,7 @@ static void list_members(const struct storage *storage, struct member_drives *ou
     out->count = 0;
     bool stores_shards = host_roles_include(storage->options.roles, HOST_ROLE_STORAGE);
     for (uint32_t i = 0; stores_shards && i < storage->known_count; i++) {
-        if (storage->known[i].state != ROSTER_LOST)
+        if (storage->known[i].state != ROSTER_LOST && !storage->known[i].entry.for_metadata)
             out->targets[out->count++] = storage->known[i].target;
     }
     for (uint32_t i = 0; i < atomic_load(&storage->target_count); i++) {
@@ -381,7 +381,7 @@ void room_tell(struct storage *storage)
     char text[STORAGE_WRITES_TEXT_BYTES];
     uint32_t members = 0;
     for (uint32_t i = 0; i < storage->known_count; i++)
-        members += storage->known[i].state != ROSTER_LOST;
+        members += storage->known[i].state != ROSTER_LOST && !storage->known[i].entry.for_metadata;
     atomic_store(&storage->member_count, members);
     room_check_metadata_space(storage);
     for (uint32_t i = 0; i < storage->known_count; i++)

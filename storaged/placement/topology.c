@@ -156,7 +156,7 @@ static enum err load_layout(struct io *io, const struct storage *storage,
     for (uint32_t i = 0; i < drives->count; i++) {
         struct layout_host *host = member_entry(io, storage, out, drives->drives[i].node_id);
         if (host != NULL && drives->drives[i].standing != DRIVE_LOST &&
-            host->drives < STORAGE_DRIVES_MAX)
+            !drive_is_for_metadata(&drives->drives[i]) && host->drives < STORAGE_DRIVES_MAX)
             host->drives++;
     }
     return OK;

@@ -90,7 +90,7 @@ enum err audit_open(struct io *io, struct storage *storage, struct audit **out_a
     TRY(meta_drive_list(io, storage->meta, &audit->drives));
     for (uint32_t i = 0; i < audit->drives->count; i++) {
         const struct drive_record *drive = &audit->drives->drives[i];
-        if (drive->standing == DRIVE_IN_SERVICE &&
+        if (drive->standing == DRIVE_IN_SERVICE && !drive_is_for_metadata(drive) &&
             host_roles_include(storage_host_roles(storage, drive->node_id), HOST_ROLE_STORAGE))
             add_drive(audit, drive->node_id);
     }

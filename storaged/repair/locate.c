@@ -15,7 +15,7 @@ static enum drive_state state_of(const struct target *target)
 {
     if (atomic_load(&target->health->fenced) || atomic_load(&target->health->hangs))
         return DRIVE_STATE_MISSING;
-    if (atomic_load(&target->draining) && !atomic_load(&target->metadata_only))
+    if (target_is_being_drained(target))
         return DRIVE_STATE_DRAINING;
     return atomic_load(&target->health->space->full) ? DRIVE_STATE_FULL : DRIVE_STATE_OK;
 }

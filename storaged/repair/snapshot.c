@@ -86,7 +86,8 @@ static bool may_return(struct io *io, const struct storage *storage,
 static enum drive_standing standing_of(const struct snapshot *snapshot,
                                        const struct drive_record *record)
 {
-    bool stores_shards = layout_stores_shards(&snapshot->layout, record->node_id);
+    bool stores_shards =
+        !drive_is_for_metadata(record) && layout_stores_shards(&snapshot->layout, record->node_id);
     return record->standing == DRIVE_IN_SERVICE && !stores_shards ? DRIVE_DRAINING
                                                                   : record->standing;
 }

@@ -29,7 +29,7 @@ static bool count_drives(const struct snapshot *snapshot, const struct plan_driv
         layout->hosts[i].drives = 0;
     for (uint32_t i = 0; i < snapshot->records->count; i++) {
         struct layout_host *host = host_of(layout, snapshot->records->drives[i].node_id, counted);
-        if (host == NULL || host->leaving ||
+        if (host == NULL || host->leaving || drive_is_for_metadata(&snapshot->records->drives[i]) ||
             !host_roles_include(host->flags.roles, HOST_ROLE_STORAGE))
             continue;
         any_lost |= drives[i].standing == DRIVE_LOST;

@@ -187,7 +187,7 @@ static enum err count_offline(struct io *io, struct stray_records *strays)
     TRY(meta_drive_list(io, storage->meta, &drives));
     for (uint32_t i = 0; i < drives->count && host_count < META_SHARDS_MAX; i++) {
         const struct drive_record *drive = &drives->drives[i];
-        if (target_is_ok(targets_find(storage, &drive->id)) ||
+        if (target_is_ok(targets_find(storage, &drive->id)) || drive_is_for_metadata(drive) ||
             !host_roles_include(storage_host_roles(storage, drive->node_id), HOST_ROLE_STORAGE) ||
             gone_drive(io, storage, drives, &drive->id))
             continue;

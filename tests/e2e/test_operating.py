@@ -72,7 +72,15 @@ def test_the_guides_to_versioning_lifecycle_and_object_lock(tmp_path):
 
 
 @pytest.mark.full
-@pytest.mark.parametrize("page", ["docs/use/snapshots.md", "docs/use/replication.md", "docs/operate/standby-site.md"])
+@pytest.mark.parametrize(
+    "page",
+    [
+        "docs/use/snapshots.md",
+        "docs/use/replication.md",
+        "docs/operate/standby-site.md",
+        "docs/operate/metadata-drives.md",
+    ],
+)
 def test_a_guide_prints_what_it_shows(tmp_path, page):
     def without_times(text):
         text = re.sub(r"\((version [\w.-]+|[0-9a-f]{16})\)", "(ID)", text)

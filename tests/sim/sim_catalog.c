@@ -359,8 +359,11 @@ static void a_hanging_drive_on_each_host_stops_no_write(struct world *world)
 static enum err move_to_a_dying_drive(struct io *io, struct host *host, void *node_id)
 {
     struct meta_client *meta = node_meta_client(host->node);
-    struct drive_record dying = {
-        .id = {{7}}, .node_id = 7, .mount_counter = 1, .standing = DRIVE_IN_SERVICE};
+    struct drive_record dying = {.id = {{7}},
+                                 .node_id = 7,
+                                 .capacity_bytes = 1,
+                                 .mount_counter = 1,
+                                 .standing = DRIVE_IN_SERVICE};
     struct drive_id old = {0};
     AUTO(drive_page) known = NULL;
     AUTO(volume_page) page = NULL;
@@ -414,8 +417,11 @@ static enum err reencode_to_dying_drives(struct io *io, struct host *host, void 
     AUTO(volume_page) page = NULL;
     (void)argument;
     for (uint8_t slot = 0; slot < 2; slot++) {
-        struct drive_record dying = {
-            .id = {{7, slot}}, .node_id = 7, .mount_counter = 1, .standing = DRIVE_IN_SERVICE};
+        struct drive_record dying = {.id = {{7, slot}},
+                                     .node_id = 7,
+                                     .capacity_bytes = 1,
+                                     .mount_counter = 1,
+                                     .standing = DRIVE_IN_SERVICE};
         request.slots[slot] = dying.id;
         TRY(meta_drive_register(io, meta, &dying));
     }

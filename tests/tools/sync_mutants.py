@@ -91,6 +91,7 @@ MUTANTS = {
     "storaged/drive/drive.c sync_parent#2": ("drive-parent-fallback", ["test_storage_cut"]),
     "storaged/placement/drives.c make_hidden_folder": ("data-directory", ["test_storage_cut"]),
     "storaged/drive/drive.c open_segments": ("segments-directory", ["test_storage_life"]),
+    "storaged/drive/index_copy.c write_batch": ("index-copy", ["test_index_copy"]),
     "storaged/drive/index_rows.c flush_job": ("index-flush", ["test_storage_cut"]),
     "storaged/drive/drive_segments.c write_header": ("segment-header", ["test_storage_cut"]),
     "storaged/drive/drive_segments.c drive_segment_create": ("segment-name", ["test_storage_life"]),

@@ -488,11 +488,16 @@ enum drive_standing {
 struct drive_record {
     struct drive_id id;
     uint64_t node_id;
-    uint64_t capacity_bytes;
-    uint64_t mount_counter; /* of its superblock, at its last register */
-    uint64_t boot;          /* nonce of the start that registered it */
+    uint64_t capacity_bytes; /* for shards */
+    uint64_t mount_counter;  /* of its superblock, at its last register */
+    uint64_t boot;           /* nonce of the start that registered it */
     enum drive_standing standing;
 };
+
+static inline bool drive_is_for_metadata(const struct drive_record *record)
+{
+    return record->capacity_bytes == 0;
+}
 
 /* Slots of a volume on their way to other drives. */
 struct volume_repair {

@@ -54,7 +54,8 @@ struct storage_options {
     /* Of enum host_role; 0: all. Without the storage role, the drives take no shards. */
     uint32_t roles;
     const char *const *directories;
-    uint32_t directory_count; /* 1..STORAGE_DRIVES_MAX; on a gateway 0 */
+    uint32_t directory_count;      /* 1..STORAGE_DRIVES_MAX; on a gateway 0 */
+    uint32_t metadata_drive_count; /* the last so many directories (metadata_drives.h) */
     /* By directory: why no drive can be made or used there, for the operator; NULL: it can. NULL
      * for all. The start is refused with it, unless the redundancy bears that a drive is away. */
     const char *const *unfit;
@@ -149,7 +150,11 @@ struct drive_status {
     bool fresh;         /* formatted in this life: what was on the drive before it is gone */
     bool slow;          /* read around */
     bool saturated;     /* its host is; new blocks avoid it where the layout allows */
-    bool metadata_only; /* its host lacks the storage role */
+    bool metadata_only; /* a metadata drive, or its host lacks the storage role */
+    bool is_metadata_drive;
+    bool is_retiring;    /* such a drive that is draining, or was left out at the start */
+    bool is_removable;   /* such a drive that the next start can do without */
+    bool has_index_copy; /* lookups go to a metadata drive */
     uint64_t total_bytes, free_bytes, reserve_bytes;
     uint64_t segment_count, record_count, live_bytes;
     uint32_t slots; /* of volumes that name it */

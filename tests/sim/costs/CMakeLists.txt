@@ -5,6 +5,7 @@ add_executable(sim_costs
                buckets.c
                cost.c
                downloads.c
+               drives.c
                idle.c
                lifecycle.c
                rebuilds.c
@@ -39,6 +40,10 @@ shale_sim_test(costs_deletions_256 full sim_costs 1 1 deletions_cost_the_same_wi
 shale_sim_test(costs_idle_blocks full sim_costs 1 1 idling_costs_the_same_with_more_blocks)
 shale_sim_test(costs_idle_blocks_alone "quick;full" sim_costs 1 1 a_single_host_idles)
 shale_sim_test(costs_full_search "quick;full" sim_costs 1 1 a_full_search)
+shale_sim_test(costs_start "quick;full" sim_costs 1 1 a_start_touches)
+shale_sim_test(ssds_latency "quick;full" sim_costs 1 1 small_puts_wait_for_no)
+shale_sim_test(ssds_failure "quick;full" sim_costs 1 2 ssds_may_fail)
+shale_sim_test(ssds_migration full sim_costs 1 3 ssds_come_and_go)
 shale_sim_test(leaks_orphan "quick;full" sim_costs 1 1 an_orphan)
 shale_sim_test(leaks_partition "quick;full" sim_costs 1 1 a_partitioned_drive)
 shale_sim_test(leaks_shared "quick;full" sim_costs 1 1 a_shared_block)

@@ -35,6 +35,13 @@ void a_download_soon_avoids_a_bad_drive(struct world *world);
 void cold_downloads_read_long_runs(struct world *world);
 void a_client_that_stalls_or_leaves_loses_its_window(struct world *world);
 
+/* drives.c */
+void a_start_touches_no_sealed_segment(struct world *world);
+void ssds_come_and_go_on_a_host(struct world *world);
+void ssds_come_and_go_in_a_cluster(struct world *world);
+void ssds_may_fail_as_the_status_says(struct world *world);
+void small_puts_wait_for_no_hard_disk(struct world *world);
+
 /* idle.c */
 void idle_writes_are_the_same_with_16_ranges(struct world *world);
 void idle_writes_are_the_same_with_256_ranges(struct world *world);

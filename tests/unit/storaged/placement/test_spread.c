@@ -291,7 +291,7 @@ static void a_drive_lost_during_a_removal_lowers_the_parity_no_further(void **st
     struct layout layout = layout_of("01111", NULL, NULL);
     layout.hosts[4].leaving = true;
     assert_int_equal(policy_derive(&layout).profile.parity_shards, 1);
-    struct drive_record lost = {.node_id = 1, .standing = DRIVE_LOST};
+    struct drive_record lost = {.node_id = 1, .capacity_bytes = 1, .standing = DRIVE_LOST};
     assert_int_equal(policy_parity_after_removal(layout, &lost, 1), 2);
     layout.hosts[0].leaving = true; /* now the operator has accepted its loss too */
     assert_int_equal(policy_parity_after_removal(layout, &lost, 1), 1);

@@ -754,6 +754,21 @@ def test_the_platform_can_assign_the_ids(tmp_path):
         assert not ids.keys() & pods_of(objects)["shale"]["spec"]["securityContext"].keys()
 
 
+def test_metadata_drives_are_claimed_mounted_and_given_to_the_server(api):
+    values = {"metadataDrives.count": 2, "metadataDrives.storageClass": "ssd"}
+    objects = make(2, **values)
+    (spec,) = (one["spec"] for one in objects if one["kind"] == "StatefulSet")
+    classes = {one["metadata"]["name"]: one["spec"].get("storageClassName") for one in spec["volumeClaimTemplates"]}
+    assert classes == {"drive-0": None, "metadata-0": "ssd", "metadata-1": "ssd"}
+    container = spec["template"]["spec"]["containers"][0]
+    paths = {mount["name"]: mount["mountPath"] for mount in container["volumeMounts"]}
+    assert all(f"--metadata-drive={paths[name]}" in container["args"] for name in ("metadata-0", "metadata-1"))
+    run_scaled(api, objects, "shale", 2)
+    assert upgrade(replicas=2, **values)
+    with pytest.raises(AssertionError, match="--cascade=orphan"):
+        upgrade(replicas=2)
+
+
 def run_with_drives(api, count, size):
     run_scaled(api, make(2, **{"drives.count": count, "drives.size": size}), "shale", 2)
     for pod in ("shale-0", "shale-1", "shale-meta-0"):
@@ -776,6 +791,7 @@ def run_with_drives(api, count, size):
         ),
         ({"drives.count": 3}, r"(?s)run\n\n.[^\n]*--cascade=orphan.*for pod in shale-0 shale-1; do"),
         ({"drives.storageClass": "fast"}, r"--cascade=orphan\n\nThen repeat this upgrade\n"),
+        ({"metadataDrives.count": 2}, r"(?s)run\n\n.[^\n]*--cascade=orphan.*for pod in shale-0 shale-1; do"),
         ({"drives.size": "1T"}, "cannot shrink; keep it with --set drives.size=1Ti"),
         ({"drives.count": 1}, "cannot reduce drives.count"),
         ({"drives.count": 3, "replicas": 1}, "cannot reduce replicas"),

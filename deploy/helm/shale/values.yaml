@@ -18,6 +18,13 @@ drives:
   size: 100Gi
   storageClass: "" # default: the cluster's default class
 
+# Further volumes per pod, on SSDs, for the metadata and the indexes of the drives above
+# (docs/operate/metadata-drives.md). Use 1 with three or more pods, and otherwise 2 or 3.
+metadataDrives:
+  count: 0
+  size: 20Gi
+  storageClass: "" # default: the cluster's default class
+
 # Stateless pods that serve S3 in place of the pods above. Unless they are set here, resources,
 # podAnnotations, nodeSelector and tolerations are those at the end of this file.
 gateways:

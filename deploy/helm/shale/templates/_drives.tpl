@@ -14,6 +14,17 @@ the Kubernetes cluster.
 {{- end }}
 {{- end -}}
 
+{{/* The same for its metadata drives. */}}
+{{- define "shale.metadataDrives" -}}
+{{- $own := ternary dict (.Values.metadataDrives | default dict) (not (empty .component)) }}
+{{- dict "count" ($own.count | default 0) "size" ($own.size | default "20Gi") "storageClass" ($own.storageClass | default "") "value" "metadataDrives.size" | toYaml }}
+{{- end -}}
+
+{{/* Both kinds, by the prefix of their volumes' names. */}}
+{{- define "shale.driveKinds" -}}
+{{- dict "drive" (include "shale.drives" . | fromYaml) "metadata" (include "shale.metadataDrives" . | fromYaml) | toYaml }}
+{{- end -}}
+
 {{/* A quantity in bytes. Kubernetes rewrites 1024Gi as 1Ti. */}}
 {{- define "shale.bytes" -}}
 {{- $unit := regexFind "[A-Za-z]*$" (toString .) }}
@@ -26,21 +37,24 @@ the Kubernetes cluster.
 
 {{/* The command that expands the claims that are smaller than they should be, if there are any. */}}
 {{- define "shale.expandClaims" -}}
-{{- $drives := include "shale.drives" . | fromYaml }}
+{{- $commands := list }}
+{{- range $kind, $drives := include "shale.driveKinds" . | fromYaml }}
 {{- $wanted := include "shale.bytes" $drives.size | int64 }}
-{{- $pattern := printf "^drive-[0-9]+-%s-[0-9]+$" (include "shale.workload" . | regexQuoteMeta) }}
-{{- $replicas := include "shale.replicas" . | int }}
+{{- $pattern := printf "^%s-[0-9]+-%s-[0-9]+$" $kind (include "shale.workload" $ | regexQuoteMeta) }}
+{{- $replicas := include "shale.replicas" $ | int }}
 {{- $small := list }}
-{{- range (lookup "v1" "PersistentVolumeClaim" .Release.Namespace "").items }}
+{{- range (lookup "v1" "PersistentVolumeClaim" $.Release.Namespace "").items }}
 {{- if and (regexMatch $pattern .metadata.name) (lt (regexFind "[0-9]+$" .metadata.name | atoi) $replicas) }}
 {{- if lt (dig "spec" "resources" "requests" "storage" $wanted . | include "shale.bytes" | int64) $wanted }}
 {{- $small = append $small .metadata.name }}
 {{- end }}
 {{- end }}
 {{- end }}
-{{- with $small -}}
-kubectl -n {{ $.Release.Namespace }} patch pvc {{ join " " . }} -p '{"spec":{"resources":{"requests":{"storage":"{{ $drives.size }}"}}}}'
+{{- with and $drives.count $small }}
+{{- $commands = append $commands (printf `kubectl -n %s patch pvc %s -p '{"spec":{"resources":{"requests":{"storage":"%s"}}}}'` $.Release.Namespace (join " " .) $drives.size) }}
 {{- end }}
+{{- end }}
+{{- join "\n  " $commands }}
 {{- end -}}
 
 {{/*
@@ -56,7 +70,8 @@ tries to add the volume to the running pod, and goes no further than the first p
 {{- range dig "spec" "volumes" list . }}
 {{- $names = append $names .name }}
 {{- end }}
-{{- if not (has $last $names) }}
+{{- $metadata := regexFindAll "<metadata-[0-9]+>" (printf "<%s>" (join "><" $names)) -1 | len }}
+{{- if or (not (has $last $names)) (ne $metadata (int (include "shale.metadataDrives" $ | fromYaml).count)) }}
 {{- $pods = append $pods .metadata.name }}
 {{- end }}
 {{- end }}
@@ -74,25 +89,37 @@ for pod in {{ join " " . }}; do {{ $kubectl }} delete pod $pod; until {{ $kubect
 {{- $drives := include "shale.drives" . | fromYaml }}
 {{- $count := int $drives.count }}
 {{- $running := lookup "apps/v1" "StatefulSet" $namespace $name }}
-{{- $templates := dig "spec" "volumeClaimTemplates" list $running }}
+{{- $templates := dict "drive" list "metadata" list }}
+{{- range dig "spec" "volumeClaimTemplates" list $running }}
+{{- $kind := hasPrefix "metadata-" .metadata.name | ternary "metadata" "drive" }}
+{{- $_ := set $templates $kind (append (get $templates $kind) .) }}
+{{- end }}
+{{- if gt (add $count (include "shale.metadataDrives" . | fromYaml).count) 24 }}
+{{- fail "cannot use more than 24 drives in a pod; reduce drives.count or metadataDrives.count" }}
+{{- end }}
 {{- /* Claims remain while there is no StatefulSet. */}}
-{{- if or (gt (len $templates) $count) (and (not $running) (lookup "v1" "PersistentVolumeClaim" $namespace (printf "drive-%d-%s-0" $count $name))) }}
+{{- if or (gt (len $templates.drive) $count) (and (not $running) (lookup "v1" "PersistentVolumeClaim" $namespace (printf "drive-%d-%s-0" $count $name))) }}
 {{- fail (printf "cannot reduce drives.count to %d: every pod would lose a drive at the same time; keep the number of drives that %s has volume claims for" $count $name) }}
 {{- end }}
-{{- with $templates }}
+{{- $changes := false }}
+{{- range $kind, $drives := include "shale.driveKinds" . | fromYaml }}
+{{- $changes = or $changes (ne (len (get $templates $kind)) (int $drives.count)) }}
+{{- with and $drives.count (get $templates $kind) }}
 {{- $spec := (first .).spec }}
 {{- $size := $spec.resources.requests.storage }}
 {{- $growth := sub (include "shale.bytes" $drives.size) (include "shale.bytes" $size) }}
 {{- if lt $growth 0 }}
 {{- fail (printf "cannot reduce %s from %v to %s: volumes cannot shrink; keep it with --set %s=%v" $drives.value $size $drives.size $drives.value $size) }}
 {{- end }}
-{{- if or $growth (ne (len .) $count) (ne ($spec.storageClassName | default "") ($drives.storageClass | default "")) }}
+{{- $changes = or $changes $growth (ne ($spec.storageClassName | default "") ($drives.storageClass | default "")) }}
+{{- end }}
+{{- end }}
+{{- if and $templates.drive $changes }}
 {{- $commands := list (include "shale.expandClaims" $) (printf "kubectl -n %s delete statefulset %s --cascade=orphan" $namespace $name) }}
 {{- $then := "" }}
 {{- with include "shale.replacePods" $ }}
 {{- $then = printf ", without --wait. Finally replace the pods one at a time:\n\n  %s" . }}
 {{- end }}
 {{- fail (printf "cannot change the drives of %s in place: Kubernetes needs a new StatefulSet for that. The pods keep running, and existing volumes keep their class. First run\n\n  %s\n\nThen repeat this upgrade%s\n" $name (compact $commands | join "\n  ") $then) }}
-{{- end }}
 {{- end }}
 {{- end -}}

@@ -12,6 +12,7 @@
 {{- $_ := set $settings $setting $value }}
 {{- end }}
 {{- $drives := eq $command "meta" | ternary 1 (int .Values.drives.count) }}
+{{- $metadataDrives := int (include "shale.metadataDrives" . | fromYaml).count }}
 {{- /* `helm upgrade --reuse-values` lacks the defaults that are newer than the release. */}}
 {{- $admin := .Values.admin | default dict }}
 {{- $encryption := .Values.encryption | default dict }}
@@ -112,6 +113,9 @@ spec:
         {{- end }}
         {{- if $admin.requireCredentials }}
         - --admin-require-credentials
+        {{- end }}
+        {{- range until $metadataDrives }}
+        - --metadata-drive=/metadata/{{ . }}
         {{- end }}
         {{- if $isMember }}
         - /data/{0...{{ sub $drives 1 }}}/drive
@@ -294,6 +298,9 @@ spec:
       {{- end }}
         {{- range $drive := until (ternary $drives 0 $isMember) }}
         - {name: drive-{{ $drive }}, mountPath: /data/{{ $drive }}}
+        {{- end }}
+        {{- range until $metadataDrives }}
+        - {name: metadata-{{ . }}, mountPath: /metadata/{{ . }}}
         {{- end }}
         {{- if $tls }}
         - {name: tls, mountPath: /tls, readOnly: true}

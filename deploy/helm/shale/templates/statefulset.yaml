@@ -1,7 +1,6 @@
 {{- range $component := include "shale.components" . | fromYamlArray }}
 {{- if ne $component "gateway" }}
 {{- with set (omit $ "component") "component" $component }}
-{{- $drives := include "shale.drives" . | fromYaml }}
 ---
 apiVersion: apps/v1
 kind: StatefulSet
@@ -25,9 +24,10 @@ spec:
   template:
     {{- include "shale.pod" . | nindent 4 }}
   volumeClaimTemplates:
+    {{- range $kind, $drives := include "shale.driveKinds" . | fromYaml }}
     {{- range $drive := until (int $drives.count) }}
     - metadata:
-        name: drive-{{ $drive }}
+        name: {{ $kind }}-{{ $drive }}
       spec:
         accessModes: [ReadWriteOnce]
         {{- with $drives.storageClass }}
@@ -35,6 +35,7 @@ spec:
         {{- end }}
         resources:
           requests: {storage: {{ $drives.size }}}
+    {{- end }}
     {{- end }}
 {{- end }}
 {{- end }}

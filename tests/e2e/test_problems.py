@@ -3,6 +3,8 @@
 import ast
 import json
 import re
+import time
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from browser import missing
@@ -11,7 +13,7 @@ from console_client import Console, allow, send
 from importing import proxy, start_import
 from problems import GUIDE, SECONDS, assert_problems, console, gauges, guide_with, probes, status, table
 from receivers import Webhook, add_rule, targets
-from server import ROOT
+from server import ROOT, run
 from test_alerts import BODY, assert_fire, await_healthy, put_object, scrape
 from test_cluster_clocks import LIBRARY, set_clock
 from test_console_cluster import Tour
@@ -114,6 +116,28 @@ def test_the_probes_agree_with_requests(new_role_cluster, tmp_path):
     assert gauges(gateway)["site_failing"] == -1
     assert re.search(r"^unknown cannot check for .*site_failing", admin(gateway, "status", status=1), re.M)
     assert_fire(["ShaleProblemUnknown"], healthy, scrape([gateway]), tmp_path)
+
+
+@pytest.mark.full
+def test_a_slow_drive_is_a_warning_until_it_recovers(loop_disk, new_server, tmp_path):
+    disk = loop_disk(1536)
+    server = new_server([tmp_path / "d0", tmp_path / "d1", disk.mount_point / "d2"]).start()
+    assert request(server, "PUT", "stalls").status == 200
+    with ThreadPoolExecutor(2) as pool:
+        reported = pool.submit(lambda: assert_problems(server, "drive_slow"))
+        while not reported.done():
+            run("fsfreeze", "--freeze", disk.mount_point)
+            try:
+                put = pool.submit(request, server, "PUT", "stalls", "key", body=bytes(64 << 10))
+                time.sleep(1.5)
+            finally:
+                run("fsfreeze", "--unfreeze", disk.mount_point)
+            assert put.result().status == 200
+        reported.result()
+    assert re.findall(r"/(d\d) +ok, slow", admin(server, "drives")) == ["d2"]
+    assert probes(server) == (200, 200)
+    assert eventually(lambda: gauges(server)["drive_slow"] == 0, SECONDS)
+    server.stop()
 
 
 @pytest.mark.full

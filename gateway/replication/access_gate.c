@@ -2,6 +2,7 @@
 #include "access_gate.h"
 
 #include "meta/site_fence.h"
+#include "runtime/visit.h"
 
 enum { POLL_MS = 200, POLLS_MAX = 75 };
 
@@ -53,8 +54,9 @@ static enum err await_copy(struct io *io, struct send_job *job, uint64_t changes
     return ERR_BUSY;
 }
 
-static enum err pass(struct io *io, struct send_job *job)
+static enum err pass(struct io *io, void *argument)
 {
+    struct send_job *job = argument;
     struct meta_client *meta = job->context->gateway->options.meta;
     uint64_t changes = 0;
     TRY(meta_site_number(io, meta, SITE_ROW_ACCESS_CHANGES, &changes));
@@ -77,5 +79,5 @@ enum err access_gate_pass(struct io *io, struct send_job *job)
     assert(job->item_count == 1);
     if (!job->is_site || job->peer_version < WIRE_VERSION) /* that standby confirms nothing */
         return OK;
-    return pass(io, job) == OK ? OK : ERR_BUSY;
+    return io_visit(io, job->home, pass, job) == OK ? OK : ERR_BUSY;
 }

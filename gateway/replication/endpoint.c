@@ -1,10 +1,8 @@
 /* The connections to one server; see worker.h. */
+#include "runtime/lane_pool.h"
 #include "worker.h"
 
-enum {
-    RESPONSE_BYTES_MAX = 256 << 10,
-    LANE_THREADS_MAX = 4,
-};
+enum { RESPONSE_BYTES_MAX = 256 << 10 };
 #define IDLE_NS_MAX (30 * IO_NS_PER_S) /* servers close a connection after about a minute */
 
 static struct endpoint *endpoint_new(struct io *io, struct replicator *replicator,
@@ -21,10 +19,8 @@ static struct endpoint *endpoint_new(struct io *io, struct replicator *replicato
     signal_init(&endpoint->send_ended);
     list_init(&endpoint->waiting);
     list_push_back(&replicator->endpoints, &endpoint->node);
-    unsigned threads =
-        io_reactor_count(io) < LANE_THREADS_MAX ? io_reactor_count(io) : LANE_THREADS_MAX;
     if (replicator->lane == NULL)
-        (void)lane_new(io, "replication", threads, &replicator->lane); /* or TLS runs on fibers */
+        (void)lane_new_pool(io, "replication", 1, &replicator->lane); /* or TLS runs on fibers */
     return endpoint;
 }
 

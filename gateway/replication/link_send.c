@@ -2,12 +2,14 @@
 #include "worker.h"
 
 #include "base/log.h"
+#include "runtime/visit.h"
 
 enum {
     BACKOFF_MS_MIN = 250,
     BACKOFF_MS_MAX = 10000,
     QUIET_BACKOFF_MS = 8000, /* from here on, a cause that should have passed is reported */
     GATHER_MS = 50,          /* results wait so long for those of running sends */
+    SPREAD_REACTORS_MIN = 4, /* with fewer, the wake-ups cost more than the home reactor gains */
 };
 
 static bool sends_keys(const struct active_link *link)
@@ -109,6 +111,39 @@ static void drop_held(const struct link_queue *queue, struct replication_page *p
     page->count = kept;
 }
 
+static struct io *choose_reactor(struct io *io, struct replicator *replicator)
+{
+    unsigned count = io_reactor_count(io);
+    if (count < SPREAD_REACTORS_MIN)
+        return io;
+    return io_reactor(io, 1 + replicator->job_count++ % (count - 1));
+}
+
+static enum err transmit(struct io *io, void *argument)
+{
+    struct send_job *job = argument;
+    enum err err = replication_sender_of(job->target->kind)->send(io, job);
+    context_end_request(io, job->context);
+    return err;
+}
+
+/* The job gets its own copy of whatever the worker or another job may change meanwhile. */
+static enum err dispatch(struct io *io, const struct link_queue *queue, struct send_job *job)
+{
+    struct active_link *link = queue->link;
+    struct shared_config *config = queue->bucket->config;
+    struct service service = link->service;
+    config->references++;
+    job->config = &config->bytes;
+    job->remote = endpoint_take(link->endpoint, &service);
+    enum err err = io_visit(io, choose_reactor(io, link->endpoint->replicator), transmit, job);
+    endpoint_give(io, link->endpoint, TAKE(job->remote));
+    shared_config_unref(config);
+    if (err != OK || job->refusals > 0) /* the target may have named another region */
+        memcpy(link->service.region, service.region, sizeof service.region);
+    return err;
+}
+
 static enum err run_job(struct io *io, struct link_send *send, struct send_job *job)
 {
     struct active_link *link = send->queue->link;
@@ -124,10 +159,7 @@ static enum err run_job(struct io *io, struct link_send *send, struct send_job *
         job->item_count = page->count;
         job->read_ms = page->read_ms;
     }
-    job->remote = endpoint_take(link->endpoint, &link->service);
-    enum err err = replication_sender_of(link->target.kind)->send(io, job);
-    endpoint_give(io, link->endpoint, TAKE(job->remote));
-    return err;
+    return dispatch(io, send->queue, job);
 }
 
 static void note_failure(struct io *io, struct link_queue *queue, const struct send_job *job,
@@ -199,13 +231,14 @@ static void run_send(struct io *io, void *argument)
     struct active_link *link = queue->link;
     struct endpoint *endpoint = link->endpoint;
     bool is_large = item_is_large(&send->item);
+    struct bucket bucket = link->bucket; /* a heartbeat may rename it */
     struct exchange no_exchange = {0};
     struct context context = {.gateway = endpoint->replicator->gateway, .exchange = &no_exchange};
     struct send_job job = {.context = &context,
                            .target = &link->target,
                            .bucket_id = link->bucket_id,
                            .link_id = link->id,
-                           .bucket = link->bucket.name,
+                           .bucket = bucket.name,
                            .is_site = link->is_site,
                            .origin = send->terms.origin,
                            .peer = send->terms.peer,
@@ -215,14 +248,13 @@ static void run_send(struct io *io, void *argument)
                            .gate = &queue->gate,
                            .items = &send->item,
                            .item_count = 1,
-                           .config = &queue->bucket->config,
+                           .home = io,
                            .pace = &link->pace};
     send->fiber = io_self(io);
     list_push_back(&link->sends, &send->node);
     send->is_wide = !is_large && !active_link_may_send(link, false);
     count_send(send, 1);
     enum err err = run_job(io, send, &job);
-    context_end_request(io, &context);
     send->fiber = NULL;
     /* If other links wait for a large send, this one has no head start on them. */
     if (is_large && endpoint->sends[true] < ENDPOINT_LARGE_SENDS_MAX)

@@ -36,7 +36,7 @@ static void drop_bucket(struct io *io, struct linked_bucket *bucket)
             link_queue_stop(io, TAKE(bucket->queues[i]));
     }
     list_remove(&bucket->worker->buckets, &bucket->node);
-    bytes_deinit(&bucket->config);
+    shared_config_unref(bucket->config);
     mem_free(bucket);
 }
 
@@ -130,8 +130,10 @@ static enum err follow_links(struct io *io, struct linked_bucket *bucket,
             (configured == NULL || !active_link_configure(link, configured, host_count)))
             link_queue_stop(io, TAKE(bucket->queues[i]));
     }
-    bytes_deinit(&bucket->config);
-    bucket->config = replication->config; /* `config` still borrows from it */
+    shared_config_unref(bucket->config);
+    bucket->config = mem_new(struct shared_config);
+    bucket->config->references = 1;
+    bucket->config->bytes = replication->config; /* `config` still borrows from it */
     replication->config = (struct bytes){0};
     uint64_t review_ms = REVIEW_IDLE_MS;
     for (uint32_t i = 0; i < replication->link_count; i++) {

@@ -3,6 +3,8 @@
 
 #include "base/mem.h"
 
+#include <stdatomic.h>
+
 enum {
     PROBE_TIMEOUT_MS = 10000,
     SEND_TIMEOUT_MS = 60000, /* for each piece, so a connection needs about 4 KiB/s */
@@ -165,9 +167,14 @@ enum err job_pace(struct io *io, struct send_job *job, size_t bytes)
     struct link_pace *pace = job->pace;
     uint64_t now_ns = io_now_ns(io);
     job->sent_bytes += bytes;
-    if (pace->bytes_per_second == 0)
+    uint64_t rate = pace->bytes_per_second;
+    if (rate == 0)
         return OK;
-    uint64_t start_ns = pace->due_ns > now_ns ? pace->due_ns : now_ns;
-    pace->due_ns = start_ns + bytes * IO_NS_PER_S / pace->bytes_per_second;
+    uint64_t due_ns = pace->due_ns;
+    uint64_t start_ns = 0;
+    do
+        start_ns = due_ns > now_ns ? due_ns : now_ns;
+    while (!atomic_compare_exchange_weak(&pace->due_ns, &due_ns,
+                                         start_ns + bytes * IO_NS_PER_S / rate));
     return start_ns > now_ns ? io_sleep_until(io, start_ns) : OK;
 }

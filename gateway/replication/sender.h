@@ -9,13 +9,14 @@
 
 /* This host's share of a link's rate limit. */
 struct link_pace {
-    uint64_t bytes_per_second; /* 0: no limit */
-    uint64_t due_ns;           /* of the next byte */
+    _Atomic uint64_t bytes_per_second; /* 0: no limit */
+    _Atomic uint64_t due_ns;           /* of the next byte */
 };
 
 enum { JOB_ITEMS_MAX = 64 };
 
-/* One item, or those of one key, on one fiber and one connection. */
+/* One item, or those of one key, on one fiber and one connection. It runs on any reactor, so
+ * what it points to is its own, constant or atomic, except for the gate. */
 struct send_job {
     struct context *context; /* for reading versions; it has no request, bucket or caller */
     struct remote *remote;
@@ -26,14 +27,15 @@ struct send_job {
     struct replication_peer origin, peer; /* of both buckets, from before the items were read */
     uint32_t peer_version;                /* of its last heartbeat */
     uint64_t read_ms;
-    uint64_t counter; /* one that the range had reached before the job began */
-    struct access_gate *gate;
+    uint64_t counter;         /* one that the range had reached before the job began */
+    struct access_gate *gate; /* touched on `home` only */
+    struct io *home;
     const struct replication_item *items;
     uint32_t item_count;
     struct explanation error; /* of the link, see `send` */
 
     /* For the functions below. */
-    const struct bytes *config; /* of the bucket; can change during any wait */
+    const struct bytes *config; /* of the bucket, when the job began */
     struct link_pace *pace;
     struct replication_result *results; /* which own their reasons */
     uint32_t result_count;

@@ -7,7 +7,8 @@
  *
  * A queue works in short turns, each on a fiber, and every send has a fiber of its own. Turns and
  * connections are limited for each endpoint, so one that hangs takes nothing from the others. A
- * queue that is not due has no fiber, page or connection. */
+ * queue that is not due has no fiber, page or connection. All of this runs on the home reactor; only
+ * the job of a send, which reads, signs and transmits, goes to another. */
 #pragma once
 #include "access_gate.h"
 #include "gateway/pending_writes.h"
@@ -31,6 +32,7 @@ struct replicator {
     struct lane *lane; /* for TLS; NULL until there is an endpoint */
     struct list endpoints, links;
     uint32_t send_count, wide_sends;
+    uint32_t job_count;               /* ever; chooses their reactors in turn */
     struct replication_totals totals; /* only the counters */
 };
 
@@ -236,11 +238,25 @@ void link_sends_cancel(struct io *io, struct link_queue *queue);
 
 /* --- range_worker.c and range_barriers.c --- */
 
+/* A bucket's encoded configuration, which its running sends keep when it is replaced. */
+struct shared_config {
+    uint32_t references;
+    struct bytes bytes;
+};
+
+static inline void shared_config_unref(struct shared_config *config)
+{
+    if (config == NULL || --config->references > 0)
+        return;
+    bytes_deinit(&config->bytes);
+    mem_free(config);
+}
+
 struct linked_bucket {
     struct list_node node;
     struct range_worker *worker;
     uint64_t id;
-    struct bytes config;
+    struct shared_config *config;                     /* NULL until it has been read */
     struct link_queue *queues[REPLICATION_LINKS_MAX]; /* in no order; NULL: a free slot */
     bool is_due;                                      /* to be read again */
     bool has_news;

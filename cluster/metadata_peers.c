@@ -1,5 +1,5 @@
 /* See cluster/metadata_peers.h. Handlers run on the reactor of their connection and go to the home
- * of the metadata, where alone the group is known. */
+ * of the group that is addressed. */
 #include "cluster/metadata_peers.h"
 #include "base/mem.h"
 #include "runtime/deadline.h"
@@ -12,11 +12,15 @@ enum { KIND_MESSAGE = 0x100, KIND_QUESTION = 0x101 };
 static_assert((int)META_REQUEST_BYTES_MAX <= (int)RPC_BODY_BYTES_MAX);
 static_assert((int)META_HOSTS_MAX == (int)CLUSTER_HOSTS_MAX);
 
-struct metadata_peers {
-    struct io *home;
-    const struct connections *connections;
+/* The root group as one reactor knows it. */
+struct attachment {
     struct meta_group *group;   /* NULL: there is none */
-    struct fiber_group serving; /* questions to it */
+    struct fiber_group serving; /* questions to it or its ranges */
+};
+
+struct metadata_peers {
+    const struct connections *connections;
+    struct attachment reactors[];
 };
 
 /* --- payloads: in the head, or as body when they are longer --- */
@@ -52,10 +56,9 @@ static void request_release(struct rpc_request *request)
 
 /* --- to others --- */
 
-static void send(void *context, uint64_t to_host, struct slice message)
+static void send(struct io *io, void *context, uint64_t to_host, struct slice message)
 {
     const struct metadata_peers *peers = context;
-    struct io *io = peers->home;
     struct rpc_peer *peer = connections_find(io, peers->connections, to_host);
     if (peer == NULL || message.bytes > RPC_BODY_BYTES_MAX)
         return;
@@ -103,16 +106,16 @@ static enum err bring_home(struct io *io, void *context, const struct rpc_arriva
     arrived->peers = context;
     arrived->payload = payload_of(arrival->head, &arrival->body);
     arrived->deadline_ns = io_deadline(io);
-    io_call(io, arrived->peers->home, fn, arrived);
+    io_call(io, meta_group_reactor_for(io, arrived->payload), fn, arrived);
     return arrived->result;
 }
 
 static void receive_at_home(struct io *io, void *argument)
 {
     const struct arrived *arrived = argument;
-    (void)io; /* it is the home */
-    if (arrived->peers->group != NULL)
-        meta_group_receive(arrived->peers->group, arrived->payload);
+    struct meta_group *group = arrived->peers->reactors[io_reactor_index(io)].group;
+    if (group != NULL)
+        meta_group_receive(group, arrived->payload);
 }
 
 static enum err handle_message(struct io *io, void *context, const struct rpc_arrival *arrival,
@@ -126,12 +129,12 @@ static enum err handle_message(struct io *io, void *context, const struct rpc_ar
 enum err metadata_peers_use_group(struct io *io, struct metadata_peers *peers,
                                   metadata_group_fn *fn, void *context)
 {
-    assert(io == peers->home);
-    if (peers->group == NULL)
+    struct attachment *here = &peers->reactors[io_reactor_index(io)];
+    if (here->group == NULL)
         return ERR_CLOSED;
-    fiber_group_enter(&peers->serving);
-    enum err err = fn(io, peers->group, context);
-    fiber_group_leave(io, &peers->serving);
+    fiber_group_enter(&here->serving);
+    enum err err = fn(io, here->group, context);
+    fiber_group_leave(io, &here->serving);
     return err;
 }
 
@@ -164,19 +167,35 @@ static enum err handle_question(struct io *io, void *context, const struct rpc_a
 
 /* --- life --- */
 
-static void attach(struct io *io, void *context, struct meta_group *group)
+struct attaching {
+    struct metadata_peers *peers;
+    struct meta_group *group;
+};
+
+static void attach_here(struct io *io, void *argument)
 {
-    struct metadata_peers *peers = context;
-    assert(io == peers->home);
-    peers->group = group;
-    if (group == NULL)
-        fiber_group_wait(io, &peers->serving);
+    const struct attaching *attaching = argument;
+    struct attachment *here = &attaching->peers->reactors[io_reactor_index(io)];
+    here->group = attaching->group;
+    if (here->group == NULL)
+        fiber_group_wait(io, &here->serving);
 }
 
-static uint32_t hosts(void *context, uint64_t out_hosts[META_HOSTS_MAX])
+/* The root's home is the last to gain the group and the first to lose it, so that nothing reaches
+ * the root while its start or stop waits here. */
+static void attach(struct io *io, void *context, struct meta_group *group)
+{
+    unsigned count = io_reactor_count(io);
+    assert(io_reactor_index(io) == 0);
+    for (unsigned i = 0; i < count; i++)
+        io_call(io, io_reactor(io, group == NULL ? i : count - 1 - i), attach_here,
+                &(struct attaching){context, group});
+}
+
+static uint32_t hosts(struct io *io, void *context, uint64_t out_hosts[META_HOSTS_MAX])
 {
     const struct metadata_peers *peers = context;
-    return connections_list(peers->home, peers->connections, out_hosts);
+    return connections_list(io, peers->connections, out_hosts);
 }
 
 struct meta_peers metadata_peers_seam(struct metadata_peers *peers, uint64_t own_host)
@@ -192,10 +211,11 @@ struct meta_peers metadata_peers_seam(struct metadata_peers *peers, uint64_t own
 struct metadata_peers *metadata_peers_new(struct io *io, struct rpc *rpc,
                                           const struct connections *connections)
 {
-    struct metadata_peers *peers = mem_new(struct metadata_peers);
-    peers->home = io;
+    struct metadata_peers *peers =
+        mem_alloc(sizeof *peers + io_reactor_count(io) * sizeof peers->reactors[0]);
     peers->connections = connections;
-    fiber_group_init(&peers->serving);
+    for (unsigned i = 0; i < io_reactor_count(io); i++)
+        fiber_group_init(&peers->reactors[i].serving);
     rpc_handle(rpc, KIND_MESSAGE, handle_message, peers);
     rpc_handle(rpc, KIND_QUESTION, handle_question, peers);
     return peers;
@@ -203,6 +223,6 @@ struct metadata_peers *metadata_peers_new(struct io *io, struct rpc *rpc,
 
 void metadata_peers_free(struct metadata_peers *peers)
 {
-    assert(peers->group == NULL);
+    assert(peers->reactors[0].group == NULL);
     mem_free(peers);
 }

@@ -120,13 +120,13 @@ enum err meta_range_split_point(struct io *io, struct meta_client *client, uint6
 
 /* Without a leader, the directory says which range follows. A split that has begun may have created
  * a range that it lacks. */
-static enum err pass_leaderless(const struct range_directory *directory,
-                                const struct meta_group *group, uint64_t *id)
+static enum err pass_leaderless(struct io *io, const struct range_directory *directory,
+                                struct meta_group *group, uint64_t *id)
 {
     for (uint32_t i = 1; i < directory->count; i++) {
         const struct range_entry *entry = &directory->entries[i];
         if (entry->range.group != *id || entry->pending_child != 0 ||
-            meta_group_may_need_leaving(group))
+            meta_group_may_need_leaving(io, group))
             continue;
         *id = i + 1 < directory->count ? directory->entries[i + 1].range.group : 0;
         return OK;
@@ -152,7 +152,7 @@ enum err meta_ranges_have_moved_votes(struct io *io, struct meta_client *client,
         enum err err = group_report(io, group, &report);
         if (meta_err_passes(err) && meta_group_leading_host(group) == 0) {
             report.has_moved_votes = true;
-            TRY(pass_leaderless(directory, group, &id));
+            TRY(pass_leaderless(io, directory, group, &id));
             continue;
         }
         TRY(err);

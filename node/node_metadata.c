@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "base/text.h"
 #include "meta/voters.h"
+#include "runtime/visit.h"
 #include "storaged/topology.h"
 
 #include <stdio.h>
@@ -120,6 +121,7 @@ static void superseded(struct io *io, void *context, const struct meta_incarnati
 void node_metadata_leave_storage(struct io *io, struct node_metadata *metadata)
 {
     metadata->left = true;
+    io_quiesce(io); /* key ranges ask about hosts from their own reactors */
     fiber_group_wait(io, &metadata->asking);
 }
 

@@ -11,8 +11,8 @@ struct node_metadata {
     struct meta_lease_hook lease; /* for every group */
     struct storage *storage;
     struct meta_group *group;
-    bool marked; /* every drive says that metadata was made */
-    bool left;   /* node_metadata_leave_storage */
+    bool marked;       /* every drive says that metadata was made */
+    _Atomic bool left; /* node_metadata_leave_storage */
     struct fiber_group asking;
 };
 

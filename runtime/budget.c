@@ -3,6 +3,7 @@
 
 #include "base/log.h"
 #include "base/mem.h"
+#include "runtime/visit.h"
 #include <assert.h>
 #include <inttypes.h>
 
@@ -33,7 +34,8 @@ enum {
 /* What the drives on one file system share. */
 struct budget_pool {
     uint64_t device;
-    uint32_t references;
+    struct io *home;
+    _Atomic uint32_t references;
     _Atomic uint64_t granted_bytes; /* ever */
     struct list holders;
 };
@@ -297,26 +299,52 @@ static enum err release_reserve_file(struct io *io, struct budget *budget)
     return read_space(io, budget);
 }
 
-enum err budget_poll(struct io *io, struct budget *budget)
+struct io *budget_reactor(const struct budget *budget)
 {
+    return budget->pool->home;
+}
+
+static enum err poll_at_home(struct io *io, void *argument)
+{
+    struct budget *budget = argument;
     TRY(read_space(io, budget));
     bool is_needed = budget->denied || budget->free_bytes < reserve_file_bytes(budget) / 2;
     enum err err = budget->has_reserve_file && is_needed ? release_reserve_file(io, budget) : OK;
     return err == ERR_NO_SPACE ? OK : err;
 }
 
+enum err budget_poll(struct io *io, struct budget *budget)
+{
+    return io_visit(io, budget_reactor(budget), poll_at_home, budget);
+}
+
+struct request {
+    struct budget *budget;
+    enum budget_class class;
+    uint64_t bytes;
+};
+
+static enum err acquire_at_home(struct io *io, void *argument)
+{
+    const struct request *request = argument;
+    struct budget *budget = request->budget;
+    TRY(budget_poll(io, budget));
+    if (request->class <= BUDGET_DELETION && budget->has_reserve_file &&
+        request->bytes > budget_available_bytes(budget, request->class))
+        TRY(release_reserve_file(io, budget));
+    return budget_take(io, budget, request->class, request->bytes);
+}
+
 enum err budget_acquire(struct io *io, struct budget *budget, enum budget_class class,
                         uint64_t bytes)
 {
-    TRY(budget_poll(io, budget));
-    if (class <= BUDGET_DELETION && budget->has_reserve_file &&
-        bytes > budget_available_bytes(budget, class))
-        TRY(release_reserve_file(io, budget));
-    return budget_take(io, budget, class, bytes);
+    struct request request = {budget, class, bytes};
+    return io_visit(io, budget_reactor(budget), acquire_at_home, &request);
 }
 
-void budget_prepare_start(struct io *io, struct budget *budget)
+static void prepare_start_at_home(struct io *io, void *argument)
 {
+    struct budget *budget = argument;
     AUTO_STRING path = mem_format("%s/" START_FILE, budget->directory);
     struct file_info info;
     if (budget_poll(io, budget) != OK || !budget->is_drive ||
@@ -327,6 +355,11 @@ void budget_prepare_start(struct io *io, struct budget *budget)
     /* If these fail, the start reports the lack of space. */
     if (resize(io, budget, START_FILE, is_last ? 0 : info.bytes - BUDGET_START_BYTES, false) == OK)
         (void)read_space(io, budget);
+}
+
+void budget_prepare_start(struct io *io, struct budget *budget)
+{
+    io_call(io, budget_reactor(budget), prepare_start_at_home, budget);
 }
 
 static enum err fill_files(struct io *io, struct budget *budget)
@@ -378,7 +411,7 @@ enum err budget_create_files(struct io *io, struct budget *budget)
 
 /* --- life cycle --- */
 
-static struct budget_pool *pool_ref(const struct list *drives, uint64_t device)
+static struct budget_pool *pool_ref(struct io *io, const struct list *drives, uint64_t device)
 {
     struct budget_pool *pool = NULL;
     LIST_EACH(struct budget, other, drives, node)
@@ -386,6 +419,7 @@ static struct budget_pool *pool_ref(const struct list *drives, uint64_t device)
     if (pool == NULL) {
         pool = mem_new(struct budget_pool);
         pool->device = device;
+        pool->home = io;
         list_init(&pool->holders);
     }
     pool->references++;
@@ -400,7 +434,7 @@ enum err budget_open(struct io *io, const char *directory, struct list *drives,
     struct budget *budget = mem_new(struct budget);
     budget->references = 1;
     budget->directory = mem_format("%s", directory);
-    budget->pool = pool_ref(drives, space.device);
+    budget->pool = pool_ref(io, drives, space.device);
     budget->total_bytes = space.total_bytes;
     budget->free_bytes = space.free_bytes;
     fiber_mutex_init(&budget->resizing);

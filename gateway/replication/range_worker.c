@@ -198,6 +198,7 @@ static enum err follow_buckets(struct io *io, struct range_worker *worker)
 static void note_changes(struct io *io, struct range_worker *worker)
 {
     uint64_t now_ns = io_now_ns(io);
+    (void)range_task_take_change(&worker->task); /* the marks cover it */
     worker->must_list |=
         worker->list_ns <= now_ns || range_task_bucket_has_changed(&worker->task, 0);
     LIST_EACH(struct linked_bucket, bucket, &worker->buckets, node)
@@ -207,7 +208,6 @@ static void note_changes(struct io *io, struct range_worker *worker)
         bucket->is_due = bucket->has_news = true;
         bucket->review_ns = NEVER_NS;
     }
-    (void)range_task_take_change(&worker->task); /* the marks cover it */
 }
 
 /* Starts the turns that are due, and returns when the next thing is. */

@@ -4,6 +4,7 @@
 #include "base/mem.h"
 #include "base/text_list.h"
 #include "group_ranges.h"
+#include "group_reactor.h"
 #include "group_reconcile.h"
 #include "group_survey.h"
 #include "query_split.h"
@@ -116,16 +117,27 @@ static void list_drive(struct io *io, const struct group_drive *drive, bool only
     }
 }
 
-static void list_paths(struct io *io, const struct meta_group *root, bool only_removed,
+struct listing {
+    bool only_removed;
+    struct bytes *paths;
+};
+
+static enum err list_group(struct io *io, struct meta_group *group, void *context)
+{
+    const struct listing *listing = context;
+    const struct reconciler *r = group->reconciler;
+    for (uint32_t i = 0; i < r->drive_count; i++) {
+        if (r->drives[i]->listed && r->drives[i]->usable)
+            list_drive(io, r->drives[i], listing->only_removed, listing->paths);
+    }
+    return OK;
+}
+
+static void list_paths(struct io *io, struct meta_group *root, bool only_removed,
                        struct bytes *paths)
 {
-    for (uint32_t i = 0; i <= root->ranges->count; i++) {
-        const struct reconciler *r = (i == 0 ? root : root->ranges->of[i - 1]->group)->reconciler;
-        for (uint32_t j = 0; j < r->drive_count; j++) {
-            if (r->drives[j]->listed && r->drives[j]->usable)
-                list_drive(io, r->drives[j], only_removed, paths);
-        }
-    }
+    struct listing listing = {only_removed, paths};
+    (void)group_visit_all(io, root, list_group, &listing); /* no visit fails */
 }
 
 /* --- reading one --- */
@@ -314,12 +326,17 @@ static void sweep_fiber(struct io *io, void *argument)
     ranges->asides.sweeper = NULL;
 }
 
-void group_aside_sweep(struct io *io, struct meta_group *group)
+static void start_sweep(struct io *io, void *argument)
 {
-    struct group_ranges *ranges = group->range != NULL ? group->range->ranges : group->ranges;
+    struct group_ranges *ranges = argument;
     ranges->asides.needs_sweep = true;
     if (ranges->asides.sweeper == NULL && ranges->state == RANGES_RUNNING)
         (void)fiber_group_spawn(io, &ranges->fibers, sweep_fiber, ranges); /* or the next time */
+}
+
+void group_aside_sweep(struct io *io, struct meta_group *group)
+{
+    io_call(io, group_root(group)->home, start_sweep, group_ranges_of(group));
 }
 
 /* A crash may undo the rename, and the replica is then removed again. */

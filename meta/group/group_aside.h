@@ -2,7 +2,7 @@
  *
  * A replica that has missed a split can be all that remains of the child, although its own group
  * has superseded or replaced it. It is therefore deleted only once all ranges have been seen to
- * serve. From the home reactor. */
+ * serve. From the root's home; the two functions that delete, from the group's. */
 #pragma once
 #include "meta/range_recovery.h"
 #include "offline_log.h"
@@ -20,9 +20,9 @@ struct aside_replica {
 };
 
 struct group_asides {
-    struct list replicas;     /* that were examined, the latest last */
-    struct fiber_mutex mutex; /* held while a store is open */
-    struct fiber *sweeper;
+    struct list replicas;            /* that were examined, the latest last */
+    struct fiber_mutex mutex;        /* held while a store is open */
+    _Atomic(struct fiber *) sweeper; /* other reactors only compare it with NULL */
     bool needs_sweep;
 };
 

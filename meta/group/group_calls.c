@@ -60,6 +60,7 @@ static void wait_users(struct io *io, void *argument)
 void group_wait_readers(struct io *io, struct meta_group *group, struct meta_server *server)
 {
     assert(atomic_load(&group->serving) != server);
+    assert(atomic_load(&group->leading) != server);
     group_send_answers(group);
     for (unsigned i = 0; i < group->port_count; i++)
         io_call(io, group->ports[i].io, wait_users, server);
@@ -462,6 +463,7 @@ static void register_metrics(struct meta_group *group, struct metrics *metrics)
 void group_init(struct io *io, struct meta_group *group, struct metrics *metrics)
 {
     group->home = io;
+    pthread_mutex_init(&group->summary_mutex, NULL);
     group->retain_from = UINT64_MAX;
     list_init(&group->inbox);
     list_init(&group->waiting);
@@ -484,6 +486,7 @@ void group_deinit(struct meta_group *group)
     assert(list_empty(&group->waiting));
     assert(list_empty(&group->outstanding));
     group_expire_results(group, UINT64_MAX);
+    pthread_mutex_destroy(&group->summary_mutex);
     mem_free(group->ports);
 }
 

@@ -6,15 +6,17 @@
  *
  * The calls and the session are the group's, not a replica's: when the leader fails or loses its
  * leadership they stay, and the next leader in this process goes on with them. Everything is
- * touched on the home reactor only, except what is marked otherwise. */
+ * touched on the group's home only (group_reactor.h), except what is atomic or marked otherwise. */
 #pragma once
 #include "base/list.h"
 #include "meta/group.h"
+#include "meta/voters.h"
 #include "runtime/sync.h"
 #include "server_calls.h"
 #include "server_group.h"
 #include "server_owner.h"
 #include "state.h"
+#include <pthread.h>
 #include <stdatomic.h>
 
 enum {
@@ -119,6 +121,14 @@ enum replica_space {
     SPACE_FOR_NOTHING = 3,
 };
 
+/* What other reactors know of a group. */
+struct group_summary {
+    struct meta_voters voters;
+    bool leads;
+    uint64_t led_ns;                      /* when a leader was last known; only with other hosts */
+    uint64_t running[GROUP_REPLICAS_MAX]; /* ids of the replicas here, and then zeros */
+};
+
 struct meta_group {
     struct io *home;
     struct meta_peers peers;   /* `call` NULL: there are no other hosts */
@@ -161,6 +171,11 @@ struct meta_group {
     /* Read by all reactors. `serving` is the replica whose state is a linearizable point at every
      * moment while it stands here. */
     _Atomic(struct meta_server *) serving;
+    /* The replica here that leads, or NULL. Its state and its atomic fields can be read until the
+     * reader waits, because closing it visits every reactor (group_wait_readers). */
+    _Atomic(struct meta_server *) leading;
+    pthread_mutex_t summary_mutex;
+    struct group_summary summary;
     _Atomic bool ready;
     _Atomic uint64_t leading_host; /* 0: nobody leads */
 
@@ -169,7 +184,7 @@ struct meta_group {
 
     enum replica_space quorum_space; /* of the followers that the leader here needs to commit */
     uint64_t full_log_refusals;
-    uint32_t feature_level; /* in the root: the cluster has at least this one */
+    _Atomic uint32_t feature_level; /* in the root: the cluster has at least this one */
     struct group_hash hashes[GROUP_HASHES_MAX];
 
     struct reconciler *reconciler; /* NULL: a single replica without drives */
@@ -188,6 +203,8 @@ struct meta_group {
 };
 
 /* --- group_state.c --- */
+/* The caller runs on the home of the group (I380). */
+void group_assert_home(const struct meta_group *group);
 bool group_replica_runs(const struct meta_server *server);
 /* `server` may be NULL. */
 bool group_replica_leads(const struct meta_server *server);

@@ -9,6 +9,7 @@
 #include "group_lend.h"
 #include "group_query.h"
 #include "group_ranges.h"
+#include "group_reactor.h"
 #include "group_remote.h"
 #include "group_report.h"
 #include "server_core.h"
@@ -46,16 +47,23 @@ static enum err group_envelope_serve(struct io *io, struct meta_group *root, uin
     return err;
 }
 
+struct heartbeat_round {
+    const struct range_heartbeats *requests;
+    struct bytes *replies;
+};
+
 /* Heartbeats are served without waiting, so no group delays another. */
-static void serve_heartbeat(struct io *io, struct meta_group *root, uint64_t group,
-                            struct slice request, struct bytes *out_reply)
+static enum err serve_heartbeat(struct io *io, struct meta_group *group, void *context)
 {
-    struct range_group *range = NULL;
-    if (!remote_request_is(request, REMOTE_HEARTBEAT))
-        return;
-    (void)group_ranges_get(io, root->ranges, group, &range); /* one that stops may still answer */
-    if (group_envelope_serve(io, root, group, request, out_reply) != OK)
-        bytes_clear(out_reply);
+    const struct heartbeat_round *round = context;
+    for (uint32_t i = 0; group->range != NULL && i < round->requests->count; i++) {
+        uint64_t id = round->requests->of[i].group;
+        struct slice request = round->requests->of[i].bytes;
+        if (id == group->range->id && remote_request_is(request, REMOTE_HEARTBEAT) &&
+            group_envelope_serve(io, group_root(group), id, request, &round->replies[i]) != OK)
+            bytes_clear(&round->replies[i]);
+    }
+    return OK;
 }
 
 /* For REMOTE_RANGE_HEARTBEATS. This makes the groups known. */
@@ -71,9 +79,15 @@ static enum err group_serve_range_heartbeats(struct io *io, struct meta_group *g
         return FAIL(ERR_INVALID, "heartbeats of ranges for a group that has none");
     for (uint32_t i = 0; i < heartbeats.count; i++) {
         replies[i] = (struct bytes){.max = RANGE_HEARTBEAT_BYTES_MAX};
-        serve_heartbeat(io, group, heartbeats.of[i].group, heartbeats.of[i].bytes, &replies[i]);
-        heartbeats.of[i].bytes = bytes_slice(&replies[i]);
+        struct range_group *range = NULL;
+        if (remote_request_is(heartbeats.of[i].bytes, REMOTE_HEARTBEAT))
+            (void)group_ranges_get(io, group->ranges, heartbeats.of[i].group,
+                                   &range); /* one that stops may still answer */
     }
+    struct heartbeat_round round = {&heartbeats, replies};
+    (void)group_visit_all(io, group, serve_heartbeat, &round); /* no visit fails */
+    for (uint32_t i = 0; i < heartbeats.count; i++)
+        heartbeats.of[i].bytes = bytes_slice(&replies[i]);
     struct codec writer = codec_writer(out_fields);
     range_heartbeats_walk(&writer, &heartbeats);
     for (uint32_t i = 0; i < heartbeats.count; i++)
@@ -82,6 +96,12 @@ static enum err group_serve_range_heartbeats(struct io *io, struct meta_group *g
 }
 
 /* --- for any group --- */
+
+struct io *meta_group_reactor_for(struct io *io, struct slice input)
+{
+    uint64_t range = 0;
+    return group_reactor(io, group_envelope_open(input, &range, &input) ? range : META_ROOT_GROUP);
+}
 
 void meta_group_receive(struct meta_group *group, struct slice message)
 {
@@ -157,9 +177,9 @@ enum err meta_group_serve(struct io *io, struct meta_group *group, struct slice 
                           struct bytes *out_reply)
 {
     uint64_t range = 0;
-    assert(io == group->home);
     if (group->ranges != NULL && group_envelope_open(request, &range, &request))
         return group_envelope_serve(io, group, range, request, out_reply);
+    assert(io == group->home);
     struct decoder decoder = decoder_of(request);
     uint8_t version = decode_u8(&decoder);
     uint8_t kind = decode_u8(&decoder);

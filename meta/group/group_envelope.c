@@ -4,6 +4,7 @@
 #include "base/mem.h"
 #include "group_hosts.h"
 #include "group_ranges.h"
+#include "runtime/visit.h"
 
 #include <assert.h>
 #include <inttypes.h>
@@ -115,10 +116,20 @@ static enum err take_reply(const struct heartbeat_batch *batch, uint32_t at,
     return OK;
 }
 
-static enum err call_in_batch(struct io *io, const struct range_group *range, uint64_t host,
-                              struct slice request, struct bytes *out_reply)
+struct heartbeat_call {
+    const struct range_group *range;
+    uint64_t host;
+    struct slice request;
+    struct bytes *reply;
+};
+
+/* On the root's home, where the heartbeats of all reactors meet. */
+static enum err call_in_batch(struct io *io, void *argument)
 {
-    struct heartbeat_batch *batch = open_batch(range->ranges, host);
+    const struct heartbeat_call *call = argument;
+    const struct range_group *range = call->range;
+    struct slice request = call->request;
+    struct heartbeat_batch *batch = open_batch(range->ranges, call->host);
     uint32_t at = batch->requests.count++;
     batch->callers++;
     batch->requests.of[at].group = range->id;
@@ -132,7 +143,7 @@ static enum err call_in_batch(struct io *io, const struct range_group *range, ui
     while (err == OK && !batch->has_ended)
         err = signal_wait(io, &batch->ended, 0);
     if (err == OK)
-        err = take_reply(batch, at, out_reply);
+        err = take_reply(batch, at, call->reply);
     leave_batch(batch);
     return err;
 }
@@ -144,18 +155,18 @@ static const struct meta_peers *root_peers(const struct range_group *range)
     return &range->ranges->root->peers;
 }
 
-static uint32_t list_hosts(void *context, uint64_t out_hosts[META_HOSTS_MAX])
+static uint32_t list_hosts(struct io *io, void *context, uint64_t out_hosts[META_HOSTS_MAX])
 {
     const struct meta_peers *peers = root_peers(context);
-    return peers->hosts(peers->context, out_hosts);
+    return peers->hosts(io, peers->context, out_hosts);
 }
 
-static void send_message(void *context, uint64_t to_host, struct slice message)
+static void send_message(struct io *io, void *context, uint64_t to_host, struct slice message)
 {
     const struct range_group *range = context;
     const struct meta_peers *peers = root_peers(range);
     AUTO_VALUE(bytes) sealed = seal(range->id, message);
-    peers->send(peers->context, to_host, bytes_slice(&sealed));
+    peers->send(io, peers->context, to_host, bytes_slice(&sealed));
 }
 
 static enum err call(struct io *io, void *context, uint64_t to_host, struct slice request,
@@ -164,7 +175,8 @@ static enum err call(struct io *io, void *context, uint64_t to_host, struct slic
     const struct range_group *range = context;
     const struct meta_peers *peers = root_peers(range);
     if (remote_request_is(request, REMOTE_HEARTBEAT))
-        return call_in_batch(io, range, to_host, request, out_reply);
+        return io_visit(io, range->ranges->root->home, call_in_batch,
+                        &(struct heartbeat_call){range, to_host, request, out_reply});
     AUTO_VALUE(bytes) sealed = seal(range->id, request);
     if (sealed.bytes > META_REQUEST_BYTES_MAX)
         return FAIL(ERR_LIMIT, "request too large bytes=%zu", sealed.bytes);

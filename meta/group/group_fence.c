@@ -7,19 +7,26 @@
 #include "group_core.h"
 #include "group_hosts.h"
 #include "group_ranges.h"
+#include "group_reactor.h"
 #include "meta/replacement.h"
 #include "server_core.h"
 
 #include <assert.h>
 #include <inttypes.h>
 
-static void group_ranges_fence(struct io *io, struct group_ranges *ranges)
+static void fence_range(struct io *io, void *group)
+{
+    meta_group_fence(io, group);
+}
+
+/* The state refuses their calls and messages at once, before the order reaches their reactors. */
+static void group_ranges_fence(struct group_ranges *ranges)
 {
     if (ranges->state == RANGES_STOPPING)
         return;
     ranges->state = RANGES_FENCED;
     for (uint32_t i = 0; i < ranges->count; i++)
-        meta_group_fence(io, ranges->of[i]->group);
+        group_post(ranges->of[i], fence_range, ranges->of[i]->group);
 }
 
 void meta_group_fence(struct io *io, struct meta_group *group)
@@ -37,7 +44,7 @@ void meta_group_fence(struct io *io, struct meta_group *group)
         server_fail(group->replicas[i], ERR_CANCELED, "fence");
     group_update(group);
     if (group->ranges != NULL)
-        group_ranges_fence(io, group->ranges);
+        group_ranges_fence(group->ranges);
 }
 
 uint64_t meta_group_superseded_count(const struct meta_group *group)

@@ -395,6 +395,7 @@ void group_heartbeat_fiber(struct io *io, void *argument)
     while (!hosts->stopping) {
         /* The reconciler cannot note the leader while it copies or deletes a replica. */
         group_hosts_complain(io, group);
+        group_publish_summary(group);
         enum audience audience = choose_audience(group);
         call_audience(io, group, audience);
         bool has_replica = group_reader(group) != NULL;

@@ -3,6 +3,7 @@
 
 #include "group_hosts.h"
 #include "group_ranges.h"
+#include "group_reactor.h"
 #include "group_reconcile.h"
 #include "server_core.h"
 
@@ -77,16 +78,19 @@ static bool is_catching_up(const struct meta_group *group)
            (leader->flags & HEARTBEAT_COMPLETE) == 0;
 }
 
-/* A host that has missed the split has these keys in a replica of an earlier group. */
-static bool has_lagging_ancestor(const struct range_group *range)
+static enum err check_ancestor(struct io *io, struct meta_group *group, void *context)
 {
-    const struct group_ranges *ranges = range->ranges;
-    for (uint32_t i = 0; i < ranges->count; i++) {
-        const struct range_group *other = ranges->of[i];
-        if (other->id < range->id && other->is_listed && is_catching_up(other->group))
-            return true;
-    }
-    return is_catching_up(ranges->root);
+    const struct range_group *range = context;
+    const struct range_group *other = group->range;
+    (void)io; /* nothing waits */
+    bool is_earlier = other == NULL || (other->id < range->id && other->is_listed);
+    return is_earlier && is_catching_up(group) ? ERR_BUSY : OK;
+}
+
+/* A host that has missed the split has these keys in a replica of an earlier group. */
+static bool has_lagging_ancestor(struct io *io, struct range_group *range)
+{
+    return range != NULL && group_visit_all(io, range->ranges->root, check_ancestor, range) != OK;
 }
 
 /* A replica can fail before its drive is known to be gone. */
@@ -103,10 +107,11 @@ bool group_lacks_drive(const struct meta_group *group)
     return ranges != NULL && ranges->asides.sweeper != NULL;
 }
 
-static void limit_to_former_members(const struct meta_group *group, struct group_holds *holds)
+static void limit_to_former_members(const struct meta_group *group, bool ancestor_lags,
+                                    struct group_holds *holds)
 {
     uint64_t absent = find_absent_host(group);
-    if (absent != 0 || (group->range != NULL && has_lagging_ancestor(group->range)))
+    if (absent != 0 || ancestor_lags)
         limit(holds, 0, absent);
     if (group_lacks_drive(group))
         limit(holds, 0, group->peers.own_host);
@@ -122,13 +127,10 @@ static enum err read_summary(struct lane *lane, struct state *state, void *summa
     return state_replaced_find(lane, state, summary);
 }
 
-enum err group_holds_find(struct io *io, struct meta_group *root, uint32_t position,
-                          struct group_holds *out_holds)
+static enum err find_at_home(struct io *io, struct meta_group *group, void *context)
 {
-    if (position > group_range_count(root))
-        return ERR_NOT_FOUND;
-    const struct range_group *range = position > 0 ? root->ranges->of[position - 1] : NULL;
-    const struct meta_group *group = range != NULL ? range->group : root;
+    struct group_holds *out_holds = context;
+    struct range_group *range = group->range;
     if (!group_leads(group) || (range != NULL && atomic_load(&range->is_retired)))
         return ERR_NOT_LEADER;
     /* The index comes first, so the summary shows every removal up to it. */
@@ -139,11 +141,12 @@ enum err group_holds_find(struct io *io, struct meta_group *root, uint32_t posit
     enum err err = group_read_state(io, group->leader, read_summary, &holds.replaced, true);
     fiber_group_leave(io, readers);
     TRY(err);
+    bool ancestor_lags = holds.replaced.holds.removal_index != 0 && has_lagging_ancestor(io, range);
     const struct raft_membership *membership = group_settled_membership(group);
     if (membership == NULL)
         return ERR_NOT_LEADER;
     if (holds.replaced.holds.removal_index != 0)
-        limit_to_former_members(group, &holds);
+        limit_to_former_members(group, ancestor_lags, &holds);
     if (holds.replaced.holds.removal_index != 0 || holds.replaced.holds.count > 0) {
         limit_to_members(group, membership->voters, membership->voter_count, &holds);
         limit_to_members(group, membership->learners, membership->learner_count, &holds);
@@ -151,4 +154,15 @@ enum err group_holds_find(struct io *io, struct meta_group *root, uint32_t posit
     }
     *out_holds = holds;
     return OK;
+}
+
+enum err group_holds_find(struct io *io, struct meta_group *root, uint32_t position,
+                          struct group_holds *out_holds)
+{
+    if (position > group_range_count(root))
+        return ERR_NOT_FOUND;
+    struct meta_group *group = group_at(root, position);
+    if (atomic_load(&group->leading) == NULL)
+        return ERR_NOT_LEADER;
+    return group_visit(io, group, find_at_home, out_holds);
 }

@@ -24,6 +24,7 @@ bool group_host_is_replicaless(const struct meta_group *group, const struct grou
 
 struct group_host *group_host_find(const struct meta_group *group, uint64_t id)
 {
+    group_assert_home(group);
     struct group_hosts *hosts = group->hosts;
     for (uint32_t i = 0; id != 0 && hosts != NULL && i < hosts->used; i++)
         if (hosts->of[i].id == id)
@@ -59,6 +60,7 @@ static uint64_t known_leader(const struct meta_group *group, uint64_t *out_term)
 
 struct group_host *group_leading_host(const struct meta_group *group)
 {
+    group_assert_home(group);
     struct group_hosts *hosts = group->hosts;
     uint64_t term = 0;
     if (hosts == NULL)
@@ -154,7 +156,7 @@ void group_hosts_follow(struct io *io, struct meta_group *group)
     bool added = false;
     if (hosts == NULL)
         return;
-    uint32_t count = group->peers.hosts(group->peers.context, ids);
+    uint32_t count = group->peers.hosts(io, group->peers.context, ids);
     for (uint32_t i = 0; i < hosts->used; i++)
         hosts->of[i].listed = false;
     for (uint32_t i = 0; i < count; i++) {

@@ -73,6 +73,9 @@ static void publish(struct meta_group *group)
     bool serves =
         has_applied && holds_quorum(group, leader) && knows_no_later_term(group, leader->term);
     atomic_store(&group->serving, serves ? leader : find_reads_only(group));
+    if (group_replica_leads(leader))
+        leader->led_term = leader->term;
+    atomic_store(&group->leading, group_replica_leads(leader) ? leader : NULL);
     const struct group_host *host = has_applied ? NULL : group_leading_host(group);
     bool can_read = group_reader(group) != NULL || group_reads_remotely(group);
     bool led = has_applied || (host != NULL && can_read);

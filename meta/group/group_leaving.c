@@ -2,9 +2,11 @@
 #include "group_leaving.h"
 
 #include "base/log.h"
+#include "base/mem.h"
 #include "group_core.h"
 #include "group_hosts.h"
 #include "group_ranges.h"
+#include "group_reactor.h"
 #include "group_reconcile.h"
 #include "meta/voters.h"
 #include "server_core.h"
@@ -24,6 +26,29 @@ bool group_host_is_leaving(const struct meta_group *group, uint64_t host)
     return false;
 }
 
+struct leaving_order {
+    struct meta_group *group;
+    uint32_t count, hosts_min;
+    uint64_t hosts[];
+};
+
+static void take_leaving(struct io *io, void *argument)
+{
+    struct leaving_order *order = argument;
+    (void)io; /* it is the range's home */
+    meta_group_set_leaving(order->group, order->hosts, order->count, order->hosts_min);
+    mem_free(order);
+}
+
+static void send_leaving(const struct range_group *range, const struct reconciler *root)
+{
+    size_t bytes = root->leaving_count * sizeof root->leaving[0];
+    struct leaving_order *order = mem_alloc(sizeof *order + bytes);
+    *order = (struct leaving_order){range->group, root->leaving_count, root->options.hosts_min};
+    memcpy(order->hosts, root->leaving, bytes);
+    group_post(range, take_leaving, order);
+}
+
 void meta_group_set_leaving(struct meta_group *group, const uint64_t *hosts, uint32_t count,
                             uint32_t hosts_min)
 {
@@ -39,7 +64,7 @@ void meta_group_set_leaving(struct meta_group *group, const uint64_t *hosts, uin
     if (changed)
         group_reconcile_wake(group);
     for (uint32_t i = 0; changed && i < group_range_count(group); i++)
-        meta_group_set_leaving(group->ranges->of[i]->group, hosts, count, hosts_min);
+        send_leaving(group->ranges->of[i], r);
 }
 
 bool group_host_is_excluded(const struct meta_group *group, const struct group_host *host)

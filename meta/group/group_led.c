@@ -2,6 +2,7 @@
 #include "group_led.h"
 
 #include "group_ranges.h"
+#include "group_reactor.h"
 #include "server_core.h"
 
 struct visit {
@@ -10,16 +11,20 @@ struct visit {
     void *context;
 };
 
-static void visit_at_home(struct io *io, void *argument)
+static enum err visit_if_led(struct io *io, struct meta_group *group, void *context)
 {
     (void)io; /* nothing waits */
-    const struct visit *visit = argument;
-    for (uint32_t i = 0; i <= group_range_count(visit->root); i++) {
-        const struct meta_group *group = group_at(visit->root, i);
-        if (group_is_in_use(group) && group_leads(group))
-            visit->fn(visit->context, group->range != NULL ? group->range->id : META_ROOT_GROUP,
-                      group->leader->applied, group->leader->state);
-    }
+    const struct visit *visit = context;
+    if (group_is_in_use(group) && group_leads(group))
+        visit->fn(visit->context, group->range != NULL ? group->range->id : META_ROOT_GROUP,
+                  group->leader->applied, group->leader->state);
+    return OK;
+}
+
+static void visit_at_home(struct io *io, void *argument)
+{
+    struct visit *visit = argument;
+    (void)group_visit_all(io, visit->root, visit_if_led, visit); /* no visit fails */
 }
 
 enum err group_visit_led(struct io *io, struct meta_group *root, led_group_fn *visit, void *context)

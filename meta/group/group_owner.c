@@ -4,6 +4,7 @@
 #include "group_query.h"
 #include "group_space.h"
 #include "group_split.h"
+#include "group_voters.h"
 #include "server_core.h"
 
 /* --- state --- */
@@ -21,6 +22,7 @@ static void on_abandoned(struct meta_server *server)
 static void on_changed(struct meta_server *server)
 {
     group_update(server->group);
+    group_publish_summary(server->group);
 }
 
 static void on_failed(struct meta_server *server)
@@ -29,6 +31,7 @@ static void on_failed(struct meta_server *server)
     group_update(server->group);
     if (server->role == RAFT_LEADER && server->group->reconciler != NULL)
         group_hurry(server->group);
+    group_publish_summary(server->group);
     group_reconcile_wake(server->group);
 }
 
@@ -157,7 +160,7 @@ static void on_send(struct meta_server *server, uint64_t to, struct slice messag
     else if (server->seams.send != NULL)
         server->seams.send(server->seams.context, to, message);
     else if (host != NULL)
-        group->peers.send(group->peers.context, host->id, message);
+        group->peers.send(group->home, group->peers.context, host->id, message);
 }
 
 static uint64_t retained_index(const struct meta_server *server)

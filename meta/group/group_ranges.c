@@ -6,15 +6,18 @@
 #include "base/text_list.h"
 #include "group_envelope.h"
 #include "group_hosts.h"
+#include "group_reactor.h"
 #include "group_reconcile.h"
 #include "group_retire.h"
 #include "group_split.h"
 #include "group_start.h"
+#include "group_voters.h"
 #include "meta/voters.h"
 #include "query_split.h"
 #include "replica_path.h"
-#include "server_split.h"
 #include "runtime/lane_pool.h"
+#include "runtime/visit.h"
+#include "server_split.h"
 
 #include <assert.h>
 #include <inttypes.h>
@@ -23,7 +26,7 @@
 
 enum {
     COPIES_MAX = 4,
-    READ_THREADS = 4,
+    READ_THREADS = 4,           /* on a small host */
     FLUSH_LOG_BYTES = 16 << 20, /* bounds the memory of each store */
     NAMES_BYTES_MAX = 1 << 20,
     EXPIRE_MS = 100,
@@ -34,55 +37,84 @@ enum {
 
 /* --- drives --- */
 
-static void forget_drives(struct group_ranges *ranges)
+static void release_drives(const struct meta_group_drive *drives, uint32_t count)
 {
-    for (uint32_t i = 0; i < ranges->drive_count; i++) {
-        mem_free((void *)(uintptr_t)ranges->drives[i].directory);
-        budget_unref(ranges->drives[i].budget);
+    for (uint32_t i = 0; i < count; i++) {
+        mem_free((void *)(uintptr_t)drives[i].directory);
+        budget_unref(drives[i].budget);
     }
-    ranges->drive_count = 0;
 }
 
+/* The root's drives on their way to a range. Owns the directories and references to the budgets. */
+struct range_drives {
+    struct range_group *range;
+    uint32_t count;
+    struct meta_group_drive of[];
+};
+
 /* A new replica goes to the first drive that takes it, so each range begins with another one. */
-static void give_drives(struct io *io, const struct range_group *range)
+static struct range_drives *range_drives_new(struct range_group *range)
 {
-    const struct group_ranges *ranges = range->ranges;
-    struct meta_group_drive drives[META_DRIVES_MAX] = {0};
-    char *paths[META_DRIVES_MAX];
-    uint32_t count = ranges->drive_count;
+    uint32_t count = range->ranges->drive_count;
+    struct range_drives *drives = mem_alloc(sizeof *drives + count * sizeof drives->of[0]);
+    *drives = (struct range_drives){.range = range, .count = count};
     for (uint32_t i = 0; i < count; i++) {
-        drives[i] = ranges->drives[(range->id % count + i) % count];
-        paths[i] = replica_path_of_range(drives[i].directory, range->id);
-        drives[i].directory = paths[i];
+        struct meta_group_drive *drive = &drives->of[i];
+        *drive = range->ranges->drives[(range->id % count + i) % count];
+        drive->directory = replica_path_of_range(drive->directory, range->id);
+        drive->budget = budget_ref(drive->budget);
     }
-    enum err err = meta_group_set_drives(io, range->group, drives, count);
+    return drives;
+}
+
+static void range_drives_free(struct range_drives *drives)
+{
+    if (drives != NULL)
+        release_drives(drives->of, drives->count);
+    mem_free(drives);
+}
+
+/* Takes `drives`. */
+static void give_drives(struct io *io, struct range_drives *drives)
+{
+    const struct range_group *range = drives->range;
+    enum err err = meta_group_set_drives(io, range->group, drives->of, drives->count);
     if (err != OK)
         log_error("meta: cannot update the replicas after a drive change%s cause=%s", range->label,
                   err_text(err));
-    for (uint32_t i = 0; i < count; i++)
-        mem_free(paths[i]);
+    group_publish_summary(range->group);
+    range_drives_free(drives);
+}
+
+/* A survey must not see its drives change; that range gets them when it is open. */
+static void take_drives(struct io *io, void *argument)
+{
+    struct range_drives *drives = argument;
+    range_drives_free(TAKE(drives->range->next_drives));
+    if (drives->range->is_open)
+        give_drives(io, drives);
+    else
+        drives->range->next_drives = drives;
 }
 
 void group_ranges_set_drives(struct io *io, struct group_ranges *ranges,
                              const struct meta_group_drive *drives, uint32_t count)
 {
+    assert(io == ranges->root->home);
     assert(count <= META_DRIVES_MAX);
-    forget_drives(ranges);
+    release_drives(ranges->drives, ranges->drive_count);
     for (uint32_t i = 0; i < count; i++) {
         ranges->drives[i] = drives[i];
         ranges->drives[i].directory = mem_format("%s", drives[i].directory);
         ranges->drives[i].budget = budget_ref(drives[i].budget);
     }
     ranges->drive_count = count;
-    /* A survey must not see its drives change; that range gets them when it is open. */
-    for (uint32_t i = 0; ranges->state == RANGES_RUNNING && i < ranges->count; i++) {
-        if (ranges->of[i]->is_open)
-            give_drives(io, ranges->of[i]);
-    }
+    for (uint32_t i = 0; ranges->state == RANGES_RUNNING && i < ranges->count; i++)
+        group_post(ranges->of[i], take_drives, range_drives_new(ranges->of[i]));
 }
 
-struct lane *group_ranges_read_lane(struct io *io, struct group_ranges *ranges,
-                                    const uint8_t drive[16])
+static struct lane *find_read_lane(struct io *io, struct group_ranges *ranges,
+                                   const uint8_t drive[16])
 {
     for (uint32_t i = 0; i < ranges->read_lane_count; i++) {
         if (memcmp(ranges->read_lanes[i].drive, drive, 16) == 0)
@@ -98,6 +130,15 @@ struct lane *group_ranges_read_lane(struct io *io, struct group_ranges *ranges,
     return ranges->read_lanes[at].lane;
 }
 
+struct lane *group_ranges_read_lane(struct io *io, struct group_ranges *ranges,
+                                    const uint8_t drive[16])
+{
+    pthread_mutex_lock(&ranges->lanes_mutex);
+    struct lane *lane = find_read_lane(io, ranges, drive); /* does not wait */
+    pthread_mutex_unlock(&ranges->lanes_mutex);
+    return lane;
+}
+
 bool group_ranges_may_copy(const struct group_ranges *ranges)
 {
     uint32_t copies = 0;
@@ -108,13 +149,27 @@ bool group_ranges_may_copy(const struct group_ranges *ranges)
 
 /* --- the directory --- */
 
+struct hints_order {
+    struct range_group *range;
+    struct range_hints hints;
+};
+
+static void take_hints(struct io *io, void *argument)
+{
+    struct hints_order *order = argument;
+    (void)io; /* it is the range's home */
+    order->range->hints = order->hints;
+    group_reconcile_wake(order->range->group);
+    mem_free(order);
+}
+
 static void take_entry(struct range_group *range, const struct range_entry *entry)
 {
-    bool has_changed = memcmp(&range->hints, &entry->hints, sizeof range->hints) != 0;
-    range->is_listed = true;
-    range->hints = entry->hints;
-    if (has_changed)
-        group_reconcile_wake(range->group);
+    struct hints_order order = {range, entry->hints};
+    range->listed_in = range->ranges->directory_reads;
+    if (memcmp(&range->listed_hints, &entry->hints, sizeof entry->hints) != 0)
+        group_post(range, take_hints, mem_copy(&order, sizeof order));
+    range->listed_hints = entry->hints;
 }
 
 static enum err read_directory(struct io *io, struct group_ranges *ranges)
@@ -126,8 +181,7 @@ static enum err read_directory(struct io *io, struct group_ranges *ranges)
         return err == ERR_EXISTS ? OK : err;
     AUTO(range_directory) directory = query.directory;
     ranges->has_directory = true;
-    for (uint32_t i = 0; i < ranges->count; i++)
-        ranges->of[i]->is_listed = false;
+    ranges->directory_reads++;
     for (uint32_t i = 1; i < directory->count; i++) {
         struct range_group *range = NULL;
         if (group_ranges_get(io, ranges, directory->entries[i].range.group, &range) == OK)
@@ -135,6 +189,8 @@ static enum err read_directory(struct io *io, struct group_ranges *ranges)
         else
             ranges->has_directory = false;
     }
+    for (uint32_t i = 0; i < ranges->count; i++)
+        ranges->of[i]->is_listed = ranges->of[i]->listed_in == ranges->directory_reads;
     ranges->directory_version = ranges->has_directory ? directory->version : 0; /* or read again */
     return OK;
 }
@@ -144,7 +200,7 @@ static bool needs_fresh_directory(const struct group_ranges *ranges)
     for (uint32_t i = 0; i < ranges->count; i++) {
         const struct range_group *range = ranges->of[i];
         bool is_in_doubt = !range->is_listed || atomic_load(&range->is_retired);
-        if ((is_in_doubt && !range->is_set_aside) || group_leads(range->group))
+        if ((is_in_doubt && !range->is_set_aside) || atomic_load(&range->group->leading) != NULL)
             return true;
     }
     return false;
@@ -172,10 +228,9 @@ void meta_group_visit_range_voters(const struct meta_group *root,
 {
     for (uint32_t i = 0; i < group_range_count(root); i++) {
         const struct range_group *range = root->ranges->of[i];
-        struct meta_voters voters;
         if (root->ranges->has_directory && !range->is_listed)
             continue;
-        meta_group_voters(range->group, &voters);
+        struct meta_voters voters = group_summary(range->group).voters;
         if (atomic_load(&range->is_retired)) /* its voters may run, but it serves nothing */
             voters = (struct meta_voters){.wanted = voters.wanted, .current = {.count = 1}};
         visit(context, range->id, &voters);
@@ -204,7 +259,8 @@ static void open_fiber(struct io *io, void *argument)
         log_error("meta: cannot open the replicas of a range%s cause=%s", range->label,
                   err_text(err));
     if (!r->stopping) {
-        give_drives(io, range);
+        if (range->next_drives != NULL)
+            give_drives(io, TAKE(range->next_drives));
         err = group_run(io, r);
         range->is_open = err == OK;
         if (err != OK)
@@ -267,12 +323,14 @@ static struct range_group *range_new(struct io *io, struct group_ranges *ranges,
     range->group->returning = true; /* calls wait until it is open */
     range->is_attached = true;
     inherit(range->group, ranges->root);
-    give_drives(io, range);
+    give_drives(io, range_drives_new(range));
+    range->group->home = group_reactor(io, id); /* it has no fiber yet, and nobody knows of it */
     return range;
 }
 
-static void start_range(struct io *io, struct range_group *range)
+static void start_range(struct io *io, void *argument)
 {
+    struct range_group *range = argument;
     struct fiber_group *fibers = &range->group->reconciler->fibers;
     if (fiber_group_spawn(io, fibers, expire_fiber, range) == OK &&
         fiber_group_spawn(io, fibers, open_fiber, range) == OK)
@@ -315,8 +373,8 @@ static enum err check_running(const struct group_ranges *ranges)
     return FAIL(ERR_CLOSED, "the metadata service is not running");
 }
 
-enum err group_ranges_get(struct io *io, struct group_ranges *ranges, uint64_t id,
-                          struct range_group **out_range)
+static enum err find_or_add(struct io *io, struct group_ranges *ranges, uint64_t id,
+                            struct range_group **out_range)
 {
     struct range_group *range = NULL;
     assert(io == ranges->root->home);
@@ -330,9 +388,10 @@ enum err group_ranges_get(struct io *io, struct group_ranges *ranges, uint64_t i
         if (ranges->follower == NULL)
             TRY(fiber_group_spawn(io, &ranges->fibers, follow_directory_fiber, ranges));
         range = range_new(io, ranges, id);
-        ranges->of[ranges->count++] = range;
+        ranges->of[ranges->count] = range;
+        ranges->count++;
         atomic_store_explicit(&ranges->table[slot], range, memory_order_release);
-        start_range(io, range);
+        group_post(range, start_range, range);
     }
     *out_range = range;
     return OK;
@@ -348,7 +407,19 @@ struct lookup {
 static void look_up_at_home(struct io *io, void *argument)
 {
     struct lookup *lookup = argument;
-    lookup->err = group_ranges_get(io, lookup->ranges, lookup->id, &lookup->range);
+    lookup->err = find_or_add(io, lookup->ranges, lookup->id, &lookup->range);
+}
+
+enum err group_ranges_get(struct io *io, struct group_ranges *ranges, uint64_t id,
+                          struct range_group **out_range)
+{
+    struct lookup lookup = {.ranges = ranges, .id = id, .range = group_ranges_find(ranges, id)};
+    TRY(check_running(ranges));
+    if (lookup.range == NULL)
+        io_call(io, ranges->root->home, look_up_at_home, &lookup);
+    TRY(lookup.err);
+    *out_range = lookup.range;
+    return OK;
 }
 
 enum err group_of_range(struct io *io, struct meta_group *root, uint64_t id,
@@ -360,12 +431,10 @@ enum err group_of_range(struct io *io, struct meta_group *root, uint64_t id,
     }
     if (root->ranges == NULL)
         return FAIL(ERR_NOT_FOUND, "a replica without drives has no ranges group=%" PRIu64, id);
-    struct lookup lookup = {
-        .ranges = root->ranges, .id = id, .range = group_ranges_find(root->ranges, id)};
-    if (lookup.range == NULL)
-        io_call(io, root->home, look_up_at_home, &lookup);
-    TRY(lookup.err);
-    *out_group = lookup.range->group;
+    struct range_group *range = group_ranges_find(root->ranges, id);
+    if (range == NULL)
+        TRY(group_ranges_get(io, root->ranges, id, &range));
+    *out_group = range->group;
     return OK;
 }
 
@@ -376,6 +445,7 @@ struct group_ranges *group_ranges_new(struct meta_group *root)
     struct group_ranges *ranges = mem_new(struct group_ranges);
     ranges->root = root;
     ranges->metrics = metrics_new();
+    pthread_mutex_init(&ranges->lanes_mutex, NULL);
     list_init(&ranges->batches);
     group_asides_init(&ranges->asides);
     fiber_group_init(&ranges->fibers);
@@ -422,11 +492,16 @@ enum err group_ranges_start(struct io *io, struct group_ranges *ranges)
     return OK;
 }
 
+static void shut_down(struct io *io, void *group)
+{
+    group_shut_down(io, group);
+}
+
 static void stop_fiber(struct io *io, void *argument)
 {
     const struct range_group *range = argument;
     if (!range->is_set_aside)
-        group_shut_down(io, range->group);
+        io_call(io, range->group->home, shut_down, range->group);
 }
 
 /* Side by side, because each may wait for a successor, for its calls and for a flush. */
@@ -449,14 +524,19 @@ void group_ranges_free(struct io *io, struct group_ranges *ranges)
 {
     assert(ranges->state == RANGES_STOPPING);
     fiber_group_wait(io, &ranges->fibers);
-    for (uint32_t i = 0; i < ranges->count; i++) {
+    uint32_t count = atomic_exchange(&ranges->count, 0); /* so that nothing more is posted */
+    if (count > 0)
+        io_quiesce(io);
+    for (uint32_t i = 0; i < count; i++) {
+        range_drives_free(ranges->of[i]->next_drives);
         group_free(ranges->of[i]->group);
         mem_free(ranges->of[i]);
     }
     for (uint32_t i = 0; i < ranges->read_lane_count; i++)
         lane_free(ranges->read_lanes[i].lane);
-    forget_drives(ranges);
+    release_drives(ranges->drives, ranges->drive_count);
     group_asides_deinit(&ranges->asides);
+    pthread_mutex_destroy(&ranges->lanes_mutex);
     metrics_free(ranges->metrics);
     mem_free(ranges);
 }

@@ -5,7 +5,8 @@
  * A host learns of a group from its drives, the root's directory, a caller, a split, or a heartbeat
  * of another host. It opens the group in the background and keeps it until the root stops.
  *
- * Everything is touched on the home reactor only, except the atomic fields. */
+ * A range_group belongs to the home of its group (group_reactor.h), and group_ranges to that of
+ * the root, except for what is constant, atomic or marked otherwise. */
 #pragma once
 #include "group_aside.h"
 #include "group_core.h"
@@ -23,20 +24,25 @@ struct range_group {
     struct group_ranges *ranges;
     uint64_t id;
     struct meta_group *group;
-    bool is_open;      /* its drives were surveyed, and its fibers run */
-    bool is_attached;  /* it takes messages and requests */
-    bool is_listed;    /* in the directory, when that was last read */
-    bool is_set_aside; /* and shut down; this and the next two: group_retire.h */
+    _Atomic bool is_open;      /* its drives were surveyed, and its fibers run */
+    bool is_attached;          /* it takes messages and requests */
+    _Atomic bool is_listed;    /* in the directory, when that was last read */
+    _Atomic bool is_set_aside; /* and shut down; this and the next two: group_retire.h */
     _Atomic bool is_retired;
     _Atomic uint64_t lease_until_ns; /* boot_clock_ns */
     struct range_hints hints;
-    struct fiber_group serving; /* requests of other hosts */
+    struct range_drives *next_drives; /* that arrived before it was open, or NULL */
+    struct fiber_group serving;       /* requests of other hosts */
 
     /* group_split.h */
-    uint64_t young_until_ns;
+    _Atomic uint64_t young_until_ns;
     bool campaigns;           /* its replica is new, and the parent's led */
     uint64_t parent_until_ns; /* end of the wait for a replica from a split; 0: no wait */
     char label[32];
+
+    /* On the root's home. */
+    struct range_hints listed_hints;
+    uint64_t listed_in; /* the last of the `directory_reads` that found it */
 };
 
 enum ranges_state {
@@ -48,14 +54,16 @@ enum ranges_state {
 
 struct group_ranges {
     struct meta_group *root;
-    enum ranges_state state;
+    _Atomic enum ranges_state state;
     struct range_group *of[RANGE_GROUPS_MAX];
-    uint32_t count;
+    _Atomic uint32_t count; /* any reactor may read so many of them */
     _Atomic(struct range_group *) table[RANGE_TABLE_SLOTS]; /* by id; entries are only added */
     _Atomic uint64_t renewal_due_ns; /* of the ranges' leases (group_retire.h); boot_clock_ns */
 
     struct meta_group_drive drives[META_DRIVES_MAX]; /* the root's; owns the directories */
     uint32_t drive_count;
+    _Atomic bool has_task_news;  /* the supervisor of group_tasks.c has been woken */
+    pthread_mutex_t lanes_mutex; /* guards the next two */
     struct {
         uint8_t drive[16];
         struct lane *lane;
@@ -66,9 +74,10 @@ struct group_ranges {
 
     uint32_t scan_count;        /* drives that are still being searched for groups */
     uint64_t directory_version; /* when it was last read; that of an unsplit root is 0 */
-    bool has_directory;         /* `is_listed` of each range is known */
-    struct fiber *follower;     /* of the directory; runs once there is a range */
-    struct list batches;        /* of heartbeats, until they are sent (group_envelope.c) */
+    uint64_t directory_reads;
+    bool has_directory;     /* `is_listed` of each range is known */
+    struct fiber *follower; /* of the directory; runs once there is a range */
+    struct list batches;    /* of heartbeats, until they are sent (group_envelope.c) */
     struct group_asides asides;
     struct fiber_group fibers, adoptions, stops;
 };
@@ -87,7 +96,7 @@ void group_ranges_free(struct io *io, struct group_ranges *ranges);
 
 /* NULL: it is not known here. From any reactor. */
 struct range_group *group_ranges_find(const struct group_ranges *ranges, uint64_t id);
-/* The same, but an unknown one is added. Does not wait. Errors as group_of_range. */
+/* The same, but an unknown one is added. Waits only for the root's home. Errors as group_of_range. */
 enum err group_ranges_get(struct io *io, struct group_ranges *ranges, uint64_t id,
                           struct range_group **out_range);
 /* How many ranges `group` owns: none unless it is a root. */
@@ -109,6 +118,11 @@ static inline bool group_is_in_use(const struct meta_group *group)
 static inline struct group_ranges *group_ranges_of(const struct meta_group *group)
 {
     return group->range != NULL ? group->range->ranges : group->ranges;
+}
+
+static inline struct meta_group *group_root(struct meta_group *group)
+{
+    return group->range != NULL ? group->range->ranges->root : group;
 }
 
 /* --- what the ranges share --- */

@@ -8,6 +8,7 @@
 #include "group_lend.h"
 #include "group_preference.h"
 #include "group_ranges.h"
+#include "group_reactor.h"
 #include "group_space.h"
 #include "group_split.h"
 #include "group_view.h"
@@ -484,13 +485,19 @@ static bool reconcile(struct io *io, struct reconciler *r)
     return help_lagging(io, r) || changes || follow_plan(io, r);
 }
 
+static void begin_range_stop(struct io *io, void *group)
+{
+    (void)io; /* it is the range's home */
+    meta_group_begin_stop(group);
+}
+
 void meta_group_begin_stop(struct meta_group *group)
 {
     enum { PATIENCE_S = 15 };
     if (group->reconciler->abandon_ns == 0)
         group->reconciler->abandon_ns = io_now_ns(group->home) + PATIENCE_S * IO_NS_PER_S;
     for (uint32_t i = 0; i < group_range_count(group); i++)
-        meta_group_begin_stop(group->ranges->of[i]->group);
+        group_post(group->ranges->of[i], begin_range_stop, group->ranges->of[i]->group);
 }
 
 /* When a whole cluster is shut down, the last hosts have no quorum to complete their calls. Neither

@@ -50,8 +50,8 @@ struct reconciler {
     struct meta_group_options options;
     struct meta_incarnation incarnation; /* of every replica that runs */
     uint64_t superseded_count;
-    bool differs;  /* the last comparison found different states */
-    bool disputed; /* and did not show which one is right */
+    _Atomic bool differs;  /* the last comparison found different states */
+    _Atomic bool disputed; /* and did not show which one is right */
     struct group_drive *drives[META_DRIVES_MAX + GROUP_REPLICAS_MAX];
     uint32_t drive_count;
     struct signal wake;
@@ -62,7 +62,7 @@ struct reconciler {
     bool is_looking;            /* the fiber may be waiting for the files of any drive */
     bool settled;               /* complete, and all hosts are online */
     bool complete;              /* of the leader: the wanted replicas exist and keep up */
-    bool copying;               /* a replica is being made */
+    _Atomic bool copying;       /* a replica is being made */
     uint64_t declines_until_ns; /* a copy failed, so the leader had better invite another host */
     bool moves;                 /* a voter leaves a full drive */
     uint64_t shrink_since_ns;   /* a voter is to be left out since then; 0: none */

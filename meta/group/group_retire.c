@@ -89,6 +89,8 @@ enum err group_range_await_lease(struct io *io, void *context)
     if (!atomic_load(&range->is_retired) &&
         boot_clock_ns(io) >= atomic_load(&range->lease_until_ns))
         TRY(renew(io, range));
+    if (range->ranges->state == RANGES_FENCED)
+        return FAIL(ERR_FENCED, "the metadata is superseded%s", range->label);
     if (atomic_load(&range->is_retired))
         return FAIL(ERR_NOT_LEADER, "the group is retired%s", range->label);
     return OK;
@@ -129,6 +131,12 @@ static enum err rename_replica(struct io *io, const struct range_group *range,
     return io_sync_parent(io, aside);
 }
 
+static void fence_and_shut_down(struct io *io, void *group)
+{
+    meta_group_fence(io, group);
+    group_shut_down(io, group);
+}
+
 enum err group_set_range_aside(struct io *io, struct meta_group *root, uint64_t group)
 {
     struct group_ranges *ranges = root->ranges;
@@ -138,8 +146,7 @@ enum err group_set_range_aside(struct io *io, struct meta_group *root, uint64_t 
     atomic_store(&range->is_retired, true);
     range->is_set_aside = true;
     fiber_group_enter(&ranges->adoptions); /* a stop of the root waits for these */
-    meta_group_fence(io, range->group);
-    group_shut_down(io, range->group);
+    io_call(io, range->group->home, fence_and_shut_down, range->group);
     for (uint32_t i = 0; i < ranges->drive_count; i++) {
         AUTO_STRING directory = replica_path_of_range(ranges->drives[i].directory, group);
         if (ranges->drives[i].usable)

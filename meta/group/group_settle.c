@@ -107,7 +107,7 @@ void group_settle_batch(struct io *io, struct meta_group *group, const struct ap
 {
     settle_own(io, group, batch);
     settle_foreign(group, batch);
-    group_tasks_note_batch(io, group, batch);
+    group_tasks_note_batch(group, batch);
     enum fate opening = group->session_opening
                             ? fate_of(batch, group->opening.index, group->opening.term)
                             : FATE_OPEN;

@@ -1,5 +1,4 @@
-/* A snapshot of one group for a backup: the copy that a new replica would borrow. Everything is
- * called on the home reactor. */
+/* A snapshot of one group for a backup: the copy that a new replica would borrow. */
 #pragma once
 #include "meta/backup.h"
 

@@ -5,6 +5,7 @@
 #include "group_aside.h"
 #include "group_clone.h"
 #include "group_ranges.h"
+#include "group_reactor.h"
 #include "group_reconcile.h"
 #include "server_core.h"
 #include "state_range_recovery.h"
@@ -24,19 +25,32 @@ struct meta_position group_source_last(const struct meta_server *server)
     return last;
 }
 
-struct meta_server *group_source_replica(const struct meta_group *root,
-                                         const struct range_source *source)
+struct source_visit {
+    uint64_t replica_id;
+    group_source_fn *fn;
+    void *context;
+};
+
+static enum err visit_replica(struct io *io, struct meta_group *group, void *context)
+{
+    const struct source_visit *visit = context;
+    struct meta_server *server = group_replica(group, visit->replica_id);
+    return visit->fn(io, server != NULL && !server->failed ? server : NULL, visit->context);
+}
+
+enum err group_source_visit(struct io *io, const struct meta_group *root,
+                            const struct range_source *source, group_source_fn *fn, void *context)
 {
     const struct range_group *range = group_ranges_find(root->ranges, source->range.group);
+    struct source_visit visit = {source->replica_id, fn, context};
     assert(range != NULL || source->range.group == META_ROOT_GROUP);
-    struct meta_server *server =
-        group_replica(range != NULL ? range->group : root, source->replica_id);
-    return server != NULL && !server->failed ? server : NULL;
+    return group_visit(io, range != NULL ? range->group : root->ranges->root, visit_replica,
+                       &visit);
 }
 
 uint32_t group_list_other_hosts(const struct meta_group *root, uint64_t out_hosts[META_HOSTS_MAX])
 {
-    return root->hosts != NULL ? root->peers.hosts(root->peers.context, out_hosts) : 0;
+    return root->hosts != NULL ? root->peers.hosts(root->home, root->peers.context, out_hosts) : 0;
 }
 
 /* --- waiting for the replicas --- */
@@ -57,22 +71,34 @@ static bool has_replayed(const struct meta_group *group)
     return true;
 }
 
+struct readiness {
+    bool are_open, have_replayed;
+};
+
+static enum err note_readiness(struct io *io, struct meta_group *group, void *context)
+{
+    struct readiness *all = context;
+    (void)io; /* nothing waits */
+    all->are_open &= group->range == NULL || group->range->is_open || group->reconciler->stopping;
+    all->have_replayed &= has_replayed(group);
+    return OK;
+}
+
 /* ERR_BUSY: some are not open even after the wait. */
-static enum err await_replicas(struct io *io, const struct meta_group *root)
+static enum err await_replicas(struct io *io, struct meta_group *root)
 {
     const struct group_ranges *ranges = root->ranges;
     for (uint64_t until_ns = io_now_ns(io) + OPEN_WAIT_NS;;) {
         if (ranges->state == RANGES_FENCED || ranges->state == RANGES_STOPPING)
             return FAIL(ERR_CLOSED, "the metadata service is not running");
-        bool are_open = ranges->state == RANGES_RUNNING && ranges->scan_count == 0;
-        bool have_replayed = has_replayed(root);
-        for (uint32_t i = 0; i < ranges->count; i++) {
-            const struct range_group *range = ranges->of[i];
-            are_open &= range->is_open || range->group->reconciler->stopping;
-            have_replayed &= has_replayed(range->group);
-        }
-        if ((are_open && have_replayed) || io_now_ns(io) >= until_ns)
-            return are_open ? OK : ERR_BUSY;
+        struct readiness all = {.are_open =
+                                    ranges->state == RANGES_RUNNING && ranges->scan_count == 0,
+                                .have_replayed = true};
+        uint32_t count = ranges->count;
+        TRY(group_visit_all(io, root, note_readiness, &all));
+        all.are_open &= count == ranges->count;
+        if ((all.are_open && all.have_replayed) || io_now_ns(io) >= until_ns)
+            return all.are_open ? OK : ERR_BUSY;
         TRY(io_sleep_ms(io, POLL_MS));
     }
 }
@@ -117,24 +143,34 @@ static bool describe(struct io *io, struct meta_server *server, struct range_sou
     return err == OK && !(found.is_unplaced && is_current);
 }
 
-static enum err list(struct io *io, const struct meta_group *root,
-                     struct range_source **out_sources, uint32_t *out_count)
+struct source_list {
+    struct range_source *of; /* has room for one more */
+    uint32_t count;
+};
+
+static enum err add_replicas(struct io *io, struct meta_group *group, void *context)
 {
-    struct range_source *sources = mem_new(struct range_source);
-    uint32_t count = 0;
-    for (uint32_t i = 0; i <= root->ranges->count; i++) {
-        const struct meta_group *group = i == 0 ? root : root->ranges->of[i - 1]->group;
-        for (uint32_t j = 0; j < group->replica_count; j++) {
-            if (!group->replicas[j]->failed && describe(io, group->replicas[j], &sources[count]))
-                sources = mem_resize(sources, (++count + 1) * sizeof *sources);
-        }
+    struct source_list *found = context;
+    for (uint32_t i = 0; i < group->replica_count; i++) {
+        struct meta_server *server = group->replicas[i];
+        if (!server->failed && describe(io, server, &found->of[found->count]))
+            found->of = mem_resize(found->of, (++found->count + 1) * sizeof *found->of);
     }
+    return OK;
+}
+
+static enum err list(struct io *io, struct meta_group *root, struct range_source **out_sources,
+                     uint32_t *out_count)
+{
+    struct source_list found = {.of = mem_new(struct range_source)};
+    for (uint32_t i = 0; i <= root->ranges->count; i++)
+        (void)group_visit(io, group_at(root, i), add_replicas, &found); /* it cannot fail */
     if (io_canceled(io)) {
-        mem_free(sources);
+        mem_free(found.of);
         return ERR_CANCELED;
     }
-    *out_sources = sources;
-    *out_count = count;
+    *out_sources = found.of;
+    *out_count = found.count;
     return OK;
 }
 
@@ -187,8 +223,9 @@ static bool is_closing(const struct reconciler *r)
     return false;
 }
 
-static enum err verify_running(struct io *io, struct meta_server *server)
+static enum err verify_running(struct io *io, struct meta_server *server, void *context)
 {
+    (void)context;
     if (server == NULL || meta_group_ready(server->group))
         return OK;
     const struct reconciler *r = server->group->reconciler;
@@ -218,7 +255,7 @@ enum err meta_range_sources_verify(struct io *io, struct meta_group *root)
     enum err err = OK;
     TRY(group_list_sources(io, root, &sources, &count));
     while (count > 0 && (err == OK || err == ERR_CORRUPT))
-        err = verify_running(io, group_source_replica(root, &sources[--count]));
+        err = group_source_visit(io, root, &sources[--count], verify_running, NULL);
     if (err == OK || err == ERR_CORRUPT)
         err = group_aside_add_sources(io, root, &sources, &count, NULL);
     while (count > 0 && (err == OK || err == ERR_CORRUPT || err == ERR_NOT_FOUND))

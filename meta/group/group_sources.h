@@ -12,9 +12,11 @@ struct state;
 /* meta_range_sources, but only the running replicas, without any that does not open in time. */
 enum err group_list_sources(struct io *io, struct meta_group *root,
                             struct range_source **out_sources, uint32_t *out_count);
-/* Valid until the caller's next wait. NULL: it does not run any more. */
-struct meta_server *group_source_replica(const struct meta_group *root,
-                                         const struct range_source *source);
+/* `server` is valid until the function waits. NULL: it does not run any more. */
+typedef enum err group_source_fn(struct io *io, struct meta_server *server, void *context);
+/* Run `fn` with the replica of a source, on the home of its group. */
+enum err group_source_visit(struct io *io, const struct meta_group *root,
+                            const struct range_source *source, group_source_fn *fn, void *context);
 /* The end of the replica's log. */
 struct meta_position group_source_last(const struct meta_server *server);
 /* Read the whole store. ERR_CORRUPT, also after a read error. */

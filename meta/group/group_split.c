@@ -6,8 +6,10 @@
 #include "group_hosts.h"
 #include "group_load.h"
 #include "group_ranges.h"
+#include "group_reactor.h"
 #include "group_space.h"
 #include "replica_path.h"
+#include "runtime/visit.h"
 #include "server_split.h"
 #include "state_split.h"
 
@@ -34,9 +36,9 @@ static bool is_child_down(const struct meta_group *group)
         id == 0 ? NULL : group_ranges_find(group_ranges_of(group), id);
     if (child == NULL || child->is_set_aside || atomic_load(&child->is_retired))
         return child != NULL;
-    const struct group_hosts *hosts = child->group->hosts;
-    uint64_t since_ns = hosts != NULL ? hosts->led_ns : child->young_until_ns;
-    return !group_leads(child->group) &&
+    struct group_summary summary = group_summary(child->group);
+    uint64_t since_ns = group->hosts != NULL ? summary.led_ns : child->young_until_ns;
+    return !summary.leads &&
            io_now_ns(group->home) >= since_ns + group_replace_after_ns(group->reconciler);
 }
 
@@ -125,43 +127,72 @@ static struct group_drive *find_usable_drive(const struct reconciler *r, const c
     return NULL;
 }
 
+/* It passes from the parent's home over the root's to the child's. */
+struct adoption {
+    struct group_ranges *ranges;
+    uint64_t child;
+    const char *pending, *directory;
+    struct load_meter *parent_load;
+    bool parent_leads;
+};
+
 static void welcome(struct io *io, struct range_group *range, struct group_drive *drive,
-                    const struct meta_server *parent)
+                    const struct adoption *adoption)
 {
     drive->unknown = true;
     drive->broken = false;
     range->young_until_ns = io_now_ns(io) + RANGE_YOUNG_NS;
-    load_meter_reset(parent->group->load);
-    range->campaigns |= parent->role == RAFT_LEADER;
+    load_meter_reset(adoption->parent_load);
+    range->campaigns |= adoption->parent_leads;
     log_info("meta: a split created a replica%s directory=%s", range->label, drive->directory);
 }
 
-enum err group_split_adopt(struct io *io, struct meta_server *parent, uint64_t child,
-                           const char *pending)
+static enum err adopt_at_child(struct io *io, struct meta_group *child, void *context)
 {
-    struct group_ranges *ranges = group_ranges_of(parent->group);
-    struct range_group *range = NULL;
-    if (ranges == NULL)
-        return FAIL(ERR_UNSUPPORTED, "a replica without drives cannot start a range");
-    TRY(group_ranges_get(io, ranges, child, &range));
-    struct reconciler *r = range->group->reconciler;
-    AUTO_STRING directory =
-        replica_path_of_child(parent->directory, parent->options.group_id, child);
-    struct group_drive *drive = find_usable_drive(r, directory);
+    const struct adoption *adoption = context;
+    struct range_group *range = child->range;
+    struct reconciler *r = child->reconciler;
+    struct group_drive *drive = find_usable_drive(r, adoption->directory);
     /* In the middle of a look, the child's reconciler may be working on the same files. */
     if (!range->is_open || r->stopping || r->is_looking || drive == NULL ||
         group_drive_in_use(r, drive))
         return ERR_BUSY;
     bool has_moved = false;
     drive->busy = true;
-    fiber_group_enter(&ranges->adoptions);
-    enum err err = move_in(io, drive, pending, &has_moved);
+    enum err err = move_in(io, drive, adoption->pending, &has_moved);
     if (has_moved)
-        welcome(io, range, drive, parent);
+        welcome(io, range, drive, adoption);
     drive->busy = false;
-    group_reconcile_wake(range->group);
-    fiber_group_leave(io, &ranges->adoptions);
+    group_reconcile_wake(child);
     return err;
+}
+
+static enum err adopt_at_root(struct io *io, void *argument)
+{
+    struct adoption *adoption = argument;
+    struct range_group *range = NULL;
+    TRY(group_ranges_get(io, adoption->ranges, adoption->child, &range));
+    fiber_group_enter(&adoption->ranges->adoptions);
+    enum err err = group_visit(io, range->group, adopt_at_child, adoption);
+    fiber_group_leave(io, &adoption->ranges->adoptions);
+    return err;
+}
+
+enum err group_split_adopt(struct io *io, struct meta_server *parent, uint64_t child,
+                           const char *pending)
+{
+    struct group_ranges *ranges = group_ranges_of(parent->group);
+    if (ranges == NULL)
+        return FAIL(ERR_UNSUPPORTED, "a replica without drives cannot start a range");
+    AUTO_STRING directory =
+        replica_path_of_child(parent->directory, parent->options.group_id, child);
+    struct adoption adoption = {.ranges = ranges,
+                                .child = child,
+                                .pending = pending,
+                                .directory = directory,
+                                .parent_load = parent->group->load,
+                                .parent_leads = parent->role == RAFT_LEADER};
+    return io_visit(io, ranges->root->home, adopt_at_root, &adoption);
 }
 
 /* --- the first moments of a child --- */
@@ -203,10 +234,11 @@ static void campaign(struct range_group *range)
 static bool runs_in_any_group(const struct group_ranges *ranges, uint64_t replica)
 {
     for (uint32_t i = 0; i <= ranges->count; i++) {
-        const struct meta_group *group = i < ranges->count ? ranges->of[i]->group : ranges->root;
-        const struct meta_server *server = group_replica(group, replica);
-        if (server != NULL && !server->failed)
-            return true;
+        struct group_summary summary = group_summary(group_at(ranges->root, i));
+        for (uint32_t j = 0; j < GROUP_REPLICAS_MAX && summary.running[j] != 0; j++) {
+            if (summary.running[j] == replica)
+                return true;
+        }
     }
     return false;
 }

@@ -1,8 +1,20 @@
 /* Accessors of a group's shared state, for all other files of the folder. They call none of those
  * files, and do not change any replica. */
 #include "group_core.h"
+#include "group_ranges.h"
 #include "group_reconcile.h"
+#include "runtime/visit.h"
 #include "server_core.h"
+
+/* Tests examine a root from outside of all fibers. */
+void group_assert_home(const struct meta_group *group)
+{
+    if (io_is_current(group->home))
+        return;
+    assert(group->range == NULL);
+    for (unsigned i = 0; i < group->port_count; i++)
+        assert(!io_is_current(group->ports[i].io));
+}
 
 bool group_replica_runs(const struct meta_server *server)
 {
@@ -17,11 +29,13 @@ bool group_replica_leads(const struct meta_server *server)
 
 bool group_leads(const struct meta_group *group)
 {
+    group_assert_home(group);
     return group_replica_leads(group->leader);
 }
 
 struct meta_server *group_replica(const struct meta_group *group, uint64_t replica_id)
 {
+    group_assert_home(group);
     for (uint32_t i = 0; i < group->replica_count; i++)
         if (group->replicas[i]->options.replica_id == replica_id)
             return group->replicas[i];
@@ -30,6 +44,7 @@ struct meta_server *group_replica(const struct meta_group *group, uint64_t repli
 
 struct meta_server *group_reader(const struct meta_group *group)
 {
+    group_assert_home(group);
     struct meta_server *best = NULL;
     for (uint32_t i = 0; i < group->replica_count; i++) {
         struct meta_server *server = group->replicas[i];
@@ -68,6 +83,7 @@ bool group_keeps_up(const struct meta_server *leader, uint64_t replica_id)
 
 const struct raft_membership *group_settled_membership(const struct meta_group *group)
 {
+    group_assert_home(group);
     const struct meta_server *leader = group->leader;
     if (leader == NULL || leader->failed || leader->role != RAFT_LEADER ||
         leader->applied_term != leader->term)
@@ -85,15 +101,28 @@ uint64_t group_replace_after_ns(const struct reconciler *r)
 
 void group_reconcile_wake(struct meta_group *group)
 {
+    group_assert_home(group);
     if (group->reconciler == NULL)
         return;
     group->reconciler->settled = group->reconciler->complete = false;
     signal_wake_all(group->home, &group->reconciler->wake);
 }
 
+struct drive_check {
+    const struct meta_group_options *options;
+    const uint8_t *drive;
+};
+
+static enum err check_drive(struct io *io, void *argument)
+{
+    const struct drive_check *check = argument;
+    const struct meta_group_options *options = check->options;
+    return options->drive_is_here(io, options->context, check->drive) ? OK : ERR_NOT_FOUND;
+}
+
 bool group_drive_is_here(struct io *io, const struct reconciler *r, const struct group_drive *drive)
 {
-    const struct meta_group_options *options = &r->options;
-    return options->drive_is_here == NULL ||
-           options->drive_is_here(io, options->context, drive->drive);
+    struct drive_check check = {&r->options, drive->drive};
+    return r->options.drive_is_here == NULL ||
+           io_visit(io, group_root(r->group)->home, check_drive, &check) == OK;
 }

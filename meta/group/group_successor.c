@@ -7,6 +7,7 @@
 #include "group_clone.h"
 #include "group_copy.h"
 #include "group_ranges.h"
+#include "group_reactor.h"
 #include "group_reconcile.h"
 #include "group_sources.h"
 #include "replica_path.h"
@@ -233,7 +234,15 @@ static enum err fill(struct io *io, struct group_clone *clone)
 
 /* --- its place --- */
 
-static uint64_t estimate_bytes(const struct meta_group *root, const struct successor_plan *plan)
+static enum err measure_store(struct io *io, struct meta_server *source, void *out_bytes)
+{
+    (void)io; /* nothing waits */
+    *(uint64_t *)out_bytes = source != NULL ? kv_disk_bytes(source->kv) : 0;
+    return OK;
+}
+
+static uint64_t estimate_bytes(struct io *io, const struct meta_group *root,
+                               const struct successor_plan *plan)
 {
     uint64_t log_bytes =
         LOG_SEGMENTS * range_log_segment_bytes(root->reconciler->options.log_segment_bytes);
@@ -241,9 +250,10 @@ static uint64_t estimate_bytes(const struct meta_group *root, const struct succe
         return log_bytes + plan->section->batch_count * COPY_BATCH_BYTES;
     if (plan->source.is_aside)
         return log_bytes + group_aside_find(root, &plan->source)->store_bytes;
-    const struct meta_server *source =
-        plan->kind == RANGE_FROM_REPLICA ? group_source_replica(root, &plan->source) : NULL;
-    return log_bytes + (source != NULL ? kv_disk_bytes(source->kv) : 0);
+    uint64_t store_bytes = 0;
+    if (plan->kind == RANGE_FROM_REPLICA) /* the visit cannot fail */
+        (void)group_source_visit(io, root, &plan->source, measure_store, &store_bytes);
+    return log_bytes + store_bytes;
 }
 
 /* The caller frees *out_directory, the root's on the drive with the most free space. */
@@ -277,13 +287,25 @@ enum err group_plan_room_for_successor(struct io *io, const struct meta_group *r
                                        const struct successor_plan *plan, uint64_t *planned_bytes)
 {
     AUTO_STRING drive = NULL;
-    uint64_t bytes = estimate_bytes(root, plan);
+    uint64_t bytes = estimate_bytes(io, root, plan);
     TRY(choose_drive(io, root->ranges, bytes, *planned_bytes, &drive));
     *planned_bytes += bytes;
     return OK;
 }
 
 /* --- creating it --- */
+
+struct placement {
+    const struct successor_plan *plan;
+    char **out_drive;
+};
+
+static enum err place(struct io *io, struct meta_group *root, void *context)
+{
+    const struct placement *placement = context;
+    return choose_drive(io, root->ranges, estimate_bytes(io, root, placement->plan), 0,
+                        placement->out_drive);
+}
 
 static enum err create(struct io *io, struct meta_group *root, struct successor *successor)
 {
@@ -298,7 +320,7 @@ static enum err create(struct io *io, struct meta_group *root, struct successor 
     io_random(io, random, sizeof random);
     TRY(meta_incarnation_next(&(struct meta_incarnation){0}, successor->term, 0, 0, random,
                               &incarnation));
-    TRY(choose_drive(io, root->ranges, estimate_bytes(root, &successor->plan), 0, &drive));
+    TRY(group_visit(io, root, place, &(struct placement){&successor->plan, &drive}));
     TRY(group_clone_make_place(io, drive, successor->clone.range.group, &directory));
     const struct meta_group_options *of_root = &root->reconciler->options;
     struct meta_server_options options = {.directory = directory,
@@ -324,6 +346,21 @@ static enum err create_from_replica(struct io *io, struct meta_group *root,
                                     ? (struct meta_position){seed->term, seed->index}
                                     : group_source_last(source);
     return create(io, root, successor);
+}
+
+static enum err create_at_source(struct io *io, struct meta_server *source, void *context)
+{
+    struct successor *successor = context;
+    if (source == NULL)
+        return FAIL(ERR_BUSY, "the replica has stopped during its recovery");
+    successor->source = source;
+    struct fiber_group *readers = &source->readers[io_reactor_index(io)];
+    fiber_group_enter(readers); /* so that it is not closed */
+    enum err err = create_from_replica(io, successor->root, successor);
+    meta_log_entries_deinit(&successor->entries);
+    group_copy_end(io, &successor->copy);
+    fiber_group_leave(io, readers);
+    return err;
 }
 
 static enum err create_from_aside(struct io *io, const struct aside_store *store, void *context)
@@ -353,14 +390,5 @@ enum err group_create_successor(struct io *io, struct meta_group *root, struct s
         return group_aside_read(io, root, group_aside_find(root, &plan->source), create_from_aside,
                                 &made);
     }
-    made.source = group_source_replica(root, &plan->source);
-    if (made.source == NULL)
-        return FAIL(ERR_BUSY, "the replica has stopped during its recovery");
-    struct fiber_group *readers = &made.source->readers[io_reactor_index(io)];
-    fiber_group_enter(readers); /* so that it is not closed */
-    enum err err = create_from_replica(io, root, &made);
-    meta_log_entries_deinit(&made.entries);
-    group_copy_end(io, &made.copy);
-    fiber_group_leave(io, readers);
-    return err;
+    return group_source_visit(io, root, &plan->source, create_at_source, &made);
 }

@@ -34,7 +34,7 @@ static bool runs_on_leaders(const struct range_tasks *tasks)
 /* A host that is alone keeps its tasks through an election among its drives. */
 static bool leads(const struct meta_group *group)
 {
-    return group->hosts == NULL || meta_group_leading_host(group) == group->peers.own_host;
+    return group->peers.call == NULL || meta_group_leading_host(group) == group->peers.own_host;
 }
 
 static bool serves(const struct range_tasks *tasks, const struct meta_group *group)
@@ -82,18 +82,18 @@ uint32_t range_task_host_count(const struct range_task *task)
  * entry counts once it is applied, because only then will a query see it. */
 static struct range_version version_of(const struct range_task *task)
 {
-    const struct meta_server *leader = group_at(task->tasks->root, task->position)->leader;
-    if (!group_replica_leads(leader))
+    const struct meta_server *leader = group_at(task->tasks->root, task->position)->leading;
+    if (leader == NULL)
         return task->seen;
+    uint64_t applied = leader->applied; /* first, so that `index` covers all work up to it */
     uint64_t index = state_work_index(leader->state, task->job->work);
-    return (struct range_version){.term = leader->term,
-                                  .index = index < leader->applied ? index : leader->applied};
+    return (struct range_version){.term = leader->led_term,
+                                  .index = index < applied ? index : applied};
 }
 
-static bool has_changed(const struct range_task *task)
+static bool versions_differ(struct range_version a, struct range_version b)
 {
-    struct range_version version = version_of(task);
-    return version.term != task->seen.term || version.index != task->seen.index;
+    return a.term != b.term || a.index != b.index;
 }
 
 bool range_task_must_poll(const struct range_task *task)
@@ -103,19 +103,19 @@ bool range_task_must_poll(const struct range_task *task)
 
 bool range_task_bucket_has_changed(const struct range_task *task, uint64_t bucket_id)
 {
-    const struct meta_server *leader = group_at(task->tasks->root, task->position)->leader;
-    return !task->is_watching ||
-           (group_replica_leads(leader) &&
-            (leader->term != task->seen.term ||
-             state_bucket_work_index(leader->state, bucket_id) > task->seen.index));
+    const struct meta_server *leader = group_at(task->tasks->root, task->position)->leading;
+    struct range_version before = task->seen_before;
+    return !task->was_watching || task->seen.term != before.term ||
+           (leader != NULL && state_bucket_work_index(leader->state, bucket_id) > before.index);
 }
 
 bool range_task_take_change(struct range_task *task)
 {
-    bool changed = !task->is_watching || has_changed(task);
-    task->seen = version_of(task);
+    task->was_watching = task->is_watching;
+    task->seen_before = task->seen;
+    task->seen = version_of(task); /* only once: the group may be applying on another reactor */
     task->is_watching = !range_task_must_poll(task);
-    return changed;
+    return !task->was_watching || versions_differ(task->seen, task->seen_before);
 }
 
 uint64_t meta_snapshot_change_mark(const struct meta_group *root)
@@ -174,7 +174,7 @@ static void supervise_job(struct io *io, struct range_tasks *tasks, const struct
         if (!is_fit || !serves(tasks, group_at(tasks->root, own->position)))
             task_cancel(io, job->type, own);
         else if ((job->work == RANGE_WORK_EVENTS || job->work == RANGE_WORK_REPLICATION) &&
-                 has_changed(own))
+                 versions_differ(version_of(own), own->seen))
             task_wake(io, job->type, own);
     }
     for (uint32_t i = 0; is_fit && i < count; i++) {
@@ -189,6 +189,7 @@ static enum err supervise(struct io *io, struct task *task)
     if (io_now_ns(io) < tasks->stepped_ns + SUPERVISE_MS * IO_NS_PER_MS)
         TRY(io_sleep_ms(io, GATHER_MS));
     task->is_woken = false;
+    tasks->root->ranges->has_task_news = false;
     for (unsigned i = 0; i < RANGE_WORK_KINDS; i++) {
         if (tasks->jobs[i].type != NULL)
             supervise_job(io, tasks, &tasks->jobs[i]);
@@ -223,13 +224,20 @@ static void stop_all(struct io *io, struct task *supervisor)
 static const struct task_type SUPERVISOR_TASK =
     TASK("range-tasks", supervise, SUPERVISE_MS, .finish = stop_all, .delay_ms = GATHER_MS);
 
-void group_tasks_note_batch(struct io *io, struct meta_group *group,
-                            const struct applied_batch *batch)
+/* `root` only names the task, and may have been freed. */
+static void wake_supervisor(struct io *io, void *root)
 {
-    if (group->leader != NULL &&
+    task_wake(io, &SUPERVISOR_TASK, root);
+}
+
+void group_tasks_note_batch(struct meta_group *group, const struct applied_batch *batch)
+{
+    struct group_ranges *ranges = group_ranges_of(group);
+    if (ranges != NULL && group->leader != NULL &&
         (state_work_index(group->leader->state, RANGE_WORK_EVENTS) >= batch->first_index ||
-         state_work_index(group->leader->state, RANGE_WORK_REPLICATION) >= batch->first_index))
-        task_wake(io, &SUPERVISOR_TASK, group->range != NULL ? group->range->ranges->root : group);
+         state_work_index(group->leader->state, RANGE_WORK_REPLICATION) >= batch->first_index) &&
+        !atomic_exchange(&ranges->has_task_news, true))
+        io_post(ranges->root->home, wake_supervisor, ranges->root);
 }
 
 enum err range_tasks_start(struct io *io, struct meta_group *root, struct range_tasks **out_tasks)

@@ -7,6 +7,7 @@
 #include "group_leaving.h"
 #include "group_preference.h"
 #include "group_ranges.h"
+#include "group_reactor.h"
 #include "group_space.h"
 #include "meta/voters.h"
 #include "server_core.h"
@@ -117,6 +118,7 @@ static void adopt_reported(const struct meta_group *group, struct meta_voter_set
 
 void meta_group_voters(const struct meta_group *group, struct meta_voters *out_voters)
 {
+    group_assert_home(group);
     assert(group->reconciler != NULL);
     const struct raft_membership *membership = newest_membership(group);
     if (membership == NULL && group->hosts != NULL && group->hosts->voters.current.count > 0) {
@@ -143,10 +145,26 @@ bool meta_group_is_spared(const struct meta_group *group)
            (leader->flags & (HEARTBEAT_LISTED | HEARTBEAT_INVITED)) == HEARTBEAT_LISTED;
 }
 
+void group_publish_summary(struct meta_group *group)
+{
+    if (group->reconciler == NULL)
+        return;
+    struct group_summary summary = {.leads = group_leads(group),
+                                    .led_ns = group->hosts != NULL ? group->hosts->led_ns : 0};
+    meta_group_voters(group, &summary.voters);
+    for (uint32_t i = 0, count = 0; i < group->replica_count; i++) {
+        if (!group->replicas[i]->failed)
+            summary.running[count++] = group->replicas[i]->options.replica_id;
+    }
+    pthread_mutex_lock(&group->summary_mutex);
+    group->summary = summary;
+    pthread_mutex_unlock(&group->summary_mutex);
+}
+
 void group_voters_publish(struct reconciler *reconciler)
 {
-    struct meta_voters voters;
-    meta_group_voters(reconciler->group, &voters);
+    group_publish_summary(reconciler->group);
+    struct meta_voters voters = group_summary(reconciler->group).voters;
     uint32_t running = 0;
     for (uint32_t i = 0; i < voters.current.count; i++)
         running += voters.current.of[i].runs;
@@ -213,23 +231,32 @@ static bool may_have_replica(const struct meta_group *group, uint64_t id)
     return host->heard_ns <= group->hosts->led_ns && !group_host_is_replicaless(group, host);
 }
 
-bool meta_group_may_need_leaving(const struct meta_group *group)
+/* ERR_EXISTS: it may, as in the next function. */
+static enum err check_needs_leaving(struct io *io, struct meta_group *group, void *context)
 {
-    const struct meta_group *root = group->range != NULL ? group->range->ranges->root : group;
-    for (uint32_t i = 0; i < root->reconciler->leaving_count; i++) {
-        if (may_have_replica(group, root->reconciler->leaving[i]))
-            return true;
+    (void)io;
+    (void)context;
+    for (uint32_t i = 0; i < group->reconciler->leaving_count; i++) {
+        if (may_have_replica(group, group->reconciler->leaving[i]))
+            return ERR_EXISTS;
     }
-    return false;
+    return OK;
 }
 
-bool meta_group_ranges_may_need(const struct meta_group *root, uint64_t host)
+static enum err check_range_needs(struct io *io, struct meta_group *group, void *host)
 {
-    for (uint32_t i = 0; i < group_range_count(root); i++) {
-        const struct range_group *range = root->ranges->of[i];
-        if (range->is_listed && meta_group_leading_host(range->group) == 0 &&
-            may_have_replica(range->group, host))
-            return true;
-    }
-    return false;
+    (void)io;
+    bool is_down =
+        group->range != NULL && group->range->is_listed && meta_group_leading_host(group) == 0;
+    return is_down && may_have_replica(group, *(const uint64_t *)host) ? ERR_EXISTS : OK;
+}
+
+bool meta_group_may_need_leaving(struct io *io, struct meta_group *group)
+{
+    return group_visit(io, group, check_needs_leaving, NULL) != OK;
+}
+
+bool meta_group_ranges_may_need(struct io *io, struct meta_group *root, uint64_t host)
+{
+    return group_visit_all(io, root, check_range_needs, &host) != OK;
 }

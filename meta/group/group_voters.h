@@ -6,3 +6,5 @@
 void group_voters_publish(struct reconciler *reconciler);
 /* Notes whether somebody leads; if not, the log says so now and then. */
 void group_hosts_complain(struct io *io, struct meta_group *group);
+/* For group_summary. */
+void group_publish_summary(struct meta_group *group);

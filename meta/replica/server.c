@@ -198,6 +198,7 @@ static void take_ticks(struct meta_server *server)
     if (server->tick_next_ns <= now_ns)
         server->tick_next_ns = now_ns + SERVER_TICK_MS * IO_NS_PER_MS;
     server->owner->expire(server, now_ns);
+    server_publish_claim(server);
     propose_tick(server, now_ns);
     leave_hanging_log(server, now_ns);
     if (server->role == RAFT_LEADER)

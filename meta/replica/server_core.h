@@ -5,7 +5,7 @@
  *     apply fiber: committed entries --> apply lane --> the owner, which answers
  *     flush fiber: store flush --> cut of the log
  *
- * Everything is touched on the home reactor only, except what is marked otherwise. */
+ * Everything is touched on `home` only, except what is atomic or marked otherwise. */
 #pragma once
 #include "base/list.h"
 #include "entry.h"
@@ -21,7 +21,7 @@ enum {
     SERVER_TICK_MS = 50,
     SERVER_TICK_ENTRY_MS = 5000,
     SERVER_TICK_ENTRY_FULL_MS = 60000,
-    SERVER_READ_THREADS = 3,
+    SERVER_READ_THREADS = 3, /* on a small host */
     SERVER_FLUSH_S = 60,
     SERVER_APPLY_ENTRIES_MAX = 256, /* of one lane job */
     SERVER_APPLY_BYTES_MAX = 1 << 20,
@@ -75,6 +75,7 @@ struct meta_server {
     uint32_t quiet_ticks; /* Ticks in a row that end there */
     enum raft_role role;
     uint64_t term;
+    _Atomic uint64_t led_term; /* for the owner: the last one in which it led */
     uint64_t durable_term;
     uint64_t compact_to;
     bool stopping;
@@ -93,7 +94,7 @@ struct meta_server {
     /* apply */
     struct signal to_apply;
     uint64_t committed;
-    uint64_t applied;
+    _Atomic uint64_t applied;
     uint64_t applied_term;
     struct state_position position;
     struct hash_history hash_history;
@@ -102,6 +103,10 @@ struct meta_server {
     struct signal to_flush;
     uint64_t flushed;
     struct budget_holder holder; /* `budget` is set while the flush fiber runs */
+    struct {
+        _Atomic uint64_t bytes;
+        _Atomic bool is_denied, returns_space;
+    } claim; /* server_publish_claim */
     bool is_flushing;
     bool lacks_space;    /* to flush */
     bool flush_denied;   /* it lacks space although the file system reports enough: a quota */
@@ -159,6 +164,8 @@ void server_apply_fiber(struct io *io, void *argument);
 
 /* --- server_flush.c --- */
 void server_flush_fiber(struct io *io, void *argument);
+/* On each tick: a budget on another reactor cannot ask the replica for its claim. */
+void server_publish_claim(struct meta_server *server);
 bool server_is_flush_due(const struct meta_server *server);
 /* Its log and its store accept a command of this size. */
 bool server_has_space(const struct meta_server *server, size_t bytes, bool frees_space);

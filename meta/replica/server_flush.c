@@ -113,12 +113,12 @@ bool server_has_space(const struct meta_server *server, size_t bytes, bool frees
            !server_is_crammed(server, SERVER_UNFLUSHED_BYTES_MAX);
 }
 
-static struct budget_claim claim(struct budget_holder *holder)
+static struct budget_claim current_claim(const struct meta_server *server)
 {
-    const struct meta_server *server = CONTAINER_OF(holder, struct meta_server, holder);
     if (server->failed || server->stopping)
         return (struct budget_claim){0};
-    bool cuts_log = budget_is_scarce(holder->budget) && server_flush_would_cut_log(server);
+    bool cuts_log =
+        budget_is_scarce(meta_log_budget(server->log)) && server_flush_would_cut_log(server);
     return (struct budget_claim){
         .bytes = kv_unflushed_bytes(server->kv) + meta_log_unallocated_bytes(server->log),
         .is_denied = !server_has_space(server, 0, false),
@@ -126,6 +126,31 @@ static struct budget_claim claim(struct budget_holder *holder)
         .returns_space = (server->reclaiming || cuts_log || kv_is_compacting(server->kv)) &&
                          !server->lacks_space && !kv_is_starved(server->kv),
     };
+}
+
+static bool shares_reactor_with_budget(const struct meta_server *server)
+{
+    return server->home == budget_reactor(meta_log_budget(server->log));
+}
+
+void server_publish_claim(struct meta_server *server)
+{
+    if (shares_reactor_with_budget(server))
+        return;
+    struct budget_claim claim = current_claim(server);
+    server->claim.bytes = claim.bytes;
+    server->claim.is_denied = claim.is_denied;
+    server->claim.returns_space = claim.returns_space;
+}
+
+static struct budget_claim claim(struct budget_holder *holder)
+{
+    const struct meta_server *server = CONTAINER_OF(holder, struct meta_server, holder);
+    if (shares_reactor_with_budget(server))
+        return current_claim(server);
+    return (struct budget_claim){.bytes = server->claim.bytes,
+                                 .is_denied = server->claim.is_denied,
+                                 .returns_space = server->claim.returns_space};
 }
 
 bool server_flush_would_cut_log(const struct meta_server *server)
@@ -242,11 +267,25 @@ static void flush_until_stopped(struct io *io, struct meta_server *server)
     }
 }
 
+static void add_holder(struct io *io, void *argument)
+{
+    struct meta_server *server = argument;
+    (void)io; /* it is the budget's */
+    server->holder.claim = claim;
+    budget_add_holder(meta_log_budget(server->log), &server->holder);
+}
+
+static void remove_holder(struct io *io, void *holder)
+{
+    (void)io; /* it is the budget's */
+    budget_remove_holder(holder);
+}
+
 void server_flush_fiber(struct io *io, void *argument)
 {
     struct meta_server *server = argument;
-    server->holder.claim = claim;
-    budget_add_holder(meta_log_budget(server->log), &server->holder);
+    struct io *budget_home = budget_reactor(meta_log_budget(server->log));
+    io_call(io, budget_home, add_holder, server);
     flush_until_stopped(io, server);
-    budget_remove_holder(&server->holder);
+    io_call(io, budget_home, remove_holder, &server->holder);
 }

@@ -102,7 +102,7 @@ static json_t *list_hosts(struct io *io, struct node *node)
         (void)json_array_append_new(list, describe_host(node, &line, leader));
     if (cluster != NULL)
         add_others(io, node, leader, list);
-    admin_mark_removals(node, list);
+    admin_mark_removals(io, node, list);
     return list;
 }
 

@@ -35,18 +35,17 @@ static struct admin_result refuse(const char *action, enum err err, const char *
     return admin_failure(err == ERR_NOT_FOUND ? 404 : 409, action, "%s", refusal);
 }
 
-void admin_mark_removals(struct node *node, json_t *hosts)
+void admin_mark_removals(struct io *io, struct node *node, json_t *hosts)
 {
-    const struct host_removals *removals = node_removals(node);
     size_t index = 0;
     json_t *host = NULL;
     json_array_foreach(hosts, index, host)
     {
         uint64_t id = strtoull(json_string_value(json_object_get(host, "id")), NULL, 16);
-        const struct leaving_host *leaving = host_removals_find(removals, id);
+        const struct leaving_host *leaving = host_removals_find(node_removals(node), id);
         (void)json_object_set_new(host, "removal",
                                   leaving != NULL ? describe_stage(leaving) : json_null());
-        if (leaving != NULL && meta_group_ranges_may_need(node_meta(node), id))
+        if (leaving != NULL && meta_group_ranges_may_need(io, node_meta(node), id))
             (void)json_object_set_new(host, "removal_awaits_range", json_true());
     }
 }

@@ -11,4 +11,4 @@ admin_handler_fn admin_cancel_removal;
 admin_handler_fn admin_list_removals;
 
 /* Add "removal" to each host of the array `hosts`, from this host's last look at the metadata. */
-void admin_mark_removals(struct node *node, json_t *hosts);
+void admin_mark_removals(struct io *io, struct node *node, json_t *hosts);

@@ -497,8 +497,7 @@ static bool votes_in(struct host *host, uint64_t group)
 
 static enum err is_needed(struct io *io, struct host *host, void *other)
 {
-    (void)io;
-    return meta_group_ranges_may_need(node_meta(host->node), id_of(other)) ? OK : ERR_NOT_FOUND;
+    return meta_group_ranges_may_need(io, node_meta(host->node), id_of(other)) ? OK : ERR_NOT_FOUND;
 }
 
 static enum err expect_no_slot(struct io *io, struct host *host, void *argument)

@@ -46,15 +46,15 @@ struct meta_group_drive {
     struct budget *budget; /* runtime/budget.h; NULL: each replica has its own */
 };
 
-/* The other hosts of the cluster, by ids that are never 0. Called on the home reactor. */
+/* The other hosts of the cluster, by ids that are never 0. Key ranges call from any reactor. */
 struct meta_peers {
     uint64_t own_host;
     /* All other members, those that are away too. Returns how many: at most META_HOSTS_MAX - 1 on
      * a member. A caller that is no member, and so is listed nowhere, must be `replicaless`. */
-    uint32_t (*hosts)(void *context, uint64_t out_hosts[META_HOSTS_MAX]);
+    uint32_t (*hosts)(struct io *io, void *context, uint64_t out_hosts[META_HOSTS_MAX]);
     /* A message for a replica there: its meta_group_receive gets it, or it is lost, late or
      * doubled. Does not wait; borrows. */
-    void (*send)(void *context, uint64_t to_host, struct slice message);
+    void (*send)(struct io *io, void *context, uint64_t to_host, struct slice message);
     /* Ask the group there: its meta_group_serve answers. Waits, at most until the fiber's
      * deadline. On an error it is not known whether the request was carried out. */
     enum err (*call)(struct io *io, void *context, uint64_t to_host, struct slice request,
@@ -98,7 +98,7 @@ struct meta_group_options {
      * and may be NULL. */
     void (*superseded)(struct io *io, void *context, const struct meta_incarnation *newer);
     /* Set numbers that are equal for hosts in the same zone or rack, the more important level
-     * first; voters are spread over them. 0 is unknown. Does not wait. May be NULL. */
+     * first; voters are spread over them. 0 is unknown. Called on any reactor, as is the next. Does not wait. May be NULL. */
     void (*host_domains)(void *context, uint64_t host, uint8_t out_domains[2]);
     /* True if that host is known to be `replicaless`. Its heartbeats say so too, so this matters
      * for hosts that are offline. Does not wait. May be NULL. */
@@ -179,11 +179,13 @@ void meta_group_status(struct io *io, struct meta_group *group,
 
 /* --- for other hosts --- */
 
-/* A message for a replica of this host arrived. Home reactor; copied; dropped when too many
- * wait. */
+/* The reactor on which the next two must get this message or request: the home of the root, or of
+ * the key range that it names. `input` may be any bytes. */
+struct io *meta_group_reactor_for(struct io *io, struct slice input);
+/* A message for a replica of this host arrived. Copied; dropped when too many wait. */
 void meta_group_receive(struct meta_group *group, struct slice message);
 /* Carry out what another host's group asked through `call`. Bytes of a peer: checked like any
- * input. Home reactor; waits. OK: there is a reply, also to what was refused. ERR_INVALID: that was
+ * input. Waits. OK: there is a reply, also to what was refused. ERR_INVALID: that was
  * no request. */
 enum err meta_group_serve(struct io *io, struct meta_group *group, struct slice request,
                           struct bytes *out_reply);

@@ -31,8 +31,9 @@ struct range_task {
     uint32_t position;
     struct range_version {
         uint64_t term, index;
-    } seen;
+    } seen, seen_before;
     bool is_watching; /* no change after `seen` goes unnoticed */
+    bool was_watching;
     char subject[32];
 };
 
@@ -56,7 +57,7 @@ bool range_tasks_serve(const struct range_tasks *tasks, uint64_t group);
 /* Whether an entry may have given the task new work since its last call. Always true for the first
  * call, and while range_task_must_poll. */
 bool range_task_take_change(struct range_task *task);
-/* For replication: whether the next such call would cover work in this bucket, or with 0 a bucket
+/* For replication: whether the last such call has covered work in this bucket, or with 0 a bucket
  * that meta_range_buckets has not listed. It can be true without cause. */
 bool range_task_bucket_has_changed(const struct range_task *task, uint64_t bucket_id);
 /* Below FEATURE_RANGE_TASKS, a change can go unnoticed. */

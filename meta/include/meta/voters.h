@@ -28,8 +28,8 @@ uint32_t meta_group_eligible_hosts(const struct meta_group *group);
 /* This host has no replica, and the leader is known not to expect one of it. */
 bool meta_group_is_spared(const struct meta_group *group);
 
-/* Visit each key range other than the root's, with its voters as meta_group_voters reports them.
- * Does not wait, and `visit` must not either. From the home reactor. */
+/* Visit each key range other than the root's, with its voters as meta_group_voters reported them
+ * at its last change or heartbeat. Does not wait, and `visit` must not either. From the home reactor. */
 void meta_group_visit_range_voters(const struct meta_group *root,
                                    void (*visit)(void *context, uint64_t group,
                                                  const struct meta_voters *voters),
@@ -46,9 +46,9 @@ void meta_group_yield_leadership(struct meta_group *group, const char *why);
 
 /* Whether a group that has no leader may have a replica on a host that is being removed. Its votes
  * cannot move, and it may need that host to return or to be recovered. */
-bool meta_group_may_need_leaving(const struct meta_group *group);
+bool meta_group_may_need_leaving(struct io *io, struct meta_group *group);
 /* Whether the same is true of this host and some key range. Both from the home reactor. */
-bool meta_group_ranges_may_need(const struct meta_group *root, uint64_t host);
+bool meta_group_ranges_may_need(struct io *io, struct meta_group *root, uint64_t host);
 
 /* True if this host leads and every voter of the committed membership is known to be on a host that
  * remains. That stays true in *out_term until the leaving hosts change. From the home reactor. */

@@ -8,8 +8,8 @@
  *     DIR/reserve         released when deletions would find no other space
  *     DIR/reserve.start   released a step at a time, to a start that finds no other space
  *
- * The atomic fields and the functions under "any reactor" may be used anywhere. The rest belongs to
- * the reactor that opened the budget. */
+ * The atomic fields and the functions under "any reactor" may be used anywhere, as may references,
+ * budget_poll, budget_acquire and budget_prepare_start. The rest belongs to budget_reactor. */
 #pragma once
 #include "base/list.h"
 #include "runtime/io.h"
@@ -56,7 +56,7 @@ struct budget {
     struct list_node node;
     struct fiber_mutex resizing;
     char *directory;
-    uint32_t references;
+    _Atomic uint32_t references;
     uint64_t polls_begun, poll_applied, full_seen_ns;
     bool is_drive, has_reserve_file, has_start_file, holder_is_denied, logged_full;
 };
@@ -102,6 +102,8 @@ enum err budget_acquire(struct io *io, struct budget *budget, enum budget_class 
 
 /* --- any reactor --- */
 
+/* The one that opened the budget. */
+struct io *budget_reactor(const struct budget *budget);
 /* What the class can be granted now. */
 uint64_t budget_available_bytes(const struct budget *budget, enum budget_class class);
 /* ERR_NO_SPACE: more than is available. */

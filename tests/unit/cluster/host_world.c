@@ -39,6 +39,12 @@ uint32_t list_hosts(void *context, uint64_t out_hosts[META_HOSTS_MAX])
     return count;
 }
 
+static uint32_t list_peers(struct io *io, void *context, uint64_t out_hosts[META_HOSTS_MAX])
+{
+    (void)io;
+    return list_hosts(context, out_hosts);
+}
+
 static bool reaches(const struct host *from, const struct host *to)
 {
     CHECK(from->world, !to->is_gateway);
@@ -50,8 +56,9 @@ static bool is_lost(const struct world *world, struct slice bytes)
     return world->loses_ranges && bytes.data[0] == ENVELOPE_VERSION;
 }
 
-static void send_message(void *context, uint64_t to_host, struct slice message)
+static void send_message(struct io *io, void *context, uint64_t to_host, struct slice message)
 {
+    (void)io;
     struct host *own = context;
     const struct host *to = &own->world->hosts[to_host];
     bool is_deaf = to->is_deaf || (message.data[0] == ENVELOPE_VERSION ? to->is_deaf_to_ranges
@@ -112,7 +119,7 @@ static void start_fiber(struct io *io, void *argument)
 {
     struct host *host = argument;
     struct world *world = host->world;
-    struct meta_peers peers = {host->id, list_hosts, send_message, call, attach, host};
+    struct meta_peers peers = {host->id, list_peers, send_message, call, attach, host};
     struct meta_group_drive drive = drive_of(host);
     uint64_t others[META_HOSTS_MAX];
     host->metrics = metrics_new();

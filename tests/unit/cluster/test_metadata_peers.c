@@ -28,6 +28,12 @@ struct meta_group {
     bool slow;
 };
 
+struct io *meta_group_reactor_for(struct io *io, struct slice input)
+{
+    (void)input;
+    return io_reactor(io, 0);
+}
+
 void meta_group_receive(struct meta_group *group, struct slice message)
 {
     assert_true(message.bytes >= 4);
@@ -184,7 +190,7 @@ static void send_messages(struct io *io, void *argument)
     uint8_t *message = mem_alloc(messages->bytes);
     for (uint32_t i = 1; i <= messages->count; i++) {
         store_u32(message, i);
-        messages->from->seam.send(messages->from->seam.context, messages->to->node_id,
+        messages->from->seam.send(io, messages->from->seam.context, messages->to->node_id,
                                   slice_of(message, messages->bytes));
     }
     mem_free(message);

@@ -394,13 +394,18 @@ static enum err join_as_member(struct io *io, const struct node_options *options
                                 &node->recovery));
         if (meta_group_incarnation(metadata->group)->number > 0)
             TRY(backup_release_restored_holds(io, node->meta_client));
+        if (options->auto_recover && node->cluster.cluster == NULL)
+            node_ranges_auto_recover(io, node);
         TRY(catalog_merger_prepare(io, node));
         TRY(storage_start(io, node->storage, node->meta_client));
         node_recovery_allow_collection(node->recovery);
         node_register_allow_maintenance(&node->reg);
         decommission_follow(io, node->decommission);
-        if (node->cluster.cluster == NULL)
+        if (node->cluster.cluster == NULL) {
+            /* The root replaces no voter until the coordinator has ended its split (I95). */
+            TRY(node_ranges_start(io, node, node->metrics, is_steward, &node->ranges));
             TRY(node_metadata_settle(io, metadata));
+        }
     }
     node->storage_client = storage_client_new(node->storage);
     TRY(establish_root_in_time(io, options, node));
@@ -482,7 +487,8 @@ static enum err services_start(struct io *io, const struct node_options *options
     if (node->directory != NULL && !node->reads_only)
         TRY(task_start(io, &DIRECTORY_KEYS_TASK, node->gateway, NULL));
     TRY(start_site(io, options, node));
-    TRY(node_ranges_start(io, node, node->metrics, is_steward, &node->ranges));
+    if (node->cluster.cluster != NULL)
+        TRY(node_ranges_start(io, node, node->metrics, is_steward, &node->ranges));
     TRY(node_health_start(io, node, node->metrics));
     TRY(task_start(io, &PROBLEMS_TASK, node, NULL));
     node->serves_since_ns = io_now_ns(io);

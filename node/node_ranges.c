@@ -1,7 +1,10 @@
 /* See node_ranges.h. */
 #include "node_ranges.h"
 
+#include "base/log.h"
+#include "base/mem.h"
 #include "cluster/cluster.h"
+#include "meta/range_recovery.h"
 #include "meta/removal.h"
 #include "range_coordinator.h"
 #include "storaged/rebalance.h"
@@ -27,7 +30,11 @@ static enum err read_hosts(struct io *io, void *context, struct range_layout *la
     struct host_removals removals;
     struct rebalance_settings rebalance;
     struct host_state others[CLUSTER_HOSTS_MAX];
-    if (node_cluster(node) == NULL || node_has_recovery_hold(node))
+    layout->is_single_host = node_cluster(node) == NULL;
+    if (node_has_recovery_hold(node))
+        return OK;
+    layout->reactor_count = io_reactor_count(io);
+    if (layout->is_single_host)
         return OK;
     TRY(meta_removals_find(io, node_meta_client(node), &removals));
     TRY(rebalance_settings_read(io, node_meta_client(node), &rebalance));
@@ -52,4 +59,74 @@ enum err node_ranges_start(struct io *io, struct node *node, struct metrics *met
         !host_roles_include(storage_host_roles(node_storage(node), 0), HOST_ROLE_META))
         return OK;
     return range_coordinator_start(io, &options, out_coordinator);
+}
+
+/* --- --auto-recover --- */
+
+struct source_list {
+    struct range_source *of;
+    uint32_t count;
+};
+
+/* Every majority of these voters includes one that runs here. */
+static bool meets_every_majority(const struct source_list *sources, uint64_t group,
+                                 const uint64_t *voters, uint32_t voter_count)
+{
+    uint32_t present = 0;
+    for (uint32_t i = 0; i < sources->count; i++) {
+        const struct range_source *source = &sources->of[i];
+        for (uint32_t j = 0; j < voter_count; j++)
+            present += source->range.group == group && !source->is_aside &&
+                       source->replica_id == voters[j];
+    }
+    return 2 * present >= voter_count;
+}
+
+/* The rule of meta/group/group_survey.h. */
+static bool has_all_changes(const struct source_list *sources, uint64_t group)
+{
+    const struct range_source *best = NULL;
+    for (uint32_t i = 0; i < sources->count; i++) {
+        const struct range_source *source = &sources->of[i];
+        if (source->range.group == group && (best == NULL || range_source_is_better(source, best)))
+            best = source;
+    }
+    return best != NULL && !best->is_aside &&
+           meets_every_majority(sources, group, best->voters, best->voter_count) &&
+           meets_every_majority(sources, group, best->old_voters, best->old_voter_count);
+}
+
+static enum err recover_lossless(struct io *io, struct node *node, uint32_t *out_count)
+{
+    AUTO(range_directory) directory = NULL;
+    bool is_down[META_RANGES_MAX];
+    struct source_list sources;
+    TRY(meta_ranges_find_down(io, node_meta_client(node), &directory, is_down));
+    TRY(meta_range_sources(io, node_meta(node), &sources.of, &sources.count, NULL));
+    struct range_order *orders = mem_alloc_array(directory->count, sizeof *orders);
+    uint32_t count = 0;
+    for (uint32_t i = 1; i < directory->count; i++) {
+        uint64_t group = directory->entries[i].range.group;
+        if (is_down[i] && has_all_changes(&sources, group))
+            orders[count++] = (struct range_order){
+                .group = group, .kind = RANGE_FROM_REPLICA, .source_group = group};
+    }
+    enum err err =
+        meta_ranges_recover(io, node_meta_client(node), node_meta(node), orders, count, NULL);
+    mem_free(orders);
+    mem_free(sources.of);
+    *out_count = count;
+    return err;
+}
+
+void node_ranges_auto_recover(struct io *io, struct node *node)
+{
+    enum { ROUNDS_MAX = 3 }; /* a recovered range can reveal a split */
+    enum err err = OK;
+    uint32_t count = 1;
+    for (unsigned i = 0; i < ROUNDS_MAX && err == OK && count > 0; i++)
+        err = recover_lossless(io, node, &count);
+    if (err != OK && err != ERR_CANCELED)
+        log_error("node: cannot recover the key ranges automatically: %s; see `shale admin ranges`",
+                  err_text(err));
 }

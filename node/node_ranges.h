@@ -8,3 +8,6 @@ struct range_coordinator;
 enum err node_ranges_start(struct io *io, struct node *node, struct metrics *metrics,
                            bool (*is_coordinator)(void *node),
                            struct range_coordinator **out_coordinator);
+/* On a single host: recover the ranges that are down and can have lost nothing. A failure is only
+ * logged, because the other ranges serve. */
+void node_ranges_auto_recover(struct io *io, struct node *node);

@@ -2,6 +2,7 @@
 #include "recover_drives.h"
 
 #include "base/mem.h"
+#include "base/text_list.h"
 #include "meta/catalog.h"
 #include "meta/offline.h"
 #include "meta/server.h"
@@ -69,8 +70,9 @@ static struct range_source *add_log(const struct meta_offline_log *log,
                                     struct recover_response *response)
 {
     struct recover_source *source = source_of_log(log, response);
-    source->is_down = log->damage_file[0] != '\0';
-    source->of.is_aside = false;
+    bool is_damaged = log->damage_file[0] != '\0';
+    source->is_down = is_damaged && log->group_id == META_ROOT_GROUP;
+    source->of.is_aside = is_damaged && !source->is_down; /* as a server will list it */
     source->of.voter_count = log->voters.count;
     source->of.old_voter_count = log->old_voters.count;
     memcpy(source->of.voters, log->voters.ids, sizeof source->of.voters);
@@ -84,9 +86,11 @@ static enum err add_stopped(struct io *io, struct kv_provider *kv, const char *d
 {
     struct range_source found = {.last = {log->last_term, log->last_index}};
     enum err err = meta_replica_verify(io, kv, directory, log, &found);
-    if (err != ERR_NO_SPACE)
+    if (err != ERR_NO_SPACE || log->group_id != META_ROOT_GROUP) /* only its store has its bounds */
         TRY(err);
     struct range_source *source = add_log(log, response);
+    if (err == OK)
+        source->range = found.range;
     source->last = found.last;
     source->stored = found.stored;
     return OK;
@@ -117,6 +121,28 @@ static enum err survey_log(struct io *io, struct kv_provider *kv, const char *di
     if (!has_server)
         return add_stopped(io, kv, directory, &log, response);
     (void)add_log(&log, response); /* the server has read its store */
+    return OK;
+}
+
+/* A running server lists them itself. Without them, an older backup would take their place. */
+static enum err survey_stopped_ranges(struct io *io, struct kv_provider *kv, const char *drive,
+                                      struct recover_response *response)
+{
+    enum { NAMES_BYTES_MAX = 1 << 20 };
+    AUTO_STRING ranges = mem_format("%s/ranges", drive);
+    AUTO_VALUE(bytes) names = {.max = NAMES_BYTES_MAX};
+    enum err err = io_list_directory(io, ranges, &names);
+    if (err != OK)
+        return err == ERR_NOT_FOUND || err == ERR_IO ? OK : err;
+    TEXT_LIST_EACH (name, &names) {
+        AUTO_STRING path = mem_format("%s/%s/meta", ranges, name);
+        bool is_superseded = strchr(name, '.') != NULL;
+        err = is_superseded ? OK : survey_log(io, kv, path, false, response);
+        if (err == ERR_IO || err == ERR_CORRUPT || err == ERR_NO_SPACE)
+            recover_response_add_unusable(response, path);
+        else if (err != ERR_NOT_FOUND)
+            TRY(err);
+    }
     return OK;
 }
 
@@ -169,6 +195,8 @@ enum err recover_drives_survey(struct io *io, const struct recover_drives *drive
         register_drives_load(io, directories, drives->count, response->cluster_id);
     for (uint32_t i = 0; i < drives->count; i++)
         survey_acceptor(io, directories[i], response);
+    for (uint32_t i = 0; i < drives->count && !has_server; i++)
+        TRY(survey_stopped_ranges(io, drives->kv, directories[i], response));
     return survey_logs(io, drives, has_server, response);
 }
 

@@ -356,8 +356,8 @@ const struct action admin_actions[] = {
      RUN(admin_ranges_threshold),
      .scope = JSON,
      .choices = "off default",
-     .help = "Split ranges that hold more metadata than SIZE. The default is `8GiB`, and the "
-             "minimum `16KiB`.",
+     .help = "Split ranges that hold more metadata than SIZE. The default is `8GiB`, or `off` on "
+             "a large single host. The minimum is `16KiB`.",
      .example = "ranges split-size 4GiB"},
     {.name = "ranges split-load",
      .operands = "OPERATIONS",
@@ -365,7 +365,7 @@ const struct action admin_actions[] = {
      .scope = JSON,
      .choices = "off default",
      .help = "Split ranges that serve more operations per second for 30 s. The default is 20000, "
-             "and the minimum 10.",
+             "or 5000 on hosts with eight or more reactors. The minimum is 10.",
      .example = "ranges split-load 10000"},
     {.name = "ranges keep-together",
      .operands = "BUCKET [on|off|auto]",

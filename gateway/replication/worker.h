@@ -7,7 +7,7 @@
  *
  * A queue works in short turns, each on a fiber, and every send has a fiber of its own. Turns and
  * connections are limited for each endpoint, so one that hangs takes nothing from the others. A
- * queue that is not due has no fiber, page or connection. All of this runs on the home reactor; only
+ * queue that is not due has no fiber, page or connection. All this runs on the home reactor; only
  * the job of a send, which reads, signs and transmits, goes to another. */
 #pragma once
 #include "access_gate.h"

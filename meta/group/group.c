@@ -11,8 +11,10 @@
 #include "group_load.h"
 #include "group_preference.h"
 #include "group_ranges.h"
+#include "group_reactor.h"
 #include "group_reconcile.h"
 #include "group_start.h"
+#include "meta/large_host.h"
 #include "server_core.h"
 #include <assert.h>
 #include <inttypes.h>
@@ -169,6 +171,18 @@ static enum err refuse(const struct group_survey *survey)
     return FAIL(ERR_CORRUPT, "no quorum of metadata voters");
 }
 
+/* ERR_NOT_FOUND: the best replica is damaged. */
+static enum err open_for_reading(struct io *io, struct reconciler *r, struct group_survey *survey)
+{
+    TRY(open_one(io, r, survey, survey->best, true));
+    struct meta_server *server = r->drives[survey->best]->server;
+    if (server == NULL)
+        return ERR_NOT_FOUND;
+    while (server->applied < server->committed && !server->failed)
+        TRY(signal_wait(io, &r->group->changed, 0));
+    return server->failed ? ERR_CORRUPT : OK;
+}
+
 static enum err start_reading(struct io *io, struct reconciler *r, struct group_survey *survey)
 {
     report_replicas(survey);
@@ -180,13 +194,8 @@ static enum err start_reading(struct io *io, struct reconciler *r, struct group_
               "its standby replica, which lacks only changes acknowledged while the standby was "
               "offline; stop the server and run `shale meta recover DIR...`");
     r->read_only = true;
-    TRY(open_one(io, r, survey, survey->best, true));
-    struct meta_server *server = r->drives[survey->best]->server;
-    if (server == NULL)
-        return refuse(survey);
-    while (server->applied < server->committed && !server->failed)
-        TRY(signal_wait(io, &r->group->changed, 0));
-    return server->failed ? ERR_CORRUPT : OK;
+    enum err err = open_for_reading(io, r, survey);
+    return err == ERR_NOT_FOUND ? refuse(survey) : err;
 }
 
 /* Without a quorum nothing may be opened that could vote. */
@@ -223,8 +232,22 @@ static bool is_lone(const struct group_survey *survey)
            survey->membership.voter_count <= 1 && (survey->quorum || survey->best == survey->count);
 }
 
+/* The root only reads and has said why, so its ranges do the same. One whose replicas may lack
+ * acknowledged changes stays unavailable. */
+static enum err read_with_root(struct io *io, struct reconciler *r, struct group_survey *survey)
+{
+    r->read_only = true;
+    enum err err =
+        survey->complete || survey->standby ? open_for_reading(io, r, survey) : ERR_CORRUPT;
+    r->group->returning = false;
+    group_update(r->group);
+    return err;
+}
+
 static enum err open_replicas(struct io *io, struct reconciler *r, struct group_survey *survey)
 {
+    if (r->group->range != NULL && group_root(r->group)->reconciler->read_only)
+        return read_with_root(io, r, survey);
     /* A range never recovers by itself, and its other replicas may be about to be split off. */
     bool among_hosts = r->group->hosts != NULL || r->group->range != NULL;
     if (survey->found == 0 && among_hosts && !r->options.create)
@@ -258,7 +281,7 @@ static enum err wait_for_leader(struct io *io, struct reconciler *r)
 {
     struct meta_group *group = r->group;
     uint64_t until_ns = io_now_ns(io) + START_WAIT_NS;
-    while (!r->read_only && !meta_group_ready(group)) {
+    while (!meta_group_ready(group)) {
         uint32_t running = 0;
         for (uint32_t i = 0; i < group->replica_count; i++)
             running += !group->replicas[i]->failed;
@@ -295,12 +318,34 @@ enum err group_run(struct io *io, struct reconciler *r)
     return fiber_group_spawn(io, &r->fibers, group_compare_fiber, r);
 }
 
-/* It does not wait for the ranges: one without a quorum affects only its keys. */
+static enum err check_opened(struct io *io, struct meta_group *group, void *context)
+{
+    (void)io;
+    (void)context;
+    bool is_opening =
+        group->range != NULL && !group->range->is_open && !group->reconciler->stopping;
+    return is_opening ? ERR_BUSY : OK;
+}
+
+/* A replica that only reads refuses calls while it replays its log. */
+static enum err wait_for_reading_ranges(struct io *io, struct meta_group *root)
+{
+    enum { POLL_MS = 10 };
+    uint64_t until_ns = io_now_ns(io) + START_WAIT_NS;
+    while (io_now_ns(io) < until_ns &&
+           (root->ranges->scan_count > 0 || group_visit_all(io, root, check_opened, NULL) != OK))
+        TRY(io_sleep_ms(io, POLL_MS));
+    return OK;
+}
+
+/* It does not wait for leaders of the ranges: one without a quorum affects only its keys. */
 static enum err start(struct io *io, struct reconciler *r)
 {
     TRY(group_open(io, r));
     TRY(group_run(io, r));
     TRY(group_ranges_start(io, r->group->ranges));
+    if (r->read_only)
+        return wait_for_reading_ranges(io, r->group);
     return r->group->hosts == NULL ? wait_for_leader(io, r) : wait_for_hosts(io, r->group);
 }
 
@@ -331,9 +376,10 @@ struct meta_group *group_new(struct io *io, const struct meta_group_options *opt
     signal_init(&r->wake);
     fiber_group_init(&r->fibers);
     register_metrics(r);
+    if (options->peers != NULL || host_is_large(io))
+        group->load = load_meter_new(io_reactor_count(io));
     if (options->peers != NULL) {
         group->peers = *options->peers;
-        group->load = load_meter_new(io_reactor_count(io));
         group_hosts_start(io, group);
     }
     return group;

@@ -331,7 +331,8 @@ static enum err query_replica(struct io *io, struct meta_group *group, struct me
     const struct query_type *type = remote->type;
     if (group->confirm != NULL && group->confirm(io, group->context) != OK)
         return FAIL(ERR_FENCED, "incarnation is not confirmed");
-    load_meter_note_query(io, group->load, type, remote->query);
+    if (group->peers.call != NULL) /* the reads of a single host use all reactors without a split */
+        load_meter_note_query(io, group->load, type, remote->query);
     if (atomic_load_explicit(&group->encodes_queries, memory_order_relaxed))
         return group_read_state(io, server, run_encoded, remote, !type->is_scan);
     return group_read_state(io, server, run_query, remote, !type->is_scan);

@@ -190,7 +190,7 @@ struct meta_group {
     struct reconciler *reconciler; /* NULL: a single replica without drives */
     struct group_ranges *ranges;   /* of the root: the groups of the key ranges (group_ranges.h) */
     struct range_group *range;     /* of such a group: its entry there */
-    struct load_meter *load;       /* NULL without other hosts, where nothing splits by load */
+    struct load_meter *load;       /* NULL on a small single host, where nothing splits */
     struct bucket_grants *grants;  /* bucket_lease.h; NULL except in the root of a cluster */
     struct bucket_holder *holder;  /* likewise */
     const char *label;             /* for log lines: " range=<id>", or empty for the root */

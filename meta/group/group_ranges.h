@@ -96,7 +96,7 @@ void group_ranges_free(struct io *io, struct group_ranges *ranges);
 
 /* NULL: it is not known here. From any reactor. */
 struct range_group *group_ranges_find(const struct group_ranges *ranges, uint64_t id);
-/* The same, but an unknown one is added. Waits only for the root's home. Errors as group_of_range. */
+/* The same, but an unknown one is added, on the root's home. Errors as group_of_range. */
 enum err group_ranges_get(struct io *io, struct group_ranges *ranges, uint64_t id,
                           struct range_group **out_range);
 /* How many ranges `group` owns: none unless it is a root. */

@@ -96,6 +96,14 @@ static void close_lost(struct io *io, struct reconciler *r)
     }
 }
 
+/* The voters of a new range appear one by one. A campaign of the first would fail, and the next
+ * would have to wait for an election timeout. */
+static bool awaits_siblings(const struct meta_group *group)
+{
+    return group->range != NULL &&
+           raft_membership_get(group->replicas[0]->raft, NULL)->voter_count > 1;
+}
+
 static void open_found(struct io *io, struct reconciler *r)
 {
     for (uint32_t i = 0; i < r->drive_count; i++) {
@@ -107,7 +115,7 @@ static void open_found(struct io *io, struct reconciler *r)
         drive->returns &= drive->unknown;
         if (r->group->range != NULL && r->group->hosts != NULL)
             group_hosts_tell(r->group); /* its election may be waiting for this replica */
-        else if (r->group->replica_count == 1)
+        else if (r->group->replica_count == 1 && !awaits_siblings(r->group))
             group_hurry(r->group); /* nobody else can lead */
     }
 }
@@ -534,8 +542,8 @@ void group_reconcile_fiber(struct io *io, void *argument)
 {
     struct reconciler *r = argument;
     reconcile_until_end(io, r);
-    if (r->group->hosts != NULL) {
+    if (r->group->hosts != NULL)
         r->group->hosts->ended = true;
-        group_update(r->group); /* calls that wait for another host */
-    }
+    r->group->returning = false;
+    group_update(r->group); /* calls that wait for another host, or for a replica to be opened */
 }

@@ -14,6 +14,7 @@
 #include "meta/offline.h"
 #include "replica_path.h"
 #include "server_core.h"
+#include "state_range_recovery.h"
 #include <assert.h>
 #include <inttypes.h>
 #include <stdarg.h>
@@ -128,6 +129,7 @@ struct store {
     struct lane *lane, *read_lane;
     struct kv *kv;
     struct state *state;
+    struct key_range range;
     const char *path;
     struct kv_provider *provider;
     enum err err;
@@ -150,7 +152,8 @@ static enum err open_on(struct lane *lane, struct store *store)
 {
     struct kv_options options = {.create = false};
     TRY(kv_open(store->provider, lane, store->path, &options, &store->kv));
-    return state_open(lane, store->kv, &store->state);
+    TRY(state_open(lane, store->kv, &store->state));
+    return state_source_range(lane, store->state, &store->range);
 }
 
 static void open_on_lane(struct lane *lane, void *argument)
@@ -176,6 +179,7 @@ enum err meta_replica_verify(struct io *io, struct kv_provider *kv, const char *
     TRY(err == ERR_NOT_FOUND || err == ERR_IO ? ERR_CORRUPT : err);
     struct state_position stored = state_position(store.state);
     source->stored = (struct meta_position){stored.term, stored.index};
+    source->range = store.range;
     source->last = group_source_reach(log, store.state);
     return group_source_verify_store(io, store.lane, store.kv);
 }

@@ -256,7 +256,15 @@ static uint64_t estimate_bytes(struct io *io, const struct meta_group *root,
     return log_bytes + store_bytes;
 }
 
-/* The caller frees *out_directory, the root's on the drive with the most free space. */
+/* Of two drives only one has voters. Unless it is the same for all groups, the loss of either makes
+ * keys unavailable. */
+static bool leads_single_host(const struct meta_group *root, const char *directory)
+{
+    return root->hosts == NULL && root->ranges->drive_count == 2 && group_leads(root) &&
+           strcmp(root->leader->directory, directory) == 0;
+}
+
+/* The caller frees *out_directory, the root's on that drive or the one with the most free space. */
 static enum err choose_drive(struct io *io, const struct group_ranges *ranges,
                              uint64_t needed_bytes, uint64_t planned_bytes, char **out_directory)
 {
@@ -271,6 +279,9 @@ static enum err choose_drive(struct io *io, const struct group_ranges *ranges,
         if (!drive.usable || drive.full || io_space(io, top, &space) != OK)
             continue;
         total_bytes += space.free_bytes;
+        if (space.free_bytes > needed_bytes + planned_bytes &&
+            leads_single_host(ranges->root, directory))
+            space.free_bytes = UINT64_MAX;
         if (space.free_bytes <= most_bytes)
             continue;
         most_bytes = space.free_bytes;

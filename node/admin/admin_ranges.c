@@ -109,7 +109,7 @@ static enum err name_buckets(struct io *io, struct meta_client *meta,
 static enum err describe_settings(struct io *io, struct node *node, json_t *answer)
 {
     struct range_settings settings;
-    TRY(range_settings_read(io, node_meta_client(node), &settings));
+    TRY(range_settings_read(io, node_meta_client(node), node_cluster(node) == NULL, &settings));
     for (unsigned i = 0; i < RANGE_THRESHOLD_COUNT; i++) {
         uint64_t value = settings.thresholds[i];
         (void)json_object_set_new(answer, THRESHOLD_NAMES[i],
@@ -119,9 +119,15 @@ static enum err describe_settings(struct io *io, struct node *node, json_t *answ
     return OK;
 }
 
-static bool can_split(struct node *node)
+static uint32_t count_max(struct io *io, struct node *node)
 {
-    return meta_group_eligible_hosts(node_meta(node)) >= RANGE_SPLIT_HOSTS_MIN;
+    return node_cluster(node) == NULL ? range_count_max_of_single_host(io_reactor_count(io))
+                                      : range_count_max(meta_group_eligible_hosts(node_meta(node)));
+}
+
+static bool can_split(struct io *io, struct node *node)
+{
+    return count_max(io, node) > 1;
 }
 
 static enum err describe_all(struct io *io, struct node *node, json_t *answer)
@@ -130,7 +136,7 @@ static enum err describe_all(struct io *io, struct node *node, json_t *answer)
     TRY(describe_settings(io, node, answer));
     TRY(range_survey_take(io, node_meta_client(node), &survey));
     json_t *ranges = json_array();
-    (void)json_object_set_new(answer, "can_split", json_boolean(can_split(node)));
+    (void)json_object_set_new(answer, "can_split", json_boolean(can_split(io, node)));
     (void)json_object_set_new(answer, "ranges", ranges);
     for (uint32_t i = 0; i < survey->directory->count; i++)
         (void)json_array_append_new(
@@ -165,8 +171,7 @@ static bool parse_threshold(const struct admin_query *query, enum range_threshol
         if (text.data == NULL)
             continue;
         *out_threshold = i;
-        *out_value =
-            slice_equal_text(text, "off") ? RANGE_THRESHOLD_OFF : range_threshold_default(i);
+        *out_value = slice_equal_text(text, "off") ? RANGE_THRESHOLD_OFF : RANGE_THRESHOLD_DEFAULT;
         return slice_equal_text(text, "off") || slice_equal_text(text, "default") ||
                (text_parse_u64(text, RANGE_THRESHOLD_MAX, out_value) == OK &&
                 *out_value >= range_threshold_min(i));
@@ -186,7 +191,7 @@ struct admin_result admin_set_range_threshold(struct io *io, const struct admin_
             " operations per second (split_operations); off and default are also accepted",
             range_threshold_min(RANGE_SPLIT_BYTES) >> 10,
             range_threshold_min(RANGE_SPLIT_OPERATIONS));
-    json_t *answer = json_pack("{s:b}", "can_split", (int)can_split(call->node));
+    json_t *answer = json_pack("{s:b}", "can_split", (int)can_split(io, call->node));
     enum err err = range_threshold_put(io, call->meta, threshold, value);
     if (err == OK)
         err = describe_settings(io, call->node, answer);
@@ -214,7 +219,7 @@ static enum err try_split(struct io *io, struct node *node, struct key_position 
     TRY(meta_range_advance(io, meta, owner->range.group, &is_idle));
     if (!is_idle || *out_is_recorded)
         return ERR_BUSY;
-    if (directory->count >= range_count_max(meta_group_eligible_hosts(node_meta(node))))
+    if (directory->count >= count_max(io, node))
         return FAIL(ERR_LIMIT, "too many ranges count=%u", directory->count);
     enum err err = meta_range_split_begin(io, meta, owner->range.group, at, out_group);
     *out_is_recorded = err == OK;
@@ -263,11 +268,12 @@ struct admin_result admin_split_range(struct io *io, const struct admin_call *ca
     if (s3_key_prefix_check(at.key) != S3_OK)
         return admin_failure(400, "split the key range",
                              "specify a bucket, and optionally a key of up to 1024 bytes of UTF-8");
-    if (!can_split(call->node) || node_has_recovery_hold(call->node))
+    if (!can_split(io, call->node) || node_has_recovery_hold(call->node))
         return admin_failure(409, "split the key range",
-                             can_split(call->node)
+                             can_split(io, call->node)
                                  ? "a recovery has yet to be accepted"
-                                 : "that needs at least three hosts with the meta role");
+                                 : "that needs at least three hosts with the meta role, or a "
+                                   "single host with eight reactors");
     struct bucket bucket = {0};
     uint64_t group = 0;
     bool is_recorded = false;

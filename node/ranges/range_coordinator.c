@@ -110,6 +110,8 @@ static void describe_ranges(struct range_coordinator *coordinator,
             coordinator->leader_changed_ns = now_ns;
         history->leader = report->leader_host;
         layout->ranges[i] = facts_of(entry, report, history, now_ns);
+        if (layout->is_single_host && survey->ranges[i].is_available)
+            layout->ranges[i].leader = UINT64_MAX; /* its reports name no host */
         unavailable += !survey->ranges[i].is_available;
         largest_bytes = report->bytes > largest_bytes ? report->bytes : largest_bytes;
     }
@@ -235,8 +237,8 @@ static enum err act(struct io *io, struct range_coordinator *coordinator,
                     const struct range_survey *survey, struct range_layout *layout)
 {
     const struct range_coordinator_options *options = &coordinator->options;
-    TRY(range_settings_read(io, options->meta, &layout->settings));
     TRY(options->read_hosts(io, options->context, layout));
+    TRY(range_settings_read(io, options->meta, layout->is_single_host, &layout->settings));
     describe_ranges(coordinator, survey, io_now_ns(io), layout);
     drop_finished_hints(coordinator, layout, io_now_ns(io));
     enum err err = begin_split(io, coordinator, layout);

@@ -1,6 +1,8 @@
 /* See range_plan.h. */
 #include "range_plan.h"
 
+#include "meta/large_host.h"
+
 #include <assert.h>
 
 enum {
@@ -52,6 +54,14 @@ uint32_t range_count_max(uint32_t hosts)
     return count < META_RANGES_MAX ? count : META_RANGES_MAX;
 }
 
+uint32_t range_count_max_of_single_host(uint32_t reactors)
+{
+    static_assert(RANGE_REACTORS_MAX * META_VOTERS_WANTED_MAX <= RANGE_REPLICAS_PER_HOST_MAX);
+    if (reactors < LARGE_HOST_REACTORS_MIN)
+        return 1;
+    return reactors < RANGE_REACTORS_MAX ? reactors : RANGE_REACTORS_MAX;
+}
+
 const struct range_facts *range_plan_split(const struct range_layout *layout,
                                            enum range_split_reason *out_reason)
 {
@@ -72,11 +82,14 @@ const struct range_facts *range_plan_split(const struct range_layout *layout,
         if (range->is_hot && (hottest == NULL || range->operations > hottest->operations))
             hottest = range;
     }
+    uint32_t for_reactors = range_count_max_of_single_host(layout->reactor_count);
+    uint32_t count_max =
+        layout->is_single_host ? for_reactors : range_count_max(layout->host_count);
     /* Both halves of a split count until they have dropped each other's rows. */
-    if (layout->range_count >= range_count_max(layout->host_count) ||
-        splitting >= 2 * RANGE_SPLITS_MAX - 1)
+    if (layout->range_count >= count_max || splitting >= 2 * RANGE_SPLITS_MAX - 1)
         return NULL;
-    if (layout->range_count >= RANGE_LOAD_SPLITS_PER_HOST * layout->host_count)
+    if (layout->range_count >= RANGE_LOAD_SPLITS_PER_HOST * layout->host_count &&
+        layout->range_count >= for_reactors)
         hottest = NULL;
     *out_reason = largest != NULL ? SPLIT_BY_SIZE : SPLIT_BY_LOAD;
     return largest != NULL ? largest : hottest;

@@ -8,11 +8,12 @@
 #include "range_settings.h"
 
 enum {
-    RANGE_SPLIT_HOSTS_MIN = 3, /* with fewer, one host holds several replicas of a group */
+    RANGE_SPLIT_HOSTS_MIN = 3, /* in a cluster; with fewer, one host holds all voters */
     RANGE_SPLITS_MAX = 2,      /* in progress, including their cleanup */
     RANGE_MOVES_MAX = 2,       /* of voters, in progress */
     /* Further ranges would only add overhead: the leaders already cover the hosts. */
     RANGE_LOAD_SPLITS_PER_HOST = 4,
+    RANGE_REACTORS_MAX = 32,           /* that get a range of their own by load */
     RANGE_REPLICAS_PER_HOST_MAX = 256, /* each takes threads, descriptors and fibers */
 };
 
@@ -39,8 +40,10 @@ struct range_facts {
 
 struct range_layout {
     struct range_settings settings;
-    bool is_paused;        /* by `shale admin rebalance pause`, so voters stay */
-    bool loads_are_steady; /* no leader has changed within the period that a load covers */
+    bool is_paused;         /* by `shale admin rebalance pause`, so voters stay */
+    bool loads_are_steady;  /* no leader has changed within the period that a load covers */
+    bool is_single_host;    /* there is no cluster */
+    uint32_t reactor_count; /* of this host */
     uint32_t host_count, range_count;
     struct range_host hosts[META_HOSTS_MAX];
     struct range_facts *ranges;
@@ -55,6 +58,7 @@ bool range_has_followed_hints(const struct range_facts *range);
 
 /* No range splits once there are this many. */
 uint32_t range_count_max(uint32_t hosts);
+uint32_t range_count_max_of_single_host(uint32_t reactors);
 /* The range that most needs a split, or NULL. */
 const struct range_facts *range_plan_split(const struct range_layout *layout,
                                            enum range_split_reason *out_reason);

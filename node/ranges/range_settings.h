@@ -8,16 +8,16 @@ enum range_threshold { RANGE_SPLIT_BYTES = 0, RANGE_SPLIT_OPERATIONS = 1, RANGE_
 /* Each value is from its minimum to RANGE_THRESHOLD_MAX, or RANGE_THRESHOLD_OFF. */
 #define RANGE_THRESHOLD_MAX (UINT64_C(1) << 53)
 #define RANGE_THRESHOLD_OFF UINT64_MAX
+#define RANGE_THRESHOLD_DEFAULT 0 /* only for range_threshold_put */
 
 struct range_settings {
     uint64_t thresholds[RANGE_THRESHOLD_COUNT];
 };
 
-uint64_t range_threshold_default(enum range_threshold threshold);
 uint64_t range_threshold_min(enum range_threshold threshold);
 
-/* Linearizable, and available at every feature level. */
-enum err range_settings_read(struct io *io, struct meta_client *meta,
+/* Linearizable, and available at every feature level. The defaults depend on this host. */
+enum err range_settings_read(struct io *io, struct meta_client *meta, bool is_single_host,
                              struct range_settings *out_settings);
 /* Works before FEATURE_LEVEL_10, because the first split can follow the upgrade at once and is
  * final. Older hosts store a setting without reading it. Errors: meta_setting_put. */

@@ -471,6 +471,31 @@ static enum err has_result(struct io *io, struct recover_session *session, struc
     return OK;
 }
 
+/* Only a running root can replace the group of a key range. */
+static enum err report_next_steps(const struct recover_session *session)
+{
+    const struct recover_plan *plan = &session->plan;
+    AUTO_VALUE(bytes) ranges = {.max = plan->step_count * sizeof " 18446744073709551615"};
+    for (uint32_t i = 1; i < plan->step_count && session->outcome.recovered_ranges == 0; i++) {
+        const struct recover_step *step = &plan->steps[i];
+        if (step->action == ACTION_FROM_REPLICA)
+            bytes_append_format(&ranges, " %" PRIu64, step->group);
+        else if (step->action != ACTION_KEEP)
+            (void)REPORT(session->options, OK,
+                         "warning: range %" PRIu64 " was not recovered; return all ranges to a "
+                         "backup with `shale meta set-aside` and `shale meta restore`, or see "
+                         "`shale admin ranges recover` and `abandon`",
+                         step->group);
+    }
+    if (ranges.bytes == 0)
+        return REPORT(session->options, OK,
+                      "done: start the server, and run `shale admin recovery`");
+    return REPORT(session->options, OK,
+                  "next: start the server, run `shale admin ranges recover --accept-loss%.*s`, "
+                  "and then `shale admin recovery`",
+                  SLICE_PRINT(bytes_slice(&ranges)));
+}
+
 static enum err run(struct io *io, struct recover_session *session)
 {
     TRY(survey_and_plan(io, session));
@@ -481,8 +506,7 @@ static enum err run(struct io *io, struct recover_session *session)
         return session->is_offline ? OK : report_down_ranges(session);
     TRY(recover_root(io, session));
     if (session->is_offline)
-        return REPORT(session->options, OK,
-                      "done: start the server, and run `shale admin recovery`");
+        return report_next_steps(session);
     TRY(recover_ranges(io, session));
     TRY(report_down_ranges(session));
     return recover_await(io, session, UINT32_MAX, has_result);

@@ -12,6 +12,7 @@ import threading
 import pytest
 from ledger import Crowd, content
 from receivers import Webhook, add_rule, key_of, targets
+from replicating import add, await_drained
 from test_backup import admin, folder
 from test_lifecycle import keys, set_rules
 from wire import eventually
@@ -20,7 +21,7 @@ from cluster import Client
 
 pytestmark = pytest.mark.full
 
-FLAGS = ["--reactors", "2", "--pack-delay", "1", "--lifecycle-day", "1"]
+FLAGS = ["--reactors", "8", "--pack-delay", "1", "--lifecycle-day", "1"]
 SECONDS_MAX = 300
 REBUILT = 'shale_rebalance_written_bytes_total{kind="rebuild"}'
 RETRIES = {"total_max_attempts": 10, "mode": "standard"}
@@ -36,6 +37,7 @@ def write_versions(host, stopping):
         made = s3.put_object(**where, Body=body, ServerSideEncryption=["AES256", "aws:kms"][number % 2])
         versions[where["Key"], made["VersionId"]] = body
         s3.copy_object(Bucket="expiring", Key=str(number), CopySource=where)
+        s3.put_object(Bucket="copied", Key=str(number), Body=body)
         s3.list_object_versions(Bucket="history", MaxKeys=20)
 
 
@@ -47,7 +49,8 @@ def watch(hosts, stopping):
             assert host.admin(path, timeout=SECONDS_MAX)[0] in (200, 503), path
 
 
-def test_all_features_at_once(new_cluster, tmp_path):
+def test_all_features_at_once(new_cluster, new_server, tmp_path):
+    target = new_server(flags=["--reactors", "1"]).start()
     cluster = new_cluster(3, flags=FLAGS).start()
     first, second, third = cluster.hosts
     cluster.wait_until_whole(SECONDS_MAX)
@@ -56,10 +59,11 @@ def test_all_features_at_once(new_cluster, tmp_path):
     with Webhook() as hook, concurrent.futures.ThreadPoolExecutor(2) as pool:
         targets(first, "add", "hook", hook.url)
         add_rule(first, "history", "hook")
-        for bucket in ("load", "crowd", "expiring"):
+        for bucket in ("load", "crowd", "expiring", "copied"):
             s3.create_bucket(Bucket=bucket)
         s3.put_bucket_versioning(Bucket="history", VersioningConfiguration={"Status": "Enabled"})
         set_rules(s3, "expiring", {"Expiration": {"Days": 1}})
+        add(first, "copied", target)
         client, crowd = Client(cluster, "load", 0), Crowd(second, "crowd", 3, pause=0.05)
         crowd.tolerate(503)
         crowd.begin()
@@ -72,6 +76,7 @@ def test_all_features_at_once(new_cluster, tmp_path):
         try:
             for words in [
                 ("ranges", "split", "history/25"),
+                *[("ranges", "split", bucket) for bucket in ("crowd", "expiring", "copied")],
                 ("backup", "schedule", folder(tmp_path), "manual"),
                 ("user", "set", "ann", "readonly"),
                 ("redundancy", "set", "2+2"),
@@ -101,7 +106,9 @@ def test_all_features_at_once(new_cluster, tmp_path):
         assert eventually(lambda: delivered() >= versions.keys(), SECONDS_MAX)
 
     cluster.wait_until_whole(SECONDS_MAX)
-    assert len(json.loads(first.admin("/ranges")[1])["ranges"]) == 2
+    assert len(json.loads(first.admin("/ranges")[1])["ranges"]) == 5
+    await_drained(first, "copied", SECONDS_MAX)
+    assert keys(target.client(), "copied") == keys(s3, "copied")
     assert eventually(lambda: not keys(s3, "expiring"), SECONDS_MAX)
     crowd.check()
     client.check(third)

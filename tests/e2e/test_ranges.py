@@ -132,10 +132,10 @@ def test_a_bucket_that_is_kept_together_splits_only_at_its_start(grown):
     assert "is off; the bucket is in 2 key ranges" in cluster.admin("ranges", "keep-together", "data")
 
 
-def test_a_single_host_keeps_one_range(server, bucket):
-    if len(json.loads(server.admin("/cluster")[1])["hosts"]) > 1:
-        pytest.skip("the shared server is a cluster")
-    status, text = admin(server, "ranges", "split", bucket)
+def test_a_small_single_host_keeps_one_range(new_server):
+    server = new_server(flags=["--reactors", "7"]).start()
+    server.client().create_bucket(Bucket="data")
+    status, text = admin(server, "ranges", "split", "data")
     assert status == 1 and "at least three hosts" in text
     status, text = admin(server, "ranges")
     assert status == 0 and "(first)" in text and "8.0 GiB of metadata or 20000 operations per second, once" in text

@@ -6,9 +6,10 @@
  * bears; at the end everything is whole, and readable with that many drives taken away.
  *
  * sim_node [--seeds N] [--base SEED] [--lives N] [--drives N] [--mutant NAME] [--encrypt]
- *          [--slow] [--verbose]
+ *          [--slow] [--splits] [--verbose]
  *
- * --slow draws a model of hard disks (runtime/sim_hardware.h).
+ * --slow draws a model of hard disks (runtime/sim_hardware.h). --splits gives the keys of each
+ * client a key range of their own, while the clients run.
  *
  * Each key belongs to one client fiber, so what a key may hold is a short list: the last
  * acknowledged state, and the states of requests since then whose outcome nobody was told.
@@ -17,6 +18,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/text.h"
+#include "meta/ranges.h"
 #include "runtime/sim_hardware.h"
 #include "runtime/sync.h"
 #include "sim_drives.h"
@@ -516,6 +518,37 @@ static void write_some(struct io *io, struct world *world)
     }
 }
 
+/* The coordinator completes the splits. One that fails or exists already is simply refused. */
+static void split_ranges(struct io *io, void *argument)
+{
+    struct world *world = argument;
+    struct meta_client *meta = node_meta_client(world->host.node);
+    struct bucket bucket;
+    while (world->running && io_sleep_ms(io, 1 + draw(world, 40)) == OK) {
+        AUTO(range_directory) directory = NULL;
+        AUTO_STRING key = mem_format("client%u/", (unsigned)draw(world, CLIENTS));
+        if (meta_bucket_find(io, meta, SLICE_LITERAL("bucket"), &bucket) != OK ||
+            meta_ranges_list(io, meta, &directory) != OK)
+            continue;
+        struct key_position at = {bucket.id, slice_of_text(key)};
+        const struct range_entry *owner = directory->entries;
+        while (!key_range_contains(&owner->range, at))
+            owner++;
+        (void)meta_range_split_begin(io, meta, owner->range.group, at, &(uint64_t){0});
+        (void)meta_range_advance(io, meta, owner->range.group, &(bool){false});
+    }
+}
+
+static void serve_clients_and_split(struct io *io, struct world *world)
+{
+    struct fiber_group splitter;
+    fiber_group_init(&splitter);
+    if (world->splits && fiber_group_spawn(io, &splitter, split_ranges, world) != OK)
+        die(world, "no fiber", "");
+    serve_clients(io, world);
+    fiber_group_wait(io, &splitter);
+}
+
 static void serve(struct io *io, struct world *world)
 {
     while (!world->bucket_made && !io_canceled(io) && world->running)
@@ -523,7 +556,7 @@ static void serve(struct io *io, struct world *world)
     switch (world->purpose) {
     case PURPOSE_SERVE:
         verify_all(io, world);
-        serve_clients(io, world);
+        serve_clients_and_split(io, world);
         break;
     case PURPOSE_MEND:
         read_all(io, world);
@@ -752,7 +785,7 @@ struct run {
     unsigned lives;
     unsigned drives; /* 0: the seed decides */
     const struct mutant *mutant;
-    bool encrypts, verbose;
+    bool encrypts, splits, verbose;
 };
 
 static unsigned drives_of_seed(uint64_t seed)
@@ -812,6 +845,7 @@ static uint64_t run_seed(uint64_t seed, const struct run *run, struct world *tot
 {
     struct world world = {.verbose = run->verbose,
                           .encrypts = run->encrypts,
+                          .splits = run->splits,
                           .next_seed = seed << 20,
                           .lies = run->mutant != NULL,
                           .host = {.world = &world, .drive_count = run->drives},
@@ -867,6 +901,8 @@ int main(int argc, char **argv)
             run.encrypts = true;
         else if (strcmp(argv[i], "--slow") == 0)
             run.is_slow = true;
+        else if (strcmp(argv[i], "--splits") == 0)
+            run.splits = true;
         else if (strcmp(argv[i], "--seeds") == 0)
             seeds = number(next), i++;
         else if (strcmp(argv[i], "--base") == 0)
@@ -879,7 +915,7 @@ int main(int argc, char **argv)
             run.mutant = find_mutant(next), i++;
         else {
             puts("sim_node [--seeds N] [--base SEED] [--lives N] [--drives N] [--mutant NAME] "
-                 "[--encrypt] [--slow] [--verbose]");
+                 "[--encrypt] [--slow] [--splits] [--verbose]");
             return strcmp(argv[i], "--help") == 0 ? 0 : 2;
         }
     }

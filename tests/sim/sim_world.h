@@ -81,6 +81,7 @@ struct world {
     bool faulty;   /* disks fail in this life */
     bool lies;     /* a mutant runs */
     bool encrypts; /* sim_encryption.h */
+    bool splits;
     bool bucket_made;
     bool running; /* clients go on */
     bool verbose;

@@ -251,7 +251,7 @@ stage_tsan() {
     local status=0 modules=(buf fiber reactor lane file sync metrics http)
     configure_and_build tsan "${modules[@]/#/test_}"
     run_ctest tsan -R "^unit\.($(IFS='|' && echo "${modules[*]}"))\$" || status=1
-    e2e_sanitized tsan full loaded_cluster || status=1
+    e2e_sanitized tsan full loaded_cluster large_host || status=1
     return $status
 }
 
@@ -474,7 +474,9 @@ simulate() { # ROW...
     return $status
 }
 
-stage_sim_node() { simulate "200 sim_node" "100 sim_node --drives 1" "3 sim_node --encrypt"; }
+stage_sim_node() {
+    simulate "200 sim_node" "100 sim_node --drives 1" "3 sim_node --encrypt" "30 sim_node --splits"
+}
 
 stage_sim_cluster() {
     simulate "100 sim_cluster --promise all --faults 3" \

@@ -98,10 +98,10 @@ struct meta_group_options {
      * and may be NULL. */
     void (*superseded)(struct io *io, void *context, const struct meta_incarnation *newer);
     /* Set numbers that are equal for hosts in the same zone or rack, the more important level
-     * first; voters are spread over them. 0 is unknown. Called on any reactor, as is the next. Does not wait. May be NULL. */
+     * first; voters are spread over them. 0: unknown. Any reactor; no wait. May be NULL. */
     void (*host_domains)(void *context, uint64_t host, uint8_t out_domains[2]);
     /* True if that host is known to be `replicaless`. Its heartbeats say so too, so this matters
-     * for hosts that are offline. Does not wait. May be NULL. */
+     * for hosts that are offline. Any reactor; no wait. May be NULL. */
     bool (*host_is_replicaless)(void *context, uint64_t host);
     void *context;
     bool auto_recover;              /* without a quorum: go on alone where nothing can be lost */

@@ -46,8 +46,8 @@ enum err meta_range_sources_verify(struct io *io, struct meta_group *root);
 
 struct kv_provider;
 struct meta_offline_log;
-/* The same for the replica with that log, while no server runs. Sets `stored` and `last` of
- * *source, the latter to the end of its intact entries or to `stored` if later. ERR_CORRUPT. */
+/* The same for the replica with that log, while no server runs. Sets `range`, `stored` and `last`
+ * of *source, the last to the end of its intact entries or to `stored` if later. ERR_CORRUPT. */
 enum err meta_replica_verify(struct io *io, struct kv_provider *kv, const char *directory,
                              const struct meta_offline_log *log, struct range_source *source);
 

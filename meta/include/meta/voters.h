@@ -29,7 +29,7 @@ uint32_t meta_group_eligible_hosts(const struct meta_group *group);
 bool meta_group_is_spared(const struct meta_group *group);
 
 /* Visit each key range other than the root's, with its voters as meta_group_voters reported them
- * at its last change or heartbeat. Does not wait, and `visit` must not either. From the home reactor. */
+ * at its last change or heartbeat. Does not wait, nor may `visit`. From the home reactor. */
 void meta_group_visit_range_voters(const struct meta_group *root,
                                    void (*visit)(void *context, uint64_t group,
                                                  const struct meta_voters *voters),

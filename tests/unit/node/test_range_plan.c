@@ -219,6 +219,25 @@ static void the_largest_range_splits_before_the_hottest(void **state)
     assert_ptr_equal(range_plan_split(&f.layout, &reason), &f.ranges[1]);
 }
 
+static void large_hosts_get_a_range_for_each_reactor(void **state)
+{
+    (void)state;
+    static const struct {
+        uint32_t hosts, reactors, ranges;
+        bool splits;
+    } cases[] = {{1, 7, 1, false}, {1, 8, 1, true},    {1, 8, 7, true},   {1, 8, 8, false},
+                 {2, 8, 1, false}, {1, 64, 32, false}, {3, 8, 12, false}, {3, 16, 12, true}};
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        struct fixture f;
+        enum range_split_reason reason;
+        fixture_init(&f, cases[i].hosts, 1, cases[i].ranges);
+        f.layout.is_single_host = cases[i].hosts == 1;
+        f.layout.reactor_count = cases[i].reactors;
+        f.ranges[0].is_hot = true;
+        assert_int_equal(range_plan_split(&f.layout, &reason) != NULL, cases[i].splits);
+    }
+}
+
 static void splits_are_bounded(void **state)
 {
     (void)state;
@@ -257,6 +276,7 @@ int main(void)
         cmocka_unit_test(hot_ranges_end_on_different_hosts),
         cmocka_unit_test(any_loads_converge_with_balanced_counts),
         cmocka_unit_test(the_largest_range_splits_before_the_hottest),
+        cmocka_unit_test(large_hosts_get_a_range_for_each_reactor),
         cmocka_unit_test(splits_are_bounded),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

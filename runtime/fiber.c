@@ -247,7 +247,6 @@ static void machine_switch(struct fiber_context *from, struct fiber_context *to)
 void fiber_context_start(struct fiber_context *context, void *stack, void (*body)(void *),
                          void *argument)
 {
-    fiber_context_deinit(context);
     context->stack_low = stack;
     context->stack_bytes = FIBER_STACK_BYTES;
     context->fake_stack = NULL;
@@ -256,7 +255,13 @@ void fiber_context_start(struct fiber_context *context, void *stack, void (*body
     __asan_unpoison_memory_region(stack, FIBER_STACK_BYTES);
 #endif
 #ifdef FIBER_TSAN
-    context->sanitizer_fiber = __tsan_create_fiber(0);
+    /* Creating one costs far more than most fibers do. Each use leaves the frames that never
+     * return on its shadow stack, so it cannot be kept for ever. */
+    enum { USES_MAX = 64 };
+    if (context->start_count++ % USES_MAX == 0)
+        fiber_context_deinit(context);
+    if (context->sanitizer_fiber == NULL)
+        context->sanitizer_fiber = __tsan_create_fiber(0);
 #endif
     machine_start(context, stack, body, argument);
 }

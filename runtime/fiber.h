@@ -22,6 +22,7 @@ struct fiber_context {
     size_t stack_bytes;
     void *fake_stack;      /* ASan */
     void *sanitizer_fiber; /* TSan */
+    unsigned start_count;  /* TSan */
 #ifdef SHALE_FIBER_UCONTEXT
     ucontext_t machine;
     void (*body)(void *);

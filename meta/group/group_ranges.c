@@ -361,7 +361,7 @@ struct range_group *group_ranges_find(const struct group_ranges *ranges, uint64_
 
 static enum err check_running(const struct group_ranges *ranges)
 {
-    switch (ranges->state) {
+    switch (atomic_load(&ranges->state)) {
     case RANGES_RUNNING:
         return OK;
     case RANGES_FENCED:

@@ -63,6 +63,8 @@ def test_all_features_at_once(new_cluster, new_server, tmp_path):
             s3.create_bucket(Bucket=bucket)
         s3.put_bucket_versioning(Bucket="history", VersioningConfiguration={"Status": "Enabled"})
         set_rules(s3, "expiring", {"Expiration": {"Days": 1}})
+        for bucket in ("crowd", "expiring", "copied"):
+            admin(first, "ranges", "split", bucket)
         add(first, "copied", target)
         client, crowd = Client(cluster, "load", 0), Crowd(second, "crowd", 3, pause=0.05)
         crowd.tolerate(503)
@@ -76,7 +78,6 @@ def test_all_features_at_once(new_cluster, new_server, tmp_path):
         try:
             for words in [
                 ("ranges", "split", "history/25"),
-                *[("ranges", "split", bucket) for bucket in ("crowd", "expiring", "copied")],
                 ("backup", "schedule", folder(tmp_path), "manual"),
                 ("user", "set", "ann", "readonly"),
                 ("redundancy", "set", "2+2"),

@@ -4,6 +4,7 @@
 #include "runtime/io.h"
 
 enum { AVERAGE_WEIGHT = 4, MISSED_PIECES_MIN = 2, EARLY_PIECES = 12 };
+#define SEEK_NS_MIN (8 * IO_NS_PER_MS)
 /* The consumer can use up the window in this time. */
 #define SUPPLY_NS_MAX (2 * IO_NS_PER_S)
 /* The product of the window and the latency: 32 pieces up to 250 ms, and two at 4 s. Without a
@@ -34,6 +35,9 @@ void read_window_update(struct read_window *window, struct piece_times times)
     /* Twice as many, because the window is refilled only when it is half empty. */
     if (times.stall_ns >= READ_STALL_NS_MIN && missed >= MISSED_PIECES_MIN)
         count += 2 * missed;
+    /* A window that just hides the latency would still leave a hard disk seeking most of the time. */
+    if (window->is_local && times.stall_ns >= SEEK_NS_MIN + times.yield_ns)
+        count = READ_WINDOW_PIECES_MAX;
     count = minimum(count, READ_WINDOW_PIECES_MAX);
     count = minimum(count, SUPPLY_NS_MAX / (window->consume_ns + 1));
     uint64_t backlog_ns = window->is_local ? LOCAL_BACKLOG_NS_MAX : BACKLOG_NS_MAX;

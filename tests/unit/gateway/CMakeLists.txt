@@ -37,6 +37,7 @@ shale_unit_test(sign_in_limit USES gateway base)
 shale_unit_test(directory_names USES gateway_auth base PRIVATE gateway)
 shale_unit_test(hash_pool USES gateway runtime base PRIVATE gateway)
 shale_unit_test(memory_queue USES gateway runtime base PRIVATE gateway)
+shale_unit_test(read_window USES gateway base PRIVATE gateway)
 shale_unit_test(notification USES gateway gateway_events base)
 shale_unit_test(dispatch USES gateway base PRIVATE gateway)
 

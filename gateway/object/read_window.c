@@ -35,7 +35,7 @@ void read_window_update(struct read_window *window, struct piece_times times)
     /* Twice as many, because the window is refilled only when it is half empty. */
     if (times.stall_ns >= READ_STALL_NS_MIN && missed >= MISSED_PIECES_MIN)
         count += 2 * missed;
-    /* A window that just hides the latency would still leave a hard disk seeking most of the time. */
+    /* A window that just hides the latency would leave a hard disk seeking most of the time. */
     if (window->is_local && times.stall_ns >= SEEK_NS_MIN + times.yield_ns)
         count = READ_WINDOW_PIECES_MAX;
     count = minimum(count, READ_WINDOW_PIECES_MAX);

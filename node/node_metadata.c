@@ -8,6 +8,7 @@
 #include "meta/voters.h"
 #include "runtime/visit.h"
 #include "storaged/topology.h"
+#include "storaged/write_state.h"
 
 #include <stdio.h>
 
@@ -36,11 +37,26 @@ static bool is_usable(const struct drive_status *status)
            status->state == DRIVE_STATE_HANGING || status->state == DRIVE_STATE_FULL;
 }
 
-static enum drive_rank rank_of(const struct drive_status *status)
+static enum drive_rank rank_of(const struct drive_status *status, bool is_too_slow)
 {
     if (!status->is_metadata_drive)
-        return DRIVE_RANK_ORDINARY;
+        return is_too_slow ? DRIVE_RANK_RETIRING : DRIVE_RANK_ORDINARY;
     return status->is_retiring ? DRIVE_RANK_RETIRING : DRIVE_RANK_PREFERRED;
+}
+
+/* A host is not ready while its only replica lags, so that leaves a slow drive if it can. */
+static bool has_faster_drive(const struct node_metadata *metadata, const struct group_drives *all,
+                             const struct drive_status *drive)
+{
+    if (!storage_drive_writes_slowly(metadata->storage, &drive->id))
+        return false;
+    for (const struct drive_status *other = all->status; other < all->status + all->count;
+         other++) {
+        if (other->state == DRIVE_STATE_OK && !other->tight && !other->is_retiring &&
+            !storage_drive_writes_slowly(metadata->storage, &other->id))
+            return true;
+    }
+    return false;
 }
 
 static enum err list_drives(const struct node_metadata *metadata, struct group_drives *out)
@@ -58,13 +74,14 @@ static enum err list_drives(const struct node_metadata *metadata, struct group_d
     for (uint32_t i = 0; i < out->count; i++) {
         const struct drive_status *status = &out->status[i];
         TRY(path_join(status->directory, "meta", out->paths[i]));
-        out->drives[i] = (struct meta_group_drive){.directory = out->paths[i],
-                                                   .budget = status->budget,
-                                                   .usable = is_usable(status),
-                                                   .rank = rank_of(status),
-                                                   .hangs = status->state == DRIVE_STATE_HANGING,
-                                                   .full = status->full && others,
-                                                   .tight = status->tight && others};
+        out->drives[i] = (struct meta_group_drive){
+            .directory = out->paths[i],
+            .budget = status->budget,
+            .usable = is_usable(status),
+            .rank = rank_of(status, has_one_replica && has_faster_drive(metadata, out, status)),
+            .hangs = status->state == DRIVE_STATE_HANGING,
+            .full = status->full && others,
+            .tight = status->tight && others};
         memcpy(out->drives[i].drive, status->id.bytes, sizeof out->drives[i].drive);
     }
     return OK;

@@ -238,6 +238,7 @@ static enum err watch_drives(struct io *io, struct task *task)
     /* A loss is announced before a replacement is formatted. Otherwise the status would show
      * the new drive and still count the metadata replica of the old one. */
     bool changed = drives_watch(io, storage);
+    changed |= drives_judge_writes(storage);
     if (changed)
         announce_drives(storage);
     if (drives_look_for_absent(io, storage)) {

@@ -5,6 +5,7 @@
 #include "base/text.h"
 #include "drive.h"
 #include "drives.h"
+#include "storaged/write_state.h"
 #include "volumes.h"
 #include "write_speed.h"
 #include <inttypes.h>
@@ -73,6 +74,7 @@ static struct write_peers peers_of(const struct storage *storage, const struct t
     return (struct write_peers){sorted[count / 2], atomic_load(&target->penalty) > 0};
 }
 
+/* True: the verdict has changed. */
 static bool judge_writes(const struct storage *storage, struct target *target)
 {
     if (target->write_speed == NULL)
@@ -83,26 +85,41 @@ static bool judge_writes(const struct storage *storage, struct target *target)
     totals.bytes = atomic_load(&target->drive->written_bytes);
     totals.busy_ns = atomic_load(&target->drive->busy_ns);
     write_speed_update(speed, totals, peers);
-    if (atomic_exchange(&target->writes_slowly, speed->is_slow) != speed->is_slow)
-        log_write(speed->is_slow ? LOG_WARN : LOG_INFO,
-                  "storage: %s directory=%s flush_ms=%" PRIu64 " peers_ms=%" PRIu64,
-                  speed->is_slow ? "slow drive, new blocks will avoid it"
-                                 : "a slow drive has recovered",
-                  target->name, speed->service_ns / IO_NS_PER_MS, peers.service_ns / IO_NS_PER_MS);
-    return speed->is_slow;
+    if (atomic_exchange(&target->writes_slowly, speed->is_slow) == speed->is_slow)
+        return false;
+    log_write(speed->is_slow ? LOG_WARN : LOG_INFO,
+              "storage: %s directory=%s flush_ms=%" PRIu64 " peers_ms=%" PRIu64,
+              speed->is_slow ? "slow drive, new blocks will avoid it"
+                             : "a slow drive has recovered",
+              target->name, speed->service_ns / IO_NS_PER_MS, peers.service_ns / IO_NS_PER_MS);
+    return true;
 }
 
-void drives_judge_latency(struct storage *storage, bool ages)
+bool storage_drive_writes_slowly(const struct storage *storage, const struct drive_id *drive)
 {
+    const struct target *target = targets_find(storage, drive);
+    return target != NULL && atomic_load(&target->writes_slowly);
+}
+
+bool drives_judge_writes(struct storage *storage)
+{
+    bool changed = false;
     int64_t slow_writers = 0;
     for (uint32_t i = 0; i < storage->known_count; i++) {
-        if (target_is_ok(storage->known[i].target))
-            slow_writers += judge_writes(storage, storage->known[i].target);
+        struct target *target = storage->known[i].target;
+        if (!target_is_ok(target))
+            continue;
+        changed |= judge_writes(storage, target);
+        slow_writers += atomic_load(&target->writes_slowly);
     }
     gauge_set(metrics_gauge(storage->metrics, "shale_drives_slow", NULL,
                             "Drives of this host that write much more slowly than the others."),
               slow_writers);
+    return changed;
+}
 
+void drives_judge_latency(struct storage *storage, bool ages)
+{
     uint32_t ok = 0;
     uint32_t slow = 0;
     uint32_t count = atomic_load(&storage->target_count);

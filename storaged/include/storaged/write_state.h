@@ -8,3 +8,5 @@ struct write_state {
 };
 /* As storage_writes, by the last poll of the drives. Does not wait. From reactor 0. */
 struct write_state storage_write_state(struct io *io, const struct storage *storage);
+/* Whether new blocks avoid the drive for its speed. A change calls `drives_changed`. */
+bool storage_drive_writes_slowly(const struct storage *storage, const struct drive_id *drive);

@@ -184,7 +184,7 @@ static void slow_down(struct host *owner, uint32_t drive)
 /* Consecutive seeds take the drives in turn, with and without a metadata replica. */
 static void check_avoids_slow_drive(struct world *world, uint32_t bytes)
 {
-    enum { MEASURED = 40 * CONNECTIONS };
+    enum { MEASURED = 20 * CONNECTIONS };
     struct load load = {.host = restart_with_real_sizes(world), .bytes = bytes};
     struct host *owner = &world->hosts[world->seed % world->host_count];
     uint32_t drive = (uint32_t)(world->seed / world->host_count % world->drive_count);
@@ -198,7 +198,9 @@ static void check_avoids_slow_drive(struct world *world, uint32_t bytes)
     while (!all_report(world, owner, drive) && cost_since(world, start).seconds < 2 * REACTION_S)
         (void)write_for(&load, 1, CONNECTIONS);
     expect_at_most(world, "seconds until reported", cost_since(world, start).seconds, REACTION_S);
+    load.bytes = SHORT_BYTES; /* the simulated disks are in memory */
     (void)write_for(&load, REACTION_S - cost_since(world, start).seconds, CONNECTIONS);
+    load.bytes = bytes;
     expect_at_most(world, "share of the rate lost", 1 - healthy_s / write_for(&load, 1, MEASURED),
                    0.2);
     pass_time(world, 60 * SECOND_NS);

@@ -28,10 +28,10 @@
 
 /* What does not need b, the result of the step before, comes first. */
 #define STEP(mix, a, b, c, d, word, constant, shift)                                               \
-    a += words[word] + (uint32_t)(constant);                                                       \
+    (a) += words[word] + (uint32_t)(constant);                                                     \
     PIN(a);                                                                                        \
-    a += mix(b, c, d);                                                                             \
-    a = (a << (shift) | a >> (32 - (shift))) + b;
+    (a) += mix(b, c, d);                                                                           \
+    (a) = ((a) << (shift) | (a) >> (32 - (shift))) + (b);
 #define FOUR(mix, s1, s2, s3, s4, w1, k1, w2, k2, w3, k3, w4, k4)                                  \
     STEP(mix, a, b, c, d, w1, k1, s1)                                                              \
     STEP(mix, d, a, b, c, w2, k2, s2)                                                              \

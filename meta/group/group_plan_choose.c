@@ -93,6 +93,7 @@ struct census {
     struct plan_wanted wanted;
     uint32_t running_voters, current_voters, current_members;
     uint32_t own_replicas; /* that run and count by drive */
+    uint32_t own_staying;  /* of those: not to leave their drives */
     bool misplaced;        /* a voter is where none may be */
     bool moves;            /* see plan_status */
 };
@@ -115,6 +116,7 @@ static struct census take_census(const struct plan_view *view)
         census.current_voters += votes && is_current;
         census.current_members += is_current && raft_membership_has(m, replica->id);
         census.own_replicas += is_own;
+        census.own_staying += is_own && !replica->full;
         census.misplaced |= votes && !may_vote(view, replica);
         has_full_voter |= is_own && votes && replica->full;
         has_successor |= is_own && !votes && !replica->full;
@@ -164,7 +166,8 @@ struct plan_status plan_assess(const struct plan_view *view)
         .moves = census.moves,
         .shrinks = size_after_shrinking(view, &census) < voters,
         .makes = !plan_spans_hosts(view) && !census.misplaced && view->place &&
-                 census.own_replicas < wanted + census.moves};
+                 (census.own_replicas < wanted + census.moves ||
+                  (census.wanted.learners > 0 && census.own_staying < wanted))};
 }
 
 /* --- where: the cost of a set of voters --- */

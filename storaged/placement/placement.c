@@ -282,11 +282,13 @@ static enum err register_drive(struct io *io, struct storage *storage, struct ta
         TRY(meta_feature_level(io, storage->meta, &level));
     if (!level_has(level, FEATURE_METADATA_DRIVES))
         return OK; /* later: an older host would place shards on it */
+    /* A capacity of 0 marks a metadata drive, but some file systems report no size. */
+    uint64_t total_bytes = atomic_load(&target->health->space->total_bytes);
+    total_bytes = total_bytes > 0 ? total_bytes : 1;
     struct drive_record record = {
         .id = target->id,
         .node_id = storage->identity.node_id,
-        .capacity_bytes =
-            target->is_metadata_drive ? 0 : atomic_load(&target->health->space->total_bytes),
+        .capacity_bytes = target->is_metadata_drive ? 0 : total_bytes,
         .mount_counter = target->drive->superblock->mount_counter,
         .boot = storage->boot,
         .standing = DRIVE_IN_SERVICE,

@@ -51,13 +51,13 @@ shale_sim_test(costs_idle_ranges "quick;full" sim_costs 1 1 idle_writes_are_the_
 shale_sim_test(costs_idle_ranges_256 full sim_costs 1 1 idle_writes_are_the_same_with_256)
 shale_sim_test(costs_idle_writes "quick;full" sim_costs 1 1 idle_writes_are_the_same_with_more)
 
-foreach(story a_rebuild_reads_and_writes_in_long_runs
-        small_objects_are_rebuilt_in_batches
-        distant_hosts_rebuild_large_objects_quickly
+foreach(story distant_hosts_rebuild_large_objects_quickly
         distant_hosts_rebuild_small_objects_quickly)
     shale_sim_test(costs_${story} full sim_costs 1 1 ${story})
 endforeach()
-foreach(story moves_and_reencoding_work_in_batches
+foreach(story a_rebuild_reads_and_writes_in_long_runs
+        small_objects_are_rebuilt_in_batches
+        moves_and_reencoding_work_in_batches
         the_scrub_reads_in_long_runs
         the_time_remaining_ignores_the_wait_for_a_new_drive
         a_raised_share_speeds_up_a_running_rebuild

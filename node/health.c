@@ -110,7 +110,7 @@ static struct tolerance target_of(struct node *node, const struct meta_voters *v
 }
 
 /* Metadata drives that fail together with another drive, because they share its file system. If
- * all drives share one, as in a trial, each directory counts as a drive, as it does for the data. */
+ * all drives share one, as in a trial, each directory counts as a drive, as for the data. */
 static int32_t count_shared(struct node *node)
 {
     struct drive_status drives[STORAGE_DRIVES_MAX];

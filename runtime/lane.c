@@ -2,8 +2,8 @@
 #include "runtime/lane.h"
 #include "base/log.h"
 #include "base/mem.h"
-#include "scheduler.h"
 #include "runtime/lane_pool.h"
+#include "scheduler.h"
 #include <assert.h>
 #include <errno.h>
 #include <pthread.h>
@@ -17,9 +17,9 @@ enum { LANE_THREADS_MAX = 96 };
 struct lane_threads {
     pthread_mutex_t mutex;
     pthread_cond_t job_or_stop;
-    struct list jobs; /* under mutex */
-    bool stop;        /* under mutex */
-    uint32_t idle_ms; /* after which the thread ends; 0: never */
+    struct list jobs;               /* under mutex */
+    bool stop;                      /* under mutex */
+    uint32_t idle_ms;               /* after which the thread ends; 0: never */
     _Atomic unsigned started_count; /* changed under mutex */
     pthread_t threads[LANE_THREADS_MAX];
 };

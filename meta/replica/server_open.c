@@ -9,8 +9,8 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/text_list.h"
-#include "server_core.h"
 #include "runtime/lane_pool.h"
+#include "server_core.h"
 #include <assert.h>
 #include <inttypes.h>
 #include <string.h>

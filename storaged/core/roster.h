@@ -59,7 +59,8 @@ struct roster {
 };
 
 /* Decide; on an error *out_roster->reason says why the start is refused: ERR_EXISTS foreign files,
- * ERR_MISMATCH drives of several nodes or copies, ERR_INVALID a directory given twice or a mistake in the metadata drives,
+ * ERR_MISMATCH drives of several nodes or copies, ERR_INVALID a directory given twice or a
+ * mistake in the metadata drives,
  * ERR_NOT_FOUND more is missing than the parity floor bears, ERR_LIMIT too many drives, or the
  * error of the look at a directory that no redundancy covers. The order of directories does not
  * matter. */

@@ -18,7 +18,8 @@ struct index_copy *index_copy_new(struct io *io, struct drive *drive, struct kv_
 
 /* The metadata drive that has the store, or NULL. */
 struct drive *index_copy_holder(const struct index_copy *copy);
-/* Open or create the store on `holder`, which must be closed after the copy's drive. After an error, discard it. */
+/* Open or create the store on `holder`, which must be closed after the copy's drive. After an
+ * error, discard it. */
 enum err index_copy_attach(struct io *io, struct index_copy *copy, struct drive *holder);
 /* Copy the changed rows, and one more page while filling. *out_worked: there were any. After an
  * error, discard the store. */

@@ -64,7 +64,8 @@ struct story {
     void (*configure)(struct host *host, struct node_options *options); /* of the world */
 };
 /* clang-format off */
-#define GROWING_STORY(name, hosts, drives, hosts_max) {#name, name, hosts, drives, hosts_max, 1, NULL}
+#define GROWING_STORY(name, hosts, drives, hosts_max) \
+    {#name, name, hosts, drives, hosts_max, 1, NULL}
 #define CONFIGURED_STORY(name, hosts, drives, reactors, configure) \
     {#name, name, hosts, drives, hosts, reactors, configure}
 #define STORY(name, hosts, drives) GROWING_STORY(name, hosts, drives, hosts)

@@ -8,6 +8,7 @@
 #include "node/fencing.h"
 #include "node_core.h"
 #include "node_register.h"
+#include "problem_check.h"
 #include "runtime/budget.h"
 #include "runtime/task.h"
 #include "storaged/audit.h"
@@ -131,6 +132,23 @@ static int32_t count_shared(struct node *node)
     return has_several ? shared : 0;
 }
 
+void check_metadata_drives_apart(struct io *io, struct check *check)
+{
+    (void)io;
+    check_report_if(check, count_shared(check->node) > 0);
+}
+
+/* The other host reports only that it has such drives, so assume the worst. */
+static int32_t count_shared_anywhere(struct node *node)
+{
+    const struct cluster *cluster = node_cluster(node);
+    enum host_problem problem = (enum host_problem)(1u << SHARED_METADATA_DRIVES_BIT);
+    if (cluster != NULL &&
+        connections_list_with(node->home, cluster_connections(cluster), problem).count > 0)
+        return STORAGE_DRIVES_MAX;
+    return count_shared(node);
+}
+
 static void deduct_drives(struct tolerance *tolerance, int32_t drives)
 {
     if (tolerance->drives > 0)
@@ -149,7 +167,7 @@ static struct assessment assess_group(struct node *node, const struct meta_voter
         assessment_merge(&own, &former);
     }
     if (layout->host_count < 3) { /* the voters are on the drives of one host */
-        int32_t shared = count_shared(node);
+        int32_t shared = count_shared_anywhere(node);
         deduct_drives(&own.tolerates, shared);
         deduct_drives(&own.target, shared);
     }

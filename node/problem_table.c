@@ -47,6 +47,10 @@ const struct problem PROBLEMS[] = {
      "has a drive that writes much more slowly than the others",
      "check or replace the drive that `shale admin drives` marks as slow",
      .metric = "shale_drives_slow", BIT(21), PER_HOST},
+    {"metadata_drives_shared", SEVERITY_WARNING, check_metadata_drives_apart,
+     "has a metadata drive that shares its file system with another drive",
+     "give each metadata drive its own device, unless the device is a mirror",
+     BIT(SHARED_METADATA_DRIVES_BIT), PER_HOST},
     {"transport_mixed", SEVERITY_ERROR, check_transports, "only some hosts have `--cluster-plain`",
      "set it on all or none", ACTION},
 

@@ -6,7 +6,7 @@ import shutil
 import subprocess
 
 import pytest
-from problems import status
+from problems import assert_problems, status
 from server import BINARY, NotStarted
 from test_drives import directories_of, empty
 from test_lost_shards import assert_readable, store
@@ -119,6 +119,18 @@ def test_two_directories_on_one_ssd_count_as_one_failure(new_server, loop_disk, 
     assert eventually(lambda: (tolerated(server, "data"), tolerated(server, "metadata")) == (1, 0), SECONDS)
     assert "meta    tolerates the loss of 0 drives" in status(server).stdout
     server.stop()
+
+
+@pytest.mark.full
+def test_the_second_host_counts_a_shared_ssd_too(new_cluster, loop_disk):
+    cluster = new_cluster(2, 3, FLAGS)
+    first, second = cluster.hosts
+    first.flags = [*first.flags, *(f"--metadata-drive={ssd}" for ssd in directories_of(loop_disk(2000).mount_point, 2))]
+    cluster.start()
+    assert eventually(lambda: status(second).returncode == 0, SECONDS), status(second).stdout
+    assert_problems(second, "metadata_drives_shared")
+    assert eventually(lambda: tolerated(second, "metadata") == 0, SECONDS)
+    cluster.kill9()
 
 
 @pytest.mark.full

@@ -6,6 +6,7 @@
 #include "expand.h"
 #include "places.h"
 #include "runtime/runtime.h"
+#include "storaged/survey.h"
 #include "vacant.h"
 
 #include <stdio.h>
@@ -55,9 +56,44 @@ static bool check_places(const struct stopped_drives *drives)
     return true;
 }
 
+static void ignore_damage(void *context, const struct survey_damage *damage)
+{
+    (void)context, (void)damage;
+}
+
+/* Metadata drives are no operands of the server, so they are easily forgotten. The replicas on the
+ * data drives may lack acknowledged changes that they have. */
+static enum err check_metadata_drives(struct io *io, const struct stopped_drives *drives)
+{
+    struct survey_options options = {.directories = (const char *const *)drives->directories,
+                                     .directory_count = drives->count,
+                                     .on_damage = ignore_damage};
+    struct survey *survey = NULL;
+    const char *bad = NULL;
+    if (survey_open(io, &options, &bad, &survey) != OK)
+        return OK; /* the command reports what is wrong with its drives */
+    struct survey_absent_drive absent[META_DRIVES_MAX];
+    uint32_t count = survey_absent(survey, absent, META_DRIVES_MAX);
+    enum err err = OK;
+    for (uint32_t i = 0; i < count; i++) {
+        AUTO_STRING path = mem_format("%s/superblock", absent[i].path);
+        struct file_info info;
+        if (!absent[i].keeps_metadata || io_stat(io, path, &info) != OK)
+            continue;
+        fprintf(stderr,
+                "shale: the metadata drive %s is not given; add it to the directories, or "
+                "unmount it if it has failed\n",
+                absent[i].path);
+        err = ERR_INVALID;
+    }
+    survey_close(survey);
+    return err;
+}
+
 /* As a server does: none runs beside this. */
 static enum err lock_drives(struct io *io, struct stopped_drives *drives)
 {
+    TRY(check_metadata_drives(io, drives));
     for (uint32_t i = 0; i < drives->count; i++) {
         AUTO_STRING path = mem_format("%s/superblock", drives->directories[i]);
         enum err err = io_open(io, path, FILE_WRITE, &drives->locks[i]);

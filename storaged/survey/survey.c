@@ -192,8 +192,11 @@ uint32_t survey_absent(const struct survey *survey, struct survey_absent_drive *
         for (uint32_t j = 0; j < drive->superblock->drive_count && count < max; j++) {
             const struct superblock_drive *known = &drive->superblock->drives[j];
             if (!known->lost && !is_given(survey, &known->id))
-                out[count++] = (struct survey_absent_drive){
-                    .id = known->id, .node_id = node_of(drive), .path = known->path};
+                out[count++] = (struct survey_absent_drive){.id = known->id,
+                                                            .node_id = node_of(drive),
+                                                            .path = known->path,
+                                                            .keeps_metadata = known->for_metadata &&
+                                                                              !known->vacated};
         }
     }
     return count;

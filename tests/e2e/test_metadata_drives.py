@@ -75,6 +75,9 @@ def test_a_wrong_flag_is_refused_and_changes_nothing(new_server, tmp_path):
         with pytest.raises(NotStarted, match=message):
             new_server(directories, flags_for(ssds)).start()
     assert not list(unused.iterdir())
+    for command in ["recover"], ["meta", "recover"]:
+        done = shale(*command, "--accept-loss", *disks)
+        assert done.returncode == 1 and f"the metadata drive {two} is not given" in done.stderr
     done = shale("fsck", *disks, one, two)
     assert done.returncode == 0, done.stdout
     assert_readable(server.start())
@@ -173,7 +176,8 @@ def test_a_cluster_reports_a_lost_ssd_and_rebuilds_its_replica(new_cluster, tmp_
     first, second, _ = cluster.hosts
     assert "usual=2+1 drives=3" in status(first).stdout
     ssds[1].rename(tmp_path / "away")
-    assert eventually(lambda: f"drive {ssds[1]} of host" in status(first).stdout, SECONDS)
+    # Other hosts know only the end of a long path.
+    assert eventually(lambda: f"{str(ssds[1])[-40:]} of host" in status(first).stdout, SECONDS)
     assert tolerated(first, "data") == 1
     assert eventually(lambda: has_replica(second.directories[0]), SECONDS)
     question = ["hosts", "can-stop", first.flags[first.flags.index("--cluster-address") + 1]]

@@ -80,7 +80,8 @@ const uint8_t *survey_cluster_id(const struct survey *survey);
 struct survey_absent_drive {
     struct drive_id id;
     uint64_t node_id;
-    const char *path; /* where it was last seen; borrowed from the survey */
+    const char *path;    /* where it was last seen; borrowed from the survey */
+    bool keeps_metadata; /* a metadata drive that was not drained */
 };
 /* Drives that were not given although the newest superblock of their node lists them as in use.
  * Fills up to `max` and returns how many it filled. */

@@ -127,8 +127,8 @@ bool group_transfer_to_host_with_space(struct meta_server *leader)
             raft_transfer_leader(leader->raft, voter) == OK) {
             leader->transfer_next_ns = now_ns + TRANSFER_INTERVAL_NS;
             leader->successor += i + 1; /* the next attempt tries another one */
-            log_warn("meta: the leader's disk is full; transferring leadership to another host "
-                     "directory=%s",
+            log_warn("meta: the leader's disk is full or its replica is to move; transferring "
+                     "leadership to another host directory=%s",
                      leader->directory);
             server_wake(leader);
         }

@@ -19,6 +19,7 @@
 
 enum {
     PAGE_RECORDS = 1024,
+    PAGE_RECORDS_MIN = 64,
     RUN_BYTES = 16 << 20, /* that are read between two pauses */
     NOTE_SCRUB = 1,
     NOTE_VERSION = 1,
@@ -137,6 +138,16 @@ static uint64_t read_pause_ms(struct io *io, struct scrubbing *scrubbing, uint64
     return pause_ms(io, scrubbing, share, PAUSE_S_MAX * UINT64_C(1000));
 }
 
+/* Pauses are bounded, so whole pages would scrub a drive with few records far too often. */
+static uint32_t page_records(const struct scrubbing *scrubbing)
+{
+    double pauses = READ_SHARE * period_ns(scrubbing) / (double)(PAUSE_S_MAX * IO_NS_PER_S);
+    double count = (double)drive_contents_of(scrubbing->drive).record_count / pauses;
+    if (scrubbing->state->running || count >= (double)PAGE_RECORDS)
+        return PAGE_RECORDS;
+    return count > (double)PAGE_RECORDS_MIN ? (uint32_t)count : PAGE_RECORDS_MIN;
+}
+
 /* --- reading --- */
 
 static void count_error(const struct scrubbing *scrubbing)
@@ -238,7 +249,7 @@ static enum err scrub_records(struct io *io, struct scrubbing *scrubbing, uint32
     struct index_record *records = scrubbing->records;
     struct drive_scrub *state = scrubbing->state;
     TRY(drive_index_records(io, scrubbing->drive, state->segment, state->offset, records,
-                            PAGE_RECORDS, out_count));
+                            page_records(scrubbing), out_count));
     if (*out_count == 0)
         return OK;
     struct run run = {.drive = scrubbing->drive, .records = records};

@@ -43,6 +43,11 @@ struct meta_client *__wrap_node_meta_client(struct node *node)
     return NULL;
 }
 
+struct cluster *__wrap_node_cluster(const struct node *node)
+{
+    return (struct cluster *)(void *)&world; /* only compared with NULL */
+}
+
 struct storage *__wrap_node_storage(struct node *node)
 {
     return NULL;
@@ -69,7 +74,7 @@ uint32_t __wrap_meta_group_eligible_hosts(const struct meta_group *group)
     return HOSTS;
 }
 
-enum err __wrap_range_settings_read(struct io *io, struct meta_client *meta,
+enum err __wrap_range_settings_read(struct io *io, struct meta_client *meta, bool is_single_host,
                                     struct range_settings *out_settings)
 {
     *out_settings = (struct range_settings){0};

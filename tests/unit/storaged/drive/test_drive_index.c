@@ -60,6 +60,8 @@ static void write_shard(struct io *io, struct node *node, unsigned shard, uint64
                                     .payload_bytes_expected = 100,
                                     .payload_bytes_max = 100,
                                     .pool = node->pool,
+                                    /* As by compaction: repair would use another segment. */
+                                    .uses_reserve = epoch > 1,
                                     .replaces = epoch > 1};
     struct shard *writing = NULL;
     AUTO(buf) buf = buf_new(4096);

@@ -175,6 +175,7 @@ def test_a_cluster_reports_a_lost_ssd_and_rebuilds_its_replica(new_cluster, tmp_
         wait_until_moved(host, [ssd], 0)
     first, second, _ = cluster.hosts
     assert "usual=2+1 drives=3" in status(first).stdout
+    assert eventually(lambda: tolerated(first, "data") == 1, SECONDS)  # the gauge lags behind a new cluster
     ssds[1].rename(tmp_path / "away")
     # Other hosts know only the end of a long path.
     assert eventually(lambda: f"{str(ssds[1])[-40:]} of host" in status(first).stdout, SECONDS)

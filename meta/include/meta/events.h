@@ -98,7 +98,14 @@ const char *meta_client_full_target(const struct meta_client *client);
 /* --- targets --- */
 
 /* The numbers of both enums are stored. */
-enum event_target_type { EVENT_TARGET_WEBHOOK = 1, EVENT_TARGET_NATS = 2 };
+enum event_target_type {
+    EVENT_TARGET_WEBHOOK = 1,
+    EVENT_TARGET_NATS = 2,
+    EVENT_TARGET_KAFKA = 3, /* this and the next need FEATURE_BROKER_TARGETS */
+    EVENT_TARGET_AMQP = 4,
+};
+#define EVENT_TARGET_TYPE_MAX EVENT_TARGET_AMQP
+#define FEATURE_BROKER_TARGETS ((enum feature)FEATURE_LEVEL_12)
 enum event_when_full {
     EVENT_FULL_REJECT = 0, /* a write that would add an event fails with ERR_BUSY */
     EVENT_FULL_DROP = 1,   /* the write succeeds, and its event is counted as dropped */
@@ -130,6 +137,13 @@ struct event_target {
     uint64_t created_ms;
     struct event_backlog backlog;
 };
+
+/* As in ARNs. */
+static inline const char *event_target_type_name(enum event_target_type type)
+{
+    static const char *const names[] = {"unknown", "webhook", "nats", "kafka", "amqp"};
+    return names[type <= EVENT_TARGET_TYPE_MAX ? type : 0];
+}
 
 /* Whether the name has 1 to EVENT_TARGET_NAME_BYTES_MAX letters, digits, '-', '_' or '.'. */
 bool event_target_name_is_valid(struct slice name);

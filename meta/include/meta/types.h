@@ -63,11 +63,18 @@ struct lease {
     uint8_t parity_shards;
 };
 
+/* The CRC32C of the first `bytes` of an object or part; see meta/prefix_crc.h. */
+struct prefix_crc {
+    uint64_t bytes;
+    uint32_t value;
+};
+
 struct object_checksum {
     uint8_t algorithm; /* the gateway's numbers (s3/checksum.h), 0 = none */
     uint8_t type;      /* likewise: composite or full object */
     uint8_t bytes;     /* 0..META_CHECKSUM_BYTES_MAX */
     uint8_t value[META_CHECKSUM_BYTES_MAX];
+    struct prefix_crc crc32c; /* beside the one that S3 shows */
 };
 
 struct object_etag {

@@ -14,6 +14,7 @@
 #include "gateway/replication_identity.h"
 #include "hash_pool.h"
 #include "meta/range_outage.h"
+#include "minio_names.h"
 #include "operations.h"
 #include "protocol.h"
 #include "replica_rights.h"
@@ -154,7 +155,8 @@ static enum s3_error admit(struct io *io, struct context *context)
     if (operation == S3_OP_POST_OBJECT || operation == S3_OP_SECURITY_TOKEN)
         return S3_OK;
     TRY(access_authenticate_or_site(io, context));
-    return context->is_site ? replica_admit_site(io, context) : S3_OK;
+    return context->is_site ? replica_admit_site(io, context)
+                            : minio_names_resolve_request(io, context);
 }
 
 static enum s3_error handle_s3(struct io *io, struct context *context, void *state)

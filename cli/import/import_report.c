@@ -171,6 +171,8 @@ int import_report_finish(struct import_report *report, bool dry_run, bool final,
         print_drive_totals(drives_of(source));
     puts("Never preserved: version ids, owners, bucket creation dates, unfinished uploads, the "
          "checksums\nof multipart objects, and the ETags of SSE-KMS objects.");
+    if (source->is_minio)
+        puts("MinIO's version ids still resolve if Shale has MinIO's dialect of policies.");
     if (source->is_minio && drives_of(source) == NULL)
         puts("MinIO does not list the keys below an object, such as photo/thumb beside photo, so "
              "only an\nimport with --minio-drives finds them.");

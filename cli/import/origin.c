@@ -1,6 +1,4 @@
-/* See origin.h. An origin is "SERVICE-TIME-VERSION" in hexadecimal, and a suffix. The time is that
- * of the version, so a copy made by CopyObject, which inherits the origin, is not mistaken for an
- * import. */
+/* See origin.h. */
 #include "origin.h"
 
 #include "base/hash.h"
@@ -9,30 +7,28 @@
 
 #include <inttypes.h>
 
-enum { SERVICE_CHARS = 8 };
-
 static uint32_t service_hash(const struct import *import)
 {
     return (uint32_t)hash64_of(slice_of_text(import->source.address));
 }
 
-/* "-TIME-VERSION". A digest of the ETag is included only where nothing else identifies the version,
+/* A digest of the ETag is included only where nothing else identifies the version,
  * because the origin is not encrypted. */
 static char *version_part(const struct listed *version)
 {
     bool needs_etag = listed_is_null(version) && version->modified_ms % 1000 == 0;
-    AUTO_STRING identity = mem_format("%s %" PRIu64 " %s", version->id, version->modified_ms,
+    return import_origin_version_part(version->id, version->modified_ms,
                                       needs_etag ? version->etag : "");
-    return mem_format("-%" PRIx64 "-%08" PRIx32, version->modified_ms / 1000,
-                      (uint32_t)hash64_of(slice_of_text(identity)));
 }
 
 void origin_headers(const struct import *import, const struct listed *version,
                     const struct listed *latest, struct bytes *out)
 {
     AUTO_STRING part = version_part(version);
-    bytes_append_format(out, "x-amz-shale-import: %08" PRIx32 "%s" IMPORT_ORIGIN_JUDGED "\r\n",
-                        service_hash(import), part);
+    bool keeps_id = import_id_is_minios(slice_of_text(version->id));
+    bytes_append_format(out, "x-amz-shale-import: %08" PRIx32 "%s%s%s" IMPORT_ORIGIN_JUDGED "\r\n",
+                        service_hash(import), part, keeps_id ? IMPORT_ORIGIN_ID : "",
+                        keeps_id ? version->id : "");
     bytes_append_format(out, "x-amz-shale-import-time: %" PRIu64 "\r\n", version->modified_ms);
     bytes_append_format(out, "x-amz-shale-import-null: %d\r\n", listed_is_null(version));
     if (latest == NULL)
@@ -66,9 +62,7 @@ enum err origin_read(struct io *io, struct worker *worker, struct listed *copy)
 
 bool origin_is_own(const struct listed *copy)
 {
-    AUTO_STRING time = mem_format("-%" PRIx64 "-", copy->modified_ms / 1000);
-    return slice_starts_with(slice_skip(slice_of_text(copy->origin), SERVICE_CHARS),
-                             slice_of_text(time));
+    return import_origin_is_own(slice_of_text(copy->origin), copy->modified_ms);
 }
 
 bool origin_is_ours(const struct import *import, const struct listed *copy)
@@ -81,6 +75,6 @@ bool origin_is_ours(const struct import *import, const struct listed *copy)
 bool origin_names(const struct listed *copy, const struct listed *version)
 {
     AUTO_STRING part = version_part(version);
-    return slice_starts_with(slice_skip(slice_of_text(copy->origin), SERVICE_CHARS),
+    return slice_starts_with(slice_skip(slice_of_text(copy->origin), IMPORT_ORIGIN_SERVICE_CHARS),
                              slice_of_text(part));
 }

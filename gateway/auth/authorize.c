@@ -51,7 +51,7 @@ static bool is_triggered(struct policy_values *values, enum s3_requirement_trigg
     case S3_WHEN_ALWAYS:
         break;
     case S3_WHEN_ACL:
-        return grants_widen_access(context);
+        return grants_take_effect(context);
     case S3_WHEN_TAGS:
         /* A copy needs the permission even where its tagging directive ignores the header. */
         return policy_values_request_tags(values).bytes > 0 ||

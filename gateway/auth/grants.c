@@ -2,6 +2,7 @@
 #include "grants.h"
 
 #include "public_access.h"
+#include "s3/minio_request.h"
 
 #define OWNERSHIP_REMEDY                                                                           \
     "To allow ACLs in new buckets, start the server with --default-ownership ObjectWriter."
@@ -60,6 +61,11 @@ bool grants_widen_access(const struct context *context)
     struct slice canned = s3_request_header(context->request, "x-amz-acl");
     return has_list(context) || (canned.bytes > 0 && !slice_equal_text(canned, "private") &&
                                  !slice_equal_text(canned, "bucket-owner-full-control"));
+}
+
+bool grants_take_effect(const struct context *context)
+{
+    return grants_widen_access(context) && !s3_request_minio_meaning(context->request)->ignores_acl;
 }
 
 enum acl_permission grants_permission_of_header(const char *name)
@@ -147,7 +153,7 @@ enum s3_error grants_of_headers(struct io *io, struct context *context, bool of_
 {
     struct acl acl;
     bytes_clear(out);
-    if (!grants_widen_access(context))
+    if (!grants_take_effect(context))
         return S3_OK;
     TRY(require_acls(io, context));
     TRY(grants_parse_headers(context, of_bucket, slice_of_text(context->bucket.owner),
@@ -160,7 +166,7 @@ enum s3_error grants_of_new_bucket(struct io *io, struct context *context, struc
 {
     struct acl acl;
     bytes_clear(out);
-    if (!grants_widen_access(context))
+    if (!grants_take_effect(context))
         return S3_OK;
     TRY(grants_parse_headers(context, true, owner, &context->failure, &acl));
     if (ownership == OWNERSHIP_ENFORCED) {

@@ -10,6 +10,8 @@ bool grants_sent(const struct context *context);
 
 /* Whether they ask for more than private or bucket-owner-full-control, which hold anyway. */
 bool grants_widen_access(const struct context *context);
+/* The same, unless they are ignored as in MinIO. Conditions of policies see them regardless. */
+bool grants_take_effect(const struct context *context);
 /* The permission that an x-amz-grant header gives; `name` is in lower case. */
 enum acl_permission grants_permission_of_header(const char *name);
 /* The ACL of the headers, without looking anything up. `failure` can be NULL. S3_INVALID_ARGUMENT,

@@ -9,6 +9,8 @@
 #include "grants.h"
 #include "meta/bucket_snapshots.h"
 #include "policy_claims.h"
+#include "s3/import_origin.h"
+#include "s3/minio_request.h"
 #include "s3/name.h"
 #include "s3/uri.h"
 #include "sse_envelope.h"
@@ -95,6 +97,16 @@ static void add_grantees(struct policy_values *values, const char *header, struc
 
 /* --- others --- */
 
+static bool has_minio_dialect(struct policy_values *values)
+{
+    enum cluster_dialect dialect = DIALECT_UNSET;
+    enum err err =
+        cluster_dialect_find(values->io, values->context->gateway->options.meta, &dialect);
+    if (err != OK)
+        values->error = s3_error_from(err, "policy dialect");
+    return dialect_is_minio(dialect);
+}
+
 /* With and without the leading slash, and percent-encoded or not. */
 static void add_object_paths(struct slice bucket, struct slice key, struct bytes *out)
 {
@@ -108,6 +120,25 @@ static void add_object_paths(struct slice bucket, struct slice key, struct bytes
     }
 }
 
+static void add_source_paths(struct policy_values *values, struct slice bucket, struct slice key,
+                             struct bytes *out)
+{
+    AUTO_VALUE(bytes) respelled = {0};
+    add_object_paths(bucket, key, out);
+    if (s3_minio_key(key, &respelled) && has_minio_dialect(values))
+        add_object_paths(bucket, bytes_slice(&respelled), out);
+}
+
+/* The value is Shale's id of the version, also if the request has MinIO's. */
+static void add_sent_version(struct policy_values *values, struct bytes *out)
+{
+    struct slice id = values->details->version_id;
+    if (id.bytes == 0)
+        id = s3_request_query(values->context->request, "versionId");
+    if (import_id_is_minios(id))
+        add(out, id);
+}
+
 /* Without the version. An object of a snapshot also goes by the name of the live one. */
 static void add_copy_sources(struct policy_values *values, struct bytes *out)
 {
@@ -118,7 +149,7 @@ static void add_copy_sources(struct policy_values *values, struct bytes *out)
     struct s3_copy_source source;
     if (header.bytes == 0 || s3_copy_source_parse(header, &arena, &ignored, &source) != S3_OK)
         return;
-    add_object_paths(source.bucket, source.key, out);
+    add_source_paths(values, source.bucket, source.key, out);
     if (!s3_bucket_is_alias(source.bucket))
         return;
     struct bucket live;
@@ -126,7 +157,7 @@ static void add_copy_sources(struct policy_values *values, struct bytes *out)
     enum err err = meta_snapshot_resolve(values->io, context->gateway->options.meta, source.bucket,
                                          &live, &snapshot);
     if (policy_values_found(values, err, "snapshot lookup"))
-        add_object_paths(slice_of_text(live.name), source.key, out);
+        add_source_paths(values, slice_of_text(live.name), source.key, out);
 }
 
 /* An ETag with and without its quotes. */
@@ -205,13 +236,8 @@ static void add_claimed_address(struct policy_values *values, struct bytes *out)
 {
     const struct context *context = values->context;
     struct slice claimed = forwarded_claimed_address(&context->exchange->head);
-    enum cluster_dialect dialect = DIALECT_UNSET;
-    if (claimed.bytes == 0 || slice_equal(claimed, context_client_address(context)))
-        return;
-    enum err err = cluster_dialect_find(values->io, context->gateway->options.meta, &dialect);
-    if (err != OK)
-        values->error = s3_error_from(err, "policy dialect");
-    else if (dialect_is_minio(dialect))
+    if (claimed.bytes > 0 && !slice_equal(claimed, context_client_address(context)) &&
+        has_minio_dialect(values))
         add(out, claimed);
 }
 
@@ -227,6 +253,8 @@ static void collect(struct policy_values *values, const struct s3_policy_key *ke
         add_grantees(values, key->name + strlen("s3:"), out);
     else if (source == S3_KEY_COPY_SOURCE)
         add_copy_sources(values, out);
+    else if (source == S3_KEY_VERSION_ID)
+        add_sent_version(values, out);
     else if (source == S3_KEY_CLAIM)
         add_spellings(context, name, out);
     else if (source == S3_KEY_SOURCE_IP)

@@ -17,6 +17,7 @@ struct role_request {
 struct request_details {
     struct slice key;                  /* empty: the action is on the bucket */
     const struct version_ref *version; /* NULL: the latest */
+    struct slice version_id;           /* as sent, unless the query has it */
     const struct object *object;       /* that version, if it was read already */
     bool has_tags;                     /* `tags` (encoded) replaces x-amz-tagging */
     struct slice tags;

@@ -2,6 +2,7 @@
 #include "copy_source.h"
 
 #include "authorize.h"
+#include "minio_names.h"
 #include "s3/condition.h"
 #include "version_id.h"
 #include "visibility.h"
@@ -9,6 +10,7 @@
 void copy_source_deinit(struct copy_source *source)
 {
     bytes_deinit(&source->arena);
+    bytes_deinit(&source->spelling);
 }
 
 enum s3_error copy_source_open(struct io *io, struct context *context, struct copy_source *source)
@@ -23,7 +25,13 @@ enum s3_error copy_source_open(struct io *io, struct context *context, struct co
     struct slice owner = s3_request_header(context->request, "x-amz-source-expected-bucket-owner");
     if (owner.data != NULL && !slice_equal_text(owner, source->bucket.owner))
         return S3_FAIL(S3_ACCESS_DENIED, "source bucket owner does not match the expected owner");
-    struct request_details details = {.key = source->name.key, .version = &source->version};
+    struct named_object named = {
+        .key = source->name.key, .version_id = source->name.version_id, .version = source->version};
+    TRY(minio_names_resolve(io, context, &source->bucket, &named, &source->spelling));
+    source->name.key = named.key;
+    source->version = named.version;
+    struct request_details details = {
+        .key = named.key, .version = &source->version, .version_id = named.version_id};
     TRY(authorize_source(io, context, &source->bucket, &details));
     if (source->bucket.group != context->bucket.group)
         return S3_FAIL_SAY(&context->failure, S3_NOT_IMPLEMENTED,
@@ -69,8 +77,10 @@ enum s3_error copy_source_find(struct io *io, struct context *context,
         return S3_FAIL(by_id ? S3_NO_SUCH_VERSION : S3_NO_SUCH_KEY, "copy source");
     }
     TRY(s3_error_from(err, "copy source lookup"));
-    struct request_details found = {
-        .key = source->name.key, .version = &source->version, .object = object};
+    struct request_details found = {.key = source->name.key,
+                                    .version = &source->version,
+                                    .version_id = source->name.version_id,
+                                    .object = object};
     if (context->authorized_by_tags) /* the key can have been overwritten since */
         TRY(authorize_source(io, context, &source->bucket, &found));
     TRY(encryption_open_source(io, context, &source->bucket, source->name.key, object, encryption));

@@ -6,7 +6,7 @@ struct copy_source {
     struct s3_copy_source name;
     struct bucket bucket;
     struct version_ref version;
-    struct bytes arena; /* what `name` points into */
+    struct bytes arena, spelling; /* what `name` points into */
 };
 
 /* Parse the header and find the bucket; checks x-amz-source-expected-bucket-owner. `source` is zero

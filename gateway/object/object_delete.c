@@ -11,8 +11,10 @@ enum s3_error object_delete(struct io *io, struct context *context,
                             struct version_deleted *out_deleted)
 {
     struct version_ref ref = deletion->version;
-    struct request_details details = {
-        .key = deletion->key, .version = &ref, .if_match = deletion->if_match};
+    struct request_details details = {.key = deletion->key,
+                                      .version = &ref,
+                                      .version_id = deletion->version_id,
+                                      .if_match = deletion->if_match};
     if (s3_request_operation(context->request) == S3_OP_DELETE_OBJECTS)
         TRY(authorize_operation(io, context, &details));
     if (ref.choice == VERSION_LATEST)

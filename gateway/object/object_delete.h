@@ -5,6 +5,7 @@
 struct object_deletion {
     struct slice key;           /* valid (s3_key_check) */
     struct version_ref version; /* VERSION_LATEST: a bucket with versioning gets a delete marker */
+    struct slice version_id;    /* as sent, for policies */
     struct write_conditions conditions;
     struct slice if_match; /* the condition on the ETag as policies see it; data NULL: none */
 };

@@ -1,6 +1,7 @@
 /* See deletion.h. */
 #include "deletion.h"
 
+#include "minio_names.h"
 #include "object_delete.h"
 #include "s3/name.h"
 #include "version_id.h"
@@ -23,8 +24,18 @@ enum s3_error delete_key(struct io *io, struct context *context, struct slice ke
                          struct version_deleted *out_deleted)
 {
     TRY(s3_key_check(key));
-    struct object_deletion deletion = {.key = key, .conditions = to_metadata(condition)};
-    TRY(version_id_parse(context, version_id, &deletion.version));
+    struct named_object named = {.key = key, .version_id = version_id};
+    AUTO_VALUE(bytes) spelling = {0};
+    if (s3_request_operation(context->request) == S3_OP_DELETE_OBJECTS) {
+        TRY(version_id_parse(context, version_id, &named.version));
+        TRY(minio_names_resolve(io, context, &context->bucket, &named, &spelling));
+    } else {
+        TRY(version_id_asked(context, &named.version)); /* as it was authorized */
+    }
+    struct object_deletion deletion = {.key = named.key,
+                                       .version = named.version,
+                                       .version_id = version_id,
+                                       .conditions = to_metadata(condition)};
     if (condition->match.kind == WRITE_IF_MATCH)
         deletion.if_match = condition->match.etag;
     else if (condition->match.kind == WRITE_IF_EXISTS)

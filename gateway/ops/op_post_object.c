@@ -4,6 +4,7 @@
 #include "authorize.h"
 #include "elements.h"
 #include "form_body.h"
+#include "minio_names.h"
 #include "object_put.h"
 #include "operations.h"
 #include "read_only.h"
@@ -83,6 +84,7 @@ static enum s3_error read_fields(struct io *io, struct context *context, struct 
     TRY(read);
     TRY(s3_request_take_form(context->request, TAKE(*form), &context->failure));
     TRY(access_authenticate(io, context));
+    TRY(minio_names_resolve_request(io, context));
     struct slice policy = s3_form_field(fields, "policy");
     bool is_signed = s3_request_credential(context->request)->kind != S3_AUTH_ANONYMOUS;
     if (!is_signed)

@@ -1,5 +1,6 @@
 /* RenameObject. Amazon S3 offers it in directory buckets only. */
 #include "grants.h"
+#include "minio_names.h"
 #include "object_rename.h"
 #include "operations.h"
 #include "s3/name.h"
@@ -91,6 +92,10 @@ enum s3_error op_rename_object(struct io *io, struct context *context)
     TRY(context_refuse_unsupported(context));
     TRY(refuse_changes(context));
     TRY(parse_source(context, &source, &renaming));
+    AUTO_VALUE(bytes) spelling = {0};
+    struct named_object named = {.key = renaming.source_key};
+    TRY(minio_names_resolve(io, context, &context->bucket, &named, &spelling));
+    renaming.source_key = named.key;
     TRY(check_token(context, renaming.client_token));
     TRY(context_write_conditions(context, &renaming.conditions));
 

@@ -2,6 +2,7 @@
 #include "version_id.h"
 
 #include "base/text.h"
+#include "s3/minio_request.h"
 
 #include <ctype.h>
 #include <inttypes.h>
@@ -68,7 +69,10 @@ enum s3_error version_id_asked(struct context *context, struct version_ref *out_
     struct slice text = s3_request_query(context->request, "versionId");
     if (text.bytes == 0 && may_be_empty(s3_request_operation(context->request)))
         text = slice_of(NULL, 0);
-    return version_id_parse(context, text, out_ref);
+    TRY(version_id_parse(context, text, out_ref));
+    if (out_ref->stamp == 0)
+        out_ref->stamp = s3_request_minio_meaning(context->request)->version_stamp;
+    return S3_OK;
 }
 
 struct version_ref version_id_in(const struct bucket *bucket, const struct version_ref *ref)
@@ -96,6 +100,9 @@ void version_id_read(struct context *context, const struct object *object)
 {
     /* A lookup is repeated if the version loses its blocks before they are found. */
     exchange_remove_header(context->exchange, "x-amz-version-id");
-    if (object->shows_id)
+    if (s3_request_minio_meaning(context->request)->version_stamp != 0)
+        exchange_header(context->exchange, "x-amz-version-id",
+                        s3_request_query(context->request, "versionId"));
+    else if (object->shows_id)
         add_header(context, object->has_id, object->stamp);
 }

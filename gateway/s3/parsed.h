@@ -2,6 +2,7 @@
 #pragma once
 #include "base/bytes.h"
 #include "s3/chunked.h"
+#include "s3/minio_request.h"
 #include "s3/request.h"
 #include "s3/sigv4.h"
 
@@ -56,6 +57,7 @@ struct s3_request {
     char body_sha256[65];                   /* of a token request: what that line is */
     struct s3_chunk_signing *chunk_signing; /* in memory that core dumps leave out; or NULL */
     struct s3_form *form; /* of a browser's upload; the view above is made of it */
+    struct s3_minio_meaning minio;
     bool is_verified;
     bool ignores_age; /* of the signature */
 };

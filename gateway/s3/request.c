@@ -311,6 +311,7 @@ void s3_request_free(struct s3_request *request)
     bytes_deinit(&request->path_bytes);
     bytes_deinit(&request->query_bytes);
     bytes_deinit(&request->header_bytes);
+    bytes_deinit(&request->minio.key);
     s3_form_free(request->form);
     OPENSSL_secure_clear_free(request->chunk_signing, sizeof *request->chunk_signing);
     mem_free(request);
@@ -333,7 +334,7 @@ struct slice s3_request_bucket(const struct s3_request *request)
 
 struct slice s3_request_key(const struct s3_request *request)
 {
-    return request->key;
+    return request->minio.key.bytes > 0 ? bytes_slice(&request->minio.key) : request->key;
 }
 
 struct slice s3_request_path(const struct s3_request *request)

@@ -1,0 +1,205 @@
+/* See minio_names.h. */
+#include "minio_names.h"
+
+#include "attributes.h"
+#include "gateway/cluster_dialect.h"
+#include "grants.h"
+#include "imported.h"
+#include "public_access.h"
+#include "s3/import_origin.h"
+#include "s3/minio_request.h"
+#include "upload_text.h"
+
+enum { VERSIONS_PER_PAGE = 100, VERSION_PAGES_MAX = 1000 };
+
+/* Imports and replicas name exactly what they mean. A host of an earlier release would not find a
+ * key that another has respelled. */
+static enum s3_error replaces_minio(struct io *io, struct context *context, bool *out_replaces)
+{
+    struct meta_client *meta = context->gateway->options.meta;
+    enum cluster_dialect dialect = DIALECT_UNSET;
+    uint32_t level = 0;
+    if (context->inner == NULL && !context->is_site && !imported_is_requested(context) &&
+        s3_request_operation(context->request) != S3_OP_REPLICATE_OBJECT)
+        TRY(s3_error_from(meta_feature_level(io, meta, &level), "feature level"));
+    if (level_has(level, FEATURE_MINIO_NAMES))
+        TRY(s3_error_from(cluster_dialect_find(io, meta, &dialect), "dialect"));
+    *out_replaces = dialect_is_minio(dialect);
+    return S3_OK;
+}
+
+/* --- keys --- */
+
+/* OK if a version or delete marker has this key, or one that starts with it. ERR_NOT_FOUND. */
+static enum err find_key(struct io *io, struct meta_client *meta, const struct bucket *bucket,
+                         struct slice key, bool is_prefix)
+{
+    AUTO(list_page) page = NULL;
+    struct list_query query = {
+        .bucket_id = bucket->id, .prefix = key, .snapshot = bucket->snapshot, .max = 1};
+    TRY(bucket->snapshot != 0 ? meta_object_list(io, meta, &query, &page)
+                              : meta_version_list(io, meta, &query, &page));
+    return page->count > 0 && (is_prefix || slice_equal(page->entries[0].key, key)) ? OK
+                                                                                    : ERR_NOT_FOUND;
+}
+
+/* I406. An earlier release, or another protocol, may have stored keys with a leading slash. They
+ * stay reachable, and new keys join them, because their application may list them by prefix. */
+static enum err choose_spelling(struct io *io, struct meta_client *meta,
+                                const struct bucket *bucket, const struct named_object *named,
+                                struct slice respelled, bool *out_respells)
+{
+    const struct slice keys[] = {named->key, respelled};
+    enum err err = ERR_NOT_FOUND;
+    for (unsigned i = 0; i < 2 && named->upload_id != 0 && err == ERR_NOT_FOUND; i++) {
+        AUTO(upload) upload = NULL;
+        err = meta_upload_find(io, meta, bucket->id, keys[i], named->upload_id, &upload);
+        *out_respells = i == 1;
+    }
+    if (err != ERR_NOT_FOUND)
+        return err;
+    err = find_key(io, meta, bucket, SLICE_LITERAL("/"), true);
+    *out_respells = err == ERR_NOT_FOUND;
+    if (err == OK && (err = find_key(io, meta, bucket, named->key, false)) == ERR_NOT_FOUND) {
+        err = find_key(io, meta, bucket, respelled, false);
+        *out_respells = err == OK;
+    }
+    return err == ERR_NOT_FOUND ? OK : err;
+}
+
+/* --- version ids --- */
+
+/* An import writes only on top of its own versions, so they are the oldest of their key. */
+static enum err search_page(struct io *io, struct meta_client *meta, uint64_t bucket_id,
+                            const struct list_page *page, struct named_object *named)
+{
+    for (uint32_t i = page->count; i-- > 0;) {
+        const struct list_entry *entry = &page->entries[i];
+        if (!entry->has_id || !slice_equal(entry->key, named->key))
+            continue;
+        AUTO(object) object = NULL;
+        struct version_ref ref = {VERSION_STAMPED, entry->stamp};
+        enum err err = meta_version_find(io, meta, bucket_id, named->key, &ref, false, &object);
+        if (err == ERR_NOT_FOUND) /* deleted meanwhile */
+            continue;
+        TRY(err);
+        struct slice origin = attributes_find(object->attributes, IMPORT_ORIGIN);
+        if (!import_origin_is_own(origin, object->modified_ms))
+            break;
+        if (import_origin_has_id(origin, object->modified_ms, named->version_id)) {
+            named->version = ref;
+            return OK;
+        }
+    }
+    return ERR_NOT_FOUND;
+}
+
+/* ERR_NOT_FOUND. ERR_BUSY: the key has too many versions. */
+static enum err find_version(struct io *io, struct meta_client *meta, uint64_t bucket_id,
+                             struct named_object *named)
+{
+    struct list_query query = {
+        .bucket_id = bucket_id, .prefix = named->key, .max = VERSIONS_PER_PAGE};
+    for (unsigned pages = 0; pages < VERSION_PAGES_MAX; pages++) {
+        AUTO(list_page) page = NULL;
+        TRY(meta_version_list(io, meta, &query, &page));
+        enum err err = search_page(io, meta, bucket_id, page, named);
+        if (err != ERR_NOT_FOUND || !page->truncated || page->count == 0 ||
+            !slice_equal(page->entries[page->count - 1].key, named->key))
+            return err;
+        query.after = named->key;
+        query.after_stamp = page->entries[page->count - 1].stamp;
+        TRY(io_yield(io));
+    }
+    return FAIL(ERR_BUSY, "too many versions to search for an id of MinIO");
+}
+
+static bool needs_resolving(const struct named_object *named)
+{
+    return slice_starts_with(named->key, SLICE_LITERAL("/")) ||
+           import_id_is_minios(named->version_id);
+}
+
+static enum s3_error resolve(struct io *io, struct meta_client *meta, const struct bucket *bucket,
+                             struct named_object *named, struct bytes *spelling)
+{
+    bool has_minio_id = import_id_is_minios(named->version_id);
+    bool respells = s3_minio_key(named->key, spelling);
+    if (respells && !has_minio_id) /* no version of MinIO has a leading slash */
+        TRY(s3_error_from(
+            choose_spelling(io, meta, bucket, named, bytes_slice(spelling), &respells),
+            "key lookup"));
+    if (respells)
+        named->key = bytes_slice(spelling);
+    else
+        bytes_clear(spelling);
+    if (!has_minio_id || bucket->snapshot != 0)
+        return S3_OK;
+    enum err err = find_version(io, meta, bucket->id, named);
+    return s3_error_from(err == ERR_NOT_FOUND ? OK : err, "version lookup");
+}
+
+enum s3_error minio_names_resolve(struct io *io, struct context *context,
+                                  const struct bucket *bucket, struct named_object *named,
+                                  struct bytes *spelling)
+{
+    bool applies = false;
+    if (needs_resolving(named))
+        TRY(replaces_minio(io, context, &applies));
+    return applies ? resolve(io, context->gateway->options.meta, bucket, named, spelling) : S3_OK;
+}
+
+/* --- ACLs --- */
+
+static bool creates_with_acl(const struct context *context)
+{
+    enum s3_operation operation = s3_request_operation(context->request);
+    return (operation == S3_OP_PUT_OBJECT || operation == S3_OP_POST_OBJECT ||
+            operation == S3_OP_COPY_OBJECT || operation == S3_OP_CREATE_MULTIPART_UPLOAD ||
+            operation == S3_OP_CREATE_BUCKET) &&
+           grants_widen_access(context);
+}
+
+/* MinIO has neither setting, so whoever has chosen one expects what it does at Amazon. */
+static enum s3_error judge_acl(struct io *io, struct context *context, uint64_t bucket_id,
+                               bool *out_ignored)
+{
+    enum ownership ownership = OWNERSHIP_ENFORCED;
+    uint8_t blocks = 0;
+    TRY(ownership_find(io, context, bucket_id, &ownership));
+    TRY(public_access_blocks(io, context, bucket_id, &blocks));
+    *out_ignored = ownership == OWNERSHIP_ENFORCED && (blocks & PUBLIC_ACCESS_BLOCK_ACLS) == 0;
+    return S3_OK;
+}
+
+enum s3_error minio_names_resolve_request(struct io *io, struct context *context)
+{
+    struct s3_request *request = context->request;
+    struct s3_minio_meaning *meaning = s3_request_minio_meaning(request);
+    struct named_object named = {.key = s3_request_key(request),
+                                 .version_id = s3_request_query(request, "versionId")};
+    bool has_acl = creates_with_acl(context), applies = false;
+    if (has_acl || (named.key.bytes > 0 && needs_resolving(&named)))
+        TRY(replaces_minio(io, context, &applies));
+    if (!applies)
+        return S3_OK;
+    if (s3_request_operation(request) == S3_OP_CREATE_BUCKET) {
+        enum ownership usual = OWNERSHIP_ENFORCED;
+        (void)ownership_parse(slice_of_text(context->gateway->options.s3.default_ownership),
+                              &usual); /* if it is set */
+        meaning->ignores_acl = usual == OWNERSHIP_ENFORCED &&
+                               s3_request_header(request, "x-amz-object-ownership").bytes == 0;
+        return S3_OK;
+    }
+    struct bucket bucket;
+    enum s3_error error = context_find_source(io, context, s3_request_bucket(request), &bucket);
+    if (error == S3_NO_SUCH_BUCKET) { /* authorization decides who may learn that */
+        s3_failure_deinit(&context->failure);
+        return S3_OK;
+    }
+    TRY(error);
+    (void)upload_text_parse(s3_request_query(request, "uploadId"), &named.upload_id); /* if any */
+    TRY(resolve(io, context->gateway->options.meta, &bucket, &named, &meaning->key));
+    meaning->version_stamp = named.version.stamp;
+    return has_acl ? judge_acl(io, context, bucket.id, &meaning->ignores_acl) : S3_OK;
+}

@@ -1,0 +1,24 @@
+/* Lets applications keep MinIO's version ids, keys with a leading slash and ignored ACLs
+ * (docs/reference/import.md#references-and-habits). This applies to S3 requests in a cluster with
+ * MinIO's dialect; requests that have none of the three cost no lookup.
+ *
+ * Both functions run before authorization, so they fail only if the metadata does. */
+#pragma once
+#include "context.h"
+
+#define FEATURE_MINIO_NAMES ((enum feature)FEATURE_LEVEL_12)
+
+/* Set the s3_minio_meaning of the verified request. */
+enum s3_error minio_names_resolve_request(struct io *io, struct context *context);
+
+/* An object that a header or the body names. */
+struct named_object {
+    struct slice key;           /* valid; may be replaced by `spelling` */
+    struct slice version_id;    /* as sent, or empty */
+    struct version_ref version; /* as parsed from it; may be replaced */
+    uint64_t upload_id;         /* or 0 */
+};
+/* *spelling is empty before, and afterwards unless it holds the key. */
+enum s3_error minio_names_resolve(struct io *io, struct context *context,
+                                  const struct bucket *bucket, struct named_object *named,
+                                  struct bytes *spelling);

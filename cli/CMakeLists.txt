@@ -10,7 +10,7 @@ add_subdirectory(import)
 
 add_executable(shale
     console_listener.c doctor.c main.c meta.c offline_main.c options.c preflight.c server.c
-    bucket_directories.c minio_options.c minio_variables.c startup_plans.c
+    bucket_directories.c minio_options.c minio_targets.c minio_variables.c startup_plans.c
     server_command.c kms_flags.c spare_memory.c stopped_drives.c vacant.c
     import_record.c server_settings.c startup_import.c startup_provision.c
     recover_command.c webhdfs_listener.c website_listener.c extra_listeners.c sign_in_flags.c)
@@ -18,7 +18,8 @@ target_link_libraries(shale PRIVATE cli_admin cli_bench cli_command cli_host cli
     offline node_admin gateway_webhdfs
     gateway_gcs
     cli_controller
-    node_console node_mc node cluster erasure http http_client runtime_linux PkgConfig::CRYPTO m)
+    node_console node_mc node cluster erasure http http_client notify runtime_linux
+    PkgConfig::CRYPTO m)
 set_target_properties(shale PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR})
 target_compile_definitions(shale PRIVATE SHALE_VERSION="${PROJECT_VERSION}"
     SHALE_VERSION_MINOR=${PROJECT_VERSION_MINOR})

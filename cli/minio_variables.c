@@ -7,6 +7,7 @@
 #include "erasure/codec.h"
 #include "expand.h"
 #include "kms/envelope.h"
+#include "minio_targets.h"
 
 #include <errno.h>
 #include <fnmatch.h>
@@ -18,6 +19,8 @@
 #define ENV_FILE "MINIO_CONFIG_ENV_FILE"
 #define LDAP "MINIO_IDENTITY_LDAP_"
 #define OPENID "MINIO_IDENTITY_OPENID_"
+#define AMQP "MINIO_NOTIFY_AMQP_"
+#define KAFKA "MINIO_NOTIFY_KAFKA_"
 #define WEBHOOK "MINIO_NOTIFY_WEBHOOK_"
 
 enum { WARNING_BYTES_MAX = 64 << 10 };
@@ -255,38 +258,29 @@ static enum err add_buckets(struct translation *run, const struct row *row, cons
     return OK;
 }
 
-static enum err copy_webhook_field(struct translation *run, const char *setting, const char *suffix,
-                                   const char *field, json_t *target)
+static enum err read_target_variable(void *run, const char *name, char **out_text)
 {
-    AUTO_STRING name = mem_format(WEBHOOK "%s%s", setting, suffix);
     const char *text = NULL;
     TRY(read_text(run, name, &text));
     mark_used(run, name);
-    if (text != NULL && json_object_set_new(target, field, json_string(text)) != 0)
-        return command_refuse(run->line->command, "cannot use %s: it is not UTF-8 text", name);
+    *out_text = text != NULL ? mem_format("%s", text) : NULL;
     wipe(text);
     return OK;
 }
 
-static enum err add_webhook(struct translation *run, const struct row *row, const char *name)
+static enum err add_target(struct translation *run, const struct row *row, const char *name)
 {
     (void)row;
-    const char *suffix = name + strlen(WEBHOOK "ENABLE");
     bool on = false;
     TRY(read_switch(run, name, &on));
     if (!on || !is_gateway(run))
         return OK;
     mark_used(run, name);
-    /* MinIO never refuses a write because a target is down. */
-    json_auto_t *target = json_pack("{s:s}", "when_full", "drop");
-    TRY(copy_webhook_field(run, "ENDPOINT", suffix, "url", target));
-    TRY(copy_webhook_field(run, "AUTH_TOKEN", suffix, "token", target));
-    if (json_object_get(target, "url") == NULL)
-        return command_refuse(run->line->command, "cannot use %s without " WEBHOOK "ENDPOINT%s",
-                              name, suffix);
-    if (json_object_set(section(run, "targets"), suffix[0] != '\0' ? suffix + 1 : "_", target) != 0)
-        return command_refuse(run->line->command, "cannot use %s: it is not UTF-8 text", name);
-    return OK;
+    struct minio_target_source source = {.command = run->line->command,
+                                         .enable = name,
+                                         .read = read_target_variable,
+                                         .context = run};
+    return minio_target_add(&source, section(run, "targets"));
 }
 
 /* --- sign-in --- */
@@ -505,10 +499,16 @@ static const struct row ROWS[] = {
     {"MINIO_DEFAULT_BUCKETS", add_buckets,
      .help = "Buckets to create, as `NAME` or `NAME:POLICY`, separated by commas. The policy is "
              "`none`, `download`, `upload` or `public`, and applies only to a new bucket."},
-    {WEBHOOK "ENABLE " WEBHOOK "ENABLE_*", add_webhook,
+    {WEBHOOK "ENABLE " WEBHOOK "ENABLE_*", add_target,
      .help = "`on` creates the target `_`, or the one that the suffix names, from `" WEBHOOK
              "ENDPOINT` and `" WEBHOOK "AUTH_TOKEN` with the same suffix. It drops events when "
              "its queue is full."},
+    {KAFKA "ENABLE " KAFKA "ENABLE_*", add_target,
+     .help = "Likewise the target `_.kafka` or `SUFFIX.kafka`, from `" KAFKA "BROKERS`, `TOPIC`, "
+             "`TLS`, `SASL`, `SASL_USERNAME`, `SASL_PASSWORD` and `SASL_MECHANISM`."},
+    {AMQP "ENABLE " AMQP "ENABLE_*", add_target,
+     .help = "Likewise the target `_.amqp` or `SUFFIX.amqp`, from `" AMQP "URL`, `EXCHANGE`, "
+             "`EXCHANGE_TYPE`, `ROUTING_KEY`, `DURABLE`, `AUTO_DELETED` and `MANDATORY`."},
     {OPENID "CONFIG_URL " OPENID "CONFIG_URL_*", add_issuer,
      .help = "Adds the provider `openid`, or the one that the suffix names, with `" OPENID
              "CLIENT_ID` and likewise `CLIENT_SECRET`, `DISPLAY_NAME`, `SCOPES`, `ROLE_POLICY`, "

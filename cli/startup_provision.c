@@ -3,6 +3,7 @@
 
 #include "base/log.h"
 #include "base/mem.h"
+#include "meta/features.h"
 #include "meta/site_fence.h"
 #include "node/health.h"
 #include "plan_files.h"
@@ -44,7 +45,11 @@ static enum err is_established(struct io *io, struct meta_client *meta, bool *ou
     AUTO(access_page) users = NULL;
     TRY(meta_bucket_list(io, meta, slice_of(NULL, 0), slice_of(NULL, 0), 1, &buckets));
     TRY(meta_access_list(io, meta, ACCESS_USER, slice_of(NULL, 0), &users));
-    *out_established = buckets->count > 0 || users->count > 0;
+    uint32_t level = 0;
+    TRY(meta_feature_level(io, meta, &level));
+    /* An item that needs the new level must not stop a host that the upgrade waits for. */
+    bool is_upgrading = level_has(level, FEATURE_PROVISIONING) && level < FEATURE_LEVEL_LATEST;
+    *out_established = buckets->count > 0 || users->count > 0 || is_upgrading;
     return OK;
 }
 

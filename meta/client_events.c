@@ -76,8 +76,10 @@ enum err meta_event_target_put(struct io *io, struct meta_client *client,
     struct slice name = slice_of_text(target->name);
     if (!event_target_name_is_valid(name) || target->backlog_max == 0 ||
         target->backlog_max > EVENT_BACKLOG_MAX || target->when_full > EVENT_FULL_DROP ||
-        (target->type != EVENT_TARGET_WEBHOOK && target->type != EVENT_TARGET_NATS))
+        target->type < EVENT_TARGET_WEBHOOK || target->type > EVENT_TARGET_TYPE_MAX)
         return FAIL(ERR_INVALID, "invalid event target");
+    if (target->type >= EVENT_TARGET_KAFKA) /* any host may have to deliver */
+        TRY(client_require_level(io, client, FEATURE_BROKER_TARGETS));
     if (config.bytes > EVENT_TARGET_CONFIG_BYTES_MAX)
         return FAIL(ERR_LIMIT, "event target configuration too large bytes=%zu", config.bytes);
     AUTO_VALUE(bytes) sealed = {.max = EVENT_SEALED_BYTES_MAX};

@@ -511,8 +511,10 @@ const struct action admin_actions[] = {
      .operands = "NAME URL",
      RUN(admin_targets),
      .scope = JSON | TARGET,
-     .help = "Create a webhook (`http://`, `https://`) or a NATS target (`nats://`, `tls://`). The "
-             "URL `-` is read from standard input.",
+     .help =
+         "Create a webhook (`http://`, `https://`), or a target for NATS (`nats://`, `tls://`), "
+         "Kafka (`kafka://`, `kafkas://`) or AMQP (`amqp://`, `amqps://`). The "
+         "URL `-` is read from standard input.",
      .example = "targets add uploads https://hooks.example.com/s3"},
     {.name = "targets update",
      .operands = "NAME [URL]",

@@ -5,6 +5,8 @@
 /* NULL and 0: not given. */
 struct target_flags {
     const char *subject, *jetstream, *ca_path, *user, *when_full;
+    const char *topic, *sasl_mechanism;
+    const char *exchange, *routing_key, *exchange_type, *durable, *auto_delete, *mandatory;
     uint64_t max_events;
     const char *token, *password; /* from the environment, which other users cannot see */
 };
@@ -17,6 +19,23 @@ struct target_flags {
     {.name = "jetstream", .value = "on|off", field(jetstream), .choices = "on off",                \
      .default_text = "off",                                                                        \
      .help = "`on` waits until a JetStream stream has stored each message; `off` uses core NATS."},\
+    {.name = "topic", .value = "TOPIC", field(topic), .help = "The Kafka topic to publish to."},   \
+    {.name = "sasl-mechanism", .value = "NAME", field(sasl_mechanism),                             \
+     .choices = "PLAIN SCRAM-SHA-256 SCRAM-SHA-512", .default_text = "PLAIN",                      \
+     .help = "How Kafka checks the password: `PLAIN`, `SCRAM-SHA-256` or `SCRAM-SHA-512`."},       \
+    {.name = "exchange", .value = "NAME", field(exchange),                                         \
+     .help = "The AMQP exchange to publish to. Without it, the routing key names a queue."},       \
+    {.name = "routing-key", .value = "KEY", field(routing_key),                                    \
+     .help = "The routing key of AMQP messages."},                                                 \
+    {.name = "exchange-type", .value = "TYPE", field(exchange_type),                               \
+     .help = "Declare the exchange with this type, such as `fanout`. Otherwise it must exist."},   \
+    {.name = "durable", .value = "on|off", field(durable), .choices = "on off",                    \
+     .default_text = "on", .help = "Whether a declared exchange survives a broker restart."},      \
+    {.name = "auto-delete", .value = "on|off", field(auto_delete), .choices = "on off",            \
+     .default_text = "off", .help = "Whether it is deleted when its last queue is unbound."},      \
+    {.name = "mandatory", .value = "on|off", field(mandatory), .choices = "on off",                \
+     .default_text = "on",                                                                         \
+     .help = "`on` keeps an event until an AMQP queue takes it; `off` lets the broker drop it."},  \
     {.name = "target-user", .value = "NAME", field(user),                                          \
      .help = "The user for SHALE_TARGET_PASSWORD."},                                               \
     {.name = "max-events", .value = "COUNT", field(max_events), .min = 1,                          \

@@ -99,11 +99,28 @@ static int show_list(const json_t *answer, FILE *out)
 
 static void print_connection(FILE *out, const json_t *connection)
 {
+    static const struct {
+        const char *label, *field, *shown_with;
+    } lines[] = {
+        {"subject:", "subject", "subject"},
+        {"jetstream:", "jetstream", "subject"},
+        {"topic:", "topic", "topic"},
+        {"mechanism:", "sasl_mechanism", "sasl_mechanism"},
+        {"exchange:", "exchange", "exchange"},
+        {"declared as:", "exchange_type", "exchange_type"},
+        {"durable:", "durable", "exchange_type"},
+        {"auto-delete:", "auto_delete", "exchange_type"},
+        {"routing key:", "routing_key", "routing_key"},
+        {"mandatory:", "mandatory", "mandatory"},
+    };
     print_line(out, "url:", text_of(connection, "url"));
-    if (text_of(connection, "subject")[0] != '\0') {
-        print_line(out, "subject:", text_of(connection, "subject"));
-        print_line(out, "jetstream:",
-                   json_is_true(json_object_get(connection, "jetstream")) ? "on" : "off");
+    for (size_t i = 0; i < sizeof lines / sizeof lines[0]; i++) {
+        const json_t *value = json_object_get(connection, lines[i].field);
+        const json_t *condition = json_object_get(connection, lines[i].shown_with);
+        const char *state = json_is_true(value) ? "on" : "off";
+        if (condition != NULL && !json_is_null(condition))
+            print_line(out, lines[i].label,
+                       json_is_string(value) ? json_string_value(value) : state);
     }
     print_line(out, "credentials:", text_of(connection, "credentials"));
     if (json_is_true(json_object_get(connection, "has_ca")))
@@ -196,6 +213,13 @@ static bool add_file(json_t *body, const char *name, const char *path)
     return added;
 }
 
+static void add_switch(json_t *body, const char *name, const char *text)
+{
+    if (text != NULL)
+        (void)json_object_set_new(body, name,
+                                  json_boolean(strcmp(text, "on") == 0)); /* only memory */
+}
+
 static bool fill_definition(const struct admin_run *run, json_t *body)
 {
     const struct target_flags *flags = &run->target;
@@ -204,14 +228,20 @@ static bool fill_definition(const struct admin_run *run, json_t *body)
     bool reads_ca = flags->ca_path != NULL && flags->ca_path[0] != '\0';
     if (flags->max_events != 0)
         (void)json_object_set_new(body, "max_events", json_integer((json_int_t)flags->max_events));
-    if (flags->jetstream != NULL)
-        (void)json_object_set_new(body, "jetstream",
-                                  json_boolean(strcmp(flags->jetstream, "on") == 0));
+    add_switch(body, "jetstream", flags->jetstream);
+    add_switch(body, "durable", flags->durable);
+    add_switch(body, "auto_delete", flags->auto_delete);
+    add_switch(body, "mandatory", flags->mandatory);
     return (reads_url ? add_file(body, "url", "/dev/stdin") : add_text(body, "url", url)) &&
            (reads_ca ? add_file(body, "ca", flags->ca_path)
                      : add_text(body, "ca", flags->ca_path)) &&
            add_text(body, "subject", flags->subject) && add_text(body, "user", flags->user) &&
            add_text(body, "password", flags->password) && add_text(body, "token", flags->token) &&
+           add_text(body, "topic", flags->topic) &&
+           add_text(body, "sasl_mechanism", flags->sasl_mechanism) &&
+           add_text(body, "exchange", flags->exchange) &&
+           add_text(body, "routing_key", flags->routing_key) &&
+           add_text(body, "exchange_type", flags->exchange_type) &&
            add_text(body, "when_full", flags->when_full);
 }
 

@@ -21,6 +21,7 @@ enum {
     RANGE_ACKS_MAX = 2,   /* attempts; the other ranges must not wait for one that is down */
     QUEUE_RETRY_MS = 250, /* if a range is down, or waits for an ancestor */
     IDLE_MS = 3600 * 1000,
+    FORMATS_PER_YIELD = 128, /* a batch must not hold up the requests of its reactor */
     NO_EVENT = EVENT_PAGE_MAX,
 };
 
@@ -119,47 +120,86 @@ static bool can_send(struct io *io, const struct delivery *delivery)
            (round->delivered_count > 0 || round->failures < ROUND_FAILURES_MAX);
 }
 
-static enum err send_event(struct io *io, struct delivery *delivery, uint16_t index)
+/* What a message points to. */
+struct message_text {
+    struct bytes body;
+    char id[6 * 17];
+};
+
+static struct event_message format_event(const struct delivery *delivery, uint16_t index,
+                                         struct message_text *text)
 {
     const struct event_page *page = delivery->round.page;
     const struct event *event = &page->events[index];
-    AUTO_VALUE(bytes) body = {.max = EVENT_MESSAGE_BYTES_MAX};
     struct event_format format = {.region = delivery->options->region,
                                   .classes = &delivery->round.classes,
                                   .envelope = event_page_envelope(page, index)};
-    event_format_message(&body, event, &format);
-    char id[6 * 17];
-    int bytes =
-        snprintf(id, sizeof id, "%" PRIx64 "-%" PRIx64 "-%" PRIx64 "-%" PRIx64 "-%" PRIx64,
-                 event->time_ms, event->term, event->index, delivery->target.id, event->position);
+    text->body = (struct bytes){.max = EVENT_MESSAGE_BYTES_MAX};
+    event_format_message(&text->body, event, &format);
+    int bytes = snprintf(text->id, sizeof text->id,
+                         "%" PRIx64 "-%" PRIx64 "-%" PRIx64 "-%" PRIx64 "-%" PRIx64, event->time_ms,
+                         event->term, event->index, delivery->target.id, event->position);
     uint64_t group = group_of(&delivery->round);
     if (group != META_ROOT_GROUP) /* both sides of a split continue the same counters */
-        (void)snprintf(id + bytes, sizeof id - (size_t)bytes, "-%" PRIx64, group); /* it fits */
-    struct event_message message = {.body = bytes_slice(&body), .id = id};
-    return event_sender_send(io, delivery->sender, &message, &delivery->error);
+        (void)snprintf(text->id + bytes, sizeof text->id - (size_t)bytes, "-%" PRIx64,
+                       group); /* it fits */
+    return (struct event_message){
+        .body = bytes_slice(&text->body),
+        .id = text->id,
+        .bucket = event->origin.bucket,
+        .key = event->key,
+        .minio_name = format.envelope == EVENT_ENVELOPE_MINIO ? event_type_name(event->type) : NULL,
+    };
 }
 
-static void send_chain(struct io *io, struct delivery *delivery, uint16_t head)
+/* Send these events of different chains together, and replace them by the events that may follow.
+ * Returns their number. */
+static uint32_t send_events(struct io *io, struct delivery *delivery, uint16_t *indexes,
+                            uint32_t count)
 {
     struct round *round = &delivery->round;
-    for (uint16_t i = head; i != NO_EVENT && can_send(io, delivery); i = round->successors[i]) {
-        const struct event *event = &round->page->events[i];
-        assert(round->successors[i] > i); /* I70: a chain has the order of the queue */
-        if (send_event(io, delivery, i) != OK) {
-            round->failures += !delivery->is_stopped;
-            return; /* I70: the rest of the chain waits for this event */
-        }
-        round->delivered[round->delivered_count++] = event->position;
+    struct event_message *messages = mem_alloc_array(count, sizeof *messages);
+    struct message_text *texts = mem_alloc_array(count, sizeof *texts);
+    for (uint32_t i = 0; i < count; i++) {
+        messages[i] = format_event(delivery, indexes[i], &texts[i]);
+        if ((i + 1) % FORMATS_PER_YIELD == 0)
+            (void)io_yield(io); /* the sender notices a cancellation */
     }
+    if (event_sender_send(io, delivery->sender, messages, count, &delivery->error) != OK)
+        round->failures += !delivery->is_stopped;
+    uint32_t next_count = 0;
+    for (uint32_t i = 0; i < count; i++) {
+        uint16_t successor = round->successors[indexes[i]];
+        assert(successor > indexes[i]); /* I70: a chain has the order of the queue */
+        if (messages[i].is_confirmed)
+            round->delivered[round->delivered_count++] = round->page->events[indexes[i]].position;
+        if (messages[i].is_confirmed && successor != NO_EVENT) /* I70: else the chain waits */
+            indexes[next_count++] = successor;
+        bytes_deinit(&texts[i].body);
+    }
+    mem_free(texts);
+    mem_free(messages);
+    return next_count;
+}
+
+static bool takes_batches(const struct delivery *delivery)
+{
+    return delivery->sender->send_batch != NULL;
 }
 
 static void send_chains(struct io *io, struct delivery *delivery)
 {
     struct round *round = &delivery->round;
-    while (round->started_chains < round->chain_count && can_send(io, delivery)) {
-        uint16_t head = next_head(round);
-        round->started_chains++;
-        send_chain(io, delivery, head);
+    uint16_t indexes[EVENT_PAGE_MAX];
+    uint32_t count = 0, count_max = takes_batches(delivery) ? EVENT_PAGE_MAX : 1;
+    while (can_send(io, delivery)) {
+        for (; count < count_max && round->started_chains < round->chain_count; count++) {
+            indexes[count] = next_head(round);
+            round->started_chains++;
+        }
+        if (count == 0)
+            return;
+        count = send_events(io, delivery, indexes, count);
     }
 }
 
@@ -183,7 +223,8 @@ static void send_page(struct io *io, struct delivery *delivery)
     round->until_ns = io_now_ns(io) + ROUND_MS * IO_NS_PER_MS;
     struct fiber_group helpers;
     fiber_group_init(&helpers);
-    for (unsigned i = 1; i < EVENT_SENDS_MAX && i < round->chain_count; i++) {
+    unsigned fibers_max = takes_batches(delivery) ? 1 : EVENT_SENDS_MAX;
+    for (unsigned i = 1; i < fibers_max && i < round->chain_count; i++) {
         if (fiber_group_spawn(io, &helpers, help_send, delivery) != OK)
             break; /* fewer fibers only make it slower */
     }

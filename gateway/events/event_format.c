@@ -112,6 +112,11 @@ enum err event_name_parse(struct slice name, uint32_t *out_types)
     return FAIL(ERR_INVALID, "unknown event name");
 }
 
+const char *event_type_name(enum event_type type)
+{
+    return kinds[type].name;
+}
+
 /* --- messages --- */
 
 /* JSON cannot carry bytes that are not UTF-8, so such a text is percent-encoded. */

@@ -55,16 +55,26 @@ enum err event_sender_open(struct io *io, struct meta_client *meta,
 }
 
 enum err event_sender_send(struct io *io, struct event_sender *sender,
-                           const struct event_message *message, struct bytes *out_error)
+                           struct event_message *messages, uint32_t count, struct bytes *out_error)
 {
     AUTO_VALUE(bytes) cause = {.max = CAUSE_BYTES_MAX};
     uint64_t deadline_ns = begin_timeout(io);
-    enum err err = sender->send(io, sender, message, &cause);
+    enum err err = ERR_IO;
+    if (sender->send_batch != NULL) {
+        sender->send_batch(io, sender, messages, count, &cause);
+    } else {
+        assert(count == 1);
+        err = sender->send(io, sender, messages, &cause);
+        messages->is_confirmed = err == OK;
+    }
     io_set_deadline(io, deadline_ns);
-    if (err == OK)
-        return OK;
-    set_error(out_error, bytes_slice(&cause), err);
-    return FAIL(ERR_IO, "cannot send event id=%s", message->id);
+    for (uint32_t i = 0; i < count; i++) {
+        if (!messages[i].is_confirmed) {
+            set_error(out_error, bytes_slice(&cause), err);
+            return FAIL(ERR_IO, "cannot send event id=%s", messages[i].id);
+        }
+    }
+    return OK;
 }
 
 enum err event_send_test(struct io *io, struct meta_client *meta,
@@ -79,8 +89,8 @@ enum err event_send_test(struct io *io, struct meta_client *meta,
     io_random(io, &nonce, sizeof nonce);
     char id[32];
     (void)snprintf(id, sizeof id, "test-%016" PRIx64, nonce); /* it fits */
-    struct event_message message = {.body = bytes_slice(&body), .id = id};
-    enum err err = event_sender_send(io, sender, &message, out_error);
+    struct event_message message = {.body = bytes_slice(&body), .id = id, .bucket = bucket};
+    enum err err = event_sender_send(io, sender, &message, 1, out_error);
     sender->close(io, sender);
     return err;
 }

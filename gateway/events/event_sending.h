@@ -9,6 +9,7 @@
 enum err event_sender_open(struct io *io, struct meta_client *meta,
                            const struct event_transport *transport, struct slice name,
                            struct event_sender **out_sender, struct bytes *out_error);
-/* ERR_IO: the target did not confirm the message within EVENT_SEND_TIMEOUT_MS. */
+/* Sets `is_confirmed` of each message. `count` is 1 unless the sender has `send_batch`.
+ * ERR_IO: the target did not confirm all of them within EVENT_SEND_TIMEOUT_MS. */
 enum err event_sender_send(struct io *io, struct event_sender *sender,
-                           const struct event_message *message, struct bytes *out_error);
+                           struct event_message *messages, uint32_t count, struct bytes *out_error);

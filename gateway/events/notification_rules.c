@@ -90,7 +90,18 @@ static bool split_arn(struct slice text, struct arn *out_arn)
     return slice_equal_text(fields[0], "arn") && text.bytes > 0;
 }
 
-/* Amazon's ARNs end in the name; the others have it as the account. */
+static const struct event_target *find_named(const struct event_target_list *targets,
+                                             struct slice name)
+{
+    for (uint32_t i = 0; i < targets->count; i++) {
+        if (slice_equal_text(name, targets->targets[i].name))
+            return &targets->targets[i];
+    }
+    return NULL;
+}
+
+/* Amazon's ARNs end in the name; the others have it as the account. In MinIO, targets of different
+ * types can share a name, so NAME:TYPE also finds the target NAME.TYPE. */
 static const struct event_target *find_target(const struct event_target_list *targets,
                                               const struct arn *arn, bool is_amazon)
 {
@@ -98,12 +109,13 @@ static const struct event_target *find_target(const struct event_target_list *ta
     struct slice function = SLICE_LITERAL("function:");
     if (is_amazon && slice_starts_with(name, function))
         name = slice_skip(name, function.bytes);
-    for (uint32_t i = 0; i < targets->count; i++) {
-        const struct event_target *target = &targets->targets[i];
-        if (slice_equal_text(name, target->name))
-            return target;
-    }
-    return NULL;
+    const struct event_target *exact = find_named(targets, name);
+    if (!slice_equal_text(arn->partition, "minio") ||
+        (exact != NULL && slice_equal_text(arn->resource, event_target_type_name(exact->type))))
+        return exact;
+    AUTO_STRING typed = mem_format("%.*s.%.*s", SLICE_PRINT(name), SLICE_PRINT(arn->resource));
+    const struct event_target *found = find_named(targets, slice_of_text(typed));
+    return found != NULL ? found : exact;
 }
 
 static void add_test(struct notification_plan *plan, const struct event_target *target,
@@ -138,7 +150,7 @@ static enum s3_error resolve_destination(struct planner *planner,
             planner->failure, given->arn,
             SLICE_LITERAL("no such target; an administrator can create it with "
                           "`shale admin targets add`"));
-    const char *type = target->type == EVENT_TARGET_NATS ? "nats" : "webhook";
+    const char *type = event_target_type_name(target->type);
     if (!is_amazon && !slice_equal_text(arn.resource, type)) {
         AUTO_STRING cause =
             mem_format("target %s has the type %s; end the ARN with :%s", target->name, type, type);

@@ -1,9 +1,9 @@
-/* The two kinds of sender. Neither connects before its first message. */
+/* The kinds of sender. None connects before its first message. */
 #pragma once
 #include "gateway/event_sender.h"
 #include "target_config.h"
 
-/* Both take the contents of *config on OK. ERR_BUSY: no thread can be created. */
+/* All take the contents of *config on OK. ERR_BUSY: no thread can be created. */
 
 /* POSTs each message; a 2xx status confirms it. */
 enum err webhook_sender_open(struct io *io, struct target_config *config,
@@ -12,3 +12,6 @@ enum err webhook_sender_open(struct io *io, struct target_config *config,
  * acknowledgement. */
 enum err nats_sender_open(struct io *io, struct target_config *config,
                           struct event_sender **out_sender);
+/* Kafka and AMQP. Publishes batches; the broker confirms each message. */
+enum err broker_sender_open(struct io *io, struct target_config *config,
+                            struct event_sender **out_sender);

@@ -28,11 +28,6 @@ static struct record default_record(void)
                            .config = {.max = EVENT_TARGET_CONFIG_BYTES_MAX}};
 }
 
-const char *target_type_name(enum event_target_type type)
-{
-    return type == EVENT_TARGET_NATS ? "nats" : "webhook";
-}
-
 const char *target_when_full_name(enum event_when_full when_full)
 {
     return when_full == EVENT_FULL_DROP ? "drop" : "reject";
@@ -110,10 +105,7 @@ static void merge_fields(json_t *fields, json_t *definition)
 static enum err encode(const struct target_config *config, struct bytes *out,
                        struct bytes *out_error)
 {
-    json_auto_t *stored = json_pack(
-        "{s:O, s:s*, s:s*, s:s*, s:s*, s:s*, s:o*}", "url", json_object_get(config->fields, "url"),
-        "subject", config->subject, "token", config->token, "user", config->user, "password",
-        config->password, "ca", config->ca, "jetstream", config->jetstream ? json_true() : NULL);
+    json_auto_t *stored = target_config_stored_fields(config);
     size_t bytes = json_dumpb(stored, NULL, 0, JSON_COMPACT | JSON_SORT_KEYS);
     if (bytes == 0 || bytes > out->max)
         return target_refuse(out_error, "the definition is longer than %zu bytes", out->max);
@@ -175,7 +167,7 @@ static enum err store(struct io *io, struct meta_client *meta, json_t *definitio
         return target_refuse(out_error,
                              "the target has the type %s, which cannot change; remove "
                              "it first",
-                             target_type_name(old.target.type));
+                             event_target_type_name(old.target.type));
     *out_changed = found != OK || !is_same(&old, &new);
     if (!*out_changed || mode == TARGET_COMPARE)
         return OK;
@@ -222,11 +214,15 @@ json_t *target_definition_describe(struct slice config)
     if (target_config_decode(&decoded, config, &error) != OK)
         return NULL;
     const struct url *url = &decoded.url;
-    const char *path = strcmp(url->path, "/") == 0 && url->query[0] == '\0' ? "/" : HIDDEN_PATH;
-    AUTO_STRING shown = mem_format("%s://%s%s", url->scheme, url->address,
-                                   decoded.type == EVENT_TARGET_WEBHOOK ? path : "");
+    bool has_path = strcmp(url->path, "/") != 0 || url->query[0] != '\0';
+    const char *root = decoded.type == EVENT_TARGET_WEBHOOK ? "/" : "";
+    AUTO_STRING shown =
+        mem_format("%s://%s%s", url->scheme, url->address, has_path ? HIDDEN_PATH : root);
     const char *credentials = decoded.user != NULL ? "password" : "none";
-    return json_pack("{s:s, s:s?, s:b, s:s, s:b}", "url", shown, "subject", decoded.subject,
-                     "jetstream", (int)decoded.jetstream, "credentials",
-                     decoded.token != NULL ? "token" : credentials, "has_ca", decoded.ca != NULL);
+    json_t *description =
+        json_pack("{s:s, s:s?, s:b, s:s, s:b}", "url", shown, "subject", decoded.subject,
+                  "jetstream", (int)decoded.jetstream, "credentials",
+                  decoded.token != NULL ? "token" : credentials, "has_ca", decoded.ca != NULL);
+    target_config_describe_type(&decoded, description);
+    return description;
 }

@@ -68,6 +68,8 @@
 #define DECLARATION BUCKET, {TEXT("tenant"), REQUIRED}, {TEXT("tenant_id"), REQUIRED},             \
                     {TEXT("id"), REQUIRED}, {NUMBER("generation", 1, UINT64_C(1) << 53), REQUIRED}
 #define TARGET_FIELDS FIELDS("url", "subject", "jetstream", "token", "user", "password", "ca",     \
+                             "topic", "sasl_mechanism", "exchange", "routing_key",                 \
+                             "exchange_type", "durable", "auto_delete", "mandatory",               \
                              "max_events", "when_full")
 #define LINK_FIELDS FIELDS("access_key", "secret_key", "region", "ca")
 

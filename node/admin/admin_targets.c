@@ -63,15 +63,15 @@ static enum err describe(struct io *io, struct meta_client *meta, struct slice n
     if (config.bytes > 0)
         explicit_bzero(config.data, config.bytes);
     AUTO_STRING arn =
-        mem_format("arn:shale:sqs::%s:%s", target.name, target_type_name(target.type));
+        mem_format("arn:shale:sqs::%s:%s", target.name, event_target_type_name(target.type));
     *out_target = target;
-    *out_description =
-        json_pack("{s:s, s:s, s:s, s:s, s:o?, s:o, s:s, s:o, s:o}", "name", target.name, "type",
-                  target_type_name(target.type), "arn", arn, "state", target_state_name(&target),
-                  "connection", connection, "max_events", admin_json_number(target.backlog_max),
-                  "when_full", target_when_full_name(target.when_full), "bucket_count",
-                  admin_json_number(target.backlog.buckets), "queue",
-                  describe_backlog(&target, io_wall_ms(io)));
+    *out_description = json_pack("{s:s, s:s, s:s, s:s, s:o?, s:o, s:s, s:o, s:o}", "name",
+                                 target.name, "type", event_target_type_name(target.type), "arn",
+                                 arn, "state", target_state_name(&target), "connection", connection,
+                                 "max_events", admin_json_number(target.backlog_max), "when_full",
+                                 target_when_full_name(target.when_full), "bucket_count",
+                                 admin_json_number(target.backlog.buckets), "queue",
+                                 describe_backlog(&target, io_wall_ms(io)));
     return OK;
 }
 

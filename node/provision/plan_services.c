@@ -26,12 +26,22 @@ enum err plan_read_kms_key(struct plan_reader *reader, const struct tree_node *k
 
 /* --- targets --- */
 
+static const char *placeholder_url(const struct tree_node *settings)
+{
+    if (tree_get(settings, "topic") != NULL)
+        return "kafkas://host.invalid";
+    if (tree_get(settings, "exchange") != NULL || tree_get(settings, "routing_key") != NULL)
+        return "amqps://host.invalid";
+    return tree_get(settings, "subject") != NULL ? "tls://host.invalid" : "https://host.invalid";
+}
+
 /* A valid value for a field whose file or variable is not read. "" leaves it unset. */
 static const char *placeholder(const struct tree_node *settings, const char *field)
 {
     if (strcmp(field, "url") == 0)
-        return tree_get(settings, "subject") != NULL ? "tls://host.invalid"
-                                                     : "https://host.invalid";
+        return placeholder_url(settings);
+    if (strcmp(field, "sasl_mechanism") == 0)
+        return "PLAIN";
     if (strcmp(field, "when_full") == 0)
         return "reject";
     return strcmp(field, "ca") == 0 ? "" : "placeholder";
@@ -41,7 +51,7 @@ static const char *placeholder(const struct tree_node *settings, const char *fie
 static enum err read_field(struct plan_reader *reader, const struct tree_node *settings,
                            const char *field, const struct tree_node *node, json_t **out_value)
 {
-    if (strcmp(field, "jetstream") == 0) {
+    if (target_field_is_boolean(field)) {
         bool value = false;
         TRY(reader_bool(reader, node, &value));
         *out_value = json_boolean(value);
@@ -87,7 +97,8 @@ enum err plan_read_target(struct plan_reader *reader, const struct tree_node *ke
 {
     TRY(reader_secret_mapping(
         reader, value,
-        "url, subject, jetstream, token, user, password, ca, max_events, when_full"));
+        "url, subject, jetstream, token, user, password, ca, max_events, when_full, topic, "
+        "sasl_mechanism, exchange, routing_key, exchange_type, durable, auto_delete, mandatory"));
     if (tree_get(reader->root, "targets")->count > EVENT_TARGETS_MAX)
         return reader_fail(reader, key, "at most %d targets are allowed", EVENT_TARGETS_MAX);
     json_t *definition = json_pack("{s:s}", "name", key->text);

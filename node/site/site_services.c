@@ -131,7 +131,7 @@ static enum err apply_target(struct site_copy *copy, const struct site_section *
     struct slice name = slice_of_text(item->name);
     uint64_t type = site_number(item->wanted, "type");
     struct event_target target = {0};
-    if (!event_target_name_is_valid(name) || type > EVENT_TARGET_NATS)
+    if (!event_target_name_is_valid(name) || type > EVENT_TARGET_TYPE_MAX)
         return site_refuse(run, "this release does not know it; upgrade the standby");
     if (item->wanted != NULL && type == 0)
         return site_refuse(run, "the primary has lost the key that sealed it; remove it there");

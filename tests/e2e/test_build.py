@@ -45,6 +45,8 @@ def test_without_apt_dev_lists_every_missing_library(tmp_path):
         "libzip",
         "libmpack",
         "libnats",
+        "librdkafka",
+        "librabbitmq",
     ):
         assert library in done.stderr
 

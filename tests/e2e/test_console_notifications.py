@@ -59,6 +59,23 @@ def test_a_target_and_a_rule_are_added_watched_and_removed(browser, new_server):
     assert (tour.findings, page.faults()) == ({}, [])
 
 
+def test_targets_for_kafka_and_amqp_are_added(browser, new_server):
+    node = new_server().start()
+    browser.load(node.admin_port, "targets")
+    browser.sign_in()
+    for kind, fields, stored in [
+        ("kafka", {"Topic": "events"}, {"topic": "events"}),
+        ("amqp", {"Exchange": "s3", "Declare the exchange as": "topic"}, {"exchange_type": "topic", "durable": True}),
+    ]:
+        browser.click("Add target")
+        browser.fill({"Name": kind, "URL": f"{kind}://127.0.0.1:1"})
+        browser.fill(fields)
+        browser.submit("Save target")
+        browser.shows(f"arn:shale:sqs::{kind}:{kind}")
+        assert stored.items() <= state_of(node, kind)["connection"].items()
+    assert browser.faults() == []
+
+
 def test_a_viewer_sees_the_targets_and_no_controls(browser, new_server):
     node = new_server().start()
     targets(node, "add", "hook", "http://127.0.0.1:1")

@@ -74,6 +74,17 @@ def test_a_webhook_gets_its_events_and_its_token(new_server, tmp_path):
         assert hook.requests[0].headers["Authorization"] == "Bearer a-token"
 
 
+def test_a_broker_that_cannot_be_used_draws_a_warning(new_server):
+    variables = {"KAFKA_ENABLE": "on", "KAFKA_BROKERS": "127.0.0.1:1", "AMQP_ENABLE": "on", "AMQP_ENABLE_B": "on"}
+    variables |= dict.fromkeys(("AMQP_URL", "AMQP_URL_B"), "amqp://ann:hunter2@127.0.0.1:1?heartbeat=5")
+    variables["AMQP_EXCHANGE_B"] = "events"
+    server = started(new_server, {f"MINIO_NOTIFY_{name}": value for name, value in variables.items()})
+    assert [one["name"] for one in json.loads(server.admin("/targets")[1])["targets"]] == ["B.amqp"]
+    for warning in ("without MINIO_NOTIFY_KAFKA_TOPIC", "needs an exchange", "query of MINIO_NOTIFY_AMQP_URL_B"):
+        assert warning in server.log()
+    assert "hunter2" not in server.log()
+
+
 def test_shales_settings_win_and_the_rest_is_named_without_values(new_server, tmp_path):
     (tmp_path / "env").write_text("# a comment\rexport MINIO_DOMAIN='store.test'\r\n\nMINIO_SUBNET_API_KEY=hunter2\n")
     variables = {"MINIO_CONFIG_ENV_FILE": str(tmp_path / "env"), "MINIO_DOMAIN": "overridden.test"}

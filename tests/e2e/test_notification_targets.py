@@ -3,17 +3,20 @@
 import base64
 import json
 import signal
+import socket
 import subprocess
 import types
 
 import botocore.exceptions
 import pytest
 from receivers import SECONDS, NatsClient, NatsServer, Webhook, add_rule, jetstream_in, state_of, targets
+from replicating import admin
 from server import BINARY, Server
 from test_admin_auth import shale_admin
 from test_admin_command import check_answer
 from test_alerts import assert_fire, scrape
 from test_https import Authority
+from test_rolling_upgrade import release
 from wire import eventually
 
 TOKEN = "token-b7c1d2e3f4a5"
@@ -257,6 +260,44 @@ def test_targets_that_hang_time_out_and_delay_neither_others_nor_a_shutdown(node
         nats.process.send_signal(signal.SIGCONT)
         await_queue(node, "silent", events=0, delivered=10)
         await_queue(node, "stopped", events=0, delivered=11)
+
+
+# --- Kafka and AMQP; test_brokers.py has real ones ---
+
+
+def test_provisioned_brokers_that_never_respond_keep_their_events_across_a_restart(new_server, tmp_path):
+    with socket.create_server(("127.0.0.1", 0)) as kafka, socket.create_server(("127.0.0.1", 0)) as amqp:
+        defined = {
+            "kafka": {"url": f"kafka://127.0.0.1:{kafka.getsockname()[1]}", "topic": "events"},
+            "amqp": {"url": f"amqp://127.0.0.1:{amqp.getsockname()[1]}", "exchange": "events", "mandatory": False},
+        }
+        (tmp_path / "file.yaml").write_text(json.dumps({"targets": defined}))
+        server = new_server(flags=["--provision", str(tmp_path / "file.yaml")]).start()
+        for name, listener in (("kafka", kafka), ("amqp", amqp)):
+            assert defined[name].items() <= state_of(server, name)["connection"].items()
+            check_answer(types.SimpleNamespace(hosts=[server, server]), "get", f"/targets/show?name={name}", 200)
+            add_rule(server, name, name)
+            server.client().put_object(Bucket=name, Key="key", Body=b"")
+            listener.settimeout(SECONDS)
+            with listener.accept()[0] as connection:
+                assert connection.recv(1)
+                await_queue(server.restart(), name, events=1, delivered=0)
+        assert "exchange:    events\nmandatory:   off\n" in targets(server, "show", "amqp")
+
+
+@pytest.mark.full
+def test_brokers_wait_for_the_end_of_an_upgrade(new_server):
+    server = new_server()
+    server.wrapper = release(11)
+    variables = {"ENABLE": "on", "BROKERS": "127.0.0.1:1", "TOPIC": "events"}
+    server.environment = {f"MINIO_NOTIFY_KAFKA_{name}": value for name, value in variables.items()}
+    server.start()
+    server.wrapper, server.flags = [], ["--hold-upgrade"]
+    assert "finish the upgrade" in targets(server.restart(), "add", "a", "amqp://127.0.0.1:1", "--exchange=e", status=1)
+    server.flags = []
+    admin(server.restart(), "upgrade", "finalize")
+    assert eventually(lambda: server.metrics()["shale_feature_level"] >= 12, SECONDS)
+    assert state_of(server.restart(), "_.kafka")["connection"]["topic"] == "events"
 
 
 # --- NATS ---

@@ -160,6 +160,17 @@ static enum err fake_send(struct io *io, struct event_sender *sender,
     return err;
 }
 
+/* In reverse, because a broker need not keep the order of a batch. */
+static void fake_send_batch(struct io *io, struct event_sender *sender,
+                            struct event_message *messages, uint32_t count, struct bytes *out_error)
+{
+    struct fake_sender *fake = CONTAINER_OF(sender, struct fake_sender, sender);
+    if (fake->sends > 0)
+        die(fake->events->world, "two batches at a time", messages->id);
+    for (uint32_t i = count; i-- > 0;)
+        messages[i].is_confirmed = fake_send(io, sender, &messages[i], out_error) == OK;
+}
+
 static void fake_close(struct io *io, struct event_sender *sender)
 {
     struct fake_sender *fake = CONTAINER_OF(sender, struct fake_sender, sender);
@@ -184,6 +195,8 @@ static enum err fake_open(struct io *io, void *context, const struct event_targe
     *fake = (struct fake_sender){.sender = {.send = fake_send, .close = fake_close},
                                  .events = events,
                                  .target = strcmp(target->name, "dead") == 0 ? DEAD : FLAKY};
+    if (draw(events->world, 2) == 0)
+        fake->sender = (struct event_sender){.send_batch = fake_send_batch, .close = fake_close};
     events->open_senders++;
     *out_sender = &fake->sender;
     return OK;

@@ -37,6 +37,7 @@ full_stages=(
     "minio-histories  Shale replaces MinIO after 20 random histories (needs micromamba)"
     "hadoop           Hadoop's contract tests, Spark and fsspec through WebHDFS (needs Maven)"
     "databases        Delta Lake, DuckDB, Medusa, CockroachDB's requests (Maven, Go, micromamba)"
+    "brokers          events to Kafka and RabbitMQ, each killed under load (Maven, micromamba)"
     "no-io-uring      the tests of I/O, HTTP, durability and a cluster with io_uring blocked"
     "fuzz             libFuzzer, 5 s per target"
     "containers       the Dockerfile, and publishing to a registry (needs root and micromamba)"
@@ -312,7 +313,7 @@ stage_mutants_cluster() { mutants tests/tools/cluster_mutants.py; }
 stage_e2e_full() {
     need zsh fish
     local status=0 markers="full and not apps and not hadoop and not databases and not soak"
-    markers+=" and not containers"
+    markers+=" and not containers and not brokers"
     need debootstrap
     build
     e2e_parallel "$markers" || status=1
@@ -423,6 +424,20 @@ stage_databases() {
         -o "$PWD/build/databases/cockroach" .
     tests/tools/with_loopback_only.sh \
         build/venv/bin/python -m pytest -q -m databases tests/e2e/test_databases.py
+}
+
+stage_brokers() {
+    build
+    has mvn || need default-jdk-headless maven
+    install_programs
+    tests/tools/install_clients.sh brokers
+    unpack build/brokers/rabbitmq rabbitmq-server erlang-{asn1,base,crypto,eldap,inets,mnesia} \
+        erlang-{os-mon,parsetools,public-key,runtime-tools,ssl,syntax-tools,tools,xmerl}
+    # Debian's start script ignores this variable.
+    find build/brokers/rabbitmq -type f -name erl \
+        -exec sed -i 's|ROOTDIR=/usr/lib/erlang|ROOTDIR=$ERL_ROOTDIR|' {} +
+    tests/tools/with_loopback_only.sh \
+        build/venv/bin/python -m pytest -q -m brokers tests/e2e/test_brokers.py
 }
 
 # Installing buildah would enable the services of its network plugins.

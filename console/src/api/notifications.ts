@@ -70,13 +70,29 @@ export function setNotifications(bucket: string, rules: NotificationRule[]): Pro
 
 export type WhenFull = "reject" | "drop";
 
+export interface Connection {
+  url: string;
+  credentials: string;
+  has_ca: boolean;
+  subject: string | null;
+  jetstream: boolean;
+  topic?: string;
+  sasl_mechanism?: string;
+  exchange?: string;
+  routing_key?: string;
+  exchange_type?: string;
+  durable?: boolean;
+  auto_delete?: boolean;
+  mandatory?: boolean;
+}
+
 export interface Target {
   name: string;
-  type: "webhook" | "nats";
+  type: "webhook" | "nats" | "kafka" | "amqp";
   arn: string;
   state: "ok" | "failing" | "full";
   /** The path and query of the URL are hidden. */
-  connection: { url: string; subject: string | null; jetstream: boolean; credentials: string; has_ca: boolean } | null;
+  connection: Connection | null;
   max_events: number;
   when_full: WhenFull;
   bucket_count: number;

@@ -9,6 +9,8 @@ enum { EVENT_MESSAGE_BYTES_MAX = 16 << 10 };
  * empty for events that Shale never sends, such as those of replication. ERR_INVALID: the name
  * is unknown. ERR_UNSUPPORTED: such events occur, but are not reported. */
 enum err event_name_parse(struct slice name, uint32_t *out_types);
+/* Such as "ObjectCreated:Put". */
+const char *event_type_name(enum event_type type);
 
 struct event_format {
     const char *region;                /* NULL: us-east-1 */

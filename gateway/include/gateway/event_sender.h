@@ -1,4 +1,4 @@
-/* How event messages reach a target. The server supplies senders for webhooks and NATS, and the
+/* How event messages reach a target. The server supplies the senders of gateway/notify, and the
  * simulator a fake one. */
 #pragma once
 #include "meta/events.h"
@@ -13,6 +13,9 @@ struct event_message {
     /* Equal for repeated deliveries of one event and otherwise unique, so that a target can discard
      * duplicates. Printable ASCII without spaces. */
     const char *id;
+    struct slice bucket, key; /* of the object; a test event has no key */
+    const char *minio_name;   /* of the event without "s3:", if `body` has MinIO's format */
+    bool is_confirmed;        /* the result */
 };
 
 /* A connection to one target. It is used on the reactor that opened it. */
@@ -22,6 +25,11 @@ struct event_sender {
      * without secrets, and a later call connects again if necessary. */
     enum err (*send)(struct io *io, struct event_sender *sender,
                      const struct event_message *message, struct bytes *out_error);
+    /* Replaces `send` for a target that confirms many messages in one round trip. Delivers up to
+     * EVENT_PAGE_MAX messages of different objects in any order, and sets `is_confirmed` of each.
+     * One call runs at a time. Otherwise like `send`. */
+    void (*send_batch)(struct io *io, struct event_sender *sender, struct event_message *messages,
+                       uint32_t count, struct bytes *out_error);
     /* Free the sender. No `send` is running. May wait, and must also work on a canceled fiber. */
     void (*close)(struct io *io, struct event_sender *sender);
     /* Raised by a failed `send` if the target has asked for a pause until this io_now_ns. */

@@ -93,7 +93,7 @@ export function NotificationsTab({ bucket, state: { may } }: BucketProps) {
     <Card
       flush
       title="Notification rules"
-      description="Send a message to a webhook or to NATS when objects change."
+      description="Send a message to a webhook or a message broker when objects change."
       actions={add}
     >
       <Loaded of={rules}>

@@ -2,6 +2,7 @@ import { useState } from "preact/hooks";
 import { changeTarget, type Target, type TargetDefinition, type WhenFull } from "../../api/notifications";
 import { FormDialog } from "../../ui/dialog";
 import { Checkbox, CodeField, SelectField, TextField } from "../../ui/fields";
+import { BrokerFields, brokerDefinition, brokerSettings, typeOfUrl } from "./broker-fields";
 
 const DEFAULT_MAX_EVENTS = 100_000;
 
@@ -9,15 +10,8 @@ const DEFAULT_MAX_EVENTS = 100_000;
 export function TargetDialog({ target, onChange }: { target?: Target; onChange: () => void }) {
   const [name, setName] = useState(target?.name ?? "");
   const [connects, setConnects] = useState(target === undefined);
-  const [fields, setFields] = useState({
-    url: "",
-    subject: target?.connection?.subject ?? "",
-    token: "",
-    user: "",
-    password: "",
-    ca: "",
-  });
-  const [jetstream, setJetstream] = useState(target?.connection?.jetstream ?? false);
+  const [fields, setFields] = useState({ url: "", token: "", user: "", password: "", ca: "" });
+  const [broker, setBroker] = useState(brokerSettings(target?.connection));
   const [maxEvents, setMaxEvents] = useState(`${target?.max_events ?? DEFAULT_MAX_EVENTS}`);
   const [whenFull, setWhenFull] = useState<WhenFull>(target?.when_full ?? "reject");
   const bind = (field: keyof typeof fields) => ({
@@ -25,13 +19,14 @@ export function TargetDialog({ target, onChange }: { target?: Target; onChange: 
     onChange: (value: string) => setFields((current) => ({ ...current, [field]: value })),
   });
   const url = fields.url.trim();
-  const isNats = /^(nats|tls):/i.test(url);
-  const usesTls = /^(https|tls):/i.test(url);
+  const type = typeOfUrl(url);
+  const takesToken = type === "webhook" || type === "nats";
+  const usesTls = /^(https|tls|kafkas|amqps):/i.test(url);
   const connection: TargetDefinition = {
     ...fields,
+    ...brokerDefinition(type, broker),
     url,
-    subject: isNats ? fields.subject : "",
-    jetstream: isNats && jetstream,
+    token: takesToken ? fields.token : "",
     ca: usesTls ? fields.ca : "",
   };
   const submit = () =>
@@ -53,24 +48,18 @@ export function TargetDialog({ target, onChange }: { target?: Target; onChange: 
             label="URL"
             required
             {...bind("url")}
-            hint="http:// or https:// for a webhook; nats:// or tls:// for NATS."
+            hint="http:// or https:// for a webhook; nats:// or tls:// for NATS; kafka:// or kafkas:// for Kafka; amqp:// or amqps:// for AMQP."
           />
-          {isNats && <TextField label="Subject" required {...bind("subject")} />}
-          {isNats && (
-            <Checkbox
-              label="JetStream"
-              hint="Wait until a stream has stored each message."
-              value={jetstream}
-              onChange={setJetstream}
+          <BrokerFields type={type} value={broker} onChange={setBroker} />
+          {takesToken && (
+            <TextField
+              label="Token"
+              type="password"
+              autocomplete="new-password"
+              {...bind("token")}
+              hint="Optional. Give either a token, or a user and a password."
             />
           )}
-          <TextField
-            label="Token"
-            type="password"
-            autocomplete="new-password"
-            {...bind("token")}
-            hint="Optional. Give either a token, or a user and a password."
-          />
           <TextField label="User" {...bind("user")} />
           <TextField label="Password" type="password" autocomplete="new-password" {...bind("password")} />
           {usesTls && <CodeField label="CA certificates" rows={3} {...bind("ca")} hint="Optional, in PEM format." />}

@@ -60,7 +60,8 @@ function Actions({ target, reload }: { target: Target; reload: () => void }) {
 }
 
 function destinationOf({ connection, bucket_count }: Target): string {
-  return [connection?.url, connection?.subject, formatCount(bucket_count, "bucket")].filter(Boolean).join(", ");
+  const place = connection?.subject ?? connection?.topic ?? connection?.exchange ?? connection?.routing_key;
+  return [connection?.url, place, formatCount(bucket_count, "bucket")].filter(Boolean).join(", ");
 }
 
 export function TargetsPage() {
@@ -112,7 +113,7 @@ export function TargetsPage() {
                 table(targets)
               ) : (
                 <Empty icon={mdiBellOutline} title="No targets yet">
-                  A target is a webhook or a NATS subject to which the rules of buckets send events.
+                  A target is a webhook, or a NATS, Kafka or AMQP broker. The rules of buckets send events to it.
                 </Empty>
               )
             }

@@ -1,11 +1,8 @@
 /* Definitions of notification targets, as administrators write them
  * (docs/reference/notification-targets.md).
  *
- * A definition is a JSON object. `name` and `url` are required, and `subject` for NATS:
- *
- *   name, url, subject, token, user, password, ca (PEM text), when_full   strings; "" is unset
- *   jetstream                                                            boolean
- *   max_events                                                           integer
+ * A definition is a JSON object with `name`, `max_events` (an integer), `when_full`, and the
+ * strings and booleans that target_config.c lists. The string "" is unset.
  *
  * Functions with `out_error` append the cause of every failure to it, as a phrase that can follow
  * "cannot X: " and contains no secret. It needs room for TARGET_ERROR_BYTES_MAX. */
@@ -32,21 +29,21 @@ enum target_store_mode {
  * written if nothing differs; `out_changed` tells, and may be NULL.
  *
  * ERR_INVALID: the definition is invalid, or changes the type of a target. ERR_LIMIT: too many
- * targets. ERR_UNSUPPORTED: the cluster is below FEATURE_LEVEL_8. ERR_PRECONDITION: a concurrent
+ * targets. ERR_UNSUPPORTED: the cluster does not have this type yet. ERR_PRECONDITION: a concurrent
  * change; try again. Others as in meta/client.h. */
 enum err target_definition_store(struct io *io, struct meta_client *meta, json_t *definition,
                                  enum target_store_mode mode, bool *out_changed,
                                  struct bytes *out_error);
 
 /* What may be shown of a stored configuration: `url` without its path and query, `subject`,
- * `jetstream`, `credentials` ("none", "token" or "password") and `has_ca`. NULL if `config` cannot
- * be decoded. */
+ * `jetstream`, `credentials` ("none", "token" or "password"), `has_ca`, and the other fields of its
+ * type. NULL if `config` cannot be decoded. */
 json_t *target_definition_describe(struct slice config);
 
 /* Append the cause and the remedy of an error of the metadata calls for targets. */
 void target_append_cause(struct bytes *out, enum err err);
 
-/* "webhook" or "nats", as in ARNs. */
-const char *target_type_name(enum event_target_type type);
+/* Whether this field of a definition is a boolean. */
+bool target_field_is_boolean(const char *name);
 /* "reject" or "drop". */
 const char *target_when_full_name(enum event_when_full when_full);

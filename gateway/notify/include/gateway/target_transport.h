@@ -1,4 +1,4 @@
-/* The senders of a real server: webhooks and NATS. Not available in the simulator. */
+/* The senders of a real server. Not available in the simulator. */
 #pragma once
 #include "gateway/event_sender.h"
 

@@ -12,6 +12,8 @@
 #include <cmocka.h>
 
 #define HOOK "'name':'t','url':'https://h/'"
+#define KAFKA "'name':'t','url':'kafka://h','topic':'t'"
+#define AMQP "'name':'t','url':'amqp://h','exchange':'e'"
 #define NATS "'name':'t','url':'nats://h','subject':'s'"
 
 /* `fields` has single quotes for JSON's double ones. The cause of the refusal, or "". */
@@ -39,6 +41,11 @@ static void ordinary_definitions_are_accepted(void **state)
         HOOK ",'user':'ann','password':'p\\u00e4ss: \\\\word'",
         HOOK ",'token':'','subject':'','ca':'','jetstream':false,'when_full':'reject'",
         NATS ",'user':'a:b','password':'p@ss/word','max_events':1",
+        "'name':'t','url':'kafkas://a:9093,b,[::1]:9093','topic':'S3_events-1.a'",
+        "'name':'t','url':'amqps://h/%2Fvhost','routing_key':'queue','mandatory':false",
+        "'name':'t','url':'http://h/a,b','topic':'','durable':true,'auto_delete':false",
+        KAFKA ",'user':'u','password':'p','sasl_mechanism':'SCRAM-SHA-512'",
+        AMQP ",'exchange_type':'fanout','durable':false,'auto_delete':true",
     };
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
         AUTO_STRING cause = check(cases[i]);
@@ -63,7 +70,27 @@ static void a_refusal_names_the_fault_and_no_secret(void **state)
         {"'name':'t','url':'http://ann:SECRET@h'", "contains credentials"},
         {"'name':'t','url':'nats://SECRET@h','subject':'s'", "contains credentials"},
         {"'name':'t','url':'https://h/...'", "hidden path"},
-        {"'name':'t','url':'amqp://h'", "must start with"},
+        {"'name':'t','url':'mqtt://h'", "must start with"},
+        {"'name':'t','url':'kafka://h'", "needs a topic"},
+        {"'name':'t','url':'kafka://h','topic':'a b'", "topic must"},
+        {"'name':'t','url':'kafka://h/t','topic':'t'", "HOST[:PORT]"},
+        {"'name':'t','url':'kafka://h,','topic':'t'", "HOST[:PORT]"},
+        {"'name':'t','url':'kafka://h,u:SECRET@i','topic':'t'", "HOST[:PORT]"},
+        {"'name':'t','url':'kafkas://h,plaintext://i','topic':'t'", "HOST[:PORT]"},
+        {"'name':'t','url':'kafka://a,b,c,d,e,f,g,h,i,j,k,l,m,n,o,p,q','topic':'t'", "1 to 16"},
+        {KAFKA ",'token':'SECRET'", "not a token"},
+        {KAFKA ",'sasl_mechanism':'GSSAPI'", "must be PLAIN"},
+        {KAFKA ",'sasl_mechanism':'SCRAM-SHA-256'", "needs a user"},
+        {KAFKA ",'user':'u','password':' SECRET'", "start with a space"},
+        {KAFKA ",'mandatory':false", "only to AMQP"},
+        {"'name':'t','url':'amqp://h'", "needs an exchange"},
+        {"'name':'t','url':'amqp://u:SECRET@h','exchange':'e'", "contains credentials"},
+        {"'name':'t','url':'amqp://h/a%00','exchange':'e'", "virtual host"},
+        {"'name':'t','url':'amqp://h?verify=none','exchange':'e'", "no query"},
+        {"'name':'t','url':'amqp://h','routing_key':'q','exchange_type':'topic'",
+         "needs an exchange"},
+        {AMQP ",'durable':false", "only with exchange_type"},
+        {AMQP ",'topic':'t'", "only to Kafka"},
         {"'name':'t','url':'nats://h'", "needs a subject"},
         {"'name':'t','url':'nats://h/s','subject':'s'", "no path or query"},
         {"'name':'t','url':'nats://h','subject':'a..b'", "subject must"},

@@ -1,0 +1,226 @@
+/* See minio_targets.h. */
+#include "minio_targets.h"
+
+#include "base/mem.h"
+#include "base/secret_file.h"
+#include "gateway/target_definition.h"
+#include "s3/uri.h"
+
+enum { ERROR_BYTES_MAX = 256 << 10 }; /* it quotes the names of variables */
+
+struct draft {
+    const struct minio_target_source *source;
+    struct slice family; /* MINIO_NOTIFY_TYPE_ */
+    const char *suffix;  /* _NAME, or "" */
+    json_t *target;
+    struct bytes *error;
+};
+
+static enum err refuse(const struct draft *draft, const char *setting, const char *cause)
+{
+    bytes_append_format(draft->error, "cannot use %.*s%s%s: %s", SLICE_PRINT(draft->family),
+                        setting, draft->suffix, cause);
+    return ERR_INVALID;
+}
+
+/* *out_value is a new string, or NULL if the variable is not set. */
+static enum err read_setting(const struct draft *draft, const char *setting, json_t **out_value)
+{
+    AUTO_STRING name = mem_format("%.*s%s%s", SLICE_PRINT(draft->family), setting, draft->suffix);
+    char *text = NULL;
+    TRY(draft->source->read(draft->source->context, name, &text));
+    *out_value = json_string(text);
+    bool is_valid = text == NULL || *out_value != NULL;
+    secret_free(text);
+    return is_valid ? OK : refuse(draft, setting, "it is not UTF-8 text");
+}
+
+/* MinIO ignores white space around a value. */
+static struct slice trimmed(const json_t *value)
+{
+    return secret_trim(slice_of_text(json_string_value(value)));
+}
+
+/* Takes `value`. */
+static void set(struct draft *draft, const char *field, json_t *value)
+{
+    (void)json_object_set_new(draft->target, field, value); /* unless it is NULL */
+}
+
+static struct slice field_text(const struct draft *draft, const char *field)
+{
+    return slice_of_text(json_string_value(json_object_get(draft->target, field)));
+}
+
+static enum err copy_text(struct draft *draft, const char *setting, const char *field)
+{
+    json_auto_t *value = NULL;
+    TRY(read_setting(draft, setting, &value));
+    struct slice text = trimmed(value);
+    if (text.bytes > 0)
+        set(draft, field, json_stringn((const char *)text.data, text.bytes));
+    return OK;
+}
+
+static enum err require_text(struct draft *draft, const char *setting, const char *field)
+{
+    TRY(copy_text(draft, setting, field));
+    if (field_text(draft, field).bytes > 0)
+        return OK;
+    bytes_append_format(draft->error, "cannot use %s without %.*s%s%s", draft->source->enable,
+                        SLICE_PRINT(draft->family), setting, draft->suffix);
+    return ERR_INVALID;
+}
+
+/* MinIO takes even "true" for off here, and a broker that works with it expects that. */
+static enum err read_switch(const struct draft *draft, const char *setting, bool *out_on)
+{
+    json_auto_t *value = NULL;
+    TRY(read_setting(draft, setting, &value));
+    AUTO_STRING word = slice_to_text(trimmed(value));
+    *out_on = strcmp(word, "on") == 0;
+    if (!*out_on && word[0] != '\0' && !command_means_off(word))
+        command_warn("%.*s%s%s is off, as in MinIO; only the value 'on' turns it on",
+                     SLICE_PRINT(draft->family), setting, draft->suffix);
+    return OK;
+}
+
+static enum err copy_switch(struct draft *draft, const char *setting, const char *field)
+{
+    bool on = false;
+    TRY(read_switch(draft, setting, &on));
+    set(draft, field, json_boolean(on));
+    return OK;
+}
+
+static enum err read_webhook(struct draft *draft)
+{
+    TRY(require_text(draft, "ENDPOINT", "url"));
+    return copy_text(draft, "AUTH_TOKEN", "token");
+}
+
+static enum err read_sasl(struct draft *draft)
+{
+    json_auto_t *value = NULL;
+    TRY(require_text(draft, "SASL_USERNAME", "user"));
+    TRY(require_text(draft, "SASL_PASSWORD", "password"));
+    TRY(read_setting(draft, "SASL_MECHANISM", &value));
+    struct slice name = trimmed(value);
+    if (slice_equal_nocase(name, SLICE_LITERAL("sha256")))
+        set(draft, "sasl_mechanism", json_string("SCRAM-SHA-256"));
+    else if (slice_equal_nocase(name, SLICE_LITERAL("sha512")))
+        set(draft, "sasl_mechanism", json_string("SCRAM-SHA-512"));
+    else if (name.bytes > 0 && !slice_equal_nocase(name, SLICE_LITERAL("plain")))
+        return refuse(draft, "SASL_MECHANISM", "expected plain, sha256 or sha512");
+    return OK;
+}
+
+static enum err read_kafka(struct draft *draft)
+{
+    bool uses_tls = false, uses_sasl = false;
+    TRY(require_text(draft, "BROKERS", "url"));
+    TRY(require_text(draft, "TOPIC", "topic"));
+    TRY(read_switch(draft, "TLS", &uses_tls));
+    TRY(read_switch(draft, "SASL", &uses_sasl));
+    struct slice brokers = field_text(draft, "url");
+    set(draft, "url", json_sprintf("kafka%s://%.*s", uses_tls ? "s" : "", SLICE_PRINT(brokers)));
+    return uses_sasl ? read_sasl(draft) : OK;
+}
+
+static enum err set_credential(struct draft *draft, const char *field, struct slice encoded)
+{
+    AUTO_VALUE(bytes) text = {.max = encoded.bytes + 1};
+    if (encoded.bytes == 0)
+        set(draft, field, json_string("guest"));
+    else if (s3_uri_decode(&text, encoded, false) == S3_OK)
+        set(draft, field, json_stringn((const char *)text.data, text.bytes));
+    return field_text(draft, field).bytes > 0
+               ? OK
+               : refuse(draft, "URL", "its credentials are not percent-encoded UTF-8");
+}
+
+/* Move USER:PASSWORD@ out of the URL. As in Go, the password can contain an unencoded "@". */
+static enum err split_credentials(struct draft *draft)
+{
+    const char *url = json_string_value(json_object_get(draft->target, "url"));
+    const char *start = strstr(url, "://");
+    start = start != NULL ? start + strlen("://") : url;
+    const char *end = memrchr(start, '@', strcspn(start, "/?#"));
+    if (end == NULL)
+        return OK;
+    struct slice pair = slice_of(start, (size_t)(end - start));
+    size_t colon = slice_find(pair, ':');
+    TRY(set_credential(draft, "user", slice_first(pair, colon)));
+    TRY(set_credential(draft, "password", slice_skip(pair, colon + 1)));
+    set(draft, "url", json_sprintf("%.*s%s", (int)(start - url), url, end + 1));
+    return OK;
+}
+
+static enum err read_amqp(struct draft *draft)
+{
+    TRY(require_text(draft, "URL", "url"));
+    TRY(split_credentials(draft));
+    struct slice url = field_text(draft, "url");
+    if (slice_find(url, '?') < url.bytes) {
+        command_warn("the query of %.*sURL%s has no effect", SLICE_PRINT(draft->family),
+                     draft->suffix);
+        set(draft, "url", json_stringn((const char *)url.data, slice_find(url, '?')));
+    }
+    TRY(copy_text(draft, "EXCHANGE", "exchange"));
+    TRY(copy_text(draft, "ROUTING_KEY", "routing_key"));
+    TRY(copy_text(draft, "EXCHANGE_TYPE", "exchange_type"));
+    TRY(copy_switch(draft, "MANDATORY", "mandatory"));
+    if (field_text(draft, "exchange_type").bytes == 0)
+        return OK;
+    TRY(copy_switch(draft, "DURABLE", "durable"));
+    return copy_switch(draft, "AUTO_DELETED", "auto_delete");
+}
+
+static enum err check(const struct draft *draft, const char *name)
+{
+    AUTO_VALUE(bytes) cause = {.max = TARGET_ERROR_BYTES_MAX};
+    json_auto_t *definition = json_copy(draft->target);
+    (void)json_object_set_new(definition, "name", json_string(name)); /* else it is missing */
+    if (target_definition_check(definition, &cause) == OK)
+        return OK;
+    AUTO_STRING text = slice_to_text(bytes_slice(&cause));
+    return refuse(draft, "ENABLE", text);
+}
+
+enum err minio_target_add(const struct minio_target_source *source, json_t *targets)
+{
+    /* MinIO's names are unique only within a type; see find_target in notification_rules.c. */
+    static const struct {
+        const char *family, *name_ending;
+        enum err (*read)(struct draft *draft);
+    } types[] = {
+        {"MINIO_NOTIFY_WEBHOOK_", "", read_webhook},
+        {"MINIO_NOTIFY_KAFKA_", ".kafka", read_kafka},
+        {"MINIO_NOTIFY_AMQP_", ".amqp", read_amqp},
+    };
+    size_t type = 0;
+    while (!slice_starts_with(slice_of_text(source->enable), slice_of_text(types[type].family))) {
+        type++;
+        assert(type < sizeof types / sizeof types[0]);
+    }
+    /* MinIO never refuses a write because a target is down. */
+    json_auto_t *target = json_pack("{s:s}", "when_full", "drop");
+    AUTO_VALUE(bytes) error = {.max = ERROR_BYTES_MAX};
+    struct draft draft = {.source = source,
+                          .family = slice_of_text(types[type].family),
+                          .suffix = source->enable + strlen(types[type].family) + strlen("ENABLE"),
+                          .target = target,
+                          .error = &error};
+    AUTO_STRING name = mem_format("%s%s", draft.suffix[0] != '\0' ? draft.suffix + 1 : "_",
+                                  types[type].name_ending);
+    enum err err = types[type].read(&draft);
+    if (err == OK && (err = check(&draft, name)) == OK)
+        (void)json_object_set(targets, name, target); /* only memory can fail */
+    if (error.bytes == 0)
+        return err;
+    if (types[type].read == read_webhook)
+        return command_refuse(source->command, "%.*s", SLICE_PRINT(bytes_slice(&error)));
+    /* Release 0.11.0 started with any values of these variables. */
+    command_warn("%.*s; the target is left out", SLICE_PRINT(bytes_slice(&error)));
+    return OK;
+}

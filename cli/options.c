@@ -976,7 +976,7 @@ static enum err complete_sign_in(struct server_options *options, const struct co
         issuers[0].client_secret = options->console_client_secret;
         issuers[0].is_console_client = true;
     }
-    TRY(sign_in_flags_complete(&options->sign_in, command));
+    TRY(sign_in_flags_complete(&options->sign_in, options->acts_as_minio, command));
     for (unsigned i = 0; i < ISSUERS_MAX; i++)
         if (issuers[i].client_secret != NULL && !issuers[i].is_console_client)
             issuers[i].client_secret = options_take_secret(issuers[i].client_secret);

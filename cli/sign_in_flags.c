@@ -210,7 +210,8 @@ static const char *find_problem(const struct issuer_options *issuer)
         return "set its keys or its discovery URL";
     if (issuer->keys != NULL && !is_key_source(issuer->keys))
         return "its keys must be a file, or a URL that starts with https://";
-    if (issuer->discovery != NULL && (!fetch_url_is_allowed(issuer->discovery) || url[0] == '\0'))
+    if (issuer->discovery != NULL &&
+        (!fetch_url_is_usable(issuer->discovery, issuer->is_development) || url[0] == '\0'))
         return "its discovery URL must be https://.../.well-known/openid-configuration";
     if (url[0] == '\0' && strcmp(issuer->name, PROVIDER_DEFAULT) != 0)
         return "set its issuer, which tells its tokens from those of other providers";
@@ -270,7 +271,19 @@ static int compare_names(const void *a, const void *b)
                   ((const struct issuer_options *)b)->name);
 }
 
-enum err sign_in_flags_complete(struct sign_in_options *options, const struct command *command)
+static void allow_http(struct issuer_options *issuer)
+{
+    issuer->is_development = issuer->discovery != NULL &&
+                             !fetch_url_is_allowed(issuer->discovery) &&
+                             fetch_url_is_usable(issuer->discovery, true);
+    if (issuer->is_development)
+        command_warn("the web identity provider %s uses plain HTTP, so anyone who can alter that "
+                     "traffic can sign in; use HTTPS outside development",
+                     issuer->name);
+}
+
+enum err sign_in_flags_complete(struct sign_in_options *options, bool allows_http,
+                                const struct command *command)
 {
     unsigned count = 1;
     options->issuers[0].name = PROVIDER_DEFAULT;
@@ -278,6 +291,8 @@ enum err sign_in_flags_complete(struct sign_in_options *options, const struct co
     while (count < ISSUERS_MAX && options->issuers[count].name != NULL)
         count++;
     qsort(options->issuers + 1, count - 1, sizeof options->issuers[0], compare_names);
+    for (unsigned i = 0; i < count && allows_http; i++)
+        allow_http(&options->issuers[i]);
     for (unsigned i = 0; i < count; i++)
         TRY(check_issuer(options, i, command));
     return OK;

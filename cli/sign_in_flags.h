@@ -91,4 +91,5 @@ enum err sign_in_check_keys(void *settings, const struct flag_value *value);
 
 /* After command_parse: read the variables of the named providers, and check the settings that
  * depend on each other. ERR_INVALID after a usage error has been printed. */
-enum err sign_in_flags_complete(struct sign_in_options *options, const struct command *command);
+enum err sign_in_flags_complete(struct sign_in_options *options, bool allows_http,
+                                const struct command *command);

@@ -89,7 +89,8 @@ enum err key_document_discover(struct io *io, struct lane *lane,
                                char **out_url, char reason[WEB_KEYS_REASON_BYTES])
 {
     AUTO_VALUE(fetch_response) response = {.body.max = WEB_KEYS_BYTES_MAX};
-    struct fetch_request request = {.url = options->discovery, .ca_path = options->ca};
+    struct fetch_request request = {
+        .url = options->discovery, .ca_path = options->ca, .allows_http = options->is_development};
     TRY(read_url(io, lane, &request, &response, reason));
     json_auto_t *document =
         json_loadb((const char *)response.body.data, response.body.bytes, 0, NULL);
@@ -97,7 +98,8 @@ enum err key_document_discover(struct io *io, struct lane *lane,
     const char *issuer = json_string_value(json_object_get(document, "issuer"));
     AUTO_STRING missing = mem_format("it is not a discovery document with an HTTPS %s", member);
     const char *problem = NULL;
-    if (url == NULL || !key_document_is_url(url) ||
+    if (url == NULL || strstr(url, "://") == NULL ||
+        !fetch_url_is_usable(url, options->is_development) ||
         (strncasecmp(options->discovery, "https:", 6) == 0 && strncasecmp(url, "https:", 6) != 0))
         problem = missing;
     else if (!issuer_has_url(options, slice_of_text(issuer)))
@@ -118,9 +120,10 @@ enum err key_document_load(struct io *io, struct lane *lane, const struct issuer
         TRY(key_document_discover(io, lane, options, "jwks_uri", &discovered, reason));
     const char *source = options->keys != NULL ? options->keys : discovered;
     AUTO_VALUE(fetch_response) response = {.body.max = WEB_KEYS_BYTES_MAX};
-    struct fetch_request request = {.url = source, .ca_path = options->ca};
+    struct fetch_request request = {
+        .url = source, .ca_path = options->ca, .allows_http = options->is_development};
     struct parsing job = {.document = &response.body, .out_keys = out_keys, .reason = reason};
-    if (key_document_is_url(source))
+    if (discovered != NULL || key_document_is_url(source))
         TRY(read_url(io, lane, &request, &response, reason));
     else
         job.path = source;

@@ -17,10 +17,18 @@ struct slice issuer_url(const struct issuer_options *options)
     return slice_of(options->discovery, end != NULL ? (size_t)(end - options->discovery) : 0);
 }
 
+static struct slice path_of(struct slice url)
+{
+    struct slice rest = slice_skip(url, slice_find(url, ':') + strlen("://"));
+    return slice_skip(rest, slice_find(rest, '/'));
+}
+
 bool issuer_has_url(const struct issuer_options *options, struct slice url)
 {
     if (options->issuer == NULL && url.bytes > 0 && url.data[url.bytes - 1] == '/')
         url.bytes--;
+    if (options->issuer == NULL && options->is_development)
+        return url.bytes > 0 && slice_equal(path_of(url), path_of(issuer_url(options)));
     return url.bytes > 0 && slice_equal(url, issuer_url(options));
 }
 

@@ -43,8 +43,10 @@ enum s3_error userinfo_complete(struct io *io, struct lane *lane,
     if (key_document_discover(io, lane, options, "userinfo_endpoint", &url, reason) != OK)
         return fail_unavailable(options, reason, failure);
     AUTO_STRING authorization = mem_format("Bearer %.*s", SLICE_PRINT(access_token));
-    struct fetch_request request = {
-        .url = url, .ca_path = options->ca, .authorization = authorization};
+    struct fetch_request request = {.url = url,
+                                    .ca_path = options->ca,
+                                    .allows_http = options->is_development,
+                                    .authorization = authorization};
     if (fetch(io, lane, &request, &response) != OK)
         return fail_unavailable(options, response.cause, failure);
     if (response.status == 400 || response.status == 401 || response.status == 403)

@@ -18,7 +18,7 @@ enum { FORM_BYTES_MAX = 64 << 10, HEADERS_BYTES_MAX = 16 << 10 };
 /* The parts of an allowed URL. */
 struct location {
     CURLU *url;
-    bool https;
+    bool https, allows_http;
     char *address; /* HOST or HOST:PORT */
     char *target;  /* path and query */
 };
@@ -43,7 +43,8 @@ static bool location_move(struct location *location, const char *url)
     AUTO_STRING path = url_part(location->url, CURLUPART_PATH, "");
     AUTO_STRING query = url_part(location->url, CURLUPART_QUERY, "?");
     bool https = strcmp(scheme, "https") == 0;
-    if (!https && (location->https || strcmp(scheme, "http") != 0 || !url_is_loopback(host)))
+    bool allows_http = !location->https && (location->allows_http || url_is_loopback(host));
+    if (!https && (strcmp(scheme, "http") != 0 || !allows_http))
         return false;
     mem_free(location->address);
     mem_free(location->target);
@@ -55,7 +56,12 @@ static bool location_move(struct location *location, const char *url)
 
 bool fetch_url_is_allowed(const char *url)
 {
-    AUTO_VALUE(location) location = {0};
+    return fetch_url_is_usable(url, false);
+}
+
+bool fetch_url_is_usable(const char *url, bool allows_http)
+{
+    AUTO_VALUE(location) location = {.allows_http = allows_http};
     return location_move(&location, url);
 }
 
@@ -171,7 +177,7 @@ static enum err follow(struct io *io, struct lane *lane, const struct fetch_requ
                        struct http_call call, struct fetch_response *response)
 {
     bool is_public = call.body.bytes == 0 && request->authorization == NULL;
-    AUTO_VALUE(location) location = {0};
+    AUTO_VALUE(location) location = {.allows_http = request->allows_http};
     if (!location_move(&location, request->url))
         return fail(response, ERR_INVALID, "the URL is neither https:// nor on a loopback address");
     for (unsigned i = 0; i <= FETCH_REDIRECTS_MAX; i++) {

@@ -102,7 +102,8 @@ static enum err read_discovery(struct io *io, struct oidc_provider *provider,
     AUTO_VALUE(reply) reply = {0};
     struct fetch_request request = {
         .url = provider->options.discovery != NULL ? provider->options.discovery : url,
-        .ca_path = provider->options.ca};
+        .ca_path = provider->options.ca,
+        .allows_http = provider->options.is_development};
     TRY(call(io, provider, &request, &reply, cause));
     const char *authorization = member(&reply, "authorization_endpoint");
     const char *token = member(&reply, "token_endpoint");
@@ -111,7 +112,8 @@ static enum err read_discovery(struct io *io, struct oidc_provider *provider,
     if (!issuer_has_url(&provider->options, slice_of_text(member(&reply, "issuer"))))
         return fail(ERR_IO, cause, "the configured issuer differs from the provider's issuer, ",
                     member(&reply, "issuer"));
-    if (!fetch_url_is_allowed(authorization) || !fetch_url_is_allowed(token))
+    if (!fetch_url_is_usable(authorization, request.allows_http) ||
+        !fetch_url_is_usable(token, request.allows_http))
         return fail(ERR_IO, cause,
                     "the identity provider has no HTTPS authorization and token endpoints", "");
     mem_free(provider->authorization_endpoint);
@@ -214,6 +216,7 @@ enum err oidc_redeem_code(struct io *io, struct oidc_provider *provider,
     struct fetch_request request = {
         .url = url,
         .ca_path = provider->options.ca,
+        .allows_http = provider->options.is_development,
         .form = form,
         .form_count = (unsigned)(sizeof form / sizeof form[0]) - (authorization != NULL),
         .authorization = authorization,

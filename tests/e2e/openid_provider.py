@@ -37,12 +37,14 @@ class Handler(http.server.BaseHTTPRequestHandler):
 
 
 class OpenIdProvider(http.server.ThreadingHTTPServer):
-    def __init__(self, authority):
+    def __init__(self, authority, plain_host=None):
         super().__init__(("127.0.0.1", 0), Handler)
-        tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
-        tls.load_cert_chain(*authority.give("openid", 2))
-        self.socket = tls.wrap_socket(self.socket, server_side=True)
-        self.signer, self.url = Provider(authority.folder), f"https://127.0.0.1:{self.server_port}"
+        self.signer, self.url = Provider(authority.folder), f"http://{plain_host}:{self.server_port}"
+        if plain_host is None:
+            tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+            tls.load_cert_chain(*authority.give("openid", 2))
+            self.socket = tls.wrap_socket(self.socket, server_side=True)
+            self.url = f"https://127.0.0.1:{self.server_port}"
         self.userinfo, self.codes = {}, {}
 
     def variables(self, **more):
@@ -59,8 +61,8 @@ class OpenIdProvider(http.server.ThreadingHTTPServer):
 
 
 @contextlib.contextmanager
-def running_provider(authority):
-    with OpenIdProvider(authority) as web:
+def running_provider(authority, plain_host=None):
+    with OpenIdProvider(authority, plain_host) as web:
         threading.Thread(target=web.serve_forever, args=(0.02,), daemon=True).start()
         try:
             yield web

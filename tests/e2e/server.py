@@ -29,6 +29,10 @@ STOP_SECONDS_MAX = 40
 SMALL_SEGMENTS = {"SHALE_RAFT_SEGMENT_SIZE": "8"}
 
 
+# A wrapper that runs `minio server`.
+NAMED_MINIO = ["env", "SHALE_CONSOLE_ADDRESS=127.0.0.1:0", "bash", "-c", 'exec -a minio "$@"', "bash"]
+
+
 class NotStarted(Exception):
     """The process ended before it was ready; the text is its log."""
 

@@ -1,6 +1,7 @@
 """Sign-in with MinIO's settings and mappings. test_minio_sign_in_swap.py compares it with MinIO itself."""
 
 import json
+import re
 import urllib.parse
 import zipfile
 
@@ -9,7 +10,7 @@ from certificates import Authority
 from console_client import Console, allow, deny, send
 from importing import run_import
 from openid_provider import certs_directory, running_provider
-from server import NotStarted
+from server import NAMED_MINIO, NotStarted
 from test_admin_command import admin
 from test_issuers import exchange, prepare, rights, session_of
 from test_rolling_upgrade import level, release, switch
@@ -50,6 +51,39 @@ def test_the_authorities_add_to_those_of_the_system(new_server, provider, author
     assert "README: it has no valid certificate" in server.log()
     server.environment["SSL_CERT_FILE"] = str(authority.certificate)
     assert exchange(server.restart(), token)[0] == 200
+
+
+def test_only_minios_command_accepts_a_provider_on_plain_http(new_server, tmp_path):
+    # libcurl resolves this name to loopback, but Shale takes it for another machine.
+    with running_provider(Authority(tmp_path), "keycloak.localhost") as web:
+        server = new_server()
+        server.environment = web.variables(CLAIM_USERINFO="on") | {"no_proxy": "*"}
+        with pytest.raises(NotStarted, match="discovery URL must be https"):
+            server.start()
+        server.wrapper = NAMED_MINIO
+        prepare(server.start())
+        assert "provider openid uses plain HTTP" in server.log()
+        access_token = web.access_token({"sub": "ann", "policy": "readwrite"})
+
+        def sign_in(**claims):
+            return exchange(server, web.token("ann", **claims), WebIdentityAccessToken=access_token)
+
+        assert rights(session_of(server, sign_in())) == {"read", "write"}
+        assert sign_in(iss="http://localhost:8080")[0] == 200
+        assert sign_in(iss=f"{web.url}/realms/other")[0] == sign_in(aud="other")[0] == 400
+
+        announced = server.log_path.with_suffix(".out").read_text()
+        console = Console(int(re.search(r"console: http://127.0.0.1:(\d+)", announced)[1]))
+        started = console.ok("POST", "api/oidc/start", {"redirect_uri": "http://h/console/", "provider": "openid"})
+        asked = dict(urllib.parse.parse_qsl(started["url"].partition("?")[2]))
+        tokens = {"id_token": web.token("ann", nonce=asked["nonce"]), "access_token": access_token}
+        web.codes["c", asked["redirect_uri"]] = tokens
+        done = console.ok("POST", "api/oidc/finish", {"flow": started["flow"], "code": "c", "state": asked["state"]})
+        assert [one["user"] for one in done["sessions"]] == ["openid:ann"]
+
+        server.environment["SHALE_WEB_IDENTITY_ISSUER_OPENID"] = web.url
+        server.restart()
+        assert (sign_in()[0], sign_in(iss="http://localhost:8080")[0]) == (200, 400)
 
 
 def test_userinfo_adds_the_claims_that_a_token_lacks(start, provider):

@@ -21,6 +21,9 @@ struct issuer_options {
     const char *audience;
     const char *client_id, *client_secret;
     bool is_console_client; /* STS does not accept the tokens of `client_id` */
+    /* Its URLs can use plain HTTP. Such a provider names itself by the address at which it was
+     * reached, which differs between browsers and containers, so only the path of `iss` counts. */
+    bool is_development;
     const char *display_name;
     const char *redirect_uri; /* a URL, or a path beside console/; NULL: the console's URL */
     const char *claims_from;  /* "token" or NULL, or CLAIMS_FROM_USERINFO */

@@ -1,7 +1,8 @@
 /* Single HTTP requests that the server makes to other services, such as an identity provider.
  *
  * Every request is bounded in time and size, ends at once when its fiber is canceled, and uses
- * HTTPS unless it stays on this machine. The caller bounds how many run at a time. */
+ * HTTPS unless it stays on this machine or the caller allows plain HTTP. The caller bounds how
+ * many run at a time. */
 #pragma once
 #include "base/bytes.h"
 #include "runtime/lane.h"
@@ -10,6 +11,8 @@ enum { FETCH_SECONDS_MAX = 5, FETCH_REDIRECTS_MAX = 5, FETCH_CAUSE_BYTES = 160 }
 
 /* Whether `url` is https://, or http:// with the host localhost or a loopback address. */
 bool fetch_url_is_allowed(const char *url);
+/* The same for a request with this value of `allows_http`. */
+bool fetch_url_is_usable(const char *url, bool allows_http);
 
 struct fetch_field {
     const char *name;
@@ -26,6 +29,7 @@ struct fetch_request {
     const char *authorization; /* value of the Authorization header, or NULL */
     /* Repeat the request, with its body and authorization, where a 307 or 308 redirects it. */
     bool trusts_redirects;
+    bool allows_http; /* to any host */
 };
 
 struct fetch_response {

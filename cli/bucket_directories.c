@@ -9,12 +9,13 @@
 #include "storaged/drive_file.h"
 
 #include <dirent.h>
+#include <fts.h>
 #include <stdio.h>
 #include <sys/stat.h>
 
 #define RECORD_NAME "bucket-directories"
 
-enum { LIST_BYTES_MAX = OPTIONS_DIRECTORIES_MAX * DRIVE_FILE_BYTES_MAX };
+enum { LIST_BYTES_MAX = OPTIONS_DIRECTORIES_MAX * DRIVE_FILE_BYTES_MAX, TREE_ENTRIES_MAX = 1000 };
 
 void bucket_directories_deinit(struct bucket_directories *found)
 {
@@ -56,15 +57,36 @@ static bool is_directory(const char *path)
     return stat(path, &status) == 0 && S_ISDIR(status.st_mode);
 }
 
-static void consider(const char *directory, const char *name, bool has_minio, struct bytes *present)
+/* Whether `path` has only directories below it, as after `mkdir -p bucket/prefix`. */
+static bool is_bare_tree(char *path)
 {
+    FTS *tree = fts_open((char *[]){path, NULL}, FTS_PHYSICAL | FTS_NOCHDIR, NULL);
+    if (tree == NULL)
+        return false;
+    const FTSENT *entry = fts_read(tree);
+    for (unsigned i = 0; i < TREE_ENTRIES_MAX && entry != NULL &&
+                         (entry->fts_info == FTS_D || entry->fts_info == FTS_DP);
+         i++)
+        entry = fts_read(tree);
+    bool is_bare = entry == NULL;
+    (void)fts_close(tree); /* only read */
+    return is_bare;
+}
+
+/* Whether the entry stands for a bucket. If so, `present` has it afterwards. */
+static bool consider(const struct server_options *options, uint32_t drive, const char *name,
+                     struct bytes *present)
+{
+    AUTO_STRING directory = drive_path_data_directory(options->directories[drive]);
     AUTO_STRING path = mem_format("%s/%s", directory, name);
     AUTO_STRING minio_settings = mem_format("%s/.minio.sys/buckets/%s", directory, name);
     if (name[0] == '.' || is_housekeeping_name(slice_of_text(name)) || !is_directory(path))
-        return;
+        return false;
     bool is_empty = data_directory_looks_empty(path);
-    if (has_minio && (!is_empty || is_directory(minio_settings)))
-        return; /* the import creates it, with its settings */
+    if (data_directory_has_minio(options->directories[drive]) &&
+        (!is_empty || is_directory(minio_settings)))
+        return false; /* the import creates it, with its settings */
+    is_empty = is_empty || (options->acts_as_minio && is_bare_tree(path));
     const char *cause = !is_empty ? "it contains files; upload them with a client"
                         : !s3_bucket_name_valid(slice_of_text(name)) ? "its name is invalid"
                         : present->bytes + strlen(name) >= present->max
@@ -72,21 +94,22 @@ static void consider(const char *directory, const char *name, bool has_minio, st
                             : NULL;
     if (cause != NULL)
         log_warn("server: a directory does not become a bucket: %s path=%s", cause, path);
-    else
+    else if (!contains(present, slice_of_text(name)))
         bytes_append_format(present, "%s,", name);
+    return cause == NULL;
 }
 
-static void list_present(const char *drive, struct bytes *present)
+static void list_present(const struct server_options *options, uint32_t drive,
+                         struct bytes *present)
 {
-    AUTO_STRING path = drive_path_data_directory(drive);
-    bool has_minio = data_directory_has_minio(drive);
+    AUTO_STRING path = drive_path_data_directory(options->directories[drive]);
     present->max = DRIVE_FILE_BYTES_MAX - 1;
     DIR *directory = opendir(path);
     if (directory == NULL)
         return; /* the node reports a drive that it cannot use */
     for (const struct dirent *entry; (entry = readdir(directory)) != NULL;)
-        consider(path, entry->d_name, has_minio, present);
-    (void)closedir(directory); /* only read */
+        (void)consider(options, drive, entry->d_name, present); /* the list has the result */
+    (void)closedir(directory);                                  /* only read */
 }
 
 void bucket_directories_find(const struct server_options *options,
@@ -100,7 +123,7 @@ void bucket_directories_find(const struct server_options *options,
         if (!drive_path_is_hidden(options->directories[i]))
             continue;
         read_record(options->directories[i], &seen);
-        list_present(options->directories[i], &out_found->present[i]);
+        list_present(options, i, &out_found->present[i]);
     }
     for (uint32_t i = 0; i < options->directory_count; i++) {
         for (struct slice rest = bytes_slice(&out_found->present[i]); rest.bytes > 0;) {
@@ -111,9 +134,26 @@ void bucket_directories_find(const struct server_options *options,
     }
 }
 
-void bucket_directories_record(struct io *io, const struct server_options *options,
-                               const struct bucket_directories *found)
+void bucket_directories_add(const struct server_options *options, uint32_t drive, const char *name,
+                            struct bucket_directories *found)
 {
+    if (consider(options, drive, name, &found->present[drive]) &&
+        !contains(&found->unseen, slice_of_text(name)))
+        bytes_append_format(&found->unseen, "%s,", name);
+}
+
+void bucket_directories_rescan(const struct server_options *options, uint32_t drive,
+                               struct bucket_directories *found)
+{
+    size_t known_bytes = found->present[drive].bytes;
+    list_present(options, drive, &found->present[drive]);
+    bytes_append(&found->unseen, slice_skip(bytes_slice(&found->present[drive]), known_bytes));
+}
+
+void bucket_directories_record(struct io *io, const struct server_options *options,
+                               struct bucket_directories *found)
+{
+    bytes_clear(&found->unseen);
     for (uint32_t i = 0; i < options->directory_count; i++) {
         const char *drive = options->directories[i];
         struct slice names = bytes_slice(&found->present[i]);

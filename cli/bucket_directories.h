@@ -18,6 +18,13 @@ void bucket_directories_deinit(struct bucket_directories *found);
 void bucket_directories_find(const struct server_options *options,
                              struct bucket_directories *out_found);
 
-/* Call once the unseen buckets exist. A failure is only logged: the next start tries again. */
+/* Likewise, afterwards: for the new entry `name` beside a drive, or for all that are not known. */
+void bucket_directories_add(const struct server_options *options, uint32_t drive, const char *name,
+                            struct bucket_directories *found);
+void bucket_directories_rescan(const struct server_options *options, uint32_t drive,
+                               struct bucket_directories *found);
+
+/* Call once the unseen buckets exist; it empties their list. A failure is only logged: the next
+ * start tries again. */
 void bucket_directories_record(struct io *io, const struct server_options *options,
-                               const struct bucket_directories *found);
+                               struct bucket_directories *found);

@@ -162,15 +162,18 @@ static char *refusal_of(const struct server_options *options, const struct impor
     if (list.bytes == 0)
         return mem_format("the import is unfinished, and MinIO's data is gone; put it back, or "
                           "start once with SHALE_IMPORT_MINIO=skip to serve what was copied");
-    bool is_off = strcmp(options->import_minio, "off") == 0;
-    if (!is_off && options->cluster.count == 0)
+    if (options->cluster.count > 0)
+        return mem_format(
+            "the directories hold data of MinIO that has not been imported, and a cluster cannot "
+            "do that at its start; stop MinIO, start every host with SHALE_IMPORT_MINIO=skip, "
+            "mount the drives of all hosts on one of them, and run there `shale import "
+            "--minio-drives%s`",
+            options->minio_mounts != NULL ? options->minio_mounts : " DIR...");
+    if (strcmp(options->import_minio, "off") != 0)
         return NULL;
-    return mem_format("the directories hold data of MinIO that has not been imported%s; stop "
-                      "MinIO, then %sstart with SHALE_IMPORT_MINIO=skip and run `shale import "
-                      "--minio-drives%.*s`",
-                      options->cluster.count > 0 ? ", and a cluster cannot do that at its start"
-                                                 : "",
-                      options->cluster.count > 0 ? "" : "either set SHALE_IMPORT_MINIO=on, or ",
+    return mem_format("the directories hold data of MinIO that has not been imported; stop MinIO, "
+                      "then either set SHALE_IMPORT_MINIO=on, or start with "
+                      "SHALE_IMPORT_MINIO=skip and run `shale import --minio-drives%.*s`",
                       SLICE_PRINT(list));
 }
 

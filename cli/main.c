@@ -5,6 +5,7 @@
 #include "command.h"
 #include "controller_command.h"
 #include "import_command.h"
+#include "mc_helper.h"
 #include "meta.h"
 #include "minio_variables.h"
 #include "offline_main.h"
@@ -70,6 +71,8 @@ int main(int argc, char **argv)
         return server_command_run_as_minio(argc - 1, argv + 1);
     else if (strcmp(first, "__minio") == 0) /* internal: packaging/reference.py */
         minio_variables_print(stdout);
+    else if (strcmp(first, "__mc") == 0) /* internal: deploy/minio/mc */
+        return mc_helper_main(argc - 2, argv + 2);
     else if (strcmp(first, "__describe") == 0) /* internal: packaging/commands.py */
         command_print_json(&shale_command, stdout);
     else if (strcmp(first, "__routes") == 0) /* internal: packaging/reference.py */

@@ -4,6 +4,7 @@
 #include "base/drive_path.h"
 #include "base/secret_file.h"
 #include "gateway/http_trust.h"
+#include "minio_cluster.h"
 #include "minio_variables.h"
 
 #include <dirent.h>
@@ -227,7 +228,8 @@ static enum err use_defaults(struct server_options *options, struct command_line
     }
     TRY(set_default(options, line, "admin-address",
                     options_keep(options, mem_format("127.0.0.1%s", port))));
-    return use_root(options, line->command);
+    TRY(use_root(options, line->command));
+    return minio_cluster_find_secret(options, line->command);
 }
 
 /* MinIO ignores white space around a value, such as the newline in many a Kubernetes secret. */

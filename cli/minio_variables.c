@@ -7,6 +7,7 @@
 #include "erasure/codec.h"
 #include "expand.h"
 #include "kms/envelope.h"
+#include "minio_cluster.h"
 #include "minio_targets.h"
 
 #include <errno.h>
@@ -464,6 +465,19 @@ static enum err check_scheme(struct translation *run, const struct row *row, con
     return OK;
 }
 
+static enum err check_distributed(struct translation *run, const struct row *row, const char *name)
+{
+    (void)row;
+    bool on = false;
+    TRY(read_switch(run, name, &on));
+    mark_used(run, name);
+    if (on && run->options->cluster.count == 0 && run->options->minio_hosts == NULL)
+        return command_refuse(run->line->command,
+                              "cannot use %s: no hosts are named; turn it off, or use --cluster",
+                              name);
+    return OK;
+}
+
 /* --- the table --- */
 
 static const struct row ROWS[] = {
@@ -514,7 +528,7 @@ static const struct row ROWS[] = {
              "CLIENT_ID` and likewise `CLIENT_SECRET`, `DISPLAY_NAME`, `SCOPES`, `ROLE_POLICY`, "
              "`CLAIM_NAME`, `CLAIM_PREFIX`, `CLAIM_USERINFO`, `REDIRECT_URI`, "
              "`REDIRECT_URI_DYNAMIC` and `ENABLE`. Without a role policy, the claim `policy` "
-             "names the policies. The URL must use HTTPS."},
+             "names the policies. Only `minio server` accepts a URL without HTTPS."},
     {LDAP "SERVER_ADDR", set_ldap_server, "ldap-server",
      "Sets --ldap-server, unless `" LDAP "ENABLE` is off. The next variables apply only with it."},
     {LDAP "SERVER_STARTTLS", set_ldap_switch, .flag = "ldap-starttls"},
@@ -545,8 +559,9 @@ static const struct row ROWS[] = {
      .help = "webhooks cannot use client certificates; unset it, and use a token"},
     {"MINIO_CONFIG", refuse,
      .help = "Shale does not read MinIO's YAML file; unset it, and use flags and variables"},
-    {"MINIO_DISTRIBUTED_MODE_ENABLED", refuse_if_on,
-     .help = "Shale forms clusters differently; turn it off, and use --cluster"},
+    {"MINIO_DISTRIBUTED_MODE_ENABLED", check_distributed,
+     .help = "If it is on, the image without a command takes the hosts from "
+             "`MINIO_DISTRIBUTED_NODES`, and a server without a cluster does not start."},
 };
 enum { ROW_COUNT = sizeof ROWS / sizeof ROWS[0] };
 
@@ -596,6 +611,9 @@ enum err minio_variables_apply(struct server_options *options, struct command_li
     json_auto_t *unused = list_variables();
     struct translation run = {.options = options, .line = line, .unused = unused};
     for (size_t i = 0; i < ROW_COUNT; i++) {
+        /* The URLs need the port, which earlier rows set, and the parity needs the drives. */
+        if (ROWS[i].translate == set_parity && options->acts_as_minio)
+            TRY(minio_cluster_find_hosts(options, line));
         if (ROWS[i].translate != NULL)
             TRY(apply_row(&run, &ROWS[i]));
     }

@@ -96,9 +96,13 @@ struct server_options {
 
     bool acts_as_minio;  /* run as `minio server` */
     bool root_is_minios; /* root_user and root_password come from MinIO's variables */
+    bool lacks_secret;   /* cluster_secret is one that anyone can derive */
     bool quiet;
     const char *certs_directory, *config_directory;
     json_t *minio_provision; /* a provisioning document from MinIO's variables, or NULL */
+    json_t *minio_hosts;     /* owns the operands that were taken from URLs */
+    /* If URLs name several hosts: operands for an import of all their drives. Otherwise NULL. */
+    const char *minio_mounts;
 
     char *kept[OPTIONS_KEPT_MAX];
     uint32_t kept_count;

@@ -5,6 +5,7 @@
 #include "base/log.h"
 #include "base/text.h"
 #include "cluster/cluster.h"
+#include "minio_cluster.h"
 #include "node/recover.h"
 #include "options.h"
 #include "stopped_drives.h"
@@ -17,7 +18,7 @@ enum { EXIT_DAMAGED = 3, TIMEOUT_S_MAX = 7 * 24 * 3600 };
 struct recover_run {
     struct recover_options options;
     struct host_list hosts;
-    const char *secret;
+    const char *secret, *minio_user, *minio_password;
     struct stopped_drives drives;
     struct recover_outcome outcome;
 };
@@ -49,6 +50,9 @@ static enum err check_settings(struct recover_run *run, const struct command_lin
 {
     struct recover_options *options = &run->options;
     options->hosts = &run->hosts;
+    if (run->secret == NULL && run->minio_user != NULL && run->minio_password != NULL)
+        (void)minio_cluster_derive_secret(run->minio_user, run->minio_password,
+                                          &run->secret); /* a missing one is refused below */
     options->secret = slice_of_text(run->secret != NULL ? run->secret : "");
     if ((run->hosts.count > 0) == (line->operand_count > 0))
         return command_refuse(line->command, "specify either --cluster HOSTS (or SHALE_CLUSTER), "
@@ -149,6 +153,13 @@ static const struct flag flags[] = {
      .secret = true,
      .verbatim = true,
      .help = "The secret of the cluster."},
+    {.variable = "MINIO_ROOT_USER",
+     FLAG_FIELD(struct recover_run, minio_user),
+     .help = "Without SHALE_CLUSTER_SECRET, derive the secret from this and MINIO_ROOT_PASSWORD, "
+             "as `minio server` does."},
+    {.variable = "MINIO_ROOT_PASSWORD",
+     FLAG_FIELD(struct recover_run, minio_password),
+     .help = "See MINIO_ROOT_USER."},
     BACKUP_VARIABLES,
     {0},
 };

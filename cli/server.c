@@ -29,6 +29,7 @@
 #include "startup_import.h"
 #include "startup_plans.h"
 #include "version.h"
+#include "waiting_listener.h"
 #include "website_listener.h"
 
 #include <inttypes.h>
@@ -61,6 +62,7 @@ struct server {
     struct startup_import import;
     struct http_server *admin_listener;
     struct console_listener console;
+    struct waiting_listener waiting;
     struct mc_api *mc;
     struct node *node; /* that the S3 listener serves */
     struct extra_listeners extras;
@@ -89,6 +91,7 @@ static void serve_client(struct io *io, void *context, struct exchange *exchange
         (void)exchange_respond(io, exchange, 503, slice_of(NULL, 0)); /* the client left */
         return;
     }
+    directory_watch_wait(io, server->plans.watch);
     if (website_listener_intercept(io, node, server->options, exchange))
         return;
     if (!minio_health_serve(io, node, exchange) && !mc_api_serve(io, server->mc, exchange) &&
@@ -134,6 +137,9 @@ static void register_metrics(struct server *server)
                   host_roles_include(server->options->roles, role));
     }
     gauge_set(node_provision_gauge(server->metrics), 0);
+    gauge_set(metrics_gauge(server->metrics, "shale_cluster_secret_missing", NULL,
+                            "1 if the host admits others without a secret, otherwise 0."),
+              server->options->lacks_secret);
     metrics_on_collect(server->metrics, collect, server);
     process_metrics_register(server->metrics);
 }
@@ -293,6 +299,7 @@ static enum err serve(struct io *io, struct server *server, struct node *node,
     struct http_options options = s3_options(server, filter);
     struct http_server *s3 = NULL;
     server->node = node;
+    waiting_listener_stop(io, &server->waiting);
     enum err err = extra_listeners_start(io, &server->extras, node, &options, &filter_options);
     if (err == OK)
         err = http_server_start(io, &options, &s3);
@@ -410,6 +417,9 @@ static enum err run_node(struct io *io, struct server *server, const struct http
     if (options->cluster.count > 0)
         node_options.cluster = &cluster;
     struct node *node = NULL;
+    struct http_options s3 = s3_options(server, NULL);
+    if (options->minio_mounts != NULL)
+        TRY(waiting_listener_start(io, &server->waiting, &s3));
     /* A start may take minutes, and the next one completes what a kill cut off. */
     end_by_signal(server, SIG_UNBLOCK);
     enum err started = node_start(io, &node_options, &node);
@@ -460,6 +470,7 @@ static void server_fiber(struct io *io, void *argument)
             server->restarts = false;
             server->restart_requested = false;
             err = run_node(io, server, server->admin_listener);
+            waiting_listener_stop(io, &server->waiting);
         } while (err == OK && server->restarts);
         http_server_stop(io, server->admin_listener, io_now_ns(io) + IO_NS_PER_S);
     }

@@ -10,11 +10,11 @@
 #include "gateway/import_notices.h"
 #include "import_run.h"
 #include "kms/manage.h"
-#include "minio_health.h"
 #include "storaged/estimate.h"
 #include "storaged/profiles.h"
 #include "storaged/topology.h"
 #include "table.h"
+#include "waiting_listener.h"
 
 #include <inttypes.h>
 #include <sys/stat.h>
@@ -174,17 +174,10 @@ struct attempt {
     struct http_server *waiting, *s3, *admin_listener;
 };
 
-static void serve_waiting(struct io *io, void *node, struct exchange *exchange)
+static void serve_waiting(struct io *io, void *context, struct exchange *exchange)
 {
-    if (slice_starts_with(exchange->head.target, SLICE_LITERAL("/minio/health/live")) &&
-        minio_health_serve(io, node, exchange))
-        return;
-    exchange_header_text(exchange, "Retry-After", "5");
-    exchange_header_text(exchange, "Content-Type", "application/xml");
-    (void)exchange_respond(
-        io, exchange, 503, /* the client left */
-        SLICE_LITERAL("<Error><Code>ServiceUnavailable</Code><Message>The server "
-                      "is importing MinIO's data.</Message></Error>"));
+    (void)context;
+    waiting_listener_respond(io, exchange, "The server is importing MinIO's data.");
 }
 
 static void serve_import(struct io *io, void *node, struct exchange *exchange)
@@ -197,7 +190,6 @@ static enum err start_listeners(struct io *io, struct attempt *attempt,
 {
     struct http_options options = *s3_options;
     options.handler = serve_waiting;
-    options.context = attempt->node;
     TRY(http_server_start(io, &options, &attempt->waiting));
     options = (struct http_options){.address = "127.0.0.1:0",
                                     .handler = serve_import,

@@ -10,6 +10,7 @@ enum { RETRY_MS = 250, LOOKUP_TIMEOUT_S = 10 };
 
 void startup_plans_deinit(struct startup_plans *plans)
 {
+    directory_watch_free(plans->watch);
     bucket_directories_deinit(&plans->directories);
     json_decref(plans->minio_document);
     provision_plan_free(plans->plan);
@@ -52,6 +53,8 @@ enum err startup_plans_read(const struct server_options *options, struct startup
         body_library_init();
         TRY(plan_of(out_plans->minio_document, &checked));
     }
+    if (options->acts_as_minio)
+        out_plans->watch = directory_watch_new(options, &out_plans->directories);
     bucket_directories_find(options, &out_plans->directories);
     struct slice unseen = bytes_slice(&out_plans->directories.unseen);
     AUTO_STRING all =
@@ -104,19 +107,22 @@ static enum err apply_minio(struct io *io, struct startup_plans *plans, struct a
 
 enum err startup_plans_apply(struct io *io, struct startup_plans *plans, struct admin *admin)
 {
+    /* After a restart of the node, any unseen directories are left to the watch. */
+    bool covers_unseen = plans->plan != NULL || plans->directories.unseen.bytes == 0;
     if (plans->minio_document != NULL)
         TRY(apply_minio(io, plans, admin));
     if (plans->plan != NULL)
         TRY(startup_provision_apply(io, &plans->run, admin, plans->plan));
     provision_plan_free(TAKE(plans->plan));
     TRY(postponed_steps_start(io, &plans->run.postponed, admin->node));
-    if (!node_reads_only(admin->node))
+    if (covers_unseen && !node_reads_only(admin->node))
         bucket_directories_record(io, plans->options, &plans->directories);
-    return OK;
+    return directory_watch_start(io, plans->watch, admin);
 }
 
 void startup_plans_stop(struct io *io, struct startup_plans *plans)
 {
+    directory_watch_stop(io, plans->watch);
     startup_provision_stop(io, &plans->minio_run);
     startup_provision_stop(io, &plans->run);
 }

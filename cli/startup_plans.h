@@ -2,14 +2,16 @@
  * of --provision, which can refer to that, with the buckets of --buckets and of directories. */
 #pragma once
 #include "bucket_directories.h"
+#include "directory_watch.h"
 #include "startup_provision.h"
 
 /* Starts all zero. */
 struct startup_plans {
     const struct server_options *options;
     struct bucket_directories directories;
-    json_t *minio_document;      /* NULL: none, or already applied */
-    struct provision_plan *plan; /* likewise */
+    struct directory_watch *watch; /* or NULL */
+    json_t *minio_document;        /* NULL: none, or already applied */
+    struct provision_plan *plan;   /* likewise */
     struct startup_provision minio_run, run;
 };
 void startup_plans_deinit(struct startup_plans *plans);

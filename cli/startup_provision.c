@@ -7,7 +7,6 @@
 #include "meta/site_fence.h"
 #include "node/health.h"
 #include "plan_files.h"
-#include "provision_apply.h"
 #include "runtime/metrics.h"
 #include "runtime/task.h"
 #include "s3/body.h"
@@ -53,8 +52,8 @@ static enum err is_established(struct io *io, struct meta_client *meta, bool *ou
     return OK;
 }
 
-static enum err apply_once(struct io *io, const struct admin *admin,
-                           const struct provision_plan *plan, struct provision_report *report)
+enum err startup_provision_try(struct io *io, const struct admin *admin,
+                               const struct provision_plan *plan, struct provision_report *report)
 {
     bool established = false;
     uint64_t former_ns = io_set_deadline(io, io_now_ns(io) + METADATA_TIMEOUT_NS);
@@ -80,7 +79,7 @@ static enum err apply_until_done(struct io *io, struct admin *admin,
     uint64_t warning_ns = io_now_ns(io) + IO_NS_PER_S;
     for (;;) {
         mem_free(TAKE(report->error));
-        enum err err = apply_once(io, admin, plan, report);
+        enum err err = startup_provision_try(io, admin, plan, report);
         if (err != ERR_BUSY && err != ERR_UNSUPPORTED)
             return err;
         if (node_must_restart(admin->node) || node_was_removed(admin->node))

@@ -3,6 +3,7 @@
 #pragma once
 #include "admin.h"
 #include "plan.h"
+#include "provision_apply.h"
 #include "provision_history.h"
 #include "provision_postponed.h"
 
@@ -24,5 +25,8 @@ struct startup_provision {
  * ERR_FENCED: the node must restart, or was removed from its cluster. */
 enum err startup_provision_apply(struct io *io, struct startup_provision *startup,
                                  struct admin *admin, const struct provision_plan *plan);
+/* One attempt of that, with the errors of provision_apply. */
+enum err startup_provision_try(struct io *io, const struct admin *admin,
+                               const struct provision_plan *plan, struct provision_report *report);
 /* Call before the node stops, whether or not a plan was applied. */
 void startup_provision_stop(struct io *io, struct startup_provision *startup);

@@ -104,7 +104,8 @@ enum err hello_judge(const struct hello *own, const struct members *members, str
     proof_of(hello, secret, key, proof);
     *out_member = false;
     if (CRYPTO_memcmp(proof, hello->proof, sizeof proof) != 0)
-        return refuse(out_reason, "the hosts have different values of SHALE_CLUSTER_SECRET");
+        return refuse(out_reason, "the hosts have different values of SHALE_CLUSTER_SECRET, or "
+                                  "without it, of the root credentials of `minio server`");
     if (hello->life == own->life)
         return refuse(out_reason, "the host connected to itself");
     if (!cluster_id_is_set(own->cluster_id) || !cluster_id_is_set(hello->cluster_id))

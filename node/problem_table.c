@@ -89,6 +89,10 @@ const struct problem PROBLEMS[] = {
     {"connections_exhausted", SEVERITY_WARNING, check_metric, "is queuing new connections",
      "raise its limit of open files or its memory, or reduce the number of clients",
      .metric = "shale_http_full", BIT(13), PER_HOST},
+    {"cluster_secret_missing", SEVERITY_WARNING, check_metric,
+     "the cluster has no secret, so anyone who reaches its port has full access",
+     "set MINIO_ROOT_USER and MINIO_ROOT_PASSWORD on every host, and restart them all",
+     .metric = "shale_cluster_secret_missing"},
     /* A script may wait for the members before it starts the gateways. */
     {"gateway_missing", SEVERITY_WARNING, check_gateways, "no process serves S3",
      "start `shale gateway`", READS_METADATA},

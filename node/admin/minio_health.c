@@ -63,9 +63,9 @@ static void read_root_status(struct io *io, void *argument)
 static unsigned judge(struct io *io, struct node *node, struct exchange *exchange, enum probe probe,
                       bool maintenance)
 {
-    struct root_status status = {.group = node_meta(node)};
-    if (probe == PROBE_LIVE)
+    if (probe == PROBE_LIVE) /* needs no node */
         return 200;
+    struct root_status status = {.group = node_meta(node)};
     if (probe == PROBE_READY)
         return node_ready(node) ? 200 : 503;
     io_call(io, io_reactor(io, 0), read_root_status, &status);

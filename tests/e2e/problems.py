@@ -37,15 +37,15 @@ def probes(host):
 
 
 @contextlib.contextmanager
-def console(host):
+def console(host, *key):
     """Signed in as root: the page, or without a browser a client of its API."""
     if browser.missing():
-        yield Console(host.admin_port).login()
+        yield Console(host.admin_port).login(*key)
         return
     with tempfile.TemporaryDirectory(dir=host.log_path.parent, ignore_cleanup_errors=True) as folder:
         with contextlib.closing(ConsolePage(pathlib.Path(folder))) as page:
             page.load(host.admin_port)
-            page.sign_in()
+            page.sign_in(*key)
             yield page
 
 

@@ -4,7 +4,7 @@ import shutil
 import subprocess
 
 import pytest
-from server import BINARY, NotStarted, loop_disks_missing
+from server import BINARY, NAMED_MINIO, NotStarted, loop_disks_missing
 from wire import eventually
 
 
@@ -40,6 +40,25 @@ def test_empty_directories_become_buckets_once(new_server, tmp_path, names):
     server.client().delete_bucket(Bucket="zebra")
     assert buckets(server.restart()) == names
     assert server.client().get_object(Bucket=names[0], Key="key")["Body"].read() == bytes(100_000)
+
+
+def test_in_minios_place_a_directory_becomes_a_bucket_while_the_server_runs(new_server, tmp_path):
+    data = tmp_path / "data"
+    server = new_server(data)
+    server.wrapper = NAMED_MINIO
+    server.start()
+    (tmp_path / "full").mkdir()
+    (tmp_path / "full/file").touch()
+    (tmp_path / "full").rename(data / "full")
+    make_directories(data, "Not_A_Bucket", "deleted", "nested/a/b")
+    assert eventually(lambda: buckets(server) == ["deleted", "nested"], 30)
+    server.client().delete_bucket(Bucket="deleted")
+    make_directories(data, "later")
+    assert eventually(lambda: buckets(server) == ["later", "nested"], 30)
+    assert buckets(server.restart()) == ["later", "nested"]
+    (data / "deleted").rmdir()
+    make_directories(data, "deleted")
+    assert eventually(lambda: buckets(server) == ["deleted", "later", "nested"], 30)
 
 
 @pytest.mark.full

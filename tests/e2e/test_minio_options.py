@@ -159,7 +159,17 @@ def test_what_cannot_be_honoured_stops_the_start(tmp_path, name, value, says):
     [
         ("gateway s3", {}, "only the command `minio server`"),
         ("server", {}, "without a directory"),
-        ("server http://node{1...4}/data", {}, "name the hosts with --cluster"),
+        ("server http://127.0.0.{1...4}/data", {}, "which URL is this host's"),
+        ("server http://127.0.0.1:900{1...4}/data", {}, "which URL is this host's"),
+        ("server http://127.0.0.1:900{0...3}/data", {}, "without a secret"),
+        ("server https://127.0.0.1:900{0...3}/data", {}, "there is no certificate"),
+        ("server http://node{1...4}/data data", {}, "only URLs such as"),
+        ("server http://node{1...4}/", {}, "only URLs such as"),
+        ("server http://node{1...4}:65500/data", {}, "only URLs such as"),
+        ("server http:///data", {}, "only URLs such as"),
+        ("server http://node{1...129}/data", {}, "at most 128 hosts"),
+        ("server http://node{1...2}/data{1...25}", {}, "24 directories each"),
+        ("server data", {"MINIO_DISTRIBUTED_MODE_ENABLED": "yes"}, "no hosts are named"),
         ("server data", {"MINIO_ROOT_USER": "alone"}, "cannot use the root credentials"),
     ],
 )

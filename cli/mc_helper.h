@@ -1,0 +1,10 @@
+/* `shale __mc`: the cryptography of the script deploy/minio/mc. It is not a public interface.
+ *
+ *     sign REGION METHOD HOST TARGET PAYLOAD_HASH [HEADER...]   prints the request's headers
+ *     encrypt, decrypt                                          filter a body of the admin protocol
+ *
+ * The credentials are in MC_USER and MC_PASSWORD, which keeps them out of the process list. */
+#pragma once
+
+/* Returns the exit status. */
+int mc_helper_main(int argc, char **argv);

@@ -5,7 +5,8 @@
 FROM debian:12 AS build
 COPY . /src
 WORKDIR /src
-RUN apt-get update && apt-get install -y ca-certificates curl git && ./dev build \
+RUN apt-get update && apt-get install -y ca-certificates git curl jq media-types netcat-openbsd procps wget \
+    && ./dev build \
     && deploy/rootfs.sh build/release/shale /rootfs \
     && deploy/rootfs.sh --minio build/release/shale /rootfs-minio
 

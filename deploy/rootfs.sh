@@ -4,9 +4,8 @@ set -euo pipefail
 tools=()
 if [ "${1-}" = --minio ]; then
     # What the entry points and health checks of compose files call.
-    tools=(bash curl grep sed basename cat chgrp chmod chown cp cut date df dirname du echo env false
-        head id ln ls mkdir mktemp mv printenv printf pwd readlink realpath rm rmdir seq sha256sum
-        sleep sort stat tail tee test '[' timeout touch tr true uname wc whoami base64)
+    mapfile -t tools < <(dpkg -L coreutils | sed -n 's|.*/bin/||p')
+    tools+=(bash awk cmp curl diff find getent grep gzip hostname jq kill nc pgrep ps sed tar wget which xargs)
     shift
 fi
 [ $# -eq 2 ] || { sed -n 2p "$0" >&2; exit 2; }
@@ -23,13 +22,18 @@ packages_of() { # FILE...
     { dpkg -S "${names[@]//\[/\\[}" 2>/dev/null || true; } | grep -v '^diversion' | cut -d: -f1 | sort -u
 }
 
+for tool in "${tools[@]}"; do
+    PATH=/usr/bin:/bin type -P "$tool" >/dev/null || { echo "cannot build the image: $tool is not installed" >&2; exit 1; }
+done
+
+# ldd fails for a tool that is a script.
 list_files() {
     local programs=("$program") tool
     for tool in "${tools[@]}"; do
         programs+=("$(PATH=/usr/bin:/bin type -P "$tool")")
         echo "${programs[-1]}"
     done
-    ldd "${programs[@]}" | grep $'^\t' | grep -oE '/[^ ]+' | sort -u
+    { ldd "${programs[@]}" 2>/dev/null || true; } | grep $'^\t' | grep -oE '/[^ ]+' | sort -u
 }
 
 # Each tool, and each library where the loader looks for it, with its licence and the name of its
@@ -69,7 +73,12 @@ fi
 install -d -m 777 "$root/data"
 install -d -m 755 "$root/root" "$root/opt/bitnami/scripts/minio"
 sed -i 's|^root:.*|root:x:0:0::/root:/bin/bash|' "$root/etc/passwd"
-install -m 755 "$(dirname "$0")"/minio/{docker-entrypoint.sh,mc} "$root/usr/bin/"
+install -m 755 "$(dirname "$0")"/minio/docker-entrypoint.sh "$root/usr/bin/"
+install -D -m 755 -t "$root/usr/lib/shale" "$(dirname "$0")"/minio/mc
+install -D -m 644 -t "$root/usr/lib/shale/mc.d" "$(dirname "$0")"/minio/mc.d/*
+install -m 644 /etc/mime.types "$root/etc/"
+install -D -m 644 {,"$root"}/usr/share/doc/media-types/copyright
+ln -s ../lib/shale/mc "$root/usr/bin/mc"
 ln -s usr/bin "$root/bin"
 ln -s bash "$root/usr/bin/sh"
 ln -s shale "$root/usr/bin/minio"

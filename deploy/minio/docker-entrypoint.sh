@@ -16,8 +16,20 @@ find_volume() {
     fi
 }
 
+# Bitnami's list has either hosts, or hosts with their directories.
+start_cluster() {
+    local nodes node urls=()
+    IFS=',; ' read -ra nodes <<<"$MINIO_DISTRIBUTED_NODES"
+    for node in "${nodes[@]#*://}"; do
+        [[ $node == */* ]] || node+=${MINIO_DATA_DIR:-$(find_volume)}
+        urls+=("${MINIO_SCHEME:-http}://$node")
+    done
+    exec env -u MINIO_DISTRIBUTED_NODES -u MINIO_DATA_DIR minio server "${urls[@]}"
+}
+
 case "${1-}" in /opt/bitnami/scripts/minio/*.sh) shift ;; esac
 if [ $# -eq 0 ]; then
+    [[ -z ${MINIO_DISTRIBUTED_NODES-} || ! ${MINIO_DISTRIBUTED_MODE_ENABLED-} =~ ^(yes|true|on|1)$ ]] || start_cluster
     [ -z "${MINIO_DATA_DIR-}${MINIO_DATA_DIR_FILE-}" ] || exec minio server
     exec minio server "$(find_volume)"
 fi

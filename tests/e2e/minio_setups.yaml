@@ -163,3 +163,36 @@ file-of-variables-with-a-webhook:
     mc event add store/app arn:minio:sqs::PRIMARY:webhook --event put --ignore-existing
   application: store_and_hear_of_it
   key: [operator, operator-secret]
+
+mkdir-after-the-start:
+  command: server /data
+  environment: {MINIO_ROOT_USER: backup, MINIO_ROOT_PASSWORD: backup-secret}
+  exec: mkdir -p /data/app/daily && mc cp /etc/hosts local/app
+  application: list_and_store
+
+url-of-a-single-host:
+  command: server http://minio/data{1...2}
+  environment: {MINIO_ROOT_USER: single, MINIO_ROOT_PASSWORD: single-secret}
+  volumes: [/data1, /data2]
+  application: create_bucket_and_store
+
+seeded-with-shell-tools:
+  entrypoint: /bin/sh
+  command:
+    - -ec
+    - |
+      sh /usr/bin/docker-entrypoint.sh server /data &
+      until nc -z localhost 9000; do tries=$(expr ${tries:-0} + 1); sleep 0.2; done
+      mc ls local | awk '{ print $5 }' | grep -x app/ || $(which mc) mb local/app
+      mkdir /tmp/seed && hostname >/tmp/seed/name.txt && dd if=/dev/urandom of=/tmp/seed/noise count=1
+      find /tmp/seed -type f | xargs -I FILE mc cp FILE local/app/
+      tar -cz -C /tmp seed | mc pipe local/app/seed.tgz
+      mc admin user add local app-user app-secret
+      mc admin policy attach local readwrite --user app-user
+      mc admin service stop local && touch /tmp/prepared
+      exec minio server /data
+  environment: {MINIO_ROOT_USER: seeder, MINIO_ROOT_PASSWORD: seeder-secret}
+  healthcheck: [sh, -c, "test -f /tmp/prepared && pgrep minio && wget -q --spider http://localhost:9000/minio/health/live"]
+  exec: mc ls --json local/app | jq -se 'any(.key == "seed.tgz")'
+  application: list_and_store
+  key: [app-user, app-secret]

@@ -81,6 +81,7 @@ class Container:
         devices = {f"/dev/{name}": f"/dev/{name}" for name in ("null", "urandom")}
         script = [
             LEAVE_DISKS,
+            f"hostname {self.service.get('hostname', 'container')}",
             f"mkdir -p {layer} && mount -t tmpfs -o size=4m tmpfs {layer} && mkdir {layer}/upper {layer}/work",
             f"mount -t overlay -o lowerdir={self.image.root},upperdir={layer}/upper,workdir={layer}/work none {root}",
             f"mkdir {root}/proc && mount -t proc proc {root}/proc",
@@ -94,7 +95,7 @@ class Container:
         ]
         entrypoint = words(self.service.get("entrypoint", self.image.config["Entrypoint"]))
         command = self.as_its_user(entrypoint + words(self.service.get("command", [])))
-        unshare = [*self.network_command, "unshare", "--mount", "--pid", "--fork", "--kill-child"]
+        unshare = [*self.network_command, "unshare", "--uts", "--mount", "--pid", "--fork", "--kill-child"]
         with open(self.folder / "log", "ab") as log:
             line = [*unshare, "sh", "-ec", "\n".join(script), "sh", *command]
             self.process = subprocess.Popen(line, stdin=subprocess.DEVNULL, stdout=log, stderr=log)
@@ -223,12 +224,17 @@ def store_and_hear_of_it(service, bucket):
 # --- tests ---
 
 
-def prepare(image, container, folder):
-    """Wait until it is healthy, and run its scripts."""
+def wait_until_healthy(image, container):
     service = container.service
     wait_until_live(container)
     for check in (image.config["Healthcheck"]["Test"][1:], service.get("healthcheck", ["true"])):
         assert eventually(lambda check=check: container.execute(check).returncode == 0, SECONDS), container.log()
+
+
+def prepare(image, container, folder):
+    """Wait until it is healthy, and run its scripts."""
+    service = container.service
+    wait_until_healthy(image, container)
     if "init" in service:
         script = {"entrypoint": ["sh", "-ec", service["init"]], "environment": {"MC_UPDATE": "off"}}
         with Container(image, folder, script, programs={"/usr/bin/mc": program("mc")}).start() as init:
@@ -253,7 +259,7 @@ def test_a_set_up_runs_and_keeps_its_data(image, network, tmp_path, name):
     used = [path for path, volume in container.volumes.items() if any(volume.glob("*/*"))]
     assert used == service.get("volumes", ["/data"])
     with container.start():
-        wait_until_live(container)
+        wait_until_healthy(image, container)
         assert client(service).get_object(Bucket=bucket, Key="object")["Body"].read() == BODY
         prepare(image, container, tmp_path / "second-init")
 
@@ -278,8 +284,8 @@ def test_there_is_no_default_password_and_a_new_one_applies(image, network, tmp_
             done = container.execute(["sh", "-c", f"unset MINIO_ROOT_PASSWORD; {source} mc ls local"])
             assert done.returncode == 0, done
         for line, says in {
-            "mc cp /etc/hosts local/app": "this is not MinIO's client",
-            "mc mb --with-versioning local/app": "this is not MinIO's client",
+            "mc admin heal local": "this is not MinIO's client",
+            "mc rm --older-than=1d local/app": "this is not MinIO's client",
             "mc mb nobody/app": "no such alias",
             "mc mb local/app local/app": "cannot create local/app",
             "mc alias set own http://localhost:9000 chosen wrong-password": "cannot add own",

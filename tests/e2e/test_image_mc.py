@@ -1,0 +1,215 @@
+"""The image's mc beside the real one: each line of a script ends alike, and leaves the same state on its server."""
+
+import json
+import os
+import re
+import subprocess
+
+import botocore.exceptions
+import pytest
+from programs import program
+from receivers import Webhook
+from server import ACCESS_KEY, BINARY, NAMED_MINIO, ROOT, SECRET_KEY
+
+pytestmark = [pytest.mark.full, pytest.mark.apps]
+
+OURS = ROOT / "deploy/minio/mc"
+READ = {"Effect": "Allow", "Action": ["s3:GetObject"], "Resource": ["arn:aws:s3:::app/*"]}
+RULE = {"ID": "a", "Status": "Enabled", "Expiration": {"Days": 3}}
+TAGGED = {"And": {"Prefix": "a&b/", "Tags": [{"Key": "k", "Value": "v"}]}}
+FILES = {
+    "seed/page.html": "<p>",
+    "seed/empty": "",
+    "seed/sub/a b+ü&%41[1]$(x)\\n.json": "\0\n\n",
+    "policy.json": json.dumps({"Version": "2012-10-17", "Statement": [READ]}),
+    "public.json": json.dumps({"Version": "2012-10-17", "Statement": [READ | {"Principal": {"AWS": ["*"]}}]}),
+    "rules.json": json.dumps({"Rules": [RULE, RULE | {"ID": "b", "Filter": TAGGED}]}),
+    "cors.xml": "<CORSConfiguration><CORSRule><AllowedOrigin>*</AllowedOrigin><AllowedMethod>GET</AllowedMethod>"
+    "</CORSRule></CORSConfiguration>",
+}
+
+# A line that starts with "!" must fail. The output of one that starts with "=" is compared too.
+SCRIPTS = {
+    "objects": """
+        ! mc stat s/app
+        ! mc ls s/app
+        mc mb s/app s/other/folder
+        ! mc mb s/app
+        mc mb -p s/app && mc stat s/app
+        mc cp seed/page.html s/app
+        mc cp --attr 'Cache-Control=max-age=1;Owner=a b' --tags k=v seed/page.html s/app/named
+        mc cp seed/page.html seed/empty s/app/two/
+        mc cp policy.json s/app/two
+        ! mc cp seed s/app
+        ! mc cp missing s/app
+        ! mc cp seed/empty s/missing
+        mc cp -r seed s/app && mc cp --recursive seed/ s/app/seed-contents
+        mc mirror seed s/other && mc mirror --overwrite seed s/other
+        echo text | mc pipe s/app/piped.json
+        mc cp s/app/page.html s/other/copy
+        mc cp -r s/app/seed/ down && mc mirror s/app/two mirrored && mc cp s/app/named .
+        = mc cat s/app/piped.json s/app/named
+        ! mc cat s/app/missing
+        = mc ls s | awk '{ print $5 }'
+        = mc ls s/app | awk '{ print $4, $5, $6 }' | sort
+        = mc ls -r --json s/app/seed/ | jq -c '[.key, .size, .type]'
+        = mc find s/app --name '*.html'
+        mc stat s/app/named && mc tag set s/app/page.html 'a=1&b=2'
+        ! mc rm s/app/missing
+        ! mc rm -r s/app
+        mc rm s/app/two/empty && mc rm -r --force s/app/seed/
+        mc mb --with-versioning s/gone && mc cp -r seed s/gone && mc rm -r --force s/gone
+        ! mc rb s/gone
+        mc rb --force s/gone
+    """,
+    "settings": """
+        mc mb s/app s/parts s/open s/closed && mc mb --with-lock s/locked
+        mc anonymous set-json public.json s/app
+        = mc anonymous get-json s/app | jq -S .
+        mc anonymous set download s/parts/a/ && mc anonymous set public s/parts/b && mc anonymous set upload s/parts/c
+        mc anonymous set none s/parts/b
+        mc anonymous set public s/open && mc anonymous set download s/open
+        mc anonymous set public s/closed && mc anonymous set private s/closed
+        = mc anonymous get s/open && mc anonymous get s/closed && mc anonymous get s/parts/c
+        ! mc anonymous set download s/missing
+        mc version enable s/app && mc version suspend s/open
+        = mc version info s/app && mc version info s/open && mc version info s/closed
+        ! mc ilm rule ls s/app
+        mc ilm rule add --expire-days 7 --prefix 'a&b/' s/app && mc ilm add s/app --noncurrent-expire-days=2
+        mc ilm import s/open <rules.json && mc ilm ls s/open
+        mc event add s/app arn:minio:sqs::MAIN:webhook --event put,delete --suffix .jpg
+        mc event add s/app arn:minio:sqs::MAIN:webhook --event put,delete --suffix .jpg -p
+        mc event add s/open arn:minio:sqs::MAIN:webhook
+        = mc event list s/app | grep -c MAIN
+        mc cors set s/app cors.xml && mc encrypt set sse-s3 s/app && mc tag set s/app team=a
+        mc retention set --default governance 30d s/locked
+        mc quota set s/app --size 1GiB && mc quota set s/open --size 2mb
+        = $REAL quota info --json s/app && $REAL quota info --json s/open
+    """,
+    "access": """
+        ! mc admin user info s ann
+        mc admin user add s ann 'pass"word\\ $1' && printf 'bob\\nbobs-secret\\n' | mc admin user add s
+        mc alias set ann $URL ann 'pass"word\\ $1' && mc alias list ann
+        ! mc admin user add ann eve eves-secret
+        ! mc admin user add s eve short
+        mc admin policy create s reader policy.json && mc admin policy info s reader
+        mc admin policy attach s reader readwrite --user=ann && mc admin policy detach s readwrite -u ann
+        ! mc admin policy attach s missing --user ann
+        mc admin group add s staff ann bob && mc admin policy attach s readonly --group staff
+        mc admin group rm s staff bob && mc admin user disable s bob
+        = mc admin user info s ann && mc admin group info s staff && mc admin group ls s
+        = mc admin user list s | sort && mc admin policy ls s | sort
+        = mc admin user svcacct add --access-key key --secret-key keys-secret --policy policy.json s ann | grep Key
+        = $REAL admin user svcacct info --policy s key
+        = mc admin user svcacct ls --json s ann | jq .accessKey
+        mc alias set made $URL $(mc admin accesskey create s --json | jq -r '.accessKey, .secretKey') && mc mb made/app
+        mc admin user svcacct info s key && mc admin user svcacct rm s key
+        ! mc admin user svcacct info s key
+        mc admin user remove s ann && mc admin policy rm s reader && mc admin user enable s bob && mc alias rm ann
+        = $REAL admin user ls s
+        = mc admin info s --json | jq .info.mode
+        mc admin service restart s --json && mc ready s
+    """,
+}
+SETTINGS = ("versioning", "lifecycle_configuration", "notification_configuration", "cors", "encryption", "tagging")
+
+
+class Side:
+    def __init__(self, new_server, folder, mc, **variables):
+        self.server, self.folder = new_server(folder / "data"), folder / "work"
+        for name, text in FILES.items():
+            (self.folder / name).parent.mkdir(parents=True, exist_ok=True)
+            (self.folder / name).write_text(text)
+        self.server.wrapper, self.server.environment = NAMED_MINIO, variables
+        address = f"127.0.0.1:{self.server.start().port}"
+        self.environment = {"HOME": str(folder), "PATH": f"{os.path.dirname(mc)}:{BINARY.parent}:/usr/bin:/bin"}
+        self.environment |= {"MC_HOST_s": f"http://{ACCESS_KEY}:{SECRET_KEY}@{address}", "URL": f"http://{address}"}
+        self.environment |= {"REAL": program("mc"), "MC_UPDATE": "off"}
+
+    def run(self, line):
+        command = ["bash", "-o", "pipefail", "-c", line]
+        return subprocess.run(
+            command,
+            env=self.environment,
+            cwd=self.folder,
+            input="",
+            capture_output=True,
+            text=True,
+            timeout=300,
+            check=False,
+        )
+
+    def state(self):
+        s3 = self.server.client()
+        state = {
+            str(path.relative_to(self.folder)): path.read_text() for path in self.folder.rglob("*") if path.is_file()
+        }
+        for bucket in (one["Name"] for one in s3.list_buckets()["Buckets"]):
+            for call in [*(f"get_bucket_{name}" for name in SETTINGS), "get_object_lock_configuration"]:
+                # Ids are generated, and an empty prefix is no filter.
+                text = json.dumps(setting(getattr(s3, call), bucket), sort_keys=True)
+                state[bucket, call] = re.sub(r'"I[Dd]": "[^"]*", |"Prefix": ""', "", text)
+            state[bucket, "policy"] = grants(setting(s3.get_bucket_policy, bucket).get("Policy", "{}"))
+            for key in (one["Key"] for one in s3.list_objects_v2(Bucket=bucket).get("Contents", [])):
+                found = s3.get_object(Bucket=bucket, Key=key)
+                fields = () if key.endswith("/") else ("ContentType", "CacheControl", "Metadata", "TagCount")
+                state[bucket, key] = [found["Body"].read(), *map(found.get, fields)]
+        return state
+
+
+def setting(call, bucket):
+    try:
+        return call(Bucket=bucket) | {"ResponseMetadata": None}
+    except botocore.exceptions.ClientError as error:
+        return {"error": error.response["Error"]["Code"]}
+
+
+def grants(policy):
+    return {
+        (one["Effect"], str(one["Principal"]), action, resource, str(one.get("Condition")))
+        for one in json.loads(policy).get("Statement", [])
+        for action in one["Action"]
+        for resource in one["Resource"]
+    }
+
+
+@pytest.mark.parametrize("name", SCRIPTS)
+def test_a_script_has_the_effect_that_it_has_with_the_real_mc(new_server, tmp_path, name):
+    with Webhook() as hook:
+        variables = {"MINIO_NOTIFY_WEBHOOK_ENABLE_MAIN": "on", "MINIO_NOTIFY_WEBHOOK_ENDPOINT_MAIN": hook.url}
+        real = Side(new_server, tmp_path / "real", program("mc"), **variables)
+        ours = Side(new_server, tmp_path / "ours", OURS, **variables)
+        differences = []
+        for line in map(str.strip, SCRIPTS[name].strip().splitlines()):
+            expected, found = (side.run(line.lstrip("!=")) for side in (real, ours))
+            outputs_differ = line[0] == "=" and found.stdout.split() != expected.stdout.split()
+            if outputs_differ or not expected.returncode == found.returncode == (line[0] == "!"):
+                differences += [expected, found]
+        expected, found = real.state(), ours.state()
+        differences += [
+            (key, expected.get(key), found.get(key)) for key in expected | found if expected.get(key) != found.get(key)
+        ]
+        assert not differences, "\n".join(map(str, differences))
+
+
+def test_the_commands_of_older_clients_work_in_any_region(new_server, tmp_path):
+    side = Side(new_server, tmp_path, OURS, MINIO_REGION="eu-west-1")
+    done = side.run(f"""set -e
+        mc config host add old $URL {ACCESS_KEY} {SECRET_KEY} && mc mb old/app && mc cp seed/page.html old/app
+        mc admin user add old ann anns-secret && mc admin policy add old reader policy.json
+        mc admin policy set old reader user=ann && mc alias set ann $URL ann anns-secret
+        mc cat ann/app/page.html >&2
+        mc policy download old/app && curl -sf $URL/app/page.html >&2""")
+    assert (done.returncode, done.stderr) == (0, "<p><p>")
+
+
+def test_a_listing_has_all_pages_and_a_key_cannot_leave_the_target(new_server, tmp_path):
+    side = Side(new_server, tmp_path, OURS)
+    s3 = side.server.client()
+    s3.create_bucket(Bucket="app")
+    keys = ["a/../../outside", *(f"key {number:04}" for number in range(1001))]
+    for key in keys:
+        s3.put_object(Bucket="app", Key=key, Body=b"")
+    assert side.run("mc find s/app").stdout.splitlines() == [f"s/app/{key}" for key in keys]
+    assert "leads out of the target" in side.run("mc mirror s/app down").stderr
+    assert not (side.folder / "outside").exists()

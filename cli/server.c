@@ -419,7 +419,7 @@ static enum err run_node(struct io *io, struct server *server, const struct http
     struct node *node = NULL;
     struct http_options s3 = s3_options(server, NULL);
     if (options->minio_mounts != NULL)
-        TRY(waiting_listener_start(io, &server->waiting, &s3));
+        TRY(waiting_listener_start(io, &server->waiting, &s3, &server->admin.readiness));
     /* A start may take minutes, and the next one completes what a kill cut off. */
     end_by_signal(server, SIG_UNBLOCK);
     enum err started = node_start(io, &node_options, &node);

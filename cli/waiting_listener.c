@@ -4,7 +4,7 @@
 #include "minio_health.h"
 #include "runtime/task.h"
 
-enum { DELAY_MS = 5000 };
+enum { CHECK_MS = 1000, DELAY_CHECKS = 5 };
 
 void waiting_listener_respond(struct io *io, struct exchange *exchange, const char *message)
 {
@@ -20,10 +20,12 @@ void waiting_listener_respond(struct io *io, struct exchange *exchange, const ch
 
 static void serve(struct io *io, void *context, struct exchange *exchange)
 {
-    (void)context;
+    const struct waiting_listener *listener = context;
     /* As in MinIO. A StatefulSet can wait for this probe before it starts the next pod, and a
-     * headless Service before it publishes this pod's name. */
-    if (slice_equal_text(exchange->head.target, "/minio/health/ready") &&
+     * headless Service before it publishes this pod's name. A host that is only slow must fail it,
+     * or a rolling update would stop the next one. */
+    if (listener->absence_count >= DELAY_CHECKS &&
+        slice_equal_text(exchange->head.target, "/minio/health/ready") &&
         (slice_equal_text(exchange->head.method, "GET") || exchange_is_head(exchange))) {
         exchange_header_text(exchange, "X-Minio-Server-Status", "offline");
         (void)exchange_respond(io, exchange, 200, slice_of(NULL, 0)); /* the client left */
@@ -32,21 +34,33 @@ static void serve(struct io *io, void *context, struct exchange *exchange)
     waiting_listener_respond(io, exchange, "The server is waiting for its cluster.");
 }
 
-static enum err begin_listening(struct io *io, struct task *task)
+/* Before its hosts have met, a node has no members that could be unreachable. */
+static bool waits_for_absent_hosts(const char *reason)
 {
-    struct waiting_listener *listener = task->owner;
-    TRY(http_server_start(io, &listener->options, &listener->http));
-    return task_done(task);
+    return strstr(reason, "waiting for the other hosts") != NULL ||
+           (strstr(reason, "waiting for") != NULL && strstr(reason, "; unreachable: ") != NULL);
 }
 
-static const struct task_type LISTEN_TASK = TASK("waiting-listener", begin_listening, DELAY_MS,
-                                                 .delay_ms = DELAY_MS, .completes_step = true);
+static enum err check(struct io *io, struct task *task)
+{
+    struct waiting_listener *listener = task->owner;
+    bool waits = waits_for_absent_hosts(listener->readiness->reason);
+    listener->absence_count = waits ? listener->absence_count + 1 : 0;
+    if (listener->http != NULL || task->steps < DELAY_CHECKS)
+        return OK;
+    return http_server_start(io, &listener->options, &listener->http);
+}
+
+static const struct task_type LISTEN_TASK =
+    TASK("waiting-listener", check, CHECK_MS, .delay_ms = CHECK_MS, .completes_step = true);
 
 enum err waiting_listener_start(struct io *io, struct waiting_listener *listener,
-                                const struct http_options *s3_options)
+                                const struct http_options *s3_options,
+                                const struct readiness_report *readiness)
 {
-    listener->options = *s3_options;
+    *listener = (struct waiting_listener){.options = *s3_options, .readiness = readiness};
     listener->options.handler = serve;
+    listener->options.context = listener;
     return task_start(io, &LISTEN_TASK, listener, NULL);
 }
 

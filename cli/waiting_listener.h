@@ -2,17 +2,21 @@
  * probes that were written for MinIO would otherwise kill it before the other hosts arrive. */
 #pragma once
 #include "gateway/http.h"
+#include "node/readiness_report.h"
 
 /* Starts all zero. */
 struct waiting_listener {
     struct http_options options;
     struct http_server *http;
+    const struct readiness_report *readiness;
+    _Atomic uint32_t absence_count; /* consecutive checks at which other hosts were missing */
 };
 
 /* It listens only after a few seconds: during an ordinary restart, a refused connection is better
  * than a 503, because proxies then try the next host. */
 enum err waiting_listener_start(struct io *io, struct waiting_listener *listener,
-                                const struct http_options *s3_options);
+                                const struct http_options *s3_options,
+                                const struct readiness_report *readiness);
 /* Also if it was not started. */
 void waiting_listener_stop(struct io *io, struct waiting_listener *listener);
 

@@ -107,8 +107,8 @@ def test_the_compose_file_forms_one_cluster_even_if_its_first_node_returns_empty
     first = nodes[0]
     for node in nodes[:0:-1]:
         node.start()
-    nodes[1].wait_for("live")
-    assert [nodes[1].status(f"/minio/health/{probe}") for probe in ("ready", "cluster")] == [200, 503]
+    nodes[1].wait_for("ready")
+    assert nodes[1].status("/minio/health/cluster") == 503
     start([first])
     assert all(node.execute(["mc", "ready", "local"]).returncode == 0 for node in nodes)
     assert "the cluster has no secret" in first.log()
@@ -159,7 +159,12 @@ def test_the_pools_of_the_chart_form_a_cluster_that_admits_only_its_password(new
 def test_bitnamis_variables_form_a_cluster_of_hosts_that_know_only_their_address(new_nodes):
     variables = {"MINIO_DISTRIBUTED_MODE_ENABLED": "yes", "MINIO_DISTRIBUTED_NODES": "minio1,minio2;minio3 minio4"}
     nodes = new_nodes({"environment": ROOT | variables, "volumes": ["/bitnami/minio/data"]}, hostname="c0ffee{}")
-    start(nodes)
+    for _ in ("empty", "used"):
+        stop(nodes)
+        for node in nodes:  # like a StatefulSet, which waits for each pod
+            node.start().wait_for("ready")
+        for node in nodes:
+            node.wait_for("cluster")
     assert nodes[1].execute(["sh", "-c", "mkdir /bitnami/minio/data/made && mc ls local/made"]).returncode == 0
     nodes[2].s3().head_bucket(Bucket="made")
     store(nodes[0])

@@ -8,7 +8,7 @@ shale_headers(meta_headers
             meta/storage_class.h meta/types.h meta/usage.h meta/volumes.h meta/rewrap.h
             meta/voters.h meta/bucket_lookup.h meta/pack.h meta/query_mode.h meta/range_recovery.h
             meta/collection.h meta/best_effort_list.h meta/catalog.h meta/replica_holds.h
-            meta/lost_found_bucket.h meta/witness.h meta/open_files.h
+            meta/lost_found_bucket.h meta/witness.h meta/open_files.h meta/paths.h
             meta/event_streams.h meta/install.h meta/key_copies.h
             meta/lifecycle_schedule.h meta/range_tasks.h meta/range_work.h
             meta/iterators.h meta/log_tail.h meta/superseded.h
@@ -46,7 +46,7 @@ shale_library(meta
             client_superseded.c client_site.c client_planned_stops.c
             client_retained.c client_setting_put.c
             client_prefix_rename.c client_rename.c client_rename_settle.c rename_task.c
-            client_prefix_across.c iterators.c
+            client_prefix_across.c iterators.c client_paths.c client_paths_legacy.c
             client_bucket_snapshot.c client_replication.c sweep_task.c
     USES meta_group PkgConfig::CRYPTO
     EXPORTS meta_headers)

@@ -37,6 +37,7 @@ struct meta_client {
     struct event_origin origin;
     uint64_t generation_bucket_id, generation; /* of meta_client_set_generation */
     uint64_t site_token;                       /* of meta_client_with_token */
+    struct path_guard *guard;                  /* of meta_client_set_guard; it is not derived */
     char full_target[EVENT_TARGET_NAME_BYTES_MAX + 1];
     /* Of the client of a visit: its group may have split before the last call reached it. */
     bool is_visiting, needs_confirmation;

@@ -1,9 +1,10 @@
-/* Renames of prefixes between ranges; see meta/prefix_rename.h. */
+/* Renames and deletions of prefixes between ranges; see meta/prefix_rename.h. */
 #include "meta/prefix_rename.h"
 
 #include "client_core.h"
 #include "install_calls.h"
 #include "meta/features.h"
+#include "path_calls.h"
 #include "query_prefix_rename.h"
 
 enum { RESTARTS_MAX = 3 }; /* after the locks were lost */
@@ -82,7 +83,8 @@ static bool seek_prefixes(const struct prefix_rename *request, struct key_bound 
 {
     struct key_position position = key_bound_position(at);
     struct key_position source = {request->bucket_id, request->source};
-    struct key_position destination = {request->bucket_id, request->destination};
+    struct key_position destination = {
+        request->bucket_id, prefix_is_deleted(request) ? request->source : request->destination};
     struct key_position upper =
         key_position_compare(source, destination) > 0 ? source : destination;
     if (position.bucket_id != request->bucket_id)
@@ -211,6 +213,7 @@ struct renaming {
     prefix_examine_fn *examine;
     prefix_copy_fn *copy;
     void *context;
+    uint64_t count; /* of the objects that were accepted */
 };
 
 static enum err list(struct io *io, const struct renaming *renaming, struct slice prefix,
@@ -258,6 +261,18 @@ static enum err stage_object(struct io *io, struct renaming *renaming, struct sl
     return OK;
 }
 
+static enum err examine_deleted(struct io *io, struct renaming *renaming, struct slice key)
+{
+    struct transaction *transaction = &renaming->transaction;
+    const struct prefix_rename *request = &transaction->command.request;
+    if ((renaming->count + 1) % request->step_keys == 0) {
+        TRY(act_in_primary(io, transaction, PREFIX_RENEW));
+        TRY(check_staging(transaction));
+    }
+    return renaming->examine(io, &(struct object){.bucket_id = request->bucket_id, .key = key},
+                             renaming->context);
+}
+
 static enum err stage_objects(struct io *io, struct renaming *renaming)
 {
     struct slice source = renaming->transaction.command.request.source;
@@ -267,8 +282,9 @@ static enum err stage_objects(struct io *io, struct renaming *renaming)
         struct slice after =
             former != NULL ? former->entries[former->count - 1].key : slice_of(NULL, 0);
         TRY(list(io, renaming, source, after, META_LIST_MAX, &page));
-        for (uint32_t i = 0; i < page->count; i++)
-            TRY(stage_object(io, renaming, page->entries[i].key));
+        for (uint32_t i = 0; i < page->count; i++, renaming->count++)
+            TRY(renaming->copy != NULL ? stage_object(io, renaming, page->entries[i].key)
+                                       : examine_deleted(io, renaming, page->entries[i].key));
     } while (page->truncated);
     return OK;
 }
@@ -294,7 +310,10 @@ static enum err check_prefixes(struct io *io, struct renaming *renaming)
     AUTO(list_page) sources = NULL;
     AUTO(list_page) present = NULL;
     TRY(list(io, renaming, request->source, slice_of(NULL, 0), 1, &sources));
-    TRY(list(io, renaming, request->destination, slice_of(NULL, 0), 2, &present));
+    if (prefix_is_deleted(request))
+        present = mem_new(struct list_page);
+    else
+        TRY(list(io, renaming, request->destination, slice_of(NULL, 0), 2, &present));
     TRY(act_in_primary(io, &renaming->transaction, PREFIX_RENEW));
     TRY(check_staging(&renaming->transaction));
     bool has_marker =
@@ -311,6 +330,7 @@ static enum err stage_and_commit(struct io *io, struct renaming *renaming)
     struct transaction *transaction = &renaming->transaction;
     TRY(act_in_primary(io, transaction, PREFIX_LOCK));
     TRY(act_in_others(io, transaction, PREFIX_LOCK));
+    TRY(client_check_guard(io, transaction->client, transaction->command.request.bucket_id));
     TRY(check_prefixes(io, renaming));
     TRY(stage_objects(io, renaming));
     TRY(act_in_others(io, transaction, PREFIX_PREPARE));
@@ -342,15 +362,23 @@ enum err meta_prefix_rename_across(struct io *io, struct meta_client *client,
                                    const struct prefix_rename *request, prefix_examine_fn *examine,
                                    prefix_copy_fn *copy, void *context)
 {
-    if (!prefix_rename_is_valid(request))
+    if (!prefix_rename_is_valid(request) || prefix_is_deleted(request))
         return FAIL(ERR_INVALID, "invalid rename of a prefix");
     TRY(client_require_level(io, client, FEATURE_RENAME));
+    return client_prefix_across(io, client, request, examine, copy, context, &(uint64_t){0});
+}
+
+enum err client_prefix_across(struct io *io, struct meta_client *client,
+                              const struct prefix_rename *request, prefix_examine_fn *examine,
+                              prefix_copy_fn *copy, void *context, uint64_t *out_count)
+{
     for (unsigned i = 0; i < RESTARTS_MAX; i++) {
         struct renaming renaming = {.transaction = {.client = client, .command.request = *request},
                                     .examine = examine,
                                     .copy = copy,
                                     .context = context};
         enum err err = attempt(io, &renaming);
+        *out_count = renaming.count;
         if (err != ERR_STALE_EPOCH)
             return err;
     }

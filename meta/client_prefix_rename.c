@@ -3,6 +3,7 @@
 
 #include "client_core.h"
 #include "meta/features.h"
+#include "path_calls.h"
 #include "query_prefix_rename.h"
 
 enum {
@@ -82,6 +83,7 @@ struct renaming {
     void *context;
     uint64_t lock;           /* 0: none is held */
     struct key_bound cursor; /* the last key that was checked */
+    uint64_t count;          /* of those keys */
     bool is_committed;
 };
 
@@ -101,6 +103,7 @@ static enum err propose_page(struct io *io, struct renaming *renaming, struct sl
     TRY(err);
     renaming->lock = result.written.stamp;
     renaming->is_committed = is_last;
+    renaming->count += count;
     return OK;
 }
 
@@ -157,21 +160,41 @@ static void end_lock(struct io *io, const struct renaming *renaming)
         (void)client_command(io, renaming->client, &abort);
 }
 
-enum err meta_prefix_rename(struct io *io, struct meta_client *client,
-                            const struct prefix_rename *request, prefix_examine_fn *examine,
-                            void *context)
+static enum err run(struct io *io, struct meta_client *client, const struct prefix_rename *request,
+                    prefix_examine_fn *examine, void *context, uint64_t *out_count)
 {
-    if (!prefix_rename_is_valid(request))
-        return FAIL(ERR_INVALID, "invalid rename of a prefix");
-    TRY(client_require_level(io, client, FEATURE_RENAME));
     for (unsigned i = 0; i < RESTARTS_MAX; i++) {
         struct renaming renaming = {
             .client = client, .request = request, .examine = examine, .context = context};
         enum err err = check_and_commit(io, &renaming);
         if (renaming.lock != 0)
             end_lock(io, &renaming);
+        *out_count = renaming.count;
         if (err != ERR_STALE_EPOCH)
             return err;
     }
     return FAIL(ERR_BUSY, "the rename of the prefix keeps losing its lock");
+}
+
+enum err meta_prefix_rename(struct io *io, struct meta_client *client,
+                            const struct prefix_rename *request, prefix_examine_fn *examine,
+                            void *context)
+{
+    if (!prefix_rename_is_valid(request) || prefix_is_deleted(request))
+        return FAIL(ERR_INVALID, "invalid rename of a prefix");
+    TRY(client_require_level(io, client, FEATURE_RENAME));
+    return run(io, client, request, examine, context, &(uint64_t){0});
+}
+
+enum err meta_prefix_delete(struct io *io, struct meta_client *client,
+                            const struct prefix_rename *request, prefix_examine_fn *examine,
+                            void *context, uint64_t *out_count)
+{
+    if (!prefix_rename_is_valid(request) || !prefix_is_deleted(request))
+        return FAIL(ERR_INVALID, "invalid deletion of a prefix");
+    TRY(client_require_level(io, client, FEATURE_PATHS));
+    enum err err = run(io, client, request, examine, context, out_count);
+    return err == ERR_MOVED
+               ? client_prefix_across(io, client, request, examine, NULL, context, out_count)
+               : err;
 }

@@ -2,6 +2,7 @@
  * moment (install_calls.h). */
 #include "client_core.h"
 #include "install_calls.h"
+#include "path_calls.h"
 
 #include <assert.h>
 
@@ -58,7 +59,9 @@ enum err client_propose(struct io *io, struct meta_client *client, const struct 
     for (unsigned i = 0; i < ROUTE_ATTEMPTS_MAX; i++) {
         uint64_t group = client_route(io, client, position);
         out_result->kind = RESULT_NOTHING; /* ERR_BUSY need not be a verdict */
-        enum err err = client_propose_to(io, client, group, command, out_result);
+        enum err err = client->guard != NULL
+                           ? client_propose_guarded(io, client, group, command, out_result)
+                           : client_propose_to(io, client, group, command, out_result);
         if (err == ERR_MOVED)
             TRY(client_follow(io, client, group, position));
         else if (err == ERR_BUSY && result_is_blocked(out_result))

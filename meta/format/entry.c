@@ -135,6 +135,11 @@ static bool receives_deletion(const struct command *command)
     return command->receive.change.is_deletion;
 }
 
+static bool deletes_prefix(const struct command *command)
+{
+    return prefix_is_deleted(&command->prefix.request);
+}
+
 static bool clears_tags(const struct command *command)
 {
     return command->tag.tags.bytes == 0;
@@ -190,6 +195,17 @@ bool command_position(const struct command *command, struct key_position *out_po
     if (descriptor->scope == SCOPE_KEY)
         *out_position = descriptor->position(command);
     return descriptor->scope == SCOPE_KEY;
+}
+
+/* Once a prefix is locked, no other guarded write can break its guard. */
+bool command_takes_guard(const struct command *command)
+{
+    enum command_type type = command->type;
+    return type == COMMAND_OBJECT_PUT || type == COMMAND_OBJECT_PUT_PROTECTED ||
+           type == COMMAND_OBJECT_PUT_CLASS || type == COMMAND_OBJECT_PUT_ENCRYPTED ||
+           type == COMMAND_UPLOAD_COMPLETE || type == COMMAND_OBJECT_DELETE ||
+           type == COMMAND_FILE_OPEN || type == COMMAND_RENAME || type == COMMAND_RENAME_COMMIT ||
+           (type == COMMAND_PREFIX_CHECK && command->prefix.lock == 0);
 }
 
 /* The entry that first raises the level cannot wait for it. */
@@ -259,8 +275,6 @@ static void walk_token(struct codec *codec, struct command *command)
 
 static void walk_type(struct codec *codec, struct command *command)
 {
-    walk_generation(codec, command);
-    walk_token(codec, command);
     uint64_t type = command->has_origin ? (uint64_t)COMMAND_WITH_ORIGIN : (uint64_t)command->type;
     codec_number(codec, &type, UINT8_MAX);
     command->has_origin = type == COMMAND_WITH_ORIGIN;
@@ -272,6 +286,34 @@ static void walk_type(struct codec *codec, struct command *command)
     codec_event_origin(codec, &command->origin);
 }
 
+static void walk_guard(struct codec *codec, struct path_guard *guard)
+{
+    CODEC_NUMBER(codec, guard->count, GUARD_PATHS_MAX);
+    if (guard->count == 0)
+        codec_fail(codec);
+    for (uint32_t i = 0; i < guard->count; i++) {
+        walk_key(codec, &guard->paths[i].key);
+        CODEC_NUMBER(codec, guard->paths[i].required, PATH_FACTS);
+        CODEC_NUMBER(codec, guard->paths[i].forbidden, PATH_FACTS);
+    }
+    codec_number(codec, &guard->open_file, UINT64_MAX);
+    codec_number(codec, &guard->claim, UINT64_MAX);
+}
+
+static void walk_head(struct codec *codec, struct command *command)
+{
+    walk_generation(codec, command);
+    walk_token(codec, command);
+    struct slice rest = codec->in.rest;
+    bool has_guard = codec_reading(codec) ? rest.bytes > 0 && rest.data[0] == COMMAND_WITH_GUARD
+                                          : command->guard.count > 0;
+    if (has_guard)
+        codec_number(codec, &(uint64_t){COMMAND_WITH_GUARD}, UINT8_MAX);
+    walk_type(codec, command);
+    if (has_guard)
+        walk_guard(codec, &command->guard);
+}
+
 /* The first byte of a varint below 256 is the number itself. */
 unsigned command_peek_type(struct slice bytes)
 {
@@ -279,6 +321,8 @@ unsigned command_peek_type(struct slice bytes)
     if (at < bytes.bytes &&
         (bytes.data[at] == COMMAND_WITH_GENERATION || bytes.data[at] == COMMAND_WITH_TOKEN))
         at += 1 + sizeof(uint64_t);
+    if (at < bytes.bytes && bytes.data[at] == COMMAND_WITH_GUARD)
+        at++;
     if (at < bytes.bytes && bytes.data[at] == COMMAND_WITH_ORIGIN)
         at++;
     return at < bytes.bytes ? bytes.data[at] : 0;
@@ -289,7 +333,7 @@ enum err command_encode(struct bytes *out, const struct command *command)
     struct command copy = *command;
     struct codec codec = codec_writer(out);
     codec_version(&codec, ENTRY_VERSION);
-    walk_type(&codec, &copy);
+    walk_head(&codec, &copy);
     walk_fields(&codec, &copy);
     return codec_finish(&codec, "command");
 }
@@ -299,7 +343,7 @@ enum err command_decode(struct slice bytes, struct command *out_command)
     *out_command = (struct command){0};
     struct codec codec = codec_reader(bytes);
     codec_version(&codec, ENTRY_VERSION);
-    walk_type(&codec, out_command);
+    walk_head(&codec, out_command);
     if (!codec.in.failed)
         walk_fields(&codec, out_command);
     enum err err = codec_finish(&codec, "command");

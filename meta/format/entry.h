@@ -16,6 +16,7 @@
 #include "meta/client.h"
 #include "meta/expire.h"
 #include "meta/pack.h"
+#include "meta/paths.h"
 #include "meta/quota.h"
 #include "meta/reencode.h"
 #include "meta/relocate.h"
@@ -181,7 +182,9 @@ enum err entry_decode(struct slice entry, struct entry_header *out_header,
     X(RENAME_FORGET, 186, rename_end, KEY(rename_destination), 11, DELETE)                         \
     X(APPEND, 187, append, KEY(append), 11, DATA)                                                  \
     X(RENAME_CLAIM, 188, rename, KEY(bucket_start), 11, METADATA)                                  \
-    X(PREFIX_CHECK, 189, prefix_check, KEY(prefix), 11, METADATA)                                  \
+    X(PREFIX_CHECK, 189, prefix_check, KEY(prefix), 11, DELETE_IF(deletes_prefix))                 \
+    X(PATH_CLAIM, 195, prefix_abort, GROUP, 12, DELETE)                                            \
+    X(PATH_RELEASE, 196, prefix_abort, GROUP, 12, DELETE)                                          \
     X(PREFIX_ACROSS, 192, prefix_across, GROUP, 11, DELETE) \
     X(PREFIX_STAGE, 193, prefix_stage, KEY(staged), 11, DATA) \
     X(PREFIX_PARTS, 194, keyed_intent, KEY(intent), 11, DATA) \
@@ -243,6 +246,10 @@ enum { COMMAND_WITH_GENERATION = 110 };
  *
  *     | version u8 | 108 | token u64 | 111 or type ... | */
 enum { COMMAND_WITH_TOKEN = 108 };
+/* Feature level 12: a command with a guard (meta/paths.h), after its generation or token:
+ *
+ *     ... | 106 | 111 or type ... | guard | fields ... | */
+enum { COMMAND_WITH_GUARD = 106 };
 
 struct command_session {
     uint64_t holder, boot;
@@ -519,8 +526,9 @@ struct command {
     enum command_type type;
     bool has_origin;
     struct event_origin origin;
-    uint64_t generation; /* 0: none */
-    uint64_t site_token; /* likewise; never together with a generation */
+    uint64_t generation;     /* 0: none */
+    uint64_t site_token;     /* likewise; never together with a generation */
+    struct path_guard guard; /* count 0: none */
     union {
         struct command_session session;
         struct command_tick tick;
@@ -604,6 +612,8 @@ unsigned command_peek_type(struct slice bytes);
 enum command_scope command_scope(enum command_type type);
 /* False unless the scope is SCOPE_KEY. The key is borrowed from the command. */
 bool command_position(const struct command *command, struct key_position *out_position);
+/* Whether it is the step of a write that decides on a guard. */
+bool command_takes_guard(const struct command *command);
 /* The feature level that the cluster must have reached before the command is proposed. */
 uint32_t command_level(const struct command *command);
 enum command_space command_space_class(const struct command *command);
@@ -632,6 +642,7 @@ enum result_kind {
     RESULT_RENAMING = 12,       /* with ERR_BUSY: a rename has locked the key */
     RESULT_PREFIX_LOCKED = 13,  /* with ERR_BUSY: the same, by the rename of a prefix */
     RESULT_PREFIX_PHASE = 14,
+    RESULT_GUARD = 15, /* see guard_apply */
 };
 struct prefix_status {
     enum prefix_phase phase;
@@ -653,6 +664,7 @@ struct result {
         uint64_t key_id; /* meta_key_setting_id */
         struct key_bound locked;
         struct prefix_status prefix;
+        uint32_t unmet; /* enum path_fact */
         char full_target[EVENT_TARGET_NAME_BYTES_MAX + 1];
     };
 };

@@ -16,7 +16,7 @@ static void walk_result(struct codec *codec, struct result *result)
     codec_version(codec, ENTRY_VERSION);
     CODEC_NUMBER(codec, result->outcome, RESULT_SESSION_CLOSED);
     CODEC_NUMBER(codec, result->err, UINT8_MAX);
-    CODEC_NUMBER(codec, result->kind, RESULT_PREFIX_PHASE);
+    CODEC_NUMBER(codec, result->kind, RESULT_GUARD);
     switch (result->kind) {
     case RESULT_NOTHING:
         return;
@@ -62,6 +62,9 @@ static void walk_result(struct codec *codec, struct result *result)
         CODEC_NUMBER(codec, result->prefix.phase, PHASE_ABORTED);
         codec_number(codec, &result->prefix.staged, UINT64_MAX);
         codec_last_number(codec, &result->prefix.generation);
+        return;
+    case RESULT_GUARD:
+        CODEC_NUMBER(codec, result->unmet, PATH_CLOSED);
         return;
     case RESULT_LEASE:
         walk_result_lease(codec, &result->lease);

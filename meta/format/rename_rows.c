@@ -69,14 +69,17 @@ static bool is_directory(struct slice prefix)
 
 bool prefix_rename_is_valid(const struct prefix_rename *request)
 {
-    return is_directory(request->source) && is_directory(request->destination) &&
-           !slice_starts_with(request->destination, request->source) && request->step_keys > 0 &&
-           request->step_keys <= PREFIX_STEP_KEYS_MAX;
+    bool has_prefixes = prefix_is_deleted(request)
+                            ? request->source.bytes == 0 || is_directory(request->source)
+                            : is_directory(request->source) && is_directory(request->destination) &&
+                                  !slice_starts_with(request->destination, request->source);
+    return has_prefixes && request->step_keys > 0 && request->step_keys <= PREFIX_STEP_KEYS_MAX;
 }
 
 struct key_position prefix_rename_start(const struct prefix_rename *request)
 {
-    bool is_source = slice_compare(request->source, request->destination) < 0;
+    bool is_source =
+        prefix_is_deleted(request) || slice_compare(request->source, request->destination) < 0;
     return (struct key_position){request->bucket_id,
                                  is_source ? request->source : request->destination};
 }

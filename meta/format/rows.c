@@ -456,7 +456,8 @@ enum {
     FLAG_HAS_SERIAL = 512,
     FLAG_HAS_GENERATION = 1024,
     FLAG_IS_REPLICATED = 2048,
-    FLAGS_MAX = 4095,
+    FLAG_WAS_APPENDED = 4096, /* feature level 12 */
+    FLAGS_MAX = 8191,
 };
 
 static uint64_t flags_of(const struct version_row *row)
@@ -469,6 +470,7 @@ static uint64_t flags_of(const struct version_row *row)
            (row->has_rename_lock ? FLAG_HAS_RENAME_LOCK : 0u) |
            (row->serial != 0 ? FLAG_HAS_SERIAL : 0u) |
            (row->generation != 0 ? FLAG_HAS_GENERATION : 0u) |
+           (row->first_stamp != 0 ? FLAG_WAS_APPENDED : 0u) |
            (version_replication_is_set(&row->replication) ? FLAG_IS_REPLICATED : 0u);
 }
 
@@ -503,6 +505,8 @@ static void walk_version_flags(struct codec *codec, struct version_row *row)
         codec_number(codec, &row->generation, STAMP_PRESERVED - 1);
     if ((flags & FLAG_IS_REPLICATED) != 0)
         codec_version_replication(codec, &row->replication);
+    if ((flags & FLAG_WAS_APPENDED) != 0)
+        codec_number(codec, &row->first_stamp, UINT64_MAX);
     if (flags != flags_of(row)) /* a row has only one encoding */
         codec_fail(codec);
 }

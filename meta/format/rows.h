@@ -244,7 +244,8 @@ struct version_row {
     bool has_rename_lock;
     uint64_t serial;
     struct version_replication replication;
-    uint64_t generation; /* of a current or preserved row; see snapshot_rows.h */
+    uint64_t generation;  /* of a current or preserved row; see snapshot_rows.h */
+    uint64_t first_stamp; /* before the first append (I385); 0: there was none */
     struct object_etag etag;
     struct object_checksum checksum;
     enum object_layout layout;
@@ -262,6 +263,10 @@ struct version_row {
 static inline uint64_t version_row_serial(const struct version_row *row)
 {
     return row->serial != 0 ? row->serial : row->stamp;
+}
+static inline uint64_t version_row_first_stamp(const struct version_row *row)
+{
+    return row->first_stamp != 0 ? row->first_stamp : row->stamp;
 }
 static inline struct referrer version_row_referrer(const struct version_row *row)
 {

@@ -10,6 +10,7 @@
 #include "query_install.h"
 #include "query_object.h"
 #include "query_pack.h"
+#include "query_paths.h"
 #include "query_prefix_rename.h"
 #include "query_range_work.h"
 #include "query_references.h"
@@ -132,6 +133,7 @@ static const struct query_type *const types[] = {
     [205] = &prefix_lock_count_query,
     [206] = &next_rename_lock_query,
     [207] = &prefix_lock_query,
+    [208] = &paths_query,
 
     [220] = &snapshot_usage_query,
     [221] = &own_links_query,

@@ -15,6 +15,7 @@ shale_module(meta_state
             state_range_recovery.c state_successor.c state_apply.c state_feature.c
             state_append.c state_rename.c state_rename_token.c
             prefix_locks.c state_prefix_rename.c state_prefix_across.c
+            state_paths.c state_path_guard.c
             state_snapshot.c state_preserve.c state_snapshot_read.c state_snapshot_recovery.c
             state_retain.c
             links.c state_replication.c state_replication_pass.c state_replication_read.c

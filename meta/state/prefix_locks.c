@@ -1,7 +1,7 @@
 /* See prefix_locks.h. */
 #include "prefix_locks.h"
 
-static bool stops_reads(const struct prefix_lock_row *lock)
+bool prefix_lock_stops_reads(const struct prefix_lock_row *lock)
 {
     return lock->is_committed || lock->phase > PHASE_STAGING;
 }
@@ -11,7 +11,7 @@ static void exchange(struct prefix_locks *locks, unsigned slot, struct prefix_lo
 {
     pthread_mutex_lock(&locks->mutex);
     struct prefix_lock former = locks->of[slot];
-    if (stops_reads(&former.row) && former.row.id != lock->row.id)
+    if (prefix_lock_stops_reads(&former.row) && former.row.id != lock->row.id)
         locks->completed++; /* before the count falls */
     locks->of[slot] = *lock;
     if (former.row.id == 0 && lock->row.id != 0)
@@ -57,7 +57,7 @@ bool prefix_lock_covers(const struct prefix_lock_row *lock, struct key_position 
     const struct prefix_rename *request = &lock->request;
     return lock->id != 0 && request->bucket_id == position.bucket_id &&
            (matches(request->source, position.key, match) ||
-            matches(request->destination, position.key, match));
+            (!prefix_is_deleted(request) && matches(request->destination, position.key, match)));
 }
 
 bool prefix_lock_is_meant(const struct prefix_lock_row *lock, struct key_position locked)
@@ -84,7 +84,7 @@ enum err prefix_locks_end_read(struct prefix_locks *locks, uint64_t begun,
         pthread_mutex_lock(&locks->mutex);
         for (unsigned slot = 0; slot < PREFIX_LOCKS_MAX; slot++) {
             const struct prefix_lock_row *lock = &locks->of[slot].row;
-            is_moving |= stops_reads(lock) && prefix_lock_covers(lock, position, match);
+            is_moving |= prefix_lock_stops_reads(lock) && prefix_lock_covers(lock, position, match);
         }
         pthread_mutex_unlock(&locks->mutex);
     }

@@ -25,6 +25,8 @@ struct prefix_locks {
 enum err prefix_locks_load(struct lane *lane, struct kv *kv, struct prefix_locks *locks);
 void prefix_locks_deinit(struct prefix_locks *locks);
 
+bool prefix_lock_stops_reads(const struct prefix_lock_row *lock);
+
 enum prefix_match { MATCH_KEY, MATCH_PREFIX };
 /* Whether the lock covers this key, or any key that starts with this prefix. */
 bool prefix_lock_covers(const struct prefix_lock_row *lock, struct key_position position,

@@ -3,6 +3,7 @@
  * A manifest grows only while one version refers to it (I202). Otherwise the version first gets a
  * manifest of its own, whose id is the serial that it gives up. */
 #include "apply.h"
+#include "meta/features.h"
 #include "state_replication.h"
 #include "state_snapshot.h"
 
@@ -177,6 +178,8 @@ static enum err apply_append(struct change *change, const struct command_append 
     row.etag = command->etag;
     row.checksum = command->checksum;
     row.upload_id = 0;
+    if (change_has_feature(change, FEATURE_PATHS))
+        row.first_stamp = version_row_first_stamp(&old.row);
     TRY(version_replace(change, put->bucket_id, put->key, &old, &put->conditions, &row, result));
     if (put->part_number == 0)
         return OK;

@@ -9,6 +9,7 @@
 #include "state_events.h"
 #include "state_install.h"
 #include "state_key_copies.h"
+#include "state_paths.h"
 #include "state_recovery.h"
 #include "state_removal.h"
 #include "state_rename.h"
@@ -109,7 +110,9 @@ static enum err apply_verdict(struct change *change, const struct command *comma
     struct key_position position;
     if (command->generation != 0 && command_position(command, &position))
         TRY(generation_raise(change, position.bucket_id, command->generation));
-    enum err verdict = apply_functions[command->type](change, command, result);
+    apply_fn *apply = apply_functions[command->type];
+    enum err verdict = command->guard.count > 0 ? guard_apply(change, command, apply, result)
+                                                : apply(change, command, result);
     return rename_check_lock(change, command, verdict, result);
 }
 

@@ -182,9 +182,10 @@ static enum err commit_event(struct change *change, const struct command *comman
     event->term = change->applied.term;
     event->index = change->index;
     event->time_ms = change->wall_ms;
-    bool was_checked = command->type == COMMAND_RENAME_END ||
-                       command->type == COMMAND_PREFIX_MOVE ||
-                       command->type == COMMAND_PREFIX_ACROSS;
+    bool was_checked =
+        command->type == COMMAND_RENAME_END || command->type == COMMAND_PREFIX_MOVE ||
+        command->type == COMMAND_PREFIX_ACROSS ||
+        (command->type == COMMAND_PREFIX_CHECK && prefix_is_deleted(&command->prefix.request));
     return queue(change, *event, was_checked ? APPEND : CHECK_ROOM | APPEND, result);
 }
 

@@ -1,6 +1,7 @@
 /* One range's part in the rename of a prefix between ranges; see meta/prefix_rename.h. */
 #include "state_rename.h"
 
+#include "meta/features.h"
 #include "prefix_locks.h"
 #include "state_events.h"
 #include "state_install.h"
@@ -50,6 +51,27 @@ static bool next_owned(struct change_scan *scan, enum row_table table, uint64_t 
            change_owns(scan->change, bucket_id, *out_key);
 }
 
+enum err prefix_end_open_files(struct change *change, const struct prefix_rename *request,
+                               bool *out_is_done)
+{
+    *out_is_done = true;
+    if (!change_has_feature(change, FEATURE_PATHS))
+        return change->broken;
+    AUTO_VALUE(change_scan) scan;
+    scan_owned(&scan, change, TABLE_OPEN_FILE, request->bucket_id, request->source);
+    for (uint32_t count = 0; *out_is_done && change_scan_next(&scan); count++) {
+        struct slice key;
+        uint64_t intent = 0;
+        TRY(change_check(change, row_key_read_name(scan.key, TABLE_OPEN_FILE, &key, &intent)));
+        if (!change_owns(change, request->bucket_id, key))
+            break;
+        TRY(apply_intent_drop(change, intent));
+        change_delete_at(change, scan.key); /* even if a recovery has left it without its intent */
+        *out_is_done = count < request->step_keys;
+    }
+    return change->broken;
+}
+
 typedef enum err visit_fn(struct step *step, struct slice key, const struct version_row *row);
 
 /* Visit the next sources, or for TABLE_RENAME_STAGED the next copies, and advance the cursor. It is
@@ -58,6 +80,9 @@ static enum err visit_next(struct step *step, enum row_table table, visit_fn *vi
                            bool *out_is_done)
 {
     const struct prefix_rename *request = &step->lock.request;
+    *out_is_done = true;
+    if (table == TABLE_RENAME_STAGED && prefix_is_deleted(request))
+        return OK; /* the copies under its empty destination belong to others */
     struct change_scan scan;
     scan_owned(&scan, step->change, table, request->bucket_id,
                table == TABLE_CURRENT ? request->source : request->destination);
@@ -70,7 +95,6 @@ static enum err visit_next(struct step *step, enum row_table table, visit_fn *vi
     enum err err = OK;
     struct slice key;
     struct version_row row;
-    *out_is_done = true;
     for (uint32_t count = 0, cost = 0;
          err == OK && next_owned(&scan, table, request->bucket_id, &key); count++) {
         *out_is_done = count < request->step_keys && cost < STEP_COST_MAX;
@@ -105,14 +129,15 @@ static enum err take_lock(struct step *step, const struct command *command, unsi
 {
     struct change *change = step->change;
     const struct prefix_rename *request = &command->prefix_across.request;
+    struct slice destination = prefix_is_deleted(request) ? request->source : request->destination;
     struct key_position first;
     if (!first_owned(change, request->bucket_id, request->source, &first) &&
-        !first_owned(change, request->bucket_id, request->destination, &first))
+        !first_owned(change, request->bucket_id, destination, &first))
         return ERR_MOVED;
     TRY(bucket_check_open(change, request->bucket_id));
     TRY(prefix_check_unlocked(change, request, step->result));
     TRY(check_no_key_is_locked(step, request->bucket_id, request->source));
-    TRY(check_no_key_is_locked(step, request->bucket_id, request->destination));
+    TRY(check_no_key_is_locked(step, request->bucket_id, destination));
     *out_slot = prefix_lock_find(change, 0);
     if (*out_slot == PREFIX_LOCKS_MAX)
         return prefix_await_slot(change, step->result);
@@ -134,7 +159,7 @@ static enum err apply_stage(struct change *change, const struct command_across *
         return FAIL(ERR_STALE_EPOCH, "the prefix is not being staged");
     struct prefix_lock_row lock = change->prefix_locks->of[slot].row;
     struct row_key at = row_key_staged(put->bucket_id, put->key);
-    if (put->bucket_id != lock.request.bucket_id ||
+    if (put->bucket_id != lock.request.bucket_id || prefix_is_deleted(&lock.request) ||
         !slice_starts_with(put->key, lock.request.destination) || change_has(change, &at) == OK)
         return FAIL(ERR_INVALID, "the copy is repeated, or not for the destination");
     TRY(events_check_room(change, EVENT_CREATED_COPY, put->bucket_id, put->key, result));
@@ -243,6 +268,8 @@ static enum err work(struct step *step, enum row_table table, visit_fn *visit,
     bool is_done = false;
     usage_waive_quota(step->change, step->lock.request.bucket_id);
     TRY(visit_next(step, table, visit, &is_done));
+    if (is_done && during == PHASE_DELETING)
+        TRY(prefix_end_open_files(step->change, &step->lock.request, &is_done));
     step->lock.phase = is_done ? after : during;
     return OK;
 }

@@ -1,6 +1,7 @@
-/* Renames of prefixes within one key range; see meta/prefix_rename.h. */
+/* Renames and deletions of prefixes within one key range; see meta/prefix_rename.h. */
 #include "state_rename.h"
 
+#include "meta/features.h"
 #include "prefix_locks.h"
 #include "state_events.h"
 #include "state_install.h"
@@ -26,7 +27,8 @@ static bool owns_prefix(const struct key_range *range, uint64_t bucket_id, struc
 bool range_owns_prefixes(const struct key_range *range, const struct prefix_rename *request)
 {
     return owns_prefix(range, request->bucket_id, request->source) &&
-           owns_prefix(range, request->bucket_id, request->destination);
+           (prefix_is_deleted(request) ||
+            owns_prefix(range, request->bucket_id, request->destination));
 }
 
 /* --- the objects of the source --- */
@@ -90,10 +92,11 @@ static enum err walk_destination(const struct walk *walk, struct key_bound *out_
 }
 
 /* A source that stays in the history counts twice. */
-static void add_growth(const struct version_row *row, enum bucket_versioning versioning,
+static void add_growth(const struct walk *walk, enum bucket_versioning versioning,
                        struct bucket_quota *growth)
 {
-    if (versioning == VERSIONING_ENABLED || row->has_id) {
+    const struct version_row *row = &walk->row;
+    if (!prefix_is_deleted(walk->request) && (versioning == VERSIONING_ENABLED || row->has_id)) {
         growth->bytes += row->bytes;
         growth->objects++;
     }
@@ -128,7 +131,7 @@ enum err prefix_check_unlocked(const struct change *change, const struct prefix_
 {
     const struct key_position both[] = {{request->bucket_id, request->source},
                                         {request->bucket_id, request->destination}};
-    for (size_t i = 0; i < sizeof both / sizeof both[0]; i++) {
+    for (size_t i = 0; i < (prefix_is_deleted(request) ? 1u : 2u); i++) {
         if (prefix_locks_cover(change->prefix_locks, both[i], MATCH_PREFIX))
             return rename_block(change, RESULT_PREFIX_LOCKED, both[i], result);
     }
@@ -145,6 +148,20 @@ enum err prefix_await_slot(const struct change *change, struct result *result)
 
 /* --- moving --- */
 
+static enum err move_object(struct change *change, const struct walk *walk)
+{
+    uint64_t bucket_id = walk->request->bucket_id;
+    if (prefix_is_deleted(walk->request)) {
+        struct command_delete delete = {.bucket_id = bucket_id, .key = walk->key};
+        return apply_object_delete(change, &delete, &(struct result){0});
+    }
+    struct key_bound key;
+    TRY(walk_destination(walk, &key));
+    struct rename_request one = {
+        .bucket_id = bucket_id, .source_key = walk->key, .key = key_bound_position(&key).key};
+    return rename_version(change, &one, &walk->row, &(struct result){0});
+}
+
 /* Rename the next objects. *out_is_done: none remains. */
 static enum err move_objects(struct change *change, struct walk *walk, struct bucket_quota *growth,
                              bool *out_is_done)
@@ -156,17 +173,12 @@ static enum err move_objects(struct change *change, struct walk *walk, struct bu
     for (uint32_t count = 0; walk_next(walk); count++) {
         if (count == request->step_keys || walk->cost >= STEP_COST_MAX)
             return OK;
-        struct key_bound key;
-        TRY(walk_destination(walk, &key));
-        struct rename_request one = {.bucket_id = request->bucket_id,
-                                     .source_key = walk->key,
-                                     .key = key_bound_position(&key).key};
-        TRY(rename_version(change, &one, &walk->row, &(struct result){0}));
-        add_growth(&walk->row, versioning, growth);
+        TRY(move_object(change, walk));
+        add_growth(walk, versioning, growth);
         walk_finish_object(walk);
     }
-    *out_is_done = true;
-    return change->broken;
+    TRY(change->broken);
+    return prefix_end_open_files(change, request, out_is_done);
 }
 
 static uint64_t smaller(uint64_t a, uint64_t b)
@@ -234,6 +246,8 @@ static enum err check_unused(struct change *change, const struct prefix_rename *
                              struct result *result)
 {
     TRY(prefix_check_unlocked(change, request, result));
+    if (prefix_is_deleted(request))
+        return OK;
     AUTO_VALUE(version) marker = {.exists = false};
     TRY(version_read(change, request->bucket_id, request->destination, &marker));
     if (marker.row.has_rename_lock)
@@ -265,8 +279,9 @@ static enum err check_object(struct change *change, const struct walk *walk,
         return rename_block(change, RESULT_RENAMING, (struct key_position){bucket_id, walk->key},
                             result);
     TRY(walk_destination(walk, &key));
-    TRY(events_check_room(change, EVENT_CREATED_COPY, bucket_id, key_bound_position(&key).key,
-                          result));
+    if (!prefix_is_deleted(walk->request))
+        TRY(events_check_room(change, EVENT_CREATED_COPY, bucket_id, key_bound_position(&key).key,
+                              result));
     return events_check_room(
         change, versioning == VERSIONING_NEVER ? EVENT_REMOVED_DELETE : EVENT_REMOVED_MARKER,
         bucket_id, walk->key, result);
@@ -282,7 +297,7 @@ static enum err check_page(struct change *change, const struct command_prefix *c
     for (uint32_t i = 0; i < command->count && walk_next(walk); i++) {
         TRY(check_object(change, walk, versioning, result));
         examined_object_encode(&page, walk->key, &walk->row);
-        add_growth(&walk->row, versioning, growth);
+        add_growth(walk, versioning, growth);
         walk_finish_object(walk);
     }
     struct hash128 hash = hash128_of(bytes_slice(&page));
@@ -290,6 +305,13 @@ static enum err check_page(struct change *change, const struct command_prefix *c
         (command->is_last && walk_next(walk)))
         return FAIL(ERR_STALE, "the objects of the prefix have changed");
     return change->broken;
+}
+
+/* They could take more than one step. */
+static bool has_open_files(struct change *change, const struct prefix_rename *request)
+{
+    struct row_key all = row_key_name_prefix(TABLE_OPEN_FILE, request->bucket_id, request->source);
+    return change_has_feature(change, FEATURE_PATHS) && !change_empty(change, &all);
 }
 
 static enum err move_at_once(struct change *change, const struct prefix_rename *request)
@@ -326,7 +348,8 @@ static enum err apply_check(struct change *change, const struct command *command
     AUTO_VALUE(walk) walk;
     walk_init(&walk, change, &lock);
     TRY(check_page(change, page, &walk, &lock.growth, result));
-    if (page->is_last && page->lock == 0 && walk.cost <= STEP_COST_MAX) {
+    if (page->is_last && page->lock == 0 && walk.cost <= STEP_COST_MAX &&
+        !has_open_files(change, &lock.request)) {
         result_stamp(result, 0, change->wall_ms);
         return move_at_once(change, &lock.request);
     }
@@ -355,3 +378,4 @@ static enum err apply_abort(struct change *change, uint64_t id)
 DEFINE_APPLY(PREFIX_CHECK, apply_check(change, command, result))
 DEFINE_APPLY(PREFIX_MOVE, apply_move(change, command->locked, result))
 DEFINE_APPLY(PREFIX_ABORT, apply_abort(change, command->prefix.lock))
+DEFINE_APPLY(PATH_RELEASE, apply_abort(change, command->prefix.lock))

@@ -44,6 +44,12 @@ enum err prefix_check_unlocked(const struct change *change, const struct prefix_
 /* rename_block, for one of the locks that fill all slots. */
 enum err prefix_await_slot(const struct change *change, struct result *result);
 
+/* --- state_prefix_across.c --- */
+
+/* End the next open files of the source, which would bring it back when they are closed. */
+enum err prefix_end_open_files(struct change *change, const struct prefix_rename *request,
+                               bool *out_is_done);
+
 /* --- state_rename_token.c: a token that is not set passes, and is not stored --- */
 
 /* ERR_EXISTS with the earlier result, or ERR_MISMATCH. ERR_WOULD_BLOCK: it has to be claimed. */

@@ -20,6 +20,7 @@ void version_number(struct change *change, struct version_row *row)
     uint64_t serial = change_stamp(change);
     row->stamp = has_clock ? clock_stamp_next(change) : serial;
     row->serial = has_clock ? serial : 0;
+    row->first_stamp = 0;
     row->replication = (struct version_replication){.status = REPLICATION_NONE};
 }
 

@@ -1,4 +1,5 @@
-/* Renaming all current objects under a prefix, atomically (I203, I204).
+/* Renaming or deleting all current objects under a prefix, atomically (I203, I204, I384). From
+ * FEATURE_PATHS on, the open files under it end with them.
  *
  * Within one key range, the caller examines the objects page by page, and an entry confirms that
  * each page is still what it saw. If the first page is the only one, its entry also renames the
@@ -25,6 +26,12 @@ struct prefix_rename {
     bool replaces_empty;              /* an object may exist whose key is `destination` */
     uint32_t step_keys;               /* 1..PREFIX_STEP_KEYS_MAX */
 };
+
+/* A deletion is a rename without a destination. Its source may be empty too. */
+static inline bool prefix_is_deleted(const struct prefix_rename *request)
+{
+    return request->destination.bytes == 0;
+}
 
 /* `object` has only the bucket, key, tags, ACL, class and encryption. An error ends the rename. */
 typedef enum err prefix_examine_fn(struct io *io, const struct object *object, void *context);
@@ -76,6 +83,12 @@ enum err meta_prefix_stage(struct io *io, struct meta_client *client, uint64_t l
                            const struct rename_copy *copy);
 
 /* --- both kinds --- */
+
+/* Delete each object as by meta_object_delete, within a range or between ranges. `examine` can rely
+ * only on the key. Errors as for meta_prefix_rename; ERR_UNSUPPORTED below FEATURE_PATHS. */
+enum err meta_prefix_delete(struct io *io, struct meta_client *client,
+                            const struct prefix_rename *request, prefix_examine_fn *examine,
+                            void *context, uint64_t *out_count);
 
 /* Complete the committed renames of the group, and drop its abandoned locks. ERR_BUSY: a rename is
  * still being checked or staged. */

@@ -488,6 +488,16 @@ static void retain_copies(struct history *history)
     assert_int_equal(PIN(BUCKET_CREATE, .new_bucket = created).err, OK);
 }
 
+static void guard_paths(struct history *history)
+{
+    struct command_prefix claim = {{1, SLICE_LITERAL("g/"), .step_keys = 1}, .lock = 7};
+    struct command_put put = {1, SLICE_LITERAL("g/h"), .bytes = 4, .inline_bytes = TEXT};
+    struct path_guard guard = {{{put.key, .required = PATH_PARENT}}, .count = 1, .claim = 7};
+    assert_int_equal(PIN(PATH_CLAIM, .prefix = claim).err, OK);
+    assert_int_equal(PIN(OBJECT_PUT, .guard = guard, .put = put).unmet, PATH_PARENT);
+    assert_int_equal(PIN(PATH_RELEASE, .prefix = claim).err, OK);
+}
+
 static void run_released_commands(struct history *history)
 {
     assert_non_null(history->expected);
@@ -536,6 +546,7 @@ static void commands_keep_their_bytes_and_effects(void **unused)
     take_snapshots(&history);
     replicate(&history);
     retain_copies(&history);
+    guard_paths(&history);
     end_history(&history);
 
     for (unsigned type = 0; type <= UINT8_MAX; type++) {
@@ -543,7 +554,8 @@ static void commands_keep_their_bytes_and_effects(void **unused)
         struct command command;
         enum err err = command_decode(slice_of(bare, type < 128 ? 2 : 3), &command);
         if (type != COMMAND_WITH_ORIGIN && type != COMMAND_WITH_GENERATION &&
-            type != COMMAND_WITH_TOKEN && history.has_type[type] == (err == ERR_UNSUPPORTED))
+            type != COMMAND_WITH_TOKEN && type != COMMAND_WITH_GUARD &&
+            history.has_type[type] == (err == ERR_UNSUPPORTED))
             fail_msg("the history and the decoder disagree on type %u", type);
     }
 }

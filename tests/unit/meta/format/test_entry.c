@@ -281,6 +281,9 @@ static void deletions_and_revocations_outrank_other_writes(void **unused)
         SPACE_OF(DELETE, VERSION_LOCK, .lock = {.key = KEY, .sets_hold = true}),
         SPACE_OF(METADATA, VERSION_LOCK,
                  .lock = {.key = KEY, .lock.hold = true, .sets_hold = true}),
+        SPACE_OF(DELETE, PREFIX_CHECK, .prefix.request.step_keys = 1, .has_origin = true,
+                 .generation = 1, .guard = {.paths = {{.key = KEY}}, .count = 1}),
+        SPACE_OF(DELETE, PATH_CLAIM, .prefix.request.step_keys = 1),
         SPACE_OF(METADATA, BUCKET_TAKE),
         SPACE_OF(DATA, OBJECT_PUT, .put = {.key = KEY}),
     };

@@ -341,6 +341,33 @@ static void a_snapshot_sees_exactly_one_name_of_a_rename(void **state)
     }
 }
 
+static void a_snapshot_has_all_or_nothing_of_a_deleted_prefix(void **state)
+{
+    (void)state;
+    static const char *const keys[] = {"a/1", "a/2", "a/3"};
+    for (unsigned run = 0; run < 4; run++) {
+        bool has_snapshot = true;
+        for (uint32_t calls = 0; has_snapshot; calls++) {
+            open_world();
+            for (unsigned i = 0; i < 3; i++)
+                put_object(keys[i], LAYOUT_INLINE);
+            if (run >= 2)
+                split("a/3");
+            struct prefix_rename request = {the.bucket.id, TEXT("a/"), .step_keys = 1};
+            disturb(calls, run % 2 ? begin_snapshot_in_first_range : snapshot_now);
+            EXPECT_OK(meta_prefix_delete(NULL, the.client, &request, accept_object, NULL,
+                                         &(uint64_t){0}));
+            has_snapshot = was_disturbed();
+            if (has_snapshot && run % 2)
+                complete_snapshot();
+            for (unsigned i = 0; has_snapshot && i < 3; i++)
+                assert_int_equal(exists_in(during.generation, keys[i]),
+                                 calls == 0 || exists_in(during.generation, keys[0]));
+            close_world();
+        }
+    }
+}
+
 /* --- the list --- */
 
 static void crash(void)
@@ -480,6 +507,7 @@ int main(void)
         cmocka_unit_test(a_listing_passes_any_number_of_later_keys),
         cmocka_unit_test(a_snapshot_has_no_write_without_the_earlier_ones),
         cmocka_unit_test(a_snapshot_sees_exactly_one_name_of_a_rename),
+        cmocka_unit_test(a_snapshot_has_all_or_nothing_of_a_deleted_prefix),
         cmocka_unit_test(a_snapshot_that_a_range_has_missed_is_never_readable),
         cmocka_unit_test(a_lock_only_grows_and_keeps_the_snapshot_and_its_bucket),
         cmocka_unit_test(every_snapshot_has_an_alias_of_its_own),

@@ -45,6 +45,10 @@ static void tell(struct io *io, const struct context *context,
         told.bucket = s3_request_bucket(context->request);
         told.key = s3_request_key(context->request);
     }
+    if (outcome->operation == S3_OP_DELETE_OBJECTS) { /* the prefix of a recursive deletion */
+        told.key = told.source_key;
+        told.source_key = slice_of(NULL, 0);
+    }
     options->finished(io, options->finished_context, &told);
 }
 

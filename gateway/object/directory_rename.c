@@ -90,8 +90,7 @@ static enum err rename_between_ranges(struct io *io, struct rename *rename)
 
 /* --- the calls --- */
 
-/* Each decision would otherwise read these from the root. */
-static enum s3_error load_access_settings(struct io *io, struct context *context)
+enum s3_error directory_load_access_settings(struct io *io, struct context *context)
 {
     uint32_t kinds =
         BUCKET_CONFIG_BIT(BUCKET_CONFIG_POLICY) | BUCKET_CONFIG_BIT(BUCKET_CONFIG_TAGS) |
@@ -122,7 +121,7 @@ enum s3_error directory_rename(struct io *io, struct context *context,
     *out_outcome = DIRECTORY_INSIDE_SOURCE;
     if (slice_starts_with(renaming->destination, renaming->source))
         return S3_OK;
-    TRY(load_access_settings(io, context));
+    TRY(directory_load_access_settings(io, context));
 
     AUTO_VALUE(rename)
     rename = {.context = context,

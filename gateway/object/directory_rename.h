@@ -9,8 +9,8 @@
  * Requests for the two directories wait while a large one is renamed. If one key range holds both,
  * no data moves. Otherwise all data is written again before the commit.
  *
- * Both names are in one bucket, so the caller refuses a rename to another. It also checks that the
- * destination and its parents are not the names of files, and keeps the source's parent alive. */
+ * Both names are in one bucket, so the caller refuses a rename to another. Its guard (meta/paths.h)
+ * checks that the destination and its parents are no files, and that the source's parent stays. */
 #pragma once
 #include "context.h"
 
@@ -44,6 +44,9 @@ enum directory_outcome {
 enum s3_error directory_rename(struct io *io, struct context *context,
                                const struct directory_renaming *renaming,
                                enum directory_outcome *out_outcome);
+
+/* Before many keys are authorized: each decision would otherwise read these from the root. */
+enum s3_error directory_load_access_settings(struct io *io, struct context *context);
 
 /* Keep key ranges from splitting inside context->bucket from now on, so that its directories can be
  * renamed without moving data. Call it for each write that has been authorized, whatever its

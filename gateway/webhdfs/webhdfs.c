@@ -20,7 +20,8 @@ static enum s3_error read_pending(struct io *io, struct webhdfs_call *call,
         uint64_t now_ns = io_now_ns(io);
         bool is_pending = open_file_pending_ns(context, &call->request.path) > now_ns;
         enum s3_error error = read(io, call);
-        if (error != S3_NO_SUCH_KEY || !is_pending || now_ns > deadline_ns)
+        if (error != S3_NO_SUCH_KEY || !is_pending || now_ns > deadline_ns ||
+            context->exchange->responded)
             return error;
         call->exception = EXCEPTION_OF_ERROR;
         bytes_clear(&call->json);

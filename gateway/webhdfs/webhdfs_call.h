@@ -25,6 +25,7 @@ struct webhdfs_call {
     uint64_t stamp;  /* of the version that the ticket of an OPEN names; 0: the current one */
     bool has_blocks; /* that version does, so the host of the client should read them */
     enum webhdfs_exception exception;
+    bool is_stale;     /* see tree_retry */
     struct bytes json; /* the part of the response that has not been sent */
 };
 
@@ -33,6 +34,9 @@ webhdfs_operation_fn webhdfs_open, webhdfs_get_block_locations, webhdfs_get_file
     webhdfs_list_status, webhdfs_get_content_summary, webhdfs_get_status,
     webhdfs_get_server_defaults, webhdfs_get_home_directory, webhdfs_set_attributes, webhdfs_create,
     webhdfs_append, webhdfs_mkdirs, webhdfs_rename, webhdfs_delete;
+
+/* The name of the caller. */
+const char *webhdfs_user(const struct context *context);
 
 /* --- webhdfs_response.c --- */
 

@@ -1,19 +1,31 @@
-/* DELETE. A directory is deleted key by key, so that is not atomic, but can be repeated after a
- * failure. All keys are authorized first, so a refusal deletes nothing. A locked version stays
- * behind a delete marker, so it refuses nothing. Memory holds two pages of keys at most. */
+/* DELETE. A directory is deleted atomically, or below FEATURE_PATHS key by key.
+ * All keys are authorized first, so a refusal deletes nothing. A locked version stays behind a
+ * delete marker, so it refuses nothing. Memory holds two pages of keys at most. */
 #include "webhdfs_tree.h"
 
 #include "authorize.h"
+#include "base/log.h"
 #include "bucket_request.h"
+#include "context_events.h"
 #include "decision.h"
 #include "directory_rename.h"
+#include "meta/prefix_rename.h"
 #include "meta/ranges.h"
 #include "object_delete.h"
 #include "operations.h"
 #include "ownership.h"
 #include "webhdfs_open_file.h"
 
+#include <inttypes.h>
+
 enum { DELETERS = 16 }; /* fibers; the metadata commits together what they wait for */
+
+struct deletion {
+    struct webhdfs_call *call;
+    struct path_status status; /* without a key for a bucket */
+    enum s3_error refusal;     /* of `examine` */
+    uint64_t count;            /* of the objects that are gone */
+};
 
 static enum s3_error delete_one(struct io *io, struct context *context, struct slice key)
 {
@@ -42,6 +54,7 @@ struct sweep {
     enum s3_error (*visit)(struct io *io, struct context *context, struct slice key);
     uint64_t checked_stamp; /* the greatest that the first pass has seen; UINT64_MAX during it */
     uint64_t greatest_stamp;
+    uint64_t count; /* of successful visits */
     const struct list_page *page;
     uint32_t next; /* for the next free fiber */
     enum s3_error error;
@@ -57,6 +70,7 @@ static void sweep_page(struct io *io, void *argument)
         if (entry->stamp > sweep->greatest_stamp)
             sweep->greatest_stamp = entry->stamp;
         enum s3_error error = sweep->visit(io, sweep->context, entry->key);
+        sweep->count += error == S3_OK;
         bool stays = error == S3_ACCESS_DENIED && entry->stamp > sweep->checked_stamp;
         if (stays && sweep->error == S3_OK)
             s3_failure_deinit(&sweep->context->failure);
@@ -90,10 +104,9 @@ static enum s3_error sweep_prefix(struct io *io, struct slice prefix, struct swe
     return S3_OK;
 }
 
-static enum s3_error delete_keys(struct io *io, struct context *context, void *argument)
+static enum s3_error delete_one_by_one(struct io *io, struct context *context, struct slice prefix,
+                                       struct deletion *deletion)
 {
-    const struct webhdfs_path *path = &((struct webhdfs_call *)argument)->request.path;
-    struct slice prefix = webhdfs_path_prefix(path);
     struct sweep open = {context, true, authorize_one, .checked_stamp = UINT64_MAX};
     struct sweep stored = {context, false, authorize_one, .checked_stamp = UINT64_MAX};
     if (!decision_is_foregone(context, &context->bucket)) {
@@ -104,10 +117,79 @@ static enum s3_error delete_keys(struct io *io, struct context *context, void *a
     }
     open.visit = delete_open;
     stored.visit = delete_one;
-    TRY(tree_keep_parent(io, context, path));
+    stored.count = 0;
     TRY(sweep_prefix(io, prefix, &open));
-    TRY(sweep_prefix(io, prefix, &stored));
-    return tree_keep_parent(io, context, path);
+    enum s3_error error = sweep_prefix(io, prefix, &stored);
+    deletion->count = stored.count;
+    return error;
+}
+
+static enum s3_error authorize_open_files(struct io *io, struct context *context, void *prefix)
+{
+    struct sweep open = {context, true, authorize_one, .checked_stamp = UINT64_MAX};
+    return sweep_prefix(io, *(struct slice *)prefix, &open);
+}
+
+static enum s3_error delete_open_files(struct io *io, struct context *context, void *prefix)
+{
+    struct sweep open = {.context = context, .of_open_files = true, .visit = delete_open};
+    return sweep_prefix(io, *(struct slice *)prefix, &open);
+}
+
+static enum err examine(struct io *io, const struct object *object, void *argument)
+{
+    struct deletion *deletion = argument;
+    deletion->refusal = authorize_one(io, deletion->call->context, object->key);
+    return deletion->refusal == S3_OK ? OK : ERR_CANCELED;
+}
+
+static enum s3_error delete_at_once(struct io *io, struct context *context, struct slice prefix,
+                                    struct deletion *deletion)
+{
+    struct prefix_rename request = {
+        .bucket_id = context->bucket.id, .source = prefix, .step_keys = PREFIX_STEP_KEYS_MAX};
+    uint64_t count = 0;
+    TRY(directory_load_access_settings(io, context));
+    TRY(authorize_open_files(io, context, &prefix));
+    /* Without objects there is nothing to lock. A file that is closed meanwhile is one. */
+    bool has_objects = (deletion->status.found & PATH_OBJECTS_BELOW) != 0;
+    if (prefix.bytes == 0)
+        TRY(tree_has_keys(io, context, prefix, &has_objects));
+    if (!has_objects)
+        TRY(delete_open_files(io, context, &prefix));
+    enum err err =
+        meta_prefix_delete(io, context_event_client(context), &request, examine, deletion, &count);
+    TRY(deletion->refusal);
+    if (err == ERR_NOT_FOUND)
+        return has_objects ? tree_stale(deletion->call) : S3_OK;
+    TRY(s3_error_from(err, "directory deletion"));
+    deletion->count = count;
+    return S3_OK;
+}
+
+static enum s3_error delete_keys(struct io *io, struct context *context, void *argument)
+{
+    struct deletion *deletion = argument;
+    struct slice prefix = webhdfs_path_prefix(&deletion->call->request.path);
+    bool is_atomic = false;
+    context->source_key.max = META_KEY_BYTES_MAX;
+    bytes_append(&context->source_key, prefix);
+    TRY(tree_is_atomic(io, context, &is_atomic));
+    enum s3_error error = is_atomic ? delete_at_once(io, context, prefix, deletion)
+                                    : delete_one_by_one(io, context, prefix, deletion);
+    if (deletion->count > 0)
+        log_info("webhdfs: deleted recursively objects=%" PRIu64 " user=%s bucket=%s prefix=%.*s",
+                 deletion->count, webhdfs_user(context), context->bucket.name, SLICE_PRINT(prefix));
+    return error;
+}
+
+static enum s3_error delete_directory(struct io *io, struct context *context, void *argument)
+{
+    struct deletion *deletion = argument;
+    struct path_guard guard = {.paths = {{.key = deletion->status.key}}, .count = 1};
+    return deletion->status.key.bytes == 0 ? delete_keys(io, context, deletion)
+                                           : tree_remove(io, deletion->call, deletion->status.found,
+                                                         &guard, delete_keys, deletion);
 }
 
 static struct inner_request batch_request(const struct webhdfs_path *path)
@@ -122,23 +204,18 @@ static struct inner_request batch_request(const struct webhdfs_path *path)
 }
 
 /* The caller needs the same permissions as for doing this through S3. */
-static enum s3_error delete_tree(struct io *io, struct webhdfs_call *call)
+static enum s3_error delete_tree(struct io *io, struct deletion *deletion)
 {
+    struct webhdfs_call *call = deletion->call;
     struct s3_pair query[3];
     struct inner_request request = tree_listing(&call->request.path, true, query);
     TRY(inner_request_run(io, call->context, &request, NULL, NULL));
     request = batch_request(&call->request.path);
-    return inner_request_run(io, call->context, &request, delete_keys, call);
+    return inner_request_run(io, call->context, &request, delete_directory, deletion);
 }
 
-static enum s3_error delete_open_files(struct io *io, struct context *context, void *prefix)
-{
-    struct sweep open = {.context = context, .of_open_files = true, .visit = delete_open};
-    return sweep_prefix(io, *(struct slice *)prefix, &open);
-}
-
-enum s3_error tree_delete_open_files(struct io *io, struct context *context,
-                                     const struct webhdfs_path *path)
+static enum s3_error run_on_open_files(struct io *io, struct context *context,
+                                       const struct webhdfs_path *path, bool deletes)
 {
     struct slice prefix = webhdfs_path_prefix(path);
     struct inner_request request = batch_request(path);
@@ -146,7 +223,22 @@ enum s3_error tree_delete_open_files(struct io *io, struct context *context,
     TRY(open_file_list(io, context, (struct list_query){.prefix = prefix, .max = 1}, &first));
     if (first->count == 0)
         return S3_OK;
-    return inner_request_run_aside(io, context, &request, delete_open_files, &prefix);
+    return inner_request_run_aside(io, context, &request,
+                                   deletes ? delete_open_files : authorize_open_files, &prefix);
+}
+
+enum s3_error tree_authorize_open_files(struct io *io, struct context *context,
+                                        const struct webhdfs_path *path)
+{
+    return decision_is_foregone(context, &context->bucket)
+               ? S3_OK
+               : run_on_open_files(io, context, path, false);
+}
+
+enum s3_error tree_delete_open_files(struct io *io, struct context *context,
+                                     const struct webhdfs_path *path)
+{
+    return run_on_open_files(io, context, path, true);
 }
 
 static enum s3_error refuse_not_empty(struct webhdfs_call *call)
@@ -156,34 +248,35 @@ static enum s3_error refuse_not_empty(struct webhdfs_call *call)
 
 /* --- a file, or an empty directory --- */
 
-static enum s3_error check_empty(struct io *io, struct context *context, void *argument)
+static enum s3_error delete_key(struct io *io, struct context *context, void *argument)
 {
-    struct webhdfs_call *call = argument;
-    struct slice prefix = webhdfs_path_prefix(&call->request.path);
-    AUTO(list_page) open = NULL;
-    AUTO(list_page) stored = NULL;
-    TRY(open_file_list(io, context, (struct list_query){.prefix = prefix, .max = 1}, &open));
-    TRY(tree_list_keys(io, context, prefix, prefix, 1, &stored));
-    return open->count + stored->count > 0 ? refuse_not_empty(call) : S3_OK;
+    const struct deletion *deletion = argument;
+    struct slice key = s3_request_key(context->request);
+    if ((deletion->status.found & PATH_OPEN) != 0)
+        TRY(open_file_delete(io, context, key));
+    if (tree_entry(&deletion->status)
+            .is_open) { /* no delete marker, unless it has just been closed */
+        AUTO(object) file = NULL;
+        TRY(tree_find_file(io, context, &deletion->call->request.path, &file));
+        if (file == NULL)
+            return S3_OK;
+    }
+    return delete_one(io, context, key);
 }
 
 static enum s3_error delete_entry(struct io *io, struct context *context, void *argument)
 {
-    struct webhdfs_call *call = argument;
-    const struct webhdfs_path *path = &call->request.path;
-    struct slice key = s3_request_key(context->request);
-    bool is_directory = slice_equal(key, webhdfs_path_prefix(path));
-    AUTO(object) file = NULL;
-    if (is_directory)
-        TRY(check_empty(io, context, call));
-    TRY(tree_keep_parent(io, context, path));
-    if (!is_directory) {
-        TRY(open_file_delete(io, context, key));
-        TRY(tree_find_file(io, context, path, &file));
+    (void)context;
+    struct deletion *deletion = argument;
+    const struct path_status *status = &deletion->status;
+    struct path_guard guard = {.paths = {{status->key, .required = PATH_OBJECT}}, .count = 1};
+    if (tree_entry(status).kind == ENTRY_DIRECTORY) {
+        if ((status->found & PATH_CHILDREN) != 0)
+            return refuse_not_empty(deletion->call);
+        guard.paths[0].required = PATH_OBJECTS_BELOW;
+        guard.paths[0].forbidden = PATH_CHILDREN;
     }
-    if (is_directory || file != NULL) /* a file that was only open gets no delete marker */
-        TRY(delete_one(io, context, key));
-    return tree_keep_parent(io, context, path);
+    return tree_remove(io, deletion->call, status->found, &guard, delete_key, deletion);
 }
 
 /* --- a bucket --- */
@@ -231,7 +324,12 @@ static enum s3_error refuse_configured(struct io *io, struct webhdfs_call *call)
 
 static enum s3_error delete_empty_bucket(struct io *io, struct context *context, void *call)
 {
-    TRY(check_empty(io, context, call));
+    AUTO(list_page) open = NULL;
+    bool has_keys = false;
+    TRY(open_file_list(io, context, (struct list_query){.max = 1}, &open));
+    TRY(tree_has_keys(io, context, slice_of(NULL, 0), &has_keys));
+    if (open->count > 0 || has_keys)
+        return refuse_not_empty(call);
     enum s3_error error = bucket_request_delete(io, context);
     return error == S3_BUCKET_NOT_EMPTY ? refuse_not_empty(call) : error;
 }
@@ -243,7 +341,7 @@ static enum s3_error delete_bucket(struct io *io, struct webhdfs_call *call)
     TRY(bucket_request_check_deletion(io, call->context));
     TRY(refuse_configured(io, call));
     if (call->request.is_recursive)
-        TRY(delete_tree(io, call));
+        TRY(delete_tree(io, &(struct deletion){.call = call}));
     return inner_request_run(io, call->context, &request, delete_empty_bucket, call);
 }
 
@@ -274,10 +372,11 @@ static enum s3_error delete_path(struct io *io, struct webhdfs_call *call)
 
     /* This only finds the bucket. What the path is decides which permission is needed. */
     struct inner_request request = batch_request(path);
-    enum entry_kind kind = ENTRY_MISSING;
+    struct deletion deletion = {.call = call};
     TRY(inner_request_run(io, context, &request, NULL, NULL));
     TRY(open_file_await(io, context, path));
-    TRY(tree_find(io, context, path, &kind));
+    TRY(tree_look(io, context, path, PATH_CHILDREN | PATH_SIBLINGS, &deletion.status));
+    enum entry_kind kind = tree_entry(&deletion.status).kind;
     request = tree_request("DELETE", S3_OP_DELETE_OBJECT, path);
     if (kind == ENTRY_MISSING) {
         enum s3_error error = authorize_one(io, context, request.key);
@@ -289,14 +388,14 @@ static enum s3_error delete_path(struct io *io, struct webhdfs_call *call)
     if (kind == ENTRY_DIRECTORY)
         request.key = webhdfs_path_prefix(path);
     TRY(kind == ENTRY_DIRECTORY && call->request.is_recursive
-            ? delete_tree(io, call)
-            : inner_request_run(io, context, &request, delete_entry, call));
+            ? delete_tree(io, &deletion)
+            : inner_request_run(io, context, &request, delete_entry, &deletion));
     return directory_keep_renameable(io, context);
 }
 
 enum s3_error webhdfs_delete(struct io *io, struct webhdfs_call *call)
 {
-    enum s3_error error = delete_path(io, call);
+    enum s3_error error = tree_retry(io, call, delete_path);
     if (error != S3_NO_SUCH_KEY && error != S3_NO_SUCH_BUCKET && error != S3_INVALID_BUCKET_NAME)
         TRY(error);
     return webhdfs_respond_boolean(io, call, error == S3_OK);

@@ -12,6 +12,58 @@
 
 #include <stdlib.h>
 
+enum { READINGS_MAX = 8 };
+
+static bool are_equal(const struct list_page *a, const struct list_page *b)
+{
+    bool is_equal = a->count == b->count;
+    for (uint32_t i = 0; is_equal && i < a->count; i++)
+        is_equal = slice_equal(a->entries[i].key, b->entries[i].key) &&
+                   a->entries[i].stamp == b->entries[i].stamp;
+    return is_equal;
+}
+
+/* A page from several key ranges is read until two readings agree. A directory that never rests
+ * must still be listed, so the last reading counts. */
+static enum s3_error read_stored(struct io *io, struct context *context,
+                                 const struct list_query *query, struct list_page **out_page)
+{
+    AUTO(list_page) page = NULL;
+    for (unsigned i = 0; i < READINGS_MAX; i++) {
+        AUTO(list_page) former = TAKE(page);
+        TRY(object_list(io, context, query, &page));
+        if (!meta_prefix_is_split(context->gateway->options.meta, query->bucket_id,
+                                  query->prefix) ||
+            (former != NULL && are_equal(former, page)))
+            break;
+    }
+    *out_page = TAKE(page);
+    return S3_OK;
+}
+
+enum s3_error tree_read_page(struct io *io, struct context *context, struct list_query query,
+                             struct list_page **open, struct list_page **out_page)
+{
+    AUTO(list_page) page = NULL;
+    query.bucket_id = context->bucket.id;
+    query.max = META_LIST_MAX;
+    if (*open == NULL)
+        TRY(open_file_list(io, context, query, open));
+    TRY(read_stored(io, context, &query, &page));
+    if (page->count == 0 && query.prefix.bytes > 0) { /* even an empty one would have its marker */
+        struct path_status status = {.key = slice_first(query.prefix, query.prefix.bytes - 1),
+                                     .asked = PATH_DIRECTORY};
+        if (query.after.bytes > 0 || (*open)->count > 0)
+            TRY(s3_error_from(
+                meta_paths_find(io, context->gateway->options.meta, query.bucket_id, &status, 1),
+                "path lookup"));
+        if (status.found == 0)
+            return S3_FAIL(S3_NO_SUCH_KEY, "the directory is gone");
+    }
+    *out_page = TAKE(page);
+    return S3_OK;
+}
+
 struct listing {
     struct slice prefix;
     tree_visit_fn *visit;
@@ -128,13 +180,11 @@ static enum s3_error add_later_directories(struct io *io, struct context *contex
 static enum s3_error list_page_by_name(struct io *io, struct context *context,
                                        struct listing *listing)
 {
-    struct list_query query = {.bucket_id = context->bucket.id,
-                               .prefix = listing->prefix,
+    struct list_query query = {.prefix = listing->prefix,
                                .delimiter = SLICE_LITERAL("/"),
-                               .after = bytes_slice(&listing->last_key),
-                               .max = META_LIST_MAX};
+                               .after = bytes_slice(&listing->last_key)};
     AUTO(list_page) page = NULL;
-    TRY(object_list(io, context, &query, &page));
+    TRY(tree_read_page(io, context, query, &listing->open, &page));
     listing->entries = mem_resize(listing->entries,
                                   (page->count + listing->open->count + (size_t)S3_KEY_BYTES_MAX) *
                                       sizeof *listing->entries);
@@ -159,11 +209,6 @@ static enum s3_error list_page_by_name(struct io *io, struct context *context,
 static enum s3_error list_children(struct io *io, struct context *context, void *argument)
 {
     struct listing *listing = argument;
-    struct list_query query = {.prefix = listing->prefix,
-                               .delimiter = SLICE_LITERAL("/"),
-                               .after = bytes_slice(&listing->last_key),
-                               .max = META_LIST_MAX};
-    TRY(open_file_list(io, context, query, &listing->open));
     while (!listing->is_done)
         TRY(list_page_by_name(io, context, listing));
     return S3_OK;

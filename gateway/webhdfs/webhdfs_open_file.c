@@ -2,10 +2,12 @@
 #include "webhdfs_open_file.h"
 
 #include "base/hash.h"
+#include "context_events.h"
 #include "intent_keeper.h"
 #include "meta/open_files.h"
 
-enum { RECORD_AFTER_MS = 100 };
+/* A client that has declared a short body is not keeping a stream open. */
+enum { RECORD_AFTER_MS = 100, RECORD_SHORT_AFTER_MS = 5000, SHORT_BODY_BYTES = 4096 };
 
 /* --- pending paths --- */
 
@@ -69,40 +71,65 @@ void open_file_announce(struct io *io, struct context *context, const struct web
 }
 
 /* If this fails, as it does below FEATURE_OPEN_FILES, the file appears when it is closed. */
-static void record(struct io *io, void *argument)
+static void record(struct io *io, struct open_file *file)
 {
-    struct open_file *file = argument;
     struct meta_client *meta = file->context->gateway->options.meta;
     struct slice key = webhdfs_path_key(file->path);
-    file->timer = io_self(io);
-    bool is_slow = io_sleep_ms(io, RECORD_AFTER_MS) == OK && !io_canceled(io);
-    file->timer = NULL;
-    if (is_slow && meta_file_open(io, meta, file->bucket_id, key, &file->intent) == OK &&
+    enum err err = meta_file_open(io, context_event_client(file->context), file->bucket_id, key,
+                                  &file->intent);
+    if (err == OK &&
         intent_keeper_start(io, &file->context->fibers, meta, file->bucket_id, key, file->intent,
                             &file->keeper) != OK &&
         meta_intent_drop(io, meta, file->bucket_id, key, file->intent) == OK)
-        file->intent = 0; /* it would have expired, and failed the write */
-    note(file->context, file->path, STEP_RECEIVING, 0);
+        file->intent = 0;   /* it would have expired, and failed the write */
+    file->guard->unmet = 0; /* the commit decides again */
+    file->guard->open_file = file->intent;
+    if (file->intent != 0 || err == ERR_OUTCOME_UNKNOWN)
+        file->guard->paths[0].forbidden &= ~(uint32_t)PATH_OPEN;
+}
+
+static void record_later(struct io *io, void *argument)
+{
+    struct open_file *file = argument;
+    file->timer = io_self(io);
+    bool is_slow = io_sleep_ms(io, file->delay_ms) == OK && !io_canceled(io);
+    file->timer = NULL;
+    if (is_slow) {
+        record(io, file);
+        note(file->context, file->path, STEP_RECEIVING, 0);
+    }
 }
 
 void open_file_begin(struct io *io, struct context *context, const struct webhdfs_path *path,
-                     struct open_file *file)
+                     struct path_guard *guard, struct open_file *file)
 {
-    *file = (struct open_file){.context = context, .path = path, .bucket_id = context->bucket.id};
+    bool is_short = context->inner->body.bytes <= SHORT_BODY_BYTES;
+    *file = (struct open_file){.context = context,
+                               .path = path,
+                               .bucket_id = context->bucket.id,
+                               .guard = guard,
+                               .delay_ms = is_short ? RECORD_SHORT_AFTER_MS : RECORD_AFTER_MS};
     fiber_group_init(&file->fibers);
     note(context, path, STEP_RECEIVING, io_now_ns(io) + RECEIVING_NS);
     note(context, path, STEP_ANNOUNCED, 0);
-    if (fiber_group_spawn(io, &file->fibers, record, file) != OK)
+    if (fiber_group_spawn(io, &file->fibers, record_later, file) != OK)
         note(context, path, STEP_RECEIVING, 0);
 }
 
-void open_file_end(struct io *io, struct open_file *file)
+void open_file_settle(struct io *io, struct open_file *file)
 {
     if (file->timer != NULL)
         io_cancel(io, file->timer);
     fiber_group_wait(io, &file->fibers);
+}
+
+void open_file_end(struct io *io, struct open_file *file)
+{
+    open_file_settle(io, file);
     intent_keeper_free(TAKE(file->keeper));
-    if (file->intent != 0)
+    if (file->intent == 0)
+        note(file->context, file->path, STEP_RECEIVING, 0);
+    else
         (void)meta_intent_drop(io, file->context->gateway->options.meta, file->bucket_id,
                                webhdfs_path_key(file->path), file->intent); /* or it expires */
 }
@@ -127,28 +154,6 @@ enum s3_error open_file_list(struct io *io, struct context *context, struct list
     query.bucket_id = context->bucket.id;
     return s3_error_from(meta_open_file_list(io, context->gateway->options.meta, &query, out_page),
                          "open files");
-}
-
-enum s3_error open_file_find(struct io *io, struct context *context,
-                             const struct webhdfs_path *path, struct webhdfs_entry *out_entry)
-{
-    struct slice key = webhdfs_path_key(path);
-    AUTO(list_page) first = NULL;
-    AUTO(list_page) below = NULL;
-    *out_entry = (struct webhdfs_entry){.kind = ENTRY_MISSING};
-    TRY(open_file_list(io, context, (struct list_query){.prefix = key, .max = 1}, &first));
-    if (first->count == 0)
-        return S3_OK;
-    if (slice_equal(first->entries[0].key, key)) {
-        *out_entry = (struct webhdfs_entry){
-            .kind = ENTRY_FILE, .modified_ms = first->entries[0].modified_ms, .is_open = true};
-        return S3_OK;
-    }
-    struct list_query query = {.prefix = webhdfs_path_prefix(path), .max = 1};
-    TRY(open_file_list(io, context, query, &below));
-    if (below->count > 0)
-        *out_entry = (struct webhdfs_entry){.kind = ENTRY_DIRECTORY, .is_open = true};
-    return S3_OK;
 }
 
 enum s3_error open_file_delete(struct io *io, struct context *context, struct slice key)

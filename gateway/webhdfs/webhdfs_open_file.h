@@ -14,6 +14,8 @@ struct open_file {
     struct context *context;
     const struct webhdfs_path *path;
     uint64_t bucket_id;
+    struct path_guard *guard;
+    uint64_t delay_ms;
     struct fiber_group fibers;
     struct fiber *timer; /* while it waits to record the file, else NULL */
     uint64_t intent;     /* 0: not recorded */
@@ -23,9 +25,12 @@ struct open_file {
 /* The first step of a CREATE is about to redirect. Hadoop's `create` returns once it has sent the
  * head of the second, so the client's next request can overtake that. */
 void open_file_announce(struct io *io, struct context *context, const struct webhdfs_path *path);
-/* The second step has been admitted in context->bucket. Call open_file_end whatever happens. */
+/* The second step has been admitted in context->bucket. `guard` is that of the request, and
+ * learns of the record. Call open_file_end whatever happens. */
 void open_file_begin(struct io *io, struct context *context, const struct webhdfs_path *path,
-                     struct open_file *file);
+                     struct path_guard *guard, struct open_file *file);
+/* The body has ended: record nothing from now on. */
+void open_file_settle(struct io *io, struct open_file *file);
 /* After the commit or the failure, and before the response. */
 void open_file_end(struct io *io, struct open_file *file);
 /* Whether the file was recorded, and has been deleted or has expired since. */
@@ -47,8 +52,5 @@ enum s3_error open_file_await(struct io *io, struct context *context,
 /* meta_open_file_list. */
 enum s3_error open_file_list(struct io *io, struct context *context, struct list_query query,
                              struct list_page **out_page);
-/* ENTRY_FILE if the path is open, ENTRY_DIRECTORY if a file below it is, else ENTRY_MISSING. */
-enum s3_error open_file_find(struct io *io, struct context *context,
-                             const struct webhdfs_path *path, struct webhdfs_entry *out_entry);
 /* Delete the open files of this key. Their writers fail when they close them. */
 enum s3_error open_file_delete(struct io *io, struct context *context, struct slice key);

@@ -46,9 +46,7 @@ static enum s3_error find_opened(struct io *io, struct webhdfs_call *call,
     const struct webhdfs_request *request = &call->request;
     AUTO(object) object = NULL;
     TRY(context_find_object(io, call->context, request->has_data, &object));
-    if (call->stamp != 0 && call->stamp != object->stamp)
-        return webhdfs_fail(call, EXCEPTION_IO, "File has changed since it was opened",
-                            &request->path);
+    TRY(tree_check_same_file(io, call, object, call->stamp));
     *out_object = TAKE(object);
     return S3_OK;
 }

@@ -243,6 +243,8 @@ static enum s3_error read_parameters(const struct query *query, const struct web
         TRY(read_flag(query, "overwrite", &request->overwrites));
         return read_options(query, "createflag", of_create, &request->overwrites);
     }
+    if (request->operation == WEBHDFS_APPEND)
+        return read_number(query, "opened", &request->opened);
     if (request->operation != WEBHDFS_RENAME)
         return S3_OK;
     if (parameter(query, "destination").bytes == 0)
@@ -316,6 +318,10 @@ void webhdfs_request_second_step(const struct webhdfs_request *request, struct s
                         operations[request->operation].name, SLICE_PRINT(ticket));
     if (request->overwrites)
         bytes_append_text(out_target, "&overwrite=true");
+    if (!request->creates_parent)
+        bytes_append_text(out_target, "&createparent=false");
+    if (request->opened != 0)
+        bytes_append_format(out_target, "&opened=%" PRIu64, request->opened);
     if (request->length != UINT64_MAX)
         bytes_append_format(out_target, "&length=%" PRIu64, request->length);
     if (request->offset != 0)

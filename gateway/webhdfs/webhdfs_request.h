@@ -89,6 +89,7 @@ struct webhdfs_request {
     struct webhdfs_path path;
     struct webhdfs_path destination; /* of RENAME */
     uint64_t offset, length;         /* length UINT64_MAX: to the end */
+    uint64_t opened;                 /* of APPEND: the stamp that its first step found, or 0 */
     bool overwrites;                 /* by `overwrite`, `createflag` or `renameoptions` */
     bool has_rename_options;         /* a refused rename is then an error, and not `false` */
     bool creates_parent, is_recursive;

@@ -9,7 +9,7 @@
 /* A batch and the entry that shows that there are more then fit one page of the metadata. */
 enum { BATCH_ENTRIES = META_LIST_MAX - 10 };
 
-static const char *user_of(const struct context *context)
+const char *webhdfs_user(const struct context *context)
 {
     return context->user[0] != '\0' ? context->user : context->is_root ? "root" : "anonymous";
 }
@@ -31,7 +31,7 @@ static void write_status(struct io *io, struct webhdfs_call *call,
                          const struct webhdfs_entry *entry)
 {
     bool is_file = entry->kind == ENTRY_FILE;
-    struct slice user = slice_of_text(user_of(call->context));
+    struct slice user = slice_of_text(webhdfs_user(call->context));
     bytes_append_text(&call->json, "{\"pathSuffix\":");
     write_name(call, entry->name);
     bytes_append_text(&call->json, ",\"owner\":");
@@ -87,7 +87,14 @@ static enum s3_error stat_before_listing(struct io *io, struct webhdfs_call *cal
                : tree_stat(io, call->context, &call->request.path, out_entry);
 }
 
-enum s3_error webhdfs_list_status(struct io *io, struct webhdfs_call *call)
+/* The directory has been removed since stat_before_listing, and a file may have its name now. */
+static enum s3_error check_listed(struct webhdfs_call *call, enum s3_error error)
+{
+    return error == S3_NO_SUCH_KEY && !call->context->exchange->responded ? tree_stale(call)
+                                                                          : error;
+}
+
+static enum s3_error list_status(struct io *io, struct webhdfs_call *call)
 {
     const struct webhdfs_request *request = &call->request;
     bool is_batch = request->operation == WEBHDFS_LISTSTATUS_BATCH;
@@ -100,11 +107,17 @@ enum s3_error webhdfs_list_status(struct io *io, struct webhdfs_call *call)
     if (entry.kind == ENTRY_FILE)
         write_status(io, call, &entry);
     else
-        TRY(tree_list(io, call->context, &request->path,
-                      is_batch ? request->start_after : slice_of(NULL, 0), add_status, &statuses));
+        TRY(check_listed(call, tree_list(io, call->context, &request->path,
+                                         is_batch ? request->start_after : slice_of(NULL, 0),
+                                         add_status, &statuses)));
     if (is_batch) /* clients only compare the number with zero */
         bytes_append_format(&call->json, "]}},\"remainingEntries\":%d", statuses.has_more);
     return webhdfs_respond_json(io, call, is_batch ? "}}" : "]}}");
+}
+
+enum s3_error webhdfs_list_status(struct io *io, struct webhdfs_call *call)
+{
+    return tree_retry(io, call, list_status);
 }
 
 /* --- totals --- */
@@ -155,7 +168,9 @@ static enum s3_error add_keys(struct io *io, struct context *context, void *argu
         AUTO(list_page) previous = TAKE(page);
         struct slice former =
             previous != NULL ? previous->entries[previous->count - 1].key : slice_of(NULL, 0);
-        TRY(tree_list_keys(io, context, prefix, former, META_LIST_MAX, &page));
+        AUTO(list_page) open = NULL;
+        struct list_query query = {.prefix = prefix, .after = former};
+        TRY(tree_read_page(io, context, query, &open, &page));
         for (uint32_t i = 0; i < page->count; i++) {
             count_key(totals, &page->entries[i], former, prefix.bytes);
             former = page->entries[i].key;
@@ -205,7 +220,7 @@ static enum s3_error add_up(struct io *io, const struct webhdfs_path *path, stru
     return inner_request_run(io, totals->context, &request, totals->add, totals);
 }
 
-enum s3_error webhdfs_get_content_summary(struct io *io, struct webhdfs_call *call)
+static enum s3_error summarize(struct io *io, struct webhdfs_call *call)
 {
     struct webhdfs_entry entry;
     TRY(stat_before_listing(io, call, &entry));
@@ -214,7 +229,7 @@ enum s3_error webhdfs_get_content_summary(struct io *io, struct webhdfs_call *ca
                             .bytes = entry.bytes,
                             .files = entry.kind == ENTRY_FILE};
     if (entry.kind == ENTRY_DIRECTORY)
-        TRY(add_up(io, &call->request.path, &totals));
+        TRY(check_listed(call, add_up(io, &call->request.path, &totals)));
     bytes_append_format(&call->json,
                         "{\"ContentSummary\":{\"directoryCount\":%" PRIu64 ",\"fileCount\":%" PRIu64
                         ",\"length\":%" PRIu64 ",\"spaceConsumed\":%" PRIu64,
@@ -222,6 +237,11 @@ enum s3_error webhdfs_get_content_summary(struct io *io, struct webhdfs_call *ca
     bytes_append_format(&call->json, ",\"spaceQuota\":%" PRId64,
                         totals.quota_bytes != 0 ? (int64_t)totals.quota_bytes : -1);
     return webhdfs_respond_json(io, call, ",\"quota\":-1,\"typeQuota\":{}}}");
+}
+
+enum s3_error webhdfs_get_content_summary(struct io *io, struct webhdfs_call *call)
+{
+    return tree_retry(io, call, summarize);
 }
 
 /* The usage and the quota of the bucket. The size of the cluster is for administrators to know. */
@@ -258,7 +278,7 @@ enum s3_error webhdfs_get_home_directory(struct io *io, struct webhdfs_call *cal
     AUTO_VALUE(bytes) path = {.max = META_ACCESS_NAME_BYTES_MAX + sizeof "/user/"};
     if (!caller_is_known(call->context))
         return S3_FAIL(S3_ACCESS_DENIED, "anonymous request");
-    bytes_append_format(&path, "/user/%s", user_of(call->context));
+    bytes_append_format(&path, "/user/%s", webhdfs_user(call->context));
     bytes_append_text(&call->json, "{\"Path\":");
     webhdfs_json_string(call, bytes_slice(&path));
     return webhdfs_respond_json(io, call, "}");

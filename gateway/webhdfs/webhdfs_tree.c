@@ -1,9 +1,63 @@
 /* See webhdfs_tree.h. */
 #include "webhdfs_tree.h"
 
+#include "context_events.h"
 #include "object_find.h"
 #include "object_put.h"
-#include "webhdfs_open_file.h"
+
+struct webhdfs_entry tree_entry(const struct path_status *status)
+{
+    uint32_t found = status->found;
+    if ((found & (PATH_OBJECT | PATH_OBJECTS_BELOW)) != 0)
+        return (struct webhdfs_entry){.kind = (found & PATH_OBJECT) != 0 ? ENTRY_FILE
+                                                                         : ENTRY_DIRECTORY};
+    if ((found & PATH_OPEN) != 0)
+        return (struct webhdfs_entry){
+            .kind = ENTRY_FILE, .modified_ms = status->opened_ms, .is_open = true};
+    if ((found & PATH_DIRECTORY) != 0)
+        return (struct webhdfs_entry){.kind = ENTRY_DIRECTORY, .is_open = true};
+    return (struct webhdfs_entry){.kind = ENTRY_MISSING};
+}
+
+/* --- attempts --- */
+
+enum s3_error tree_retry(struct io *io, struct webhdfs_call *call, webhdfs_operation_fn *attempt)
+{
+    for (unsigned i = 0; i < TREE_ATTEMPTS_MAX; i++) {
+        call->is_stale = false;
+        enum s3_error error = attempt(io, call);
+        if (!call->is_stale)
+            return error;
+        bytes_clear(&call->json);
+    }
+    return S3_FAIL_SAY(
+        &call->context->failure, S3_SLOW_DOWN,
+        "cannot complete the operation: other clients keep changing its paths; retry");
+}
+
+enum s3_error tree_stale(struct webhdfs_call *call)
+{
+    call->is_stale = true;
+    return S3_FAIL(S3_PRECONDITION_FAILED, "the tree has changed");
+}
+
+enum s3_error tree_write(struct io *io, struct webhdfs_call *call, struct context *context,
+                         struct path_guard *guard, inner_request_fn *write, void *argument)
+{
+    meta_client_set_guard(context_event_client(context), guard);
+    enum s3_error error = write(io, context, argument);
+    meta_client_set_guard(context_event_client(context), NULL);
+    return guard->unmet != 0 ? tree_stale(call) : error;
+}
+
+enum s3_error tree_is_atomic(struct io *io, struct context *context, bool *out_is_atomic)
+{
+    uint32_t level = 0;
+    TRY(s3_error_from(meta_feature_level(io, context->gateway->options.meta, &level),
+                      "feature level"));
+    *out_is_atomic = level_has(level, FEATURE_PATHS);
+    return S3_OK;
+}
 
 /* --- without authorization --- */
 
@@ -37,62 +91,37 @@ enum s3_error tree_has_keys(struct io *io, struct context *context, struct slice
     return S3_OK;
 }
 
-enum s3_error tree_find_stored(struct io *io, struct context *context,
-                               const struct webhdfs_path *path, enum entry_kind *out_kind)
+enum s3_error tree_look(struct io *io, struct context *context, const struct webhdfs_path *path,
+                        uint32_t facts, struct path_status *out_status)
 {
-    AUTO(object) object = NULL;
-    bool is_directory = webhdfs_path_key(path).bytes == 0;
-    TRY(tree_find_file(io, context, path, &object));
-    if (object == NULL && !is_directory)
-        TRY(tree_has_keys(io, context, webhdfs_path_prefix(path), &is_directory));
-    *out_kind = object != NULL ? ENTRY_FILE : is_directory ? ENTRY_DIRECTORY : ENTRY_MISSING;
-    return S3_OK;
+    *out_status = (struct path_status){.key = webhdfs_path_key(path), .asked = PATH_KIND | facts};
+    return s3_error_from(
+        meta_paths_find(io, context->gateway->options.meta, context->bucket.id, out_status, 1),
+        "path lookup");
 }
 
-enum s3_error tree_find_entry(struct io *io, struct context *context,
-                              const struct webhdfs_path *path, struct webhdfs_entry *out_entry)
-{
-    enum entry_kind stored = ENTRY_MISSING;
-    TRY(open_file_find(io, context, path, out_entry));
-    TRY(tree_find_stored(io, context, path, &stored));
-    if (stored != ENTRY_MISSING)
-        *out_entry = (struct webhdfs_entry){.kind = stored};
-    return S3_OK;
-}
-
-enum s3_error tree_find(struct io *io, struct context *context, const struct webhdfs_path *path,
-                        enum entry_kind *out_kind)
-{
-    struct webhdfs_entry entry;
-    TRY(tree_find_entry(io, context, path, &entry));
-    *out_kind = entry.kind;
-    return S3_OK;
-}
-
-enum s3_error tree_check_ancestors(struct io *io, struct webhdfs_call *call,
-                                   const struct webhdfs_path *path, bool needs_parent)
+enum s3_error tree_refuse_parent(struct webhdfs_call *call, const struct webhdfs_path *path,
+                                 uint32_t unmet)
 {
     struct webhdfs_path parent = webhdfs_path_parent(path);
-    bool has_keys = webhdfs_path_key(&parent).bytes == 0;
-    if (!has_keys)
-        TRY(tree_has_keys(io, call->context, webhdfs_path_prefix(&parent), &has_keys));
-    for (struct webhdfs_path at = parent; webhdfs_path_key(&at).bytes > 0;
-         at = webhdfs_path_parent(&at)) {
-        AUTO(object) object = NULL;
-        struct webhdfs_entry open = {.kind = ENTRY_MISSING};
-        if (!has_keys) /* else every ancestor is a stored directory, which hides open files */
-            TRY(open_file_find(io, call->context, &at, &open));
-        TRY(tree_find_file(io, call->context, &at, &object));
-        if (object != NULL || open.kind == ENTRY_FILE)
-            return webhdfs_fail(call, EXCEPTION_PARENT_NOT_DIRECTORY, "Parent is not a directory",
-                                &at);
-    }
-    enum entry_kind kind = ENTRY_DIRECTORY;
-    if (needs_parent && !has_keys)
-        TRY(tree_find(io, call->context, &parent, &kind));
-    return kind == ENTRY_DIRECTORY
-               ? S3_OK
-               : webhdfs_fail(call, EXCEPTION_NOT_FOUND, "Parent does not exist", &parent);
+    if ((unmet & PATH_BELOW_FILE) != 0)
+        return webhdfs_fail(call, EXCEPTION_PARENT_NOT_DIRECTORY, "Parent is not a directory",
+                            &parent);
+    return webhdfs_fail(call, EXCEPTION_NOT_FOUND, "Parent does not exist", &parent);
+}
+
+/* The stamps of a key rise, so a file that began no later than `stamp` has been there since. */
+enum s3_error tree_check_same_file(struct io *io, struct webhdfs_call *call,
+                                   const struct object *object, uint64_t stamp)
+{
+    struct path_status now;
+    if (stamp == 0 || stamp == object->stamp)
+        return S3_OK;
+    TRY(tree_look(io, call->context, &call->request.path, 0, &now));
+    if ((now.found & PATH_OBJECT) != 0 && now.first_stamp <= stamp && stamp < object->stamp)
+        return S3_OK;
+    return webhdfs_fail(call, EXCEPTION_IO, "File has changed since it was opened",
+                        &call->request.path);
 }
 
 /* --- as inner requests --- */
@@ -152,17 +181,21 @@ enum s3_error tree_stat(struct io *io, struct context *context, const struct web
     struct s3_pair query[3];
     struct inner_request listing = tree_listing(path, false, query);
     TRY(inner_request_run(io, context, &listing, NULL, NULL));
-    bool has_keys = false;
-    *out_entry = (struct webhdfs_entry){.kind = ENTRY_DIRECTORY};
-    if (error == S3_NO_SUCH_KEY) /* the usual directory is found without further lookups */
-        TRY(tree_has_keys(io, context, webhdfs_path_prefix(path), &has_keys));
-    if (!has_keys)
-        TRY(tree_find_entry(io, context, path, out_entry));
-    if (out_entry->kind != ENTRY_FILE)
-        return out_entry->kind == ENTRY_DIRECTORY ? S3_OK : S3_FAIL(S3_NO_SUCH_KEY, "no such path");
-    if (!out_entry->is_open) /* it is denied, or has just been closed */
-        return inner_request_run(io, context, &request, stat_file, out_entry);
-    return may_read ? S3_OK : S3_FAIL(S3_ACCESS_DENIED, "status of an open file");
+    for (unsigned i = 0; i < TREE_ATTEMPTS_MAX; i++) {
+        struct path_status status;
+        TRY(tree_look(io, context, path, 0, &status));
+        *out_entry = tree_entry(&status);
+        if (out_entry->kind != ENTRY_FILE)
+            return out_entry->kind == ENTRY_DIRECTORY ? S3_OK
+                                                      : S3_FAIL(S3_NO_SUCH_KEY, "no such path");
+        if (out_entry->is_open)
+            return may_read ? S3_OK : S3_FAIL(S3_ACCESS_DENIED, "status of an open file");
+        /* It is denied, or has just appeared. */
+        error = inner_request_run(io, context, &request, stat_file, out_entry);
+        if (error != S3_NO_SUCH_KEY)
+            return error;
+    }
+    return S3_FAIL(S3_SLOW_DOWN, "the path keeps changing");
 }
 
 enum s3_error tree_put_marker(struct io *io, struct context *context, void *argument)
@@ -175,39 +208,49 @@ enum s3_error tree_put_marker(struct io *io, struct context *context, void *argu
     return error == S3_PRECONDITION_FAILED ? S3_OK : error;
 }
 
-static enum s3_error has_siblings(struct io *io, struct context *context,
-                                  const struct webhdfs_path *path, struct slice parent_prefix,
-                                  bool *out_has_siblings)
+/* The marker must not bring back a parent that has been removed meanwhile. */
+static enum s3_error mark_existing(struct io *io, struct context *context, void *argument)
 {
-    struct list_query query = {.bucket_id = context->bucket.id,
-                               .prefix = parent_prefix,
-                               .delimiter = SLICE_LITERAL("/"),
-                               .max = 2};
-    AUTO(list_page) page = NULL;
-    TRY(s3_error_from(meta_object_list(io, context->gateway->options.meta, &query, &page),
-                      "parent listing"));
-    *out_has_siblings =
-        page->count > 1 ||
-        (page->count == 1 && !slice_equal(page->entries[0].key, webhdfs_path_key(path)) &&
-         !slice_equal(page->entries[0].key, webhdfs_path_prefix(path)));
-    return S3_OK;
+    struct webhdfs_call *call = argument;
+    struct path_guard guard = {
+        .paths = {{webhdfs_path_key(&call->request.path), .required = PATH_PARENT}}, .count = 1};
+    return tree_write(io, call, context, &guard, tree_put_marker, NULL);
 }
 
-enum s3_error tree_keep_parent(struct io *io, struct context *context,
-                               const struct webhdfs_path *path)
+static enum s3_error mark_parent(struct io *io, struct webhdfs_call *call, inner_request_fn *put,
+                                 bool *out_is_marked)
 {
-    struct webhdfs_path parent = webhdfs_path_parent(path);
+    struct webhdfs_path parent = webhdfs_path_parent(&call->request.path);
     struct inner_request request = tree_request("PUT", S3_OP_PUT_OBJECT, &parent);
     request.key = webhdfs_path_prefix(&parent);
     request.conditions.kind = CONDITION_ABSENT;
-    bool is_kept = request.key.bytes == 0;
-    if (!is_kept)
-        TRY(has_siblings(io, context, path, request.key, &is_kept));
-    if (is_kept)
-        return S3_OK;
-    enum s3_error error = inner_request_run_aside(io, context, &request, tree_put_marker, NULL);
+    enum s3_error error = inner_request_run_aside(io, call->context, &request, put, call);
+    *out_is_marked = error == S3_OK;
     if (error != S3_ACCESS_DENIED && error != S3_QUOTA_EXCEEDED && error != S3_INSUFFICIENT_STORAGE)
         return error;
-    s3_failure_deinit(&context->failure);
+    s3_failure_deinit(&call->context->failure);
     return S3_OK;
+}
+
+enum s3_error tree_remove(struct io *io, struct webhdfs_call *call, uint32_t found,
+                          struct path_guard *guard, inner_request_fn *write, void *argument)
+{
+    struct context *context = call->context;
+    bool is_atomic = false;
+    bool is_kept = (found & PATH_SIBLINGS) != 0;
+    TRY(tree_is_atomic(io, context, &is_atomic));
+    if (!is_kept)
+        TRY(mark_parent(io, call, mark_existing, &is_kept));
+    if (is_kept && is_atomic) {
+        guard->paths[0].required |= PATH_SIBLINGS;
+        return tree_write(io, call, context, guard, write, argument);
+    }
+    /* The removal may make room for the marker, or the siblings may go at the same time. */
+    struct path_status after;
+    TRY(is_atomic ? tree_write(io, call, context, guard, write, argument)
+                  : write(io, context, argument));
+    TRY(tree_look(io, context, &call->request.path, PATH_SIBLINGS | PATH_BELOW_FILE, &after));
+    return (after.found & (PATH_SIBLINGS | PATH_BELOW_FILE)) != 0
+               ? S3_OK
+               : mark_parent(io, call, tree_put_marker, &is_kept);
 }

@@ -9,13 +9,6 @@
 #include "operations.h"
 #include "webhdfs_open_file.h"
 
-static enum s3_error check_first_step(struct io *io, struct webhdfs_call *call,
-                                      const struct inner_request *request, inner_request_fn *check)
-{
-    TRY(inner_request_run(io, call->context, request, NULL, NULL));
-    return check(io, call->context, call);
-}
-
 static enum s3_error refuse_open(struct webhdfs_call *call)
 {
     return webhdfs_fail(call, EXCEPTION_BEING_CREATED, "File is being created by another client",
@@ -32,71 +25,89 @@ static enum s3_error refuse_existing(struct webhdfs_call *call, enum entry_kind 
                         &call->request.path);
 }
 
-static enum s3_error check_path(struct io *io, struct webhdfs_call *call,
-                                struct webhdfs_entry entry)
+static enum s3_error refuse_create(struct webhdfs_call *call, uint32_t unmet)
 {
-    const struct webhdfs_request *request = &call->request;
-    if (entry.kind == ENTRY_DIRECTORY || (entry.kind == ENTRY_FILE && !request->overwrites))
-        return entry.kind == ENTRY_FILE && entry.is_open ? refuse_open(call)
-                                                         : refuse_existing(call, entry.kind);
-    return entry.kind == ENTRY_FILE
-               ? S3_OK
-               : tree_check_ancestors(io, call, &request->path, !request->creates_parent);
+    struct webhdfs_entry entry = tree_entry(&(struct path_status){.found = unmet});
+    if (unmet == PATH_CLOSED)
+        return webhdfs_fail(call, EXCEPTION_NOT_FOUND,
+                            "File was deleted, replaced or moved while it was open",
+                            &call->request.path);
+    if (entry.kind == ENTRY_MISSING)
+        return tree_refuse_parent(call, &call->request.path, unmet);
+    return entry.kind == ENTRY_FILE && entry.is_open ? refuse_open(call)
+                                                     : refuse_existing(call, entry.kind);
 }
 
-static enum s3_error check_create(struct io *io, struct context *context, void *argument)
-{
-    struct webhdfs_call *call = argument;
-    struct webhdfs_entry entry;
-    if (!call->request.overwrites)
-        TRY(open_file_await(io, context, &call->request.path));
-    TRY(tree_find_entry(io, context, &call->request.path, &entry));
-    return check_path(io, call, entry);
-}
-
-/* The second step. */
 struct creation {
     struct webhdfs_call *call;
+    struct path_guard guard;
+    bool replaces_open;
+    /* Of the second step: */
     struct body_source body; /* of the exchange */
     struct open_file file;
 };
 
-/* A write can pause for an hour, so one that lasted long enough to be recorded is checked again
- * when its body ends, which precedes its commit. */
+/* Make the guard, and check it for the first time. */
+static enum s3_error check_create(struct io *io, struct creation *creation)
+{
+    struct webhdfs_call *call = creation->call;
+    const struct webhdfs_request *request = &call->request;
+    struct path_status status;
+    struct path_condition condition = {.key = webhdfs_path_key(&request->path),
+                                       .required = request->creates_parent ? 0 : PATH_PARENT,
+                                       .forbidden = PATH_DIRECTORY | PATH_BELOW_FILE};
+    if (!request->overwrites)
+        TRY(open_file_await(io, call->context, &request->path));
+    TRY(tree_look(io, call->context, &request->path, condition.required | PATH_BELOW_FILE,
+                  &status));
+    if (!request->overwrites)
+        condition.forbidden |= PATH_KIND;
+    else if ((status.found & PATH_OBJECT) != 0)
+        condition.forbidden &= ~status.found; /* what S3 clients have written may stay */
+    creation->guard = (struct path_guard){.paths = {condition}, .count = 1};
+    creation->replaces_open = (status.found & PATH_OPEN) != 0;
+    uint32_t unmet = path_condition_unmet(&condition, status.found);
+    return unmet != 0 ? refuse_create(call, unmet) : S3_OK;
+}
+
+/* The end of the body precedes the commit. Below FEATURE_PATHS, that ignores the open file. */
 static enum s3_error read_created(struct io *io, void *state, uint8_t *dst, size_t bytes,
                                   size_t *out_bytes)
 {
     struct creation *creation = state;
-    struct webhdfs_call *call = creation->call;
-    TRY(creation->body.read(io, creation->body.state, dst, bytes, out_bytes));
-    if (*out_bytes > 0 || creation->file.timer != NULL)
-        return S3_OK;
     bool is_gone = false;
-    struct webhdfs_entry entry = {.kind = ENTRY_MISSING};
+    TRY(creation->body.read(io, creation->body.state, dst, bytes, out_bytes));
+    if (*out_bytes > 0)
+        return S3_OK;
+    open_file_settle(io, &creation->file);
     TRY(open_file_is_gone(io, &creation->file, &is_gone));
-    if (is_gone)
-        return webhdfs_fail(call, EXCEPTION_NOT_FOUND,
-                            "File was deleted, replaced or moved while it was open",
-                            &call->request.path);
-    TRY(tree_find_stored(io, call->context, &call->request.path, &entry.kind));
-    return check_path(io, call, entry);
+    return is_gone ? refuse_create(creation->call, PATH_CLOSED) : S3_OK;
 }
 
+static enum s3_error put_file(struct io *io, struct context *context, void *argument)
+{
+    struct creation *creation = argument;
+    const struct webhdfs_path *path = &creation->call->request.path;
+    AUTO_VALUE(object_draft) draft = {.allows_any_size = true};
+    TRY(object_draft_read(io, context, &draft));
+    if (creation->replaces_open) /* as in HDFS, an earlier writer loses the file */
+        TRY(open_file_delete(io, context, webhdfs_path_key(path)));
+    open_file_begin(io, context, path, &creation->guard, &creation->file);
+    enum s3_error error = object_put(io, context, &draft, NULL, &(struct object_stored){0});
+    open_file_end(io, &creation->file);
+    return error;
+}
+
+/* The body cannot be read again, so an unmet guard is the result. */
 static enum s3_error store_file(struct io *io, struct context *context, void *argument)
 {
     struct creation *creation = argument;
     struct webhdfs_call *call = creation->call;
-    AUTO_VALUE(object_draft) draft = {.allows_any_size = true};
-    TRY(check_create(io, context, call));
+    TRY(check_create(io, creation));
     TRY(directory_keep_renameable(io, context));
-    TRY(object_draft_read(io, context, &draft));
-    if (call->request.overwrites) /* as in HDFS, an earlier writer loses the file */
-        TRY(open_file_delete(io, context, webhdfs_path_key(&call->request.path)));
-    open_file_begin(io, context, &call->request.path, &creation->file);
-    enum s3_error error = object_put(io, context, &draft, NULL, &(struct object_stored){0});
-    open_file_end(io, &creation->file);
-    if (error == S3_PRECONDITION_FAILED && call->exception == EXCEPTION_OF_ERROR)
-        return refuse_existing(call, ENTRY_FILE);
+    enum s3_error error = tree_write(io, call, context, &creation->guard, put_file, creation);
+    if (error == S3_PRECONDITION_FAILED)
+        return refuse_create(call, call->is_stale ? creation->guard.unmet : PATH_OBJECT);
     TRY(error);
     return context_respond_empty(io, context, 201);
 }
@@ -110,13 +121,14 @@ enum s3_error webhdfs_create(struct io *io, struct webhdfs_call *call)
     if (request.key.bytes == 0)
         return webhdfs_fail(call, EXCEPTION_IO, "cannot create a file outside a bucket", path);
     request.conditions.kind = call->request.overwrites ? CONDITION_NONE : CONDITION_ABSENT;
+    struct creation creation = {.call = call};
     if (!call->request.has_data) {
-        TRY(check_first_step(io, call, &request, check_create));
+        TRY(inner_request_run(io, call->context, &request, NULL, NULL));
+        TRY(check_create(io, &creation));
         open_file_announce(io, call->context, path);
         return webhdfs_redirect(io, call);
     }
-    struct creation creation = {.call = call,
-                                .body = body_source_of_exchange(call->context->exchange)};
+    creation.body = body_source_of_exchange(call->context->exchange);
     request.body = (struct body_source){read_created, &creation, creation.body.bytes};
     return inner_request_run(io, call->context, &request, store_file, &creation);
 }
@@ -146,19 +158,23 @@ static enum s3_error find_appended(struct io *io, struct webhdfs_call *call,
                                    struct object **out_object)
 {
     TRY(tree_find_file(io, call->context, &call->request.path, out_object));
-    if (*out_object != NULL)
+    if (*out_object != NULL) {
+        TRY(tree_check_same_file(io, call, *out_object, call->request.opened));
         return object_append_check_bucket(io, call->context);
-    struct webhdfs_entry open;
-    TRY(open_file_find(io, call->context, &call->request.path, &open));
-    return open.kind == ENTRY_FILE ? refuse_open(call)
-                                   : S3_FAIL(S3_NO_SUCH_KEY, "append to a missing file");
+    }
+    struct path_status status;
+    TRY(tree_look(io, call->context, &call->request.path, 0, &status));
+    return (status.found & PATH_OPEN) != 0 ? refuse_open(call)
+                                           : S3_FAIL(S3_NO_SUCH_KEY, "append to a missing file");
 }
 
-static enum s3_error check_append(struct io *io, struct context *context, void *call)
+/* From now on, the call appends to this file or to none. */
+static enum s3_error open_appended(struct io *io, struct webhdfs_call *call)
 {
-    (void)context;
     AUTO(object) object = NULL;
-    return find_appended(io, call, &object);
+    TRY(find_appended(io, call, &object));
+    call->request.opened = object->stamp;
+    return S3_OK;
 }
 
 static enum s3_error append_to(struct io *io, struct webhdfs_call *call,
@@ -177,7 +193,7 @@ static enum s3_error append_to(struct io *io, struct webhdfs_call *call,
                             "cannot append: another client has changed the file",
                             &call->request.path);
     if (error == S3_SLOW_DOWN) /* a retry is of no use if the file or its bucket has changed */
-        TRY(check_append(io, context, call));
+        TRY(open_appended(io, call));
     return error;
 }
 
@@ -186,6 +202,7 @@ static enum s3_error store_addition(struct io *io, struct context *context, void
 {
     struct peeked_body *body = context->inner->body.state;
     AUTO(object) object = NULL;
+    TRY(open_appended(io, call));
     TRY(body->source.read(io, body->source.state, &body->first, 1, &body->first_bytes));
     TRY(find_appended(io, call, &object));
     if (body->first_bytes > 0)
@@ -200,7 +217,12 @@ enum s3_error webhdfs_append(struct io *io, struct webhdfs_call *call)
     if (request.key.bytes == 0)
         return webhdfs_fail(call, EXCEPTION_NOT_FOUND, "Path is not a file", path);
     if (!call->request.has_data) {
-        TRY(check_first_step(io, call, &request, check_append));
+        bool is_atomic = false;
+        TRY(inner_request_run(io, call->context, &request, NULL, NULL));
+        TRY(open_appended(io, call));
+        TRY(tree_is_atomic(io, call->context, &is_atomic));
+        if (!is_atomic) /* fsspec reuses the location, and each append would look like a new file */
+            call->request.opened = 0;
         return webhdfs_redirect(io, call);
     }
     struct peeked_body body = {.source = body_source_of_exchange(call->context->exchange)};
@@ -227,8 +249,12 @@ static enum s3_error make_bucket(struct io *io, struct webhdfs_call *call)
 
 static enum s3_error put_marker(struct io *io, struct context *context, void *argument)
 {
+    struct webhdfs_call *call = argument;
+    struct path_guard guard = {.paths = {{webhdfs_path_key(&call->request.path),
+                                          .forbidden = PATH_OBJECT | PATH_OPEN | PATH_BELOW_FILE}},
+                               .count = 1};
     TRY(directory_keep_renameable(io, context));
-    return tree_put_marker(io, context, argument);
+    return tree_write(io, call, context, &guard, tree_put_marker, NULL);
 }
 
 /* Only the deepest directory needs a marker. */
@@ -242,25 +268,30 @@ static enum s3_error make_directory(struct io *io, struct webhdfs_call *call)
     request.key = webhdfs_path_prefix(path);
     request.conditions.kind = CONDITION_ABSENT;
     TRY(inner_request_run(io, call->context, &request, NULL, NULL));
-    TRY(tree_find_entry(io, call->context, path, &entry));
+    struct path_status status;
+    TRY(tree_look(io, call->context, path, PATH_BELOW_FILE, &status));
+    entry = tree_entry(&status);
     if (entry.kind == ENTRY_FILE)
         return refuse_existing(call, entry.kind);
     if (entry.kind == ENTRY_DIRECTORY && !entry.is_open) /* an open file may never be committed */
         return S3_OK;
-    TRY(tree_check_ancestors(io, call, path, false));
-    return inner_request_run(io, call->context, &request, put_marker, NULL);
+    if ((status.found & PATH_BELOW_FILE) != 0)
+        return tree_refuse_parent(call, path, PATH_BELOW_FILE);
+    return inner_request_run(io, call->context, &request, put_marker, call);
 }
 
 enum s3_error webhdfs_mkdirs(struct io *io, struct webhdfs_call *call)
 {
-    enum s3_error error = make_directory(io, call);
+    enum s3_error error = tree_retry(io, call, make_directory);
     if (error == S3_INVALID_BUCKET_NAME)
         return S3_FAIL_SAY(&call->context->failure, S3_INVALID_ARGUMENT,
                            "cannot create the directory: its first name is a bucket, which must "
                            "have 3 to 63 lower-case letters, digits, dots and hyphens");
     if (error == S3_NO_SUCH_BUCKET) {
         TRY(make_bucket(io, call));
-        error = webhdfs_path_key(&call->request.path).bytes > 0 ? make_directory(io, call) : S3_OK;
+        error = webhdfs_path_key(&call->request.path).bytes > 0
+                    ? tree_retry(io, call, make_directory)
+                    : S3_OK;
     }
     TRY(error);
     return webhdfs_respond_boolean(io, call, true);

@@ -126,6 +126,9 @@ def test_renames_and_appends_send_only_the_new_bytes(pair, noise, mode):
             rename(pair.s3, bucket, source, key)
             pair.append(bucket, key, b"more", mode)
     pair.assert_same(bucket, mode)
+    assert WebHdfs(pair.primary).call("DELETE", f"/{bucket}/b", recursive="true").outcome is True
+    await_drained(pair.primary, bucket)
+    assert pair.standby.client().list_objects_v2(Bucket=bucket)["KeyCount"] == 0
 
 
 @pytest.mark.parametrize("mode", ["none", "kms"])

@@ -437,7 +437,7 @@ def test_a_slow_append_is_checked_again_when_it_is_closed(site, fs, s3, bucket, 
     assert (outcome, stored.body if stored.status == 200 else None) in {
         "none": [(200, b"old[]")],
         "deleted": [(NOT_FOUND, None)],
-        "replaced": [("IOException", b"file"), (200, b"file[]")],
+        "replaced": [("IOException", b"file")],
         "versioned": [("IOException", b"old")],
     }[change]
 

@@ -34,6 +34,7 @@ static void check_second_step(struct s3_head head, const struct webhdfs_request 
     assert(error == S3_OK);
     assert(second.has_data && slice_equal_text(second.ticket, "abc"));
     assert(second.operation == first->operation && second.overwrites == first->overwrites);
+    assert(second.creates_parent == first->creates_parent && second.opened == first->opened);
     assert(second.offset == first->offset && second.length == first->length);
     assert(slice_equal(webhdfs_path_text(&second.path), webhdfs_path_text(&first->path)));
 }

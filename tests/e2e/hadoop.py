@@ -1,12 +1,13 @@
 """Running the clients that tests/hadoop/setup.sh installs, with the settings of docs/use/hadoop.md."""
 
+import contextlib
 import os
 import subprocess
 import sys
 import xml.sax.saxutils
 
 from server import ACCESS_KEY, ROOT, SECRET_KEY
-from webhdfs import url_of
+from webhdfs import WebHdfs, url_of
 
 HOME = ROOT / "build/hadoop"
 SOURCES = ROOT / "tests/hadoop"
@@ -54,18 +55,43 @@ def write_site(path, settings, prefixes):
     path.write_text(f"<configuration>{''.join(properties)}</configuration>")
 
 
-def java(folder, settings, *arguments):
-    """Run a class in `folder`, with `settings` as its configuration, and return its output."""
+def java_command(folder, settings, *arguments):
     folder.mkdir(exist_ok=True)
     write_site(folder / "core-site.xml", settings | {"hadoop.tmp.dir": str(folder)}, ("fs.", "hadoop."))
     write_site(folder / "hdfs-site.xml", settings, ("dfs.",))  # the defaults of HDFS would override core-site.xml
     (folder / "log4j.properties").write_text("log4j.rootLogger=OFF\n")
     classpath = ":".join([str(folder), str(HOME / "classes"), *jars()])
-    command = ["java", *JAVA_OPTIONS, OPEN_TO_JAXB, "-cp", classpath, *map(str, arguments)]
+    return ["java", *JAVA_OPTIONS, OPEN_TO_JAXB, "-cp", classpath, *map(str, arguments)]
+
+
+def java(folder, settings, *arguments):
+    """Run a class in `folder`, with `settings` as its configuration, and return its output."""
+    command = java_command(folder, settings, *arguments)
     environment = os.environ | {"LC_ALL": "C.UTF-8"}
     done = subprocess.run(command, cwd=folder, env=environment, capture_output=True, text=True, timeout=SECONDS_MAX)
     assert done.returncode == 0, done.stdout[-3000:] + done.stderr[-3000:]
     return done.stdout
+
+
+class HdfsClient(WebHdfs):
+    def __init__(self, url):
+        self.url, self.address = url, url.removeprefix("http://")
+        self.options, self.authorization = {"timeout": 120}, None
+
+    def send(self, *arguments):
+        response = super().send(*arguments)
+        if "Content-Type" in response.headers:  # without its charset
+            response.headers.replace_header("Content-Type", response.headers.get_content_type())
+        return response
+
+
+@contextlib.contextmanager
+def running_hdfs(folder):
+    """Yields a client of a MiniDFSCluster."""
+    settings = {"dfs.replication": "1", "dfs.permissions.enabled": "false"}
+    command = java_command(folder, settings, "Reference")
+    with subprocess.Popen(command, cwd=folder, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as process:
+        yield HdfsClient(next(line.split()[1] for line in process.stdout if line.startswith("URL ")))
 
 
 def start_python(folder, script, *arguments, environment=None):

@@ -8,6 +8,7 @@ import subprocess
 import hadoop
 import pytest
 from access_site import running_site
+from filesystem_history import check_histories
 from server import ACCESS_KEY, SECRET_KEY
 from test_https import Authority
 from webhdfs import LISTENER, WebHdfs, url_of
@@ -54,6 +55,11 @@ def test_the_contract_tests_pass_where_they_pass_on_hdfs(hosts, tmp_path):
     }
     assert len(expected) > 200 and on_shale.keys() == on_hdfs.keys() >= DIFFERENCES.keys()
     assert {name: on_shale[name] for name in expected - DIFFERENCES.keys() if on_shale[name] != "passed"} == {}
+
+
+def test_hdfs_follows_the_model_that_judges_shale(tmp_path):
+    with hadoop.running_hdfs(tmp_path / "hdfs") as fs:
+        check_histories([fs], "/data/t", range(150), shows_writers=True)
 
 
 def test_spark_writes_partitioned_parquet_while_a_host_is_killed(hosts, tmp_path):

@@ -1,8 +1,9 @@
-"""WebHDFS and the Google Cloud Storage API while an upgrade is held below feature level 11."""
+"""WebHDFS and the Google Cloud Storage API while an upgrade is held at an earlier feature level."""
 
 import gcs
 import pytest
 import webhdfs
+from filesystem_history import check_histories
 from test_backup import admin
 from test_upgrade_hold import held_at, state
 from upgrade_data import server_on, unpack
@@ -11,13 +12,14 @@ pytestmark = pytest.mark.full
 
 
 @pytest.fixture
-def server(tmp_path):
-    drives, _ = unpack("version-10-one-drive", tmp_path)
+def server(request, tmp_path):
+    level = getattr(request, "param", 10)
+    drives, _ = unpack(f"version-{level}-one-drive", tmp_path)
     server = server_on(drives, tmp_path / "log")
     server.small_segments, server.wrapper = True, []
     server.flags = ["--hold-upgrade", *webhdfs.LISTENER, *gcs.LISTENER]
     try:
-        assert state(server.start()) == held_at(10)
+        assert state(server.start()) == held_at(level)
         server.client().create_bucket(Bucket="held")
         server.client().put_object(Bucket="held", Key="dir/only/file", Body=b"text")
         yield server
@@ -61,6 +63,19 @@ def test_webhdfs_refuses_only_renames_and_appends(server):
 
     finalize(server)
     assert webhdfs.WebHdfs(server).call("RENAME", "/held/dir", destination="/held/moved").outcome is True
+
+
+@pytest.mark.parametrize("server", [11], indirect=True)
+def test_webhdfs_serves_a_single_client_correctly_without_guards(server):
+    fs = webhdfs.WebHdfs(server)
+    check_histories([fs], "/held/t", range(15), clients=1)
+    location = fs.first("APPEND", "/held/dir/only/file").headers["Location"]
+    assert [fs.send("POST", location, b"+").status for _ in range(2)] == [200, 200]
+    with fs.writing("CREATE", "/held/dir/open") as close:
+        assert fs.kind("/held/dir/open") == "FILE"
+        assert fs.call("RENAME", "/held/dir", destination="/held/moved").outcome is True
+        assert close().outcome == "FileNotFoundException"
+    assert state(server) == held_at(11)
 
 
 def test_the_google_api_refuses_everything(server):

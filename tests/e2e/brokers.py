@@ -94,7 +94,8 @@ class Kafka(Broker):
         self.java += ["-cp", (HOME / "classpath").read_text()]
         command = [*self.java, "kafka.tools.StorageTool", "format", "-c", "kafka.properties", "-t", 21 * "s" + "A"]
         command += [f"--add-scram=SCRAM-SHA-{bits}=[name={USER},password={PASSWORD}]" for bits in (256, 512)]
-        subprocess.run(command, cwd=folder, check=True, timeout=START_SECONDS, stdout=subprocess.DEVNULL)
+        done = subprocess.run(command, cwd=folder, check=False, timeout=START_SECONDS, capture_output=True)
+        assert done.returncode == 0, done.stderr[-3000:]
 
     def start(self):
         self.run([*self.java, "kafka.Kafka", "kafka.properties"], None, "Kafka Server started")
@@ -177,6 +178,12 @@ class RabbitMQ(Broker):
         command = "erl -noinput -boot start_sasl +sbwt none +sbwtdcpu none +sbwtdio none -s rabbit boot"
         self.run(command.split(), self.environment, "Server startup complete")
 
+    def restart(self, settings=None):
+        """In an orderly way. A kill can lose the queues that were declared in the last seconds."""
+        self.process.terminate()
+        self.process.wait(START_SECONDS)
+        self.start(settings)
+
     @contextlib.contextmanager
     def channel(self):
         pika = client_library("pika")
@@ -200,7 +207,7 @@ class RabbitMQ(Broker):
                 types.SimpleNamespace(
                     body=body,
                     id=sent.message_id,
-                    routing=(way.exchange, way.routing_key, sent.content_type, sent.headers),
+                    routing=(way.exchange, way.routing_key, sent.content_type, sorted((sent.headers or {}).items())),
                 )
                 for way, sent, body in (next(deliveries) for _ in range(count))
             ]

@@ -58,6 +58,8 @@ def keys_in(broker, name):
 def test_no_event_is_lost_or_overtaken_when_the_broker_is_killed_under_load(node, broker):
     name, stop = f"killed-{broker.type}", threading.Event()
     broker.create(name)
+    if broker.type == "amqp":
+        broker.restart()
     connect(node, broker, name)
 
     def write(writer):
@@ -194,8 +196,7 @@ def test_an_exchange_is_declared_on_request(node, amqp):
 def test_an_alarm_of_rabbitmq_is_named(node, amqp):
     amqp.create("alarm")
     connect(node, amqp, "alarm")
-    amqp.kill9()
-    amqp.start({"disk_free_limit.absolute": "1000000GB"})
+    amqp.restart({"disk_free_limit.absolute": "1000000GB"})
     try:
         put(node, "alarm", "key")
         await_failure(node, "alarm", "low on memory or disk space")

@@ -5,6 +5,7 @@
 #include "meta/bucket_lookup.h"
 #include "meta/chunks.h"
 #include "meta/features.h"
+#include "meta/prefix_crc.h"
 #include "query_object.h"
 #include <assert.h>
 
@@ -277,6 +278,23 @@ enum err meta_object_attributes_put(struct io *io, struct meta_client *client, u
     struct command command = {
         .type = COMMAND_OBJECT_ATTRIBUTES,
         .attributes = {bucket_id, key, *conditions, attributes},
+    };
+    return client_command(io, client, &command);
+}
+
+bool meta_stores_prefix_crc(struct meta_client *client)
+{
+    return level_has(atomic_load(client_known_level(client)), FEATURE_PREFIX_CRC);
+}
+
+enum err meta_version_extend_crc(struct io *io, struct meta_client *client,
+                                 const struct object *object, struct prefix_crc crc)
+{
+    assert(crc.bytes > 0);
+    struct command command = {
+        .type = COMMAND_VERSION_CRC,
+        .crc = {object->bucket_id, object->key, object->stamp, object_serial(object), object->etag,
+                crc},
     };
     return client_command(io, client, &command);
 }

@@ -16,6 +16,7 @@ enum {
     /* The first byte of what a key is derived from. */
     LABEL_CHUNKS = 1,
     LABEL_CHECKSUM = 2,
+    LABEL_CRC = 3,
 };
 static_assert(FLAG_BYTES + CHUNK_SALT_BYTES + AEAD_TAG_BYTES == CHUNK_TRAILER_BYTES);
 
@@ -199,6 +200,20 @@ enum err chunk_decrypt(struct chunk_decryptor *decryptor, const struct extent *e
 
 /* --- checksums --- */
 
+/* The length is part of the input, because the value changes with it under the same ETag. */
+static void mask_crc(const uint8_t data_key[CHUNK_KEY_BYTES], const struct object_etag *etag,
+                     struct prefix_crc *crc)
+{
+    uint8_t input[1 + 8 + 4 + sizeof etag->md5] = {LABEL_CRC};
+    uint8_t mask[EVP_MAX_MD_SIZE];
+    store_u64(input + 1, crc->bytes);
+    store_u32(input + 9, etag->part_count);
+    memcpy(input + 13, etag->md5, sizeof etag->md5);
+    HMAC(EVP_sha256(), data_key, CHUNK_KEY_BYTES, input, sizeof input, mask, NULL);
+    crc->value ^= load_u32(mask);
+    OPENSSL_cleanse(mask, sizeof mask);
+}
+
 void checksum_mask(const uint8_t data_key[CHUNK_KEY_BYTES], const struct object_etag *etag,
                    struct object_checksum *checksum)
 {
@@ -212,4 +227,6 @@ void checksum_mask(const uint8_t data_key[CHUNK_KEY_BYTES], const struct object_
     for (size_t i = 0; i < checksum->bytes; i++)
         checksum->value[i] ^= mask[i];
     OPENSSL_cleanse(mask, sizeof mask);
+    if (checksum->crc32c.bytes > 0)
+        mask_crc(data_key, etag, &checksum->crc32c);
 }

@@ -338,7 +338,8 @@ struct object_checksum encryption_convert_checksum(const struct encryption *encr
                                                    const struct object_checksum *checksum)
 {
     struct object_checksum converted = *checksum;
-    if (!encryption_hides_digests(encryption) || checksum->algorithm == CHECKSUM_NONE)
+    if (!encryption_hides_digests(encryption) ||
+        (checksum->algorithm == CHECKSUM_NONE && checksum->crc32c.bytes == 0))
         return converted;
     if (!encryption->has_key)
         return (struct object_checksum){.algorithm = CHECKSUM_NONE};

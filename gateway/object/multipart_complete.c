@@ -4,6 +4,7 @@
 #include "completion.h"
 #include "context_events.h"
 #include "imported.h"
+#include "meta/prefix_crc.h"
 #include "multipart.h"
 
 void multipart_result_deinit(struct multipart_result *result)
@@ -60,6 +61,10 @@ enum s3_error multipart_commit(struct io *io, struct context *context, const str
                                struct object_stored *out_stored)
 {
     struct object_checksum checksum = checksum_to_object(&completion->checksum);
+    for (uint64_t i = 0, offset = 0; i < completion->part_count; i++) {
+        prefix_crc_add_part(&checksum.crc32c, offset, completion->parts[i].checksum.crc32c);
+        offset += completion->parts[i].bytes;
+    }
     struct upload_complete complete = {
         .bucket_id = context->bucket.id,
         .key = upload->key,

@@ -6,6 +6,7 @@
 #include "context_events.h"
 #include "grants.h"
 #include "meta/append.h"
+#include "meta/prefix_crc.h"
 #include "multipart.h"
 #include "object_put.h"
 #include "object_read.h"
@@ -291,6 +292,9 @@ static enum s3_error receive(struct io *io, struct context *context,
         base->parts->parts[base->parts->count++] = (struct part){
             .bytes = put->bytes, .etag = put->etag, .checksum = checksum_to_object(&checksum)};
         digest_parts(context->gateway->methods, base, append);
+        append->checksum.crc32c = base->object->checksum.crc32c;
+        prefix_crc_add_part(&append->checksum.crc32c, base->object->bytes,
+                            object_writer_crc(addition->writer));
         append->checksum =
             encryption_convert_checksum(encryption, &append->etag, &append->checksum);
     }

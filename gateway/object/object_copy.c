@@ -281,6 +281,7 @@ static enum s3_error write_copy(struct io *io, struct context *context, struct c
                        out_stale);
     struct sums sums;
     TRY(sums_of_copy(io, context, copy, source, encryption, guard, out_stale, &sums));
+    sums.checksum.crc32c = source->checksum.crc32c;
     read_guard_narrow(guard, NULL, 0); /* the copy itself reads no block */
     struct object_copy order = {
         .source_bucket_id = copy->source.bucket.id,

@@ -3,6 +3,7 @@
 
 #include "base/mem.h"
 #include "context_events.h"
+#include "meta/prefix_crc.h"
 #include "multipart.h"
 #include "quota_check.h"
 
@@ -14,6 +15,7 @@ struct stream {
     struct part *parts;
     struct upload_complete complete; /* of the parts so far */
     uint64_t bytes;
+    struct prefix_crc crc;
 };
 
 static void stream_deinit(struct stream *stream)
@@ -32,6 +34,7 @@ static enum s3_error commit_part(struct io *io, struct stream *stream, struct ob
     uint32_t number = ++stream->complete.part_count;
     stream->parts = mem_resize(stream->parts, number * sizeof *stream->parts);
     stream->parts[number - 1] = (struct part){.number = number, .id = written.stamp};
+    prefix_crc_add_part(&stream->crc, stream->bytes, object_writer_crc(writer));
     stream->bytes += put->bytes;
     multipart_digest_add(stream->digest, put->etag.md5, &checksum, put->bytes);
     return S3_OK;
@@ -75,6 +78,7 @@ static enum s3_error receive_rest(struct io *io, struct stream *stream,
     multipart_digest_finish(stream->digest, &etag, &whole);
     (void)etag_parse(etag_slice(&etag), &complete->etag); /* it is one of ours */
     struct object_checksum checksum = checksum_to_object(&whole);
+    checksum.crc32c = stream->crc;
     complete->checksum =
         encryption_convert_checksum(&stream->draft->encryption, &complete->etag, &checksum);
     complete->parts = stream->parts;

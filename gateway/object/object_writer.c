@@ -8,6 +8,7 @@
 #include "context_events.h"
 #include "gateway/chunk_cipher.h"
 #include "intent_keeper.h"
+#include "meta/prefix_crc.h"
 #include "quota_check.h"
 #include "reauthorize.h"
 
@@ -28,6 +29,7 @@ struct object_writer {
     size_t chunks_bytes;
     struct digest *tee;      /* borrowed, or NULL */
     uint64_t plain_bytes;    /* appended so far */
+    struct prefix_crc crc;   /* of those */
     uint64_t expected_bytes; /* to be stored; UINT64_MAX: unknown */
     uint64_t bytes;          /* stored so far */
     struct bytes inline_bytes;
@@ -247,6 +249,7 @@ enum s3_error object_writer_append(struct io *io, struct object_writer *writer, 
                                    size_t offset, size_t bytes)
 {
     writer->plain_bytes += bytes;
+    prefix_crc_update(&writer->crc, buf_slice(buf, offset, bytes));
     if (writer->tee != NULL)
         digest_update(writer->tee, buf_slice(buf, offset, bytes));
     if (writer->encryptor == NULL)
@@ -287,6 +290,12 @@ enum s3_error object_writer_finish(struct io *io, struct object_writer *writer,
     return S3_OK;
 }
 
+struct prefix_crc object_writer_crc(const struct object_writer *writer)
+{
+    return meta_stores_prefix_crc(writer->context->gateway->options.meta) ? writer->crc
+                                                                          : (struct prefix_crc){0};
+}
+
 void object_writer_digests(struct io *io, const struct object_writer *writer, const uint8_t *md5,
                            const struct checksum *checksum, struct object_put *put)
 {
@@ -295,6 +304,7 @@ void object_writer_digests(struct io *io, const struct object_writer *writer, co
     else
         memcpy(put->etag.md5, md5, sizeof put->etag.md5);
     struct object_checksum plain = checksum_to_object(checksum);
+    plain.crc32c = object_writer_crc(writer);
     put->checksum = encryption_convert_checksum(writer->encryption, &put->etag, &plain);
 }
 

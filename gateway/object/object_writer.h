@@ -23,6 +23,8 @@ enum s3_error object_writer_append(struct io *io, struct object_writer *writer, 
  * encryption of `put` (owned by the writer). */
 enum s3_error object_writer_finish(struct io *io, struct object_writer *writer,
                                    struct object_put *put);
+/* Of the plaintext so far; zero while the cluster cannot store it. */
+struct prefix_crc object_writer_crc(const struct object_writer *writer);
 /* Set the ETag and the checksum of `put` in their stored form (encryption_hides_digests), from the
  * digests of the plaintext. `md5` is not read if the ETag is random. */
 void object_writer_digests(struct io *io, const struct object_writer *writer, const uint8_t *md5,

@@ -93,12 +93,30 @@ void codec_etag(struct codec *codec, struct object_etag *etag)
     CODEC_NUMBER(codec, etag->part_count, META_PARTS_MAX);
 }
 
+void codec_prefix_crc(struct codec *codec, struct prefix_crc *crc)
+{
+    codec_number(codec, &crc->bytes, INT64_MAX);
+    CODEC_NUMBER(codec, crc->value, UINT32_MAX);
+    if (codec_reading(codec) && crc->bytes == 0)
+        codec_fail(codec);
+}
+
 void codec_checksum(struct codec *codec, struct object_checksum *checksum)
 {
     CODEC_NUMBER(codec, checksum->algorithm, UINT8_MAX);
     CODEC_NUMBER(codec, checksum->type, UINT8_MAX);
-    CODEC_NUMBER(codec, checksum->bytes, META_CHECKSUM_BYTES_MAX);
+    enum { HAS_CRC = META_CHECKSUM_BYTES_MAX + 1 }; /* added to the length; feature level 12 */
+    uint64_t length = 0;
+    if (!codec_reading(codec))
+        length = checksum->bytes + (checksum->crc32c.bytes > 0 ? (uint64_t)HAS_CRC : 0);
+    codec_number(codec, &length, HAS_CRC + META_CHECKSUM_BYTES_MAX);
+    if (codec_reading(codec)) {
+        checksum->bytes = (uint8_t)(length % HAS_CRC);
+        checksum->crc32c = (struct prefix_crc){0};
+    }
     codec_raw(codec, checksum->value, checksum->bytes);
+    if (length >= HAS_CRC)
+        codec_prefix_crc(codec, &checksum->crc32c);
 }
 
 void codec_lock(struct codec *codec, struct object_lock *lock)

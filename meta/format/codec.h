@@ -19,6 +19,7 @@ void codec_last_generation(struct codec *codec, uint64_t *generation);
 void codec_block_ref(struct codec *codec, struct block_ref *ref);
 void codec_pack_slot(struct codec *codec, struct pack_slot *slot);
 void codec_etag(struct codec *codec, struct object_etag *etag);
+void codec_prefix_crc(struct codec *codec, struct prefix_crc *crc);
 void codec_checksum(struct codec *codec, struct object_checksum *checksum);
 void codec_lock(struct codec *codec, struct object_lock *lock);
 /* A storage class other than STANDARD, which is stored by omission. */

@@ -191,6 +191,7 @@ enum err entry_decode(struct slice entry, struct entry_header *out_header,
     X(PREFIX_MOVE, 190, prefix_move, GROUP, 11, DELETE)                                            \
     X(PREFIX_ABORT, 191, prefix_abort, KEY(prefix), 11, DELETE)                                    \
     X(OBJECT_ATTRIBUTES, 200, attributes, KEY(attributes), 11, METADATA)                           \
+    X(VERSION_CRC, 201, crc, KEY(crc), 12, METADATA)                                               \
     X(FILE_OPEN, 210, file_open, KEY(intent), 11, METADATA)                                        \
     X(ACCESS_MERGE, 156, catalog, ROOT, 11, DELETE)                                                \
     X(KEY_COPY, 157, catalog, GROUP, 11, METADATA)                                                 \
@@ -447,6 +448,13 @@ struct command_attributes {
     struct write_conditions conditions;
     struct slice attributes;
 };
+struct command_crc {
+    uint64_t bucket_id;
+    struct slice key;
+    uint64_t stamp, serial;
+    struct object_etag etag;
+    struct prefix_crc crc32c;
+};
 struct command_lock {
     uint64_t bucket_id;
     struct slice key;
@@ -569,6 +577,7 @@ struct command {
         struct command_tag tag;
         struct command_acl acl;
         struct command_attributes attributes;
+        struct command_crc crc;
         struct command_lock lock;
         struct command_config config;
         struct command_complete complete;

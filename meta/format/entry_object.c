@@ -150,6 +150,17 @@ void walk_attributes(struct codec *codec, struct command *command)
     codec_slice(codec, &attributes->attributes, META_ATTRIBUTES_BYTES_MAX);
 }
 
+void walk_crc(struct codec *codec, struct command *command)
+{
+    struct command_crc *crc = &command->crc;
+    codec_number(codec, &crc->bucket_id, UINT64_MAX);
+    walk_key(codec, &crc->key);
+    codec_number(codec, &crc->stamp, UINT64_MAX);
+    codec_number(codec, &crc->serial, UINT64_MAX);
+    codec_etag(codec, &crc->etag);
+    codec_prefix_crc(codec, &crc->crc32c);
+}
+
 void walk_upload(struct codec *codec, struct command *command)
 {
     struct command_upload *upload = &command->upload;

@@ -341,6 +341,26 @@ static enum err apply_object_attributes(struct change *change,
     return version_amend(change, command->bucket_id, command->key, &key, &old.row, &row);
 }
 
+/* See meta_version_extend_crc. */
+static enum err apply_version_crc(struct change *change, const struct command_crc *command)
+{
+    TRY(bucket_check_open(change, command->bucket_id));
+    AUTO_VALUE(version) version = {.exists = false};
+    struct row_key key;
+    TRY(version_find_object(change, command->bucket_id, command->key,
+                            &(struct version_ref){VERSION_STAMPED, command->stamp}, &version,
+                            &key));
+    struct version_row row = version.row;
+    if (version_row_serial(&row) != command->serial ||
+        !object_etag_equal(&row.etag, &command->etag) || command->crc32c.bytes > row.bytes)
+        return FAIL(ERR_STALE, "the CRC32C is of other content"); /* I390 */
+    if (command->crc32c.bytes > row.checksum.crc32c.bytes) {
+        row.checksum.crc32c = command->crc32c;
+        version_store(change, command->bucket_id, command->key, &key, &version.row, &row);
+    }
+    return OK;
+}
+
 /* --- delete --- */
 
 static enum err delete_version(struct change *change, const struct command_delete *command,
@@ -393,4 +413,5 @@ DEFINE_APPLY(OBJECT_DELETE, apply_object_delete(change, &command->delete, result
 DEFINE_APPLY(OBJECT_TAG, apply_object_tag(change, &command->tag))
 DEFINE_APPLY(VERSION_TAG, apply_object_tag(change, &command->tag))
 DEFINE_APPLY(OBJECT_ATTRIBUTES, apply_object_attributes(change, &command->attributes))
+DEFINE_APPLY(VERSION_CRC, apply_version_crc(change, &command->crc))
 DEFINE_APPLY(VERSION_ACL, apply_version_acl(change, &command->acl))

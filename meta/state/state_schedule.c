@@ -43,7 +43,7 @@ static uint64_t changed_ms_of(const struct change *change, const struct command 
     if (type == COMMAND_EXPIRE || type == COMMAND_RELOCATE || type == COMMAND_OBJECT_DELETE ||
         type == COMMAND_UPLOAD_ABORT || type == COMMAND_PACK_COMMIT ||
         type == COMMAND_VERSION_ACL || type == COMMAND_OBJECT_ATTRIBUTES ||
-        type == COMMAND_RENAME_LOCK || type == COMMAND_RENAME_END)
+        type == COMMAND_RENAME_LOCK || type == COMMAND_RENAME_END || type == COMMAND_VERSION_CRC)
         return SCHEDULE_NEVER;
     if (change_has_table(change, TABLE_CURRENT) || change_has_table(change, TABLE_HISTORY))
         return 0;

@@ -14,6 +14,7 @@
 #include "meta/gateways.h"
 #include "meta/install.h"
 #include "meta/key_options.h"
+#include "meta/prefix_crc.h"
 #include "meta/prefix_rename.h"
 #include "meta/quota.h"
 #include "meta/range_outage.h"
@@ -530,6 +531,12 @@ enum err meta_feature_level(struct io *io, struct meta_client *client, uint32_t 
     (void)client;
     *out_level = FEATURE_LEVEL_LATEST;
     return OK;
+}
+
+bool meta_stores_prefix_crc(struct meta_client *client)
+{
+    (void)client;
+    return true;
 }
 
 /* Operations that are tested elsewhere. */

@@ -122,14 +122,20 @@ static void chunks_cannot_be_moved_dropped_or_mixed(void **state)
 static void equal_checksums_of_two_objects_are_masked_differently(void **state)
 {
     (void)state;
-    const struct object_checksum clear = {.algorithm = 1, .bytes = META_CHECKSUM_BYTES_MAX};
+    const struct object_checksum clear = {
+        .algorithm = 1, .bytes = META_CHECKSUM_BYTES_MAX, .crc32c = {.bytes = 1}};
     struct object_checksum first = clear;
     struct object_checksum second = clear;
     checksum_mask(data_key, &(struct object_etag){.md5 = {1}}, &first);
     checksum_mask(data_key, &(struct object_etag){.md5 = {2}}, &second);
     assert_memory_not_equal(first.value + 56, second.value + 56, 8);
+    assert_int_not_equal(first.crc32c.value, second.crc32c.value);
+    struct object_checksum longer = {.crc32c = {.bytes = 2}};
+    checksum_mask(data_key, &(struct object_etag){.md5 = {1}}, &longer);
+    assert_int_not_equal(first.crc32c.value, longer.crc32c.value);
     checksum_mask(data_key, &(struct object_etag){.md5 = {1}}, &first);
-    assert_memory_equal(&first, &clear, sizeof clear);
+    assert_memory_equal(&first, &clear, offsetof(struct object_checksum, value) + clear.bytes);
+    assert_int_equal(first.crc32c.value, 0);
 }
 
 int main(void)

@@ -498,6 +498,21 @@ static void guard_paths(struct history *history)
     assert_int_equal(PIN(PATH_RELEASE, .prefix = claim).err, OK);
 }
 
+static void extend_crc(struct history *history)
+{
+    struct command_put put = {1, SLICE_LITERAL("c"), .bytes = 4, .inline_bytes = TEXT,
+                              .checksum.crc32c = {2, 7}};
+    struct command_crc crc = {1, put.key, .crc32c = {4, UINT32_MAX}};
+    AUTO(meta_group) server = server_new();
+    history->server = server;
+    PIN(BUCKET_OPEN, .bucket = {.id = 1});
+    crc.stamp = PIN(OBJECT_PUT, .put = put).written.stamp;
+    assert_int_equal(PIN(VERSION_CRC, .crc = crc).err, ERR_STALE);
+    crc.serial = crc.stamp;
+    assert_int_equal(PIN(VERSION_CRC, .crc = crc).err, OK);
+    history->server = NULL;
+}
+
 static void run_released_commands(struct history *history)
 {
     assert_non_null(history->expected);
@@ -547,6 +562,7 @@ static void commands_keep_their_bytes_and_effects(void **unused)
     replicate(&history);
     retain_copies(&history);
     guard_paths(&history);
+    extend_crc(&history);
     end_history(&history);
 
     for (unsigned type = 0; type <= UINT8_MAX; type++) {

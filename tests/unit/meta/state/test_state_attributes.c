@@ -1,4 +1,5 @@
 /* Replacing the attributes of a version, and parts that replace nothing. */
+#include "meta/prefix_crc.h"
 #include "meta/rename.h"
 #include "meta/unchanged.h"
 #include "object_fixture.h"
@@ -82,12 +83,38 @@ static void a_conditional_part_replaces_none(void **state)
     close_world();
 }
 
+static void a_crc_only_grows_and_stays_with_its_content(void **state)
+{
+    (void)state;
+    open_world();
+    split("m");
+    put_object("z", LAYOUT_BLOCKS);
+    AUTO(object) read = find("z");
+    struct prefix_crc whole = {read->bytes, 7};
+    EXPECT_OK(meta_version_extend_crc(NULL, the.client, read, (struct prefix_crc){1, 5}));
+    EXPECT_OK(meta_version_extend_crc(NULL, the.client, read, whole));
+    EXPECT_OK(meta_version_extend_crc(NULL, the.client, read, (struct prefix_crc){2, 6}));
+    EXPECT_OK(patch("z", unchanged_condition(read), "new"));
+    AUTO(object) extended = find("z");
+    assert_int_equal(extended->checksum.crc32c.bytes, whole.bytes);
+    assert_int_equal(extended->checksum.crc32c.value, whole.value);
+
+    put_object("z", LAYOUT_BLOCKS);
+    assert_int_equal(meta_version_extend_crc(NULL, the.client, read, whole), ERR_NOT_FOUND);
+    AUTO(object) replaced = find("z");
+    assert_int_equal(replaced->checksum.crc32c.bytes, 0);
+    replaced->serial = read->stamp; /* as if it had been repaired since */
+    assert_int_equal(meta_version_extend_crc(NULL, the.client, replaced, whole), ERR_STALE);
+    close_world();
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(only_the_attributes_of_any_layout_change),
         cmocka_unit_test(what_was_prepared_before_a_patch_is_refused),
         cmocka_unit_test(a_conditional_part_replaces_none),
+        cmocka_unit_test(a_crc_only_grows_and_stays_with_its_content),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

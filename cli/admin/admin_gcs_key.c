@@ -38,11 +38,13 @@ static int print_file(const json_t *created, json_t *private_key, const char *ur
 {
     const char *access_key = json_string_value(json_object_get(created, "access_key"));
     AUTO_STRING email = mem_format("%s@shale.invalid", access_key != NULL ? access_key : "");
-    AUTO_STRING token_uri = mem_format("%.*s/oauth2/token", origin_bytes(url), url);
-    json_auto_t *file =
-        json_pack("{s:s, s:s, s:s, s:O, s:s, s:s}", "type", "service_account", "project_id",
-                  "shale", "private_key_id", access_key, "private_key", private_key, "client_email",
-                  email, "token_uri", token_uri);
+    AUTO_STRING origin = mem_format("%.*s", origin_bytes(url), url);
+    AUTO_STRING token_uri = mem_format("%s/oauth2/token", origin);
+    /* Java and gsutil require client_id. Rust's object_store takes its endpoint from the file. */
+    json_auto_t *file = json_pack(
+        "{s:s, s:s, s:s, s:O, s:s, s:s, s:s, s:s}", "type", "service_account", "project_id",
+        "shale", "private_key_id", access_key, "private_key", private_key, "client_email", email,
+        "client_id", access_key, "token_uri", token_uri, "gcs_base_url", origin);
     if (file == NULL || json_dumpf(file, stdout, JSON_INDENT(2)) != 0 || puts("") == EOF ||
         fflush(stdout) != 0) {
         fprintf(stderr, "shale: cannot write the file; remove the key with `shale admin key`\n");

@@ -148,8 +148,14 @@ enum s3_error gcs_account_grant(struct io *io, struct context *context,
 enum s3_error gcs_account_authenticate(struct io *io, struct context *context)
 {
     struct slice bearer = credentials_of_scheme(context, "Bearer");
+    return bearer.data != NULL ? gcs_account_check_bearer(io, context, bearer)
+                               : credentials_check_header(io, context);
+}
+
+enum s3_error gcs_account_check_bearer(struct io *io, struct context *context, struct slice bearer)
+{
     if (slice_find(bearer, '.') == bearer.bytes)
-        return credentials_check_header(io, context);
+        return credentials_check_bearer(io, context, bearer);
     TRY(credentials_require_privacy(context));
     AUTO_VALUE(gcs_token) token = {0};
     TRY(gcs_token_parse(bearer, false, io_wall_ms(io), &context->failure, &token));

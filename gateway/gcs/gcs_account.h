@@ -7,6 +7,8 @@
 
 /* By the Authorization header, if there is one. Errors of credentials.h. */
 enum s3_error gcs_account_authenticate(struct io *io, struct context *context);
+/* The same for a bearer token from elsewhere. The context has no caller yet. */
+enum s3_error gcs_account_check_bearer(struct io *io, struct context *context, struct slice bearer);
 
 /* For struct oauth_endpoint. */
 enum s3_error gcs_account_grant(struct io *io, struct context *context,

@@ -2,26 +2,35 @@
  * then they run in order, each with a result of its own. */
 #include "gcs_batch.h"
 
+#include "access.h"
 #include "base/text.h"
 #include "caller.h"
+#include "gateway/permissions.h"
+#include "gcs_account.h"
 #include "gcs_error.h"
 #include "gcs_operations.h"
 #include "mime_reader.h"
+#include "request_record.h"
+#include "runtime/deadline.h"
 #include "s3/name.h"
+#include "s3/policy.h"
 
 enum {
     CALLS_MAX = 100, /* as at Google */
     BATCH_BYTES_MAX = 1 << 20,
     BUFFER_BYTES = 16 << 10,
 };
+#define ANONYMOUS_NS_MAX (10 * IO_NS_PER_S)
 
 struct batch {
     struct buf *text; /* that the parts borrow from */
     size_t text_bytes;
     struct batch_part {
         struct slice id, request;
+        struct slice token; /* empty: the credentials of the batch apply */
     } parts[CALLS_MAX];
     uint32_t count;
+    struct slice token; /* of its first part, if the batch has no credentials itself */
 };
 
 static void batch_deinit(struct batch *batch)
@@ -67,14 +76,18 @@ static enum s3_error keep(struct io *io, struct gcs_call *call, struct batch *ba
     return S3_OK;
 }
 
-static enum s3_error check_part(struct gcs_call *call, const struct batch_part *part)
+static enum s3_error check_part(struct gcs_call *call, struct batch_part *part)
 {
     struct gcs_batch_request request;
     if (!gcs_batch_request_parse(part->request, &request) || !s3_header_value_valid(part->id))
         return GCS_INVALID(call, "A part of the batch is not an HTTP request.");
     const struct s3_header *own = s3_head_find(&request.head, "authorization");
-    if (own != NULL && !slice_equal(own->value, gcs_header(call, "authorization")))
-        return GCS_INVALID(call, "The calls of a batch cannot have credentials of their own.");
+    if (own == NULL || slice_equal(own->value, gcs_header(call, "authorization")))
+        return S3_OK;
+    /* No secrets, of which one request could guess a hundred. */
+    part->token = own->value;
+    if (!gcs_list_has("Bearer", slice_take_field(&part->token, ' ')) || part->token.bytes == 0)
+        return GCS_INVALID(call, "The credentials of a call in a batch must be a bearer token.");
     return S3_OK;
 }
 
@@ -85,6 +98,7 @@ static enum s3_error read_batch(struct io *io, struct gcs_call *call, struct bat
                                  .capacity = sizeof buffer};
     AUTO_VALUE(bytes) headers = {0};
     TRY(mime_begin(&reader, gcs_header(call, "content-type"), "multipart/mixed"));
+    TRY(gcs_check_length(call, call->body.bytes, BATCH_BYTES_MAX));
     TRY(context_buf(io, call->context, BATCH_BYTES_MAX, &batch->text));
     for (;;) {
         bool has_part = false;
@@ -99,6 +113,21 @@ static enum s3_error read_batch(struct io *io, struct gcs_call *call, struct bat
         TRY(keep(io, call, batch, mime_content(&reader), &part->request));
         TRY(check_part(call, part));
     }
+}
+
+/* The Java client authenticates only the parts. Until the first is known, the batch gets a share of
+ * the requests and little time. */
+static enum s3_error read_anonymous_batch(struct io *io, struct gcs_call *call, struct batch *batch)
+{
+    struct context *context = call->context;
+    TRY(access_enter_form(io, context));
+    enum s3_error error = WITH_TIMEOUT(io, ANONYMOUS_NS_MAX, read_batch(io, call, batch));
+    access_leave_form(io, context);
+    TRY(error);
+    batch->token = batch->parts[0].token;
+    if (batch->token.bytes == 0)
+        return S3_FAIL_SAY(&context->failure, S3_ACCESS_DENIED, "A batch needs credentials.");
+    return gcs_account_check_bearer(io, context, batch->token);
 }
 
 /* --- running --- */
@@ -120,8 +149,8 @@ static void append_result(struct bytes *out, struct slice id, unsigned status, c
     bytes_append(out, bytes_slice(&text));
 }
 
-static void run_part(struct io *io, struct context *context, const struct batch_part *part,
-                     struct bytes *out)
+static void run_part(struct io *io, struct context *context, uint32_t feature_level,
+                     const struct batch_part *part, struct bytes *out)
 {
     struct gcs_batch_request request;
     bool is_valid = gcs_batch_request_parse(part->request, &request);
@@ -130,8 +159,11 @@ static void run_part(struct io *io, struct context *context, const struct batch_
     call = {.context = context,
             .head = &request.head,
             .body = body_source_of_slice(&request.body),
-            .is_batched = true};
+            .is_batched = true,
+            .feature_level = feature_level};
     enum s3_error error = gcs_call_parse(&call);
+    if (error == S3_OK && !caller_is_known(context))
+        error = gcs_account_check_bearer(io, context, part->token);
     if (error == S3_OK)
         error = gcs_json_run(io, &call);
     if (error == S3_OK) {
@@ -144,15 +176,32 @@ static void run_part(struct io *io, struct context *context, const struct batch_
     context->failure = (struct s3_failure){0};
 }
 
+/* Tokens also differ when a client has refreshed its own while it assembled the batch. */
+static void run_part_of_other_caller(struct io *io, const struct gcs_call *outer,
+                                     const struct batch_part *part, struct bytes *out)
+{
+    struct context context = {.gateway = outer->context->gateway,
+                              .exchange = outer->context->exchange,
+                              .protocol = outer->context->protocol,
+                              .documents = outer->context->documents}; /* borrowed, for I330 */
+    fiber_group_init(&context.fibers);
+    run_part(io, &context, outer->feature_level, part, out);
+    request_record_inner(io, &context);
+    context_end_request(io, &context);
+    fiber_group_wait(io, &context.fibers);
+    outer->context->documents = context.documents;
+    permissions_unref(context.permissions);
+    s3_policy_unref(context.session_policy);
+}
+
 enum s3_error gcs_batch(struct io *io, struct gcs_call *call)
 {
     struct context *context = call->context;
-    if (!caller_is_known(context))
-        return S3_FAIL_SAY(&context->failure, S3_ACCESS_DENIED, "A batch needs credentials.");
     if (gcs_parameter(call, "fields").bytes > 0)
         return gcs_refuse(call, "parameter", SLICE_LITERAL("fields"));
     AUTO_VALUE(batch) batch = {0};
-    TRY(read_batch(io, call, &batch));
+    TRY(caller_is_known(context) ? read_batch(io, call, &batch)
+                                 : read_anonymous_batch(io, call, &batch));
     uint8_t random[16];
     char boundary[2 * sizeof random + 1];
     io_random(io, random, sizeof random);
@@ -160,7 +209,11 @@ enum s3_error gcs_batch(struct io *io, struct gcs_call *call)
     AUTO_VALUE(bytes) out = {.max = GCS_RESPONSE_BYTES_MAX};
     for (uint32_t i = 0; i < batch.count; i++) {
         bytes_append_format(&out, "--batch_%s\r\n", boundary);
-        run_part(io, context, &batch.parts[i], &out);
+        const struct batch_part *part = &batch.parts[i];
+        if (part->token.bytes == 0 || slice_equal(part->token, batch.token))
+            run_part(io, context, call->feature_level, part, &out);
+        else
+            run_part_of_other_caller(io, call, part, &out);
         bytes_append_text(&out, "\r\n");
     }
     bytes_append_format(&out, "--batch_%s--\r\n", boundary);

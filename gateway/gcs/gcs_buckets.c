@@ -13,9 +13,12 @@
 
 enum { PAGE_BUCKETS_MAX = 1000, LOCATION_BYTES_MAX = 64 };
 
-#define OUTPUT_MEMBERS                                                                             \
-    "kind id selfLink projectNumber generation metageneration etag owner locationType "            \
-    "timeCreated updated"
+/* The members that a request can set at Google, which ignores all others. */
+#define WRITABLE_MEMBERS                                                                           \
+    "acl autoclass billing cors customPlacementConfig defaultEventBasedHold defaultObjectAcl "     \
+    "encryption hierarchicalNamespace iamConfiguration ipFilter labels lifecycle location "        \
+    "logging name objectRetention retentionPolicy rpo softDeletePolicy storageClass versioning "   \
+    "website"
 
 /* --- resources --- */
 
@@ -73,6 +76,24 @@ enum s3_error gcs_bucket_get(struct io *io, struct gcs_call *call)
         .method = "HEAD", .operation = S3_OP_HEAD_BUCKET, .bucket = call->bucket};
     TRY(inner_request_run(io, call->context, &request, NULL, NULL));
     return describe(io, call->context, &call->context->bucket, &call->response);
+}
+
+enum s3_error gcs_bucket_layout(struct io *io, struct gcs_call *call)
+{
+    struct s3_pair prefix = {SLICE_LITERAL("prefix"), .value = gcs_parameter(call, "prefix")};
+    struct inner_request request = {.method = "GET",
+                                    .operation = S3_OP_LIST_OBJECTS,
+                                    .bucket = call->bucket,
+                                    .query = &prefix,
+                                    .query_count = 1};
+    json_auto_t *bucket = NULL;
+    TRY(inner_request_run(io, call->context, &request, NULL, NULL));
+    TRY(describe(io, call->context, &call->context->bucket, &bucket));
+    call->response =
+        json_pack("{s:s, s:O, s:O, s:s, s:{s:b}}", "kind", "storage#storageLayout", "bucket",
+                  json_object_get(bucket, "name"), "location", json_object_get(bucket, "location"),
+                  "locationType", "region", "hierarchicalNamespace", "enabled", false);
+    return S3_OK;
 }
 
 /* Add up to `max` buckets after the name in `after`, which becomes the last that was added if more
@@ -170,7 +191,7 @@ static enum s3_error check_members(struct gcs_call *call, bool is_new)
     {
         struct slice word = slice_of_text(name);
         struct slice text = gcs_member(call->request, name);
-        bool is_accepted = gcs_names(OUTPUT_MEMBERS, word) ||
+        bool is_accepted = !gcs_list_has(WRITABLE_MEMBERS, word) ||
                            (gcs_names("name", word) && slice_equal(text, call->bucket)) ||
                            (gcs_names("versioning", word) && is_versioning(value));
         if (is_new)

@@ -6,6 +6,8 @@
 #include "caller.h"
 #include "json_text.h"
 
+#include <inttypes.h>
+
 enum { SHOWN_BYTES_MAX = 100, UNCHARGED_BYTES_MAX = 16 << 10 };
 
 #define PRIVATE_ACLS "private projectPrivate bucketOwnerFullControl bucketOwnerRead"
@@ -26,15 +28,26 @@ static const struct {
     {"overrideUnlockedRetention", "false"},
 };
 
-/* These select a format or an account to bill, or describe the client. */
-#define JSON_PARAMETERS "alt fields prettyPrint projection quotaUser userProject"
+/* What selects, restricts or protects something at Google, so that a call without it would do
+ * something else. These match in any letter case, so a misspelled precondition is not lost. */
+#define JSON_PARAMETERS                                                                            \
+    "if* generation sourceGeneration predefined* destination* kmsKeyName matchGlob filter "        \
+    "softDeleted restoreToken rewriteToken enableObjectRetention overrideUnlockedRetention "       \
+    "access_token oauth_token callback upload_protocol"
 #define XML_PARAMETERS                                                                             \
-    "userProject X-Goog-Algorithm X-Goog-Credential X-Goog-Date X-Goog-Expires X-Goog-Signature "  \
-    "X-Goog-SignedHeaders"
-#define COMMON_HEADERS                                                                             \
-    "x-goog-api-client x-goog-api-version x-goog-custom-audit-* x-goog-gcs-idempotency-token "     \
-    "x-goog-project-id x-goog-request-params x-goog-request-reason x-goog-user-project"
-#define MEANINGFUL_HEADERS "x-goog-* x-amz-* if-* content-encoding content-range content-md5"
+    "acl billing compose cors customPlacementConfig defaultObjectAcl encryption* lifecycle "       \
+    "location logging object-lock retention storageClass tagging versioning versions website* "    \
+    "generation* versionId version-id-marker key-marker partNumber upload* Action Signature "      \
+    "access_token x-amz-* ifGeneration* ifMetageneration* ifSource*"
+#define HEADERS_OF_ANY_CALL                                                                        \
+    "if-match if-none-match if-unmodified-since x-goog-if-* x-goog-encryption-*"
+#define HEADERS_OF_WRITES                                                                          \
+    "content-range x-goog-acl x-goog-bucket-* x-goog-content-length-range x-goog-copy-source* "    \
+    "x-goog-object-* x-goog-upload-command x-goog-upload-protocol"
+#define HEADERS_OF_UPLOADS                                                                         \
+    "content-md5 x-goog-hash x-goog-custom-time x-goog-storage-class x-amz-acl "                   \
+    "x-amz-checksum-* x-amz-copy-source* x-amz-decoded-content-length x-amz-grant-* x-amz-meta-* " \
+    "x-amz-object-lock-* x-amz-server-side-* x-amz-storage-class x-amz-tagging"
 
 void gcs_call_deinit(struct gcs_call *call)
 {
@@ -101,16 +114,33 @@ bool gcs_names(const char *list, struct slice name)
     return false;
 }
 
+static bool parameter_has_effect(const struct gcs_call *call, const struct s3_pair *pair)
+{
+    if (!call->is_xml)
+        return gcs_list_has(JSON_PARAMETERS, pair->name);
+    /* A change to an unknown subresource must not replace or delete the object. */
+    return gcs_list_has(XML_PARAMETERS, pair->name) ||
+           (pair->value.bytes == 0 && !gcs_names("GET HEAD", call->head->method));
+}
+
+static bool header_has_effect(const struct gcs_call *call, struct slice name)
+{
+    bool writes = gcs_list_has("PUT POST PATCH", call->head->method);
+    bool uploads = writes && (call->is_xml || gcs_has_parameter(call, "uploadType"));
+    return gcs_list_has(HEADERS_OF_ANY_CALL, name) ||
+           (writes && gcs_list_has(HEADERS_OF_WRITES, name)) ||
+           (uploads && gcs_list_has(HEADERS_OF_UPLOADS, name));
+}
+
 static enum s3_error check_parameter(struct gcs_call *call, const struct s3_pair *pair,
                                      const char *accepted)
 {
     if (!call->is_xml && pair->value.bytes == 0) /* generated clients send those that are unset */
         return S3_OK;
-    if (!gcs_names(accepted, pair->name) &&
-        !gcs_names(call->is_xml ? XML_PARAMETERS : JSON_PARAMETERS, pair->name))
+    if (!gcs_names(accepted, pair->name) && parameter_has_effect(call, pair))
         return gcs_refuse(call, "parameter", pair->name);
     for (size_t i = 0; i < sizeof choices / sizeof choices[0]; i++)
-        if (slice_equal_text(pair->name, choices[i].name) &&
+        if (slice_equal_text(pair->name, choices[i].name) && pair->value.bytes > 0 &&
             !gcs_list_has(choices[i].values, pair->value))
             return S3_FAIL_SAY(&call->context->failure, S3_NOT_IMPLEMENTED,
                                "This value of %s is not supported; use one of: %s.",
@@ -124,19 +154,27 @@ enum s3_error gcs_call_check(struct gcs_call *call, const char *parameters, cons
         TRY(check_parameter(call, &call->parameters[i], parameters));
     for (uint32_t i = 0; i < call->head->header_count; i++) {
         const struct s3_header *header = &call->head->headers[i];
-        if (header->value.bytes == 0 || !gcs_list_has(MEANINGFUL_HEADERS, header->name) ||
-            gcs_list_has(COMMON_HEADERS, header->name))
+        bool is_read = gcs_list_has(headers, header->name);
+        if (header->value.bytes == 0 || (!is_read && !header_has_effect(call, header->name)))
             continue;
-        if (!gcs_list_has(headers, header->name) ||
-            (gcs_list_has("x-goog-acl", header->name) &&
-             !gcs_list_has("private project-private bucket-owner-*", header->value)))
+        if (!is_read || (gcs_list_has("x-goog-acl", header->name) &&
+                         !gcs_list_has("private project-private bucket-owner-*", header->value)))
             return gcs_refuse(call, "header", header->name);
         for (uint32_t j = 0; j < i; j++)
             if (slice_equal_nocase(header->name, call->head->headers[j].name) &&
                 !gcs_list_has("x-goog-hash", header->name))
                 return gcs_refuse(call, "repeated header", header->name);
     }
-    return S3_OK;
+    return gcs_check_length(call, call->body.bytes, GCS_OBJECT_BYTES_MAX);
+}
+
+enum s3_error gcs_check_length(struct gcs_call *call, uint64_t bytes, uint64_t bytes_max)
+{
+    if (bytes == UINT64_MAX || bytes <= bytes_max)
+        return S3_OK;
+    return S3_FAIL_SAY(&call->context->failure, S3_ENTITY_TOO_LARGE,
+                       "The declared length of %" PRIu64 " bytes exceeds the limit of %" PRIu64 ".",
+                       bytes, bytes_max);
 }
 
 static const struct s3_pair *find_parameter(const struct gcs_call *call, const char *name)
@@ -206,6 +244,7 @@ static enum s3_error read_text(struct io *io, struct gcs_call *call, struct body
 enum s3_error gcs_read_json(struct io *io, struct gcs_call *call, struct body_source source)
 {
     AUTO_VALUE(bytes) text = {.max = GCS_JSON_BYTES_MAX};
+    TRY(gcs_check_length(call, source.bytes, text.max));
     /* Nothing is authorized yet, so slow anonymous clients get only a share of the requests. */
     bool is_anonymous = !caller_is_known(call->context);
     if (is_anonymous)

@@ -1,7 +1,8 @@
 /* One call of the JSON or the XML API: that of an exchange, or one part of a batch.
  *
  * Whatever a call asks for is either honored or refused before anything changes. Each route names
- * the parameters and headers that its operation reads, and gcs_call_check refuses all others. */
+ * the parameters and headers that its operation reads, and gcs_call_check refuses the others that
+ * have an effect at Google. The rest is ignored, as it is there. */
 #pragma once
 #include "inner_request.h"
 
@@ -9,12 +10,15 @@
 
 enum { GCS_PARAMETERS_MAX = 32, GCS_JSON_BYTES_MAX = 64 << 10, GCS_RESPONSE_BYTES_MAX = 16 << 20 };
 
-/* Set the first five members. */
+#define GCS_OBJECT_BYTES_MAX (UINT64_C(5) << 40) /* as at Google */
+
+/* Set the first six members. */
 struct gcs_call {
     struct context *context;
     const struct s3_head *head;
     struct body_source body;
     bool is_xml, is_batched;
+    uint32_t feature_level;
 
     struct slice path; /* not decoded */
     struct s3_pair parameters[GCS_PARAMETERS_MAX];
@@ -22,8 +26,10 @@ struct gcs_call {
     struct slice bucket, key;                         /* decoded; empty if the path has none */
     struct slice destination_bucket, destination_key; /* of a copy */
     struct bytes query_arena, path_arena;
-    json_t *request;  /* see gcs_read_json */
-    json_t *response; /* of an operation that does not respond by itself; NULL: no content */
+    json_t *request;         /* see gcs_read_json */
+    json_t *response;        /* of an operation that does not respond by itself; NULL: no content */
+    bool omits_crc;          /* `fields` leaves crc32c out */
+    uint64_t crc_read_bytes; /* see gcs_crc.h */
 };
 void gcs_call_deinit(struct gcs_call *call);
 
@@ -38,9 +44,11 @@ enum s3_error gcs_refuse(struct gcs_call *call, const char *kind, struct slice n
 enum s3_error gcs_call_parse(struct gcs_call *call);
 /* Decode a part of call->path. The result lives as long as the call. */
 enum s3_error gcs_decode_path(struct gcs_call *call, struct slice text, struct slice *out_text);
-/* Refuse the parameters, and the headers with a meaning in Google's APIs, that are neither common
- * to all calls nor in these lists (gcs_names, gcs_list_has). */
+/* Refuse the parameters and headers with an effect at Google that are not in these lists
+ * (gcs_names, gcs_list_has), and a body that is declared longer than any object. */
 enum s3_error gcs_call_check(struct gcs_call *call, const char *parameters, const char *headers);
+/* S3_ENTITY_TOO_LARGE if a declared length is above `bytes_max`. UINT64_MAX declares none. */
+enum s3_error gcs_check_length(struct gcs_call *call, uint64_t bytes, uint64_t bytes_max);
 
 /* Whether one of the words of `list`, which spaces separate, equals `word` in any letter case. A
  * word that ends with '*' stands for all that begin like it. */

@@ -23,7 +23,7 @@ struct composition {
 
 /* --- the request --- */
 
-static enum s3_error check_members(struct gcs_call *call, json_t *object, const char *names)
+static enum s3_error check_members(struct gcs_call *call, json_t *object, const char *unsupported)
 {
     const char *name = NULL;
     json_t *value = NULL;
@@ -31,7 +31,7 @@ static enum s3_error check_members(struct gcs_call *call, json_t *object, const 
         return GCS_INVALID(call, "The compose request is malformed.");
     json_object_foreach(object, name, value)
     {
-        if (!gcs_is_empty(value) && !gcs_names(names, slice_of_text(name)))
+        if (!gcs_is_empty(value) && gcs_list_has(unsupported, slice_of_text(name)))
             return gcs_refuse(call, "field", slice_of_text(name));
     }
     return S3_OK;
@@ -55,8 +55,8 @@ static enum s3_error find_source(struct io *io, struct gcs_call *call, json_t *n
     json_t *conditions = json_object_get(named, "objectPreconditions");
     struct gcs_preconditions preconditions = {0};
     struct gcs_number generation;
-    TRY(check_members(call, named, "name generation objectPreconditions"));
-    TRY(check_members(call, conditions, "ifGenerationMatch"));
+    TRY(check_members(call, named, "if*"));
+    TRY(check_members(call, conditions, "ifGenerationNot* ifMetageneration*"));
     TRY(read_number(call, named, "generation", &generation));
     TRY(read_number(call, conditions, "ifGenerationMatch", &preconditions.generation));
     struct gcs_read read = {call->bucket, gcs_member(named, "name"),
@@ -132,7 +132,7 @@ enum s3_error gcs_object_compose(struct io *io, struct gcs_call *call)
 {
     AUTO_VALUE(gcs_write) write = {.call = call, .bucket = call->bucket, .key = call->key};
     TRY(gcs_read_json(io, call, call->body));
-    TRY(check_members(call, call->request, "kind destination sourceObjects"));
+    TRY(check_members(call, call->request, "deleteSourceObjects"));
     json_t *destination = json_object_get(call->request, "destination");
     const json_t *sources = json_object_get(call->request, "sourceObjects");
     if (json_array_size(sources) == 0 || json_array_size(sources) > SOURCES_MAX ||

@@ -1,4 +1,5 @@
 /* objects.copy, objects.rewrite, which always finishes in one call, and objects.move. */
+#include "gcs_crc.h"
 #include "gcs_operations.h"
 #include "gcs_resource.h"
 #include "gcs_write.h"
@@ -9,22 +10,17 @@
 #include "version_id.h"
 
 struct copying {
-    struct gcs_write write;
+    const struct gcs_write *write;
     struct gcs_read source;
     struct gcs_preconditions source_preconditions;
     struct write_conditions source_conditions;
     bool *has_raced;
 };
 
-static void copying_deinit(struct copying *copying)
-{
-    gcs_write_deinit(&copying->write);
-}
-
 static enum s3_error copy(struct io *io, struct context *context, void *argument)
 {
     struct copying *copying = argument;
-    const struct gcs_write *write = &copying->write;
+    const struct gcs_write *write = copying->write;
     TRY(gcs_preconditions_pin(io, context, &write->preconditions, true));
     AUTO_VALUE(object_draft)
     draft = {.source_conditions = copying->source_conditions,
@@ -44,15 +40,30 @@ static enum s3_error copy(struct io *io, struct context *context, void *argument
                                  draft.storage_class, &draft.encryption);
 }
 
+static enum s3_error check_source_headers(struct gcs_call *call, const struct object *source)
+{
+    struct etag etag = etag_of_object(&source->etag);
+    struct read_conditions conditions = {
+        .if_match = gcs_header(call, "x-goog-copy-source-if-match"),
+        .if_none_match = gcs_header(call, "x-goog-copy-source-if-none-match"),
+        .if_modified_since = gcs_header(call, "x-goog-copy-source-if-modified-since"),
+        .if_unmodified_since = gcs_header(call, "x-goog-copy-source-if-unmodified-since"),
+    };
+    struct condition_target target = {true, etag_slice(&etag), source->modified_ms, source->bytes};
+    enum s3_error error = read_conditions_check(&conditions, &target, &call->context->failure);
+    return error == S3_NOT_MODIFIED ? S3_PRECONDITION_FAILED : error;
+}
+
 static enum s3_error attempt(struct io *io, void *argument, bool *out_has_raced)
 {
     struct copying *copying = argument;
     copying->has_raced = out_has_raced;
-    struct gcs_write *write = &copying->write;
+    const struct gcs_write *write = copying->write;
     struct context *context = write->call->context;
     AUTO(object) source = NULL;
     TRY(gcs_read_object(io, context, &copying->source, &source));
     TRY(gcs_preconditions_check(&copying->source_preconditions, source));
+    TRY(check_source_headers(write->call, source));
     copying->source_conditions = unchanged_condition(source);
     AUTO_VALUE(bytes) name = {.max = 4 * (size_t)S3_KEY_BYTES_MAX};
     bytes_append_format(&name, "%s/", context->bucket.name);
@@ -82,22 +93,26 @@ static enum s3_error attempt(struct io *io, void *argument, bool *out_has_raced)
     return inner_request_run(io, context, &request, copy, copying);
 }
 
+enum s3_error gcs_write_copy(struct io *io, const struct gcs_write *write, struct gcs_read source)
+{
+    struct copying copying = {.write = write, .source = source};
+    TRY(gcs_preconditions_read(write->call, "ifSource", &copying.source_preconditions));
+    return gcs_repeat(io, attempt, &copying);
+}
+
 enum s3_error gcs_object_copy(struct io *io, struct gcs_call *call)
 {
     struct gcs_number generation;
     TRY(gcs_parameter_number(call, "sourceGeneration", &generation));
-    AUTO_VALUE(copying)
-    copying = {
-        .write = {.call = call, .bucket = call->destination_bucket, .key = call->destination_key},
-        .source = {call->bucket, call->key, .generation = generation.value},
-    };
-    TRY(gcs_preconditions_read(call, "ifSource", &copying.source_preconditions));
+    AUTO_VALUE(gcs_write)
+    write = {.call = call, .bucket = call->destination_bucket, .key = call->destination_key};
     TRY(gcs_read_json(io, call, call->body));
     /* Clients send back the resource of the source. Only the URL names the copy. */
     (void)json_object_del(call->request, "name"); /* it can be absent */
     (void)json_object_del(call->request, "bucket");
-    TRY(gcs_write_read(&copying.write, call->request));
-    return gcs_repeat(io, attempt, &copying);
+    TRY(gcs_write_read(&write, call->request));
+    return gcs_write_copy(
+        io, &write, (struct gcs_read){call->bucket, call->key, .generation = generation.value});
 }
 
 enum s3_error gcs_object_rewrite(struct io *io, struct gcs_call *call)
@@ -128,6 +143,7 @@ static enum s3_error move(struct io *io, struct context *context, void *argument
             io, context->gateway->options.meta, context->bucket.id, call->destination_key,
             &(struct version_ref){VERSION_STAMPED, written.stamp}, false, &object) == OK) {
         struct gcs_hashes hashes = gcs_hashes_of_stored(object);
+        gcs_crc_supply(io, call, object, GCS_CRC_REQUESTED, &hashes);
         return gcs_resource_new(io, call, object, &hashes, &call->response);
     }
     /* It has been moved all the same, and was probably replaced at once. */
@@ -140,11 +156,14 @@ static enum s3_error move(struct io *io, struct context *context, void *argument
 enum s3_error gcs_object_move(struct io *io, struct gcs_call *call)
 {
     struct gcs_preconditions preconditions;
+    struct gcs_preconditions of_source;
     TRY(gcs_preconditions_read(call, "if", &preconditions));
+    TRY(gcs_preconditions_read(call, "ifSource", &of_source));
     TRY(s3_key_check(call->key));
     struct moving moving = {
         .call = call,
         .renaming = {.source_key = call->key,
+                     .source_version = gcs_conditions_of(&of_source),
                      .conditions = gcs_conditions_of(&preconditions),
                      .client_token = gcs_header(call, "x-goog-gcs-idempotency-token")},
     };

@@ -1,5 +1,6 @@
 /* The content of an object, for both APIs. It is sent as it is stored, also if it is compressed. */
 #include "caller.h"
+#include "gcs_crc.h"
 #include "gcs_operations.h"
 #include "gcs_preconditions.h"
 #include "gcs_resource.h"
@@ -13,6 +14,7 @@ struct reading {
     struct gcs_call *call;
     struct gcs_read read;
     struct gcs_preconditions preconditions;
+    struct gcs_hashes hashes;
 };
 
 static enum s3_error check_conditions(const struct reading *reading, const struct object *object)
@@ -69,13 +71,12 @@ static enum s3_error override(struct gcs_call *call, json_t *resource, const cha
 static enum s3_error add_headers(struct io *io, struct context *context, void *argument,
                                  const struct download *download)
 {
-    struct gcs_call *call = ((struct reading *)argument)->call;
+    const struct reading *reading = argument;
+    struct gcs_call *call = reading->call;
     struct exchange *exchange = context->exchange;
     const struct object *object = download->object;
-    struct gcs_hashes hashes = gcs_hashes_of(&object->etag, &object->checksum,
-                                             encryption_hides_digests(&download->encryption));
     json_auto_t *resource = NULL;
-    TRY(gcs_resource_new(io, call, object, &hashes, &resource));
+    TRY(gcs_resource_new(io, call, object, &reading->hashes, &resource));
     TRY(override(call, resource, "response-content-type", "contentType"));
     TRY(override(call, resource, "response-content-disposition", "contentDisposition"));
     if (download->status == 206) {
@@ -95,7 +96,7 @@ static enum s3_error add_headers(struct io *io, struct context *context, void *a
 static enum s3_error select_object(struct io *io, struct context *context, void *argument,
                                    struct download *download)
 {
-    const struct reading *reading = argument;
+    struct reading *reading = argument;
     TRY(gcs_read_find(io, context, &reading->read, &download->object));
     struct object *object = download->object;
     TRY(encryption_open_object(io, context, object,
@@ -111,6 +112,11 @@ static enum s3_error select_object(struct io *io, struct context *context, void 
         return S3_FAIL(S3_INVALID_RANGE, "download");
     }
     download->status = outcome == RANGE_SATISFIABLE ? 206 : 200;
+    reading->hashes = gcs_hashes_of(&object->etag, &object->checksum, object->bytes,
+                                    encryption_hides_digests(&download->encryption));
+    gcs_crc_supply(io, reading->call, object,
+                   download->range.bytes == object->bytes ? GCS_CRC_REQUESTED : GCS_CRC_INCIDENTAL,
+                   &reading->hashes);
     return S3_OK;
 }
 

@@ -5,6 +5,8 @@
 #include "encryption.h"
 #include "sse_envelope.h"
 
+#include <endian.h>
+
 enum { CRC_BYTES = 4 };
 
 static void encode(struct slice raw, char *out, size_t out_bytes)
@@ -16,23 +18,32 @@ static void encode(struct slice raw, char *out, size_t out_bytes)
 }
 
 struct gcs_hashes gcs_hashes_of(const struct object_etag *etag,
-                                const struct object_checksum *checksum, bool hides_digests)
+                                const struct object_checksum *checksum, uint64_t bytes,
+                                bool hides_digests)
 {
     struct gcs_hashes hashes = {0};
     if (etag->part_count == 0 && !hides_digests)
         encode(slice_of(etag->md5, sizeof etag->md5), hashes.md5, sizeof hashes.md5);
     if (checksum->algorithm == CHECKSUM_CRC32C && checksum->type == CHECKSUM_FULL_OBJECT)
         encode(slice_of(checksum->value, CRC_BYTES), hashes.crc32c, sizeof hashes.crc32c);
+    else if (checksum->crc32c.bytes == bytes)
+        encode(slice_of(&(uint32_t){htobe32(checksum->crc32c.value)}, CRC_BYTES), hashes.crc32c,
+               sizeof hashes.crc32c);
     return hashes;
+}
+
+bool gcs_hashes_are_hidden(const struct object *object)
+{
+    struct encryption encryption = {0};
+    return sse_envelope_settings(object->encryption, &encryption.settings) != OK ||
+           encryption_hides_digests(&encryption);
 }
 
 struct gcs_hashes gcs_hashes_of_stored(const struct object *object)
 {
-    struct encryption encryption = {0};
-    if (sse_envelope_settings(object->encryption, &encryption.settings) != OK ||
-        encryption_hides_digests(&encryption))
-        return (struct gcs_hashes){0};
-    return gcs_hashes_of(&object->etag, &object->checksum, false);
+    return gcs_hashes_are_hidden(object)
+               ? (struct gcs_hashes){0}
+               : gcs_hashes_of(&object->etag, &object->checksum, object->bytes, false);
 }
 
 enum s3_error gcs_hashes_add(struct gcs_call *call, struct gcs_hashes *hashes, bool is_md5,

@@ -9,7 +9,9 @@ struct gcs_hashes {
 
 /* `checksum` is not masked. If `hides_digests`, the ETag is random (encryption_hides_digests). */
 struct gcs_hashes gcs_hashes_of(const struct object_etag *etag,
-                                const struct object_checksum *checksum, bool hides_digests);
+                                const struct object_checksum *checksum, uint64_t bytes,
+                                bool hides_digests);
+bool gcs_hashes_are_hidden(const struct object *object);
 /* Of a version as it is stored, so none if its digests are hidden. */
 struct gcs_hashes gcs_hashes_of_stored(const struct object *object);
 

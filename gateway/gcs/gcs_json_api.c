@@ -1,6 +1,8 @@
 /* The routes of the JSON API. */
 #include "gcs_fields.h"
 #include "gcs_operations.h"
+#include "gzip_reader.h"
+#include "s3/chunked.h"
 
 #define IF "ifGenerationMatch ifGenerationNotMatch ifMetagenerationMatch ifMetagenerationNotMatch"
 #define IF_SOURCE                                                                                  \
@@ -29,6 +31,7 @@ static const struct route routes[] = {
      .parameters = "project predefinedAcl predefinedDefaultObjectAcl enableObjectRetention"},
     {"GET", BUCKETS "/{bucket}", .run = gcs_bucket_get, .is_batchable = true,
      .parameters = "softDeleted"},
+    {"GET", BUCKETS "/{bucket}/storageLayout", .run = gcs_bucket_layout, .is_batchable = true},
     {"PATCH", BUCKETS "/{bucket}", .run = gcs_bucket_patch, .is_batchable = true},
     {"DELETE", BUCKETS "/{bucket}", .run = gcs_bucket_delete, .is_batchable = true},
     {"GET", BUCKETS "/{bucket}/o", .run = gcs_object_list,
@@ -41,6 +44,8 @@ static const struct route routes[] = {
      .headers = "if-match if-none-match"},
     {"PATCH", OBJECT, .run = gcs_object_patch, .is_batchable = true,
      .parameters = "generation overrideUnlockedRetention " IF},
+    {"PUT", OBJECT, .run = gcs_object_update, .is_batchable = true,
+     .parameters = "generation overrideUnlockedRetention " IF},
     {"DELETE", OBJECT, .run = gcs_object_delete, .is_batchable = true,
      .parameters = "generation " IF},
     {"POST", OBJECT "/compose", .run = gcs_object_compose, .is_batchable = true,
@@ -50,11 +55,11 @@ static const struct route routes[] = {
     {"POST", OBJECT "/rewriteTo" DESTINATION, .run = gcs_object_rewrite, .is_batchable = true,
      .parameters = COPY " maxBytesRewrittenPerCall"},
     {"POST", OBJECT "/moveTo/o/{destination_key}", .run = gcs_object_move, .is_batchable = true,
-     .parameters = "ifGenerationMatch"},
+     .parameters = "ifGenerationMatch ifSourceGenerationMatch"},
     {"PUT POST", UPLOAD, "upload_id", gcs_resumable_continue, "uploadType upload_id",
      .headers = "content-range x-goog-hash"},
     {"DELETE", UPLOAD, "upload_id", gcs_resumable_cancel, .parameters = "uploadType upload_id"},
-    {"POST", UPLOAD, .run = gcs_object_insert, .headers = "content-md5 x-goog-hash",
+    {"POST", UPLOAD, .run = gcs_object_insert, .headers = "content-md5 x-goog-hash x-goog-meta-*",
      .parameters = "uploadType name contentEncoding predefinedAcl " IF},
     {"POST", "/batch/storage/v1", .run = gcs_batch},
     {"POST", "/batch", .run = gcs_batch},
@@ -106,6 +111,34 @@ static bool is_selected(const struct gcs_call *call, const char *selector)
     return selector == NULL;
 }
 
+static bool selects_crc(const json_t *selection)
+{
+    if (!json_is_object(selection))
+        return selection != NULL;
+    return json_object_get(selection, "crc32c") != NULL ||
+           selects_crc(json_object_get(selection, "*")) ||
+           selects_crc(json_object_get(selection, "items")) ||
+           selects_crc(json_object_get(selection, "resource"));
+}
+
+/* Here Content-Encoding is that of the request. In the XML API it is that of the object, and
+ * clients may repeat it in the session that they have begun there. */
+static enum s3_error run_decoded(struct io *io, struct gcs_call *call, const struct route *route)
+{
+    struct slice encoding = gcs_header(call, "content-encoding");
+    if (encoding.bytes == 0 || call->body.bytes == 0 || gcs_list_has("identity", encoding) ||
+        is_selected(call, GCS_XML_SESSION))
+        return route->run(io, call);
+    if (!gcs_list_has("gzip x-gzip", encoding) || call->is_batched)
+        return gcs_refuse(call, "Content-Encoding", encoding);
+    AUTO_VALUE(gzip_reader)
+    reader = {.context = call->context, .source = call->body, .bytes_max = S3_BODY_BYTES_MAX};
+    call->body = gzip_content(&reader);
+    enum s3_error error = route->run(io, call);
+    call->body = reader.source;
+    return error;
+}
+
 static enum s3_error run(struct io *io, struct gcs_call *call, const struct route *route,
                          const struct slice names[NAMES_MAX])
 {
@@ -122,7 +155,9 @@ static enum s3_error run(struct io *io, struct gcs_call *call, const struct rout
     struct slice fields = gcs_parameter(call, "fields");
     if (fields.bytes > 0 && !gcs_fields_parse(fields, &selection))
         return GCS_INVALID(call, "The value of fields is malformed.");
-    TRY(route->run(io, call));
+    call->omits_crc =
+        selection != NULL && !selects_crc(selection) && route->run != gcs_object_download;
+    TRY(run_decoded(io, call, route));
     if (selection != NULL && call->response != NULL)
         gcs_fields_apply(selection, call->response);
     return S3_OK;

@@ -1,6 +1,7 @@
 /* objects.list. The versions of a name are listed newest first, and delete markers are left out. */
 #include "admission.h"
 #include "base/text.h"
+#include "gcs_crc.h"
 #include "gcs_operations.h"
 #include "gcs_resource.h"
 #include "listing_token.h"
@@ -104,6 +105,8 @@ static enum s3_error add_item(struct io *io, struct lister *lister, struct list_
     if (!shows_attributes) /* S3's listings have the ETag, but not the checksum */
         object->checksum = (struct object_checksum){0};
     struct gcs_hashes hashes = gcs_hashes_of_stored(object);
+    if (shows_attributes && !gcs_hashes_are_hidden(object)) /* no call to the KMS for each item */
+        gcs_crc_supply(io, lister->call, object, GCS_CRC_INCIDENTAL, &hashes);
     json_t *resource = NULL;
     TRY(gcs_resource_new(io, lister->call, object, &hashes, &resource));
     if (lister->has_versions && !entry.is_latest)

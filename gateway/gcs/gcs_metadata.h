@@ -1,9 +1,11 @@
 /* The editable metadata of an object, as members of its resource and as attributes (attributes.h).
  *
  * The standard headers and the custom metadata are stored as S3 stores them, so both protocols see
- * the same. Three more attributes, which S3 does not show, have the rest:
+ * the same. Four more attributes, which S3 does not show, have the rest:
  *
  *     gcs-names        the names of custom metadata that have capitals, each followed by a space
+ *     gcs-metadata     the items of custom metadata that S3's headers cannot carry, or that exceed
+ *                      its limits: pairs of slices, in base64; feature level 12
  *     gcs-custom-time  customTime, as it was sent
  *     gcs-patch        "STAMP METAGENERATION UPDATED_MS"
  *
@@ -11,6 +13,9 @@
  * a new version, through any protocol, begins again with metageneration 1. */
 #pragma once
 #include "gcs_call.h"
+
+#define FEATURE_HIDDEN_METADATA ((enum feature)FEATURE_LEVEL_12)
+#define GCS_META_PREFIX "x-goog-meta-"
 
 struct gcs_metadata_field {
     const char *member, *attribute, *header;
@@ -22,6 +27,8 @@ extern const struct gcs_metadata_field gcs_metadata_fields[];
 bool gcs_metadata_is_editable(const char *member);
 /* Set the editable members of `resource`. */
 void gcs_metadata_decode(struct slice attributes, json_t *resource);
+/* Add the call's x-goog-meta-* headers to the "metadata" of `resource`. */
+void gcs_metadata_add_headers(const struct gcs_call *call, json_t *resource);
 /* Apply those of `patch` to `resource`; null removes a member or an item of "metadata". */
 enum s3_error gcs_metadata_patch(struct gcs_call *call, json_t *resource, json_t *patch);
 /* The attributes for those of `resource`, with all of `former` that no member stands for. `out` is

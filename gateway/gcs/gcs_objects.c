@@ -1,6 +1,7 @@
-/* objects.get, objects.patch and objects.delete. */
+/* objects.get, objects.patch, objects.update and objects.delete. */
 #include "context_class.h"
 #include "context_events.h"
+#include "gcs_crc.h"
 #include "gcs_markers.h"
 #include "gcs_metadata.h"
 #include "gcs_operations.h"
@@ -14,6 +15,7 @@ struct target {
     struct gcs_call *call;
     uint64_t generation; /* 0: the live one */
     struct gcs_preconditions preconditions;
+    bool replaces_all; /* of the metadata */
 };
 
 static enum s3_error target_read(struct gcs_call *call, struct target *out_target)
@@ -36,6 +38,7 @@ static enum s3_error target_find(struct io *io, const struct target *target,
 static enum s3_error respond_with(struct io *io, struct gcs_call *call, const struct object *object)
 {
     struct gcs_hashes hashes = gcs_hashes_of_stored(object);
+    gcs_crc_supply(io, call, object, GCS_CRC_REQUESTED, &hashes);
     return gcs_resource_new(io, call, object, &hashes, &call->response);
 }
 
@@ -97,7 +100,8 @@ static enum s3_error attempt_patch(struct io *io, void *argument, bool *out_has_
     TRY(check_patch(io, call, object));
     json_auto_t *resource = json_object();
     AUTO_VALUE(bytes) attributes = {0};
-    gcs_metadata_decode(object->attributes, resource);
+    if (!target->replaces_all)
+        gcs_metadata_decode(object->attributes, resource);
     TRY(gcs_metadata_patch(call, resource, call->request));
     TRY(gcs_metadata_encode(call, resource, object->attributes, &attributes));
     TRY(gcs_revision_add(object, io_wall_ms(io), &attributes));
@@ -110,13 +114,24 @@ static enum s3_error attempt_patch(struct io *io, void *argument, bool *out_has_
     return respond_with(io, call, &patched);
 }
 
-enum s3_error gcs_object_patch(struct io *io, struct gcs_call *call)
+static enum s3_error edit(struct io *io, struct gcs_call *call, bool replaces_all)
 {
     TRY(gcs_read_json(io, call, call->body));
     TRY(gcs_resource_check(call, call->request, call->bucket, call->key));
     struct target target;
     TRY(target_read(call, &target));
+    target.replaces_all = replaces_all;
     return gcs_repeat(io, attempt_patch, &target);
+}
+
+enum s3_error gcs_object_patch(struct io *io, struct gcs_call *call)
+{
+    return edit(io, call, false);
+}
+
+enum s3_error gcs_object_update(struct io *io, struct gcs_call *call)
+{
+    return edit(io, call, true);
 }
 
 /* --- delete --- */

@@ -17,18 +17,18 @@ enum s3_error gcs_preconditions_read(struct gcs_call *call, const char *stem,
         const char *suffix, *header;
         struct gcs_number *number;
     } sources[] = {
-        {"GenerationMatch", "x-goog-if-generation-match", &out_preconditions->generation},
+        {"GenerationMatch", "generation-match", &out_preconditions->generation},
         {"GenerationNotMatch", NULL, &out_preconditions->not_generation},
-        {"MetagenerationMatch", "x-goog-if-metageneration-match",
-         &out_preconditions->metageneration},
+        {"MetagenerationMatch", "metageneration-match", &out_preconditions->metageneration},
         {"MetagenerationNotMatch", NULL, &out_preconditions->not_metageneration},
     };
     for (size_t i = 0; i < sizeof sources / sizeof sources[0]; i++) {
-        AUTO_STRING name = mem_format("%s%s", stem, sources[i].suffix);
-        const char *header = sources[i].header;
-        TRY(call->is_xml && header != NULL
-                ? gcs_number_parse(call, header, gcs_header(call, header), sources[i].number)
-                : gcs_parameter_number(call, name, sources[i].number));
+        bool is_header = call->is_xml && sources[i].header != NULL;
+        const char *of = strcmp(stem, "ifSource") == 0 ? "copy-source-" : "";
+        AUTO_STRING name = is_header ? mem_format("x-goog-%sif-%s", of, sources[i].header)
+                                     : mem_format("%s%s", stem, sources[i].suffix);
+        TRY(is_header ? gcs_number_parse(call, name, gcs_header(call, name), sources[i].number)
+                      : gcs_parameter_number(call, name, sources[i].number));
     }
     return S3_OK;
 }

@@ -3,6 +3,7 @@
 
 #include "base/mem.h"
 #include "context_class.h"
+#include "gcs_crc.h"
 #include "gcs_metadata.h"
 #include "json_text.h"
 #include "s3/date.h"
@@ -12,6 +13,8 @@
 #include <stdio.h>
 
 enum { LINK_BYTES_MAX = S3_HEADER_LINE_BYTES_MAX + 4 * S3_KEY_BYTES_MAX };
+/* Python refuses a response with 100 headers, and Node one with 16 KiB of them. */
+enum { DOWNLOAD_HEADERS_MAX = 90, DOWNLOAD_HEAD_BYTES_MAX = 12 << 10 };
 
 json_t *gcs_time(uint64_t ms)
 {
@@ -86,8 +89,9 @@ enum s3_error gcs_resource_of_write(struct io *io, struct gcs_call *call,
         .attributes = attributes,
         .storage_class = storage_class,
     };
-    struct gcs_hashes hashes =
-        gcs_hashes_of(&stored->etag, &stored->checksum, encryption_hides_digests(encryption));
+    struct gcs_hashes hashes = gcs_hashes_of(&stored->etag, &stored->checksum, stored->bytes,
+                                             encryption_hides_digests(encryption));
+    gcs_crc_supply(io, call, &object, GCS_CRC_REQUESTED, &hashes);
     return gcs_resource_new(io, call, &object, &hashes, &call->response);
 }
 
@@ -113,8 +117,10 @@ void gcs_resource_metadata_headers(const json_t *resource, struct exchange *exch
         if (gcs_member(resource, field->member).bytes > 0)
             exchange_header(exchange, field->header, gcs_member(resource, field->member));
     struct slice encoding = gcs_member(resource, "contentEncoding");
-    exchange_header(exchange, "x-goog-stored-content-encoding",
-                    encoding.bytes > 0 ? encoding : SLICE_LITERAL("identity"));
+    /* With this header, the Node client takes a missing CRC32C for corruption. */
+    if (encoding.bytes > 0 || gcs_member(resource, "crc32c").bytes > 0)
+        exchange_header(exchange, "x-goog-stored-content-encoding",
+                        encoding.bytes > 0 ? encoding : SLICE_LITERAL("identity"));
     exchange_header(exchange, "x-goog-storage-class", gcs_member(resource, "storageClass"));
     json_t *metadata = json_object_get(resource, "metadata");
     const char *name = NULL;
@@ -122,6 +128,10 @@ void gcs_resource_metadata_headers(const json_t *resource, struct exchange *exch
     json_object_foreach(metadata, name, value)
     {
         AUTO_STRING header = mem_format("x-goog-meta-%s", name);
-        exchange_header(exchange, header, json_text_string(value));
+        struct slice text = json_text_string(value);
+        if (s3_header_name_valid(slice_of_text(header)) && s3_header_value_valid(text) &&
+            exchange->header_count < DOWNLOAD_HEADERS_MAX &&
+            exchange->headers.bytes + strlen(header) + text.bytes < DOWNLOAD_HEAD_BYTES_MAX)
+            exchange_header(exchange, header, text);
     }
 }

@@ -18,5 +18,5 @@ enum s3_error gcs_resource_of_write(struct io *io, struct gcs_call *call,
 
 /* Add the ETag, the generations and the hashes of a resource to the response. */
 void gcs_resource_identity_headers(const json_t *resource, struct exchange *exchange);
-/* Add its metadata, for a download. */
+/* Add its metadata, for a download, without custom items that the head cannot carry. */
 void gcs_resource_metadata_headers(const json_t *resource, struct exchange *exchange);

@@ -11,6 +11,7 @@
 #include "completion.h"
 #include "credentials.h"
 #include "gcs_chunk.h"
+#include "gcs_metadata.h"
 #include "gcs_operations.h"
 #include "gcs_resource.h"
 #include "gcs_write.h"
@@ -30,6 +31,7 @@ enum {
     PART_BYTES_MAX = 512 << 20, /* a longer request loses no more than this if it breaks off */
     URL_BYTES_MAX = S3_HEADER_LINE_BYTES_MAX + TICKET_BYTES_MAX + 256,
 };
+#define UPLOAD_BYTES_MAX ((uint64_t)PART_BYTES_MAX * META_PARTS_MAX)
 static_assert(CHUNK_UNIT_BYTES % MD5_BLOCK_BYTES == 0);
 
 /* The payload of the ticket. */
@@ -95,6 +97,7 @@ static enum s3_error create(struct io *io, struct context *context, void *argume
     struct gcs_number total;
     AUTO_VALUE(object_draft) draft = {0};
     TRY(gcs_number_parse(call, header, gcs_header(call, header), &total));
+    TRY(gcs_check_length(call, total.value, UPLOAD_BYTES_MAX));
     if (caller_is_known(context)) /* as ticket_issue does, but before there is an upload */
         TRY(credentials_require_privacy(context));
     TRY(gcs_preconditions_pin(io, context, &write->preconditions, true));
@@ -113,8 +116,8 @@ static enum s3_error create(struct io *io, struct context *context, void *argume
     session_encode(&session, &payload);
     assert(!payload.overflow);
     gcs_append_origin(call, &url);
-    bytes_append_format(
-        &url, "/upload/storage/v1/b/%s/o?uploadType=resumable&upload_id=", context->bucket.name);
+    bytes_append_format(&url, "/upload/storage/v1/b/%s/o?uploadType=resumable&%supload_id=",
+                        context->bucket.name, call->is_xml ? GCS_XML_SESSION "&" : "");
     TRY(ticket_issue(io, context, PURPOSE, bytes_slice(&payload), io_wall_ms(io) + SESSION_MS,
                      &url));
     exchange_header(context->exchange, "Location", bytes_slice(&url));
@@ -141,6 +144,7 @@ struct resumption {
     struct object_etag last_etag; /* of the last part */
     uint64_t part_rest;           /* of the body, for the part that is being written */
     bool part_ends_body;
+    uint64_t surplus_bytes; /* of the body after that part, which are not stored */
 };
 
 static void resumption_deinit(struct resumption *resumption)
@@ -207,12 +211,16 @@ static enum s3_error read_part(struct io *io, void *state, uint8_t *dst, size_t 
                                size_t *out_bytes)
 {
     struct resumption *resumption = state;
-    const struct body_source *body = &resumption->call->body;
+    struct body_source *body = &resumption->call->body;
     uint64_t rest = resumption->part_rest;
     *out_bytes = 0;
     if (rest == 0 && !resumption->part_ends_body)
         return S3_OK;
-    /* At the end this reads on, so that a body that is too long fails the write. */
+    /* At the end this reads on, so that a body that is too long or corrupt fails the write. */
+    if (rest == 0) {
+        TRY(body_source_skip(io, body, resumption->surplus_bytes));
+        resumption->surplus_bytes = 0;
+    }
     TRY(body->read(io, body->state, dst, rest > 0 && rest < bytes ? (size_t)rest : bytes,
                    out_bytes));
     resumption->part_rest -= *out_bytes < rest ? *out_bytes : rest;
@@ -237,8 +245,7 @@ static enum s3_error put_part(struct io *io, struct context *context, void *argu
 }
 
 /* The next `bytes` of the body, or with GCS_UNKNOWN all of it. */
-static enum s3_error store(struct io *io, struct resumption *resumption, uint64_t bytes,
-                           bool is_last)
+static enum s3_error store(struct io *io, struct resumption *resumption, uint64_t bytes)
 {
     for (;;) {
         if (resumption->part_count == META_PARTS_MAX)
@@ -247,7 +254,7 @@ static enum s3_error store(struct io *io, struct resumption *resumption, uint64_
                                META_PARTS_MAX);
         uint64_t part_bytes = bytes < PART_BYTES_MAX ? bytes : PART_BYTES_MAX;
         resumption->part_rest = part_bytes;
-        resumption->part_ends_body = is_last && part_bytes == bytes;
+        resumption->part_ends_body = part_bytes == bytes;
         struct body_source body = {read_part, resumption,
                                    bytes == GCS_UNKNOWN ? UINT64_MAX : part_bytes};
         TRY(run(io, resumption, S3_OP_UPLOAD_PART, body, put_part));
@@ -272,14 +279,14 @@ static enum s3_error receive(struct io *io, struct resumption *resumption, struc
         return S3_OK;
     if (has_last_part(resumption))
         return GCS_INVALID(call, "The upload has already ended at %" PRIu64 " bytes.", stored);
-    bool is_last = end == resumption->session.total;
-    if (!is_last) /* as at Google; the response tells the client to send the rest again */
-        end -= end % CHUNK_UNIT_BYTES;
+    /* As at Google; the response tells the client to send the rest again. */
+    resumption->surplus_bytes = end == resumption->session.total ? 0 : end % CHUNK_UNIT_BYTES;
+    end -= resumption->surplus_bytes;
     if (end == stored)
         return GCS_INVALID(call, "A chunk other than the last must have at least %d new bytes.",
                            CHUNK_UNIT_BYTES);
     TRY(body_source_skip(io, &call->body, stored - chunk.offset));
-    TRY(store(io, resumption, end == GCS_UNKNOWN ? GCS_UNKNOWN : end - stored, is_last));
+    TRY(store(io, resumption, end == GCS_UNKNOWN ? GCS_UNKNOWN : end - stored));
     if (end == GCS_UNKNOWN)
         resumption->session.total = resumption->stored_bytes;
     return S3_OK;
@@ -320,7 +327,7 @@ static enum s3_error commit(struct io *io, struct context *context, struct resum
     bool hides_digests = encryption_hides_digests(encryption);
     struct object_etag md5 = multipart_md5_of_sequence(bytes, &resumption->last_etag);
     struct object_checksum checksum = checksum_to_object(&completion.checksum);
-    struct gcs_hashes found = gcs_hashes_of(&md5, &checksum, hides_digests);
+    struct gcs_hashes found = gcs_hashes_of(&md5, &checksum, bytes, hides_digests);
     const struct gcs_hashes *wanted = &resumption->session.hashes;
     if ((wanted->md5[0] != '\0' && strcmp(wanted->md5, found.md5) != 0) ||
         (wanted->crc32c[0] != '\0' && strcmp(wanted->crc32c, found.crc32c) != 0))
@@ -361,8 +368,8 @@ static enum s3_error find_completed(struct io *io, struct resumption *resumption
                                ENCRYPTION_NEED_CHECKSUMS, &encryption));
     struct object_checksum checksum =
         encryption_convert_checksum(&encryption, &object->etag, &object->checksum);
-    struct gcs_hashes hashes =
-        gcs_hashes_of(&object->etag, &checksum, encryption_hides_digests(&encryption));
+    struct gcs_hashes hashes = gcs_hashes_of(&object->etag, &checksum, object->bytes,
+                                             encryption_hides_digests(&encryption));
     return gcs_resource_new(io, resumption->call, object, &hashes, &resumption->call->response);
 }
 
@@ -391,16 +398,20 @@ static enum s3_error read_chunk(struct resumption *resumption, struct gcs_chunk 
          (chunk.offset > *total || chunk.bytes > *total - chunk.offset)))
         return GCS_INVALID(call, "The Content-Range does not match the length of the body or the "
                                  "length that the upload was begun with.");
+    TRY(gcs_check_length(call, *total, UPLOAD_BYTES_MAX));
+    TRY(gcs_check_length(call, chunk.bytes, UPLOAD_BYTES_MAX));
     *out_chunk = chunk;
     return S3_OK;
 }
 
-/* A client that repeats a large chunk reads the response only after it has sent all of it. */
-static enum s3_error discard_rest(struct io *io, const struct body_source *body)
+/* A client that repeats a large chunk reads the response only after it has sent all of it. This
+ * decompresses nothing. */
+static enum s3_error discard_rest(struct io *io, const struct gcs_call *call)
 {
+    struct body_source body = body_source_of_exchange(call->context->exchange);
     uint8_t piece[16 << 10];
     for (size_t got = 1; got > 0;)
-        TRY(body->read(io, body->state, piece, sizeof piece, &got));
+        TRY(body.read(io, body.state, piece, sizeof piece, &got));
     return S3_OK;
 }
 
@@ -417,6 +428,17 @@ static enum s3_error respond_incomplete(struct io *io, const struct resumption *
     return context_respond_empty(io, context, overrides ? 200 : 308);
 }
 
+/* Google lets the last request add custom metadata. */
+static enum s3_error check_metadata_is_repeated(struct gcs_call *call, const struct upload *upload)
+{
+    json_auto_t *stored = json_object();
+    gcs_metadata_decode(upload->attributes, stored);
+    json_auto_t *wanted = json_deep_copy(stored);
+    gcs_metadata_add_headers(call, wanted);
+    return json_equal(stored, wanted) ? S3_OK
+                                      : gcs_refuse(call, "header", SLICE_LITERAL("x-goog-meta-*"));
+}
+
 static enum s3_error advance(struct io *io, struct resumption *resumption, struct gcs_chunk chunk)
 {
     struct gcs_call *call = resumption->call;
@@ -428,9 +450,11 @@ static enum s3_error advance(struct io *io, struct resumption *resumption, struc
     TRY(encryption_open_upload(io, context, resumption->upload, ENCRYPTION_NEED_DATA,
                                &resumption->encryption));
     TRY(check_md5_is_known(call, &resumption->session.hashes, &resumption->encryption));
+    TRY(check_metadata_is_repeated(call, resumption->upload));
     if (chunk.offset != GCS_UNKNOWN)
         TRY(receive(io, resumption, chunk));
-    TRY(discard_rest(io, &call->body));
+    TRY(discard_rest(io, call));
+    call->body = body_source_of_exchange(context->exchange); /* at its end, for an empty part */
     uint64_t total = resumption->session.total;
     uint64_t stored = resumption->stored_bytes;
     if (total != GCS_UNKNOWN && (stored > total || (stored < total && has_last_part(resumption))))
@@ -439,7 +463,7 @@ static enum s3_error advance(struct io *io, struct resumption *resumption, struc
     if (stored != total && !has_last_part(resumption))
         return respond_incomplete(io, resumption);
     if (resumption->part_count == 0) /* an empty object has an empty part */
-        TRY(store(io, resumption, 0, true));
+        TRY(store(io, resumption, 0));
     return run(io, resumption, S3_OP_COMPLETE_MULTIPART_UPLOAD, (struct body_source){0}, complete);
 }
 
@@ -456,7 +480,7 @@ enum s3_error gcs_resumable_continue(struct io *io, struct gcs_call *call)
     if (error != S3_NO_SUCH_UPLOAD)
         return error;
     TRY(find_completed(io, &resumption));
-    return discard_rest(io, &call->body);
+    return discard_rest(io, call);
 }
 
 static enum s3_error abort_upload(struct io *io, struct context *context, void *argument)

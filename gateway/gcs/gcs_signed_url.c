@@ -29,7 +29,7 @@ void gcs_signed_url_deinit(struct gcs_signed_url *url)
 
 /* --- the canonical request --- */
 
-/* Every parameter that a route accepts sorts the same, encoded or not. */
+/* Every parameter of the API sorts the same, encoded or not. */
 static int compare_names(const void *a, const void *b)
 {
     return slice_compare(((const struct s3_pair *)a)->name, ((const struct s3_pair *)b)->name);

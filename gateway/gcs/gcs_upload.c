@@ -1,4 +1,5 @@
 /* objects.insert: media and multipart uploads, and the beginning of resumable ones. */
+#include "gcs_metadata.h"
 #include "gcs_operations.h"
 #include "gcs_write.h"
 #include "mime_reader.h"
@@ -17,6 +18,7 @@ static enum s3_error read_write(struct gcs_write *write, struct slice content_ty
     struct gcs_call *call = write->call;
     set_default(call->request, "contentType", content_type);
     set_default(call->request, "contentEncoding", gcs_parameter(call, "contentEncoding"));
+    gcs_metadata_add_headers(call, call->request);
     write->key = gcs_parameter(call, "name");
     if (write->key.bytes == 0)
         write->key = gcs_member(call->request, "name");

@@ -6,9 +6,8 @@
 #include "object_put.h"
 
 #define TEXT_MEMBERS "name bucket storageClass md5Hash crc32c"
-#define OUTPUT_MEMBERS                                                                             \
-    "kind id selfLink mediaLink generation metageneration size etag owner componentCount updated " \
-    "timeCreated timeDeleted timeFinalized timeStorageClassUpdated"
+#define UNSUPPORTED_MEMBERS                                                                        \
+    "acl contexts customerEncryption eventBasedHold kmsKeyName retention temporaryHold"
 
 void gcs_write_deinit(struct gcs_write *write)
 {
@@ -23,11 +22,10 @@ enum s3_error gcs_resource_check(struct gcs_call *call, json_t *resource, struct
     json_object_foreach(resource, name, value)
     {
         struct slice word = slice_of_text(name);
-        if (gcs_is_empty(value) || gcs_metadata_is_editable(name) ||
-            gcs_names(OUTPUT_MEMBERS, word))
-            continue;
-        if (!gcs_names(TEXT_MEMBERS, word))
+        if (!gcs_is_empty(value) && gcs_list_has(UNSUPPORTED_MEMBERS, word))
             return gcs_refuse(call, "field", word);
+        if (gcs_is_empty(value) || !gcs_names(TEXT_MEMBERS, word))
+            continue;
         if (!json_is_string(value))
             return GCS_INVALID(call, "The value of %s must be a string.", name);
         if ((strcmp(name, "name") == 0 && !slice_equal(gcs_member(resource, name), key)) ||

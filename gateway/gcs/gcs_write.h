@@ -20,8 +20,7 @@ struct gcs_write {
 void gcs_write_deinit(struct gcs_write *write);
 
 /* Refuse the members of an object resource that are not supported, and a name or a bucket that
- * differs from these. Those that only responses define are ignored, as at Google, because clients
- * send back the resources that they have read. */
+ * differs from these. Unknown ones and those that only responses define are ignored, as at Google. */
 enum s3_error gcs_resource_check(struct gcs_call *call, json_t *resource, struct slice bucket,
                                  struct slice key);
 /* Fill in the rest from the call and from `resource`, which it borrows and which may be NULL. */
@@ -36,3 +35,5 @@ enum s3_error gcs_write_draft(struct io *io, const struct gcs_write *write,
 enum s3_error gcs_write_put(struct io *io, struct gcs_write *write, struct body_source body);
 /* Begin a resumable upload, and respond with `status` and its session URL (gcs_resumable.c). */
 enum s3_error gcs_write_begin_resumable(struct io *io, struct gcs_write *write, unsigned status);
+/* Make the object a copy of `source`, under the call's preconditions on that (gcs_copy.c). */
+enum s3_error gcs_write_copy(struct io *io, const struct gcs_write *write, struct gcs_read source);

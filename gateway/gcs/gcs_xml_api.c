@@ -1,5 +1,4 @@
-/* The XML API, for objects only: what clients use beside the JSON API, and what URLs are signed
- * for. The documents of multipart uploads are those of S3. */
+/* The XML API for objects and listings. The documents of multipart uploads are those of S3. */
 #include "base/mem.h"
 #include "dispatch.h"
 #include "elements.h"
@@ -14,12 +13,13 @@
 
 #include <inttypes.h>
 
-#define META_PREFIX "x-goog-meta-"
 #define IF "x-goog-if-generation-match x-goog-if-metageneration-match"
 #define HASHES "content-md5 x-goog-hash"
 /* Clients repeat these in all requests of a multipart upload. */
 #define NEW_OBJECT                                                                                 \
-    "content-encoding x-goog-acl x-goog-custom-time x-goog-storage-class " META_PREFIX "*"
+    "content-encoding x-goog-acl x-goog-custom-time x-goog-storage-class " GCS_META_PREFIX "*"
+#define SOURCE "x-goog-copy-source"
+#define COPY SOURCE " " SOURCE "-generation " SOURCE "-if-* x-goog-metadata-directive"
 
 /* --- new objects --- */
 
@@ -32,18 +32,11 @@ static void set_member(json_t *resource, const char *name, struct slice value)
 /* By way of the resource that the headers stand for. */
 static enum s3_error read_write(struct gcs_call *call, struct gcs_write *write)
 {
-    json_t *metadata = json_object();
-    call->request = json_pack("{s:o}", "metadata", metadata);
+    call->request = json_object();
     for (const struct gcs_metadata_field *field = gcs_metadata_fields; field->member; field++)
         set_member(call->request, field->member, gcs_header(call, field->header));
     set_member(call->request, "storageClass", gcs_header(call, "x-goog-storage-class"));
-    for (uint32_t i = 0; i < call->head->header_count; i++) {
-        const struct s3_header *header = &call->head->headers[i];
-        if (!gcs_list_has(META_PREFIX "*", header->name))
-            continue;
-        AUTO_STRING name = slice_to_text(slice_skip(header->name, strlen(META_PREFIX)));
-        (void)json_object_set_new(metadata, name, gcs_string(header->value));
-    }
+    gcs_metadata_add_headers(call, call->request);
     *write = (struct gcs_write){.call = call, .bucket = call->bucket, .key = call->key};
     TRY(gcs_hashes_add_headers(call, &write->hashes));
     return gcs_write_read(write, call->request);
@@ -56,6 +49,36 @@ static enum s3_error put_object(struct io *io, struct gcs_call *call)
     TRY(gcs_write_put(io, &write, call->body));
     gcs_resource_identity_headers(call->response, call->context->exchange);
     return context_respond_empty(io, call->context, 200);
+}
+
+static enum s3_error copy_object(struct io *io, struct gcs_call *call)
+{
+    struct context *context = call->context;
+    struct slice directive = gcs_header(call, "x-goog-metadata-directive");
+    struct slice name = gcs_header(call, SOURCE);
+    AUTO_VALUE(bytes) arena = {.max = name.bytes + 1};
+    AUTO_VALUE(gcs_write) write = {0};
+    struct s3_copy_source source;
+    struct gcs_number generation;
+    if (directive.bytes > 0 && !gcs_list_has("COPY REPLACE", directive))
+        return GCS_INVALID(call, "x-goog-metadata-directive must be COPY or REPLACE.");
+    TRY(s3_copy_source_parse(name, &arena, &context->failure, &source));
+    if (source.version_id.data != NULL)
+        return GCS_INVALID(call, "Name the version of the source in " SOURCE "-generation.");
+    TRY(gcs_number_parse(call, SOURCE "-generation", gcs_header(call, SOURCE "-generation"),
+                         &generation));
+    TRY(read_write(call, &write));
+    write.has_metadata = gcs_list_has("REPLACE", directive);
+    TRY(gcs_write_copy(
+        io, &write, (struct gcs_read){source.bucket, source.key, .generation = generation.value}));
+    gcs_resource_identity_headers(call->response, context->exchange);
+    AUTO_VALUE(bytes) document = {.max = CONTEXT_DOCUMENT_BYTES_MAX};
+    AUTO_STRING etag = mem_format("\"%.*s\"", SLICE_PRINT(gcs_member(call->response, "etag")));
+    struct xml_writer xml = xml_document(&document, "CopyObjectResult", false);
+    xml_element(&xml, "LastModified", gcs_member(call->response, "timeCreated"));
+    xml_element_text(&xml, "ETag", etag);
+    xml_finish(&xml);
+    return context_respond_xml(io, context, 200, &document);
 }
 
 static enum s3_error begin_resumable(struct io *io, struct gcs_call *call)
@@ -103,10 +126,12 @@ static enum s3_error run_on_upload(struct io *io, struct gcs_call *call,
                                    struct inner_request request, inner_request_fn *run,
                                    void *argument)
 {
-    static const char *const names[] = {"uploadId", "partNumber", "max-parts",
-                                        "part-number-marker"};
+    static const char *const names[] = {
+        "uploadId",  "partNumber",    "max-parts",  "part-number-marker", "prefix",
+        "delimiter", "encoding-type", "key-marker", "upload-id-marker",   "max-uploads"};
     enum { COUNT = sizeof names / sizeof names[0] };
-    struct s3_pair query[COUNT];
+    struct s3_pair query[COUNT + 1] = {
+        [COUNT] = {SLICE_LITERAL("uploads"), .value = SLICE_LITERAL("")}};
     for (size_t i = 0; i < COUNT; i++)
         query[i] =
             (struct s3_pair){slice_of_text(names[i]), .value = gcs_parameter(call, names[i])};
@@ -115,7 +140,7 @@ static enum s3_error run_on_upload(struct io *io, struct gcs_call *call,
     request.bucket = call->bucket;
     request.key = call->key;
     request.query = query;
-    request.query_count = COUNT;
+    request.query_count = request.operation == S3_OP_LIST_MULTIPART_UPLOADS ? COUNT + 1 : COUNT;
     request.body = call->body;
     return inner_request_run(io, call->context, &request, run, argument);
 }
@@ -131,8 +156,8 @@ static enum s3_error store_part(struct io *io, struct context *context, void *ar
     TRY(multipart_find(io, context, &upload));
     TRY(encryption_open_upload(io, context, upload, ENCRYPTION_NEED_DATA, &encryption));
     TRY(multipart_put_part(io, context, upload, &encryption, number, &part));
-    struct gcs_hashes hashes =
-        gcs_hashes_of(&part.etag, &part.checksum, encryption_hides_digests(&encryption));
+    struct gcs_hashes hashes = gcs_hashes_of(&part.etag, &part.checksum, part.bytes,
+                                             encryption_hides_digests(&encryption));
     gcs_hashes_to_response(&hashes, context->exchange);
     context_etag_header(context, &part.etag);
     return context_respond_empty(io, context, 200);
@@ -158,7 +183,7 @@ static enum s3_error commit_upload(struct io *io, struct context *context, void 
     TRY(gcs_preconditions_pin(io, context, preconditions, false));
     TRY(gcs_written(multipart_complete(io, context, &body->complete, &result)));
     const struct object_stored *stored = &result.stored;
-    struct gcs_hashes hashes = gcs_hashes_of(&stored->etag, &stored->checksum, true);
+    struct gcs_hashes hashes = gcs_hashes_of(&stored->etag, &stored->checksum, stored->bytes, true);
     gcs_hashes_to_response(&hashes, context->exchange);
     exchange_header_format(context->exchange, "x-goog-generation", "%" PRIu64,
                            stored->written.stamp);
@@ -194,14 +219,47 @@ static enum s3_error list_parts(struct io *io, struct gcs_call *call)
     return run_on_upload(io, call, request, dispatch_handle, NULL);
 }
 
+static enum s3_error list_uploads(struct io *io, struct gcs_call *call)
+{
+    struct inner_request request = {.operation = S3_OP_LIST_MULTIPART_UPLOADS};
+    return run_on_upload(io, call, request, dispatch_handle, NULL);
+}
+
+/* --- buckets --- */
+
+static enum s3_error list_buckets(struct io *io, struct gcs_call *call)
+{
+    struct s3_pair prefix = {SLICE_LITERAL("prefix"), .value = gcs_parameter(call, "prefix")};
+    struct inner_request request = {
+        .method = "GET", .operation = S3_OP_LIST_BUCKETS, .query = &prefix, .query_count = 1};
+    return inner_request_run(io, call->context, &request, dispatch_handle, NULL);
+}
+
+static enum s3_error head_bucket(struct io *io, struct gcs_call *call)
+{
+    TRY(gcs_bucket_get(io, call));
+    return context_respond_empty(io, call->context, 200);
+}
+
 /* --- routes; the first that matches applies --- */
 
-static const struct route {
-    const char *methods;
-    const char *selector; /* a parameter that the call must have, or NULL */
+struct route {
+    const char *methods;  /* NULL ends a table */
+    const char *selector; /* a parameter or x-goog header that the call must have, or NULL */
     gcs_operation_fn *run;
     const char *parameters, *headers; /* see gcs_call_check */
-} routes[] = {
+};
+
+static const struct route service_routes[] = {{"GET", .run = list_buckets}, {0}};
+
+static const struct route bucket_routes[] = {
+    {"GET", "uploads", list_uploads, "uploads key-marker upload-id-marker", NULL},
+    {"GET", NULL, gcs_xml_list, "versions generation-marker", NULL},
+    {"HEAD", .run = head_bucket},
+    {0},
+};
+
+static const struct route object_routes[] = {
     {"POST", "uploads", begin_upload, "uploads", NEW_OBJECT},
     {"PUT", "uploadId", put_part, "uploadId partNumber", NEW_OBJECT " " HASHES},
     {"POST", "uploadId", complete_upload, "uploadId", NEW_OBJECT " content-md5 " IF},
@@ -209,25 +267,37 @@ static const struct route {
     {"GET", "uploadId", list_parts, "uploadId max-parts part-number-marker", NULL},
     {"GET HEAD", NULL, gcs_object_download,
      "generation response-content-type response-content-disposition", GCS_READ_HEADERS " " IF},
+    {"PUT", SOURCE, copy_object, NULL, NEW_OBJECT " " COPY " " IF},
     {"PUT", NULL, put_object, NULL, NEW_OBJECT " " HASHES " " IF},
     {"POST", NULL, begin_resumable, NULL, NEW_OBJECT " x-goog-hash x-goog-resumable " IF},
     {"DELETE", NULL, delete_object, "generation", IF},
+    {0},
 };
+
+static bool is_selected(const struct gcs_call *call, const char *selector)
+{
+    if (selector == NULL)
+        return true;
+    return gcs_list_has("x-goog-*", slice_of_text(selector))
+               ? gcs_header(call, selector).data != NULL
+               : gcs_has_parameter(call, selector);
+}
 
 enum s3_error gcs_xml_run(struct io *io, struct gcs_call *call)
 {
     struct slice key = slice_skip(call->path, 1);
     TRY(gcs_decode_path(call, slice_take_field(&key, '/'), &call->bucket));
     TRY(gcs_decode_path(call, key, &call->key));
-    for (size_t i = 0; call->key.bytes > 0 && i < sizeof routes / sizeof routes[0]; i++) {
-        const struct route *route = &routes[i];
-        if (gcs_names(route->methods, call->head->method) &&
-            (route->selector == NULL || gcs_has_parameter(call, route->selector))) {
+    const struct route *route = call->key.bytes > 0      ? object_routes
+                                : call->bucket.bytes > 0 ? bucket_routes
+                                                         : service_routes;
+    for (; route->methods != NULL; route++) {
+        if (gcs_names(route->methods, call->head->method) && is_selected(call, route->selector)) {
             TRY(gcs_call_check(call, route->parameters, route->headers));
             return route->run(io, call);
         }
     }
     return S3_FAIL_SAY(&call->context->failure, S3_NOT_IMPLEMENTED,
-                       "The XML API here only reads, writes and deletes /BUCKET/OBJECT; use the "
+                       "This request of the XML API is not supported; use the "
                        "JSON API under /storage/v1/, or S3.");
 }

@@ -35,6 +35,7 @@ enum { STANDARD_COUNT = sizeof standards / sizeof standards[0] };
 struct collector {
     struct bytes pairs;
     uint32_t count;
+    size_t hidden_bytes;
 };
 
 static void collector_deinit(struct collector *collector)
@@ -47,6 +48,8 @@ static void collect(struct collector *collector, struct slice name, struct slice
     encode_slice(&collector->pairs, name);
     encode_slice(&collector->pairs, value);
     collector->count++;
+    if (slice_equal_text(name, ATTRIBUTE_HIDDEN_METADATA))
+        collector->hidden_bytes = value.bytes;
 }
 
 static enum s3_error collect_standard(struct context *context, const struct standard *standard,
@@ -118,7 +121,8 @@ static void collect_kept(struct slice source, bool (*keeps)(struct slice name),
 
 static enum s3_error collected(const struct collector *collector, struct bytes *out)
 {
-    if (collector->pairs.overflow || collector->pairs.bytes > ATTRIBUTES_BYTES_MAX ||
+    if (collector->pairs.overflow ||
+        collector->pairs.bytes > ATTRIBUTES_BYTES_MAX + collector->hidden_bytes ||
         collector->count > ATTRIBUTES_COUNT_MAX)
         return S3_FAIL(S3_METADATA_TOO_LARGE, "too many attributes count=%u", collector->count);
     bytes_clear(out);
@@ -238,6 +242,8 @@ static bool encoded_words_fit(struct slice attributes)
     struct slice name;
     struct slice value;
     size_t bytes = attributes.bytes;
+    if (bytes > S3_METADATA_BYTES_MAX)
+        bytes -= attributes_find(attributes, ATTRIBUTE_HIDDEN_METADATA).bytes;
     uint64_t count = read_begin(attributes, &decoder);
     while (next_metadata(&decoder, &count, &name, &value))
         if (encoded_word_needed(value))

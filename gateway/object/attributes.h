@@ -8,6 +8,10 @@
 #pragma once
 #include "context.h"
 
+/* Custom metadata that S3 cannot show (gateway/gcs/gcs_metadata.h). Its value does not count
+ * towards S3's limit of 8 KiB. */
+#define ATTRIBUTE_HIDDEN_METADATA "gcs-metadata"
+
 /* The headers of the request that become attributes. Content-Type defaults to binary/octet-stream;
  * aws-chunked is no content encoding. `out` is cleared first. S3_METADATA_TOO_LARGE,
  * S3_INVALID_ARGUMENT. */

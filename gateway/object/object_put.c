@@ -18,6 +18,9 @@ enum s3_error object_put(struct io *io, struct context *context, struct object_d
     AUTO(body_reader) reader = NULL;
     TRY(body_reader_new(io, context, &expectation, &reader));
     uint64_t expected_bytes = body_reader_expected_bytes(reader);
+    if (draft->allows_any_size && expected_bytes != UINT64_MAX &&
+        expected_bytes > expectation.part_bytes * META_PARTS_MAX)
+        return S3_FAIL(S3_ENTITY_TOO_LARGE, "a body needs more than %d parts", META_PARTS_MAX);
     TRY(form != NULL ? quota_check_form(io, context, key, expected_bytes)
                      : quota_check(io, context, key, 0, 0, expected_bytes));
     TRY(encryption_create_key(io, context, &draft->encryption));

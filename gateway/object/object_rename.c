@@ -137,6 +137,7 @@ static enum s3_error check_source(struct io *io, struct rename *rename, struct o
     struct context *context = rename->context;
     struct rename_request *request = &rename->request;
     const struct read_conditions *conditions = &rename->renaming->source_conditions;
+    const struct write_conditions *version = &rename->renaming->source_version;
     TRY(find_source(io, rename, out_source));
     const struct object *source = *out_source;
     if (source == NULL) {
@@ -145,11 +146,12 @@ static enum s3_error check_source(struct io *io, struct rename *rename, struct o
         return S3_FAIL(S3_NO_SUCH_KEY, "rename source");
     }
     TRY(object_rename_authorize(io, context, source, request->key));
-    if (!conditions_hold(conditions, source))
+    if (!conditions_hold(conditions, source) || !write_conditions_hold(version, source))
         return fail_condition(context, "source");
     bool is_conditional = conditions->if_match.bytes > 0 || conditions->if_none_match.bytes > 0 ||
                           conditions->if_modified_since.bytes > 0 ||
-                          conditions->if_unmodified_since.bytes > 0;
+                          conditions->if_unmodified_since.bytes > 0 ||
+                          version->kind != CONDITION_NONE;
     request->source_stamp = is_conditional ? source->stamp : 0;
     request->source_access = rename_access_hash(source->tags, source->acl, source->attributes);
     return S3_OK;

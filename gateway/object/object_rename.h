@@ -9,7 +9,8 @@ struct object_renaming {
     struct slice mistakable_key;
     struct slice key; /* valid, or empty for that of the request */
     struct read_conditions source_conditions;
-    struct write_conditions conditions; /* on the destination, as are the next two */
+    struct write_conditions source_version; /* on its stamp */
+    struct write_conditions conditions;     /* on the destination, as are the next two */
     struct slice if_modified_since, if_unmodified_since; /* as in struct read_conditions */
     struct slice client_token;                           /* empty: none */
 };

@@ -1,6 +1,7 @@
 /* The validation of a descriptor; see wire.h. */
 #include "wire.h"
 
+#include "attributes.h"
 #include "base/encode.h"
 #include "kms/envelope.h"
 #include "meta/class_names.h"
@@ -49,8 +50,9 @@ static bool are_attributes(struct slice attributes)
         return true;
     bool is_known = decode_u8(&in) == ATTRIBUTES_VERSION;
     uint64_t count = decode_varint(&in);
-    if (!is_known || count > S3_HEADERS_MAX || in.rest.bytes > ATTRIBUTE_PAIRS_BYTES_MAX)
+    if (!is_known || count > S3_HEADERS_MAX)
         return false;
+    size_t pairs_bytes = in.rest.bytes;
     size_t metadata_bytes = 0;
     for (uint64_t i = 0; i < count; i++) {
         names[i] = decode_slice(&in);
@@ -63,8 +65,11 @@ static bool are_attributes(struct slice attributes)
         }
         if (slice_starts_with(names[i], METADATA_PREFIX))
             metadata_bytes += names[i].bytes - METADATA_PREFIX.bytes + value.bytes;
+        if (slice_equal_text(names[i], ATTRIBUTE_HIDDEN_METADATA))
+            pairs_bytes -= value.bytes;
     }
-    return !in.failed && in.rest.bytes == 0 && metadata_bytes <= S3_METADATA_BYTES_MAX;
+    return !in.failed && in.rest.bytes == 0 && metadata_bytes <= S3_METADATA_BYTES_MAX &&
+           pairs_bytes <= ATTRIBUTE_PAIRS_BYTES_MAX;
 }
 
 static bool are_tags(struct slice encoded)

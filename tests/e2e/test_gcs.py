@@ -2,11 +2,14 @@
 
 import base64
 import concurrent.futures
+import contextlib
 import email
+import gzip
 import hashlib
 import json
 import re
 import time
+from xml.etree import ElementTree
 
 import gcs
 import key_management
@@ -243,8 +246,8 @@ def test_multipart_content_is_stored_exactly_or_not_at_all(root, bucket, eol):
         ({}, b"a" + eol + b"--=b=" + 2 * eol + b"b", b"--"),
         ({"md5Hash": md5_text(b"other")}, b"text", b"--"),
         ({"crc32c": checksum("CRC32C", b"other")}, b"text", b"--"),
-        ({"metadata": {"a b": "1"}}, b"text", b"--"),
-        ({"metadata": {"a": "1", "A": "2"}}, b"text", b"--"),
+        ({"metadata": {"": "1"}}, b"text", b"--"),
+        ({"metadata": {"a": ["1"]}}, b"text", b"--"),
         ({"contentType": "a\r\nb: c"}, b"text", b"--"),
     ]:
         assert multipart(root, bucket, {"name": "b"} | resource, content, eol, end).reason == "invalid"
@@ -256,6 +259,8 @@ def test_what_is_not_supported_is_refused(root, bucket):
     for response in [
         root.put(bucket, "b", predefinedAcl="publicRead"),
         root.put(bucket, "b", kmsKeyName="key"),
+        root.put(bucket, "b", "x", {"Content-Encoding": "br"}),
+        root.call("PUT", root.begin(bucket, "b"), "x", {"x-goog-meta-late": "1"}),
         root.put(bucket, "b", ifgenerationmatch=0),
         root.put(bucket, "b", headers={"x-goog-encryption-algorithm": "AES256"}),
         root.put(bucket, "b", headers={"If-None-Match": "*"}),
@@ -268,10 +273,92 @@ def test_what_is_not_supported_is_refused(root, bucket):
         root.call("DELETE", f"/storage/v1/b/{bucket}", ifMetagenerationMatch=1),
     ]:
         assert (response.status, response.reason) == (400, "unsupported")
-    for target, headers in [("a?acl", {}), ("b", {"x-goog-acl": "public-read"}), ("b", {"x-goog-copy-source": "a"})]:
+    for target, headers in [
+        ("a?acl", {}),
+        ("a?unknown", {}),
+        ("a", {"x-amz-copy-source": f"{bucket}/a"}),
+        ("b", {"x-goog-acl": "public-read"}),
+        ("b", {"x-goog-content-length-range": "0,0"}),
+        ("b", {"x-goog-object-lock-mode": "COMPLIANCE"}),
+    ]:
         assert b"NotImplemented" in root.call("PUT", f"/{bucket}/{target}", "x", headers).body
     assert names(root, bucket) == ["a"] and root.get(bucket, "a").json["metageneration"] == "1"
     assert root.read(bucket, "a") == b"text"
+
+
+def test_what_has_no_effect_at_google_is_ignored(root, bucket):
+    headers = {"X-Goog-Upload-Desired-Chunk-Granularity": "8388608", "x-goog-new": "1", "x-amz-date": "1"}
+    session = root.begin(bucket, "a", {"unknown": 1}, headers, userIp="10.0.0.1")
+    assert root.call("PUT", session + "&name=a", "text", headers).json["size"] == "4"
+    assert root.call("PUT", f"/{bucket}/b", "text", headers, trace="1").status == 200
+    headers |= {"x-goog-meta-k": "v", "x-goog-acl": "public-read", "Content-Encoding": "gzip"}
+    assert root.call("GET", f"/{bucket}/b?12345", None, headers).body == b"text"
+    assert root.get(bucket, "a", headers, **{"$.xgafv": 2}).json == root.get(bucket, "a").json
+    assert root.call("PATCH", f"/storage/v1/b/{bucket}", {"satisfiesPZS": True}).status == 200
+    assert root.call("GET", f"/storage/v1/b/{bucket}/storageLayout").json["hierarchicalNamespace"] == {"enabled": False}
+
+
+def test_metadata_follows_the_rules_of_google(root, s3, bucket):
+    odd = {"plain": "1", "Plain": "2", "a b:/": "3", "größe": "4", "lines": "a\r\nx-injected: b", 300 * "n": ""}
+    many = {f"k{n}": "v" for n in range(500)}
+    for metadata in [{"k": 8191 * '"'}, many, odd]:
+        assert multipart(root, bucket, {"name": "a", "metadata": metadata}, b"text").json["metadata"] == metadata
+        s3.copy_object(Bucket=bucket, Key="b", CopySource=f"{bucket}/a")
+        assert root.get(bucket, "b").json["metadata"] == metadata
+        read = root.call("GET", f"/{bucket}/b")
+        assert read.body == s3.get_object(Bucket=bucket, Key="b")["Body"].read() and "x-injected" not in read.headers
+    assert s3.head_object(Bucket=bucket, Key="a")["Metadata"] == {"plain": "1"}
+    patch = dict.fromkeys(odd.keys() - {"größe"}) | {"n": 1, "f": 0.1, "t": True}
+    patched = root.call("PATCH", path_of(bucket, "a"), {"metadata": patch}).json
+    assert patched["metadata"] == {"größe": "4", "n": "1", "f": "0.1", "t": "true"}
+    assert root.call("PUT", path_of(bucket, "a"), {"metadata": {"only": "1"}}).json["metadata"] == {"only": "1"}
+    assert root.put(bucket, "a", "x", {"x-goog-meta-k": "v"}).json["metadata"] == {"k": "v"}
+    assert multipart(root, bucket, {"name": "a", "metadata": {"k": 8192 * "v"}}, b"").reason == "invalid"
+
+
+def test_gzipped_requests(root, bucket, noise):
+    data, coded = noise[:UNIT] + bytes(3 << 20), {"Content-Encoding": "gzip"}
+    packed = gzip.compress(data)
+    made = root.put(bucket, "a", iter([packed, gzip.compress(b"more")]), coded).json
+    assert "contentEncoding" not in made and root.read(bucket, "a") == data + b"more"
+    for body in [b"text", packed[:5], packed[:1000], packed[:-1], packed[:-8] + bytes(8), packed + b"junk"]:
+        assert root.put(bucket, "bad", body, coded).reason == "invalid"
+    for body, text in [(gzip.compress((10 << 20) * b" "), b"longer than 65536"), (20_000 * gzip.compress(b""), b"far")]:
+        assert text in root.call("PATCH", path_of(bucket, "a"), body, coded).body
+
+    session = root.begin(bucket, "b", gzip.compress(b'{"contentType": "a/b"}'), coded)
+    first, rest = gzip.compress(data[: UNIT + 5]), gzip.compress(data[UNIT:])
+    for body in [first[:-8] + bytes(8), packed]:
+        assert root.chunk(session, f"0-{UNIT + 4}/*", body, coded).status == 400
+    assert "Range" not in root.chunk(session, "*/*").headers
+    assert root.chunk(session, f"0-{UNIT + 4}/*", first, coded).headers["Range"] == f"bytes=0-{UNIT - 1}"
+    assert root.chunk(session, f"{UNIT}-{len(data) - 1}/{len(data)}", rest, coded).json["contentType"] == "a/b"
+    assert root.read(bucket, "b") == data and names(root, bucket) == ["a", "b"]
+
+    begun = root.call("POST", f"/{bucket}/c", None, coded | {"x-goog-resumable": "start"})
+    for key, target in [("c", begun.headers["Location"]), ("d", f"/{bucket}/d")]:  # here it describes the object
+        assert root.call("PUT", target, packed, coded).status == 200
+        assert root.get(bucket, key).json["contentEncoding"] == "gzip" and root.read(bucket, key) == packed
+
+
+def test_an_impossible_length_is_refused_before_the_body(root, s3, bucket):
+    upload, huge = "/upload" + path_of(bucket) + "?name=a&uploadType=", (5 << 40) + 1
+    session = re.sub("^http://[^/]+", "", root.begin(bucket, "a"))
+    for method, target, headers in [
+        ("POST", upload + "media", {"Content-Length": huge}),
+        ("POST", upload + "multipart", {"Content-Length": huge}),
+        ("POST", upload + "resumable", {"X-Upload-Content-Length": huge}),
+        ("POST", upload + "resumable", {"Content-Length": 1 << 20}),
+        ("PUT", session, {"Content-Length": UNIT, "Content-Range": f"bytes 0-{UNIT - 1}/{huge}"}),
+        ("PUT", f"/{bucket}/a", {"Content-Length": huge}),
+        ("POST", "/batch", {"Content-Length": 2 << 20, "Content-Type": "multipart/mixed; boundary=b"}),
+    ]:
+        with contextlib.closing(root.connect()) as connection:
+            headers |= {"Authorization": f"Bearer {root.token}", "Expect": "100-continue"}
+            connection.request(method, target, None, headers)
+            response = connection.getresponse()
+            assert response.status == 400 and b"declared length" in response.read(), target
+    assert len(s3.list_multipart_uploads(Bucket=bucket)["Uploads"]) == 1
 
 
 def test_preconditions(root, bucket):
@@ -409,6 +496,10 @@ def test_a_move_judges_its_precondition(root, bucket):
     assert move("a", "absent", generation) == move("a", "there", generation + 1) == move("a", "there", 0) == 412
     assert move("absent", "there", generation) == 404 and names(root, bucket) == ["a", "there"]
     assert move("a", "there", generation) == 200 and root.read(bucket, "there") == b"text"
+    for value, status in [(0, 412), (generation, 412), (root.get(bucket, "there").json["generation"], 200)]:
+        assert (
+            root.call("POST", f"{path_of(bucket, 'there')}/moveTo/o/b", ifSourceGenerationMatch=value).status == status
+        )
 
 
 def test_batches(root, bucket):
@@ -420,7 +511,7 @@ def test_batches(root, bucket):
 
     root.put(bucket, "a")
     delete = f"DELETE {path_of(bucket, 'a')} HTTP/1.1\n"
-    for requests in [(), 101 * [delete], (delete, "nonsense"), (delete, delete + "Authorization: Bearer other\n")]:
+    for requests in [(), 101 * [delete], (delete, "nonsense"), (delete, delete + "Authorization: Basic YTpi\n")]:
         assert batch(*requests).reason == "invalid"
     patch = f'PATCH http://host{path_of(bucket, "a")}?fields=metadata HTTP/1.1\r\n\r\n{{"metadata": {{"k": "v"}}}}'
     response = batch(patch, f"GET {path_of(bucket, 'a')}?alt=media HTTP/1.1\n", delete, delete)
@@ -428,6 +519,71 @@ def test_batches(root, bucket):
     found = [(part["Content-ID"], part.get_payload().split()[1]) for part in parts.get_payload()]
     assert found == [(f"<response-{n}>", status) for n, status in enumerate(["200", "400", "204", "404"])]
     assert parts.get_payload(0).get_payload().endswith('{"metadata":{"k":"v"}}')
+
+
+def test_the_calls_of_a_batch_have_the_rights_of_their_own_tokens(host, root, account, bucket):
+    def batch(client, *tokens):
+        request = f"PATCH {path_of(bucket, 'a')} HTTP/1.1\n"
+        parts = [f"--b\n\n{request}" + (f"Authorization: Bearer {one}\n" if one else "") + "\n{}\n" for one in tokens]
+        headers = {"Content-Type": "multipart/mixed; boundary=b", "Content-Encoding": "gzip"}
+        response = client.call("POST", "/batch/storage/v1", gzip.compress("".join([*parts, "--b--"]).encode()), headers)
+        return [int(status) for status in re.findall(rb"HTTP/1.1 (\d+)", response.body)] or response.status
+
+    root.put(bucket, "a")
+    nobody, reader = Client(host), account.sign(scope=SCOPE + "read_only")
+    assert batch(nobody, None, root.token) == batch(nobody, "wrong", root.token) == 401
+    assert batch(nobody, reader, root.token, reader, "wrong") == [403, 200, 403, 401]
+    assert batch(root, reader, "wrong", None) == [403, 401, 200]
+    assert root.get(bucket, "a").json["metageneration"] == "3"
+
+
+def xml_listing(client, bucket, **query):
+    """(key, generation) or (prefix, None), of all pages."""
+    page = ElementTree.fromstring(client.call("GET", f"/{bucket}", **query).body)
+    assert page.tag.endswith("ListBucketResult")
+    found = [(one.findtext("{*}Key"), one.findtext("{*}Generation")) for one in page.findall("*[{*}Key]")]
+    found += [(one.text, None) for one in page.findall("{*}CommonPrefixes/{*}Prefix")]
+    if page.findtext("{*}IsTruncated") == "false":
+        return found
+    for name in ["marker", "generation-marker", "continuation-token"]:
+        query[name] = page.findtext("{*}Next" + name.title().replace("-", ""), "")
+    return found + xml_listing(client, bucket, **query)
+
+
+def test_xml_listings(site, root):
+    bucket = versioned(root)
+    old, a, b, gone = ((key, root.put(bucket, key).json["generation"]) for key in ["a&", "a&", "b/1", "c"])
+    root.call("DELETE", f"/{bucket}/c")
+    for query in [{}, {"max-keys": 1}, {"max-keys": 1, "list-type": 2}]:
+        assert xml_listing(root, bucket, **query) == [a, b]
+        assert xml_listing(root, bucket, delimiter="/", **query) == [a, ("b/", None)]
+        assert xml_listing(root, bucket, versions="true", **query) == [a, old, b, gone]
+    assert xml_listing(root, bucket, **{"list-type": 2, "start-after": "a&"}) == [b]
+    user = site.user(allow("ListBucket", bucket, Condition={"StringEquals": {"s3:prefix": "b/"}}))
+    limited = Client.with_secret(site.hosts[0], user.access_key, user.secret_key)
+    assert xml_listing(limited, bucket, prefix="b/") == [b]
+    assert [limited.call("GET", f"/{bucket}{query}").status for query in ["", "?prefix=b/&versions"]] == [403, 403]
+    root.call("POST", f"/{bucket}/open?uploads")
+    assert b"<Key>open</Key>" in root.call("GET", f"/{bucket}?uploads").body
+    assert bucket.encode() in root.call("GET", "/").body and root.call("HEAD", f"/{bucket}").status == 200
+    assert root.call("GET", f"/{bucket}?lifecycle").status == root.call("DELETE", f"/{bucket}/").status == 400
+
+
+def test_xml_copies(site, root, bucket):
+    source = versioned(root)
+    old, live = (root.put(source, "a ü", text, {"x-goog-meta-k": text}).json["generation"] for text in "12")
+
+    def copy(client=root, **headers):
+        headers["copy_source"] = f"/{source}/{quote('a ü')}"
+        return client.call("PUT", f"/{bucket}/b", "", {"x-goog-" + k.replace("_", "-"): v for k, v in headers.items()})
+
+    assert copy(client_of(site, bucket, "*")).status == 403 and copy(metadata_directive="x").status == 400
+    assert copy(copy_source_if_generation_match=old).status == copy(copy_source_if_match='"x"').status == 412
+    done, made = copy(if_generation_match=0, copy_source_if_generation_match=live), root.get(bucket, "b").json
+    assert done.headers["x-goog-generation"] == made["generation"] and made["etag"].encode() in done.body
+    assert made["metadata"] == {"k": "2"} and copy(if_generation_match=0).status == 412
+    assert copy(copy_source_generation=old, metadata_directive="REPLACE", meta_new="v").status == 200
+    assert (root.read(bucket, "b"), root.get(bucket, "b").json["metadata"]) == (b"1", {"new": "v"})
 
 
 def test_xml_multipart_upload(root, bucket, noise):

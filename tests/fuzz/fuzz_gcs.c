@@ -6,6 +6,7 @@
 #include "gcs_metadata.h"
 #include "gcs_signed_url.h"
 #include "gcs_write.h"
+#include "gzip_reader.h"
 #include "json_text.h"
 #include "mime_reader.h"
 
@@ -61,6 +62,36 @@ static void try_multipart(struct slice text)
     assert(error != S3_OK || slice_equal(bytes_slice(&whole), bytes_slice(&single)));
 }
 
+/* The limit is below the size at which the reader yields. */
+static enum s3_error decompress(struct context *context, struct slice text, size_t piece_bytes,
+                                struct bytes *out)
+{
+    struct trickle trickle = {text, piece_bytes};
+    AUTO_VALUE(gzip_reader)
+    reader = {context,
+              {read_trickle, &trickle, UINT64_MAX},
+              out->max,
+              .memory = buf_new(GZIP_MEMORY_BYTES)};
+    struct body_source content = gzip_content(&reader);
+    uint8_t piece[1000];
+    for (size_t got = 1; got > 0; bytes_append(out, slice_of(piece, got)))
+        TRY(content.read(NULL, content.state, piece, sizeof piece, &got));
+    return S3_OK;
+}
+
+static void try_gzip(struct context *context, struct slice text)
+{
+    AUTO_VALUE(bytes) whole = {.max = 256 << 10};
+    text = slice_first(text, 64 << 10);
+    bool is_valid = decompress(context, text, SIZE_MAX, &whole) == S3_OK;
+    for (size_t piece_bytes = 1; piece_bytes < 30; piece_bytes += piece_bytes + 1) {
+        AUTO_VALUE(bytes) other = {.max = whole.max};
+        enum s3_error error = decompress(context, text, piece_bytes, &other);
+        assert(is_valid == (error == S3_OK));
+        assert(!is_valid || slice_equal(bytes_slice(&whole), bytes_slice(&other)));
+    }
+}
+
 /* The request of a batch is also the way to a whole head. */
 static void try_request(struct gcs_call *call, struct slice text)
 {
@@ -95,8 +126,9 @@ static void try_resource(struct gcs_call *call, struct slice text)
     json_t *value = NULL;
     json_object_foreach(metadata, name, value)
     {
-        assert(json_is_null(value) ||
-               json_equal(value, json_object_get(json_object_get(decoded, "metadata"), name)));
+        const json_t *found = json_object_get(json_object_get(decoded, "metadata"), name);
+        assert(json_is_string(value) ? json_equal(value, found)
+                                     : json_is_null(value) == (found == NULL));
     }
 }
 
@@ -122,7 +154,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes)
         return 0;
     struct slice text = slice_of(data + 1, bytes - 1);
     struct context context = {0};
-    AUTO_VALUE(gcs_call) call = {.context = &context, .is_xml = data[0] % 8 == 1};
+    AUTO_VALUE(gcs_call)
+    call = {.context = &context, .is_xml = data[0] % 8 == 1, .feature_level = FEATURE_LEVEL_LATEST};
     AUTO_VALUE(gcs_token) token = {0};
     switch (data[0] % 8) {
     case 0:
@@ -140,6 +173,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes)
         break;
     case 5:
         try_chunk(text);
+        try_gzip(&context, text);
         break;
     case 6:
     case 7:

@@ -6,11 +6,17 @@ set -euo pipefail
 cd "$(dirname "$0")/../.."
 here=tests/google work=$PWD/build/google
 
-if ! cmp -s $here/requirements.txt "$work/python/.requirements"; then
-    rm -rf "$work/python"
-    build/venv/bin/pip install -q --disable-pip-version-check --no-compile --target "$work/python" \
-        -r $here/requirements.txt
-    cp $here/requirements.txt "$work/python/.requirements"
+tests/tools/install_clients.sh google
+# gsutil pins another release of google-auth than the Python client needs.
+gsutil=5.38
+if [ ! -d "$work/gsutil/gsutil-$gsutil.dist-info" ]; then
+    rm -rf "$work/gsutil"
+    build/venv/bin/pip install -q --disable-pip-version-check --target "$work/gsutil" gsutil==$gsutil
+fi
+if ! cmp -s $here/package.json "$work/node_modules/.installed"; then
+    cp $here/package.json "$work"
+    npm install --prefix "$work" --silent --ignore-scripts --no-audit --no-fund
+    cp $here/package.json "$work/node_modules/.installed"
 fi
 # Without optimization and the gRPC extras, it compiles in a fraction of the time.
 CGO_ENABLED=0 go build -C $here/goclient -tags disable_grpc_modules \
@@ -19,5 +25,6 @@ CGO_ENABLED=0 go build -C $here/goclient -tags disable_grpc_modules \
 exec tests/tools/with_loopback_only.sh \
     env -i PATH="$PATH" HOME="$work" PYTHONPATH="$work/python:tests/e2e" \
     ${SHALE_BINARY:+"SHALE_BINARY=$SHALE_BINARY"} NO_GCE_CHECK=true DO_NOT_TRACK=1 \
+    METADATA_SERVER_DETECTION=none AWS_EC2_METADATA_DISABLED=true \
     FETCH_RAW_TOKEN_EXPIRY=false GCSFS_EXPERIMENTAL_ZB_HNS_SUPPORT=false \
     build/venv/bin/python -m pytest -q -p no:cacheprovider $here/test_clients.py "$@"

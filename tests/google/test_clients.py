@@ -1,15 +1,24 @@
-"""Google's Python and Go clients, gcsfs and rclone, on three hosts and with the settings of the manual. See run.sh."""
+"""Clients of Google Cloud Storage, on three hosts and with the settings of the manual. See run.sh."""
 
 import contextlib
 import datetime
+import json
 import os
 import random
+import re
 import socket
 import subprocess
+import sys
+import urllib.parse
 import urllib.request
 
 import gcs
 import gcsfs
+import hadoop
+import obstore.exceptions
+import obstore.store
+import pyarrow.fs
+import pyarrow.parquet
 import pytest
 from access_site import allow, running_site
 from certificates import Authority
@@ -21,6 +30,7 @@ from names import unique
 from proxies import proxied_listener
 from server import ROOT
 
+HERE, INSTALLED = ROOT / "tests/google", ROOT / "build/google"
 DATA = random.Random(1).randbytes((17 << 20) + 5)
 SMALL = DATA[:600_000]
 
@@ -55,6 +65,22 @@ def bucket(client):
     return client.create_bucket(unique("bucket"))
 
 
+@pytest.fixture
+def seeded(site, tmp_path):
+    """A bucket with the object "s3", which S3 has written in parts from the file "in"."""
+    name = site.bucket()
+    (tmp_path / "in").write_bytes(DATA)
+    site.hosts[2].client().upload_file(str(tmp_path / "in"), name, "s3")
+    return name
+
+
+def run(folder, *command, **environment):
+    done = subprocess.run(command, cwd=folder, env=os.environ | environment, capture_output=True, timeout=900)
+    (folder / "stderr").write_bytes(done.stderr)
+    assert done.returncode == 0, done.stderr.decode()
+    return done.stdout.decode()
+
+
 @pytest.mark.parametrize("checksum", ["crc32c", "md5"])
 @pytest.mark.parametrize("size, chunk_size", [(0, None), (1000, None), (9 << 20, None), ((9 << 20) + 1, 4 << 20)])
 def test_python_uploads_and_downloads(bucket, size, chunk_size, checksum):
@@ -79,6 +105,12 @@ def test_python_streams_and_concurrent_transfers(bucket, tmp_path):
     transfer_manager.upload_chunks_concurrently(str(tmp_path / "in"), blob, **threads)
     transfer_manager.download_chunks_concurrently(blob, str(tmp_path / "out"), **threads)
     assert (tmp_path / "out").read_bytes() == DATA and blob.metadata == {"k": "v"}
+
+
+def test_python_verifies_what_s3_wrote(client, seeded, tmp_path):
+    blob = client.bucket(seeded).blob("s3")
+    transfer_manager.download_chunks_concurrently(blob, str(tmp_path / "out"), worker_type=transfer_manager.THREAD)
+    assert (tmp_path / "out").read_bytes() == DATA
 
 
 def test_python_metadata_copies_versions_and_batches(client, bucket):
@@ -178,6 +210,139 @@ def test_go(key_file, url):
     command = [ROOT / "build/google/goclient", url, key_file, unique("golang")]
     done = subprocess.run(command, capture_output=True, text=True, timeout=300)
     assert done.returncode == 0, done.stderr
+
+
+def jars(of_connector):
+    return ":".join(
+        j for j in (INSTALLED / "classpath").read_text().split(":") if ("gcs-connector" in j) == of_connector
+    )
+
+
+def test_java(key_file, url, seeded, tmp_path):
+    java = ["java", *hadoop.JAVA_OPTIONS, "-cp", jars(of_connector=False), HERE / "JavaClient.java"]
+    run(tmp_path, *java, url, key_file, seeded, "in")
+
+
+def test_node(key_file, url, seeded, tmp_path):
+    modules = str(INSTALLED / "node_modules")
+    assert run(tmp_path, "node", HERE / "node_client.cjs", url, key_file, seeded, "in", NODE_PATH=modules) == "done\n"
+
+
+def connector_settings(key_file, url):
+    return {
+        "fs.gs.auth.type": "SERVICE_ACCOUNT_JSON_KEYFILE",
+        "fs.gs.auth.service.account.json.keyfile": key_file,
+        "fs.gs.storage.root.url": url + "/",
+    }
+
+
+def test_the_hadoop_shell(key_file, url, seeded, tmp_path):
+    classpath = f"{INSTALLED}/python/pyspark/jars/*:{jars(of_connector=True)}"
+    settings = [f"-D{name}={value}" for name, value in connector_settings(key_file, url).items()]
+
+    def shell(*words):
+        java = ["java", *hadoop.JAVA_OPTIONS, "-cp", classpath, "org.apache.hadoop.fs.FsShell"]
+        return run(tmp_path, *java, *settings, "-fs", f"gs://{seeded}/", *words)
+
+    shell("-mkdir", "-p", "/a/b")
+    shell("-cp", "/s3", "/a/b/file")
+    shell("-appendToFile", "in", "/a/b/file")
+    shell("-mv", "/a", "/moved")
+    shell("-get", "/moved/b/file", "out")
+    assert (tmp_path / "out").read_bytes() == 2 * DATA
+    shell("-rm", "-r", "/moved")
+    assert shell("-ls", "-C", "-R", "/").split() == ["/s3"]
+
+
+def test_spark_writes_and_reads_parquet(key_file, url, seeded, tmp_path):
+    lines = {f"spark.hadoop.{name}": value for name, value in connector_settings(key_file, url).items()} | {
+        "spark.master": "local[2]",
+        "spark.driver.extraClassPath": jars(of_connector=True),
+        "spark.driver.extraJavaOptions": " ".join(hadoop.JAVA_OPTIONS[:2]),
+        "spark.ui.enabled": "false",
+    }
+    (tmp_path / "spark-defaults.conf").write_text("".join(f"{name} {value}\n" for name, value in lines.items()))
+    folders = {"SPARK_CONF_DIR": str(tmp_path), "SPARK_HOME": str(INSTALLED / "python/pyspark")}
+    job = [sys.executable, hadoop.SOURCES / "spark_job.py", f"gs://{seeded}/table"]
+    output = run(tmp_path, *job, SPARK_LOCAL_IP="127.0.0.1", **folders)
+    days = [[day, 50_000, sum(range(day, 200_000, 4))] for day in range(3)] + [[3, 1, 3]]
+    assert json.loads(re.search("^RESULT (.*)$", output, re.M)[1]) == days
+
+
+def test_pyarrow(key_file, url, seeded, monkeypatch):
+    monkeypatch.setenv("GOOGLE_APPLICATION_CREDENTIALS", key_file)
+    scheme, address = url.split("://")
+    fs = pyarrow.fs.GcsFileSystem(scheme=scheme, endpoint_override=address)
+    assert fs.open_input_stream(f"{seeded}/s3").read() == DATA
+    table = pyarrow.table({"id": range(1000), "day": [n % 3 for n in range(1000)]})
+    pyarrow.parquet.write_to_dataset(table, f"{seeded}/table", ["day"], filesystem=fs)
+    assert pyarrow.parquet.read_table(f"{seeded}/table", filesystem=fs).sort_by("id").to_pydict() == table.to_pydict()
+    with fs.open_output_stream(f"{seeded}/large") as stream:
+        stream.write(DATA)
+    fs.copy_file(f"{seeded}/large", f"{seeded}/copy")
+    fs.move(f"{seeded}/copy", f"{seeded}/moved")
+    assert fs.open_input_file(f"{seeded}/moved").read_at(10, 9 << 20) == DATA[9 << 20 :][:10]
+    fs.delete_dir(f"{seeded}/table")
+    assert [one.base_name for one in fs.get_file_info(pyarrow.fs.FileSelector(seeded))] == ["large", "moved", "s3"]
+
+
+def test_obstore(key_file, seeded):
+    store = obstore.store.GCSStore(seeded, service_account=key_file, client_options={"allow_http": True})
+    assert store.get("s3").bytes() == DATA
+    store.put("dir/large", DATA)
+    first = store.put("a b+ü", b"one", mode="create", attributes={"Content-Type": "a/b", "k": "v"})
+    assert store.get("a b+ü").attributes == {"Content-Type": "a/b", "k": "v"}
+    store.put("a b+ü", b"two", mode=first)
+    with pytest.raises(obstore.exceptions.PreconditionError):
+        store.put("a b+ü", b"late", mode=first)
+    with pytest.raises(obstore.exceptions.AlreadyExistsError):
+        store.copy("s3", "a b+ü", overwrite=False)
+    store.copy("dir/large", "dir/copy")
+    store.rename("a b+ü", "moved")
+    assert store.get_range("dir/copy", start=5, end=9) == DATA[5:9] and store.head("moved")["size"] == 3
+    assert [one["path"] for one in store.list(offset="dir/copy").collect()] == ["dir/large", "moved", "s3"]
+    assert store.list_with_delimiter()["common_prefixes"] == ["dir"]
+    store.delete(["dir/copy", "dir/large", "moved", "s3"])
+    assert store.list().collect() == []
+
+
+def test_gsutil(site, seeded, tmp_path):
+    authority = Authority(tmp_path)  # it speaks only HTTPS
+    with proxied_listener("nginx", tmp_path / "proxy", "gcs", site.hosts[:2], authority) as proxy:
+        (tmp_path / "key.json").write_text(gcs.service_account_file(proxy, site.user(allow("*", "*")).name))
+        address = urllib.parse.urlsplit(gcs.url_of(proxy))
+        (tmp_path / "boto").write_text(
+            f"[Credentials]\ngs_service_key_file = key.json\n"
+            f"gs_json_host = {address.hostname}\ngs_json_port = {address.port}\n"
+            f"[OAuth2]\nprovider_token_uri = {address.geturl()}/oauth2/token\n"
+            f"[Boto]\nca_certificates_file = {authority.certificate}\n"
+            "[GSUtil]\ndefault_project_id = shale\nsoftware_update_check_period = 0\n"
+        )
+
+        def gsutil(*words):
+            settings = {"BOTO_CONFIG": "boto", "HOME": str(tmp_path), "PYTHONPATH": str(INSTALLED / "gsutil")}
+            return run(tmp_path, sys.executable, INSTALLED / "gsutil/bin/gsutil", *words, **settings)
+
+        made = f"gs://{seeded}-gsutil"
+        for folder in ["up", "down"]:
+            (tmp_path / folder).mkdir()
+        (tmp_path / "up/a b").write_bytes(SMALL)
+        gsutil("mb", made)
+        gsutil("cp", f"gs://{seeded}/s3", "up/large")
+        gsutil("-m", "rsync", "-r", "up", made)
+        gsutil("cp", "-J", "in", f"{made}/sent-compressed")
+        gsutil("cp", "-Z", "up/a b", f"{made}/stored-compressed")
+        gsutil("mv", f"{made}/large", f"{made}/moved")
+        gsutil("compose", f"{made}/a b", f"{made}/a b", f"{made}/both")
+        gsutil("setmeta", "-h", "x-goog-meta-color:blue", f"{made}/both")
+        assert re.search("color: +blue", gsutil("ls", "-L", made))
+        gsutil("cp", f"{made}/*", "down")
+        expected = {"a b": SMALL, "both": 2 * SMALL, "moved": DATA, "sent-compressed": DATA, "stored-compressed": SMALL}
+        assert {path.name for path in (tmp_path / "down").iterdir() if path.read_bytes() == expected[path.name]} == {
+            *expected
+        }
+        gsutil("rm", "-r", made)
+        assert made not in gsutil("ls")
 
 
 @pytest.fixture(params=["shale", "nginx", "haproxy"])

@@ -19,7 +19,7 @@ simulation_stages=(
 full_stages=(
     "test             everything in ./dev test --all"
     "foreign          the third-party S3 conformance suite (needs Go)"
-    "google           Google Cloud Storage clients for Python and Go, gcsfs and rclone (needs Go)"
+    "google           Google's clients, Spark and others through its APIs (needs Go, Maven, Node)"
     "seeds            the randomized unit tests with all their seeds; the simulated scenarios"
     "tsan             the multithreaded modules and a loaded cluster under ThreadSanitizer"
     "clang            everything compiled with clang, each public header alone; the unit tests"
@@ -212,6 +212,8 @@ stage_foreign() {
 
 stage_google() {
     build
+    has mvn || need default-jdk-headless maven
+    has npm || need nodejs npm
     tests/google/run.sh
 }
 

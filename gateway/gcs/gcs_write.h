@@ -20,7 +20,7 @@ struct gcs_write {
 void gcs_write_deinit(struct gcs_write *write);
 
 /* Refuse the members of an object resource that are not supported, and a name or a bucket that
- * differs from these. Unknown ones and those that only responses define are ignored, as at Google. */
+ * differs from these. Unknown and read-only members are ignored, as at Google. */
 enum s3_error gcs_resource_check(struct gcs_call *call, json_t *resource, struct slice bucket,
                                  struct slice key);
 /* Fill in the rest from the call and from `resource`, which it borrows and which may be NULL. */

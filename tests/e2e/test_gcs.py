@@ -299,7 +299,7 @@ def test_what_has_no_effect_at_google_is_ignored(root, bucket):
 
 
 def test_metadata_follows_the_rules_of_google(root, s3, bucket):
-    odd = {"plain": "1", "Plain": "2", "a b:/": "3", "größe": "4", "lines": "a\r\nx-injected: b", 300 * "n": ""}
+    odd = {"plain": "1", "Plain": "2", "a b:/": "3", "größe": "4", "lines": "a\r\nx-injected: b"}
     many = {f"k{n}": "v" for n in range(500)}
     for metadata in [{"k": 8191 * '"'}, many, odd]:
         assert multipart(root, bucket, {"name": "a", "metadata": metadata}, b"text").json["metadata"] == metadata

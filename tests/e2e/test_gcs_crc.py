@@ -113,3 +113,26 @@ def test_a_listing_reads_a_bounded_amount_and_the_next_continues(held, noise):
     expected = [None, *8 * [checksum("CRC32C", data)]]
     assert eventually(lambda: listed() == expected)
     assert client.get("locked", "large").json["crc32c"] == listed()[0]
+
+
+@pytest.mark.full
+def test_it_survives_copies_and_moves_between_keys_and_ranges(held, noise):
+    s3, client = finalize(held)
+    key_management.kms(held, "key", "create", "other")
+    contents = write_each_kind(held, "a", noise)
+    upload = s3.create_multipart_upload(Bucket="lake", Key="a/part", **KMS)["UploadId"]
+    s3.upload_part(Bucket="lake", Key="a/part", UploadId=upload, PartNumber=1, Body=noise[:20_000])
+    complete(s3, "lake", "a/part", upload)
+    assert eventually(lambda: held.admin("/ranges/split?bucket=lake&key=m", "POST")[0] == 200, 60)
+    targets = [{}, KMS, KMS | {"ChecksumAlgorithm": "SHA256"}, key_management.sse_kms("other")]
+    made = {}
+    for key, content in (contents | {"a/part": noise[:20_000]}).items():
+        for side in "bz":
+            for n, options in enumerate(targets):
+                s3.copy_object(Bucket="lake", Key=f"{side}{n}{key}", CopySource=f"lake/{key}", **options)
+                made[f"{side}{n}{key}"] = content
+        assert client.call("POST", f"{path_of('lake', key)}/moveTo/o/y{gcs.quote(key)}", fields="name").status == 200
+        made[f"y{key}"] = content
+    before = read_bytes(held)
+    check(client, made)
+    assert read_bytes(held) == before

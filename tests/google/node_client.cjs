@@ -2,13 +2,14 @@
 const assert = require("node:assert/strict");
 const fs = require("node:fs");
 const { Storage, TransferManager } = require("@google-cloud/storage");
-const { JWT } = require("google-auth-library");
 
 async function main(url, keyFile, seeded, path) {
-  const authClient = new JWT({ scopes: ["https://www.googleapis.com/auth/devstorage.full_control"] });
-  authClient.fromJSON(JSON.parse(fs.readFileSync(keyFile)));
-  authClient.useJWTAccessWithScope = true;
-  const storage = new Storage({ apiEndpoint: url, useAuthWithCustomEndpoint: true, projectId: "shale", authClient });
+  const storage = new Storage({
+    apiEndpoint: url,
+    universeDomain: new URL(url).hostname,
+    useAuthWithCustomEndpoint: true,
+    keyFilename: keyFile,
+  });
 
   const data = fs.readFileSync(path);
   const has = async (file, content) => assert.ok((await file.download())[0].equals(Buffer.from(content)), file.name);
@@ -32,10 +33,10 @@ async function main(url, keyFile, seeded, path) {
   const [signed] = await file.getSignedUrl({ version: "v4", action: "read", expires: Date.now() + 600_000 });
   assert.ok(signed.startsWith(url));
   assert.equal(await (await fetch(signed)).text(), "text");
-  await new TransferManager(bucket).uploadFileInChunks(path, { uploadName: "parts", chunkSizeBytes: 5 << 20 });
-  await has(bucket.file("parts"), data);
+  await new TransferManager(storage.bucket(seeded)).downloadFileInChunks("s3", { destination: "out" });
+  assert.ok(fs.readFileSync("out").equals(data));
   const names = (await bucket.getFiles())[0].map((one) => one.name);
-  assert.deepEqual(names, ["both", file.name, "large", "moved", "parts"]);
+  assert.deepEqual(names, ["both", file.name, "large", "moved"]);
   await bucket.deleteFiles();
   await bucket.delete();
   assert.deepEqual(await bucket.exists(), [false]);

@@ -11,7 +11,8 @@ tests/tools/install_clients.sh google
 gsutil=5.38
 if [ ! -d "$work/gsutil/gsutil-$gsutil.dist-info" ]; then
     rm -rf "$work/gsutil"
-    build/venv/bin/pip install -q --disable-pip-version-check --target "$work/gsutil" gsutil==$gsutil
+    build/venv/bin/pip install -q --disable-pip-version-check --no-compile \
+        --target "$work/gsutil" gsutil==$gsutil
 fi
 if ! cmp -s $here/package.json "$work/node_modules/.installed"; then
     cp $here/package.json "$work"

@@ -13,11 +13,23 @@ enum {
     RETRY_AFTER_SECONDS = 1,
 };
 
+/* Clients of STS, IAM and AWS's other Query APIs cannot read S3's form of an error. A request that
+ * could not be parsed, for example because it is signed for IAM, is recognized by its head. */
+static bool is_query_request(const struct context *context)
+{
+    if (context->request != NULL)
+        return s3_request_operation(context->request) == S3_OP_SECURITY_TOKEN;
+    const struct s3_head *head = &context->exchange->head;
+    const struct s3_header *type = s3_head_find(head, "content-type");
+    struct slice form = SLICE_LITERAL("application/x-www-form-urlencoded");
+    return slice_equal_text(head->method, "POST") && slice_equal_text(head->target, "/") &&
+           type != NULL && slice_equal_nocase(slice_first(type->value, form.bytes), form);
+}
+
 static void write_document(struct bytes *document, const struct context *context,
                            enum s3_error error)
 {
-    bool of_sts =
-        context->request != NULL && s3_request_operation(context->request) == S3_OP_SECURITY_TOKEN;
+    bool of_sts = is_query_request(context);
     struct xml_writer xml = xml_document(document, of_sts ? "ErrorResponse" : "Error", false);
     if (of_sts) { /* AWS STS API Reference, "Common Errors" */
         xml_open(&xml, "Error");

@@ -15,9 +15,12 @@ enum s3_error op_get_bucket_versioning(struct io *io, struct context *context)
                       "versioning"));
     AUTO_VALUE(bytes) document = {.max = CONTEXT_DOCUMENT_BYTES_MAX};
     struct xml_writer xml = xml_document(&document, "VersioningConfiguration", true);
-    if (value.bytes == 1)
+    if (value.bytes == 1) {
         xml_element_text(&xml, "Status",
                          value.data[0] == VERSIONING_ENABLED ? "Enabled" : "Suspended");
+        /* Its only possible value, which a client that has set it expects to read back. */
+        xml_element_text(&xml, "MfaDelete", "Disabled");
+    }
     xml_finish(&xml);
     return context_respond_xml(io, context, 200, &document);
 }

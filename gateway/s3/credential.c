@@ -82,6 +82,10 @@ static enum s3_error check_scope(const struct s3_request *request, const struct 
         return S3_FAIL_SAY(failure, wording->error,
                            "%sa non-empty Access Key (AKID) must be provided in the credential.",
                            wording->prefix);
+    if (is_token_request(request) && slice_equal_text(parts->service, "iam"))
+        return S3_FAIL_SAY(failure, S3_NOT_IMPLEMENTED,
+                           "Shale has no IAM API; manage users, groups, keys and policies with "
+                           "shale admin, mc admin or the console.");
     if (!slice_equal_text(parts->service, service_of(request)))
         return S3_FAIL_SAY(failure, wording->error,
                            "%sincorrect service \"%.*s\". This endpoint belongs to \"%s\".",

@@ -41,6 +41,12 @@ def versions_of(s3, bucket, **more):
     return found
 
 
+def test_disabled_mfa_delete_reads_back(s3, bucket):
+    assert "MFADelete" not in s3.get_bucket_versioning(Bucket=bucket)
+    s3.put_bucket_versioning(Bucket=bucket, VersioningConfiguration={"Status": "Enabled", "MFADelete": "Disabled"})
+    assert s3.get_bucket_versioning(Bucket=bucket)["MFADelete"] == "Disabled"
+
+
 def test_the_state_of_a_bucket(s3, bucket):
     assert "Status" not in s3.get_bucket_versioning(Bucket=bucket)
     for status in ("Enabled", "Suspended", "Enabled"):

@@ -32,7 +32,10 @@ resource "aws_s3_bucket" "records" {
 
 resource "aws_s3_bucket_versioning" "records" {
   bucket = aws_s3_bucket.records.id
-  versioning_configuration { status = "Enabled" }
+  versioning_configuration {
+    status     = "Enabled"
+    mfa_delete = "Disabled"
+  }
 }
 
 resource "aws_s3_bucket_object_lock_configuration" "records" {

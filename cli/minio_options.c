@@ -221,6 +221,7 @@ static enum err use_defaults(struct server_options *options, struct command_line
 {
     TRY(set_default(options, line, "address", ":9000"));
     TRY(set_default(options, line, "cors-origin", "*"));
+    TRY(set_default(options, line, "minio-metrics", "jwt"));
     const char *port = strcmp(port_of(options->address), ":9000") == 0 ? ":9001" : ":0";
     if (!options->no_console) {
         TRY(set_default(options, line, "console-address", port));

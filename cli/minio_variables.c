@@ -166,7 +166,10 @@ static enum err set_metrics_auth(struct translation *run, const struct row *row,
 {
     const char *text = NULL;
     TRY(read_text(run, name, &text));
-    return strcasecmp(text, "public") != 0 ? store(run, name, row->flag, NULL) : OK;
+    bool is_public = strcasecmp(text, "public") == 0;
+    if (run->options->acts_as_minio)
+        TRY(store(run, name, "minio-metrics", is_public ? "public" : "jwt"));
+    return is_public ? OK : store(run, name, row->flag, NULL);
 }
 
 static enum err count_drive(void *count, const char *directory)
@@ -502,7 +505,8 @@ static const struct row ROWS[] = {
      .help = "The base of the redirect URI `oauth_callback` for OpenID Connect. The console works "
              "under any URL."},
     {"MINIO_PROMETHEUS_AUTH_TYPE", set_metrics_auth, "admin-require-credentials",
-     "Any value but `public` sets --admin-require-credentials."},
+     "Any value but `public` sets --admin-require-credentials. For `minio server`, it also sets "
+     "--minio-metrics."},
     {"MINIO_STORAGE_CLASS_STANDARD", set_parity, "redundancy",
      "On a single host, `EC:M` sets --redundancy to M parity shards across all drives."},
     {"MINIO_KMS_AUTO_ENCRYPTION MINIO_SSE_AUTO_ENCRYPTION", set_if_on,

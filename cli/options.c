@@ -420,6 +420,14 @@ const struct flag server_flags[] = {
      FIELD(no_mc_admin),
      .help = "Refuse mc admin and mc quota commands on the S3 port. Another site with the root "
              "credentials can still pair with this one there, through `/_shale-site/`."},
+    {.name = "minio-metrics",
+     .scope = GATEWAY,
+     .value = "MODE",
+     FIELD(minio_metrics),
+     .choices = "off jwt public",
+     .default_text = "off, and jwt for minio server",
+     .help = "Serve `/minio/v2/metrics/cluster` on the S3 port: with `jwt`, for the tokens of `mc "
+             "admin prometheus generate`; with `public`, for everyone."},
     {.name = "admin-host",
      .value = "NAME",
      .set = set_admin_host,

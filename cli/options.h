@@ -36,6 +36,7 @@ struct server_options {
     bool admin_is_local; /* it shares the console's address, but serves only loopback clients */
     bool no_console;
     bool no_mc_admin;
+    const char *minio_metrics;
     const char *console_address; /* NULL: the console is on the admin listener */
     const char *console_s3_url;
     const char *console_client_id, *console_client_secret; /* for OpenID Connect */

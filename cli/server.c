@@ -458,7 +458,8 @@ static void server_fiber(struct io *io, void *argument)
     server->console.website_port = websites != NULL ? &websites->port : NULL;
     struct mc_api_options mc = {.admin = &server->admin,
                                 .version = SHALE_VERSION,
-                                .disabled = server->options->no_mc_admin};
+                                .disabled = server->options->no_mc_admin,
+                                .metrics = server->options->minio_metrics};
     if (err == OK)
         err = mc_api_new(io, &mc, &server->mc);
     if (err == OK)

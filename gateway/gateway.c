@@ -124,6 +124,11 @@ struct traffic gateway_traffic(const struct gateway *gateway)
     return request_metrics_sum(gateway->requests);
 }
 
+struct traffic gateway_traffic_of(const struct gateway *gateway, enum s3_operation operation)
+{
+    return request_metrics_of(gateway->requests, operation);
+}
+
 size_t gateway_body_bytes(const struct gateway *gateway)
 {
     return buf_pool_used_bytes(gateway->pool);

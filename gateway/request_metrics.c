@@ -127,3 +127,12 @@ struct traffic request_metrics_sum(const struct request_metrics *requests)
     }
     return traffic;
 }
+
+struct traffic request_metrics_of(const struct request_metrics *requests,
+                                  enum s3_operation operation)
+{
+    struct traffic traffic = {0};
+    assert(operation < S3_OP_END);
+    add_operation(&requests->operations[operation], false, &traffic);
+    return traffic;
+}

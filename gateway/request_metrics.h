@@ -26,3 +26,6 @@ void request_metrics_count(struct request_metrics *requests, const struct reques
 void request_metrics_end(struct request_metrics *requests, const struct request_outcome *outcome);
 /* The totals over all operations. */
 struct traffic request_metrics_sum(const struct request_metrics *requests);
+/* The requests and errors of one. */
+struct traffic request_metrics_of(const struct request_metrics *requests,
+                                  enum s3_operation operation);

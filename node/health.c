@@ -16,6 +16,7 @@
 
 enum { AUDIT_TIMEOUT_S = 4, CHECK_TIMEOUT_S = 1, PUBLISH_MS = 2000 };
 static_assert(2 * PUBLISH_MS < AUDIT_AGE_S_MAX * 1000, "an audit lasts until the next replaces it");
+#define ASSESSMENT_AGE_NS_MAX (15 * IO_NS_PER_S)
 
 /* --- metadata --- */
 
@@ -254,6 +255,17 @@ struct node_health node_health_counted(struct io *io, struct node *node,
     struct assessment data = audit_now(io, node, out_counts);
     (void)io_set_deadline(io, former_ns);
     return complete(io, node, data);
+}
+
+/* An outage delays the audit, so the metadata is assessed anew. */
+struct node_health node_health_recent(struct io *io, struct node *node)
+{
+    struct node_health health = node->recent_health;
+    if (io_now_ns(io) - node->assessed_ns > ASSESSMENT_AGE_NS_MAX)
+        health = (struct node_health){.data_advice = NULL}; /* unknown */
+    health.parts = node_metadata_parts(io, node);
+    health.metadata = metadata_assess(&health.parts);
+    return health;
 }
 
 enum redundancy_state node_health_state(const struct node_health *health)

@@ -17,7 +17,6 @@ enum { MESSAGE_BYTES_MAX = 2048, ANNOUNCE_MS = 1000 };
 /* Short, because monitoring must keep responding while the quorum is being lost. */
 #define READ_NS (2 * IO_NS_PER_S)
 /* Longer than a step of HEALTH_TASK in which every wait times out. */
-#define ASSESSMENT_AGE_NS_MAX (15 * IO_NS_PER_S)
 
 const char *severity_name(enum severity severity)
 {
@@ -137,15 +136,11 @@ static struct problem_facts facts_of(struct node *node, const struct node_health
     return facts;
 }
 
-/* An outage delays the audit, so the metadata is assessed anew. */
 static struct problem_facts recent_facts(struct io *io, struct node *node)
 {
-    struct problem_facts facts = facts_of(node, &node->recent_health);
+    struct node_health health = node_health_recent(io, node);
+    struct problem_facts facts = facts_of(node, &health);
     struct storage_health repair;
-    if (io_now_ns(io) - node->assessed_ns > ASSESSMENT_AGE_NS_MAX)
-        facts.health = (struct node_health){.data_advice = NULL}; /* unknown */
-    facts.health.parts = node_metadata_parts(io, node);
-    facts.health.metadata = metadata_assess(&facts.health.parts);
     if (storage_health(io, node_storage(node), &repair))
         facts.degraded_blocks = repair.degraded_blocks;
     return facts;

@@ -67,6 +67,51 @@ uint32_t node_traffic_collect(struct io *io, struct node *node,
     return count;
 }
 
+/* --- by operation --- */
+
+static enum err handle_operations(struct io *io, void *node, struct codec *in, struct codec *out)
+{
+    (void)io, (void)in; /* the request has no fields */
+    struct traffic total = gateway_traffic(node_gateway(node));
+    AUTO_VALUE(load_list) list = {0};
+    list.other =
+        (struct load){.received_bytes = total.received_bytes, .sent_bytes = total.sent_bytes};
+    for (enum s3_operation operation = 0; operation < S3_OP_END; operation++) {
+        struct traffic traffic = gateway_traffic_of(node_gateway(node), operation);
+        struct load load = {.requests = traffic.requests,
+                            .client_errors = traffic.client_errors,
+                            .server_errors = traffic.server_errors};
+        if (load.requests > 0)
+            load_list_add(&list, s3_operation_name(operation), &load);
+    }
+    load_list_rank(&list, LOAD_BY_REQUESTS, LOAD_RANKS_MAX);
+    load_list_code(out, &list);
+    return OK;
+}
+
+struct visitor {
+    operations_fn *visit;
+    void *context;
+};
+
+static enum err read_operations(void *context, const struct callee *callee, struct codec *in)
+{
+    const struct visitor *visitor = context;
+    AUTO_VALUE(load_list) list = {0};
+    load_list_code(in, &list);
+    TRY(codec_finish(in, "traffic by operation"));
+    visitor->visit(visitor->context, callee, &list);
+    return OK;
+}
+
+void node_traffic_operations(struct io *io, struct node *node, struct callees *callees,
+                             operations_fn *visit, void *context)
+{
+    struct visitor visitor = {visit, context};
+    host_calls_run(io, node, callees,
+                   &(struct host_call){HOST_CALL_OPERATIONS, {0}, read_operations, &visitor});
+}
+
 /* --- the last hour --- */
 
 static enum err handle_history(struct io *io, void *context, struct codec *in, struct codec *out)
@@ -174,4 +219,5 @@ void node_traffic_serve(struct node *node)
     host_calls_handle(node, HOST_CALL_TRAFFIC, (struct host_handler){handle_traffic, node});
     host_calls_handle(node, HOST_CALL_HISTORY, (struct host_handler){handle_history, node});
     host_calls_handle(node, HOST_CALL_TOP, (struct host_handler){handle_top, node});
+    host_calls_handle(node, HOST_CALL_OPERATIONS, (struct host_handler){handle_operations, node});
 }

@@ -152,7 +152,7 @@ struct admin_result admin_show_traffic_history(struct io *io, const struct admin
 /* --- metrics --- */
 
 /* The names of external users come from an identity provider. */
-static void append_label(struct bytes *out, const char *name)
+void admin_append_label(struct bytes *out, const char *name)
 {
     for (; *name != '\0'; name++) {
         if (*name < ' ' || *name > '~' || strchr("\"\\%", *name) != NULL)
@@ -182,7 +182,7 @@ static void render_list(struct bytes *out, const char *label, const struct load_
             const uint64_t values[] = {load->requests, load->client_errors, load->server_errors,
                                        load->received_bytes, load->sent_bytes};
             bytes_append_format(out, "%s{%s=\"", name, label);
-            append_label(out, list->rows[k].name);
+            admin_append_label(out, list->rows[k].name);
             bytes_append_format(out, "\"} %" PRIu64 "\n", values[i]);
         }
     }

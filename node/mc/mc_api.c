@@ -8,6 +8,7 @@
 #include "mc_ldap.h"
 #include "mc_replication.h"
 #include "mc_trace.h"
+#include "minio_scrape.h"
 #include "s3/admin_request.h"
 #include "s3/sigv4.h"
 
@@ -25,6 +26,7 @@ struct mc_api {
     struct mc_api_options options;
     struct lane *lane; /* one thread, so one key derivation has its 64 MiB at a time */
     _Atomic uint32_t request_count;
+    struct minio_scrape *scrape; /* NULL: off */
 };
 
 enum {
@@ -145,6 +147,8 @@ enum err mc_api_new(struct io *io, const struct mc_api_options *options, struct 
     api->options = *options;
     if (!options->disabled)
         TRY(lane_new(io, "mc", 1, &api->lane));
+    if (options->metrics != NULL && strcmp(options->metrics, "off") != 0)
+        api->scrape = minio_scrape_new(strcmp(options->metrics, "public") == 0);
     *out_api = TAKE(api);
     return OK;
 }
@@ -154,6 +158,7 @@ void mc_api_free(struct mc_api *api)
     if (api == NULL)
         return;
     lane_free(api->lane);
+    minio_scrape_free(api->scrape);
     mem_free(api);
 }
 
@@ -395,6 +400,9 @@ static void respond(struct io *io, const struct request *request)
 
 bool mc_api_serve(struct io *io, struct mc_api *api, struct exchange *exchange)
 {
+    if (api->scrape != NULL &&
+        minio_scrape_serve(io, api->scrape, api->options.admin->node, exchange))
+        return true;
     if (!s3_is_admin_request(&exchange->head))
         return false;
     struct slice target = exchange->head.target;

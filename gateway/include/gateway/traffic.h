@@ -2,6 +2,7 @@
 #pragma once
 #include "gateway/gateway.h"
 #include "runtime/histogram.h"
+#include "s3/operation.h"
 
 struct traffic {
     uint64_t requests;
@@ -12,3 +13,5 @@ struct traffic {
 
 /* Sums the metrics of all operations. From any thread. */
 struct traffic gateway_traffic(const struct gateway *gateway);
+/* The requests and errors of one operation. */
+struct traffic gateway_traffic_of(const struct gateway *gateway, enum s3_operation operation);

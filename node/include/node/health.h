@@ -18,6 +18,9 @@ struct node_health node_health(struct io *io, struct node *node);
 struct node_health node_health_counted(struct io *io, struct node *node,
                                        struct audit_counts *out_counts);
 
+/* By the last audit, which is a few seconds old. Does not wait. From reactor 0. */
+struct node_health node_health_recent(struct io *io, struct node *node);
+
 /* The metadata alone, by parts and as a whole. Neither waits. From reactor 0. */
 struct metadata_parts node_metadata_parts(struct io *io, struct node *node);
 struct assessment node_metadata_health(struct io *io, struct node *node);

@@ -18,6 +18,14 @@ struct host_traffic {
 uint32_t node_traffic_collect(struct io *io, struct node *node,
                               struct host_traffic out_hosts[NODE_TRAFFIC_HOSTS_MAX]);
 
+/* `list` has a row for each S3 operation that the callee has served since its start. Bytes are not
+ * counted by operation, and are all in `other`. Must not wait. */
+typedef void operations_fn(void *context, const struct callee *callee,
+                           const struct load_list *list);
+/* Call `visit` for each callee that responds; those before format version 12 never do. */
+void node_traffic_operations(struct io *io, struct node *node, struct callees *callees,
+                             operations_fn *visit, void *context);
+
 /* Add the intervals of the callees that respond to `sum`. */
 void node_traffic_history(struct io *io, struct node *node, struct callees *callees,
                           struct traffic_intervals *sum);

@@ -121,6 +121,7 @@ static enum err read_settings(struct io *io, struct call *call)
         .secret_key = field(call, "secret_key"),
         .region = field(call, "region"),
         .ca = field(call, "ca"),
+        .annotation = field(call, "annotation"),
         .bytes_per_second = admin_query_text(call->query, "bytes_per_second").data != NULL
                                 ? &call->bytes_per_second
                                 : NULL,

@@ -71,7 +71,7 @@
                              "topic", "sasl_mechanism", "exchange", "routing_key",                 \
                              "exchange_type", "durable", "auto_delete", "mandatory",               \
                              "max_events", "when_full")
-#define LINK_FIELDS FIELDS("access_key", "secret_key", "region", "ca")
+#define LINK_FIELDS FIELDS("access_key", "secret_key", "region", "ca", "annotation")
 
 const struct admin_route ADMIN_ROUTES[] = {
     {GET("/health/live", admin_show_live), PROBE},

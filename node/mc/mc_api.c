@@ -87,6 +87,7 @@ static const struct command {
      ENCRYPTED_REQUEST | ENCRYPTED_RESPONSE,
      {0}},
     {"GET", "idp/builtin/policy-entities", mc_list_entities, ENCRYPTED_RESPONSE, {0}},
+    {"GET", "idp/ldap/policy-entities", mc_list_ldap_entities, ENCRYPTED_RESPONSE, {0}},
     {"PUT", "add-service-account", mc_add_key, ENCRYPTED_REQUEST | ENCRYPTED_RESPONSE, {0}},
     {"POST",
      "update-service-account",

@@ -6,6 +6,7 @@
 #include "admin_json.h"
 #include "admin_rights.h"
 #include "base/mem.h"
+#include "gateway/cluster_dialect.h"
 #include "gateway/exchange_memory.h"
 #include "s3/date.h"
 #include "s3/uri.h"
@@ -24,6 +25,25 @@ void mc_fail(struct mc_call *call, unsigned status, const char *code, const char
     va_end(arguments);
     call->status = status;
     call->code = code;
+}
+
+/* Programs such as Terraform's provider tell that something no longer exists from the code, from
+ * words of the message or, for a key, from the whole message. These are part of the protocol. */
+void mc_fail_missing(struct mc_call *call, enum access_kind kind, const char *detail)
+{
+    if (kind == ACCESS_USER)
+        mc_fail(call, 404, "XMinioAdminNoSuchUser", "The specified user does not exist. (%s)",
+                detail);
+    else if (kind == ACCESS_GROUP)
+        mc_fail(call, 404, "XMinioAdminNoSuchGroup", "The specified group does not exist. (%s)",
+                detail);
+    else if (kind == ACCESS_POLICY)
+        mc_fail(call, 404, "XMinioAdminNoSuchPolicy", "The canned policy does not exist. (%s)",
+                detail);
+    else
+        mc_fail(call, 404, "XMinioInvalidIAMCredentials",
+                "The specified service account is not found (Specified service account does not "
+                "exist)");
 }
 
 bool mc_found(struct mc_call *call, enum err err)
@@ -82,23 +102,25 @@ char *mc_target(const char *path, ...)
     return slice_to_text(bytes_slice(&target));
 }
 
-/* Programs such as Terraform's provider tell from the code that something no longer exists. */
-static const char *code_of(unsigned status, const char *message)
+static void translate_failure(struct mc_call *call, unsigned status, const char *message)
 {
     static const struct {
-        const char *words, *code;
+        const char *words;
+        enum access_kind kind;
     } missing[] = {
-        {"user '", "XMinioAdminNoSuchUser"},   {"no such user", "XMinioAdminNoSuchUser"},
-        {"group '", "XMinioAdminNoSuchGroup"}, {"policy '", "XMinioAdminNoSuchPolicy"},
-        {"no such bucket", "NoSuchBucket"},    {"key '", "XMinioInvalidIAMCredentials"},
+        {"user '", ACCESS_USER},     {"no such user", ACCESS_USER}, {"group '", ACCESS_GROUP},
+        {"policy '", ACCESS_POLICY}, {"key '", ACCESS_KEY},
     };
     for (size_t i = 0; status == 404 && i < sizeof missing / sizeof missing[0]; i++)
         if (strstr(message, missing[i].words) != NULL)
-            return missing[i].code;
-    return status == 403   ? "AccessDenied"
-           : status == 409 ? "OperationAborted"
-           : status >= 500 ? "ServiceUnavailable"
-                           : "XMinioAdminInvalidArgument";
+            return mc_fail_missing(call, missing[i].kind, message);
+    bool lacks_bucket = status == 404 && strstr(message, "no such bucket") != NULL;
+    const char *code = lacks_bucket    ? "NoSuchBucket"
+                       : status == 403 ? "AccessDenied"
+                       : status == 409 ? "OperationAborted"
+                       : status >= 500 ? "ServiceUnavailable"
+                                       : "XMinioAdminInvalidArgument";
+    mc_fail(call, status, code, "%s", message);
 }
 
 static void run_request(struct mc_call *call, struct exchange *exchange, bool only_authorizes)
@@ -128,8 +150,7 @@ static json_t *request(struct mc_call *call, const char *method, const char *tar
     OPENSSL_cleanse(memory.answer.data, memory.answer.bytes);
     if (memory.exchange.status == 200)
         return response;
-    const char *message = mc_text(response, "error");
-    mc_fail(call, memory.exchange.status, code_of(memory.exchange.status, message), "%s", message);
+    translate_failure(call, memory.exchange.status, mc_text(response, "error"));
     json_decref(response);
     return NULL;
 }
@@ -183,9 +204,17 @@ json_t *mc_record(struct mc_call *call, enum access_kind kind, const char *name)
                                         slice_of_text(name), &value)))
         record = json_loadb((const char *)value.data, value.bytes, 0, NULL);
     if (record == NULL)
-        mc_fail(call, 404, kind == ACCESS_USER ? "XMinioAdminNoSuchUser" : "XMinioAdminNoSuchGroup",
-                "%s '%s' does not exist", kind == ACCESS_USER ? "user" : "group", name);
+        mc_fail_missing(call, kind, name);
     return record;
+}
+
+bool mc_has_minio_dialect(struct mc_call *call)
+{
+    enum cluster_dialect dialect = DIALECT_UNSET;
+    return call->status == 0 &&
+           mc_found(call, cluster_dialect_find(call->io, node_meta_client(call->admin->node),
+                                               &dialect)) &&
+           dialect_is_minio(dialect);
 }
 
 char *mc_key_holder(struct mc_call *call, const char *access_key)

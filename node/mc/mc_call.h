@@ -30,6 +30,8 @@ void mc_fail(struct mc_call *call, unsigned status, const char *code, const char
     __attribute__((format(printf, 4, 5)));
 /* Fail with 400 and the code for an invalid argument. */
 #define MC_REFUSE(call, ...) mc_fail((call), 400, "XMinioAdminInvalidArgument", __VA_ARGS__)
+/* Fail with MinIO's response for a user, group, policy or key that does not exist. */
+void mc_fail_missing(struct mc_call *call, enum access_kind kind, const char *detail);
 /* Whether a read of the metadata found something. Errors but ERR_NOT_FOUND fail the call. */
 bool mc_found(struct mc_call *call, enum err err);
 
@@ -57,6 +59,8 @@ bool mc_permit_secret(struct mc_call *call, const char *user, const char *access
 /* The record of a user or group (gateway/permissions.h), without authorization. The call fails if
  * there is none. The caller releases it. */
 json_t *mc_record(struct mc_call *call, enum access_kind kind, const char *name);
+/* Whether the cluster has replaced a MinIO (gateway/cluster_dialect.h). */
+bool mc_has_minio_dialect(struct mc_call *call);
 /* The user who has `access_key`, "" for root, or NULL; without authorization. Release it with
  * mem_free. */
 char *mc_key_holder(struct mc_call *call, const char *access_key);

@@ -3,7 +3,6 @@
  * is not shown as one. */
 #include "admin_keys.h"
 #include "base/mem.h"
-#include "gateway/cluster_dialect.h"
 #include "gateway/delegation.h"
 #include "mc_call.h"
 #include "meta/features.h"
@@ -26,6 +25,20 @@ static const char *owner_of(struct mc_call *call, const char *parent)
     return holder != NULL && holder[0] == '\0' ? USER_OF_ROOT : parent;
 }
 
+/* The reverse: MinIO's name for the parent of `user`'s keys. Release it with mem_free. */
+static char *parent_of(struct mc_call *call, const char *user)
+{
+    if (call->status != 0 || strcmp(user, USER_OF_ROOT) != 0)
+        return mem_format("%s", user);
+    struct identity *root = OPENSSL_secure_zalloc(sizeof *root);
+    enum err err = root == NULL
+                       ? ERR_BUSY
+                       : meta_identity_root(call->io, node_meta_client(call->admin->node), root);
+    char *parent = mem_format("%s", mc_found(call, err) && root != NULL ? root->access_key : user);
+    OPENSSL_secure_clear_free(root, sizeof *root);
+    return parent;
+}
+
 /* As admin_key_describe, without authorization. The call fails if it is not a service account. */
 static json_t *find_key(struct mc_call *call, const char *access_key)
 {
@@ -35,8 +48,7 @@ static json_t *find_key(struct mc_call *call, const char *access_key)
     enum err err = admin_key_describe(call->io, node_meta_client(call->admin->node),
                                       slice_of_text(access_key), &key);
     if (!mc_found(call, err) || strcmp(mc_text(key, "user"), access_key) == 0)
-        mc_fail(call, 404, "XMinioInvalidIAMCredentials", "service account '%s' does not exist",
-                access_key);
+        mc_fail_missing(call, ACCESS_KEY, "");
     return call->status == 0 ? json_incref(key) : NULL;
 }
 
@@ -65,6 +77,15 @@ static json_t *translate_expiration(struct mc_call *call, const char *text)
     return ms == 0 ? json_null() : mc_time(ms);
 }
 
+/* `{}` and Go's zero value of a policy mean the rights of the user. A document with a version or a
+ * list of statements does not, even if it allows nothing. */
+static bool is_blank(json_t *policy)
+{
+    const char *version = "";
+    return json_unpack(policy, "{s?s, s?n !}", "Version", &version, "Statement") == 0 &&
+           version[0] == '\0';
+}
+
 /* The body for POST /access/key, without the access key. */
 static json_t *translate(struct mc_call *call, const struct settings *settings)
 {
@@ -73,10 +94,8 @@ static json_t *translate(struct mc_call *call, const struct settings *settings)
     set_text(body, "secret_key", settings->secret);
     set_text(body, "name", settings->name);
     set_text(body, "description", settings->description);
-    if (policy != NULL && !json_is_null(policy)) /* {} means the rights of the user */
-        (void)json_object_set(body, "policy",
-                              json_is_object(policy) && json_object_size(policy) == 0 ? json_null()
-                                                                                      : policy);
+    if (policy != NULL && !json_is_null(policy))
+        (void)json_object_set(body, "policy", is_blank(policy) ? json_null() : policy);
     if (settings->expiration != NULL)
         (void)json_object_set_new(body, "expires",
                                   translate_expiration(call, settings->expiration));
@@ -127,11 +146,7 @@ static void provide_user_of_root(struct mc_call *call)
 {
     if (!is_absent(call, ACCESS_USER, USER_OF_ROOT))
         return;
-    enum cluster_dialect dialect = DIALECT_UNSET;
-    if (!mc_found(call,
-                  cluster_dialect_find(call->io, node_meta_client(call->admin->node), &dialect)))
-        return;
-    if (!dialect_is_minio(dialect)) {
+    if (!mc_has_minio_dialect(call)) {
         mc_change(call, "/access/user?name=" USER_OF_ROOT "&attach=consoleAdmin");
         return;
     }
@@ -208,11 +223,12 @@ json_t *mc_remove_key(struct mc_call *call)
 
 /* --- reading --- */
 
-static json_t *describe(const json_t *key)
+static json_t *describe(struct mc_call *call, const json_t *key)
 {
+    AUTO_STRING parent = parent_of(call, mc_text(key, "user"));
     const char *expires = mc_text(key, "expires");
     return json_pack("{s:s, s:s, s:s, s:b, s:s, s:s, s:s}", "accessKey", mc_text(key, "access_key"),
-                     "parentUser", mc_text(key, "user"), "accountStatus",
+                     "parentUser", parent, "accountStatus",
                      json_is_true(json_object_get(key, "disabled")) ? "off" : "on", "impliedPolicy",
                      json_object_get(key, "policy") == NULL, "name", mc_text(key, "name"),
                      "description", mc_text(key, "description"), "expiration",
@@ -225,7 +241,9 @@ json_t *mc_show_key(struct mc_call *call)
     AUTO_STRING target = mc_target("/access/keys", "user", mc_text(key, "user"), NULL);
     if (!mc_permit(call, "GET", target, slice_of(NULL, 0)))
         return NULL;
-    json_t *result = describe(key);
+    json_t *result = describe(call, key);
+    if (mc_text(key, "expires")[0] == '\0') /* MinIO has NEVER only in listings */
+        (void)json_object_del(result, "expiration");
     AUTO_STRING policy = json_dumps(json_object_get(key, "policy"), JSON_INDENT(1));
     set_text(result, "policy", policy);
     set_text(result, "userType", "Service Account");
@@ -246,7 +264,7 @@ static json_t *list_accounts(struct mc_call *call, const char *parent)
     const json_t *keys = json_object_get(response, "keys");
     for (size_t i = 0; i < json_array_size(keys); i++)
         if (strcmp(mc_text(json_array_get(keys, i), "access_key"), user) != 0)
-            (void)json_array_append_new(accounts, describe(json_array_get(keys, i)));
+            (void)json_array_append_new(accounts, describe(call, json_array_get(keys, i)));
     return accounts;
 }
 
@@ -268,7 +286,8 @@ static void add_all_users(struct mc_call *call, json_t *result, bool with_keys)
         json_auto_t *key = find_key(call, mc_text(json_array_get(keys, i), "access_key"));
         const json_t *of_user = json_object_get(result, mc_text(key, "user"));
         if (of_user != NULL)
-            (void)json_array_append_new(json_object_get(of_user, "serviceAccounts"), describe(key));
+            (void)json_array_append_new(json_object_get(of_user, "serviceAccounts"),
+                                        describe(call, key));
         if (call->status == 404) /* a password, or removed since it was listed */
             call->status = 0;
     }

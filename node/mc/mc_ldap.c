@@ -45,9 +45,8 @@ static json_t *find_patterns(struct mc_call *call, bool is_group, const char *te
                        ? ERR_NOT_FOUND
                        : directory_look_up(call->io, directory, slice_of_text(text), &account);
     if (err == ERR_IO && strchr(text, '=') == NULL)
-        mc_fail(
-            call, 503, "ServiceUnavailable",
-            "cannot change the policies: the LDAP directory is unavailable; give the user's DN");
+        mc_fail(call, 503, "ServiceUnavailable",
+                "cannot find the user: the LDAP directory is unavailable; give the user's DN");
     if (err == OK) {
         add_pattern(patterns, identity_pattern_of_ldap(false, account.subject));
         add_pattern(patterns, identity_pattern_of_ldap(false, account.name));
@@ -148,4 +147,93 @@ json_t *mc_attach_ldap_policies(struct mc_call *call)
 json_t *mc_detach_ldap_policies(struct mc_call *call)
 {
     return change_policies(call, false);
+}
+
+/* --- entities --- */
+
+/* The policy that the group stands for, or NULL. */
+static const char *policy_of(const json_t *group)
+{
+    const json_t *policies = json_object_get(group, "policies");
+    for (size_t i = 0; i < json_array_size(policies); i++) {
+        const char *policy = json_string_value(json_array_get(policies, i));
+        if (ldap_group_is_for(group, policy))
+            return policy;
+    }
+    return NULL;
+}
+
+static json_t *find_policies(const json_t *groups, const json_t *patterns)
+{
+    json_t *policies = json_array();
+    for (size_t i = 0; i < json_array_size(groups); i++) {
+        const json_t *group = json_array_get(groups, i);
+        const char *policy = policy_of(group);
+        for (size_t k = 0; policy != NULL && k < json_array_size(patterns); k++) {
+            if (ldap_group_has(group, json_string_value(json_array_get(patterns, k))) &&
+                !mc_contains(policies, policy))
+                (void)json_array_append_new(policies, json_string(policy));
+        }
+    }
+    return policies;
+}
+
+/* The mappings of those users or groups of the query that have policies. */
+static json_t *map_identities(struct mc_call *call, const json_t *groups, bool is_group)
+{
+    const char *kind = is_group ? "group" : "user";
+    const json_t *names = json_object_get(call->query, kind);
+    json_t *mappings = json_array();
+    for (size_t i = 0; i < json_array_size(names) && call->status == 0; i++) {
+        const char *name = json_string_value(json_array_get(names, i));
+        json_auto_t *patterns = find_patterns(call, is_group, name);
+        json_auto_t *policies = find_policies(groups, patterns);
+        if (json_array_size(policies) > 0)
+            (void)json_array_append_new(mappings,
+                                        json_pack("{s:s, s:O}", kind, name, "policies", policies));
+    }
+    return mappings;
+}
+
+static void add_names(json_t *names, const json_t *patterns, const char *prefix)
+{
+    for (size_t i = 0; i < json_array_size(patterns); i++) {
+        const char *pattern = json_string_value(json_array_get(patterns, i));
+        if (slice_starts_with(slice_of_text(pattern), slice_of_text(prefix)))
+            (void)json_array_append_new(names, json_string(pattern + strlen(prefix)));
+    }
+}
+
+/* The mappings of the query's policies, or of all if the query is empty. */
+static json_t *map_policies(const json_t *query, const json_t *groups)
+{
+    json_auto_t *by_policy = json_object();
+    json_t *mappings = json_array();
+    for (size_t i = 0; i < json_array_size(groups); i++) {
+        const char *policy = policy_of(json_array_get(groups, i));
+        const json_t *patterns = json_object_get(json_array_get(groups, i), "identities");
+        if (policy == NULL || json_array_size(patterns) == 0 ||
+            (json_object_size(query) > 0 && !mc_contains(json_object_get(query, "policy"), policy)))
+            continue;
+        json_t *mapping = json_object_get(by_policy, policy);
+        if (mapping == NULL) {
+            mapping = json_pack("{s:s, s:[], s:[]}", "policy", policy, "users", "groups");
+            (void)json_object_set(by_policy, policy, mapping);
+            (void)json_array_append_new(mappings, mapping);
+        }
+        add_names(json_object_get(mapping, "users"), patterns, PROVIDER_LDAP ":user:");
+        add_names(json_object_get(mapping, "groups"), patterns, PROVIDER_LDAP ":group:");
+    }
+    return mappings;
+}
+
+json_t *mc_list_ldap_entities(struct mc_call *call)
+{
+    if (!mc_permit(call, "GET", "/access", slice_of(NULL, 0)))
+        return NULL;
+    json_auto_t *groups = list_groups(call);
+    return json_pack("{s:o, s:o, s:o, s:o}", "timestamp", mc_time(io_wall_ms(call->io)),
+                     "userMappings", map_identities(call, groups, false), "groupMappings",
+                     map_identities(call, groups, true), "policyMappings",
+                     map_policies(call->query, groups));
 }

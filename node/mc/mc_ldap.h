@@ -3,4 +3,4 @@
 #pragma once
 #include "mc_call.h"
 
-mc_command_fn mc_attach_ldap_policies, mc_detach_ldap_policies;
+mc_command_fn mc_attach_ldap_policies, mc_detach_ldap_policies, mc_list_ldap_entities;

@@ -4,9 +4,66 @@
 #include "base/mem.h"
 #include "base/secret_file.h"
 #include "gateway/replication_rules.h"
+#include "meta/features.h"
 #include "s3/json_fields.h"
 
-#define HEALTH_CHECK_DEFAULT_NS INT64_C(60000000000)
+#define HEALTH_CHECK_OF_MC_NS INT64_C(60000000000)
+#define HEALTH_CHECK_OF_TERRAFORM_NS INT64_C(30000000000)
+
+/* --- annotations --- */
+
+/* Fields that Shale normalizes or has no use for. A declarative client would see a change at every
+ * run unless they read back as it gave them, so the target's annotation keeps them. */
+static const struct {
+    const char *name;
+    const char *parameter; /* with which an update changes it */
+} ANNOTATED[] = {
+    {"endpoint", "creds"},
+    {"region", "creds"},
+    {"path", "path"},
+    {"disableProxy", "proxy"},
+    {"healthCheckDuration", "healthcheck"},
+};
+
+static bool is_given(const struct mc_call *call, const char *parameter)
+{
+    return strcmp(mc_parameter(call, parameter), "true") == 0;
+}
+
+static void apply_annotation(const struct replication_target *target, json_t *fields)
+{
+    json_auto_t *annotation = json_loads(target->annotation, 0, NULL);
+    for (size_t i = 0; i < sizeof ANNOTATED / sizeof ANNOTATED[0]; i++) {
+        json_t *value = json_object_get(annotation, ANNOTATED[i].name);
+        if (value != NULL)
+            (void)json_object_set(fields, ANNOTATED[i].name, value);
+    }
+}
+
+/* `updated` is NULL for a new target. Returns NULL until an upgrade is complete. */
+static char *make_annotation(struct mc_call *call, const json_t *body,
+                             const struct replication_target *updated)
+{
+    uint32_t level = 0;
+    if (!mc_found(call,
+                  meta_feature_level(call->io, node_meta_client(call->admin->node), &level)) ||
+        !level_has(level, FEATURE_TARGET_ANNOTATIONS))
+        return NULL;
+    json_auto_t *given =
+        json_pack("{s:s, s:s, s:s, s:b, s:I}", "endpoint", mc_text(body, "endpoint"), "region",
+                  mc_text(body, "region"), "path", mc_text(body, "path"), "disableProxy",
+                  flag_of(body, "disableProxy"), "healthCheckDuration",
+                  json_integer_value(json_object_get(body, "healthCheckDuration")));
+    json_auto_t *fields = json_object();
+    if (updated != NULL)
+        apply_annotation(updated, fields);
+    for (size_t i = 0; i < sizeof ANNOTATED / sizeof ANNOTATED[0]; i++) {
+        const char *name = ANNOTATED[i].name;
+        if (updated == NULL || is_given(call, ANNOTATED[i].parameter))
+            (void)json_object_set(fields, name, json_object_get(given, name));
+    }
+    return json_dumps(fields, JSON_COMPACT);
+}
 
 /* --- the bucket's targets --- */
 
@@ -72,12 +129,18 @@ static json_t *describe_target(const struct mc_call *call, const struct replicat
     AUTO_STRING arn = replication_arn(target);
     bool is_online = status != NULL && json_is_null(json_object_get(status, "error")) &&
                      strcmp(mc_text(status, "state"), "unknown") != 0 && !target->is_paused;
-    return json_pack("{s:s, s:s, s:{}, s:s, s:b, s:s, s:s, s:s, s:s, s:s, s:I, s:b, s:b}",
-                     "sourcebucket", bucket_of(call), "endpoint", target->address, "credentials",
-                     "targetbucket", target->bucket, "secure", target->https, "path", "auto", "api",
-                     "s3v4", "arn", arn, "type", "replication", "region", target->region,
-                     "bandwidthlimit", (json_int_t)target->bytes_per_second, "disableProxy", true,
-                     "isOnline", is_online);
+    AUTO_VALUE(replication_credentials) keys = {0};
+    bool has_keys =
+        replication_credentials_open(node_meta_client(call->admin->node), target, &keys) == OK;
+    json_t *fields = json_pack(
+        "{s:s, s:s, s:{s:s*}, s:s, s:b, s:s, s:s, s:s, s:s, s:s, s:I, s:b, s:b}", "sourcebucket",
+        bucket_of(call), "endpoint", target->address, "credentials", "accessKey",
+        has_keys ? keys.access_key : NULL, "targetbucket", target->bucket, "secure", target->https,
+        "path", "auto", "api", "s3v4", "arn", arn, "type", "replication", "region", target->region,
+        "bandwidthlimit", (json_int_t)target->bytes_per_second, "disableProxy", true, "isOnline",
+        is_online);
+    apply_annotation(target, fields);
+    return fields;
 }
 
 json_t *mc_list_remote_targets(struct mc_call *call)
@@ -101,24 +164,21 @@ json_t *mc_list_remote_targets(struct mc_call *call)
 
 /* --- adding and changing --- */
 
-static bool is_given(const struct mc_call *call, const char *parameter)
+/* Clients ask for proxying and for a health check interval by default, so these are refused only if
+ * they show that the user has chosen them, and the configuration was not written for a MinIO. */
+static const char *find_unsupported(struct mc_call *call, const json_t *body)
 {
-    return strcmp(mc_parameter(call, parameter), "true") == 0;
-}
-
-/* mc asks for proxying and for its health check interval by default, so these are refused only if
- * they show that the user has chosen them. */
-static const char *find_unsupported(const struct mc_call *call, const json_t *body)
-{
+    bool is_strict = !mc_has_minio_dialect(call);
     json_int_t interval = json_integer_value(json_object_get(body, "healthCheckDuration"));
     const char *path = mc_text(body, "path");
     if (strcmp(mc_text(body, "type"), "replication") != 0)
         return "a target for anything but replication";
     if (flag_of(body, "replicationSync"))
         return "--sync, because a write never waits for a target";
-    if (is_given(call, "proxy") && !flag_of(body, "disableProxy"))
+    if (is_strict && is_given(call, "proxy") && !flag_of(body, "disableProxy"))
         return "--proxy, because reads are never passed to a target";
-    if (is_given(call, "healthcheck") || (interval != 0 && interval != HEALTH_CHECK_DEFAULT_NS))
+    if (is_strict && interval != 0 && interval != HEALTH_CHECK_OF_MC_NS &&
+        interval != HEALTH_CHECK_OF_TERRAFORM_NS)
         return "--healthcheck-seconds, because it chooses when to contact a target";
     if (path[0] != '\0' && strcmp(path, "auto") != 0 && strcmp(path, "on") != 0)
         return "--path off, because it names the bucket in the path";
@@ -176,13 +236,21 @@ static char *bandwidth_of(const json_t *body)
     return limit != 0 ? mem_format("%" JSON_INTEGER_FORMAT, limit) : NULL;
 }
 
-static void post_with_keys(struct mc_call *call, const char *request, const json_t *body)
+/* `updated` is NULL for a new target. */
+static void post_settings(struct mc_call *call, const char *request, const json_t *body,
+                          const struct replication_target *updated)
 {
     const json_t *keys = json_object_get(body, "credentials");
     const char *region = mc_text(body, "region");
-    json_auto_t *fields =
-        json_pack("{s:s, s:s, s:s*}", "access_key", mc_text(keys, "accessKey"), "secret_key",
-                  mc_text(keys, "secretKey"), "region", region[0] != '\0' ? region : NULL);
+    AUTO_STRING annotation = make_annotation(call, body, updated);
+    json_auto_t *fields = json_pack("{s:s*}", "annotation", annotation);
+    if (updated == NULL || is_given(call, "creds"))
+        (void)json_object_update_new(fields, json_pack("{s:s, s:s, s:s*}", "access_key",
+                                                       mc_text(keys, "accessKey"), "secret_key",
+                                                       mc_text(keys, "secretKey"), "region",
+                                                       region[0] != '\0' ? region : NULL));
+    if (json_object_size(fields) == 0 && !is_given(call, "bandwidth"))
+        return;
     char *text = json_dumps(fields, JSON_COMPACT);
     json_decref(mc_post(call, request, slice_of_text(text)));
     secret_free(text);
@@ -207,7 +275,7 @@ static json_t *add_target(struct mc_call *call, const json_t *body)
     AUTO_STRING request = mc_target("/replication/add", "bucket", bucket_of(call), "target",
                                     known != NULL ? known : url, "no_rule", "true",
                                     "bytes_per_second", bandwidth, NULL);
-    post_with_keys(call, request, body);
+    post_settings(call, request, body, NULL);
     if (find_by_url(call, url, &target))
         return arn_response(&target);
     mc_fail(call, 409, "OperationAborted", "the target was removed at the same time; try again");
@@ -229,10 +297,7 @@ static json_t *update_target(struct mc_call *call, const json_t *body)
     AUTO_STRING request =
         mc_target("/replication/set", "bucket", bucket_of(call), "target", target.id,
                   "bytes_per_second", is_given(call, "bandwidth") ? limit : NULL, NULL);
-    if (is_given(call, "creds"))
-        post_with_keys(call, request, body);
-    else if (is_given(call, "bandwidth"))
-        mc_change(call, request);
+    post_settings(call, request, body, &target);
     return arn_response(&target);
 }
 

@@ -5,6 +5,7 @@ from server import ROOT
 
 PREFIX = ROOT / "build/programs"
 OLDEST_MINIO = ROOT / "build/minio-oldest"  # from minio-oldest.txt
+MADMIN = ROOT / "build/madmin"  # from tests/madmin
 HELM = ROOT / "build/helm"  # from helm.txt, for ./dev full containers
 CONTAINER_TOOLS = ROOT / "build/containers/usr"  # from Debian, likewise
 

@@ -231,6 +231,16 @@ def test_mc_attaches_policies(start, tmp_path):
     assert mc.run(f"idp ldap policy detach s writeonly --user {BOB}").returncode == 0
     assert [rights(one) for one in sessions] == [{"read"}, {"read"}, {"write"}]
 
+    def entities(flags):
+        return mc.json(f"idp ldap policy entities s {flags}")[0]["result"]
+
+    readers = f"cn=readers,{GROUPS}"
+    found = entities(f"--user {BOB} --group {readers} --group cn=none,{GROUPS} --policy readonly")
+    assert found["userMappings"] == [{"user": BOB, "policies": ["readonly"]}]
+    assert found["groupMappings"] == [{"group": readers, "policies": ["readonly"]}]
+    assert found["policyMappings"] == [{"policy": "readonly", "users": [BOB], "groups": [readers]}]
+    assert [one["policy"] for one in entities("")["policyMappings"]] == ["readonly", "writeonly"]
+
 
 def test_starttls_and_plaintext(start, directory):
     plain = f"127.0.0.1:{directory.port}"

@@ -3,6 +3,7 @@
 import hashlib
 import json
 
+import boto3
 import madmin
 import pytest
 from access_site import Caller, allow, document, running_site
@@ -128,6 +129,7 @@ def test_every_command_needs_its_rights(site):
         ("GET", "info-canned-policy", b"", {"name": "readonly"}),
         ("PUT", "set-user-or-group-policy", b"", {"policyName": "readwrite", "userOrGroup": other.name}),
         ("GET", "idp/builtin/policy-entities", b"", {}),
+        ("GET", "idp/ldap/policy-entities", b"", {}),
         ("GET", "list-service-accounts", b"", {"user": other.name}),
         ("GET", "list-access-keys-bulk", b"", {"all": "true"}),
         ("GET", "list-access-keys-bulk", b"", {"users": other.name}),
@@ -235,3 +237,31 @@ def test_a_change_refuses_unknown_parameters_and_names(site):
     assert call(site.root, "GET", "user-info", accessKey=name)[1]["status"] == "disabled"
     misspelled = call(site.root, "PUT", "set-user-status", accessKey=f"{name}x", status="disabled")
     assert code(misspelled) == (404, "XMinioAdminNoSuchUser")
+
+
+@pytest.mark.parametrize(
+    ("policy", "is_blank"),
+    [
+        ({}, True),
+        ({"Version": "", "Statement": None}, True),
+        ({"Version": "", "Statement": []}, False),
+        ({"Version": "2012-10-17", "Statement": None}, False),
+        ({"Statements": [allow("GetObject")]}, False),
+    ],
+)
+def test_only_a_blank_policy_gives_a_key_the_rights_of_its_user(site, policy, is_blank):
+    key = Caller(site, unique("key"), "password1")
+    body = {"targetUser": site.user(allow("*")).name, "accessKey": key.access_key, "secretKey": key.secret_key}
+    secretly(site.root, "PUT", "add-service-account", body | {"policy": policy})
+    assert key.status("PUT", site.bucket(), "k") == (200 if is_blank else 403)
+
+
+@pytest.mark.parametrize(
+    ("service", "operation", "words"),
+    [("iam", "list_users", "NotImplemented.*no IAM API.*mc admin"), ("sns", "list_topics", 'incorrect service "sns"')],
+)
+def test_clients_of_other_aws_services_can_read_the_error(site, service, operation, words):
+    keys = {"aws_access_key_id": site.root.access_key, "aws_secret_access_key": site.root.secret_key}
+    client = boto3.client(service, "us-east-1", endpoint_url=site.hosts[0].url, **keys)
+    with pytest.raises(client.exceptions.ClientError, match=words):
+        getattr(client, operation)()

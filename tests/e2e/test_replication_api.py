@@ -1,5 +1,6 @@
 """Replication rules through the S3 API, mc and provisioning files, against docs/reference/replication.md."""
 
+import contextlib
 import itertools
 import json
 import types
@@ -7,9 +8,11 @@ import types
 import botocore.exceptions
 import pytest
 import wire
+from access_site import Site
 from importing import run_import
 from server import ACCESS_KEY, ROOT, SECRET_KEY, Server
 from test_mc import Mc
+from test_mc_protocol import call, secretly
 from test_provision import admin, apply, error_code
 from test_users import read_pair
 from wire import eventually
@@ -353,6 +356,23 @@ def test_a_server_starts_while_its_target_is_down(new_server, tmp_path):
 
 def with_keys(url, access_key=ACCESS_KEY, secret_key=SECRET_KEY):
     return url.replace("//", f"//{access_key}:{secret_key}@")
+
+
+def test_a_target_reads_back_as_given_until_it_is_changed_elsewhere(pair):
+    given = {"endpoint": pair.target.url.removeprefix("http://"), "targetbucket": pair.copy, "type": "replication"}
+    given |= {"region": "", "path": "on", "disableProxy": False, "healthCheckDuration": 30 * 10**9}
+    keys = {"credentials": {"accessKey": ACCESS_KEY, "secretKey": SECRET_KEY}}
+    with contextlib.closing(Site([pair.source])) as site:
+
+        def shown():
+            return call(site.root, "GET", "list-remote-targets", bucket=pair.bucket)[1][0]
+
+        assert secretly(site.root, "PUT", "set-remote-target", given | keys, bucket=pair.bucket)[0] == 200
+        assert site.admin(f"/replication/set?bucket={pair.bucket}&paused=true")[0] == 200
+        assert shown().items() >= (given | {"credentials": {"accessKey": ACCESS_KEY}}).items()
+        for change, status in ({"annotation": "a" * 512}, 400), ({"region": "eu-west-1"}, 200):
+            assert site.admin(f"/replication/set?bucket={pair.bucket}", json.dumps(change))[0] == status
+        assert shown()["region"] == "eu-west-1"
 
 
 @pytest.fixture

@@ -33,7 +33,7 @@ full_stages=(
     "e2e-asan         end-to-end tests of the server under ASan and UBSan"
     "e2e-roles        the S3 tests with gateway, storaged and meta apart, and splitting key ranges"
     "e2e-reactors     the quick end-to-end tests with 32 reactors, as on a large host"
-    "apps             mc, MinIO, Vault, OpenTofu and other large programs (needs micromamba)"
+    "apps             mc, MinIO, Vault, OpenTofu and other large programs (needs micromamba, Go)"
     "minio-histories  Shale replaces MinIO after 20 random histories (needs micromamba)"
     "hadoop           Hadoop's contract tests, Spark and fsspec through WebHDFS (needs Maven)"
     "databases        Delta Lake, DuckDB, Medusa, CockroachDB's requests (Maven, Go, micromamba)"
@@ -383,6 +383,8 @@ stage_apps() {
     install_programs minio-oldest
     unpack_promtool
     unpack build/slapd slapd
+    CGO_ENABLED=0 go build -C tests/madmin -gcflags=all='-N -l -dwarf=false' \
+        -o "$PWD/build/madmin/bin/madmin" .
     e2e_parallel apps || status=1
     # Without promtool, these files check the alerts' conditions but do not evaluate the rules.
     PATH=$PATH:$PWD/build/promtool/usr/bin build/venv/bin/python -m pytest -q -n 2 \

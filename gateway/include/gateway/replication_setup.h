@@ -13,6 +13,7 @@ struct link_settings {
     const char *ca;                   /* PEM; "": the system's authorities */
     const uint64_t *bytes_per_second; /* 0: no limit */
     const bool *is_paused;
+    const char *annotation; /* without one, a change of the region removes the link's */
 };
 
 struct link_request {

@@ -14,7 +14,9 @@ enum {
     REPLICATION_SEALED_BYTES_MAX = 320,
     REPLICATION_RATE_MIN = 64 << 10, /* a server drops clients that are much slower */
     REPLICATION_RULE_ID_BYTES_MAX = 1024,
+    REPLICATION_ANNOTATION_BYTES_MAX = 511,
 };
+#define FEATURE_TARGET_ANNOTATIONS ((enum feature)FEATURE_LEVEL_12)
 
 /* The numbers are stored. */
 enum replication_target_kind { REPLICATION_TO_SHALE = 1, REPLICATION_TO_S3 = 2 };
@@ -31,6 +33,8 @@ struct replication_target {
     uint64_t bytes_per_second; /* of the whole cluster; 0: no limit */
     bool is_paused;
     bool is_held; /* the site has paused it, and only an operator resumes it (I275) */
+    /* How a client has spelled the settings, for it to read back. Replication ignores it. */
+    char annotation[REPLICATION_ANNOTATION_BYTES_MAX + 1];
 };
 
 /* ERR_LIMIT. */

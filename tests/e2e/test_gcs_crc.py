@@ -6,6 +6,7 @@ import pytest
 import webhdfs
 from gcs import Client, path_of
 from test_backup import admin
+from test_large_host import LARGE
 from test_upgrade_hold import held_at, state
 from upgrade_data import complete, unpack
 from wire import checksum, eventually
@@ -117,13 +118,14 @@ def test_a_listing_reads_a_bounded_amount_and_the_next_continues(held, noise):
 
 @pytest.mark.full
 def test_it_survives_copies_and_moves_between_keys_and_ranges(held, noise):
+    held.flags += LARGE
     s3, client = finalize(held)
+    admin(held, "ranges", "split", "lake/m")
     key_management.kms(held, "key", "create", "other")
     contents = write_each_kind(held, "a", noise)
     upload = s3.create_multipart_upload(Bucket="lake", Key="a/part", **KMS)["UploadId"]
     s3.upload_part(Bucket="lake", Key="a/part", UploadId=upload, PartNumber=1, Body=noise[:20_000])
     complete(s3, "lake", "a/part", upload)
-    assert eventually(lambda: held.admin("/ranges/split?bucket=lake&key=m", "POST")[0] == 200, 60)
     targets = [{}, KMS, KMS | {"ChecksumAlgorithm": "SHA256"}, key_management.sse_kms("other")]
     made = {}
     for key, content in (contents | {"a/part": noise[:20_000]}).items():

@@ -59,6 +59,14 @@ static unsigned apply_rename_directory(struct model *model, const struct call *c
     return is_taken ? 412 : 200;
 }
 
+static unsigned apply_delete_directory(struct model *model, const struct call *call)
+{
+    bool existed = has_files(model, call->key);
+    for (unsigned key = call->key; key < HISTORY_KEYS; key += HISTORY_DIRECTORIES)
+        model->values[key] = (struct value){0};
+    return existed ? 200 : 404;
+}
+
 static bool has_sizes(const struct model *model, const uint32_t *sizes)
 {
     for (unsigned key = 0; key < HISTORY_KEYS; key++) {
@@ -96,6 +104,8 @@ static bool apply(struct model *model, const struct call *call)
         return apply_rename(model, call) == call->status || call->status == 0;
     case CALL_RENAME_DIRECTORY:
         return apply_rename_directory(model, call) == call->status || call->status == 0;
+    case CALL_DELETE_DIRECTORY:
+        return apply_delete_directory(model, call) == call->status || call->status == 0;
     case CALL_LIST_ALL:
         return has_sizes(model, call->sizes);
     case CALL_PATCH:
@@ -175,8 +185,8 @@ bool history_is_linearizable(const struct history *history)
 void history_print(const struct history *history, FILE *out)
 {
     static const char *const names[] = {
-        "get",      "list",  "put",      "delete", "append", "rename", "rename-directory",
-        "list-all", "patch", "snapshot", "restore"};
+        "get",      "list",  "put",      "delete",  "append",          "rename", "rename-directory",
+        "list-all", "patch", "snapshot", "restore", "delete-directory"};
     for (const struct call *call = history->calls; call < history->calls + history->count; call++) {
         fprintf(out, "  %" PRIu64 "..%" PRIu64 " status=%u %s key=%u", call->began_ns,
                 call->ended_ns, call->status, names[call->kind], call->key);

@@ -30,6 +30,7 @@ enum call_kind {
     CALL_PATCH,            /* replaces the label */
     CALL_SNAPSHOT,         /* of the bucket; it has `values` */
     CALL_RESTORE,          /* writes `value`, and only in the place of `expected` */
+    CALL_DELETE_DIRECTORY, /* `key` is one */
 };
 
 struct call {

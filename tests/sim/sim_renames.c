@@ -8,6 +8,7 @@
 #include "meta/best_effort_list.h"
 #include "meta/bucket_snapshots.h"
 #include "meta/events.h"
+#include "meta/paths.h"
 #include "meta/prefix_rename.h"
 #include "meta/ranges.h"
 #include "s3/uri.h"
@@ -278,7 +279,7 @@ static void run_on_host(struct io *io, void *argument)
         if (call->timeout_ns != 0)
             (void)io_set_deadline(io, io_now_ns(io) + call->timeout_ns);
         AUTO(meta_client) own = NULL; /* as a request has it */
-        if (bucket.generation != 0) {
+        if (bucket.generation != 0 || call->call.kind == CALL_DELETE_DIRECTORY) {
             own = meta_client_with_origin(node_meta_client(node), &(struct event_origin){0});
             meta_client_set_generation(own, &bucket);
         }
@@ -323,6 +324,24 @@ static unsigned run_rename(struct io *io, struct meta_client *meta, uint64_t buc
            : err == ERR_NOT_EMPTY       ? 412
            : err == ERR_OUTCOME_UNKNOWN ? 500
                                         : 503;
+}
+
+/* The guard always holds, also if its facts are in several ranges. */
+static unsigned run_deletion(struct io *io, struct meta_client *meta, uint64_t bucket_id,
+                             struct meta_call *call)
+{
+    char name[NAME_BYTES / 2];
+    struct slice prefix = name_directory(call->round, call->call.key, name);
+    struct prefix_rename request = {.bucket_id = bucket_id, .source = prefix, .step_keys = 1};
+    struct path_guard guard = {.paths = {{slice_first(prefix, prefix.bytes - 1),
+                                          .forbidden = PATH_OPEN | PATH_BELOW_FILE}},
+                               .count = 1};
+    meta_client_set_guard(meta, &guard);
+    enum err err =
+        meta_prefix_delete(io, meta, &request, examine, call->round->world, &(uint64_t){0});
+    meta_client_set_guard(meta, NULL);
+    assert(guard.unmet == 0);
+    return err == OK ? 200 : err == ERR_NOT_FOUND ? 404 : err == ERR_OUTCOME_UNKNOWN ? 500 : 503;
 }
 
 /* A gateway can also copy objects to another range, but takes no small steps. */
@@ -466,6 +485,14 @@ static void rename_directory(struct io *io, struct round *round, bool is_abandon
     }
 }
 
+static void delete_directory(struct io *io, struct round *round, unsigned directory)
+{
+    struct call call = {.kind = CALL_DELETE_DIRECTORY, .key = directory};
+    uint64_t timeout_ns = draw(round->world, 2) ? 1 + draw(round->world, 1 + round->rename_ns) : 0;
+    if (call_meta(io, (struct meta_call){round, .run = run_deletion, call, timeout_ns}) == 200)
+        round->sizes[directory] = round->sizes[directory + HISTORY_DIRECTORIES] = 0;
+}
+
 /* --- rounds --- */
 
 static void race(struct io *io, void *argument)
@@ -491,6 +518,8 @@ static void race(struct io *io, void *argument)
             list_all(io, round, key);
         else if (choice >= 26)
             rename_directory(io, round, choice >= 36);
+        else if (choice >= 24)
+            delete_directory(io, round, key % HISTORY_DIRECTORIES);
         else if (choice < 5 || choice >= 20)
             (void)(draw(world, 4) == 0 ? list : get)(io, round, key);
         else if (choice < 11)

@@ -10,13 +10,16 @@
 #include "placement.h"
 #include "rebuild.h"
 #include "repair.h"
+#include "runtime/fan_out.h"
 #include "runtime/task.h"
 #include <inttypes.h>
+#include <limits.h>
 
 enum {
     TICK_MS = 1000,
     LIST_EVERY_TICKS = 2,
     LIST_PAGE = 256,
+    BLOCKS_AT_ONCE = 32, /* without clients; they share flushes and round trips */
     UNREADABLE_EVERY_TICKS = 60,
     BUSY_TRIES = 20,
     BUSY_WAIT_MS = 50,
@@ -106,7 +109,11 @@ static enum err write_slots(struct io *io, struct mending *mending, uint32_t slo
     uint32_t wanted = rebuild.wanted;
     if (wanted == 0)
         return OK;
+    uint64_t buffer_bytes =
+        rebuild_buffer_bytes(&mending->entry->volume, wanted, mending->ref.bytes);
+    TRY(throttle_take_buffers(io, storage, buffer_bytes));
     enum err err = rebuild_block(io, &rebuild);
+    throttle_give_buffers(io, storage, buffer_bytes);
     mending->unreadable = (err == ERR_CORRUPT || err == ERR_FENCED) && !rebuild.target_failed;
     TRY(err);
     mending->good |= wanted;
@@ -211,15 +218,42 @@ static void pass_reports_on(struct io *io, struct storage *storage)
 
 /* --- blocks that were acknowledged with shards missing --- */
 
+/* The list is in the order of block ids, so each degree of protection takes a pass of its own. */
 struct list_pass {
-    struct block_ref *repaired; /* of one page */
+    struct storage *storage;
+    int spare_max;  /* blocks that can lose more shards than this are postponed */
+    int spare_next; /* the least among those; INT_MAX: there is none */
+    uint64_t left;  /* blocks that stay on the list */
+    bool has_gaps;  /* a metadata range was unavailable */
+    const struct block_page *page;
+    struct block_ref *repaired; /* of the page */
     uint32_t count;
-    uint64_t left; /* blocks that stay on the list */
 };
 
-static bool mend_listed(struct io *io, struct storage *storage, const struct block_ref *ref,
-                        struct list_pass *pass)
+/* A block that only waits for a drive is not postponed, because that would cause a further pass. */
+static bool postpone(struct io *io, struct list_pass *pass, const struct block_ref *ref)
 {
+    AUTO(volume_entry) entry = NULL;
+    if (volumes_find(io, pass->storage, ref->id.volume, &entry) != OK)
+        return false;
+    uint32_t offline = 0;
+    for (unsigned slot = 0; slot < volume_slots(entry); slot++)
+        offline |= (uint32_t)!target_is_ok(entry->targets[slot]) << slot;
+    int spare = entry->volume.parity_shards - __builtin_popcount(ref->missing | offline);
+    if (spare <= pass->spare_max || (ref->missing & ~offline) == 0)
+        return false;
+    pass->spare_next = spare < pass->spare_next ? spare : pass->spare_next;
+    pass->left++;
+    return true;
+}
+
+static void mend_listed(struct io *io, uint32_t index, void *context)
+{
+    struct list_pass *pass = context;
+    struct storage *storage = pass->storage;
+    const struct block_ref *ref = &pass->page->blocks[index];
+    if (atomic_load(&storage->stopping) || postpone(io, pass, ref))
+        return;
     struct mending mending = {.storage = storage};
     uint64_t begun_ns = io_now_ns(io);
     enum err err = mend(io, &mending, ref->id, ref->missing);
@@ -233,7 +267,48 @@ static bool mend_listed(struct io *io, struct storage *storage, const struct blo
     bool worked = err != OK || mending.good != 0;
     int spare = spare_of(&mending);
     volume_unref(mending.entry);
-    return !worked || repair_pause(io, storage, io_now_ns(io) - begun_ns, spare);
+    if (worked)
+        (void)repair_pause(io, storage, io_now_ns(io) - begun_ns, spare); /* see mend_page */
+}
+
+static enum err mend_page(struct io *io, struct list_pass *pass, const struct block_page *page)
+{
+    struct storage *storage = pass->storage;
+    struct pace *pace = &storage->repair->pace;
+    pace_look(pace, &storage->clients, io_now_ns(io));
+    uint32_t width = 1 + (uint32_t)((BLOCKS_AT_ONCE - 1) * pace_share(pace, pass->spare_max));
+    pass->page = page;
+    pass->count = 0;
+    pass->repaired = mem_alloc_array(page->count, sizeof *pass->repaired);
+    enum err err = fan_out(io, page->count, width, mend_listed, pass);
+    if (err == OK && pass->count > 0)
+        err = meta_blocks_repaired(io, storage->meta, pass->repaired, pass->count);
+    mem_free(TAKE(pass->repaired));
+    return atomic_load(&storage->stopping) ? ERR_CANCELED : err;
+}
+
+static enum err run_pass(struct io *io, struct list_pass *pass)
+{
+    struct storage *storage = pass->storage;
+    for (struct block_id from = {0, 0};; from.sequence++) {
+        AUTO(block_page) page = NULL;
+        bool is_complete = false;
+        TRY(meta_repair_list_available(io, storage->meta, from, LIST_PAGE, &page, &is_complete));
+        pass->has_gaps |= !is_complete;
+        if (page->count == 0)
+            return OK;
+        /* Repairing them may take long. */
+        if (storage->repair->degraded_listed < pass->left + page->count) {
+            storage->repair->degraded_listed = pass->left + page->count;
+            repair_show(storage);
+        }
+        TRY(mend_page(io, pass, page));
+        if (!page->truncated)
+            return OK;
+        if (!mend_reports(io, storage)) /* damage does not wait for the end of a long list */
+            return ERR_CANCELED;
+        from = page->blocks[page->count - 1].id;
+    }
 }
 
 /* A block reaches the list only with its object's commit, so it takes two passes to be sure. */
@@ -243,40 +318,21 @@ static void account_for_writes(struct storage *storage)
     storage->repair->written_listed_next = counter_value(storage->blocks_degraded);
 }
 
-/* All of the list once; counts what is left of it. */
+/* Repair what can be repaired, the least protected blocks first, and count the rest. */
 static enum err mend_list(struct io *io, struct storage *storage)
 {
-    struct list_pass pass = {.repaired = mem_alloc_array(LIST_PAGE, sizeof(struct block_ref))};
-    struct block_id from = {0, 0};
-    bool goes_on = true;
-    bool has_gaps = false; /* a metadata range was unavailable */
-    enum err err = OK;
-    for (bool more = true; more && goes_on && err == OK;) {
-        AUTO(block_page) page = NULL;
-        bool is_complete = false;
-        err = meta_repair_list_available(io, storage->meta, from, LIST_PAGE, &page, &is_complete);
-        has_gaps |= !is_complete;
-        if (err != OK || page->count == 0)
-            break;
-        if (storage->repair->degraded_listed < page->count) { /* repairing them may take long */
-            storage->repair->degraded_listed = page->count;
-            repair_show(storage);
-        }
-        pass.count = 0;
-        for (uint32_t i = 0; goes_on && i < page->count; i++)
-            goes_on = mend_listed(io, storage, &page->blocks[i], &pass);
-        if (pass.count > 0)
-            err = meta_blocks_repaired(io, storage->meta, pass.repaired, pass.count);
-        from = page->blocks[page->count - 1].id;
-        from.sequence++;
-        more = page->truncated;
+    struct list_pass pass = {.spare_next = 0};
+    while (pass.spare_next != INT_MAX) {
+        pass = (struct list_pass){
+            .storage = storage, .spare_max = pass.spare_next, .spare_next = INT_MAX};
+        TRY(run_pass(io, &pass));
+        assert(pass.spare_next > pass.spare_max);
     }
-    if (err == OK && goes_on && !has_gaps) {
+    if (!pass.has_gaps) {
         storage->repair->degraded_listed = pass.left;
         account_for_writes(storage);
     }
-    mem_free(pass.repaired);
-    return goes_on ? err : ERR_CANCELED;
+    return OK;
 }
 
 /* --- blocks that could not be read --- */

@@ -10,7 +10,7 @@
 #include "worker.h"
 #include <inttypes.h>
 
-enum { POOL_MARGIN_BYTES = 48 << 20 }; /* for prefetches, single shards and low estimates */
+enum { POOL_MARGIN_BYTES = 48 << 20 }; /* for prefetches and low estimates */
 
 /* --- life --- */
 

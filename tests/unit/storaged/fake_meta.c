@@ -540,6 +540,12 @@ static struct block_ref *find_live(struct meta_group *server, struct block_id id
     return NULL;
 }
 
+void fake_meta_set_missing(struct meta_group *server, const struct block_ref *ref)
+{
+    LOCKED(server);
+    find_live(server, ref->id)->missing = ref->missing;
+}
+
 enum err meta_blocks_repaired(struct io *io, struct meta_client *client,
                               const struct block_ref *blocks, uint32_t count)
 {

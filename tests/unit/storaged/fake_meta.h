@@ -11,6 +11,8 @@ void fake_meta_free(struct meta_group *server);
 /* A version refers to the block from now on; false: its lease is closed. */
 bool fake_meta_commit(struct meta_group *server, const struct block_ref *ref,
                       const struct lease *lease);
+/* As if the live block had been committed with ref->missing. */
+void fake_meta_set_missing(struct meta_group *server, const struct block_ref *ref);
 /* Nothing refers to it any more: onto the free list. */
 void fake_meta_delete(struct meta_group *server, struct block_id block);
 /* The same, but the other side of a split has a referrer until fake_meta_delete. */

@@ -2,8 +2,7 @@
  * even when it is alone. */
 #pragma once
 #include "runtime/io.h"
-
-enum { LARGE_HOST_REACTORS_MIN = 8 };
+#include "runtime/reactor_roles.h"
 
 static inline bool host_is_large(struct io *io)
 {

@@ -166,7 +166,7 @@ static enum err refuse(const struct group_survey *survey)
     report_replicas(survey);
     log_error("meta: too few of the %" PRIu32
               " voters remain, and they may lack acknowledged changes; reattach the other drives, "
-              "or accept the loss with `shale meta recover --accept-loss DIR...`",
+              "or accept the loss with `shale recover --accept-loss DIR...`",
               survey->membership.voter_count);
     return FAIL(ERR_CORRUPT, "no quorum of metadata voters");
 }
@@ -189,10 +189,10 @@ static enum err start_reading(struct io *io, struct reconciler *r, struct group_
     log_error(
         survey->complete
             ? "meta: quorum lost, writes are disabled; reads continue from the longest log, which "
-              "has all acknowledged changes; stop the server and run `shale meta recover DIR...`"
+              "has all acknowledged changes; stop the server and run `shale recover DIR...`"
             : "meta: the only voter's drive is missing, writes are disabled; reads continue from "
               "its standby replica, which lacks only changes acknowledged while the standby was "
-              "offline; stop the server and run `shale meta recover DIR...`");
+              "offline; stop the server and run `shale recover --accept-loss DIR...`");
     r->read_only = true;
     enum err err = open_for_reading(io, r, survey);
     return err == ERR_NOT_FOUND ? refuse(survey) : err;

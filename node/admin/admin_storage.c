@@ -11,7 +11,7 @@
 #include <string.h>
 
 static const char READS_ONLY[] =
-    "metadata is read-only: too few drives are available; see shale meta recover --help";
+    "metadata is read-only: too few drives are available; see shale recover --help";
 
 /* --- drives --- */
 

@@ -243,7 +243,7 @@ def test_one_of_two_drives_emptied(new_server, tmp_path, gone):
     crowd.check()
     check_big(server)
     if request(server, "PUT", "large", "new", body=b"x").status == 503:
-        assert "shale meta recover" in server.log()
+        assert "shale recover --accept-loss" in server.log()
         server.stop()
         run(BINARY, "meta", "recover", *server.directories)
         server.start()
@@ -266,14 +266,14 @@ def test_without_a_quorum_it_reads(new_server, tmp_path):
     for index in (0, 3):
         empty(server.directories[index])
     server.start(ready=False)
-    assert "shale meta recover" in server.log()
+    assert "shale recover" in server.log()
     crowd.check()
     check_big(server)
     assert request(server, "PUT", "bucket", "new", body=b"x").status == 503
     assert request(server, "DELETE", "large", "big").status == 503
     for path in ("/scrub", f"/drives/drain?id={drives_of(server)[0]['id']}"):
         status, text = server.admin(path, "POST")
-        assert status == 503 and "shale meta recover" in text, text
+        assert status == 503 and "shale recover" in text, text
     server.stop()
 
 

@@ -14,6 +14,7 @@ from ledger import Crowd, content
 from receivers import Webhook, add_rule, key_of, targets
 from replicating import add, await_drained
 from test_backup import admin, folder
+from test_large_host import await_ranges
 from test_lifecycle import keys, set_rules
 from wire import eventually
 
@@ -63,8 +64,9 @@ def test_all_features_at_once(new_cluster, new_server, tmp_path):
             s3.create_bucket(Bucket=bucket)
         s3.put_bucket_versioning(Bucket="history", VersioningConfiguration={"Status": "Enabled"})
         set_rules(s3, "expiring", {"Expiration": {"Days": 1}})
-        for bucket in ("crowd", "expiring", "copied"):
+        for count, bucket in enumerate(("crowd", "expiring", "copied"), 2):
             admin(first, "ranges", "split", bucket)
+            await_ranges(first, count)  # under the sanitizers, a new range takes seconds to open
         add(first, "copied", target)
         client, crowd = Client(cluster, "load", 0), Crowd(second, "crowd", 3, pause=0.05)
         crowd.tolerate(503)

@@ -11,6 +11,7 @@
 #include "hosts.h"
 #include "jobs.h"
 #include "leases.h"
+#include "meta/features.h"
 #include "peer_inventory.h"
 #include "placement.h"
 #include "prefetch.h"
@@ -294,7 +295,8 @@ static bool is_scarce(const struct buf *buf)
  * connection is no longer read. A host that can still be rolled back grants none (I345). */
 static uint32_t window_bytes(const struct storage *storage, const struct buf *body)
 {
-    if (body == NULL || body->pool == NULL || storage->format_version < FEATURE_WRITE_WINDOWS)
+    if (body == NULL || body->pool == NULL ||
+        !level_has(storage->format_version, FEATURE_WRITE_WINDOWS))
         return 0;
     size_t share = buf_pool_budget_bytes(body->pool) / WINDOW_POOL_SHARE;
     size_t used = buf_pool_used_bytes(body->pool);

@@ -14,7 +14,6 @@
 #pragma once
 #include "gcs_call.h"
 
-#define FEATURE_HIDDEN_METADATA ((enum feature)FEATURE_LEVEL_12)
 #define GCS_META_PREFIX "x-goog-meta-"
 
 struct gcs_metadata_field {

@@ -6,8 +6,6 @@
 #pragma once
 #include "context.h"
 
-#define FEATURE_MINIO_NAMES ((enum feature)FEATURE_LEVEL_12)
-
 /* Set the s3_minio_meaning of the verified request. */
 enum s3_error minio_names_resolve_request(struct io *io, struct context *context);
 

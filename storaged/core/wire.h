@@ -42,7 +42,6 @@ void wire_origin_walk(struct codec *codec, struct wire_origin *origin);
  * Each shard may have one part unanswered. Further parts count against a window that all shards
  * from one host to one drive share. The responses grant it; an empty one grants none (I345). */
 enum { WIRE_WINDOW_BYTES_MAX = 32 << 20, WIRE_WINDOW_PARTS_MAX = 64 /* of one shard */ };
-enum { FEATURE_WRITE_WINDOWS = 12 };
 struct wire_write {
     struct drive_id drive;
     uint64_t writer; /* random, of this shard */

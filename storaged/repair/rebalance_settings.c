@@ -10,7 +10,6 @@
 #include <assert.h>
 
 enum { ROW_PAUSED = 0, ROW_LIMIT = 1, ROW_REPAIR_SHARE = 2 };
-#define FEATURE_REPAIR_SHARE ((enum feature)FEATURE_LEVEL_12)
 
 static void row_walk(struct codec *codec, uint64_t *value)
 {

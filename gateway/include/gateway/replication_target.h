@@ -16,7 +16,6 @@ enum {
     REPLICATION_RULE_ID_BYTES_MAX = 1024,
     REPLICATION_ANNOTATION_BYTES_MAX = 511,
 };
-#define FEATURE_TARGET_ANNOTATIONS ((enum feature)FEATURE_LEVEL_12)
 
 /* The numbers are stored. */
 enum replication_target_kind { REPLICATION_TO_SHALE = 1, REPLICATION_TO_S3 = 2 };

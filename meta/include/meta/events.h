@@ -105,7 +105,6 @@ enum event_target_type {
     EVENT_TARGET_AMQP = 4,
 };
 #define EVENT_TARGET_TYPE_MAX EVENT_TARGET_AMQP
-#define FEATURE_BROKER_TARGETS ((enum feature)FEATURE_LEVEL_12)
 enum event_when_full {
     EVENT_FULL_REJECT = 0, /* a write that would add an event fails with ERR_BUSY */
     EVENT_FULL_DROP = 1,   /* the write succeeds, and its event is counted as dropped */

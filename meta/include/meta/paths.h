@@ -10,8 +10,6 @@
 #pragma once
 #include "meta/client.h"
 
-#define FEATURE_PATHS ((enum feature)FEATURE_LEVEL_12)
-
 /* For the key "a/b". Objects are current versions, and open files those of meta/open_files.h. */
 enum path_fact {
     PATH_OBJECT = 1,

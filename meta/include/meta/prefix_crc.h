@@ -8,8 +8,6 @@
 #include "meta/client.h"
 #include "meta/features.h"
 
-#define FEATURE_PREFIX_CRC ((enum feature)FEATURE_LEVEL_12)
-
 static inline void prefix_crc_update(struct prefix_crc *crc, struct slice next)
 {
     crc->value = crc32c_update(crc->value, next);

@@ -179,9 +179,19 @@ static enum err run_truncate(struct io_operation *operation)
     return error_of_errno(number, "ftruncate", operation->file->path);
 }
 
+/* file_close does not wait, so the holder may be a file that this process has already closed. */
 static enum err run_lock(struct io_operation *operation)
 {
-    int number = number_of(flock(open_file_of(operation->file)->fd, LOCK_EX | LOCK_NB));
+    enum { WAIT_MS_MAX = 2000 };
+    struct open_file *file = open_file_of(operation->file);
+    int number = 0;
+    for (unsigned ms = 0; ms < WAIT_MS_MAX; ms++) {
+        bool is_closing = atomic_load(&file->offload->closing_count) > 0;
+        number = number_of(flock(file->fd, LOCK_EX | LOCK_NB));
+        if (number != EWOULDBLOCK || !is_closing)
+            break;
+        (void)usleep(1000); /* a shorter pause does no harm */
+    }
     if (number == EWOULDBLOCK)
         return FAIL(ERR_LOCKED, "locked by another process path=%s", operation->file->path);
     return error_of_errno(number, "flock", operation->file->path);
@@ -382,6 +392,7 @@ static void close_job(struct io *none, struct io_message *message)
         log_warn("io: close failed path=%s cause=\"%s\"", file->file.path, strerrordesc_np(errno));
     file_deinit(&file->file);
     mem_free(file);
+    atomic_fetch_sub(&offload->closing_count, 1);
     atomic_fetch_sub_explicit(&offload->file_count, 1, memory_order_relaxed);
 }
 
@@ -403,6 +414,7 @@ void offload_submit(struct offload *offload, struct io_operation *operation)
 void offload_close(struct file *file)
 {
     struct open_file *closing = open_file_of(file);
+    atomic_fetch_add(&closing->offload->closing_count, 1);
     closing->close_message.arrive = close_job;
     places_run(&closing->offload->places, closing->place, &closing->close_message);
 }

@@ -58,7 +58,8 @@ struct offload {
     pthread_mutex_t mutex;
     uint64_t said_devices[FILE_SYSTEMS_SAID_MAX]; /* under mutex */
     unsigned said_count;
-    _Atomic unsigned file_count; /* open */
+    _Atomic unsigned file_count;    /* open */
+    _Atomic unsigned closing_count; /* files that are released, but whose close has not run yet */
 };
 
 /* Of a reactor's ring: what one place may have of it. */

@@ -360,6 +360,18 @@ static void lock_here(struct io *io, void *argument)
     place->result = io_lock(io, file);
 }
 
+static void lock_right_after_close(struct io *io, void *argument)
+{
+    struct place *place = argument;
+    AUTO(file) holder = NULL;
+    for (unsigned i = 0; i < 2000 && (i == 0 || place->result == OK); i++) {
+        struct file *next = open_in(io, place, "lock", FILE_WRITE | FILE_CREATE);
+        file_close(holder);
+        holder = next;
+        place->result = io_lock(io, holder);
+    }
+}
+
 static void file_locked_by_another_process_is_refused(void **state)
 {
     struct place *place = *state;
@@ -387,6 +399,8 @@ static void file_locked_by_another_process_is_refused(void **state)
     run_program(1, lock_here, place); /* the other process ended */
     assert_int_equal(place->result, OK);
     run_program(1, lock_here, place); /* closed since */
+    assert_int_equal(place->result, OK);
+    run_program(1, lock_right_after_close, place);
     assert_int_equal(place->result, OK);
     for (int i = 0; i < 2; i++) {
         (void)close(locked[i]);

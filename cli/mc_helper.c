@@ -24,7 +24,7 @@ static enum err sign(int count, char **words, struct slice password, struct byte
         if (i >= SIGN_OPERANDS)
             bytes_append_format(&headers, "%s\r\n", words[i]);
     }
-    struct s3_signer signer = {.access_key = slice_of_text(getenv("MC_USER")),
+    struct s3_signer signer = {.access_key = slice_of_text(getenv("AWS_ACCESS_KEY_ID")),
                                .secret = password,
                                .region = slice_of_text(words[0]),
                                .now_ms = (uint64_t)time(NULL) * 1000};
@@ -59,7 +59,7 @@ int mc_helper_main(int argc, char **argv)
 {
     AUTO_VALUE(bytes) out = {.max = BODY_BYTES_MAX};
     const char *verb = argc > 0 ? argv[0] : "";
-    struct slice password = slice_of_text(getenv("MC_PASSWORD"));
+    struct slice password = slice_of_text(getenv("AWS_SECRET_ACCESS_KEY"));
     enum err err = ERR_INVALID;
     if (strcmp(verb, "sign") == 0)
         err = sign(argc - 1, argv + 1, password, &out);

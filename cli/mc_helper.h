@@ -3,7 +3,8 @@
  *     sign REGION METHOD HOST TARGET PAYLOAD_HASH [HEADER...]   prints the request's headers
  *     encrypt, decrypt                                          filter a body of the admin protocol
  *
- * The credentials are in MC_USER and MC_PASSWORD, which keeps them out of the process list. */
+ * The credentials are in AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, which keeps them
+ * out of the process list. */
 #pragma once
 
 /* Returns the exit status. */

@@ -427,7 +427,7 @@ const struct flag server_flags[] = {
      .choices = "off jwt public",
      .default_text = "off, and jwt for minio server",
      .help = "Serve `/minio/v2/metrics/cluster` on the S3 port: with `jwt`, for the tokens of `mc "
-             "admin prometheus generate`; with `public`, for everyone."},
+             "admin prometheus generate`; with `public`, for everyone; with `off`, for nobody."},
     {.name = "admin-host",
      .value = "NAME",
      .set = set_admin_host,

@@ -30,9 +30,9 @@ struct target_flags {
     {.name = "exchange-type", .value = "TYPE", field(exchange_type),                               \
      .help = "Declare the exchange with this type, such as `fanout`. Otherwise it must exist."},   \
     {.name = "durable", .value = "on|off", field(durable), .choices = "on off",                    \
-     .default_text = "on", .help = "Whether a declared exchange survives a broker restart."},      \
+     .default_text = "on", .help = "`on` declares a durable exchange; `off` a transient one."},    \
     {.name = "auto-delete", .value = "on|off", field(auto_delete), .choices = "on off",            \
-     .default_text = "off", .help = "Whether it is deleted when its last queue is unbound."},      \
+     .default_text = "off", .help = "`on` deletes it with its last binding; `off` keeps it."},     \
     {.name = "mandatory", .value = "on|off", field(mandatory), .choices = "on off",                \
      .default_text = "on",                                                                         \
      .help = "`on` keeps an event until an AMQP queue takes it; `off` lets the broker drop it."},  \

@@ -70,7 +70,7 @@ find_alias() { # NAME
 
 http() { curl -sS --globoff --path-as-is --connect-timeout 10 --speed-time 120 "${options[@]}" "${own_options[@]}" "$@"; }
 
-helper() { MC_USER=$user MC_PASSWORD=$password shale __mc "$@"; }
+helper() { AWS_ACCESS_KEY_ID=$user AWS_SECRET_ACCESS_KEY=$password shale __mc "$@"; }
 
 escape() { # TEXT
     local i character

@@ -550,7 +550,6 @@ bool meta_stores_prefix_crc(struct meta_client *client)
 #pragma GCC diagnostic push
 #pragma GCC diagnostic ignored "-Wunused-parameter"
 ABSENT(meta_quota_check, const struct quota_request *request)
-ABSENT(meta_access_find, enum access_kind kind, struct slice name, struct bytes *out_value)
 ABSENT(meta_access_list, enum access_kind kind, struct slice after, struct access_page **out_page)
 ABSENT(meta_access_replace, enum access_kind kind, struct slice name, struct slice expected,
        struct slice value)
@@ -714,6 +713,12 @@ void meta_client_free(struct meta_client *client)
 /* Nothing is set. */
 enum err meta_bucket_config_find(struct io *io, struct meta_client *client, uint64_t bucket_id,
                                  enum bucket_config_kind kind, struct bytes *out_value)
+{
+    return ERR_NOT_FOUND;
+}
+
+enum err meta_access_find(struct io *io, struct meta_client *client, enum access_kind kind,
+                          struct slice name, struct bytes *out_value)
 {
     return ERR_NOT_FOUND;
 }

@@ -234,7 +234,7 @@ static enum err find_and_examine(struct io *io, const struct renaming *renaming,
     enum err err = meta_object_find(io, transaction->client, transaction->command.request.bucket_id,
                                     key, false, out_object);
     TRY(err == ERR_NOT_FOUND ? ERR_STALE_EPOCH : err);
-    return renaming->examine(io, *out_object, renaming->context);
+    return renaming->examine(io, *out_object, false, renaming->context);
 }
 
 static void count_object(struct bucket_quota *sum, const struct object *object)
@@ -270,7 +270,7 @@ static enum err examine_deleted(struct io *io, struct renaming *renaming, struct
         TRY(check_staging(transaction));
     }
     return renaming->examine(io, &(struct object){.bucket_id = request->bucket_id, .key = key},
-                             renaming->context);
+                             false, renaming->context);
 }
 
 static enum err stage_objects(struct io *io, struct renaming *renaming)
@@ -291,6 +291,14 @@ static enum err stage_objects(struct io *io, struct renaming *renaming)
 
 /* --- renaming --- */
 
+static enum err examine_open_files(struct io *io, const struct renaming *renaming,
+                                   bool *out_has_any)
+{
+    const struct transaction *transaction = &renaming->transaction;
+    return client_examine_open_files(io, transaction->client, &transaction->command.request,
+                                     renaming->examine, renaming->context, out_has_any);
+}
+
 /* Before anything is locked, so that a caller without rights delays nobody. */
 static enum err examine_first(struct io *io, struct renaming *renaming)
 {
@@ -298,18 +306,20 @@ static enum err examine_first(struct io *io, struct renaming *renaming)
     AUTO(object) object = NULL;
     TRY(list(io, renaming, renaming->transaction.command.request.source, slice_of(NULL, 0), 1,
              &page));
-    enum err err =
-        page->count > 0 ? find_and_examine(io, renaming, page->entries[0].key, &object) : OK;
+    enum err err = page->count > 0 ? find_and_examine(io, renaming, page->entries[0].key, &object)
+                                   : examine_open_files(io, renaming, &(bool){false});
     return err == ERR_STALE_EPOCH ? OK : err;
 }
 
-/* The two listings show one moment if the locks have outlasted them. */
+/* The listings show one moment if the locks have outlasted them. */
 static enum err check_prefixes(struct io *io, struct renaming *renaming)
 {
     const struct prefix_rename *request = &renaming->transaction.command.request;
     AUTO(list_page) sources = NULL;
     AUTO(list_page) present = NULL;
+    bool has_open_files = false;
     TRY(list(io, renaming, request->source, slice_of(NULL, 0), 1, &sources));
+    TRY(examine_open_files(io, renaming, &has_open_files));
     if (prefix_is_deleted(request))
         present = mem_new(struct list_page);
     else
@@ -318,7 +328,7 @@ static enum err check_prefixes(struct io *io, struct renaming *renaming)
     TRY(check_staging(&renaming->transaction));
     bool has_marker =
         present->count > 0 && slice_equal(present->entries[0].key, request->destination);
-    if (sources->count == 0)
+    if (sources->count == 0 && !(has_open_files && prefix_is_deleted(request)))
         return FAIL(ERR_NOT_FOUND, "the prefix has no objects");
     if (present->count > has_marker)
         return FAIL(ERR_NOT_EMPTY, "the destination is not empty");

@@ -3,6 +3,7 @@
 
 #include "client_core.h"
 #include "meta/features.h"
+#include "meta/open_files.h"
 #include "path_calls.h"
 #include "query_prefix_rename.h"
 
@@ -76,6 +77,27 @@ enum err meta_prefix_renames_finish(struct io *io, struct meta_client *client, u
 
 /* --- renaming --- */
 
+enum err client_examine_open_files(struct io *io, struct meta_client *client,
+                                   const struct prefix_rename *request, prefix_examine_fn *examine,
+                                   void *context, bool *out_has_any)
+{
+    AUTO(list_page) page = NULL;
+    struct list_query query = {
+        .bucket_id = request->bucket_id, .prefix = request->source, .max = META_LIST_MAX};
+    *out_has_any = false;
+    do {
+        AUTO(list_page) former = TAKE(page); /* `query.after` borrows from it */
+        TRY(meta_open_file_list(io, client, &query, &page));
+        for (uint32_t i = 0; i < page->count; i++) {
+            struct object file = {.bucket_id = request->bucket_id, .key = page->entries[i].key};
+            TRY(examine(io, &file, true, context));
+            query.after = file.key;
+            *out_has_any = true;
+        }
+    } while (page->truncated && page->count > 0);
+    return OK;
+}
+
 struct renaming {
     struct meta_client *client;
     const struct prefix_rename *request;
@@ -107,7 +129,7 @@ static enum err propose_page(struct io *io, struct renaming *renaming, struct sl
     return OK;
 }
 
-/* ERR_STALE: the page has changed since it was read. */
+/* ERR_STALE: the page has changed since it was read, or there are open files and no lock. */
 static enum err check_page(struct io *io, struct renaming *renaming)
 {
     AUTO_VALUE(bytes) page = {.max = PREFIX_PAGE_BYTES_MAX};
@@ -115,15 +137,22 @@ static enum err check_page(struct io *io, struct renaming *renaming)
                                       .after = key_bound_position(&renaming->cursor).key,
                                       .page = {.out = &page}};
     TRY(client_query_unlocked(io, renaming->client, &prefix_page_query, &query));
-    if (query.count == 0 && query.after.bytes == 0)
+    bool is_empty = query.count == 0 && query.after.bytes == 0;
+    bool has_open_files = false;
+    if (is_empty ? prefix_is_deleted(renaming->request) : query.is_last && renaming->lock != 0)
+        TRY(client_examine_open_files(io, renaming->client, renaming->request, renaming->examine,
+                                      renaming->context, &has_open_files));
+    if (is_empty && !has_open_files)
         return FAIL(ERR_NOT_FOUND, "the prefix has no objects");
+    if (is_empty && renaming->lock == 0)
+        return ERR_STALE;
     struct codec codec = codec_reader(bytes_slice(&page));
     struct object object = {.bucket_id = query.request.bucket_id};
     for (uint32_t i = 0; i < query.count; i++) {
         codec_examined_object(&codec, &object);
         if (codec.in.failed || !slice_starts_with(object.key, query.request.source))
             return FAIL(ERR_CORRUPT, "malformed page of a prefix");
-        TRY(renaming->examine(io, &object, renaming->context));
+        TRY(renaming->examine(io, &object, false, renaming->context));
     }
     TRY(codec_finish(&codec, "page of a prefix"));
     TRY(propose_page(io, renaming, bytes_slice(&page), query.count, query.is_last));

@@ -9,6 +9,11 @@ enum err client_propose_guarded(struct io *io, struct meta_client *client, uint6
  * ERR_PRECONDITION. */
 enum err client_check_guard(struct io *io, struct meta_client *client, uint64_t bucket_id);
 
+/* Pass the open files under the source to `examine`. No other is opened while the source is
+ * locked. */
+enum err client_examine_open_files(struct io *io, struct meta_client *client,
+                                   const struct prefix_rename *request, prefix_examine_fn *examine,
+                                   void *context, bool *out_has_any);
 /* meta_prefix_rename_across for a valid request. A deletion has no `copy`, and renews itself. */
 enum err client_prefix_across(struct io *io, struct meta_client *client,
                               const struct prefix_rename *request, prefix_examine_fn *examine,

@@ -1,6 +1,7 @@
 /* See directory_rename.h. */
 #include "directory_rename.h"
 
+#include "authorize.h"
 #include "context_events.h"
 #include "decision.h"
 #include "meta/prefix_rename.h"
@@ -41,12 +42,13 @@ static enum s3_error new_key(struct rename *rename, struct slice key, struct sli
     return S3_OK;
 }
 
-static enum err examine(struct io *io, const struct object *object, void *context)
+static enum err examine(struct io *io, const struct object *object, bool is_open, void *context)
 {
     struct rename *rename = context;
-    struct slice key;
-    rename->refusal = new_key(rename, object->key, &key);
-    if (rename->refusal == S3_OK)
+    struct slice key = {0};
+    rename->refusal = is_open ? authorize_rename(io, rename->context, object->key, NULL, key)
+                              : new_key(rename, object->key, &key);
+    if (rename->refusal == S3_OK && !is_open)
         rename->refusal = object_rename_authorize(io, rename->context, object, key);
     return rename->refusal == S3_OK ? OK : ERR_CANCELED;
 }

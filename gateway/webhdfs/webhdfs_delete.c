@@ -124,20 +124,15 @@ static enum s3_error delete_one_by_one(struct io *io, struct context *context, s
     return error;
 }
 
-static enum s3_error authorize_open_files(struct io *io, struct context *context, void *prefix)
-{
-    struct sweep open = {context, true, authorize_one, .checked_stamp = UINT64_MAX};
-    return sweep_prefix(io, *(struct slice *)prefix, &open);
-}
-
 static enum s3_error delete_open_files(struct io *io, struct context *context, void *prefix)
 {
     struct sweep open = {.context = context, .of_open_files = true, .visit = delete_open};
     return sweep_prefix(io, *(struct slice *)prefix, &open);
 }
 
-static enum err examine(struct io *io, const struct object *object, void *argument)
+static enum err examine(struct io *io, const struct object *object, bool is_open, void *argument)
 {
+    (void)is_open;
     struct deletion *deletion = argument;
     deletion->refusal = authorize_one(io, deletion->call->context, object->key);
     return deletion->refusal == S3_OK ? OK : ERR_CANCELED;
@@ -150,18 +145,11 @@ static enum s3_error delete_at_once(struct io *io, struct context *context, stru
         .bucket_id = context->bucket.id, .source = prefix, .step_keys = PREFIX_STEP_KEYS_MAX};
     uint64_t count = 0;
     TRY(directory_load_access_settings(io, context));
-    TRY(authorize_open_files(io, context, &prefix));
-    /* Without objects there is nothing to lock. A file that is closed meanwhile is one. */
-    bool has_objects = (deletion->status.found & PATH_OBJECTS_BELOW) != 0;
-    if (prefix.bytes == 0)
-        TRY(tree_has_keys(io, context, prefix, &has_objects));
-    if (!has_objects)
-        TRY(delete_open_files(io, context, &prefix));
     enum err err =
         meta_prefix_delete(io, context_event_client(context), &request, examine, deletion, &count);
     TRY(deletion->refusal);
     if (err == ERR_NOT_FOUND)
-        return has_objects ? tree_stale(deletion->call) : S3_OK;
+        return prefix.bytes > 0 ? tree_stale(deletion->call) : S3_OK;
     TRY(s3_error_from(err, "directory deletion"));
     deletion->count = count;
     return S3_OK;
@@ -214,8 +202,8 @@ static enum s3_error delete_tree(struct io *io, struct deletion *deletion)
     return inner_request_run(io, call->context, &request, delete_directory, deletion);
 }
 
-static enum s3_error run_on_open_files(struct io *io, struct context *context,
-                                       const struct webhdfs_path *path, bool deletes)
+enum s3_error tree_delete_open_files(struct io *io, struct context *context,
+                                     const struct webhdfs_path *path)
 {
     struct slice prefix = webhdfs_path_prefix(path);
     struct inner_request request = batch_request(path);
@@ -223,22 +211,7 @@ static enum s3_error run_on_open_files(struct io *io, struct context *context,
     TRY(open_file_list(io, context, (struct list_query){.prefix = prefix, .max = 1}, &first));
     if (first->count == 0)
         return S3_OK;
-    return inner_request_run_aside(io, context, &request,
-                                   deletes ? delete_open_files : authorize_open_files, &prefix);
-}
-
-enum s3_error tree_authorize_open_files(struct io *io, struct context *context,
-                                        const struct webhdfs_path *path)
-{
-    return decision_is_foregone(context, &context->bucket)
-               ? S3_OK
-               : run_on_open_files(io, context, path, false);
-}
-
-enum s3_error tree_delete_open_files(struct io *io, struct context *context,
-                                     const struct webhdfs_path *path)
-{
-    return run_on_open_files(io, context, path, true);
+    return inner_request_run_aside(io, context, &request, delete_open_files, &prefix);
 }
 
 static enum s3_error refuse_not_empty(struct webhdfs_call *call)

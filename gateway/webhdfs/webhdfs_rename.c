@@ -171,7 +171,6 @@ static enum s3_error move_directory(struct io *io, struct context *context, void
     enum directory_outcome outcome = DIRECTORY_RENAMED;
     bool is_atomic = false;
     TRY(tree_is_atomic(io, context, &is_atomic));
-    TRY(tree_authorize_open_files(io, context, renaming->source));
     TRY(directory_rename(io, context, &directory, &outcome));
     if (outcome != DIRECTORY_RENAMED)
         return tree_stale(renaming->call);

@@ -96,9 +96,7 @@ enum s3_error tree_list(struct io *io, struct context *context, const struct web
 
 /* --- webhdfs_delete.c --- */
 
-/* S3_ACCESS_DENIED unless the caller may delete all open files below a directory. */
-enum s3_error tree_authorize_open_files(struct io *io, struct context *context,
-                                        const struct webhdfs_path *path);
-/* Delete them one by one, except those that the caller may not delete. */
+/* Delete the open files below a directory one by one, except those that the caller may not
+ * delete. */
 enum s3_error tree_delete_open_files(struct io *io, struct context *context,
                                      const struct webhdfs_path *path);

@@ -307,7 +307,6 @@ static enum err check_page(struct change *change, const struct command_prefix *c
     return change->broken;
 }
 
-/* They could take more than one step. */
 static bool has_open_files(struct change *change, const struct prefix_rename *request)
 {
     struct row_key all = row_key_name_prefix(TABLE_OPEN_FILE, request->bucket_id, request->source);
@@ -348,8 +347,10 @@ static enum err apply_check(struct change *change, const struct command *command
     AUTO_VALUE(walk) walk;
     walk_init(&walk, change, &lock);
     TRY(check_page(change, page, &walk, &lock.growth, result));
-    if (page->is_last && page->lock == 0 && walk.cost <= STEP_COST_MAX &&
-        !has_open_files(change, &lock.request)) {
+    bool is_only_page = page->is_last && page->lock == 0;
+    if (is_only_page && has_open_files(change, &lock.request))
+        return FAIL(ERR_STALE, "the open files of the prefix have not been examined"); /* I384 */
+    if (is_only_page && walk.cost <= STEP_COST_MAX) {
         result_stamp(result, 0, change->wall_ms);
         return move_at_once(change, &lock.request);
     }

@@ -711,8 +711,10 @@ struct moving {
     uint64_t whole_ns;     /* how long a rename takes */
 };
 
-static enum err accept_object(struct io *io, const struct object *object, void *context)
+static enum err accept_object(struct io *io, const struct object *object, bool is_open,
+                              void *context)
 {
+    (void)is_open;
     (void)io, (void)object, (void)context;
     return OK;
 }

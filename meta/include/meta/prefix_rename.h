@@ -2,8 +2,8 @@
  * FEATURE_PATHS on, the open files under it end with them.
  *
  * Within one key range, the caller examines the objects page by page, and an entry confirms that
- * each page is still what it saw. If the first page is the only one, its entry also renames the
- * objects. Otherwise:
+ * each page is still what it saw. If the first page is the only one and no file is open,
+ * its entry also renames the objects. Otherwise:
  *
  *     check   the first entry locks both prefixes. Writes to them wait, and reads continue
  *     commit  the entry of the last page reserves the quota. Nothing can refuse the rename now
@@ -33,8 +33,10 @@ static inline bool prefix_is_deleted(const struct prefix_rename *request)
     return request->destination.bytes == 0;
 }
 
-/* `object` has only the bucket, key, tags, ACL, class and encryption. An error ends the rename. */
-typedef enum err prefix_examine_fn(struct io *io, const struct object *object, void *context);
+/* `object` has only the bucket, key, tags, ACL, class and encryption. If `is_open`, it stands for
+ * an open file that would end, and has only the first two. An error ends the rename. */
+typedef enum err prefix_examine_fn(struct io *io, const struct object *object, bool is_open,
+                                   void *context);
 
 /* Each object is renamed as by meta_rename, after `examine` has accepted it as it then is.
  * OK: the rename is committed and visible. Nothing is changed after an error of `examine`, or:
@@ -85,7 +87,8 @@ enum err meta_prefix_stage(struct io *io, struct meta_client *client, uint64_t l
 /* --- both kinds --- */
 
 /* Delete each object as by meta_object_delete, within a range or between ranges. `examine` can rely
- * only on the key. Errors as for meta_prefix_rename; ERR_UNSUPPORTED below FEATURE_PATHS. */
+ * only on the key. Open files alone are enough. Errors as for meta_prefix_rename; ERR_UNSUPPORTED
+ * below FEATURE_PATHS. */
 enum err meta_prefix_delete(struct io *io, struct meta_client *client,
                             const struct prefix_rename *request, prefix_examine_fn *examine,
                             void *context, uint64_t *out_count);

@@ -189,8 +189,9 @@ static void open_tree(unsigned layout)
     split_as(layout);
 }
 
-static enum err examine(struct io *io, const struct object *object, void *denied)
+static enum err examine(struct io *io, const struct object *object, bool is_open, void *denied)
 {
+    (void)is_open;
     (void)io;
     return slice_equal(object->key, *(struct slice *)denied) ? ERR_CANCELED : OK;
 }
@@ -237,6 +238,44 @@ static void after_a_refusal_or_a_crash_all_or_nothing_is_deleted(void **state)
     }
 }
 
+static enum err late_opening;
+
+static void open_late(void)
+{
+    struct path_guard guard = {.paths = {{TEXT("d/late"), .forbidden = PATH_OBJECT}}, .count = 1};
+    struct meta_client *client = meta_client_with_origin(the.client, &(struct event_origin){0});
+    meta_client_set_guard(client, &guard);
+    late_opening = meta_file_open(NULL, client, the.bucket.id, TEXT("d/late"), &(uint64_t){0});
+    meta_client_free(client);
+}
+
+static void no_open_file_ends_without_being_examined(void **state)
+{
+    (void)state;
+    for (uint32_t layout = 0, calls = 0; layout < 2 * LAYOUTS; calls++) {
+        bool has_object = layout % 2 == 0;
+        open_world();
+        if (has_object)
+            put_object("d/a", LAYOUT_INLINE);
+        else
+            open_file("d/a");
+        split_as(layout / 2);
+        late_opening = ERR_NOT_FOUND;
+        disturb(calls, open_late);
+        enum err err = try_delete("d/", TEXT("d/late"), has_object);
+        if (!was_disturbed()) {
+            EXPECT_OK(err);
+            layout++;
+            calls = 0;
+        }
+        finish_locks();
+        assert_int_equal(exists("d/a"), has_object && err != OK);
+        assert_int_equal(total_rows(TABLE_OPEN_FILE),
+                         (late_opening == OK) + (!has_object && err != OK));
+        close_world();
+    }
+}
+
 static void a_deletion_needs_no_quota_and_little_room_for_events(void **state)
 {
     (void)state;
@@ -269,6 +308,7 @@ int main(void)
         cmocka_unit_test(of_two_conflicting_writes_exactly_one_succeeds),
         cmocka_unit_test(an_open_file_is_closed_once),
         cmocka_unit_test(after_a_refusal_or_a_crash_all_or_nothing_is_deleted),
+        cmocka_unit_test(no_open_file_ends_without_being_examined),
         cmocka_unit_test(a_deletion_needs_no_quota_and_little_room_for_events),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

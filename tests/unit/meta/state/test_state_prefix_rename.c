@@ -13,8 +13,9 @@ static struct {
     unsigned examined;
 } caller;
 
-static enum err examine(struct io *io, const struct object *object, void *context)
+static enum err examine(struct io *io, const struct object *object, bool is_open, void *context)
 {
+    (void)is_open;
     (void)io, (void)context;
     caller.examined++;
     bool is_denied = caller.denied != NULL && slice_equal_text(object->key, caller.denied);

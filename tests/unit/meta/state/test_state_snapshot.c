@@ -277,8 +277,10 @@ static void rename_across(const char *source, const char *key)
     EXPECT_OK(meta_rename_commit(NULL, the.client, &request, &copy, &written));
 }
 
-static enum err accept_object(struct io *io, const struct object *object, void *context)
+static enum err accept_object(struct io *io, const struct object *object, bool is_open,
+                              void *context)
 {
+    (void)is_open;
     (void)io, (void)object, (void)context;
     return OK;
 }

@@ -3,6 +3,7 @@
 
 #include "base/mem.h"
 #include "base/text.h"
+#include "cluster/no_secret.h"
 #include "expand.h"
 #include "mc_crypto.h"
 
@@ -276,12 +277,13 @@ enum err minio_cluster_find_secret(struct server_options *options, const struct 
         return command_refuse(command, "cannot form a cluster without a secret: set "
                                        "MINIO_ROOT_USER and MINIO_ROOT_PASSWORD on every host");
     options->lacks_secret = !has_root;
-    if (!has_root)
-        command_warn("the cluster has no secret, so anyone who reaches %s can read and change all "
-                     "data; set MINIO_ROOT_USER and MINIO_ROOT_PASSWORD on every host",
-                     options->cluster.hosts[0]);
-    if (minio_cluster_derive_secret(has_root ? options->root_user : "",
-                                    has_root ? options->root_password : "",
+    if (!has_root) {
+        command_warn("the cluster has no secret, so its hosts trust each other's addresses; set "
+                     "MINIO_ROOT_USER and MINIO_ROOT_PASSWORD on every host");
+        options->cluster_secret = CLUSTER_NO_SECRET;
+        return OK;
+    }
+    if (minio_cluster_derive_secret(options->root_user, options->root_password,
                                     &options->cluster_secret) != OK)
         return command_refuse(command, "cannot derive the cluster secret: out of memory");
     return OK;

@@ -1,10 +1,10 @@
 shale_library(cluster
     SOURCES clock.c clock_agreement.c endpoints.c
             cluster.c connections.c founding.c hello.c host_file.c host_list.c kept.c members.c
-            key_wrap.c key_wrap_legacy.c monitor_wire.c monitors.c tombstones.c
+            key_wrap.c key_wrap_legacy.c monitor_wire.c monitors.c no_secret.c tombstones.c
     HEADERS cluster/clock.h cluster/clock_agreement.h cluster/endpoints.h
             cluster/cluster.h cluster/connections.h cluster/founding.h cluster/host_list.h
-            cluster/host_file.h cluster/members.h cluster/tombstones.h
+            cluster/host_file.h cluster/members.h cluster/no_secret.h cluster/tombstones.h
     USES PkgConfig::CRYPTO
     EXPORTS base runtime rpc)
 # Above the metadata, which knows of no connections.

@@ -4,6 +4,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "cluster/founding.h"
+#include "cluster/no_secret.h"
 #include "hello.h"
 #include "kept.h"
 #include "key_wrap.h"
@@ -153,18 +154,39 @@ static void judge_incarnation(struct io *io, struct judgement *judgement, const 
         judgement->result = err;
 }
 
+/* I407. A member that has proved its key does not depend on the DNS. */
+static bool is_stranger(struct io *io, struct cluster *cluster, const struct rpc_identity *peer,
+                        uint64_t node_id)
+{
+    if (peer->called != NULL || !slice_equal_text(secret_of(cluster), CLUSTER_NO_SECRET))
+        return false;
+    const struct member *member = members_find(&cluster->members, node_id);
+    if (member != NULL && memcmp(member->key, peer->key, HOST_KEY_BYTES) == 0 &&
+        memcmp(member->key, (uint8_t[HOST_KEY_BYTES]){0}, HOST_KEY_BYTES) != 0)
+        return false;
+    return !host_list_resolves_to(io, &cluster->list, peer->address);
+}
+
 static void judge_at_home(struct io *io, void *argument)
 {
     struct judgement *judgement = argument;
     struct cluster *cluster = judgement->cluster;
     struct rpc_identity *peer = judgement->peer;
-    struct hello own = cluster->hello;
     struct hello hello = {0};
     bool member = false;
-    if (!cluster->has_met && peer->called != NULL)
-        memset(own.cluster_id, 0, sizeof own.cluster_id); /* as it was shown */
     struct codec codec = codec_reader(peer->hello);
     hello_walk(&codec, &hello);
+    if (is_stranger(io, cluster, peer, hello.node_id)) {
+        bytes_append_text(
+            judgement->out_reason,
+            "the cluster has no secret, so it admits only the addresses of its listed hosts; set "
+            "MINIO_ROOT_USER and MINIO_ROOT_PASSWORD on every host");
+        judgement->result = ERR_MISMATCH;
+        return;
+    }
+    struct hello own = cluster->hello;
+    if (!cluster->has_met && peer->called != NULL)
+        memset(own.cluster_id, 0, sizeof own.cluster_id); /* as it was shown */
     judgement->result = codec_finish(&codec, "hello");
     if (judgement->result != OK)
         bytes_append_text(judgement->out_reason, "the hosts run incompatible releases");

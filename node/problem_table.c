@@ -90,7 +90,7 @@ const struct problem PROBLEMS[] = {
      "raise its limit of open files or its memory, or reduce the number of clients",
      .metric = "shale_http_full", BIT(13), PER_HOST},
     {"cluster_secret_missing", SEVERITY_WARNING, check_metric,
-     "the cluster has no secret, so anyone who reaches its port has full access",
+     "the cluster has no secret, so whoever can use a host's address has full access",
      "set MINIO_ROOT_USER and MINIO_ROOT_PASSWORD on every host, and restart them all",
      .metric = "shale_cluster_secret_missing"},
     /* A script may wait for the members before it starts the gateways. */

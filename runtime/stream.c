@@ -54,6 +54,21 @@ static enum err resolve(struct io *io, const struct inet_name *name, struct addr
     return OK;
 }
 
+bool stream_resolves_to(struct io *io, const char *address, const char *ip_address)
+{
+    struct inet_name name;
+    struct addresses addresses;
+    if (inet_parse(address, &name) != OK || resolve(io, &name, &addresses) != OK)
+        return false;
+    for (unsigned i = 0; i < addresses.count; i++) {
+        char text[INET_TEXT_BYTES_MAX];
+        inet_format(&addresses.list[i], text);
+        if (slice_equal_text(slice_of(text, (size_t)(strrchr(text, ':') - text)), ip_address))
+            return true;
+    }
+    return false;
+}
+
 /* --- listening --- */
 
 enum err stream_listen(struct io *io, const char *address, struct stream_listener **out_listener)

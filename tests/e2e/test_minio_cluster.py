@@ -102,6 +102,14 @@ def check(nodes):
         assert node.s3().get_object(Bucket="app", Key="object")["Body"].read() == BODY
 
 
+def test_a_cluster_without_a_secret_admits_only_its_listed_hosts(new_nodes):
+    *listed, stranger = new_nodes(COMPOSE)
+    start(listed, command=COMPOSE["command"].replace("1...4", "1...3"))
+    stranger.start()
+    assert eventually(lambda: "admits only the addresses of its listed hosts" in stranger.log(), SECONDS)
+    assert stranger.status("/minio/health/cluster") != 200
+
+
 def test_the_compose_file_forms_one_cluster_even_if_its_first_node_returns_empty(new_nodes):
     nodes = new_nodes(COMPOSE)
     first = nodes[0]

@@ -53,6 +53,9 @@ enum err stream_receive(struct io *io, struct stream *stream, void *out, size_t 
 enum err stream_receive_all(struct io *io, struct stream *stream, void *out, size_t bytes);
 /* Address of the other end, for logs. */
 const char *stream_peer(const struct stream *stream);
+/* Whether the host of `address` has this IP address, written as by stream_peer but without a port.
+ * False if it cannot be resolved. */
+bool stream_resolves_to(struct io *io, const char *address, const char *ip_address);
 /* Ends both directions; waits of other fibers on it return ERR_CLOSED. The stream stays valid until
  * stream_free. */
 void stream_end(struct io *io, struct stream *stream);

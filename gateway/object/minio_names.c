@@ -2,13 +2,20 @@
 #include "minio_names.h"
 
 #include "attributes.h"
+#include "base/mem.h"
+#include "context_events.h"
 #include "gateway/cluster_dialect.h"
 #include "grants.h"
 #include "imported.h"
+#include "meta/unchanged.h"
 #include "public_access.h"
 #include "s3/import_origin.h"
 #include "s3/minio_request.h"
 #include "upload_text.h"
+
+#include <inttypes.h>
+
+#define ATTRIBUTE_EXACT_KEY "exact-key"
 
 enum { VERSIONS_PER_PAGE = 100, VERSION_PAGES_MAX = 1000 };
 
@@ -43,6 +50,49 @@ static enum err find_key(struct io *io, struct meta_client *meta, const struct b
                                                                                     : ERR_NOT_FOUND;
 }
 
+/* The value of ATTRIBUTE_EXACT_KEY. One that a copy or a renamed object has inherited differs. */
+static char *exact_key_mark(const struct object *object)
+{
+    return mem_format("%" PRIx64 "-%" PRIx64, hash64_of(object->key), object->modified_ms);
+}
+
+static bool needs_exact_key(const struct object *object)
+{
+    AUTO_STRING mark = exact_key_mark(object);
+    return slice_equal_text(attributes_find(object->attributes, ATTRIBUTE_EXACT_KEY), mark);
+}
+
+static bool is_other_attribute(struct slice name)
+{
+    return !slice_equal_text(name, ATTRIBUTE_EXACT_KEY);
+}
+
+enum s3_error minio_names_keep_apart(struct io *io, struct context *context, struct slice key)
+{
+    AUTO_VALUE(bytes) spelling = {0};
+    AUTO_VALUE(bytes) attributes = {.max = META_ATTRIBUTES_BYTES_MAX};
+    AUTO(object) twin = NULL;
+    bool applies = false;
+    if (s3_minio_key(key, &spelling))
+        TRY(replaces_minio(io, context, &applies));
+    if (!applies)
+        return S3_OK;
+    struct meta_client *meta = context->gateway->options.meta;
+    enum err err =
+        meta_object_find(io, meta, context->bucket.id, bytes_slice(&spelling), false, &twin);
+    if (err == OK && !needs_exact_key(twin)) {
+        AUTO_STRING mark = exact_key_mark(twin);
+        struct write_conditions unchanged = unchanged_condition(twin);
+        TRY(attributes_filter(twin->attributes, is_other_attribute, &attributes));
+        TRY(attributes_add(&attributes, ATTRIBUTE_EXACT_KEY, slice_of_text(mark)));
+        err = meta_object_attributes_put(io, context_event_client(context), context->bucket.id,
+                                         twin->key, &unchanged, bytes_slice(&attributes));
+    }
+    if (err == ERR_NOT_FOUND || err == ERR_LOCKED) /* no deletion destroys a locked version */
+        return S3_OK;
+    return s3_error_from(err == ERR_PRECONDITION ? ERR_BUSY : err, "key without the slash");
+}
+
 /* I406. An earlier release, or another protocol, may have stored keys with a leading slash. They
  * stay reachable, and new keys join them, because their application may list them by prefix. */
 static enum err choose_spelling(struct io *io, struct meta_client *meta,
@@ -64,6 +114,10 @@ static enum err choose_spelling(struct io *io, struct meta_client *meta,
         err = find_key(io, meta, bucket, respelled, false);
         *out_respells = err == OK;
     }
+    AUTO(object) twin = NULL;
+    if (*out_respells && bucket->snapshot == 0 &&
+        (err = meta_object_find(io, meta, bucket->id, respelled, false, &twin)) == OK)
+        *out_respells = !needs_exact_key(twin);
     return err == ERR_NOT_FOUND ? OK : err;
 }
 

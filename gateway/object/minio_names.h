@@ -2,7 +2,7 @@
  * (docs/reference/import.md#references-and-habits). This applies to S3 requests in a cluster with
  * MinIO's dialect; requests that have none of the three cost no lookup.
  *
- * Both functions run before authorization, so they fail only if the metadata does. */
+ * Names are resolved before authorization, so that fails only if the metadata does. */
 #pragma once
 #include "context.h"
 
@@ -20,3 +20,7 @@ struct named_object {
 enum s3_error minio_names_resolve(struct io *io, struct context *context,
                                   const struct bucket *bucket, struct named_object *named,
                                   struct bytes *spelling);
+
+/* Call this before an authorized request removes the stored `key`. If that is "/a", and "a" exists
+ * too, "a" is marked so that "/a" does not come to mean it. A retry would remove it otherwise. */
+enum s3_error minio_names_keep_apart(struct io *io, struct context *context, struct slice key);

@@ -4,6 +4,7 @@
 #include "authorize.h"
 #include "context_events.h"
 #include "imported.h"
+#include "minio_names.h"
 #include "object_lock.h"
 
 enum s3_error object_delete(struct io *io, struct context *context,
@@ -30,6 +31,7 @@ enum s3_error object_delete(struct io *io, struct context *context,
     TRY(imported_conditions(io, context, &conditions));
     TRY(imported_add_origin(io, context, &attributes));
     conditions.import.marker_attributes = bytes_slice(&attributes);
+    TRY(minio_names_keep_apart(io, context, deletion->key));
     storage_demand_begin(io, context->gateway->options.storage);
     enum err err = meta_version_delete(io, context_event_client(context), context->bucket.id,
                                        deletion->key, &ref, &conditions, out_deleted);

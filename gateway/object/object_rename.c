@@ -4,6 +4,7 @@
 #include "authorize.h"
 #include "authorize_kms.h"
 #include "context_events.h"
+#include "minio_names.h"
 #include "rename_across.h"
 #include "sse_envelope.h"
 #include "visibility.h"
@@ -148,6 +149,7 @@ static enum s3_error check_source(struct io *io, struct rename *rename, struct o
     TRY(object_rename_authorize(io, context, source, request->key));
     if (!conditions_hold(conditions, source) || !write_conditions_hold(version, source))
         return fail_condition(context, "source");
+    TRY(minio_names_keep_apart(io, context, request->source_key));
     bool is_conditional = conditions->if_match.bytes > 0 || conditions->if_none_match.bytes > 0 ||
                           conditions->if_modified_since.bytes > 0 ||
                           conditions->if_unmodified_since.bytes > 0 ||

@@ -121,6 +121,30 @@ def test_other_servers_keep_slashes_and_such_keys_stay_reachable(new_server, ver
     assert read(s3, "uploads", "/parts") == b"part"
 
 
+def test_a_repeated_removal_of_a_key_with_a_slash_spares_the_key_without(new_server):
+    server = new_server().start()
+    s3 = server.client()
+    removals = {
+        "single": lambda: s3.delete_object(Bucket="single", Key="/a"),
+        "null": lambda: s3.delete_object(Bucket="null", Key="/a", VersionId="null"),
+        "batch": lambda: s3.delete_objects(Bucket="batch", Delete={"Objects": [{"Key": "/a"}]}),
+        "rename": lambda: error_of(s3.rename_object, Bucket="rename", Key="b", RenameSource="/rename//a"),
+    }
+    for name in removals:
+        s3.create_bucket(Bucket=name)
+        for key in ("a", "/a"):
+            s3.put_object(Bucket=name, Key=key, Body=key, Metadata={"of": key})
+    admin(server, "policy", "dialect", "minio")
+    for name, remove in removals.items():
+        remove()
+        remove()
+        assert (read(s3, name, "/a"), read(s3, name, "a")) == ("NoSuchKey", b"a"), name
+        assert s3.head_object(Bucket=name, Key="a")["Metadata"] == {"of": "a"}
+        s3.copy_object(Bucket=name, Key="copy", CopySource=f"{name}/a")
+        s3.put_object(Bucket=name, Key="a", Body=b"new")
+        assert (read(s3, name, "/copy"), read(s3, name, "/a")) == (b"a", b"new")
+
+
 # --- beside a real MinIO ---
 
 

@@ -237,7 +237,8 @@ def connector_settings(key_file, url):
 
 
 def test_the_hadoop_shell(key_file, url, seeded, tmp_path):
-    classpath = f"{INSTALLED}/python/pyspark/jars/*:{jars(of_connector=True)}"
+    (tmp_path / "core-site.xml").write_text("<configuration/>")  # the shell requires one
+    classpath = f"{tmp_path}:{INSTALLED}/python/pyspark/jars/*:{jars(of_connector=True)}"
     settings = [f"-D{name}={value}" for name, value in connector_settings(key_file, url).items()]
 
     def shell(*words):

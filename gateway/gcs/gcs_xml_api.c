@@ -51,18 +51,30 @@ static enum s3_error put_object(struct io *io, struct gcs_call *call)
     return context_respond_empty(io, call->context, 200);
 }
 
+/* The source is the path of a URI, in which a plus is literal. S3 would read it as a space. */
+static enum s3_error parse_source(struct gcs_call *call, struct bytes *arena,
+                                  struct s3_copy_source *out_source)
+{
+    struct slice path = gcs_header(call, SOURCE);
+    AUTO_VALUE(bytes) escaped = {.max = 3 * path.bytes + 1};
+    for (size_t i = 0; i < path.bytes; i++)
+        bytes_append(&escaped,
+                     path.data[i] == '+' ? SLICE_LITERAL("%2B") : slice_of(path.data + i, 1));
+    arena->max = escaped.max;
+    return s3_copy_source_parse(bytes_slice(&escaped), arena, &call->context->failure, out_source);
+}
+
 static enum s3_error copy_object(struct io *io, struct gcs_call *call)
 {
     struct context *context = call->context;
     struct slice directive = gcs_header(call, "x-goog-metadata-directive");
-    struct slice name = gcs_header(call, SOURCE);
-    AUTO_VALUE(bytes) arena = {.max = name.bytes + 1};
+    AUTO_VALUE(bytes) arena = {0};
     AUTO_VALUE(gcs_write) write = {0};
     struct s3_copy_source source;
     struct gcs_number generation;
     if (directive.bytes > 0 && !gcs_list_has("COPY REPLACE", directive))
         return GCS_INVALID(call, "x-goog-metadata-directive must be COPY or REPLACE.");
-    TRY(s3_copy_source_parse(name, &arena, &context->failure, &source));
+    TRY(parse_source(call, &arena, &source));
     if (source.version_id.data != NULL)
         return GCS_INVALID(call, "Name the version of the source in " SOURCE "-generation.");
     TRY(gcs_number_parse(call, SOURCE "-generation", gcs_header(call, SOURCE "-generation"),

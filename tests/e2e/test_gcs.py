@@ -569,6 +569,19 @@ def test_xml_listings(site, root):
     assert root.call("GET", f"/{bucket}?lifecycle").status == root.call("DELETE", f"/{bucket}/").status == 400
 
 
+def test_the_source_of_an_xml_copy_is_the_object_at_that_path(root, bucket):
+    def copy(source):
+        return root.call("PUT", f"/{bucket}/copy", "", {"x-goog-copy-source": source}).status
+
+    for key in ["a+b", "a b"]:
+        root.put(bucket, key, key)
+    for path, content in [("a+b", b"a+b"), ("a%20b", b"a b"), ("a%2Bb", b"a+b")]:
+        assert copy(f"/{bucket}/{path}") == 200
+        assert root.read(bucket, "copy") == root.call("GET", f"/{bucket}/{path}").body == content
+    for source in ["", "+", f"/{bucket}/%+"]:
+        assert copy(source) == 400
+
+
 def test_xml_copies(site, root, bucket):
     source = versioned(root)
     old, live = (root.put(source, "a ü", text, {"x-goog-meta-k": text}).json["generation"] for text in "12")

@@ -115,6 +115,14 @@ static enum s3_error read_batch(struct io *io, struct gcs_call *call, struct bat
     }
 }
 
+static enum s3_error authenticate(struct io *io, struct context *context, struct slice token)
+{
+    if (token.bytes == 0)
+        return S3_FAIL_SAY(&context->failure, S3_ACCESS_DENIED,
+                           "A batch, or each of its calls, needs credentials.");
+    return gcs_account_check_bearer(io, context, token);
+}
+
 /* The Java client authenticates only the parts. Until the first is known, the batch gets a share of
  * the requests and little time. */
 static enum s3_error read_anonymous_batch(struct io *io, struct gcs_call *call, struct batch *batch)
@@ -125,9 +133,7 @@ static enum s3_error read_anonymous_batch(struct io *io, struct gcs_call *call, 
     access_leave_form(io, context);
     TRY(error);
     batch->token = batch->parts[0].token;
-    if (batch->token.bytes == 0)
-        return S3_FAIL_SAY(&context->failure, S3_ACCESS_DENIED, "A batch needs credentials.");
-    return gcs_account_check_bearer(io, context, batch->token);
+    return authenticate(io, context, batch->token);
 }
 
 /* --- running --- */
@@ -163,7 +169,7 @@ static void run_part(struct io *io, struct context *context, uint32_t feature_le
             .feature_level = feature_level};
     enum s3_error error = gcs_call_parse(&call);
     if (error == S3_OK && !caller_is_known(context))
-        error = gcs_account_check_bearer(io, context, part->token);
+        error = authenticate(io, context, part->token);
     if (error == S3_OK)
         error = gcs_json_run(io, &call);
     if (error == S3_OK) {
@@ -210,7 +216,7 @@ enum s3_error gcs_batch(struct io *io, struct gcs_call *call)
     for (uint32_t i = 0; i < batch.count; i++) {
         bytes_append_format(&out, "--batch_%s\r\n", boundary);
         const struct batch_part *part = &batch.parts[i];
-        if (part->token.bytes == 0 || slice_equal(part->token, batch.token))
+        if (slice_equal(part->token, batch.token))
             run_part(io, context, call->feature_level, part, &out);
         else
             run_part_of_other_caller(io, call, part, &out);

@@ -533,8 +533,9 @@ def test_the_calls_of_a_batch_have_the_rights_of_their_own_tokens(host, root, ac
     nobody, reader = Client(host), account.sign(scope=SCOPE + "read_only")
     assert batch(nobody, None, root.token) == batch(nobody, "wrong", root.token) == 401
     assert batch(nobody, reader, root.token, reader, "wrong") == [403, 200, 403, 401]
+    assert batch(nobody, root.token, None) == [200, 401]
     assert batch(root, reader, "wrong", None) == [403, 401, 200]
-    assert root.get(bucket, "a").json["metageneration"] == "3"
+    assert root.get(bucket, "a").json["metageneration"] == "4"
 
 
 def xml_listing(client, bucket, **query):

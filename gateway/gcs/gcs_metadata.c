@@ -229,7 +229,12 @@ static enum s3_error add_items(struct gcs_call *call, json_t *metadata, struct b
     AUTO_VALUE(bytes) text = {.max = 2 * items.hidden.max};
     assert(!items.hidden.overflow);
     text_base64(&text, bytes_slice(&items.hidden));
-    return attributes_add(out, ATTRIBUTE_HIDDEN_METADATA, bytes_slice(&text));
+    if (attributes_add(out, ATTRIBUTE_HIDDEN_METADATA, bytes_slice(&text)) != S3_OK)
+        return S3_FAIL_SAY(&call->context->failure, S3_METADATA_TOO_LARGE,
+                           "cannot store %zu items of metadata: their encoding is too large; use "
+                           "fewer items, or shorten fields such as contentDisposition",
+                           json_object_size(metadata));
+    return S3_OK;
 }
 
 enum s3_error gcs_metadata_encode(struct gcs_call *call, json_t *resource, struct slice former,

@@ -314,6 +314,8 @@ def test_metadata_follows_the_rules_of_google(root, s3, bucket):
     assert root.call("PUT", path_of(bucket, "a"), {"metadata": {"only": "1"}}).json["metadata"] == {"only": "1"}
     assert root.put(bucket, "a", "x", {"x-goog-meta-k": "v"}).json["metadata"] == {"k": "v"}
     assert multipart(root, bucket, {"name": "a", "metadata": {"k": 8192 * "v"}}, b"").reason == "invalid"
+    tiny = {f"{n:04}": "" for n in range(2000)}
+    assert b"use fewer items" in multipart(root, bucket, {"name": "a", "metadata": tiny}, b"").body
 
 
 def test_gzipped_requests(root, bucket, noise):

@@ -1,5 +1,6 @@
 """Clients of Google Cloud Storage, on three hosts and with the settings of the manual. See run.sh."""
 
+import asyncio
 import contextlib
 import datetime
 import json
@@ -12,11 +13,13 @@ import sys
 import urllib.parse
 import urllib.request
 
+import gcloud.aio.storage
 import gcs
 import gcsfs
 import hadoop
 import obstore.exceptions
 import obstore.store
+import opendal
 import pyarrow.fs
 import pyarrow.parquet
 import pytest
@@ -305,6 +308,31 @@ def test_obstore(key_file, seeded):
     assert store.list_with_delimiter()["common_prefixes"] == ["dir"]
     store.delete(["dir/copy", "dir/large", "moved", "s3"])
     assert store.list().collect() == []
+
+
+def test_opendal(site, url, seeded):
+    token = gcs.Client.with_secret(site.hosts[0]).token
+    operator = opendal.Operator("gcs", bucket=seeded, endpoint=url, token=token, disable_vm_metadata="true")
+    with operator.open("dir/a b+ü", "wb") as file:
+        file.write(operator.read("s3"))
+    operator.copy("dir/a b+ü", "dir/copy")
+    assert operator.read("dir/copy") == DATA and operator.read("dir/copy", offset=5, size=4) == DATA[5:9]
+    assert [entry.path for entry in operator.list("dir/")] == ["dir/a b+ü", "dir/copy"]
+    operator.remove_all("dir/")
+    assert list(operator.list("dir/")) == []
+
+
+def test_gcloud_aio(key_file, url, seeded):
+    async def use():
+        async with gcloud.aio.storage.Storage(service_file=key_file, api_root=url, api_is_dev=False) as client:
+            await client.upload(seeded, "a b+ü", DATA)
+            await client.upload(seeded, "zipped", SMALL, zipped=True)
+            await client.copy(seeded, "a b+ü", seeded, new_name="copy")
+            await client.delete(seeded, "a b+ü")
+            assert await client.download(seeded, "copy") == DATA and await client.download(seeded, "zipped") == SMALL
+            assert await client.get_bucket(seeded).list_blobs() == ["copy", "s3", "zipped"]
+
+    asyncio.run(use())
 
 
 def test_gsutil(site, seeded, tmp_path):

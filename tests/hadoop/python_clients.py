@@ -1,4 +1,4 @@
-"""python_clients.py URL ACCESS_KEY SECRET_KEY: use fsspec and the hdfs package, in the bucket `lake`."""
+"""python_clients.py URL ACCESS_KEY SECRET_KEY: use fsspec, the hdfs package and OpenDAL, in the bucket `lake`."""
 
 import random
 import sys
@@ -6,6 +6,7 @@ import urllib.parse
 
 import fsspec
 import hdfs
+import opendal
 import requests
 
 url, access_key, secret_key = sys.argv[1:]
@@ -33,3 +34,12 @@ with client.read("/lake/moved/streamed", offset=len(body) - 2) as reader:
 assert client.content("/lake/moved")["fileCount"] == 2
 assert client.status("/lake/none", strict=False) is None
 assert client.delete("/lake/moved", recursive=True) and client.list("/lake") == []
+
+endpoint = f"http://{access_key}:{urllib.parse.quote(secret_key, safe='')}@{address.netloc}"
+operator = opendal.Operator("webhdfs", root="/lake", endpoint=endpoint)
+operator.write("opendal/a b+ü", body)
+operator.write("opendal/a b+ü", b"end", append=True)
+assert operator.read("opendal/a b+ü", offset=len(body) - 2, size=4) == body[-2:] + b"en"
+assert [entry.path for entry in operator.list("opendal/")] == ["opendal/", "opendal/a b+ü"]
+operator.remove_all("opendal/")
+assert client.list("/lake") == []

@@ -62,12 +62,26 @@ const char *mc_parameter(const struct mc_call *call, const char *name)
     return value != NULL ? value : "";
 }
 
+/* MinIO's decoder takes null for an absent field, and its SDKs rely on that. */
+static void remove_nulls(json_t *body)
+{
+    const char *name = NULL;
+    json_t *value = NULL;
+    void *next = NULL;
+    json_object_foreach_safe(body, next, name, value)
+    {
+        if (json_is_null(value))
+            (void)json_object_del(body, name); /* it exists */
+    }
+}
+
 json_t *mc_unpack(struct mc_call *call, const char *format, ...)
 {
     json_error_t error;
     va_list arguments;
     json_t *body =
         json_loadb((const char *)call->text.data, call->text.bytes, JSON_REJECT_DUPLICATES, NULL);
+    remove_nulls(body);
     va_start(arguments, format);
     if (body == NULL) /* the parser's message could quote a secret */
         MC_REFUSE(call, "cannot parse the request: it is not JSON, or it repeats a field");

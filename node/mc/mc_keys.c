@@ -94,7 +94,7 @@ static json_t *translate(struct mc_call *call, const struct settings *settings)
     set_text(body, "secret_key", settings->secret);
     set_text(body, "name", settings->name);
     set_text(body, "description", settings->description);
-    if (policy != NULL && !json_is_null(policy))
+    if (policy != NULL)
         (void)json_object_set(body, "policy", is_blank(policy) ? json_null() : policy);
     if (settings->expiration != NULL)
         (void)json_object_set_new(body, "expires",
@@ -162,16 +162,18 @@ json_t *mc_add_key(struct mc_call *call)
     struct settings settings = {0};
     const char *parent = "";
     const char *access_key = "";
-    json_auto_t *given =
-        mc_unpack(call, "{s?s, s?s, s?s, s?o, s?s, s?s, s?s, s?s}", "targetUser", &parent,
-                  "accessKey", &access_key, "secretKey", &settings.secret, "policy",
-                  &settings.policy, "name", &settings.name, "comment", &settings.description,
-                  "description", &settings.description, "expiration", &settings.expiration);
+    json_auto_t *given = mc_unpack(
+        call, "{s?s, s?s, s?s, s?o, s?s, s?s, s?s, s?s, s?s}", "targetUser", &parent, "accessKey",
+        &access_key, "secretKey", &settings.secret, "policy", &settings.policy, "name",
+        &settings.name, "comment", &settings.description, "description", &settings.description,
+        "expiration", &settings.expiration, "status", &settings.status);
     if (given == NULL)
         return NULL;
     const char *user = owner_of(call, parent);
     json_auto_t *body = translate(call, &settings);
     set_text(body, "access_key", access_key);
+    if (json_is_false(json_object_get(body, "disabled")))
+        (void)json_object_del(body, "disabled"); /* the default must not need admin rights */
     complete_pair(call->io, body);
     mark_service_account(call, body);
     AUTO_STRING text = json_object_size(body) > 0 ? json_dumps(body, JSON_COMPACT) : NULL;

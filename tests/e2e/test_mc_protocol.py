@@ -159,6 +159,17 @@ def test_only_a_permanent_key_creates_its_own_keys(site):
     assert call(user, "DELETE", "delete-service-account", accessKey=pair["accessKey"]) == (204, None)
 
 
+def test_service_accounts_are_created_as_minios_python_sdk_asks(site):
+    user, bucket = site.user(allow("*")), site.bucket()
+    default = {"status": "enabled", "accessKey": None, "secretKey": None}
+    for caller, more, wanted in (user, {}, 200), (site.root, {"status": "disabled"}, 403):
+        status, response = secretly(caller, "PUT", "add-service-account", default | more)
+        assert status == 200, response
+        pair = response["credentials"]
+        assert Caller(site, pair["accessKey"], pair["secretKey"]).status("PUT", bucket, "k") == wanted
+    assert secretly(site.root, "PUT", "add-service-account", default | {"status": "paused"})[0] == 400
+
+
 def test_a_service_account_has_its_policy_and_expiry(site):
     bucket, name = site.bucket(), unique("service")
     padding = {"Sid": 17000 * "s"}  # a second fragment

@@ -160,6 +160,7 @@ static enum err edit(struct io *io, struct replication_draft *draft, void *conte
         return replication_refuse(addition->error, ERR_INVALID, "another target has this id");
     if (link != NULL)
         memcpy(target.id, stored.id, sizeof target.id);
+    target.ends_with_rules = link != NULL ? stored.ends_with_rules : target.annotation[0] != '\0';
     TRY(link == NULL ? replication_draft_add_link(io, draft, &target, &link)
                      : replication_draft_set_target(draft, link, &target));
     addition->outcome->link_id = link->id;

@@ -32,11 +32,12 @@ static void walk_target(struct codec *codec, struct replication_target *target)
     codec_slice(codec, &target->ca, REPLICATION_CA_BYTES_MAX);
     codec_slice(codec, &target->credentials, REPLICATION_SEALED_BYTES_MAX);
     codec_number(codec, &target->bytes_per_second, INT64_MAX);
-    uint8_t flags =
-        (uint8_t)(target->is_paused | target->is_held << 1 | (target->annotation[0] != '\0') << 2);
-    CODEC_NUMBER(codec, flags, 7);
+    uint8_t flags = (uint8_t)(target->is_paused | target->is_held << 1 |
+                              (target->annotation[0] != '\0') << 2 | target->ends_with_rules << 3);
+    CODEC_NUMBER(codec, flags, 15);
     target->is_paused = (flags & 1) != 0;
     target->is_held = (flags & 2) != 0;
+    target->ends_with_rules = (flags & 8) != 0;
     if ((flags & 4) != 0)
         codec_text(codec, target->annotation, sizeof target->annotation);
 }

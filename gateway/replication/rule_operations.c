@@ -3,7 +3,6 @@
 
 #include "authorize.h"
 #include "base/mem.h"
-#include "gateway/cluster_dialect.h"
 #include "gateway/replication_rules.h"
 #include "xml_body.h"
 
@@ -63,19 +62,16 @@ static enum s3_error authorize_deletions(struct io *io, struct context *context)
                        "the rules of a target for which it stays enabled.");
 }
 
-/* MinIO removes the targets with the configuration, and its Terraform provider fails if any remain.
- * Nobody but an administrator could define them again. */
-static enum s3_error remove_targets_like_minio(struct io *io, struct context *context,
-                                               struct replication_draft *draft)
+/* MinIO's clients expect the targets that they have created to end with the configuration. Nobody
+ * but an administrator could define them again. */
+static enum s3_error remove_dependent_targets(struct io *io, struct context *context,
+                                              struct replication_draft *draft)
 {
-    enum cluster_dialect dialect = DIALECT_UNSET;
     bool is_administrator = false;
-    TRY(s3_error_from(cluster_dialect_find(io, context->gateway->options.meta, &dialect),
-                      "dialect"));
-    if (dialect_is_minio(dialect))
-        TRY(authorize_administrator(io, context, &is_administrator));
+    TRY(authorize_administrator(io, context, &is_administrator));
     for (uint32_t i = draft->config.link_count; is_administrator && i-- > 0;) {
-        if (!draft->config.links[i].is_site)
+        struct replication_target target;
+        if (replication_link_is_shown(&draft->config.links[i], &target) && target.ends_with_rules)
             replication_draft_remove_link(draft, draft->config.links[i].id);
     }
     return S3_OK;
@@ -91,8 +87,8 @@ static enum err replace(struct io *io, struct replication_draft *draft, void *ar
         replication_rules_replace(draft, replacement->document, &context->failure);
     if (error == S3_OK && replication_rules_change_deletions(before, &draft->config))
         error = authorize_deletions(io, context);
-    if (error == S3_OK && replacement->document == NULL && is_from_minio_go(context))
-        error = remove_targets_like_minio(io, context, draft);
+    if (error == S3_OK && replacement->document == NULL)
+        error = remove_dependent_targets(io, context, draft);
     mem_free(before);
     replacement->error = error;
     return error == S3_OK ? OK : ERR_INVALID;

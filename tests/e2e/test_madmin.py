@@ -64,10 +64,7 @@ def test_responses_equal_minios(new_server, expected, replaces_minio):
         server.environment = {"SHALE_ROOT_USER": KEYS[0], "SHALE_ROOT_PASSWORD": KEYS[1]}
         server.wrapper = AS_MINIO if replaces_minio else []
         server.start()
-    strict = {
-        "lenient: targets left": 1,
-        "lenient: settings without effect": {"error": "NotImplemented", "message": []},
-    }
+    strict = {"lenient: settings without effect": {"error": "NotImplemented", "message": []}}
     wanted, found = expected | ({} if replaces_minio else strict), run(*servers)
     differences = [f"{step}: {found[step]} != {result}" for step, result in wanted.items() if found[step] != result]
     assert not differences, "\n".join(differences)

@@ -8,7 +8,7 @@ import types
 import botocore.exceptions
 import pytest
 import wire
-from access_site import Site
+from access_site import Site, allow
 from importing import run_import
 from server import ACCESS_KEY, ROOT, SECRET_KEY, Server
 from test_mc import Mc
@@ -375,6 +375,29 @@ def test_a_target_reads_back_as_given_until_it_is_changed_elsewhere(pair):
         assert shown()["region"] == "eu-west-1"
 
 
+def test_only_the_targets_that_minios_api_created_end_with_the_configuration(pair):
+    given = {"endpoint": pair.target.url.removeprefix("http://"), "type": "replication"}
+    given["credentials"] = {"accessKey": ACCESS_KEY, "secretKey": SECRET_KEY}
+    keys = {"access_key": ACCESS_KEY, "secret_key": SECRET_KEY}
+    with contextlib.closing(Site([pair.source])) as site:
+
+        def add_as_shale(url, **more):
+            assert site.admin(f"/replication/add?bucket={pair.bucket}&target={url}", json.dumps(keys | more))[0] == 200
+
+        def left_by(caller):
+            caller.must("DELETE", pair.bucket, query={"replication": ""})
+            return {one["targetbucket"] for one in call(site.root, "GET", "list-remote-targets", bucket=pair.bucket)[1]}
+
+        both = {pair.copy, f"{pair.copy}-mc"}
+        add_as_shale(pair.url)
+        for name in both:
+            body = given | {"targetbucket": name}
+            assert secretly(site.root, "PUT", "set-remote-target", body, bucket=pair.bucket)[0] == 200
+        add_as_shale(f"{pair.url}-mc", region="eu-west-1")
+        assert left_by(site.user(allow("*"))) == both
+        assert left_by(site.root) == {pair.copy}
+
+
 @pytest.fixture
 def mc(pair, tmp_path):
     return Mc(types.SimpleNamespace(hosts=[pair.source]), tmp_path)
@@ -408,8 +431,8 @@ def test_mc_manages_rules_and_targets(pair, mc):
     assert pair.remote.head_object(Bucket=pair.copy, Key="a/old")["VersionId"] == version
 
     before, exported = pair.get(), mc.text(f"replicate export {at}")
-    mc.text(f"replicate rm {at} --all --force")
-    assert pair.targets()[0]["rules"] == []
+    mc.text(f"replicate update {at} --id two --state enable")
+    assert pair.get() != before
     mc.text(f"replicate import {at}", given=exported)
     assert pair.get() == before
     assert "another rule uses it" in mc.error(f"replicate rm {at} --id two")
@@ -418,6 +441,8 @@ def test_mc_manages_rules_and_targets(pair, mc):
     mc.text(f"replicate add {at} --remote-bucket {other} --id three --priority 3")
     mc.text(f"replicate rm {at} --id three")
     assert [one["url"] for one in pair.targets()] == [pair.url]
+    mc.text(f"replicate rm {at} --all --force")
+    assert pair.targets() == []
 
 
 @pytest.mark.full

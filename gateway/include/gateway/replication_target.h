@@ -31,7 +31,8 @@ struct replication_target {
     struct slice credentials;  /* from replication_credentials_seal */
     uint64_t bytes_per_second; /* of the whole cluster; 0: no limit */
     bool is_paused;
-    bool is_held; /* the site has paused it, and only an operator resumes it (I275) */
+    bool is_held;         /* the site has paused it, and only an operator resumes it (I275) */
+    bool ends_with_rules; /* MinIO's API created it, so DeleteBucketReplication removes it */
     /* How a client has spelled the settings, for it to read back. Replication ignores it. */
     char annotation[REPLICATION_ANNOTATION_BYTES_MAX + 1];
 };

@@ -34,30 +34,35 @@ enum err target_refuse(struct bytes *out_error, const char *format, ...)
 
 /* --- fields --- */
 
-#define MEMBER(name) #name, offsetof(struct target_config, name)
+#define FIELD_ROWS(ROW)                                                                            \
+    ROW("url", url_text, .bytes_max = URL_BYTES_MAX)                                               \
+    ROW("token", token, .bytes_max = CREDENTIAL_BYTES_MAX)                                         \
+    ROW("user", user, .bytes_max = CREDENTIAL_BYTES_MAX)                                           \
+    ROW("password", password, .bytes_max = CREDENTIAL_BYTES_MAX)                                   \
+    ROW("ca", ca, .bytes_max = CA_BYTES_MAX)                                                       \
+    ROW("subject", subject, SUBJECT_BYTES_MAX, .type = EVENT_TARGET_NATS)                          \
+    ROW("jetstream", jetstream, .type = EVENT_TARGET_NATS)                                         \
+    ROW("topic", topic, TOPIC_BYTES_MAX, .type = EVENT_TARGET_KAFKA)                               \
+    ROW("sasl_mechanism", sasl_mechanism, SHORT_STRING_BYTES_MAX, .type = EVENT_TARGET_KAFKA)      \
+    ROW("exchange", exchange, SHORT_STRING_BYTES_MAX, .type = EVENT_TARGET_AMQP)                   \
+    ROW("routing_key", routing_key, SHORT_STRING_BYTES_MAX, .type = EVENT_TARGET_AMQP)             \
+    ROW("exchange_type", exchange_type, SHORT_STRING_BYTES_MAX, .type = EVENT_TARGET_AMQP)         \
+    ROW("durable", durable, .type = EVENT_TARGET_AMQP, .is_on_by_default = true)                   \
+    ROW("auto_delete", auto_delete, .type = EVENT_TARGET_AMQP)                                     \
+    ROW("mandatory", mandatory, .type = EVENT_TARGET_AMQP, .is_on_by_default = true)
+#define AS_NAME(name, ...) name,
+#define AS_FIELD(name, member, ...) {name, offsetof(struct target_config, member), __VA_ARGS__},
+
+const char *const TARGET_DEFINITION_FIELDS[] = {FIELD_ROWS(AS_NAME) "max_events", "when_full",
+                                                NULL};
+
 static const struct field {
     const char *name;
     size_t offset;
     size_t bytes_max;            /* 0: it is a boolean */
     enum event_target_type type; /* that has it; 0: any */
     bool is_on_by_default;
-} FIELDS[] = {
-    {"url", offsetof(struct target_config, url_text), .bytes_max = URL_BYTES_MAX},
-    {MEMBER(token), .bytes_max = CREDENTIAL_BYTES_MAX},
-    {MEMBER(user), .bytes_max = CREDENTIAL_BYTES_MAX},
-    {MEMBER(password), .bytes_max = CREDENTIAL_BYTES_MAX},
-    {MEMBER(ca), .bytes_max = CA_BYTES_MAX},
-    {MEMBER(subject), SUBJECT_BYTES_MAX, .type = EVENT_TARGET_NATS},
-    {MEMBER(jetstream), .type = EVENT_TARGET_NATS},
-    {MEMBER(topic), TOPIC_BYTES_MAX, .type = EVENT_TARGET_KAFKA},
-    {MEMBER(sasl_mechanism), SHORT_STRING_BYTES_MAX, .type = EVENT_TARGET_KAFKA},
-    {MEMBER(exchange), SHORT_STRING_BYTES_MAX, .type = EVENT_TARGET_AMQP},
-    {MEMBER(routing_key), SHORT_STRING_BYTES_MAX, .type = EVENT_TARGET_AMQP},
-    {MEMBER(exchange_type), SHORT_STRING_BYTES_MAX, .type = EVENT_TARGET_AMQP},
-    {MEMBER(durable), .type = EVENT_TARGET_AMQP, .is_on_by_default = true},
-    {MEMBER(auto_delete), .type = EVENT_TARGET_AMQP},
-    {MEMBER(mandatory), .type = EVENT_TARGET_AMQP, .is_on_by_default = true},
-};
+} FIELDS[] = {FIELD_ROWS(AS_FIELD)};
 enum { FIELD_COUNT = sizeof FIELDS / sizeof FIELDS[0] };
 
 static const struct field *find_field(const char *name)

@@ -28,6 +28,7 @@
 #include "admin_traffic.h"
 #include "admin_upgrade.h"
 #include "admin_usage.h"
+#include "gateway/target_definition.h"
 #include "load_list.h"
 #include "meta/planned_stops.h"
 #include "site.h"
@@ -67,10 +68,7 @@
                  {LIST("detach"), .needs = NEEDS(ATTACH_POLICY)}
 #define DECLARATION BUCKET, {TEXT("tenant"), REQUIRED}, {TEXT("tenant_id"), REQUIRED},             \
                     {TEXT("id"), REQUIRED}, {NUMBER("generation", 1, UINT64_C(1) << 53), REQUIRED}
-#define TARGET_FIELDS FIELDS("url", "subject", "jetstream", "token", "user", "password", "ca",     \
-                             "topic", "sasl_mechanism", "exchange", "routing_key",                 \
-                             "exchange_type", "durable", "auto_delete", "mandatory",               \
-                             "max_events", "when_full")
+#define TARGET_FIELDS .fields = TARGET_DEFINITION_FIELDS
 #define LINK_FIELDS FIELDS("access_key", "secret_key", "region", "ca", "annotation")
 
 const struct admin_route ADMIN_ROUTES[] = {

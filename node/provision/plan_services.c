@@ -95,10 +95,12 @@ static enum err read_definition(struct plan_reader *reader, const struct tree_no
 enum err plan_read_target(struct plan_reader *reader, const struct tree_node *key,
                           const struct tree_node *value)
 {
-    TRY(reader_secret_mapping(
-        reader, value,
-        "url, subject, jetstream, token, user, password, ca, max_events, when_full, topic, "
-        "sasl_mechanism, exchange, routing_key, exchange_type, durable, auto_delete, mandatory"));
+    AUTO_VALUE(bytes) list = {.max = TARGET_ERROR_BYTES_MAX};
+    for (const char *const *field = TARGET_DEFINITION_FIELDS; *field != NULL; field++)
+        bytes_append_format(&list, "%s%s", list.bytes > 0 ? ", " : "", *field);
+    assert(!list.overflow);
+    AUTO_STRING keys = slice_to_text(bytes_slice(&list));
+    TRY(reader_secret_mapping(reader, value, keys));
     if (tree_get(reader->root, "targets")->count > EVENT_TARGETS_MAX)
         return reader_fail(reader, key, "at most %d targets are allowed", EVENT_TARGETS_MAX);
     json_t *definition = json_pack("{s:s}", "name", key->text);

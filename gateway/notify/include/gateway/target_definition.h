@@ -43,6 +43,8 @@ json_t *target_definition_describe(struct slice config);
 /* Append the cause and the remedy of an error of the metadata calls for targets. */
 void target_append_cause(struct bytes *out, enum err err);
 
+/* The fields of a definition besides `name`, up to a NULL. */
+extern const char *const TARGET_DEFINITION_FIELDS[];
 /* Whether this field of a definition is a boolean. */
 bool target_field_is_boolean(const char *name);
 /* "reject" or "drop". */

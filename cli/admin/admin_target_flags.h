@@ -23,11 +23,11 @@ struct target_flags {
     {.name = "sasl-mechanism", .value = "NAME", field(sasl_mechanism),                             \
      .choices = "PLAIN SCRAM-SHA-256 SCRAM-SHA-512", .default_text = "PLAIN",                      \
      .help = "How Kafka checks the password: `PLAIN`, `SCRAM-SHA-256` or `SCRAM-SHA-512`."},       \
-    {.name = "exchange", .value = "NAME", field(exchange),                                         \
+    {.name = "exchange", .value = "NAME", field(exchange), .takes_empty = true,                    \
      .help = "The AMQP exchange to publish to. Without it, the routing key names a queue."},       \
-    {.name = "routing-key", .value = "KEY", field(routing_key),                                    \
+    {.name = "routing-key", .value = "KEY", field(routing_key), .takes_empty = true,               \
      .help = "The routing key of AMQP messages."},                                                 \
-    {.name = "exchange-type", .value = "TYPE", field(exchange_type),                               \
+    {.name = "exchange-type", .value = "TYPE", field(exchange_type), .takes_empty = true,          \
      .help = "Declare the exchange with this type, such as `fanout`. Otherwise it must exist."},   \
     {.name = "durable", .value = "on|off", field(durable), .choices = "on off",                    \
      .default_text = "on", .help = "`on` declares a durable exchange; `off` a transient one."},    \
@@ -36,7 +36,7 @@ struct target_flags {
     {.name = "mandatory", .value = "on|off", field(mandatory), .choices = "on off",                \
      .default_text = "on",                                                                         \
      .help = "`on` keeps an event until an AMQP queue takes it; `off` lets the broker drop it."},  \
-    {.name = "target-user", .value = "NAME", field(user),                                          \
+    {.name = "target-user", .value = "NAME", field(user), .takes_empty = true,                     \
      .help = "The user for SHALE_TARGET_PASSWORD."},                                               \
     {.name = "max-events", .value = "COUNT", field(max_events), .min = 1,                          \
      .max = EVENT_BACKLOG_MAX, .default_text = "100000",                                           \

@@ -95,6 +95,20 @@ def test_a_webhook_gets_events_with_secrets_that_are_never_shown(node, hook, tmp
         assert next(status for status in statuses if status != 2) == 1  # 2: the server deleted a file meanwhile
 
 
+def test_an_empty_value_removes_a_setting(node):
+    def after(*flags):
+        targets(node, "update", "cleared", *flags)
+        shown = state_of(node, "cleared")["connection"]
+        return [shown.get(name) for name in ("exchange", "exchange_type", "routing_key", "credentials")]
+
+    flags = "--exchange=e", "--exchange-type=topic", "--routing-key=k", "--target-user=ann"
+    targets(node, "add", "cleared", "amqp://127.0.0.1:1", *flags, SHALE_TARGET_PASSWORD=PASSWORD)
+    assert after("--exchange-type=", "--routing-key=") == ["e", None, None, "password"]
+    assert "needs an exchange" in targets(node, "update", "cleared", "--exchange=", status=1)
+    assert after("--exchange=", "--routing-key=q", "--target-user=", "--target-ca=") == [None, None, "q", "none"]
+    targets(node, "remove", "cleared")
+
+
 def test_an_update_changes_what_is_given_and_never_redirects_a_secret(node, hook):
     def authorization():
         assert "confirmed" in targets(node, "test", "moving")

@@ -244,6 +244,26 @@ static const char *trim_credential(const char *text)
     return trimmed;
 }
 
+static enum err read_credential(const struct command *command, const char *name,
+                                const char *older_name, const char **out_text)
+{
+    AUTO_STRING problem = NULL;
+    const char *text = NULL;
+    if (secret_variable(is_set(name) ? name : older_name, &text, &problem) != OK)
+        return command_refuse(command, "%s", problem);
+    *out_text = trim_credential(text);
+    return OK;
+}
+
+enum err minio_options_find_root(const struct command *command, const char **out_user,
+                                 const char **out_password)
+{
+    TRY(minio_variables_load_file(command));
+    minio_options_find_secrets();
+    TRY(read_credential(command, "MINIO_ROOT_USER", "MINIO_ACCESS_KEY", out_user));
+    return read_credential(command, "MINIO_ROOT_PASSWORD", "MINIO_SECRET_KEY", out_password);
+}
+
 enum err minio_options_apply(struct server_options *options, struct command_line *line)
 {
     if (options->quiet)

@@ -13,5 +13,10 @@ enum err minio_options_find_operands(struct server_options *options, struct comm
  * Errors likewise. */
 enum err minio_options_apply(struct server_options *options, struct command_line *line);
 
+/* For other commands: MinIO's root credentials, from wherever `minio server` takes them, or NULL.
+ * Errors likewise. */
+enum err minio_options_find_root(const struct command *command, const char **out_user,
+                                 const char **out_password);
+
 /* For `minio server`: create the missing parents of the directories, as MinIO does. */
 void minio_options_make_parents(const struct server_options *options);

@@ -6,6 +6,7 @@
 #include "base/text.h"
 #include "cluster/cluster.h"
 #include "minio_cluster.h"
+#include "minio_options.h"
 #include "node/recover.h"
 #include "options.h"
 #include "stopped_drives.h"
@@ -18,7 +19,7 @@ enum { EXIT_DAMAGED = 3, TIMEOUT_S_MAX = 7 * 24 * 3600 };
 struct recover_run {
     struct recover_options options;
     struct host_list hosts;
-    const char *secret, *minio_user, *minio_password;
+    const char *secret;
     struct stopped_drives drives;
     struct recover_outcome outcome;
 };
@@ -50,8 +51,11 @@ static enum err check_settings(struct recover_run *run, const struct command_lin
 {
     struct recover_options *options = &run->options;
     options->hosts = &run->hosts;
-    if (run->secret == NULL && run->minio_user != NULL && run->minio_password != NULL)
-        (void)minio_cluster_derive_secret(run->minio_user, run->minio_password,
+    const char *user = NULL, *password = NULL;
+    if (run->secret == NULL && run->hosts.count > 0)
+        TRY(minio_options_find_root(line->command, &user, &password));
+    if (user != NULL && password != NULL)
+        (void)minio_cluster_derive_secret(user, password,
                                           &run->secret); /* a missing one is refused below */
     options->secret = slice_of_text(run->secret != NULL ? run->secret : "");
     if ((run->hosts.count > 0) == (line->operand_count > 0))
@@ -154,12 +158,10 @@ static const struct flag flags[] = {
      .verbatim = true,
      .help = "The secret of the cluster."},
     {.variable = "MINIO_ROOT_USER",
-     FLAG_FIELD(struct recover_run, minio_user),
+     .has_file = true,
      .help = "Without SHALE_CLUSTER_SECRET, derive the secret from this and MINIO_ROOT_PASSWORD, "
              "as `minio server` does."},
-    {.variable = "MINIO_ROOT_PASSWORD",
-     FLAG_FIELD(struct recover_run, minio_password),
-     .help = "See MINIO_ROOT_USER."},
+    {.variable = "MINIO_ROOT_PASSWORD", .secret = true, .help = "See MINIO_ROOT_USER."},
     BACKUP_VARIABLES,
     {0},
 };

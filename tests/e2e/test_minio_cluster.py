@@ -150,7 +150,17 @@ def test_the_pools_of_the_chart_form_a_cluster_that_admits_only_its_password(new
     start(nodes)
     store(nodes[3])
     check(nodes)
-    done = nodes[0].execute(["shale", "recover", "--dry-run", "--cluster", "store-{1...4}.store-svc.default.svc:9100"])
+    script = """
+        cd /tmp && user=$MINIO_ROOT_USER password=$MINIO_ROOT_PASSWORD
+        recover() { env "$@" shale recover --dry-run --cluster 'store-{1...4}.store-svc.default.svc:9100'; }
+        recover
+        env | grep ^MINIO_ROOT_ >variables && echo "$user" >user && echo "$password" >password
+        unset MINIO_ROOT_USER MINIO_ROOT_PASSWORD
+        recover MINIO_ROOT_USER_FILE=user MINIO_ROOT_PASSWORD_FILE=password
+        recover MINIO_CONFIG_ENV_FILE=variables
+        recover MINIO_ACCESS_KEY="$user" MINIO_SECRET_KEY="$password " MINIO_ROOT_USER_FILE=access_key
+    """
+    done = nodes[0].execute(["sh", "-exc", script])
     assert done.returncode == 0, done
 
     changed = ROOT | {"MINIO_ROOT_PASSWORD": "another-secret"}

@@ -44,6 +44,7 @@ SCRIPTS = {
         ! mc cp missing s/app
         ! mc cp seed/empty s/missing
         mc cp -r seed s/app && mc cp --recursive seed/ s/app/seed-contents
+        mc cp -r seed/. s/app/dot/ && (cd seed/sub && mc cp -r . s/app/here && mc cp -r .. s/app/above)
         mc mirror seed s/other && mc mirror --overwrite seed s/other
         echo text | mc pipe s/app/piped.json
         mc cp s/app/page.html s/other/copy

@@ -201,6 +201,8 @@ mc_cp() { # SOURCE... TARGET
             fi
         elif ! has recursive; then
             fail "cannot copy $source: there is no such file; a folder needs --recursive"
+        elif [[ /$source =~ /\.{1,2}$ ]] && ! is_remote "$source"; then # unlike cp, mc keeps the folder's name
+            copy_folder "$source" "${target%/}/$(CDPATH='' cd -- "$source" && printf %s "${PWD##*/}")"
         elif [[ /$source =~ /\.{0,2}$ ]]; then
             copy_folder "$source" "$target"
         else

@@ -7,6 +7,7 @@ import urllib.parse
 
 import pytest
 import test_notification_targets
+import test_notifications_cluster
 from brokers import PASSWORD, USER, Kafka, RabbitMQ, secrets_for
 from certificates import Authority
 from minio_process import running_minio
@@ -15,6 +16,8 @@ from server import ACCESS_KEY, SECRET_KEY
 from test_minio_volumes import swap
 from test_notification_targets import await_failure, await_queue, put
 from wire import eventually
+
+from cluster import Cluster
 
 pytestmark = [pytest.mark.full, pytest.mark.brokers, pytest.mark.filterwarnings("ignore:.*_text is deprecated")]
 node = test_notification_targets.node
@@ -180,6 +183,41 @@ def test_a_full_amqp_queue_confirms_a_part_of_a_batch(node, amqp):
     targets(node, "update", "short", "--routing-key", "rest")
     await_queue(node, "short", events=0, delivered=5)
     assert sorted(keys_in(amqp, "short") + keys_in(amqp, "rest")) == [*"abcde"]
+
+
+@pytest.fixture
+def cluster(tmp_path):
+    three = Cluster(tmp_path, 3, 1, ["--reactors", "1"])
+    try:
+        yield three.start()
+    finally:
+        three.kill9()
+
+
+def test_no_event_is_lost_when_each_host_is_killed_and_the_target_changes(cluster, broker):
+    name, moved, written = f"hosts-{broker.type}", f"moved-{broker.type}", []
+    broker.create(name)
+    broker.create(moved)
+    connect(cluster.hosts[0], broker, name)
+
+    def write_through_all():
+        for host in 3 * cluster.hosts:
+            written.append(str(len(written)))
+            host.client().put_object(Bucket=name, Key=written[-1])
+
+    for number, victim in enumerate(cluster.hosts):  # one of them leads when it dies
+        survivor = cluster.hosts[number - 1]
+        cluster.wait_until_whole()
+        with broker.frozen():  # so that no event is confirmed before the kill
+            write_through_all()
+            if number == 1:
+                targets(survivor, "update", name, *broker.flags(moved), **secrets_for(broker.flags(moved)))
+            victim.kill9()
+        test_notifications_cluster.await_queue(survivor, name, events=0, dropped=0)
+        victim.start()
+    before, after = set(keys_in(broker, name)), set(keys_in(broker, moved))
+    assert before | after == set(written)
+    assert set(written[:9]) <= before and set(written[-9:]) <= after - before
 
 
 def test_an_exchange_is_declared_on_request(node, amqp):

@@ -159,6 +159,8 @@ def setting(s3, name, bucket):
         assert error.response["ResponseMetadata"]["HTTPStatusCode"] == 404
         return None
     del response["ResponseMetadata"]
+    if name == "bucket_versioning":
+        response.setdefault("MFADelete", "Disabled")  # MinIO leaves out the default
     return response
 
 

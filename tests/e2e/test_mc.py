@@ -214,8 +214,11 @@ def test_service_restart(site, mc):
         lambda: "admin:ServiceRestart" in mc.run("--json admin service restart s", "no-admin", "password1").stdout,
         SECONDS_MAX,
     )
-    assert mc.json("admin service restart s --dry-run")[0]["result"]["dryRun"] and restarts() == 0
-    assert mc.json("admin service restart s")[0]["status"] == "success"
+    # mc's progress display sometimes takes the result, even with --json. Its exit status is reliable.
+    printed = []
+    assert eventually(lambda: printed.extend(mc.json("admin service restart s --dry-run")) or printed, SECONDS_MAX)
+    assert printed[0]["result"]["dryRun"] and printed[0]["status"] == "success" and restarts() == 0
+    mc.text("--json admin service restart s")
     assert eventually(lambda: restarts() == 1 and all(host.is_ready() for host in site.hosts), SECONDS_MAX)
     assert [mc.text(f"cat s/{bucket}/k") for _ in site.hosts] == 3 * ["data"]
 

@@ -2,6 +2,7 @@
 #include "elements.h"
 #include "listing.h"
 #include "listing_details.h"
+#include "minio_names.h"
 #include "object_list.h"
 #include "operations.h"
 #include "owner.h"
@@ -21,7 +22,11 @@ static enum s3_error take_version_marker(struct io *io, struct context *context,
                                 "A version-id marker cannot be specified without a key marker.");
     if (version_id_parse(context, text, &ref) != S3_OK)
         return s3_fail_argument(&context->failure, name, text, "Invalid version id specified");
-    listing->query.after_stamp = ref.stamp;
+    struct named_object named = {.key = listing->query.after, .version_id = text, .version = ref};
+    AUTO_VALUE(bytes) spelling = {0};
+    if (named.key.bytes <= META_KEY_BYTES_MAX) /* a marker need not be a key */
+        TRY(minio_names_resolve(io, context, &context->bucket, &named, &spelling));
+    listing->query.after_stamp = named.version.stamp;
     if (ref.choice != VERSION_NULL || context->bucket.snapshot != 0)
         return S3_OK;
     AUTO(object) object = NULL;

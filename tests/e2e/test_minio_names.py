@@ -162,6 +162,10 @@ def application(s3, bucket, ids):
     yield [read(s3, bucket, "doc", VersionId=one) for one in (*ids, UNKNOWN_ID)]
     yield read(s3, bucket, "/doc", VersionId=ids[0]), read(s3, bucket, "uploads/photo", VersionId=ids[0])
     yield s3.head_object(**doc, VersionId=ids[1])["VersionId"] == ids[1]
+    yield [
+        one["ETag"]
+        for one in s3.list_object_versions(Bucket=bucket, KeyMarker="doc", VersionIdMarker=ids[3])["Versions"]
+    ]
     s3.delete_object(**doc, VersionId=ids[-1])
     yield read(s3, bucket, "doc")
     s3.put_object_tagging(**doc, VersionId=ids[1], Tagging={"TagSet": [{"Key": "a", "Value": "b"}]})

@@ -108,8 +108,9 @@ def test_new_records_share_no_extents(loop_disk, new_server, noise):
 
 
 def test_compaction_pauses_when_a_snapshot_holds_the_space(loop_disk, new_server, noise):
-    disk, server = start_on_btrfs(loop_disk, new_server, 430)
+    disk, server = start_on_btrfs(loop_disk, new_server, 500)
     count = fill(server, noise)
+    assert count > 150  # the gain is judged only once 32 MiB have been copied
     run("truncate", "-s", "-150M", disk.mount_point / "other")  # without room to copy into, nothing is compacted
     run("btrfs", "subvolume", "snapshot", "-r", server.directories[0], disk.mount_point / "snapshot")
     delete(server, range(0, count, 2))

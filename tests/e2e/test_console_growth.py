@@ -51,7 +51,13 @@ def test_a_viewer_sees_the_state_and_no_controls(page, cluster):
     viewer = Console(cluster.hosts[0].admin_port).login().add_user(allow("admin:ServerInfo"))
     page.sign_in(*viewer.key)
     page.shows("Nothing needs to be moved.", "tolerates 2 drives or 1 host")
-    assert page.controls("main button") == []
+    menus = sorted(f"Actions for {host.flags[host.flags.index('--cluster-address') + 1]}" for host in cluster.hosts)
+    assert sorted(page.controls("main button")) == menus
+    page.click(menus[0])
+    assert page.controls("[role=menuitem]") == ["Plan a stop"]
+    page.click("Plan a stop")
+    page.shows("Safe to stop")
+    assert set(page.controls("button")) == {"Close"}
 
 
 def test_a_profile_is_previewed_and_applied_while_the_rebalance_is_paused(page, cluster):

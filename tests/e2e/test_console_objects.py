@@ -254,13 +254,15 @@ window.fetch = async request => {
 
 def test_the_cluster_page_says_when_drives_or_affected_objects_are_unknown(signed_out, server):
     """A host or a key range is silent only briefly before it counts as away, so the responses are amended."""
-    page, drives, objects = signed_out, "unknown whether its drives have failed", "this list is incomplete"
+    page, drives, objects = signed_out, "Cannot check for drive_failed", "this list is incomplete"
     page.load(server.admin_port, "cluster")
     page.sign_in()
     page.shows("Nothing needs repair")
     assert drives not in page.run("return document.body.innerText")
-    page.run(AMEND_RESPONSES + "amendments.drives = body => ({...body, unknown_hosts: 1})")
+    problem = "{code: 'drive_failed', severity: 'error', state: 'unknown', message: 'cannot check', remedy: null}"
+    page.run(AMEND_RESPONSES + f"amendments.cluster = body => ({{...body, health: 'unknown', problems: [{problem}]}})")
     page.shows(drives)
+    assert "Healthy" not in page.run("return document.body.innerText")
 
     page.run("amendments.cluster = body => (body.redundancy.data.state = 'below_target', body)")
     page.click("Affected objects")

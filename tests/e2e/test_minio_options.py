@@ -96,7 +96,9 @@ def test_shales_settings_win_and_the_rest_is_named_without_values(new_server, tm
     (warning,) = [line for line in server.log().splitlines() if "variables of MinIO" in line]
     named = {"MINIO_SUBNET_API_KEY", "MINIO_SITE_REGION", "MINIO_ADDRESS", "MINIO_UPDATE_FILE"}
     assert set(warning.rpartition(":")[2].split()) == named
-    assert "hunter2" not in server.log() and " info " not in server.log() and "--json is a flag" in server.log()
+    assert "hunter2" not in server.log() and "--json is a flag" in server.log()
+    (audit_record,) = [line for line in server.log().splitlines() if " info " in line]  # no level hides these
+    assert "admin: change caller=provision" in audit_record
 
 
 def test_the_older_names_of_the_root_credentials(new_server):

@@ -17,7 +17,7 @@ bool misread_choice(const struct xl_choice *choice, struct xl_choice *out_misrea
         .version = choice->version, .is_lost = choice->is_lost, .ignores_parity = true};
     for (unsigned shard = 0; shard < XL_SHARDS_MAX; shard++) {
         const struct xl_version *entry = choice->entries[shard];
-        if (entry == NULL || entry->index >= XL_SHARDS_MAX)
+        if (entry == NULL || choice->is_outvoted[shard] || entry->index >= XL_SHARDS_MAX)
             continue;
         differs |= entry->index != shard;
         /* A healed drive can have the index of another, and the later drive prevailed. */

@@ -11,7 +11,8 @@
 struct claim {
     const struct xl_version *version;
     uint32_t drive;
-    uint64_t digest; /* of what the drives must agree on */
+    uint64_t data_digest; /* equal if the drives have shards of the same bytes */
+    uint64_t digest;      /* of the tags, locks and other metadata too */
 };
 
 static int order_of(uint64_t a, uint64_t b)
@@ -19,8 +20,7 @@ static int order_of(uint64_t a, uint64_t b)
     return (a > b) - (a < b);
 }
 
-/* Each drive writes the pairs of a map in another order, so their hashes are added. */
-static uint64_t digest_of(const struct xl_version *version)
+static uint64_t data_digest_of(const struct xl_version *version)
 {
     uint64_t facts[] = {version->kind,
                         version->stored_bytes,
@@ -31,8 +31,15 @@ static uint64_t digest_of(const struct xl_version *version)
                         hash64_of(slice_of(version->distribution, XL_SHARDS_MAX)),
                         hash64_of(version->part_numbers),
                         hash64_of(version->part_sizes),
+                        hash64_of(msgpack_find(version->user, "etag")),
                         hash64_of(xl_version_internal(version, "transition-status"))};
-    uint64_t digest = hash64_of(slice_of(facts, sizeof facts));
+    return hash64_of(slice_of(facts, sizeof facts));
+}
+
+/* Each drive writes the pairs of a map in another order, so their hashes are added. */
+static uint64_t digest_of(const struct xl_version *version)
+{
+    uint64_t digest = data_digest_of(version);
     struct decoder in = decoder_of(version->user);
     for (uint32_t pairs = msgpack_map(&in); pairs > 0; pairs--) {
         struct slice name = msgpack_bytes(&in);
@@ -94,18 +101,24 @@ static void decide(struct xl_choices *choices, const struct xl_vote *votes, uint
     bool has_shards = best->version->kind == XL_OBJECT;
     unsigned to_read = has_shards ? best->version->data_shards : (drive_count + 1) / 2;
     unsigned to_write = to_read > drive_count / 2 ? to_read : drive_count / 2 + 1;
-    struct xl_choice choice = {.version = best->version, .is_lost = holders < to_read};
-    uint32_t possible = silent;
+    struct xl_choice choice = {.version = best->version};
+    uint32_t possible = silent, with_data = 0;
     for (size_t i = 0; i < count; i++) {
         const struct xl_version *entry = claims[i].version;
         uint32_t drive = claims[i].drive;
         possible |= 1U << drive;
-        if (claims[i].digest == best->digest &&
-            drive < (uint32_t)(entry->data_shards + entry->parity_shards)) {
+        if (claims[i].data_digest != best->data_digest)
+            continue;
+        with_data |= 1U << drive;
+        if (drive < (uint32_t)(entry->data_shards + entry->parity_shards)) {
             choice.votes[entry->distribution[drive]] = &votes[drive];
             choice.entries[entry->distribution[drive]] = entry;
+            choice.is_outvoted[entry->distribution[drive]] = claims[i].digest != best->digest;
         }
     }
+    bool is_settled =
+        holders >= to_read || (2 * holders >= drive_count && 2 * (size_t)holders > count);
+    choice.is_lost = !is_settled || count_of(with_data) < to_read;
     if (choice.is_lost && count_of(possible) < to_write) {
         choices->remnants++;
         return;
@@ -132,7 +145,7 @@ enum err xl_choices_add(struct xl_choices *choices, const struct xl_vote *votes,
     for (uint32_t drive = 0; drive < drive_count; drive++) {
         for (size_t i = 0; i < votes[drive].meta.count; i++) {
             const struct xl_version *version = &votes[drive].meta.versions[i];
-            *next++ = (struct claim){version, drive, digest_of(version)};
+            *next++ = (struct claim){version, drive, data_digest_of(version), digest_of(version)};
         }
     }
     qsort(claims, count, sizeof *claims, compare_claims);

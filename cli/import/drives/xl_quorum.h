@@ -4,7 +4,8 @@
  * half of the set. A drive that was offline keeps versions that have been deleted since, and lacks
  * newer ones. So a version is
  *
- *   - readable if as many drives as it has data shards describe it alike;
+ *   - readable if as many drives as it has data shards describe it alike. Healing does not repair
+ *     tags and locks, so a drive that differs only in those counts if half of the set outvotes it;
  *   - a remnant of a deletion or a failed write if so many drives lack it that the others would not
  *     have been enough for an acknowledgment;
  *   - lost otherwise: it may exist, but cannot be read. */
@@ -26,6 +27,7 @@ struct xl_choice {
     /* By shard: the drive that has it and that drive's entry, or NULL. */
     const struct xl_vote *votes[XL_SHARDS_MAX];
     const struct xl_version *entries[XL_SHARDS_MAX];
+    bool is_outvoted[XL_SHARDS_MAX]; /* the entry has other metadata than `version` */
 };
 
 /* Starts zeroed, and borrows from the votes. */

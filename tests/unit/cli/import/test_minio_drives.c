@@ -201,7 +201,7 @@ static void a_locked_drive_is_refused(void **state)
 }
 
 /* Each drive has one character: a digit is the time of its null version, '-' is no version, '?' is
- * a drive that proves nothing, 't' is version 1 with other tags, and 's' is version 1 with
+ * a drive that proves nothing, 't' is version 1 with other tags, 'e' has another ETag, and 's' has
  * the default class spelled out. */
 static void a_quorum_decides_which_version_exists(void **state)
 {
@@ -211,12 +211,14 @@ static void a_quorum_decides_which_version_exists(void **state)
         uint8_t data_shards;
         const char *expected;
     } cases[] = {
-        {"1", 1, "1"},           {"?", 1, "unknown"},    {"1111", 2, "1"},
-        {"11??", 2, "1"},        {"1???", 2, "unknown"}, {"1---", 2, "none"},
-        {"1--?", 2, "none"},     {"1-??", 2, "1 lost"},  {"1222", 2, "2"},
-        {"1112", 2, "1"},        {"1122", 2, "2"},       {"12??", 2, "2 lost"},
-        {"t111", 3, "1"},        {"t11?", 3, "1 lost"},  {"11111?--", 6, "1 lost"},
-        {"11111---", 6, "none"}, {"ss1?", 3, "1"},
+        {"1", 1, "1"},           {"?", 1, "unknown"},       {"1111", 2, "1"},
+        {"11??", 2, "1"},        {"1???", 2, "unknown"},    {"1---", 2, "none"},
+        {"1--?", 2, "none"},     {"1-??", 2, "1 lost"},     {"1222", 2, "2"},
+        {"1112", 2, "1"},        {"1122", 2, "2"},          {"12??", 2, "2 lost"},
+        {"t111", 3, "1"},        {"t11?", 3, "1"},          {"11111?--", 6, "1 lost"},
+        {"11111---", 6, "none"}, {"ss1?", 3, "1"},          {"tt11", 3, "1 lost"},
+        {"t111111?", 7, "1"},    {"t11111??", 7, "1 lost"}, {"tt111???", 5, "1 lost"},
+        {"e11?", 3, "1 lost"},
     };
     struct slice standard = SLICE_LITERAL("\x81\xb3x-amz-storage-class\xa8STANDARD");
     for (size_t c = 0; c < sizeof cases / sizeof cases[0]; c++) {
@@ -225,11 +227,13 @@ static void a_quorum_decides_which_version_exists(void **state)
         uint32_t count = (uint32_t)strlen(cases[c].drives);
         for (uint32_t i = 0; i < count; i++) {
             char kind = cases[c].drives[i];
-            versions[i] = (struct xl_version){.modified_ns = kind == '2' ? 2 : 1,
-                                              .data_shards = cases[c].data_shards,
-                                              .user = kind == 't' ? SLICE_LITERAL("\x81\xa1t\xa1v")
-                                                      : kind == 's' ? standard
-                                                                    : SLICE_LITERAL("\x80")};
+            versions[i] =
+                (struct xl_version){.modified_ns = kind == '2' ? 2 : 1,
+                                    .data_shards = cases[c].data_shards,
+                                    .user = kind == 't'   ? SLICE_LITERAL("\x81\xa1t\xa1v")
+                                            : kind == 'e' ? SLICE_LITERAL("\x81\244etag\xa1v")
+                                            : kind == 's' ? standard
+                                                          : SLICE_LITERAL("\x80")};
             votes[i] = (struct xl_vote){
                 .is_complete = kind != '?',
                 .meta = {.versions = &versions[i], .count = kind != '?' && kind != '-'}};
@@ -244,6 +248,8 @@ static void a_quorum_decides_which_version_exists(void **state)
                 : mem_format("%u%s", (unsigned)choices.versions->version->modified_ns,
                              choices.versions->is_lost ? " lost" : "");
         assert_string_equal(found, cases[c].expected);
+        if (choices.count > 0 && !choices.versions->is_lost)
+            assert_int_not_equal(cases[c].drives[choices.versions->version - versions], 't');
     }
 }
 

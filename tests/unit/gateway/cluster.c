@@ -585,6 +585,8 @@ ABSENT(meta_version_tag, uint64_t bucket_id, struct slice key, const struct vers
        struct slice tags)
 ABSENT(meta_version_acl, uint64_t bucket_id, struct slice key, const struct version_ref *ref,
        struct slice acl)
+ABSENT(meta_object_attributes_put, uint64_t bucket_id, struct slice key,
+       const struct write_conditions *conditions, struct slice attributes)
 ABSENT(meta_upload_create, const struct upload_create *create, uint64_t *out_upload_id)
 ABSENT(meta_upload_find, uint64_t bucket_id, struct slice key, uint64_t upload_id,
        struct upload **out_upload)

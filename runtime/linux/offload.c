@@ -1,7 +1,6 @@
 /* Calls that may block a thread: opens, names, closes. The threads are in place.c. */
 #include "base/log.h"
 #include "base/mem.h"
-#include "inet.h"
 #include "reactor.h"
 #include <assert.h>
 #include <dirent.h>
@@ -10,7 +9,6 @@
 #include <inttypes.h>
 #include <linux/fs.h>
 #include <linux/magic.h>
-#include <netdb.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -294,34 +292,6 @@ static enum err run_list_directory(struct io_operation *operation)
     return OK;
 }
 
-/* --- hosts --- */
-
-static enum err resolve_failed(const char *host, int result)
-{
-    if (result == EAI_MEMORY)
-        return FAIL(ERR_BUSY, "out of memory while resolving a host name host=%s", host);
-    return FAIL(ERR_NOT_FOUND, "cannot resolve a host name host=%s cause=\"%s\"", host,
-                result == EAI_SYSTEM ? strerrordesc_np(errno) : gai_strerror(result));
-}
-
-static enum err run_resolve(struct io_operation *operation)
-{
-    struct addrinfo hints = {.ai_family = AF_UNSPEC, .ai_socktype = SOCK_STREAM};
-    struct addrinfo *found = NULL;
-    int result = getaddrinfo(operation->path, NULL, &hints, &found);
-    if (result != 0)
-        return resolve_failed(operation->path, result);
-    for (const struct addrinfo *each = found; each != NULL; each = each->ai_next) {
-        union inet_address address = {0};
-        if (each->ai_addrlen > sizeof address)
-            continue;
-        memcpy(&address, each->ai_addr, each->ai_addrlen);
-        bytes_append(&operation->names, slice_of(&address, sizeof address)); /* or it is too many */
-    }
-    freeaddrinfo(found);
-    return OK;
-}
-
 /* --- running them --- */
 
 static enum err run_operation(struct offload *offload, struct io_operation *operation)
@@ -351,15 +321,14 @@ static enum err run_operation(struct offload *offload, struct io_operation *oper
     case IO_SPACE:
         return run_space(operation);
     case IO_RESOLVE:
-        return run_resolve(operation);
     case IO_READ:
     case IO_WRITE:
     case IO_SYNC:
     case IO_ALLOCATE:
     case IO_PUNCH:
-        break; /* the ring's */
+        break; /* see resolver.c and transfer.c */
     }
-    assert(false && "an operation of the ring came to the offload threads");
+    assert(false && "not an operation for offload_submit");
     return ERR_UNSUPPORTED;
 }
 
@@ -370,15 +339,20 @@ static void operation_arrive(struct io *io, struct io_message *message)
     io_operation_complete(operation, operation->result);
 }
 
+void offload_complete(struct io_operation *operation, enum err result)
+{
+    operation->result = result;
+    operation->message = (struct io_message){.arrive = operation_arrive};
+    reactor_deliver(operation->io, &operation->message);
+}
+
 /* On an offload thread. */
 static void operation_job(struct io *none, struct io_message *message)
 {
     (void)none;
     struct io_operation *operation = CONTAINER_OF(message, struct io_operation, message);
-    struct io *io = operation->io;
-    operation->result = run_operation(&reactor_of(io)->runtime->offload, operation);
-    operation->message = (struct io_message){.arrive = operation_arrive};
-    reactor_deliver(io, &operation->message);
+    struct offload *offload = &reactor_of(operation->io)->runtime->offload;
+    offload_complete(operation, run_operation(offload, operation));
 }
 
 /* On an offload thread. */
@@ -398,8 +372,6 @@ static void close_job(struct io *none, struct io_message *message)
 
 static unsigned place_of(struct offload *offload, const struct io_operation *operation)
 {
-    if (operation->kind == IO_RESOLVE)
-        return PLACE_HOSTS;
     return operation->file != NULL ? open_file_of(operation->file)->place
                                    : places_find(&offload->places, operation->path);
 }
@@ -422,6 +394,7 @@ void offload_close(struct file *file)
 enum err offload_init(struct offload *offload)
 {
     pthread_mutex_init(&offload->mutex, NULL);
+    list_init(&offload->lookups);
     return places_init(&offload->places);
 }
 

@@ -166,8 +166,10 @@ static void kernel_submit(struct io *io, struct io_operation *operation)
     case IO_REMOVE_DIRECTORY:
     case IO_LIST_DIRECTORY:
     case IO_SPACE:
-    case IO_RESOLVE:
         offload_submit(&reactor->runtime->offload, operation);
+        break;
+    case IO_RESOLVE:
+        resolver_submit(&reactor->runtime->offload, operation);
         break;
     }
 }

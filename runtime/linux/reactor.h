@@ -56,6 +56,7 @@ struct places {
 struct offload {
     struct places places;
     pthread_mutex_t mutex;
+    struct list lookups;                          /* of resolver.c; under mutex */
     uint64_t said_devices[FILE_SYSTEMS_SAID_MAX]; /* under mutex */
     unsigned said_count;
     _Atomic unsigned file_count;    /* open */
@@ -224,6 +225,10 @@ unsigned places_find(struct places *places, const char *path);
 /* Let message->arrive(NULL, message) be called on a thread of the place. */
 void places_run(struct places *places, unsigned index, struct io_message *message);
 
+/* --- resolver.c --- */
+
+void resolver_submit(struct offload *offload, struct io_operation *operation);
+
 /* --- offload.c --- */
 
 enum err offload_init(struct offload *offload);
@@ -231,6 +236,8 @@ enum err offload_init(struct offload *offload);
 void offload_deinit(struct offload *offload);
 /* Run the operation on an offload thread. */
 void offload_submit(struct offload *offload, struct io_operation *operation);
+/* From an offload thread: return the operation to its reactor. */
+void offload_complete(struct io_operation *operation, enum err result);
 void offload_close(struct file *file);
 /* The file system refused O_DIRECT: go on buffered, and say so once per file system. */
 void offload_make_buffered(struct open_file *file);

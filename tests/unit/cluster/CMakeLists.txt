@@ -7,6 +7,8 @@ shale_unit_test(host_list USES cluster base)
 shale_unit_test(key_wrap USES base PRIVATE cluster)
 shale_unit_test(members USES cluster base)
 shale_unit_test(metadata_peers USES cluster_metadata base)
+shale_unit_test(slow_dns USES cluster runtime base)
+target_link_options(test_slow_dns PRIVATE LINKER:--wrap=getaddrinfo)
 shale_unit_test(metadata_hosts SEEDED TIMEOUT 300
                 USES cluster_metadata meta raft kv runtime base PRIVATE meta)
 target_include_directories(test_metadata_hosts PRIVATE ${PROJECT_SOURCE_DIR}/tests/unit/meta)

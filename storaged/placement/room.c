@@ -244,29 +244,35 @@ static bool lacks_storage_hosts(const struct layout *layout)
     return layout->host_count > 0;
 }
 
-/* Some causes of STORAGE_WRITES_NO_DRIVES need another remedy than putting drives back. */
-static const char *explain_writes(const struct storage *storage, enum storage_writes writes,
-                                  struct redundancy usual)
+struct explanation {
+    const char *text;
+    const char *remedy; /* see struct write_state */
+};
+
+static struct explanation explain_writes(const struct storage *storage, enum storage_writes writes,
+                                         struct redundancy usual)
 {
     if (writes == STORAGE_WRITES_WHOLE && usual.parity_shards == 0)
-        return "new objects are stored without redundancy";
+        return (struct explanation){.text = "new objects are stored without redundancy"};
     if (writes != STORAGE_WRITES_NO_DRIVES)
-        return text_of(writes);
+        return (struct explanation){.text = text_of(writes)};
     if (storage->peers.find == NULL && usual.data_shards == 0)
-        return "cannot store new objects (503): this host has too few drives for the parity it "
-               "committed to earlier, in a cluster or with more drives; add drives, start it with "
-               "its --cluster list if it had one, or restart it once with --accept-loss to lower "
-               "the parity";
+        return (struct explanation){
+            "cannot store new objects (503): this host has too few drives for the parity it "
+            "committed to earlier, in a cluster or with more drives",
+            "add drives, start the host with its --cluster list if it had one, or restart it once "
+            "with --accept-loss to lower the parity"};
     if (lacks_storage_hosts(&storage->topology->layout))
-        return "cannot store new objects (503): no host stores shards; add hosts with `shale "
-               "storaged`";
+        return (struct explanation){"cannot store new objects (503): no host stores shards",
+                                    "add hosts with `shale storaged`"};
     struct hosts_count hosts = hosts_count_storage(storage);
     if (storage->topology->layout.host_count == 2 && hosts.known == 2 && hosts.here == 1)
-        return "cannot store new objects (503): they need drives on both hosts; bring the other "
-               "host back or start an empty one at its address. If it is gone for good, restart "
-               "this host without --cluster and once with --accept-loss "
-               "(docs/operate/recovery.md)";
-    return text_of(writes);
+        return (struct explanation){
+            "cannot store new objects (503): they need drives on both hosts",
+            "bring the other host back or start an empty one at its address. If it is gone for "
+            "good, restart this host without --cluster and once with --accept-loss "
+            "(docs/operate/recovery.md)"};
+    return (struct explanation){.text = text_of(writes)};
 }
 
 /* A drive under a quota is full however little of its file system is used. */
@@ -309,10 +315,13 @@ struct write_state storage_write_state(struct io *io, const struct storage *stor
     assert(io == storage->home);
     struct room *room = mem_new(struct room);
     room_look(storage, room);
-    enum storage_writes state = judge(storage, room, usual_profile(storage, room));
+    struct redundancy usual = usual_profile(storage, room);
+    enum storage_writes state = judge(storage, room, usual);
     bool is_refused = state == STORAGE_WRITES_NO_SPACE || room->choice.rung.data_shards == 0;
     mem_free(room);
-    return (struct write_state){.state = state, .is_refused = is_refused};
+    return (struct write_state){.state = state,
+                                .is_refused = is_refused,
+                                .remedy = explain_writes(storage, state, usual).remedy};
 }
 
 enum storage_writes storage_writes(struct io *io, const struct storage *storage,
@@ -328,11 +337,13 @@ enum storage_writes storage_writes(struct io *io, const struct storage *storage,
     struct redundancy usual = usual_profile(storage, room);
     enum storage_writes writes = judge(storage, room, usual);
     const struct drive *fullest = fullest_of(storage);
-    int bytes = snprintf(out_text, STORAGE_WRITES_TEXT_BYTES,
-                         "%s profile=%u+%u usual=%u+%u drives=%u away=%u full=%u",
-                         explain_writes(storage, writes, usual), rung.data_shards,
-                         rung.parity_shards, usual.data_shards, usual.parity_shards,
-                         count_members(room), room->counts[LADDER_AWAY], room->counts[LADDER_FULL]);
+    struct explanation why = explain_writes(storage, writes, usual);
+    int bytes =
+        snprintf(out_text, STORAGE_WRITES_TEXT_BYTES,
+                 "%s%s%s profile=%u+%u usual=%u+%u drives=%u away=%u full=%u", why.text,
+                 why.remedy != NULL ? "; " : "", why.remedy != NULL ? why.remedy : "",
+                 rung.data_shards, rung.parity_shards, usual.data_shards, usual.parity_shards,
+                 count_members(room), room->counts[LADDER_AWAY], room->counts[LADDER_FULL]);
     mem_free(room);
     assert(bytes > 0 && bytes < STORAGE_WRITES_TEXT_BYTES);
     if (fullest != NULL)

@@ -261,6 +261,11 @@ def test_the_survivor_of_two_hosts_continues_alone_as_status_advises(new_cluster
     assert remedy in admin(survivor, "status")[1]
     assert eventually(lambda: remedy in survivor.log(), 30)
 
+    def remedies():
+        return {one["code"]: one["remedy"] for one in json.loads(survivor.admin("/problems")[1])["problems"]}
+
+    assert eventually(lambda: remedy in remedies().get("writes_refused", ""), 30), remedies()
+
     for flags in (["--accept-loss"], []):
         survivor.stop()
         survivor.flags = flags

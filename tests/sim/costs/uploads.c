@@ -199,7 +199,7 @@ static void check_avoids_slow_drive(struct world *world, uint32_t bytes)
         (void)write_for(&load, 1, CONNECTIONS);
     expect_at_most(world, "seconds until reported", cost_since(world, start).seconds, REACTION_S);
     load.bytes = SHORT_BYTES; /* the simulated disks are in memory */
-    (void)write_for(&load, REACTION_S - cost_since(world, start).seconds, CONNECTIONS);
+    (void)write_for(&load, (double)REACTION_S - cost_since(world, start).seconds, CONNECTIONS);
     load.bytes = bytes;
     expect_at_most(world, "share of the rate lost", 1 - healthy_s / write_for(&load, 1, MEASURED),
                    0.2);

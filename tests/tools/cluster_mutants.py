@@ -357,7 +357,7 @@ MUTANTS = (
     Mutant("unread-segment-is-sealed", "storaged/drive/drive_segments.c", "!segment->has_unread;", "true;",
            ("test_storage_faults",)),
     Mutant("unread-footer-frees-its-record", "storaged/drive/recovery.c",
-           "return; /* its footer may be what could not be read */", "(void)event;", ("test_storage_faults",)),
+           "return; /* its footer may be what could not be read */", "{}", ("test_storage_faults",)),
     Mutant("too-many-shards-on-a-host", "storaged/placement/spread.c", "    if (failures == 0)", "    if (true)",
            ("test_spread",)),
     Mutant("draw-forgets-hosts", "storaged/placement/spread.c",
@@ -666,6 +666,9 @@ def try_mutant(mutant: Mutant) -> bool:
         target.write_text(original.replace(mutant.sound, mutant.broken))
         sync_mutants.build([mutant.test[0]])
         failure = failure_of(mutant.test)
+    except SystemExit as error:  # it does not compile; the other mutants are still worth running
+        print(f"cluster.{mutant.name}: {error}", flush=True)
+        return False
     finally:
         target.write_text(original)
     if failure is not None and not passes_without_mutant(control_of(mutant.test, failure)):

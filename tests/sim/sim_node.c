@@ -19,6 +19,9 @@
 #include "base/mem.h"
 #include "base/text.h"
 #include "meta/ranges.h"
+#include "meta/recovery.h"
+#include "node/lost_found.h"
+#include "node/recovery_check.h"
 #include "runtime/sim_hardware.h"
 #include "runtime/sync.h"
 #include "sim_drives.h"
@@ -480,9 +483,29 @@ static uint64_t blocks_wanted(struct world *world)
     return count;
 }
 
+/* After an automatic recovery, a drive can return with an entry that was never acknowledged. That
+ * places a hold, which keeps deleted blocks until the operator accepts the recovery (I36). */
+static void lift_hold(struct io *io, struct world *world)
+{
+    struct node *node = world->host.node;
+    struct meta_recovery record;
+    if (meta_recovery_find(io, node_meta_client(node), &record) != OK)
+        die(world, "cannot read the recovery record", "");
+    if (!record.holds)
+        return;
+    if (!world->auto_recover || record.set_aside_count == 0)
+        die(world, "hold without a superseded replica", "");
+    AUTO_STRING objection = NULL;
+    if (recovery_accept(io, node, false, &(struct absent_hosts){0}, &objection) != OK)
+        die(world, "cannot accept the recovery", objection != NULL ? objection : "");
+    if (lost_found_discard(io, node, &(uint64_t){0}) != OK)
+        die(world, "cannot discard lost-and-found", "");
+}
+
 /* Nothing is left on the drives but what objects need. */
 static void audit(struct io *io, struct world *world)
 {
+    lift_hold(io, world);
     abort_uploads(io, world);
     for (unsigned i = 0; i < INTENT_SECONDS && !io_canceled(io); i++)
         (void)io_sleep_ms(io, 1000); /* never canceled here */

@@ -649,7 +649,9 @@ def passes_without_mutant(test: tuple[str, ...]) -> bool:
 
 def control_of(test: tuple[str, ...], failure: str) -> tuple[str, ...]:
     """The part of the test that failed: one seed of the simulator, or a whole unit test."""
-    if test[0] in ("sim_cluster", "sim_disaster", "sim_sites", "sim_site_loss") and failure.startswith("seed "):
+    if test[0] in ("sim_node", "sim_cluster", "sim_disaster", "sim_sites", "sim_site_loss") and failure.startswith(
+        "seed "
+    ):
         return (*test, "--seeds", "1", "--base", failure.removeprefix("seed "))
     return test
 

@@ -176,6 +176,12 @@ enum s3_error context_find_bucket(struct io *io, struct context *context, struct
 enum s3_error context_find_source(struct io *io, struct context *context, struct slice name,
                                   struct bucket *out_bucket)
 {
+    /* Most copies stay in their bucket, and a lookup can cost a round trip. */
+    if (context->bucket.id != 0 && context->bucket.snapshot == 0 &&
+        slice_equal_text(name, context->bucket.name)) {
+        *out_bucket = context->bucket;
+        return S3_OK;
+    }
     if (!s3_bucket_is_alias(name))
         return context_find_bucket(io, context, name, out_bucket);
     if (context->inner != NULL)

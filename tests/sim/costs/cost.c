@@ -2,6 +2,7 @@
 #include "cost.h"
 
 #include "base/mem.h"
+#include "meta/voters.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -93,6 +94,26 @@ void expect_at_most(const struct world *world, const char *what, double count, d
     printf("%s: %.2f, at most %g\n", what, count, limit);
     (void)fflush(stdout); /* a failed check aborts */
     CHECK(world, count <= limit);
+}
+
+static bool is_voting_follower(struct host *host)
+{
+    struct meta_voters voters;
+    meta_group_voters(node_meta(host->node), &voters);
+    for (uint32_t i = 0; i < voters.current.count; i++) {
+        if (voters.current.of[i].host == 0) /* this one */
+            return gauge_of(host, "shale_meta_leader") == 0;
+    }
+    return false;
+}
+
+struct host *voting_follower(struct world *world)
+{
+    for (uint32_t i = 0;; i++) {
+        CHECK(world, i < world->host_count);
+        if (is_voting_follower(&world->hosts[i]))
+            return &world->hosts[i];
+    }
 }
 
 static uint64_t median_duration(struct host *host, uint64_t round_trip_ns,

@@ -27,6 +27,8 @@ void expect_cost_within(const struct world *world, const char *what, struct cost
 
 /* Print the count, and fail if it exceeds the limit. */
 void expect_at_most(const struct world *world, const char *what, double count, double limit);
+/* A voter of the root that does not lead it. A learner needs two round trips for each lookup. */
+struct host *voting_follower(struct world *world);
 /* The round trips between hosts that `work` waits for: the time that it takes longer over long
  * links, as the median of three runs. The links have no delay afterwards. */
 double count_round_trips(struct host *host, void (*work)(struct host *host, void *argument),

@@ -4,14 +4,15 @@
 
 #include "base/mem.h"
 
-enum { MIB = 1 << 20, OBJECT_BYTES = 24 * MIB, PART_BYTES = 8 * MIB };
+enum { MIB = 1 << 20, OBJECT_BYTES = 24 * MIB, PART_BYTES = 8 * MIB, WARM_UP_OBJECTS = 24 };
 enum { COLD_OBJECTS = 8, COLD_BYTES = 32 * MIB, STREAM_MEMORY_BYTES = 5 * MIB / 2 };
 
-/* A host with 4 GiB of memory, and blocks of the full size. */
+/* A host with 4 GiB of memory, and blocks and volumes of the full size. */
 static void configure_host(struct host *host, struct node_options *options)
 {
     (void)host;
     options->storage_segment_bytes = (uint64_t)128 * MIB;
+    options->seal_bytes_min = (uint64_t)1024 * MIB;
     options->body_budget_bytes = (size_t)960 * MIB;
 }
 
@@ -20,11 +21,6 @@ static void begin_with_full_sizes(struct world *world)
     world_deinit(world);
     world->configure = configure_host;
     world_begin(world, world->host_count);
-}
-
-static struct host *find_follower(struct world *world)
-{
-    return &world->hosts[gauge_of(&world->hosts[0], "shale_meta_leader")];
 }
 
 static double count_hedges(const struct host *host)
@@ -123,7 +119,7 @@ void a_large_download_waits_for_few_round_trips(struct world *world)
                                           "/bucket/0-parts", "/bucket/1-encrypted-parts"};
     begin_with_full_sizes(world);
     AUTO(buf) content = content_new();
-    struct host *host = find_follower(world);
+    struct host *host = voting_follower(world);
     for (size_t i = 0; i < sizeof targets / sizeof targets[0]; i++) {
         struct sample sample = {targets[i], buf_slice(content, 0, OBJECT_BYTES)};
         if (strstr(sample.target, "parts") != NULL)
@@ -140,12 +136,16 @@ void a_large_copy_waits_little_longer_than_an_upload(struct world *world)
 {
     begin_with_full_sizes(world);
     AUTO(buf) content = content_new();
-    struct host *host = find_follower(world);
+    struct host *host = voting_follower(world);
     struct sample source = {"/bucket/0-plain", buf_slice(content, 0, OBJECT_BYTES)};
     struct sample copy = {"/bucket/1-copy", source.content};
+    /* A median of three does not hide the opening of leases and the creation of the first key. */
+    send_requests(host, (struct requests){"PUT", 0, WARM_UP_OBJECTS, MIB, 1});
     double upload = count_round_trips(host, put_sample, &source);
-    expect_at_most(world, "round trips beyond those of an upload",
-                   count_round_trips(host, copy_to_sample, &copy) - upload, 5);
+    copy_to_sample(host, &copy);
+    double total = count_round_trips(host, copy_to_sample, &copy);
+    expect_at_most(world, "round trips beyond those of an upload", total - upload, 4.5);
+    expect_at_most(world, "round trips of the copy", total, 10);
     get_sample(host, &copy);
 }
 
@@ -209,7 +209,7 @@ void a_client_that_stalls_or_leaves_loses_its_window(struct world *world)
 {
     begin_with_full_sizes(world);
     AUTO(buf) content = content_new();
-    struct host *host = find_follower(world);
+    struct host *host = voting_follower(world);
     struct sample sample = {"/bucket/1-encrypted-parts", buf_slice(content, 0, OBJECT_BYTES)};
     put_in_parts(host, sample.target, sample.content);
     sim_set_network_model(world->sim, (struct sim_network_model){.round_trip_ns = SECOND_NS / 50});

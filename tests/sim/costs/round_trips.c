@@ -57,21 +57,20 @@ static void expect_request(struct host *host, const char *what, struct request r
     expect_round_trips(host, what, count_round_trips(host, send_call, &call), limit);
 }
 
-static struct host *follower_of(struct world *world)
-{
-    return &world->hosts[gauge_of(&world->hosts[0], "shale_meta_leader")];
-}
-
 void small_requests_take_few_round_trips(struct world *world)
 {
     static const uint8_t zeros[4096];
-    struct host *host = follower_of(world);
+    struct host *host = voting_follower(world);
     struct request request = {
         .method = "PUT", .target = "/bucket/key", .body = slice_of(zeros, sizeof zeros)};
     expect_request(host, "PUT", request, 3);
     expect_request(host, "GET", (struct request){.method = "GET", .target = "/bucket/key"}, 2);
     expect_request(host, "LIST", (struct request){.method = "GET", .target = "/bucket?list-type=2"},
                    3);
+    struct request copy = {.method = "PUT", .target = "/bucket/copy"};
+    copy.headers[0].name = "x-amz-copy-source";
+    copy.headers[0].value = "/bucket/key";
+    expect_request(host, "CopyObject", copy, 4);
     expect_request(host, "DELETE", (struct request){.method = "DELETE", .target = "/bucket/key"},
                    3);
 }
@@ -115,7 +114,7 @@ static void complete_upload(struct host *host, void *argument)
 
 void multipart_requests_take_few_round_trips(struct world *world)
 {
-    struct host *host = follower_of(world);
+    struct host *host = voting_follower(world);
     struct uploads uploads = {0};
     expect_round_trips(host, "create", count_round_trips(host, create_upload, &uploads), 3);
     expect_round_trips(host, "part", count_round_trips(host, upload_part, &uploads), 8);
@@ -124,7 +123,7 @@ void multipart_requests_take_few_round_trips(struct world *world)
 
 void deleting_1000_keys_takes_ten_round_trips(struct world *world)
 {
-    struct host *host = follower_of(world);
+    struct host *host = voting_follower(world);
     AUTO_VALUE(bytes) body = {.max = 1 << 20};
     char target[OBJECT_TARGET_BYTES];
     bytes_append_text(&body, "<Delete>");

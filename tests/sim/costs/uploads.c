@@ -23,8 +23,7 @@ static struct host *restart_with_real_sizes(struct world *world)
     world->configure = configure_sizes;
     world_begin(world, world->host_count);
     pass_time(world, 15 * SECOND_NS);
-    bool first_leads = world->host_count > 1 && gauge_of(&world->hosts[0], "shale_meta_leader") > 0;
-    struct host *host = &world->hosts[first_leads];
+    struct host *host = world->host_count > 1 ? voting_follower(world) : &world->hosts[0];
     send_requests(host, (struct requests){"PUT", 0, 40, SHORT_BYTES, 1});
     return host;
 }

@@ -245,7 +245,7 @@ static enum err watch_drives(struct io *io, struct task *task)
         announce_drives(storage);
         changed = true;
     }
-    drives_judge_latency(storage, task->steps % LATENCY_AGE_TICKS == 0);
+    drives_judge_latency(io, storage, task->steps % LATENCY_AGE_TICKS == 0);
     drives_show(storage);
     room_tell(storage);
     if (changed) {

@@ -45,6 +45,7 @@ struct target {
     bool is_metadata_drive;     /* of this host; home reactor */
     _Atomic bool is_retiring;   /* a metadata drive that the operator drains */
     uint32_t slow_ticks;        /* until it is given another chance; home reactor */
+    uint32_t congested_ticks;   /* until its read latency counts again; home reactor */
     bool registered;            /* at the metadata service, in this life; home reactor */
     bool lost;                  /* of another host: given up, and rebuilt elsewhere */
 };

@@ -34,6 +34,6 @@ enum drive_state drives_state(const struct known_drive *known);
 /* Sets `writes_slowly` of the drives here (write_speed.h). True: that has changed. */
 bool drives_judge_writes(struct storage *storage);
 /* Marks those, and the drives whose reads are slow beside those of their peers. */
-void drives_judge_latency(struct storage *storage, bool ages);
+void drives_judge_latency(struct io *io, struct storage *storage, bool ages);
 /* Gauges of drives and volumes. */
 void drives_show(struct storage *storage);

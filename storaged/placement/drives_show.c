@@ -5,13 +5,14 @@
 #include "base/text.h"
 #include "drive.h"
 #include "drives.h"
+#include "peer.h"
 #include "storaged/write_state.h"
 #include "volumes.h"
 #include "write_speed.h"
 #include <inttypes.h>
 #include <stdlib.h>
 
-enum { SLOW_FACTOR = 4, SLOW_TICKS = 60 };
+enum { SLOW_FACTOR = 4, SLOW_TICKS = 60, CONGESTED_TICKS = 60 };
 #define SLOW_NS_MIN (20 * IO_NS_PER_MS)
 
 /* --- states --- */
@@ -118,7 +119,20 @@ bool drives_judge_writes(struct storage *storage)
     return changed;
 }
 
-void drives_judge_latency(struct storage *storage, bool ages)
+/* Reads that queue on a full link say nothing about the drive, and links do not fill evenly. Their
+ * samples stay in the percentiles long after the queue has gone. Call this once per tick. */
+static bool has_congested_samples(struct io *io, struct target *target)
+{
+    /* Looking up the host of every idle drive would make a tick expensive in a large cluster. */
+    bool has_slow_samples = atomic_load(&target->read_latency.p99_ns) > SLOW_NS_MIN;
+    if (has_slow_samples && peer_is_congested(io, target->storage, target->host))
+        target->congested_ticks = CONGESTED_TICKS;
+    else if (target->congested_ticks > 0)
+        target->congested_ticks--;
+    return target->congested_ticks > 0;
+}
+
+void drives_judge_latency(struct io *io, struct storage *storage, bool ages)
 {
     uint32_t ok = 0;
     uint32_t slow = 0;
@@ -128,7 +142,7 @@ void drives_judge_latency(struct storage *storage, bool ages)
         ok += target_is_ok(storage->targets[i]);
         slow += target_is_ok(storage->targets[i]) && atomic_load(&storage->targets[i]->slow);
     }
-    /* A long or full link would make any remote drive slow in comparison with the local ones. */
+    /* A long link would make any remote drive slow in comparison with the local ones. */
     uint64_t *sorted = mem_alloc_array(2 * (size_t)count + 1, sizeof *sorted);
     uint64_t *remote = sorted + count;
     uint32_t sorted_count = sort_p99_ns(storage, false, sorted);
@@ -142,7 +156,8 @@ void drives_judge_latency(struct storage *storage, bool ages)
         bool is_slow = target_is_ok(target) && atomic_load(&target->read_latency.known) &&
                        p99_ns > SLOW_NS_MIN && peers_ns != UINT64_MAX &&
                        p99_ns > SLOW_FACTOR * peers_ns;
-        if (is_slow && (atomic_load(&target->slow) || slow < slow_max)) {
+        bool may_become_slow = !has_congested_samples(io, target) && slow < slow_max;
+        if (is_slow && (atomic_load(&target->slow) || may_become_slow)) {
             if (!atomic_exchange(&target->slow, true)) {
                 slow++;
                 log_warn("storage: slow drive, reads will avoid it directory=%s p99_ms=%" PRIu64

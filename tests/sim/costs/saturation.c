@@ -9,12 +9,17 @@
 #include <stdlib.h>
 
 enum { MIB = 1 << 20, STORED_OBJECTS = 4, STREAMS_PER_HOST = 8 };
+enum { SAMPLES = 32, DOWNLOAD_ROUNDS = 24 };
 
 struct load {
     struct world *world;
     struct slice content;
     uint32_t started_count, running_count, failed_count;
     uint32_t outage_count, election_count;
+    uint32_t avoided_count; /* reports of slow drives of other hosts */
+    /* The restart before the load may be noticed late, but sooner than a new outage could be. */
+    const char *restart_report;
+    uint64_t restart_known_ns;
     const struct host *leader;
     uint64_t small_ns_max;
 };
@@ -25,8 +30,11 @@ static void watch_log(void *context, enum log_level level, const char *line)
                                           "slow drive"};
     struct load *load = context;
     (void)level;
-    for (size_t i = 0; i < sizeof outages / sizeof outages[0]; i++)
+    bool is_restart = sim_now_ns(load->world->sim) < load->restart_known_ns &&
+                      strstr(line, load->restart_report) != NULL;
+    for (size_t i = 0; i < sizeof outages / sizeof outages[0] && !is_restart; i++)
         load->outage_count += strstr(line, outages[i]) != NULL;
+    load->avoided_count += strstr(line, "reads will avoid it directory=h") != NULL;
     if (getenv("SIM_VERBOSE") != NULL)
         fprintf(stderr, "%8.3f %s %s\n", (double)sim_now_ns(load->world->sim) / SECOND_NS,
                 sim_running_names(load->world->sim), line);
@@ -124,9 +132,8 @@ static bool is_rebuilding(void *world)
     return sum_of(world, "shale_repair_bytes_total") > 0;
 }
 
-static void start_rebuild(struct world *world)
+static void start_rebuild(struct world *world, struct host *host)
 {
-    struct host *host = &world->hosts[find_leader(world) == &world->hosts[0]];
     host->stopping = true;
     wait_until(world, has_ended, host);
     CHECK(world, on(host, empty_second_drive, NULL) == OK);
@@ -151,7 +158,9 @@ static void saturate(struct world *world, uint64_t mbit_per_s, uint32_t object_b
     send_requests(&world->hosts[0], (struct requests){"PUT", 0, STORED_OBJECTS, object_bytes, 1});
     struct sim_network_model network = {2 * IO_NS_PER_MS, mbit_per_s * 1000000 / 8};
     sim_set_network_model(world->sim, network);
-    start_rebuild(world);
+    unsigned restarted = find_leader(world) == &world->hosts[0];
+    start_rebuild(world, &world->hosts[restarted]);
+    AUTO_STRING restart_report = mem_format("is online host=h%u:", restarted + 1);
     double rebuilt_bytes = sum_of(world, "shale_repair_bytes_total");
 
     AUTO(buf) content = buf_new(object_bytes);
@@ -159,6 +168,8 @@ static void saturate(struct world *world, uint64_t mbit_per_s, uint32_t object_b
     struct load load = {.world = world,
                         .content = buf_slice(content, 0, object_bytes),
                         .running_count = world->host_count * STREAMS_PER_HOST + 1,
+                        .restart_report = restart_report,
+                        .restart_known_ns = sim_now_ns(world->sim) + 2 * SECOND_NS,
                         .leader = find_leader(world)};
     struct client clients[HOSTS_MAX];
     struct cost before = cost_so_far(world);
@@ -208,4 +219,40 @@ void links_of_100_mbit_are_only_slow(struct world *world)
 void links_of_10_mbit_are_only_slow(struct world *world)
 {
     saturate(world, 10, 8 * MIB);
+}
+
+/* Which hosts need the shards of `source` depends on the placement. */
+static void download_through_others(struct world *world, const struct host *source)
+{
+    for (unsigned round = 0; round < DOWNLOAD_ROUNDS; round++) {
+        for (uint32_t i = 0; i < world->host_count; i++) {
+            if (&world->hosts[i] != source)
+                send_requests(&world->hosts[i], (struct requests){"GET", 0, SAMPLES, LARGE, 32});
+        }
+        pass_time(world, SECOND_NS / 4);
+    }
+}
+
+/* The same delay of reads, first in a router's queue and then at the drive. */
+void a_queue_on_one_link_makes_no_drive_slow(struct world *world)
+{
+    const uint64_t delay_ns = 400 * IO_NS_PER_MS;
+    struct host *source = voting_follower(world);
+    struct load load = {.world = world};
+    sim_set_network_model(world->sim, (struct sim_network_model){.round_trip_ns = IO_NS_PER_MS});
+    send_requests(source, (struct requests){"PUT", 0, SAMPLES, LARGE, 8});
+    log_set_sink(watch_log, &load);
+
+    sim_set_link(source->machine, NULL, &(struct sim_link){.latency_ns = delay_ns});
+    download_through_others(world, source);
+    sim_set_link(source->machine, NULL, &(struct sim_link){0});
+    pass_time(world, 70 * SECOND_NS); /* until the latency of the drive counts again */
+    expect_at_most(world, "reports of hosts or drives", load.outage_count, 0);
+
+    sim_set_fault(source->machine,
+                  &(struct sim_fault){.prefix = "/d1/segments", .latency_ns = delay_ns});
+    download_through_others(world, source);
+    CHECK(world, load.avoided_count > 0);
+    sim_clear_faults(source->machine);
+    log_set_sink(ignore_log, NULL);
 }

@@ -82,6 +82,7 @@ void multipart_requests_take_few_round_trips(struct world *world);
 void deleting_1000_keys_takes_ten_round_trips(struct world *world);
 
 /* saturation.c */
+void a_queue_on_one_link_makes_no_drive_slow(struct world *world);
 void links_of_100_mbit_are_only_slow(struct world *world);
 void links_of_10_mbit_are_only_slow(struct world *world);
 

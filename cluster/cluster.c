@@ -179,8 +179,9 @@ static void judge_at_home(struct io *io, void *argument)
     if (is_stranger(io, cluster, peer, hello.node_id)) {
         bytes_append_text(
             judgement->out_reason,
-            "the cluster has no secret, so it admits only the addresses of its listed hosts; set "
-            "MINIO_ROOT_USER and MINIO_ROOT_PASSWORD on every host");
+            "the cluster has no secret, so it admits only the addresses of its listed hosts; "
+            "check that the DNS resolves their names, or set MINIO_ROOT_USER and "
+            "MINIO_ROOT_PASSWORD on every host");
         judgement->result = ERR_MISMATCH;
         return;
     }

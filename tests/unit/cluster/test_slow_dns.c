@@ -96,6 +96,27 @@ static void concurrent_callers_share_a_result_that_is_not_kept(void **state)
     assert_int_equal(lookup_count, 3);
 }
 
+static void give_up_lookup(struct io *io, void *argument)
+{
+    (void)argument;
+    assert_true(!WITH_TIMEOUT(io, IO_NS_PER_MS, stream_resolves_to(io, "silent:1", "127.0.0.2")));
+}
+
+static void look_up_on_two_reactors(struct io *io, void *argument)
+{
+    io_call(io, io_reactor(io, 1), give_up_lookup, NULL);
+    look_up_together(io, argument);
+}
+
+static void a_lookup_that_another_reactor_gave_up_is_shared(void **state)
+{
+    (void)state;
+    unsigned found_count = 0;
+    run_program(2, look_up_on_two_reactors, &found_count);
+    assert_int_equal(found_count, ATTEMPTS);
+    assert_int_equal(lookup_count, 1);
+}
+
 static void judge_callers(struct io *io, void *argument)
 {
     bool *is_listed = argument;
@@ -125,6 +146,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup(retries_of_a_silent_name_delay_no_other_name, reset_dns),
         cmocka_unit_test_setup(concurrent_callers_share_a_result_that_is_not_kept, reset_dns),
+        cmocka_unit_test_setup(a_lookup_that_another_reactor_gave_up_is_shared, reset_dns),
         cmocka_unit_test_setup(a_slow_name_after_silent_ones_admits_its_host_only, reset_dns),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

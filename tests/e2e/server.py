@@ -23,7 +23,7 @@ ROOT = pathlib.Path(__file__).resolve().parents[2]
 BINARY = pathlib.Path(os.environ.get("SHALE_BINARY", ROOT / "build/release/shale"))
 ACCESS_KEY = "e2e-access-key"
 SECRET_KEY = "e2e-secret-key-0123456789"
-START_SECONDS_MAX = 30
+START_SECONDS_MAX = 120 if "TSAN_OPTIONS" in os.environ else 30  # the sanitizer stages set it
 STOP_SECONDS_MAX = 40
 # Zeroing three log segments of the default 64 MiB on each drive would cost more than most tests do.
 SMALL_SEGMENTS = {"SHALE_RAFT_SEGMENT_SIZE": "8"}

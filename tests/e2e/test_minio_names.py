@@ -4,6 +4,7 @@ import json
 import urllib.parse
 
 import pytest
+import test_site
 from access_site import Request, allow, deny, running_site
 from console_client import send
 from importing import client_of, put_parts, run_import, set_versioning
@@ -143,6 +144,38 @@ def test_a_repeated_removal_of_a_key_with_a_slash_spares_the_key_without(new_ser
         s3.copy_object(Bucket=name, Key="copy", CopySource=f"{name}/a")
         s3.put_object(Bucket=name, Key="a", Body=b"new")
         assert (read(s3, name, "/copy"), read(s3, name, "/a")) == (b"a", b"new")
+
+
+@pytest.mark.full
+@pytest.mark.parametrize("versioned", [False, True])
+def test_a_removal_can_be_repeated_at_another_host_and_after_a_site_switch(new_cluster, new_server, versioned):
+    cluster, standby = new_cluster(3, 1), new_server().start()
+    cluster.start()
+    cluster.wait_until_whole()
+    first = cluster.hosts[0]
+    s3 = first.client()
+    s3.create_bucket(Bucket="app")
+    if versioned:
+        set_versioning(s3, "app", "Enabled")
+    s3.put_object(Bucket="app", Key="a", Body=b"a")
+    s3.put_object(Bucket="app", Key="b", Body=b"b")
+    version_id = s3.put_object(Bucket="app", Key="/a", Body=b"/a").get("VersionId", "null")
+    admin(first, "policy", "dialect", "minio")
+    test_site.add(first, standby)
+    test_site.wait(lambda: len(test_site.contents(standby, "app") or ()) == 3, first, standby)
+    s3.delete_object(Bucket="app", Key="/a", VersionId=version_id)
+
+    def repeat_at(host):
+        client = host.client()
+        assert eventually(lambda: read(client, "app", "/b") == b"b", 30)  # the dialect applies
+        assert read(client, "app", "/a") == "NoSuchKey"
+        client.delete_object(Bucket="app", Key="/a", VersionId=version_id)
+        assert read(client, "app", "a") == b"a"
+
+    for host in cluster.hosts:
+        repeat_at(host)
+    admin(first, "site", "switch")
+    repeat_at(standby)
 
 
 # --- beside a real MinIO ---

@@ -215,10 +215,15 @@ def test_redundancy_counts_the_drives_of_all_hosts_and_is_the_same_on_all(new_cl
     assert profiles(second, write(second, "outage", 2)) == {"3+3"}
 
 
-def assert_writes_refused(host):
+def assert_writes_refused(host, remedy):
     with pytest.raises(botocore.exceptions.ClientError) as refusal:
         write(host, "refused", 1, retries={"total_max_attempts": 1})
     assert refusal.value.response["ResponseMetadata"]["HTTPStatusCode"] == 503
+
+    def remedies():
+        return {one["code"]: one["remedy"] for one in json.loads(host.admin("/problems")[1])["problems"]}
+
+    assert eventually(lambda: remedy in remedies().get("writes_refused", ""), 30), remedies()
 
 
 @pytest.mark.full
@@ -233,7 +238,7 @@ def test_writes_are_refused_rather_than_stored_with_less_than_the_requested_pari
     fourth.kill9()
     assert eventually(lambda: first.metrics()["shale_writes_state"] == 4, 30)
     assert_readable(first, objects)
-    assert_writes_refused(first)
+    assert_writes_refused(first, "bring back, replace or add drives or hosts")
 
     fourth.start()
     assert eventually(lambda: first.metrics()["shale_writes_state"] == 2, 30)
@@ -251,20 +256,17 @@ def test_the_survivor_of_two_hosts_continues_alone_as_status_advises(new_cluster
     survivor.stop()
     recover(survivor)
     survivor.start()
-    assert "without --cluster and once with --accept-loss" in admin(survivor, "status")[1]
+    remedy = "without --cluster and once with --accept-loss"
+    assert remedy in admin(survivor, "status")[1]
+    assert_writes_refused(survivor, remedy)
 
     survivor.stop()
     cluster_flags, survivor.flags = survivor.flags, []
     survivor.start()
-    assert_writes_refused(survivor)
     remedy = "restart it once with --accept-loss"
+    assert_writes_refused(survivor, remedy)
     assert remedy in admin(survivor, "status")[1]
     assert eventually(lambda: remedy in survivor.log(), 30)
-
-    def remedies():
-        return {one["code"]: one["remedy"] for one in json.loads(survivor.admin("/problems")[1])["problems"]}
-
-    assert eventually(lambda: remedy in remedies().get("writes_refused", ""), 30), remedies()
 
     for flags in (["--accept-loss"], []):
         survivor.stop()

@@ -175,24 +175,6 @@ enum err drive_index_span(struct io *io, struct drive *drive, struct block_span 
     return OK;
 }
 
-/* Of a row of TABLE_RECORD. */
-static enum err decode_record_row(struct slice key, struct slice value, struct index_record *out)
-{
-    struct decoder decoder = decoder_of(key);
-    (void)decode_key_u8(&decoder);
-    out->segment = decode_key_u64(&decoder);
-    out->offset = decode_key_u64(&decoder);
-    TRY(decode_finish(&decoder, "record key"));
-    decoder = decoder_of(value);
-    if (decode_u8(&decoder) != ROW_VERSION)
-        return FAIL(ERR_CORRUPT, "unknown record row version");
-    out->key.block.volume = decode_u64(&decoder);
-    out->key.block.sequence = decode_u64(&decoder);
-    out->key.slot = decode_u8(&decoder);
-    out->bytes = decode_varint(&decoder);
-    return decode_finish(&decoder, "record row");
-}
-
 static enum err list_records(struct lane *lane, struct index_job *job)
 {
     AUTO_VALUE(bytes) from = {.max = KEY_BYTES_MAX};

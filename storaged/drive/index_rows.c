@@ -121,6 +121,23 @@ enum err decode_segment_row(struct slice key, struct slice value, struct segment
     return decode_finish(&decoder, "segment row");
 }
 
+enum err decode_record_row(struct slice key, struct slice value, struct index_record *out)
+{
+    struct decoder decoder = decoder_of(key);
+    (void)decode_key_u8(&decoder);
+    out->segment = decode_key_u64(&decoder);
+    out->offset = decode_key_u64(&decoder);
+    TRY(decode_finish(&decoder, "record key"));
+    decoder = decoder_of(value);
+    if (decode_u8(&decoder) != ROW_VERSION)
+        return FAIL(ERR_CORRUPT, "unknown record row version");
+    out->key.block.volume = decode_u64(&decoder);
+    out->key.block.sequence = decode_u64(&decoder);
+    out->key.slot = decode_u8(&decoder);
+    out->bytes = decode_varint(&decoder);
+    return decode_finish(&decoder, "record row");
+}
+
 void put_record_row(struct kv_batch *batch, const struct shard_key *key, const struct place *place)
 {
     AUTO_VALUE(bytes) row_key = {.max = KEY_BYTES_MAX};

@@ -16,6 +16,7 @@ enum {
 void encode_block_key(struct bytes *out, const struct shard_key *key);
 enum err decode_block_key(struct slice bytes, struct shard_key *out);
 void encode_record_key(struct bytes *out, uint64_t segment, uint64_t offset);
+enum err decode_record_row(struct slice key, struct slice value, struct index_record *out);
 void encode_segment_key(struct bytes *out, uint64_t segment);
 enum err decode_segment_row(struct slice key, struct slice value, struct segment_row *out);
 

@@ -25,7 +25,6 @@
 enum {
     DRIVE_PENDING_MAX = 65536, /* rows not yet in the index; appends wait beyond */
     DRIVE_HANDLES_MAX = 512,   /* files open for reading */
-    DRIVE_STALE_MAX = 256,     /* remembered; the scrub finds those beyond */
     DRIVE_FOOTERS_MAX = 64,
     DRIVE_PATH_BYTES_MAX = IO_PATH_BYTES_MAX,
     PLACE_CELLS_MAX = 64, /* CRCs kept in the index row; beyond the footer has them */
@@ -168,9 +167,8 @@ struct drive {
     struct list pending[PENDING_BUCKETS];
     struct list pending_queue;
     _Atomic uint64_t drain_until_ns; /* 0: nobody stops; else how long a stop waits for the index */
-    struct index_record stale[DRIVE_STALE_MAX]; /* records that another took the place of */
-    uint32_t stale_count;
-    struct block_spans written; /* since drive_index_take_written */
+    _Atomic uint64_t stale_from, stale_to; /* only the segments [from, to) have stale marks */
+    struct block_spans written;            /* since drive_index_take_written */
     struct dead_extent *dead;
     uint32_t dead_count, dead_capacity;
     struct footer_entry footers[DRIVE_FOOTERS_MAX];

@@ -7,6 +7,7 @@
 #include "base/text.h"
 #include "index_copy.h"
 #include "index_rows.h"
+#include "stale_marks.h"
 #include <assert.h>
 #include <inttypes.h>
 
@@ -160,7 +161,7 @@ static enum err put_again(struct lane *lane, struct drive *drive, struct kv_batc
     else
         put_record_row(batch, &row->key, &row->place);
     if (err == OK)
-        note_stale(drive, &row->key, counts ? &known : &row->place);
+        stale_marks_put(drive, batch, counts ? &known : &row->place);
     return OK;
 }
 
@@ -225,16 +226,6 @@ static enum err drain(struct lane *lane, struct drive *drive, uint32_t *out_coun
     }
     *out_count = count;
     return OK;
-}
-
-uint32_t drive_index_take_stale(struct drive *drive, struct index_record *out, uint32_t max)
-{
-    pthread_mutex_lock(&drive->mutex);
-    uint32_t count = drive->stale_count < max ? drive->stale_count : max;
-    drive->stale_count -= count;
-    memcpy(out, drive->stale + drive->stale_count, count * sizeof *out);
-    pthread_mutex_unlock(&drive->mutex);
-    return count;
 }
 
 void drive_index_take_written(struct drive *drive, struct block_spans *spans)
@@ -441,6 +432,7 @@ static void open_job(struct lane *lane, void *argument)
 {
     struct index_job *job = argument;
     struct kv_options options = {.create = job->create, .discard = job->create, .resumes = true};
+    stale_marks_open(job->drive);
     job->err = kv_open(job->provider, lane, job->path, &options, &job->drive->kv);
     if (job->err == OK)
         job->err = load_segments(lane, job);

@@ -56,8 +56,6 @@ struct index_entry {
 /* Remove the rows of these records; those that are not there any more are fine. Punch before. */
 enum err drive_index_remove(struct io *io, struct drive *drive, const struct index_record *records,
                             uint32_t count);
-/* Take up to `max` of the records that became stale; some may be forgotten. */
-uint32_t drive_index_take_stale(struct drive *drive, struct index_record *out, uint32_t max);
 /* Add the blocks that have got a record since the last call to `spans`. Their rows may be
  * pending. */
 void drive_index_take_written(struct drive *drive, struct block_spans *spans);

@@ -3,6 +3,7 @@
 #include "base/mem.h"
 #include "index_copy.h"
 #include "index_rows.h"
+#include "stale_marks.h"
 #include <assert.h>
 #include <inttypes.h>
 
@@ -39,7 +40,7 @@ static enum err restore_one(struct lane *lane, struct index_job *job, struct kv_
     else
         put_record_row(batch, &entry->key, &entry->place);
     if (err == OK && !same)
-        note_stale(job->drive, &entry->key, counts ? &known : &entry->place);
+        stale_marks_put(job->drive, batch, counts ? &known : &entry->place);
     if (!listed) {
         job->segment->live_bytes += entry->place.bytes;
         job->segment->live_count++;

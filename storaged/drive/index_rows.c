@@ -223,24 +223,6 @@ void remove_record_rows(struct kv_batch *batch, const struct index_record *recor
     kv_batch_delete(batch, bytes_slice(&row_key));
 }
 
-static bool is_stale(const struct drive *drive, const struct place *place)
-{
-    for (uint32_t i = 0; i < drive->stale_count; i++) {
-        if (drive->stale[i].segment == place->segment && drive->stale[i].offset == place->offset)
-            return true;
-    }
-    return false;
-}
-
-void note_stale(struct drive *drive, const struct shard_key *key, const struct place *place)
-{
-    pthread_mutex_lock(&drive->mutex);
-    if (drive->stale_count < DRIVE_STALE_MAX && !is_stale(drive, place))
-        drive->stale[drive->stale_count++] = (struct index_record){
-            .key = *key, .segment = place->segment, .offset = place->offset, .bytes = place->bytes};
-    pthread_mutex_unlock(&drive->mutex);
-}
-
 enum err index_run(struct io *io, struct lane *lane, lane_fn *fn, struct index_job *job)
 {
     TRY(lane_run(io, lane, fn, job));

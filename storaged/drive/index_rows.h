@@ -8,6 +8,7 @@ enum {
     TABLE_RECORD = 2,  /* segment, offset -> block, slot, bytes */
     TABLE_SEGMENT = 3, /* segment -> segment_row */
     TABLE_NOTE = 4,    /* number of it -> what its owner wrote */
+    TABLE_STALE = 5,   /* segment, offset -> nothing (stale_marks.h) */
     ROW_VERSION = 1,
     ROW_BYTES_MAX = 512,
     KEY_BYTES_MAX = 32,
@@ -37,8 +38,6 @@ enum err get_place(struct lane *lane, struct drive *drive, const struct shard_ke
 /* The same from any store with such rows. */
 enum err get_place_in(struct lane *lane, struct kv *kv, const struct shard_key *key,
                       struct place *out);
-/* Another record of the shard counts; may be said again. The mutex is not held. */
-void note_stale(struct drive *drive, const struct shard_key *key, const struct place *place);
 
 /* Arguments and results of a job; each uses what it needs. */
 struct index_job {

@@ -3,10 +3,10 @@
 
 #include "base/mem.h"
 #include "catalog_writer.h"
-#include "index_rows.h"
 #include "meta/recovery.h"
 #include "peer.h"
 #include "readers.h"
+#include "stale_marks.h"
 #include "volumes.h"
 #include <assert.h>
 #include <stdlib.h>
@@ -242,29 +242,30 @@ enum err collector_sweep(struct io *io, struct storage *storage, struct drive *d
             goes = catalog_secure(io, storage, drive) == OK;
         if (goes)
             records[unwanted++] = records[i];
+        else if (claim == CLAIM_NONE) /* left to the scrub, instead of asking every second */
+            TRY(stale_marks_set(io, drive, &records[i], false));
     }
     if (unwanted == 0)
         return OK;
     uint32_t unpinned = 0;
     TRY(collector_set_pinned_aside(io, storage, records, unwanted, &unpinned));
-    for (uint32_t i = unpinned; i < unwanted; i++) { /* for the next pass */
-        struct place place = {
-            .segment = records[i].segment, .offset = records[i].offset, .bytes = records[i].bytes};
-        note_stale(drive, &records[i].key, &place);
-    }
-    return collector_punch(io, storage, drive, records, unpinned);
+    TRY(collector_punch(io, storage, drive, records, unpinned));
+    for (uint32_t i = unpinned; i < unwanted; i++) /* the scrub may have found it first */
+        TRY(stale_marks_set(io, drive, &records[i], true));
+    return OK;
 }
 
 enum err collector_stale(struct io *io, struct storage *storage)
 {
-    struct index_record *records = mem_alloc_array(DRIVE_STALE_MAX, sizeof(struct index_record));
+    struct index_record *records = mem_alloc_array(COLLECTOR_PAGE, sizeof(struct index_record));
     uint32_t drives = atomic_load(&storage->drive_count);
     enum err worst = OK;
     for (uint32_t i = 0; i < drives && worst != ERR_CANCELED; i++) {
         struct drive *drive = storage->drives[i];
-        uint32_t count =
-            drive_check(drive) == OK ? drive_index_take_stale(drive, records, DRIVE_STALE_MAX) : 0;
-        enum err err = collector_sweep(io, storage, drive, records, count);
+        uint32_t count = 0;
+        enum err err = stale_marks_list(io, drive, records, COLLECTOR_PAGE, &count);
+        if (err == OK)
+            err = collector_sweep(io, storage, drive, records, count);
         if (err != OK && err != ERR_FENCED)
             worst = err;
     }

@@ -25,5 +25,5 @@ enum err collector_punch(struct io *io, struct storage *storage, struct drive *d
  * the place of. The array is changed. */
 enum err collector_sweep(struct io *io, struct storage *storage, struct drive *drive,
                          struct index_record *records, uint32_t count);
-/* The same for those that the drives remember. */
+/* The same for those that are marked (stale_marks.h). */
 enum err collector_stale(struct io *io, struct storage *storage);

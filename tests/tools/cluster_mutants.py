@@ -512,6 +512,8 @@ MUTANTS = (
            "(void)write_unwritten;", ("test_worker",)),
     Mutant("move-ignores-an-offline-drive", "storaged/repair/move.c", "if (pass->awaits_drive)", "if (false)",
            ("test_worker",)),
+    Mutant("restart-forgets-stale-records", "storaged/drive/stale_marks.c", "drive->stale_to = UINT64_MAX;", "",
+           ("test_worker",)),
     Mutant("displaced-record-outlives-its-slot", "storaged/repair/collector.c",
            "!is_moving && !drive_id_equal(&volume->slots", "false && !is_moving && !drive_id_equal(&volume->slots",
            ("test_worker",)),

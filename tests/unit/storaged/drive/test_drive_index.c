@@ -3,6 +3,7 @@
 #include "blocks.h"
 #include "drive_index.h"
 #include "shard.h"
+#include "stale_marks.h"
 #include "storage.h"
 
 enum { SHARDS_MAX = 64, RECORDS_MAX = 3000 };
@@ -170,6 +171,28 @@ static bool waits_for_the_cut(void *context)
     return ((struct indexed *)context)->waits;
 }
 
+/* Each record but the last of its shard is marked, and small pages reach all marks. */
+static void remove_stale_records(struct io *io, struct node *node)
+{
+    enum { PAGE = 7 };
+    struct indexed *indexed = indexed_of(node);
+    struct drive *drive = open_drive(io, node);
+    uint64_t expected = 0, found = 0;
+    for (unsigned i = 0; i < indexed->shards; i++)
+        expected += indexed->epochs[i] > 0 ? indexed->epochs[i] - 1 : 0;
+    for (unsigned calls = 0; drive->stale_from < drive->stale_to; calls++) {
+        struct index_record records[PAGE];
+        uint32_t count = 0;
+        assert_true(calls < expected);
+        assert_int_equal(stale_marks_list(io, drive, records, PAGE, &count), OK);
+        if (count > 0)
+            assert_int_equal(drive_index_remove(io, drive, records, count), OK);
+        found += count;
+    }
+    assert_int_equal(found, expected);
+    storage_stop(io, TAKE(node->storage));
+}
+
 static void find_the_last_of_each(struct io *io, struct node *node)
 {
     struct indexed *indexed = indexed_of(node);
@@ -200,6 +223,8 @@ static void the_last_record_of_a_shard_counts_after_a_cut_between_batches(void *
             sim_power_on(node->machine);
             node_run(node, find_the_last_of_each);
         }
+        node_run(node, remove_stale_records);
+        node_run(node, find_the_last_of_each);
         indexed_free(indexed);
     }
 }
@@ -223,6 +248,7 @@ static void a_stop_does_not_wait_for_a_long_queue(void **state)
     (void)state;
     struct indexed *indexed = indexed_new(3, SHARDS_MAX, RECORDS_MAX);
     node_run(&indexed->node, stop_after_a_rush);
+    node_run(&indexed->node, remove_stale_records);
     indexed_free(indexed);
 }
 

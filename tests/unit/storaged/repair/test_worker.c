@@ -8,6 +8,7 @@
 #include "peers_test.h"
 #include "placement.h"
 #include "repair.h"
+#include "stale_marks.h"
 #include "storaged/audit.h"
 #include "volumes.h"
 #include "worker.h"
@@ -916,13 +917,16 @@ static void pin_copies(struct io *io, struct node *node)
     read_guard_narrow(&guard, &pinned, 1);
 }
 
-/* As a crash does: only memory lists the displaced records. */
+/* As if an earlier release had displaced it. */
 static void forget_stale_record(struct io *io, struct node *node)
 {
     struct index_record records[2];
     struct drive *own = targets_find(node->storage, &copies.drives[copies.slot])->drive;
     assert_int_equal(fiber_mutex_lock(io, &node->storage->collecting), OK);
-    assert_int_equal(drive_index_take_stale(own, records, 2), 1);
+    uint32_t count = 0;
+    assert_int_equal(stale_marks_list(io, own, records, 2, &count), OK);
+    assert_int_equal(count, 1);
+    assert_int_equal(stale_marks_set(io, own, &records[0], false), OK);
     fiber_mutex_unlock(io, &node->storage->collecting);
 }
 
@@ -937,6 +941,23 @@ static void move_copy_to(struct drive_id to)
     act(0, begin_move, copies.slot);
     assert_true(moves_within(30));
     peers_pass(peers, 3000);
+}
+
+static void a_displaced_record_is_reclaimed_after_a_restart(void **state)
+{
+    (void)state;
+    struct drive_id home = copies.drives[copies.slot];
+    act(0, commit_copies, 0);
+    act(0, pin_copies, true);
+    move_copy_to(sibling_of(&home));
+    move_copy_to(home);
+    peer_stop(&peers->hosts[copies.host]);
+    peer_start(&peers->hosts[copies.host]);
+    peers_pass(peers, 5000);
+    assert_int_equal(records_of_copy(), 2);
+    act(0, pin_copies, false);
+    peers_pass(peers, 5000);
+    assert_int_equal(records_of_copy(), 1);
 }
 
 /* A reader keeps the first record until the slot has returned and a second one has displaced it.
@@ -985,6 +1006,7 @@ int main(void)
         TEST(a_rebalance_is_not_idle_before_a_new_drive_has_been_polled),
         COPIES_TEST(a_move_writes_a_missing_shard_before_it_commits),
         COPIES_TEST(a_move_waits_for_an_offline_drive_if_a_block_would_lose_tolerance),
+        COPIES_TEST(a_displaced_record_is_reclaimed_after_a_restart),
         COPIES_TEST(the_scrub_reclaims_a_displaced_record_after_its_slot_has_left),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

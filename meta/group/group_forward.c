@@ -343,6 +343,21 @@ static enum err send_batch(struct io *io, struct errand *errand, struct bytes *f
     return answer->verdict;
 }
 
+/* The leader has no lease to acknowledge the batch with. If this host gets none either, a repeated
+ * write could not be acknowledged, and would only add entries to the log until its deadline. */
+static void end_without_lease(struct io *io, struct meta_group *group, const struct batch *batch)
+{
+    if (group->forward.stopped || group_await_lease(io, group) == OK)
+        return;
+    for (uint32_t i = 0; i < batch->count; i++) {
+        struct proposal *proposal = find_forwarded(group, batch->session, batch->sequences[i]);
+        if (proposal == NULL)
+            continue;
+        group_take_out(group, proposal);
+        group_answer(group, &proposal->call, ERR_OUTCOME_UNKNOWN);
+    }
+}
+
 static void batch_fiber(struct io *io, void *argument)
 {
     struct meta_group *group = argument;
@@ -353,6 +368,8 @@ static void batch_fiber(struct io *io, void *argument)
     if (set_out(io, group, &group->forward.batch_begins, &errand)) {
         fill_batch(group, batch);
         err = send_batch(io, &errand, &batch->fields, &answer);
+        if (answer.verdict == ERR_OUTCOME_UNKNOWN)
+            end_without_lease(io, group, batch);
         if (settle_batch(group, batch, err, bytes_slice(&answer.fields)))
             err = ERR_NOT_LEADER;
     }

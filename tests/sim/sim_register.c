@@ -612,12 +612,15 @@ static void an_outage_of_the_acceptors_leaves_a_write_unknown(struct world *worl
     await_register(&world->hosts[0], 7);
     uint32_t voters = voter_hosts(world);
     uint32_t lost = (all_hosts(world) & ~voters) | draw_hosts(world, voters, 2);
-    struct host *client = first_of(world, voters & ~lost);
     for_each(world, lost, cut_power);
     pass_time(world, 11 * SECOND_NS);
-    uint64_t sent_ns = sim_now_ns(world->sim);
-    CHECK(world, on(client, write_without_deadline, NULL) == ERR_OUTCOME_UNKNOWN);
-    CHECK(world, sim_now_ns(world->sim) < sent_ns + 10 * SECOND_NS);
+    /* One of them leads, and the others forward their writes. */
+    for (uint32_t left = voters & ~lost; left != 0; left &= left - 1) {
+        struct host *client = first_of(world, left);
+        uint64_t sent_ns = sim_now_ns(world->sim);
+        CHECK(world, on(client, write_without_deadline, NULL) == ERR_OUTCOME_UNKNOWN);
+        CHECK(world, sim_now_ns(world->sim) < sent_ns + 10 * SECOND_NS);
+    }
 }
 
 /* --- removals --- */

@@ -514,6 +514,8 @@ MUTANTS = (
            ("test_worker",)),
     Mutant("restart-forgets-stale-records", "storaged/drive/stale_marks.c", "drive->stale_to = UINT64_MAX;", "",
            ("test_worker",)),
+    Mutant("write-is-repeated-without-a-lease", "meta/group/group_forward.c",
+           "if (answer.verdict == ERR_OUTCOME_UNKNOWN)", "if (false)", ("sim_register", "1", "3", "a_write_unknown")),
     Mutant("displaced-record-outlives-its-slot", "storaged/repair/collector.c",
            "!is_moving && !drive_id_equal(&volume->slots", "false && !is_moving && !drive_id_equal(&volume->slots",
            ("test_worker",)),

@@ -14,6 +14,7 @@ static void configure_sizes(struct host *host, struct node_options *options)
     (void)host;
     options->storage_segment_bytes = 256 * MIB;
     options->peer_buffer_bytes = 128 * MIB;
+    options->seal_bytes_min = (uint64_t)1024 * MIB;
 }
 
 /* Returns a follower, if there is one. It has opened its leases. */
@@ -115,6 +116,12 @@ static double write_for(struct load *load, double seconds, uint32_t batch)
     return cost_since(world, start).seconds / (load->objects - first);
 }
 
+/* The seeks of one batch of large objects vary by half, so this is the mean of several. */
+static double measure_put_seconds(struct load *load)
+{
+    return write_for(load, 6, 5 * CONNECTIONS);
+}
+
 /* What one host tells the operator. */
 struct view {
     uint32_t own_slow, other_slow, problems; /* the first is a set of drives */
@@ -189,7 +196,7 @@ static void check_avoids_slow_drive(struct world *world, uint32_t bytes)
     uint32_t drive = (uint32_t)(world->seed / world->host_count % world->drive_count);
     sim_set_default_disk_model(world->sim, SIM_HARD_DISK);
     (void)write_for(&load, 1, CONNECTIONS);
-    double healthy_s = write_for(&load, 1, MEASURED);
+    double healthy_s = measure_put_seconds(&load);
     CHECK(world, all_report(world, NULL, 0));
 
     slow_down(owner, drive);
@@ -200,7 +207,7 @@ static void check_avoids_slow_drive(struct world *world, uint32_t bytes)
     load.bytes = SHORT_BYTES; /* the simulated disks are in memory */
     (void)write_for(&load, (double)REACTION_S - cost_since(world, start).seconds, CONNECTIONS);
     load.bytes = bytes;
-    expect_at_most(world, "share of the rate lost", 1 - healthy_s / write_for(&load, 1, MEASURED),
+    expect_at_most(world, "share of the rate lost", 1 - healthy_s / measure_put_seconds(&load),
                    0.2);
     pass_time(world, 60 * SECOND_NS);
     CHECK(world, all_report(world, owner, drive));

@@ -46,7 +46,7 @@ static struct pending_row *find_pending_record(struct drive *drive,
 {
     LIST_EACH(struct pending_row, row, bucket_of(drive, &record->key), node)
     {
-        if (row->place.segment == record->segment && row->place.offset == record->offset)
+        if (place_is_at(&row->place, record))
             return row;
     }
     return NULL;
@@ -380,8 +380,7 @@ static enum err remove_rows(struct lane *lane, struct index_job *job, bool *remo
         enum err err = get_place(lane, drive, &record->key, &place);
         if (err != OK && err != ERR_NOT_FOUND)
             return err;
-        bool counts =
-            err == OK && place.segment == record->segment && place.offset == record->offset;
+        bool counts = err == OK && place_is_at(&place, record);
         remove_record_rows(batch, record, counts);
     }
     return write_removed(lane, drive, job, removed, batch);

@@ -51,7 +51,7 @@ static enum err find_stale_record(struct lane *lane, struct drive *drive, struct
     TRY(decode_record_row(bytes_slice(&key), bytes_slice(&value), out_record));
     struct place valid;
     enum err err = get_place(lane, drive, &out_record->key, &valid);
-    if (err == OK && valid.segment == out_record->segment && valid.offset == out_record->offset)
+    if (err == OK && place_is_at(&valid, out_record))
         return ERR_NOT_FOUND;
     return err == ERR_NOT_FOUND ? OK : err;
 }

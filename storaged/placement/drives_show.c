@@ -120,8 +120,9 @@ bool drives_judge_writes(struct storage *storage)
 }
 
 /* Reads that queue on a full link say nothing about the drive, and links do not fill evenly. Their
- * samples stay in the percentiles long after the queue has gone. Call this once per tick. */
-static bool has_congested_samples(struct io *io, struct target *target)
+ * samples stay in the percentiles long after the queue has gone. Call this once per tick.
+ * Returns whether such samples may remain. */
+static bool track_congestion(struct io *io, struct target *target)
 {
     /* Looking up the host of every idle drive would make a tick expensive in a large cluster. */
     bool has_slow_samples = atomic_load(&target->read_latency.p99_ns) > SLOW_NS_MIN;
@@ -156,7 +157,7 @@ void drives_judge_latency(struct io *io, struct storage *storage, bool ages)
         bool is_slow = target_is_ok(target) && atomic_load(&target->read_latency.known) &&
                        p99_ns > SLOW_NS_MIN && peers_ns != UINT64_MAX &&
                        p99_ns > SLOW_FACTOR * peers_ns;
-        bool may_become_slow = !has_congested_samples(io, target) && slow < slow_max;
+        bool may_become_slow = !track_congestion(io, target) && slow < slow_max;
         if (is_slow && (atomic_load(&target->slow) || may_become_slow)) {
             if (!atomic_exchange(&target->slow, true)) {
                 slow++;

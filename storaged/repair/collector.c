@@ -192,7 +192,7 @@ static enum err judge_claim(struct io *io, struct drive *drive, const struct ind
 {
     struct place place;
     enum err err = drive_index_find(io, drive, &record->key, &place);
-    bool counts = err == OK && place.segment == record->segment && place.offset == record->offset;
+    bool counts = err == OK && place_is_at(&place, record);
     *out_claim = err == ERR_NOT_FOUND ? CLAIM_NONE : counts ? CLAIM_COUNTS : CLAIM_STALE;
     return err == ERR_NOT_FOUND ? OK : err;
 }

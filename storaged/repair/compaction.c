@@ -174,11 +174,6 @@ static enum err start_copy(struct io *io, struct compaction *compaction,
     return err;
 }
 
-static bool is_at(const struct place *place, const struct index_record *record)
-{
-    return place->segment == record->segment && place->offset == record->offset;
-}
-
 /* *out_shard stays NULL for a record that was deleted or superseded, or is damaged. A damaged one
  * is left to the scrub. */
 static enum err copy_if_live(struct io *io, struct compaction *compaction,
@@ -187,7 +182,7 @@ static enum err copy_if_live(struct io *io, struct compaction *compaction,
     struct drive *drive = compaction->drive;
     struct place place;
     enum err err = drive_index_find(io, drive, &record->key, &place);
-    if (err == OK && is_at(&place, record))
+    if (err == OK && place_is_at(&place, record))
         err = record->bytes <= working_bytes(compaction)
                   ? start_copy(io, compaction, &record->key, &place, out_shard)
                   : FAIL(ERR_NO_SPACE, "cannot copy a record: the reserve is exhausted");
@@ -207,7 +202,7 @@ static enum err punch_superseded(struct io *io, struct compaction *compaction,
         enum err err = drive_index_find(io, compaction->drive, &records[i].key, &place);
         if (err != OK && err != ERR_NOT_FOUND)
             return err;
-        if (err == OK && !is_at(&place, &records[i]))
+        if (err == OK && !place_is_at(&place, &records[i]))
             superseded[found++] = records[i];
     }
     return collector_punch(io, compaction->storage, compaction->drive, superseded, found);

@@ -436,7 +436,6 @@ void drive_close(struct io *io, struct drive *drive)
     free_segments(drive);
     for (unsigned i = 0; i < DRIVE_FOOTERS_MAX; i++)
         mem_free(drive->footers[i].cell_crcs);
-    mem_free(drive->dead);
     mem_free(drive->absent);
     block_spans_deinit(&drive->written);
     file_close(drive->segments_directory);

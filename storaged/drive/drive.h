@@ -31,7 +31,9 @@ enum {
 };
 
 enum segment_state { SEGMENT_OPEN = 1, SEGMENT_CLOSING = 2, SEGMENT_SEALED = 3 };
-enum extent_state { EXTENT_ACTIVE = 1, EXTENT_DURABLE = 2, EXTENT_DONE = 3 };
+/* An active extent becomes durable and is done once its record is in the index, or it becomes dead
+ * and is done once it is punched. The watermark passes only extents that are done (I420). */
+enum extent_state { EXTENT_ACTIVE = 1, EXTENT_DEAD = 2, EXTENT_DURABLE = 3, EXTENT_DONE = 4 };
 /* What is known of a segment's file (segment_check.h), by rising urgency. */
 enum segment_finding { SEGMENT_INTACT, SEGMENT_UNCHECKED, SEGMENT_TRUNCATED, SEGMENT_UNUSABLE };
 struct segment_extent {
@@ -64,13 +66,6 @@ struct segment_file {
     struct file *buffered;
     uint64_t used_at;          /* for closing the least recently used files */
     uint64_t compact_after_ns; /* compaction leaves it alone until then; home reactor */
-};
-
-/* Bytes that were reserved and never became a record: to be punched. */
-struct dead_extent {
-    uint64_t segment;
-    uint64_t offset;
-    uint64_t bytes;
 };
 
 /* Name of a shard on a drive. */
@@ -169,8 +164,6 @@ struct drive {
     _Atomic uint64_t drain_until_ns; /* 0: nobody stops; else how long a stop waits for the index */
     _Atomic uint64_t stale_from, stale_to; /* only the segments [from, to) have stale marks */
     struct block_spans written;            /* since drive_index_take_written */
-    struct dead_extent *dead;
-    uint32_t dead_count, dead_capacity;
     struct footer_entry footers[DRIVE_FOOTERS_MAX];
     uint64_t footer_clock;
     struct shard_opening *openings; /* shard_reader.c */
@@ -262,8 +255,8 @@ bool drive_segment_reserve(struct drive *drive, struct segment_file *segment, ui
  * follows, else punched. */
 void drive_extent_trim(struct drive *drive, struct segment_file *segment, uint64_t offset,
                        uint64_t used_bytes);
-/* The extent never became a record. If anything was written, all of it is punched later; otherwise
- * it is trimmed to nothing. */
+/* The extent never became a record. It is reserved again if nothing was written and nothing
+ * follows, else punched. */
 void drive_extent_abandon(struct drive *drive, struct segment_file *segment, uint64_t offset,
                           bool was_written);
 /* No more reservations; sealed by a tick once every extent is done. May be called again. */
@@ -283,6 +276,11 @@ enum err drive_segment_seal(struct io *io, struct drive *drive, struct segment_f
 /* Punch a range; where the file system cannot, the space comes back with the whole segment. */
 enum err drive_punch(struct io *io, struct drive *drive, struct segment_file *segment,
                      uint64_t offset, uint64_t bytes);
+/* Make the punches in a segment durable. */
+enum err drive_sync_punches(struct io *io, struct drive *drive, struct segment_file *segment);
+/* Punch extents that hold no record, durably. */
+enum err drive_punch_dead(struct io *io, struct drive *drive, struct segment_file *segment,
+                          const struct segment_extent *extents, uint32_t count);
 
 /* Used with the mutex held. */
 struct segment_file *drive_segment_find(struct drive *drive, uint64_t segment);

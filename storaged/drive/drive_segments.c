@@ -8,7 +8,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-enum { TRAILER_WRITE_BYTES = 1 << 20 };
+enum { TRAILER_WRITE_BYTES = 1 << 20, DEAD_BATCH_MAX = 256 };
 
 void drive_segment_path(const struct drive *drive, uint64_t segment, char *out)
 {
@@ -277,7 +277,7 @@ static void push_extent(struct segment_file *segment, struct segment_extent exte
     segment->extents[segment->extents_first + segment->extents_count++] = extent;
 }
 
-/* Everything below is durable or was given up. */
+/* Everything below is durable or punched. */
 static uint64_t durable_below(const struct segment_file *segment)
 {
     return segment->extents_settled < segment->extents_count
@@ -342,34 +342,34 @@ void drive_extent_move(struct segment_file *segment, uint64_t offset, enum exten
     }
 }
 
-static void note_dead(struct drive *drive, uint64_t segment, uint64_t offset, uint64_t bytes)
+/* Make the bytes from `used_bytes` on a dead extent of their own. The mutex is held. */
+static void split_off_dead(struct segment_file *segment, uint64_t offset, uint64_t used_bytes)
 {
-    if (drive->dead_count == drive->dead_capacity) {
-        drive->dead_capacity = drive->dead_capacity == 0 ? 16 : 2 * drive->dead_capacity;
-        drive->dead = mem_resize(drive->dead, drive->dead_capacity * sizeof(struct dead_extent));
-    }
-    drive->dead[drive->dead_count++] = (struct dead_extent){segment, offset, bytes};
-}
-
-/* The mutex is held. */
-static void trim(struct drive *drive, struct segment_file *segment, uint64_t offset,
-                 uint64_t used_bytes)
-{
+    /* Makes room, and keeps the offsets ordered for the search. */
+    push_extent(segment, (struct segment_extent){.offset = segment->end});
     struct segment_extent *extent = find_extent(segment, offset);
-    uint64_t rest_bytes = extent->bytes - used_bytes;
-    assert(used_bytes <= extent->bytes);
+    struct segment_extent *last =
+        &segment->extents[segment->extents_first + segment->extents_count - 1];
+    memmove(extent + 1, extent, (size_t)(last - extent) * sizeof *extent);
+    extent[1] =
+        (struct segment_extent){offset + used_bytes, extent->bytes - used_bytes, EXTENT_DEAD};
     extent->bytes = used_bytes;
-    if (offset + used_bytes + rest_bytes == segment->end)
-        segment->end = offset + used_bytes;
-    else if (rest_bytes > 0)
-        note_dead(drive, segment->identity.segment, offset + used_bytes, rest_bytes);
 }
 
 void drive_extent_trim(struct drive *drive, struct segment_file *segment, uint64_t offset,
                        uint64_t used_bytes)
 {
+    assert(used_bytes > 0);
     pthread_mutex_lock(&drive->mutex);
-    trim(drive, segment, offset, used_bytes);
+    struct segment_extent *extent = find_extent(segment, offset);
+    assert(extent->state == EXTENT_ACTIVE);
+    assert(used_bytes <= extent->bytes);
+    if (offset + extent->bytes == segment->end) {
+        extent->bytes = used_bytes;
+        segment->end = offset + used_bytes;
+    } else if (used_bytes < extent->bytes) {
+        split_off_dead(segment, offset, used_bytes);
+    }
     pthread_mutex_unlock(&drive->mutex);
 }
 
@@ -377,18 +377,15 @@ void drive_extent_abandon(struct drive *drive, struct segment_file *segment, uin
                           bool was_written)
 {
     pthread_mutex_lock(&drive->mutex);
+    const struct segment_extent *extent = find_extent(segment, offset);
+    assert(extent->state == EXTENT_ACTIVE);
     /* Space that is reserved again stays allocated, which a full drive cannot afford for the rest
      * of a long record. */
-    uint64_t used_bytes = was_written ? find_extent(segment, offset)->bytes : 0;
-    trim(drive, segment, offset, used_bytes);
-    if (segment->end == offset) {
-        /* It was the last one, and the next one will begin where it did. */
-        assert(find_extent(segment, offset)->state == EXTENT_ACTIVE);
+    if (!was_written && offset + extent->bytes == segment->end) {
+        segment->end = offset;
         segment->extents_count--;
     } else {
-        drive_extent_move(segment, offset, EXTENT_DONE);
-        if (used_bytes > 0)
-            note_dead(drive, segment->identity.segment, offset, used_bytes);
+        drive_extent_move(segment, offset, EXTENT_DEAD);
     }
     pthread_mutex_unlock(&drive->mutex);
 }
@@ -510,20 +507,78 @@ enum err drive_punch(struct io *io, struct drive *drive, struct segment_file *se
     return err;
 }
 
-/* A closing segment whose extents are all done, or a sealed one where nothing lives; with a use. */
-static struct segment_file *next_to_tidy(struct drive *drive, uint64_t *after, bool *out_seal)
+enum err drive_sync_punches(struct io *io, struct drive *drive, struct segment_file *segment)
+{
+    struct file *file = NULL;
+    enum err err = drive_segment_file(io, drive, segment, true, &file);
+    if (err == OK)
+        err = io_sync(io, file);
+    if (err == ERR_IO)
+        drive_fence(drive, "sync after hole punching", err);
+    return err;
+}
+
+enum err drive_punch_dead(struct io *io, struct drive *drive, struct segment_file *segment,
+                          const struct segment_extent *extents, uint32_t count)
+{
+    for (uint32_t i = 0; i < count; i++) {
+        assert(extents[i].state == EXTENT_DEAD);
+        TRY(drive_punch(io, drive, segment, extents[i].offset, extents[i].bytes));
+    }
+    return count == 0 || drive->punch_refused ? OK : drive_sync_punches(io, drive, segment);
+}
+
+/* The first dead extents of a segment, up to `max`. The mutex is held. */
+static uint32_t list_dead(const struct segment_file *segment, struct segment_extent *out,
+                          uint32_t max)
+{
+    uint32_t count = 0;
+    for (uint32_t i = segment->extents_settled; i < segment->extents_count && count < max; i++) {
+        if (segment->extents[segment->extents_first + i].state == EXTENT_DEAD)
+            out[count++] = segment->extents[segment->extents_first + i];
+    }
+    return count;
+}
+
+static enum err reclaim_dead(struct io *io, struct drive *drive, struct segment_file *segment)
+{
+    struct segment_extent dead[DEAD_BATCH_MAX];
+    pthread_mutex_lock(&drive->mutex);
+    uint32_t count = list_dead(segment, dead, DEAD_BATCH_MAX);
+    pthread_mutex_unlock(&drive->mutex);
+    TRY(drive_punch_dead(io, drive, segment, dead, count));
+    pthread_mutex_lock(&drive->mutex);
+    for (uint32_t i = 0; i < count; i++)
+        drive_extent_move(segment, dead[i].offset, EXTENT_DONE);
+    pthread_mutex_unlock(&drive->mutex);
+    return OK;
+}
+
+enum chore { CHORE_NONE, CHORE_PUNCH, CHORE_SEAL, CHORE_DELETE };
+
+/* The mutex is held. */
+static enum chore chore_of(const struct segment_file *segment)
+{
+    struct segment_extent first;
+    if (list_dead(segment, &first, 1) > 0)
+        return CHORE_PUNCH;
+    if (segment->state == SEGMENT_CLOSING && segment->extents_count == 0 && !segment->has_unread)
+        return CHORE_SEAL;
+    return segment->state == SEGMENT_SEALED && segment->live_count == 0 ? CHORE_DELETE : CHORE_NONE;
+}
+
+/* The next segment that has a chore; with a use. */
+static struct segment_file *next_to_tidy(struct drive *drive, uint64_t *after,
+                                         enum chore *out_chore)
 {
     struct segment_file *found = NULL;
     pthread_mutex_lock(&drive->mutex);
     for (uint32_t i = lower_bound(drive, *after); found == NULL && i < drive->segment_count; i++) {
         struct segment_file *segment = drive->segments[i];
         *after = segment->identity.segment + 1;
-        bool seal = segment->state == SEGMENT_CLOSING && segment->extents_count == 0 &&
-                    !segment->has_unread;
-        bool remove = segment->state == SEGMENT_SEALED && segment->live_count == 0;
-        if (seal || remove) {
+        *out_chore = chore_of(segment);
+        if (*out_chore != CHORE_NONE) {
             found = segment;
-            *out_seal = seal;
             segment->users++;
         }
     }
@@ -531,44 +586,25 @@ static struct segment_file *next_to_tidy(struct drive *drive, uint64_t *after, b
     return found;
 }
 
-static enum err punch_dead(struct io *io, struct drive *drive)
-{
-    for (;;) {
-        pthread_mutex_lock(&drive->mutex);
-        bool any = drive->dead_count > 0;
-        struct dead_extent dead = {.segment = 0};
-        if (any)
-            dead = drive->dead[--drive->dead_count];
-        pthread_mutex_unlock(&drive->mutex);
-        if (!any)
-            return OK;
-        struct segment_file *segment = drive_segment_acquire(drive, dead.segment);
-        if (segment == NULL)
-            continue;
-        enum err err = drive_punch(io, drive, segment, dead.offset, dead.bytes);
-        drive_segment_release(drive, segment);
-        if (err != OK) {
-            pthread_mutex_lock(&drive->mutex);
-            note_dead(drive, dead.segment, dead.offset, dead.bytes);
-            pthread_mutex_unlock(&drive->mutex);
-            return err;
-        }
-    }
-}
-
 void drive_tidy_segments(struct io *io, struct drive *drive)
 {
-    enum err err = punch_dead(io, drive);
+    enum err err = OK;
     uint64_t after = 0;
-    bool seal = false;
-    for (struct segment_file *segment = NULL;
-         err == OK && (segment = next_to_tidy(drive, &after, &seal)) != NULL;) {
-        if (seal)
-            err = drive_segment_seal(io, drive, segment, segment->entries, segment->entries_count,
-                                     segment->end);
+    enum chore chore = CHORE_NONE;
+    struct segment_file *segment = NULL;
+    /* A later chore may free the space that an earlier one lacked. */
+    while ((err == OK || err == ERR_NO_SPACE) &&
+           (segment = next_to_tidy(drive, &after, &chore)) != NULL) {
+        enum err result = OK;
+        if (chore == CHORE_PUNCH)
+            result = reclaim_dead(io, drive, segment);
+        else if (chore == CHORE_SEAL)
+            result = drive_segment_seal(io, drive, segment, segment->entries,
+                                        segment->entries_count, segment->end);
         else
-            err = delete_segment(io, drive, segment);
+            result = delete_segment(io, drive, segment);
         drive_segment_release(drive, segment);
+        err = result == OK ? err : result;
     }
     if (err != OK && err != ERR_CANCELED && err != ERR_FENCED && err != drive->tidy_err)
         log_warn("drive: segment cleanup failed directory=%s cause=%s", drive->directory,

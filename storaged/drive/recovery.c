@@ -30,6 +30,8 @@ struct recovery {
     uint32_t offset_count, offset_capacity;
     uint64_t *bad_offsets;
     uint32_t bad_count, bad_capacity;
+    struct segment_extent *dead; /* reserved bytes that never became a record */
+    uint32_t dead_count, dead_capacity;
     uint32_t unreadable_left; /* blocks; more of them and the drive is no good */
 };
 
@@ -44,15 +46,21 @@ static void push_offset(uint64_t **offsets, uint32_t *count, uint32_t *capacity,
 
 static void note_unfinished(struct recovery *recovery, uint64_t offset, uint64_t bytes)
 {
-    struct drive *drive = recovery->drive;
-    if (recovery->segment->has_unread)
-        return; /* its footer may be what could not be read */
-    if (drive->dead_count == drive->dead_capacity) {
-        drive->dead_capacity = drive->dead_capacity == 0 ? 16 : 2 * drive->dead_capacity;
-        drive->dead = mem_resize(drive->dead, drive->dead_capacity * sizeof(struct dead_extent));
+    if (recovery->dead_count == recovery->dead_capacity) {
+        recovery->dead_capacity = recovery->dead_capacity == 0 ? 16 : 2 * recovery->dead_capacity;
+        recovery->dead =
+            mem_resize(recovery->dead, recovery->dead_capacity * sizeof(struct segment_extent));
     }
-    drive->dead[drive->dead_count++] =
-        (struct dead_extent){recovery->segment->identity.segment, offset, bytes};
+    recovery->dead[recovery->dead_count++] = (struct segment_extent){offset, bytes, EXTENT_DEAD};
+}
+
+/* I420: this precedes the seal, after which no start scans the segment again. */
+static enum err punch_unfinished(struct io *io, struct recovery *recovery)
+{
+    assert(!recovery->segment->has_unread); /* a footer may be what could not be read */
+    enum err err = drive_punch_dead(io, recovery->drive, recovery->segment, recovery->dead,
+                                    recovery->dead_count);
+    return err == ERR_NO_SPACE ? OK : err; /* a full drive must still open */
 }
 
 static void on_event(void *context, const struct segment_event *event)
@@ -212,6 +220,11 @@ static enum err seal(struct io *io, struct recovery *recovery)
     struct drive *drive = recovery->drive;
     struct segment_file *segment = recovery->segment;
     if (recovery->scan.sealed && !segment->has_unread) {
+        /* A power cut can keep the trailer and lose the truncation of the zeros after it. */
+        uint64_t used_end = recovery->scan.used_end;
+        if (recovery->scan.position > used_end)
+            note_unfinished(recovery, used_end, recovery->scan.position - used_end);
+        TRY(punch_unfinished(io, recovery));
         pthread_mutex_lock(&drive->mutex);
         segment->state = SEGMENT_SEALED;
         segment->end = recovery->scan.position;
@@ -234,7 +247,9 @@ static enum err seal(struct io *io, struct recovery *recovery)
     }
     if (segment->kind == SEGMENT_STREAMED && count < SEGMENT_ENTRIES_MAX) /* all are listed */
         note_torn_streams(recovery, entries, count, end);
-    enum err err = drive_segment_seal(io, drive, segment, entries, count, end);
+    enum err err = punch_unfinished(io, recovery);
+    if (err == OK)
+        err = drive_segment_seal(io, drive, segment, entries, count, end);
     mem_free(entries);
     return err;
 }
@@ -259,6 +274,7 @@ static enum err scan_segment(struct io *io, struct drive *drive, struct segment_
     segment_scan_deinit(&recovery->scan);
     mem_free(recovery->offsets);
     mem_free(recovery->bad_offsets);
+    mem_free(recovery->dead);
     mem_free(recovery);
     return err;
 }

@@ -112,12 +112,7 @@ static enum err sync_touched(struct io *io, struct drive *drive, const struct to
         struct segment_file *segment = drive_segment_acquire(drive, touched->segments[i]);
         if (segment == NULL)
             continue;
-        struct file *file = NULL;
-        enum err err = drive_segment_file(io, drive, segment, true, &file);
-        if (err == OK)
-            err = io_sync(io, file);
-        if (err == ERR_IO)
-            drive_fence(drive, "sync after hole punching", err);
+        enum err err = drive_sync_punches(io, drive, segment);
         drive_segment_release(drive, segment);
         TRY(err);
     }

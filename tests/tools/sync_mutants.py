@@ -85,7 +85,7 @@ MUTANTS = {
     "meta/group/group_split.c make_durable_directory": ("range-directories", ["test_range_groups"]),
     "storaged/drive/appender.c sync_written": ("long-record-sync", ["test_storage_life"]),
     "storaged/drive/appender.c write_group": ("record-write", ["test_storage_life"]),
-    "storaged/repair/collector.c sync_touched": ("punch", ["test_storage_cut"]),
+    "storaged/drive/drive_segments.c drive_sync_punches": ("punch", ["test_storage_cut"]),
     "storaged/drive/drive.c write_superblock": ("superblock", ["test_storage_cut"]),
     "storaged/drive/drive.c sync_parent#1": ("drive-parent", ["test_storage_cut"]),
     "storaged/drive/drive.c sync_parent#2": ("drive-parent-fallback", ["test_storage_cut"]),

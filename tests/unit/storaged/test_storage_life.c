@@ -199,10 +199,10 @@ static void audit(struct io *io, struct node *node)
     unsigned slots = node->data_shards == 0 ? 1 : (unsigned)node->data_shards + node->parity_shards;
     unsigned data = node->data_shards == 0 ? 1 : node->data_shards;
     assert_int_equal(records, live * slots);
-    /* Headers, footers, padding: 16 KiB a record. What a power cut tore, a few writes a drive,
-     * comes back only with its segment. */
-    uint64_t reserve = drives * (UINT64_C(129) << 20);
-    assert_true(used < live_bytes * slots / data + records * 16384 + reserve + drives * (64 << 20));
+    /* Headers, footers and padding take less than 16 KiB a record. Each drive has 136 MiB of
+     * reserve files; one more covers its other files, and short writes that a power cut tore. */
+    uint64_t reserve = drives * (UINT64_C(137) << 20);
+    assert_true(used < live_bytes * slots / data + records * 16384 + reserve);
     node_stop(io, node);
 }
 
@@ -265,6 +265,50 @@ static void a_striped_volume_keeps_what_was_acknowledged_over_power_cuts(void **
     (void)state;
     for (uint64_t seed = seeds_first(); seed < seeds_end(4); seed++)
         run_lives(1000 + seed, 3, 2, 1, 4);
+}
+
+/* Blocks of unknown length reserve more than they use. One is abandoned and one ends early, each
+ * before a record that keeps their segment alive. */
+static void leave_unused_extents(struct io *io, struct life *life)
+{
+    struct node *node = &life->node;
+    struct block_hint hint = {.key = SLICE_LITERAL("key")};
+    AUTO(buf) buf = buf_new(2 << 20);
+    fill_content(1, 0, buf->data, 2 << 20);
+    for (unsigned i = 0; i < 2; i++) {
+        AUTO(block_writer) writer = NULL;
+        assert_int_equal(block_writer_open(io, node->client, &hint, 0, &writer), OK);
+        assert_int_equal(block_writer_append(io, writer, buf, 0, 2 << 20), OK);
+        assert_int_equal(io_sleep_ms(io, 50), OK);
+        struct known_block block = {.seed = 1};
+        struct lease lease;
+        assert_int_equal(write_block(io, node->client, 1, 200000, 200000, true, &block.ref, &lease),
+                         OK);
+        assert_true(fake_meta_commit(node->server, &block.ref, &lease));
+        life->known[life->known_count++] = block;
+        if (i == 0)
+            continue;
+        assert_int_equal(block_writer_finish(io, writer, &block.ref, &lease), OK);
+        assert_true(fake_meta_commit(node->server, &block.ref, &lease));
+        life->known[life->known_count++] = block;
+    }
+}
+
+static void stop_before_any_punch(struct io *io, struct node *node)
+{
+    assert_int_equal(node_start(io, node), OK);
+    leave_unused_extents(io, CONTAINER_OF(node, struct life, node));
+    node_stop(io, node);
+    assert_int_equal(node_format(io, node), OK); /* recovers, and stops at once */
+}
+
+static void unused_extents_are_reclaimed_after_restarts(void **state)
+{
+    (void)state;
+    struct life *life = life_new(&(struct sim_options){.seed = seeds_first()}, 1, 0, 0);
+    node_run(&life->node, stop_before_any_punch);
+    node_run(&life->node, audit);
+    life_free(life);
 }
 
 static void drop_line(void *context, enum log_level level, const char *line);
@@ -343,6 +387,7 @@ static void a_disk_that_lies_is_noticed(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(unused_extents_are_reclaimed_after_restarts),
         cmocka_unit_test(a_drive_keeps_what_was_acknowledged_over_power_cuts),
         cmocka_unit_test(a_striped_volume_keeps_what_was_acknowledged_over_power_cuts),
         cmocka_unit_test(six_drives_keep_what_was_acknowledged_with_two_of_them_bad),

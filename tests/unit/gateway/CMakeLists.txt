@@ -19,17 +19,6 @@ add_test(NAME unit.https COMMAND test_http --tls)
 set_tests_properties(unit.https PROPERTIES TIMEOUT 1200 LABELS unit)
 shale_unit_test(http_version USES http base PkgConfig::MICROHTTPD PRIVATE http)
 
-# Operations over metadata and blocks in plain memory (cluster.c), which stand in for the clients of
-# both services.
-shale_test_support(fake_cluster cluster.c gateway runtime_sim)
-target_sources(fake_cluster PRIVATE ${PROJECT_SOURCE_DIR}/meta/iterators.c)
-foreach(name body_reader attributes object_operations)
-    shale_unit_test(${name} USES fake_cluster gateway exchange s3 runtime base PRIVATE gateway)
-endforeach()
-
-shale_unit_test(post_operations USES fake_cluster gateway exchange s3 runtime base
-    PRIVATE gateway s3)
-
 shale_unit_test(pending_writes USES gateway base)
 shale_unit_test(replication_rules USES gateway base)
 shale_unit_test(login_limiter USES gateway base)
@@ -46,12 +35,20 @@ foreach(name upload_text listing_token)
     shale_unit_test(${name} USES gateway base PRIVATE gateway)
 endforeach()
 
-# Operations over the real state machine (service.c).
-shale_test_support(fake_service service.c gateway meta runtime_sim)
+# Operations on a simulated node (service.h).
+shale_test_support(gateway_service service.c node gateway runtime_sim)
+target_sources(gateway_service PRIVATE probes.c)
+foreach(function meta_bucket_lookup meta_version_find_since meta_object_extents meta_object_put
+        meta_intent_drop block_writer_open block_writer_append block_writer_finish block_read
+        block_read_parts storage_demand_begin storage_demand_end read_guard_begin read_guard_end
+        meta_feature_level meta_block_stage meta_intent_renew)
+    target_link_options(gateway_service INTERFACE LINKER:--wrap=${function})
+endforeach()
 foreach(name access_caches bucket_operations listing_operations multipart_operations
-        tagging_operations revocations key_lineage authorize_kms directory_rename read_only)
-    shale_unit_test(${name} USES fake_service gateway exchange meta kv s3 runtime base
-        PRIVATE gateway meta)
+        tagging_operations revocations key_lineage authorize_kms directory_rename read_only
+        body_reader attributes object_operations post_operations)
+    shale_unit_test(${name} USES gateway_service node gateway exchange meta storaged kv runtime base
+        PRIVATE gateway meta s3)
 endforeach()
 target_link_options(test_directory_rename PRIVATE LINKER:--wrap=op_rename_object
     LINKER:--wrap=meta_prefix_rename)

@@ -1,482 +1,481 @@
 /* See service.h. */
 #include "service.h"
 
+#include "base/log.h"
 #include "base/mem.h"
 #include "base/text.h"
-#include "entry.h"
-#include "group_of_range.h"
 #include "kv/memory.h"
-#include "runtime/lane.h"
+#include "node/node.h"
 #include "runtime/sim.h"
 #include "s3/checksum.h"
 #include "s3/date.h"
 #include "s3/signer.h"
-#include "server_calls.h"
-#include "state.h"
-#include "storaged/block_parts.h"
+
+#include <malloc.h>
 
 #define ACCESS_KEY "AKTEST"
-#define SECRET SERVICE_ROOT_SECRET
+/* Of simulated time. A node is never idle, so a test that hangs would run forever. */
+#define RUN_NS_MAX (3600 * IO_NS_PER_S)
+#define DRAIN_NS_MAX (100 * IO_NS_PER_MS)
+#define READY_WALL_MS UINT64_C(1767225605000) /* 5 s after the simulator begins */
 
-enum {
-    BLOCKS_MAX = 256,
-    HEADERS_MAX = 16,
-    ANSWER_BYTES_MAX = 32 << 20,
-};
-
-/* --- metadata: entries applied one after the other --- */
-
-struct meta_group {
-    struct kv_memory_world *world;
-    struct lane *lane;
-    struct kv *kv;
-    struct state *state;
-    uint64_t index;
-    uint64_t session;
-    uint64_t sequence;
-    uint64_t wall_ms;
-};
-
-struct application {
-    struct meta_group *server;
-    struct slice command;
-    struct bytes *out_result;
-};
-
-static void apply(struct lane *lane, void *argument)
-{
-    struct application *application = argument;
-    struct meta_group *server = application->server;
-    server->wall_ms++;
-    struct entry_header header = {.wall_ms = server->wall_ms};
-    if (server->session != 0) {
-        header.session = server->session;
-        header.sequence = ++server->sequence;
-        header.done_below = header.sequence;
-    }
-    AUTO_VALUE(bytes) entry = {.max = ENTRY_BYTES_MAX};
-    entry_header_encode(&entry, &header);
-    bytes_append(&entry, application->command);
-    server->index++;
-    assert_int_equal(state_apply(lane, server->state, server->index, 1, bytes_slice(&entry),
-                                 application->out_result),
-                     OK);
-}
-
-enum err meta_group_propose(struct io *io, struct meta_group *server, struct slice command,
-                            struct bytes *out_result)
-{
-    struct application application = {
-        .server = server, .command = command, .out_result = out_result};
-    return lane_run(io, server->lane, apply, &application);
-}
-
-struct reading {
-    struct meta_group *server;
-    const struct query_type *type;
-    void *argument;
-    enum err err;
-};
-
-static void read_state(struct lane *lane, void *argument)
-{
-    struct reading *reading = argument;
-    reading->err =
-        query_run_encoded(lane, reading->server->state, reading->type, reading->argument);
-}
-
-enum err group_of_range(struct io *io, struct meta_group *root, uint64_t id,
-                        struct meta_group **out_group)
-{
-    (void)io;
-    *out_group = root;
-    return id == META_ROOT_GROUP ? OK : ERR_NOT_FOUND;
-}
-
-bool meta_group_ready(const struct meta_group *group)
-{
-    (void)group;
-    return true;
-}
-
-enum err meta_group_query(struct io *io, struct meta_group *server, const struct query_type *type,
-                          void *query)
-{
-    struct reading reading = {.server = server, .type = type, .argument = query};
-    TRY(lane_run(io, server->lane, read_state, &reading));
-    return reading.err;
-}
-
-static void server_open(struct lane *lane, void *argument)
-{
-    struct meta_group *server = argument;
-    struct kv_options options = {.create = true};
-    assert_int_equal(
-        kv_open(kv_memory_provider(server->world), lane, "state", &options, &server->kv), OK);
-    assert_int_equal(state_open(lane, server->kv, &server->state), OK);
-    server->wall_ms = 1700000000000;
-}
-
-static void server_session(struct io *io, struct meta_group *server)
-{
-    AUTO_VALUE(bytes) command = {.max = ENTRY_BYTES_MAX};
-    AUTO_VALUE(bytes) answer = {.max = RESULT_BYTES_MAX};
-    struct command open = {.type = COMMAND_OPEN_SESSION, .session = {.holder = 7, .boot = 8}};
-    struct result result;
-    assert_int_equal(command_encode(&command, &open), OK);
-    assert_int_equal(meta_group_propose(io, server, bytes_slice(&command), &answer), OK);
-    assert_int_equal(result_decode(bytes_slice(&answer), &result), OK);
-    assert_int_equal(result.err, OK);
-    server->session = result.written.stamp;
-}
-
-/* --- blocks --- */
-
-struct storage_client {
-    struct lease lease;
-    struct stored_block {
-        uint8_t *data;
-        uint32_t bytes;
-    } blocks[BLOCKS_MAX];
-    uint32_t block_count;
-    uint32_t guards, demand;
-};
-
-struct block_writer {
-    struct storage_client *client;
-    uint32_t index;
-};
-
-enum err storage_await_space(struct io *io, struct storage_client *client)
-{
-    (void)io, (void)client;
-    return OK;
-}
-
-void storage_expect_space(struct io *io, struct storage_client *client)
-{
-    (void)io, (void)client;
-}
-
-size_t block_writer_memory_bytes(const struct storage_client *client, uint8_t storage_class,
-                                 uint64_t bytes, bool is_frugal)
-{
-    (void)client, (void)storage_class, (void)bytes, (void)is_frugal;
-    return 0; /* these writers keep no buffers */
-}
-
-enum err block_writer_open(struct io *io, struct storage_client *client,
-                           const struct block_hint *hint, uint32_t bytes_expected,
-                           struct block_writer **out_writer)
-{
-    (void)hint;
-    TRY(io_yield(io));
-    assert_true(client->block_count < BLOCKS_MAX);
-    struct block_writer *writer = mem_new(struct block_writer);
-    *writer = (struct block_writer){.client = client, .index = client->block_count++};
-    client->blocks[writer->index].data =
-        mem_alloc(bytes_expected > 0 ? bytes_expected : BLOCK_BYTES_MAX);
-    *out_writer = writer;
-    return OK;
-}
-
-enum err block_writer_append(struct io *io, struct block_writer *writer, struct buf *buf,
-                             size_t offset, size_t bytes)
-{
-    struct stored_block *block = &writer->client->blocks[writer->index];
-    memcpy(block->data + block->bytes, buf->data + offset, bytes);
-    block->bytes += (uint32_t)bytes;
-    return io_yield(io);
-}
-
-struct block_id block_writer_id(const struct block_writer *writer)
-{
-    const struct lease *lease = &writer->client->lease;
-    return (struct block_id){.volume = lease->volume, .sequence = lease->from + writer->index};
-}
-
-enum err block_writer_finish(struct io *io, struct block_writer *writer, struct block_ref *out_ref,
-                             struct lease *out_lease)
-{
-    *out_ref = (struct block_ref){
-        .id = block_writer_id(writer),
-        .bytes = writer->client->blocks[writer->index].bytes,
-    };
-    *out_lease = writer->client->lease;
-    return io_yield(io);
-}
-
-void block_writer_free(struct block_writer *writer)
-{
-    mem_free(writer);
-}
-
-enum err block_read(struct io *io, struct storage_client *client, const struct block_ref *ref,
-                    uint32_t offset, uint32_t bytes, struct buf_pool *pool, struct buf **out_buf,
-                    size_t *out_offset)
-{
-    TRY(io_yield(io));
-    assert_true(client->guards > 0);
-    const struct stored_block *block = &client->blocks[ref->id.sequence - client->lease.from];
-    assert_int_equal(block->bytes, ref->bytes);
-    TRY(buf_pool_get(pool, bytes, out_buf));
-    memcpy((*out_buf)->data, block->data + offset, bytes);
-    *out_offset = 0;
-    return OK;
-}
-
-/* As many parts as are allowed. */
-enum err block_read_parts(struct io *io, struct storage_client *client, const struct block_ref *ref,
-                          uint32_t offset, uint32_t bytes, struct buf_pool *pool,
-                          struct block_parts *out_parts)
-{
-    AUTO(buf) buf = NULL;
-    size_t at = 0;
-    TRY(block_read(io, client, ref, offset, bytes, pool, &buf, &at));
-    out_parts->count = 0;
-    for (uint32_t done = 0; done < bytes;) {
-        uint32_t room = BLOCK_PART_ALIGN_BYTES - (offset + done) % BLOCK_PART_ALIGN_BYTES;
-        uint32_t taken = room < bytes - done ? room : bytes - done;
-        out_parts->of[out_parts->count++] = (struct io_part){buf_ref(buf), at + done, taken};
-        done += taken;
-    }
-    return OK;
-}
-
-void storage_demand_begin(struct io *io, struct storage_client *client)
-{
-    (void)io;
-    client->demand++;
-}
-
-void storage_demand_end(struct io *io, struct storage_client *client)
-{
-    (void)io;
-    client->demand--;
-}
-
-void read_guard_begin(struct io *io, struct storage_client *client, struct read_guard *guard)
-{
-    (void)io;
-    *guard = (struct read_guard){.epoch = 1};
-    client->guards++;
-}
-
-void read_guard_end(struct io *io, struct storage_client *client, struct read_guard *guard)
-{
-    (void)io;
-    (void)guard;
-    client->guards--;
-}
-
-/* --- the service --- */
+enum { HEADERS_MAX = 16, ANSWER_BYTES_MAX = 96 << 20 };
 
 struct service {
     struct sim *sim;
     struct sim_machine *machine;
+    struct kv_memory_world *stores;
     struct metrics *metrics;
     struct digest_methods *methods;
-    struct gateway *gateway;
-    struct meta_group server;
-    struct meta_client *meta;
-    struct storage_client storage;
+    struct node *node;
+    uint64_t bucket_id;
+    int64_t clock_offset_ms;
 };
 
+static bool is_set(void *flag)
+{
+    return *(bool *)flag;
+}
+
+static void run_until(struct service *service, bool *done)
+{
+    assert_true(sim_run(service->sim, is_set, done, sim_now_ns(service->sim) + RUN_NS_MAX));
+}
+
 struct job {
-    struct service *service;
+    fiber_fn *fn;
+    void *argument;
     bool done;
 };
 
-static bool job_done(void *context)
+static void run_job(struct io *io, void *argument)
 {
-    return *(bool *)context;
+    struct job *job = argument;
+    job->fn(io, job->argument);
+    job->done = true;
 }
 
-static void open_lease(struct io *io, struct service *service)
+void service_run(struct service *service, fiber_fn *fn, void *argument)
 {
-    struct drive_id drives[2] = {{.bytes = {1}}, {.bytes = {2}}};
-    struct volume volume;
-    for (unsigned i = 0; i < 2; i++) {
-        struct drive_record record = {.id = drives[i], .node_id = 1, .capacity_bytes = 1 << 30};
-        assert_int_equal(meta_drive_register(io, service->meta, &record), OK);
-    }
-    assert_int_equal(meta_volume_create(io, service->meta, 1, 1, drives, &volume), OK);
-    assert_int_equal(meta_lease_open(io, service->meta, volume.id, 1, 1, &service->storage.lease),
-                     OK);
+    struct job job = {.fn = fn, .argument = argument};
+    assert_int_equal(sim_spawn(service->machine, 0, run_job, &job), OK);
+    run_until(service, &job.done);
+}
+
+void service_with_meta(struct service *service, fiber_fn *fn)
+{
+    service_run(service, fn, service_meta(service));
 }
 
 static void start(struct io *io, void *argument)
 {
-    struct job *job = argument;
-    struct service *service = job->service;
-    assert_int_equal(lane_new(io, "apply", 1, &service->server.lane), OK);
-    assert_int_equal(lane_run(io, service->server.lane, server_open, &service->server), OK);
-    server_session(io, &service->server);
-    struct identity identity = {.access_key = ACCESS_KEY, .secret_key = SECRET, .root = true};
-    assert_int_equal(meta_identity_put(io, service->meta, &identity), OK);
-    open_lease(io, service);
-    struct gateway_options options = {
-        .meta = service->meta,
-        .storage = &service->storage,
+    static const char *const directory = "/data";
+    struct service *service = argument;
+    struct node_options options = {
+        .directories = &directory,
+        .directory_count = 1,
+        .kv = kv_memory_provider(service->stores),
         .metrics = service->metrics,
-        .body_budget_bytes = 16 << 20,
+        .root_user = ACCESS_KEY,
+        .root_password = SERVICE_ROOT_SECRET,
+        .body_budget_bytes = 8 << 20,
+        .log_segment_bytes = 1 << 20,
     };
-    service->gateway = gateway_new(io, &options);
-    job->done = true;
+    assert_int_equal(node_start(io, &options, &service->node), OK);
+    assert_true(io_wall_ms(io) < READY_WALL_MS);
+    assert_int_equal(io_sleep_ms(io, READY_WALL_MS - io_wall_ms(io)), OK);
 }
 
-static void stop(struct io *io, void *argument)
+static void find_bucket(struct io *io, void *argument)
 {
-    struct job *job = argument;
-    (void)io_yield(io); /* the fiber that hashes bodies may not have seen yet that none is left */
-    lane_free(job->service->server.lane);
-    job->done = true;
-}
-
-static void run(struct service *service, fiber_fn *fn, void *argument, bool *done)
-{
-    assert_int_equal(sim_spawn(service->machine, 0, fn, argument), OK);
-    assert_true(sim_run(service->sim, job_done, done, UINT64_MAX));
+    struct service *service = argument;
+    struct meta_client *meta = service_meta(service);
+    struct bucket bucket;
+    assert_int_equal(meta_bucket_find(io, meta, SLICE_LITERAL("bucket"), &bucket), OK);
+    service->bucket_id = bucket.id;
 }
 
 struct service *service_new(void)
 {
+    log_set_level(LOG_ERROR); /* every start warns about the single drive */
+    /* The next node reuses the memory of this one's disk, which saves most page faults. */
+    (void)mallopt(M_TRIM_THRESHOLD, 256 << 20);
+    (void)mallopt(M_MMAP_THRESHOLD, 32 << 20);
     struct service *service = mem_new(struct service);
     service->sim = sim_new(&(struct sim_options){.seed = 1});
     service->machine = sim_machine_new(service->sim, 1);
+    service->stores = kv_memory_world_new();
     service->metrics = metrics_new();
     service->methods = digest_methods_new();
-    service->server.world = kv_memory_world_new();
-    service->meta = meta_client_new(&service->server);
-    struct job job = {.service = service};
-    run(service, start, &job, &job.done);
-    struct answer created = service_expect(service, 200, "PUT", "/bucket", "");
-    answer_deinit(&created);
+    service_run(service, start, service);
+    service_add_bucket(service, "bucket");
+    service_run(service, find_bucket, service);
+    probes_begin(service_gateway(service), service->bucket_id);
     return service;
+}
+
+static void stop(struct io *io, void *node)
+{
+    node_stop(io, node);
+}
+
+static bool holds_no_body(void *service)
+{
+    return gateway_body_bytes(service_gateway(service)) == 0;
 }
 
 void service_free(struct service *service)
 {
     if (service == NULL)
         return;
-    assert_int_equal(gateway_active(service->gateway), 0);
-    assert_int_equal(gateway_body_bytes(service->gateway), 0);
-    assert_int_equal(service->storage.guards, 0);
-    assert_int_equal(service->storage.demand, 0);
-    gateway_free(service->gateway);
-    struct job job = {.service = service};
-    run(service, stop, &job, &job.done);
-    state_free(service->server.state);
-    kv_close(service->server.kv);
-    kv_memory_world_free(service->server.world);
-    meta_client_free(service->meta);
+    assert_int_equal(gateway_active(service_gateway(service)), 0);
+    probes_end();
+    /* A disk write of an abandoned block holds its buffer until it ends. */
+    assert_true(
+        sim_run(service->sim, holds_no_body, service, sim_now_ns(service->sim) + DRAIN_NS_MAX));
+    service_run(service, stop, service->node);
     sim_stop(service->machine);
-    for (uint32_t i = 0; i < service->storage.block_count; i++)
-        mem_free(service->storage.blocks[i].data);
     digest_methods_free(service->methods);
     metrics_free(service->metrics);
+    kv_memory_world_free(service->stores);
     sim_free(service->sim);
     mem_free(service);
 }
 
+struct gateway *service_gateway(struct service *service)
+{
+    return node_gateway(service->node);
+}
+
+struct meta_client *service_meta(struct service *service)
+{
+    return node_meta_client(service->node);
+}
+
+void service_advance_clock(struct service *service, uint32_t ms)
+{
+    service->clock_offset_ms += ms;
+    sim_set_clock_offset(service->machine, service->clock_offset_ms);
+}
+
+uint64_t service_bucket_id(const struct service *service)
+{
+    return service->bucket_id;
+}
+
+void service_add_bucket(struct service *service, const char *name)
+{
+    char target[80];
+    snprintf(target, sizeof target, "/%s", name);
+    struct call call = {.method = "PUT", .target = target};
+    assert_int_equal(service_status(service, &call), 200);
+}
+
+struct version_count {
+    struct meta_client *meta;
+    uint32_t total;
+};
+
+static void count_versions(struct io *io, void *argument)
+{
+    struct version_count *count = argument;
+    struct slice none = SLICE_LITERAL("");
+    AUTO(bucket_page) buckets = NULL;
+    assert_int_equal(meta_bucket_list(io, count->meta, none, none, META_LIST_MAX, &buckets), OK);
+    for (uint32_t i = 0; i < buckets->count; i++) {
+        struct list_query query = {.bucket_id = buckets->buckets[i].id, .max = META_LIST_MAX};
+        AUTO(list_page) page = NULL;
+        assert_int_equal(meta_version_list(io, count->meta, &query, &page), OK);
+        assert_false(page->truncated);
+        count->total += page->count;
+    }
+}
+
+uint32_t service_object_count(struct service *service)
+{
+    struct version_count count = {.meta = service_meta(service)};
+    service_run(service, count_versions, &count);
+    return count.total;
+}
+
+void service_fill_pattern(uint8_t *out, size_t bytes)
+{
+    /* The first byte of a row determines the rest. Copying is fast without optimization too. */
+    enum { ROW_BYTES = 256 };
+    const uint8_t *rows[UINT8_MAX + 1] = {0};
+    for (size_t at = 0; at < bytes; at += ROW_BYTES) {
+        size_t count = bytes - at < ROW_BYTES ? bytes - at : ROW_BYTES;
+        const uint8_t **row = &rows[service_pattern(at)];
+        if (*row != NULL) {
+            memcpy(out + at, *row, count);
+            continue;
+        }
+        *row = out + at;
+        for (size_t i = at; i < at + count; i++)
+            out[i] = service_pattern(i);
+    }
+}
+
 /* --- requests --- */
 
-struct request {
+struct running {
     struct service *service;
-    const char *method;
-    const char *target;
-    const char *const *headers;
-    struct slice body;
-    const struct service_credentials *credentials; /* NULL: root */
-    struct memory_exchange memory;
-    struct answer answer;
+    const struct call *call;
+    struct memory_exchange *memory;
+    struct bytes body; /* empty: that of the call is sent unchanged */
+    struct bytes authorization;
+    char date[S3_DATE_BASIC_CHARS + 1];
+    char sha256[65];
+    char decoded[24];
+    char length[24];
     bool done;
 };
 
-static void take_answer(struct request *request)
+static const char *const mode_texts[] = {
+    [S3_PAYLOAD_UNSIGNED] = "UNSIGNED-PAYLOAD",
+    [S3_PAYLOAD_CHUNKS_SIGNED] = "STREAMING-AWS4-HMAC-SHA256-PAYLOAD",
+    [S3_PAYLOAD_CHUNKS_SIGNED_TRAILER] = "STREAMING-AWS4-HMAC-SHA256-PAYLOAD-TRAILER",
+    [S3_PAYLOAD_CHUNKS_UNSIGNED_TRAILER] = "STREAMING-UNSIGNED-PAYLOAD-TRAILER",
+};
+
+static enum s3_payload_mode mode_of(const struct call *call)
 {
-    struct memory_exchange *memory = &request->memory;
-    struct answer *answer = &request->answer;
-    assert_true(memory->exchange.responded);
-    answer->status = memory->exchange.status;
-    answer->body_bytes = memory->answer.bytes;
-    answer->body = mem_copy(memory->answer.data, memory->answer.bytes);
-    struct bytes headers = {.max = 64 << 10};
-    struct slice name;
-    struct slice value;
-    for (size_t at = 0; exchange_next_header(&memory->exchange, &at, &name, &value);)
-        bytes_append_format(&headers, "%.*s: %.*s\n", SLICE_PRINT(name), SLICE_PRINT(value));
-    answer->headers = slice_to_text(bytes_slice(&headers));
-    bytes_deinit(&headers);
+    return call->mode == 0 ? S3_PAYLOAD_SIGNED : call->mode;
 }
 
-static void add_headers(struct request *request, char names[HEADERS_MAX][64])
+static const char *content_sha256(struct running *run)
 {
-    for (unsigned i = 0; request->headers != NULL && request->headers[i] != NULL; i++) {
-        assert_true(i < HEADERS_MAX);
-        struct slice line = slice_of_text(request->headers[i]);
-        size_t colon = slice_find(line, ':');
-        assert_true(colon < 64);
-        memcpy(names[i], line.data, colon);
-        names[i][colon] = '\0';
-        memory_exchange_header(&request->memory, names[i], slice_trim(slice_skip(line, colon + 1)));
+    const struct call *call = run->call;
+    if (call->content_sha256 != NULL)
+        return call->content_sha256;
+    if (mode_of(call) != S3_PAYLOAD_SIGNED)
+        return mode_texts[mode_of(call)];
+    uint8_t digest[DIGEST_SHA256_BYTES];
+    digest_sha256(run->service->methods, call->body, digest);
+    text_hex(slice_of(digest, sizeof digest), run->sha256);
+    return run->sha256;
+}
+
+static void header(struct running *run, const char *name, const char *value)
+{
+    memory_exchange_header(run->memory, name, slice_of_text(value));
+}
+
+static bool is_chunked(const struct call *call)
+{
+    return mode_of(call) != S3_PAYLOAD_SIGNED && mode_of(call) != S3_PAYLOAD_UNSIGNED;
+}
+
+static void add_headers(struct running *run)
+{
+    const struct call *call = run->call;
+    header(run, "host", "shale.test:9000");
+    header(run, "x-amz-date", run->date);
+    header(run, "x-amz-content-sha256", content_sha256(run));
+    for (int i = 0; call->headers[i] != NULL; i += 2)
+        header(run, call->headers[i], call->headers[i + 1]);
+    if (call->trailer != NULL)
+        header(run, "x-amz-trailer", call->trailer);
+    if (is_chunked(call) && !call->without_decoded_length) {
+        snprintf(run->decoded, sizeof run->decoded, "%zu", call->body.bytes);
+        header(run, "x-amz-decoded-content-length", run->decoded);
     }
+}
+
+static void encode_chunks(struct running *run, struct s3_chunk_signing *signing)
+{
+    const struct call *call = run->call;
+    struct slice rest = call->body;
+    size_t step = call->chunk_bytes == 0 ? rest.bytes : call->chunk_bytes;
+    while (rest.bytes > 0) {
+        s3_signer_chunk(signing, slice_first(rest, step), &run->body);
+        rest = slice_skip(rest, step);
+    }
+    s3_signer_chunk(signing, rest, &run->body);
+    struct s3_header trailer = {.name = slice_of_text(call->trailer),
+                                .value = slice_of_text(call->trailer_value)};
+    if (mode_of(call) == S3_PAYLOAD_CHUNKS_SIGNED)
+        bytes_append_text(&run->body, "\r\n");
+    else
+        s3_signer_trailer(signing, &trailer, call->trailer == NULL ? 0 : 1, &run->body);
+}
+
+static void encode_body(struct running *run, struct s3_chunk_signing *signing)
+{
+    const struct call *call = run->call;
+    bool is_signed = mode_of(call) != S3_PAYLOAD_CHUNKS_UNSIGNED_TRAILER;
+    run->body.max = 2 * call->body.bytes + 65536;
+    if (is_chunked(call))
+        encode_chunks(run, is_signed ? signing : NULL);
+    else if (call->flip_at > 0)
+        bytes_append(&run->body, call->body);
+    if (call->flip_at > 0)
+        run->body.data[call->flip_at - 1] ^= 1;
+    struct slice body = run->body.bytes > 0 ? bytes_slice(&run->body) : call->body;
+    snprintf(run->length, sizeof run->length, "%zu", body.bytes);
+    body.bytes -= call->cut_bytes;
+    run->memory->body = body;
+    if (call->client_leaves)
+        run->memory->abort_at = body.bytes / 2;
+    run->memory->client_gone = call->client_leaves && body.bytes == 0;
+    run->memory->read_bytes_max = call->read_bytes_max;
+    run->memory->read_delay_ns = call->read_delay_ns;
 }
 
 static void serve(struct io *io, void *argument)
 {
-    struct request *request = argument;
-    struct memory_exchange *memory = &request->memory;
+    struct running *run = argument;
+    const struct call *call = run->call;
+    struct memory_exchange *memory = run->memory;
     struct s3_signer signer = {
         .access_key = SLICE_LITERAL(ACCESS_KEY),
-        .secret = SLICE_LITERAL(SECRET),
+        .secret = SLICE_LITERAL(SERVICE_ROOT_SECRET),
         .region = SLICE_LITERAL("us-east-1"),
         .now_ms = io_wall_ms(io),
     };
-    char date[S3_DATE_BASIC_CHARS + 1];
-    char sha256[2 * DIGEST_SHA256_BYTES + 1];
-    char length[24];
-    char names[HEADERS_MAX][64];
-    uint8_t digest[DIGEST_SHA256_BYTES];
-    s3_date_format_basic(signer.now_ms, date);
-    digest_sha256(request->service->methods, request->body, digest);
-    text_hex(slice_of(digest, sizeof digest), sha256);
-    snprintf(length, sizeof length, "%zu", request->body.bytes);
-    memory_exchange_init(memory, request->method, slice_of_text(request->target), request->body,
+    s3_date_format_basic(signer.now_ms, run->date);
+    memory_exchange_init(memory, call->method, slice_of_text(call->target), slice_of(NULL, 0),
                          ANSWER_BYTES_MAX);
     memory->exchange.started_ns = io_now_ns(io);
     memory->exchange.request_id = 7;
-    memory_exchange_header(memory, "host", SLICE_LITERAL("shale.test:9000"));
-    memory_exchange_header(memory, "x-amz-date", slice_of_text(date));
-    memory_exchange_header(memory, "x-amz-content-sha256", slice_of_text(sha256));
-    add_headers(request, names);
-    if (request->credentials != NULL) {
-        signer.access_key = request->credentials->access_key;
-        signer.secret = request->credentials->secret;
-        if (request->credentials->token.bytes > 0)
-            memory_exchange_header(memory, "x-amz-security-token", request->credentials->token);
+    memory->exchange.peer = slice_of_text(call->peer);
+    add_headers(run);
+    if (call->credentials != NULL) {
+        signer.access_key = call->credentials->access_key;
+        signer.secret = call->credentials->secret;
+        if (call->credentials->token.bytes > 0)
+            memory_exchange_header(memory, "x-amz-security-token", call->credentials->token);
     }
-    AUTO_VALUE(bytes) authorization = {.max = 4096};
-    s3_signer_authorize(&signer, &memory->exchange.head, &authorization, NULL);
-    memory_exchange_header(memory, "authorization", bytes_slice(&authorization));
-    memory_exchange_header(memory, "content-length", slice_of_text(length));
+    struct s3_chunk_signing signing;
+    run->authorization.max = 4096;
+    if (!call->anonymous) {
+        s3_signer_authorize(&signer, &memory->exchange.head, &run->authorization, &signing);
+        memory_exchange_header(memory, "authorization", bytes_slice(&run->authorization));
+    }
+    encode_body(run, &signing);
+    if (call->without_length)
+        header(run, "transfer-encoding", "chunked");
+    else
+        header(run, "content-length", run->length);
     struct s3_failure failure = {0};
     assert_int_equal(memory_exchange_ready(memory, &failure), S3_OK);
-    gateway_serve(io, request->service->gateway, &memory->exchange);
-    take_answer(request);
-    memory_exchange_deinit(memory);
-    request->done = true;
+    gateway_serve(io, service_gateway(run->service), &memory->exchange);
+    run->done = true;
+}
+
+void service_exchange(struct service *service, const struct call *call,
+                      struct memory_exchange *memory)
+{
+    struct running run = {.service = service, .call = call, .memory = memory};
+    service_run(service, serve, &run);
+    bytes_deinit(&run.body);
+    bytes_deinit(&run.authorization);
+    memory->exchange.head.header_count = 0; /* their texts are gone */
+}
+
+/* Bytes of all answers. */
+static uint64_t run_crowd(struct service *service, const struct call *const *calls, uint32_t count,
+                          unsigned *out_statuses)
+{
+    struct running *running = mem_alloc_array(count, sizeof *running);
+    struct memory_exchange *memories = mem_alloc_array(count, sizeof *memories);
+    for (uint32_t i = 0; i < count; i++) {
+        running[i] = (struct running){.service = service, .call = calls[i], .memory = &memories[i]};
+        assert_int_equal(sim_spawn(service->machine, 0, serve, &running[i]), OK);
+    }
+    for (uint32_t i = 0; i < count; i++)
+        run_until(service, &running[i].done);
+    uint64_t bytes = 0;
+    for (uint32_t i = 0; i < count; i++) {
+        out_statuses[i] = memories[i].exchange.status;
+        bytes += memories[i].answer_bytes;
+        bytes_deinit(&running[i].body);
+        bytes_deinit(&running[i].authorization);
+        memory_exchange_deinit(&memories[i]);
+    }
+    mem_free(memories);
+    mem_free(running);
+    return bytes;
+}
+
+void service_exchange_all(struct service *service, const struct call *const *calls, uint32_t count,
+                          unsigned *out_statuses)
+{
+    (void)run_crowd(service, calls, count, out_statuses);
+}
+
+uint64_t service_exchange_together(struct service *service, const struct call *call, uint32_t count)
+{
+    const struct call **calls = mem_alloc_array(count, sizeof *calls);
+    unsigned *statuses = mem_alloc_array(count, sizeof *statuses);
+    for (uint32_t i = 0; i < count; i++)
+        calls[i] = call;
+    uint64_t bytes = run_crowd(service, calls, count, statuses);
+    for (uint32_t i = 0; i < count; i++)
+        assert_int_equal(statuses[i], 200);
+    mem_free(statuses);
+    mem_free((void *)calls);
+    return bytes;
+}
+
+unsigned service_status(struct service *service, const struct call *call)
+{
+    struct memory_exchange memory;
+    service_exchange(service, call, &memory);
+    unsigned status = memory.exchange.status;
+    memory_exchange_deinit(&memory);
+    return status;
+}
+
+const char *answer_code(struct memory_exchange *memory, char out[64])
+{
+    const char *begin = memory->answer.bytes == 0
+                            ? NULL
+                            : memmem(memory->answer.data, memory->answer.bytes, "<Code>", 6);
+    out[0] = '\0';
+    if (begin == NULL)
+        return out;
+    size_t bytes = strcspn(begin + 6, "<");
+    assert_true(bytes < 64);
+    memcpy(out, begin + 6, bytes);
+    out[bytes] = '\0';
+    return out;
+}
+
+/* --- responses as text --- */
+
+static struct answer answer_of(struct memory_exchange *memory)
+{
+    assert_true(memory->exchange.responded);
+    AUTO_VALUE(bytes) headers = {.max = 64 << 10};
+    struct slice name;
+    struct slice value;
+    for (size_t at = 0; exchange_next_header(&memory->exchange, &at, &name, &value);)
+        bytes_append_format(&headers, "%.*s: %.*s\n", SLICE_PRINT(name), SLICE_PRINT(value));
+    return (struct answer){
+        .status = memory->exchange.status,
+        .body = mem_copy(memory->answer.data, memory->answer.bytes),
+        .headers = slice_to_text(bytes_slice(&headers)),
+        .body_bytes = memory->answer.bytes,
+    };
 }
 
 struct answer service_call(struct service *service, const char *method, const char *target,
                            const char *const *headers, struct slice body)
 {
-    struct request *request = mem_new(struct request);
-    *request = (struct request){
-        .service = service, .method = method, .target = target, .headers = headers, .body = body};
-    run(service, serve, request, &request->done);
-    struct answer answer = request->answer;
-    mem_free(request);
+    struct call call = {.method = method, .target = target, .body = body};
+    char names[HEADERS_MAX][64] = {0};
+    for (unsigned i = 0; headers != NULL && headers[i] != NULL; i++) {
+        assert_true(i < HEADERS_MAX);
+        const char *colon = strchr(headers[i], ':');
+        assert_in_range(colon - headers[i], 1, sizeof names[i] - 1);
+        call.headers[2 * i] = memcpy(names[i], headers[i], (size_t)(colon - headers[i]));
+        call.headers[2 * i + 1] = colon + 1 + strspn(colon + 1, " ");
+    }
+    struct memory_exchange memory;
+    service_exchange(service, &call, &memory);
+    struct answer answer = answer_of(&memory);
+    memory_exchange_deinit(&memory);
     return answer;
 }
 
@@ -484,37 +483,15 @@ void service_get_together(struct service *service, const char *target,
                           const struct service_credentials *credentials, uint32_t count,
                           unsigned *out_statuses)
 {
-    struct request *requests = mem_alloc_array(count, sizeof *requests);
+    struct call *gets = mem_alloc_array(count, sizeof *gets);
+    const struct call **calls = mem_alloc_array(count, sizeof *calls);
     for (uint32_t i = 0; i < count; i++) {
-        requests[i] = (struct request){
-            .service = service, .method = "GET", .target = target, .credentials = &credentials[i]};
-        assert_int_equal(sim_spawn(service->machine, 0, serve, &requests[i]), OK);
+        gets[i] = (struct call){.method = "GET", .target = target, .credentials = &credentials[i]};
+        calls[i] = &gets[i];
     }
-    for (uint32_t i = 0; i < count; i++) {
-        assert_true(sim_run(service->sim, job_done, &requests[i].done, UINT64_MAX));
-        out_statuses[i] = requests[i].answer.status;
-        answer_deinit(&requests[i].answer);
-    }
-    mem_free(requests);
-}
-
-struct meta_job {
-    struct meta_client *meta;
-    fiber_fn *fn;
-    bool done;
-};
-
-static void run_meta_job(struct io *io, void *argument)
-{
-    struct meta_job *job = argument;
-    job->fn(io, job->meta);
-    job->done = true;
-}
-
-void service_with_meta(struct service *service, fiber_fn *fn)
-{
-    struct meta_job job = {.meta = service->meta, .fn = fn};
-    run(service, run_meta_job, &job, &job.done);
+    service_exchange_all(service, calls, count, out_statuses);
+    mem_free((void *)calls);
+    mem_free(gets);
 }
 
 void answer_deinit(struct answer *answer)

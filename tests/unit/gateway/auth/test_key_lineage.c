@@ -22,7 +22,7 @@ static void put_key(struct io *io, struct meta_client *meta, uint64_t id)
 
 static json_t *prepare_maker(struct io *io, struct meta_client *meta)
 {
-    assert_int_equal(meta_feature_level_raise(io, meta, FEATURE_LEVEL_11), OK);
+    probes_limit_feature_level(FEATURE_LEVEL_11);
     put_user(io, meta, "{\"id\":7}");
     put_key(io, meta, 1);
     return json_pack("{s:s, s:i, s:s, s:i}", "user", "ann", "user_id", 7, "access_key", "ann-key",
@@ -69,11 +69,12 @@ static uint64_t set_session(struct io *io, struct meta_client *meta, json_t *mak
     return expires_ms;
 }
 
-static void check_session(struct io *io, void *meta)
+static void check_session(struct io *io, void *service)
 {
+    struct meta_client *meta = service_meta(service);
     json_auto_t *maker = prepare_maker(io, meta);
     (void)set_session(io, meta, maker, "expiring");
-    assert_int_equal(io_sleep_ms(io, HOUR_MS), OK);
+    service_advance_clock(service, HOUR_MS);
     assert_true(limits_under(io, meta, maker).has_ended);
 
     struct revocation revocation = {SLICE_LITERAL("revoked"),
@@ -102,7 +103,7 @@ static void a_key_ends_with_the_session_that_made_it(void **state)
 {
     (void)state;
     AUTO(service) service = service_new();
-    service_with_meta(service, check_session);
+    service_run(service, check_session, service);
 }
 
 int main(void)

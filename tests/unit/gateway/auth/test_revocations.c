@@ -36,13 +36,15 @@ static unsigned fill(struct io *io, struct meta_client *meta, const char *user, 
     }
 }
 
-static void check_bounds(struct io *io, void *meta)
+static void check_bounds(struct io *io, void *service)
 {
+    struct meta_client *meta = service_meta(service);
     char first[NAME_BYTES];
     unsigned counter = 0;
     struct revocation lasting = {.session = next_session(&counter, first)};
+    probes_limit_feature_level(FEATURE_LEVEL_11 - 1);
     assert_int_equal(revocation_add(io, meta, &lasting), ERR_UNSUPPORTED);
-    assert_int_equal(meta_feature_level_raise(io, meta, FEATURE_LEVEL_11), OK);
+    probes_limit_feature_level(FEATURE_LEVEL_11);
     for (unsigned i = 0; i < REVOCATION_SIGN_OUTS_MAX / REVOCATION_SIGN_OUTS_PER_USER_MAX; i++)
         assert_int_equal(fill(io, meta, (char[]){(char)('a' + i), 0}, &counter),
                          REVOCATION_SIGN_OUTS_PER_USER_MAX);
@@ -52,9 +54,9 @@ static void check_bounds(struct io *io, void *meta)
                      REVOCATION_ENTRIES_MAX - REVOCATION_SIGN_OUTS_MAX - 1);
     assert_int_equal(revocation_add(io, meta, &lasting), OK); /* it needs no more room */
 
-    assert_int_equal(io_sleep_ms(io, HOUR_MS), OK); /* other clocks can be behind */
+    service_advance_clock(service, HOUR_MS); /* other clocks can be behind */
     assert_int_equal(fill(io, meta, NULL, &counter), 0);
-    assert_int_equal(io_sleep_ms(io, HOUR_MS), OK);
+    service_advance_clock(service, HOUR_MS);
     assert_int_equal(fill(io, meta, NULL, &counter), REVOCATION_ENTRIES_MAX - 1);
     assert_true(is_revoked(io, meta, lasting.session));
 }
@@ -63,7 +65,7 @@ static void revocations_are_bounded_and_dropped_after_their_sessions_expire(void
 {
     (void)state;
     AUTO(service) service = service_new();
-    service_with_meta(service, check_bounds);
+    service_run(service, check_bounds, service);
 }
 
 int main(void)

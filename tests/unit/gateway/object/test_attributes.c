@@ -1,5 +1,5 @@
 /* Standard headers and user metadata: kept, answered, overridden, copied, refused. */
-#include "cluster.h"
+#include "service.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -23,12 +23,12 @@ static void expect_header(const struct memory_exchange *memory, const char *name
     assert_true((found.data != NULL) == (value != NULL));
 }
 
-static void expect_get(struct cluster *cluster, const char *target, const char *name,
+static void expect_get(struct service *service, const char *target, const char *name,
                        const char *value)
 {
     struct call get = {.method = "GET", .target = target};
     struct memory_exchange memory;
-    cluster_call(cluster, &get, &memory);
+    service_exchange(service, &get, &memory);
     assert_int_equal(memory.exchange.status, 200);
     expect_header(&memory, name, value);
     memory_exchange_deinit(&memory);
@@ -63,11 +63,11 @@ static const struct {
 static void headers_come_back_as_they_were_sent(void **state)
 {
     (void)state;
-    AUTO(cluster) cluster = cluster_new();
+    AUTO(service) service = service_new();
     for (size_t i = 0; i < sizeof kept / sizeof kept[0]; i++) {
         struct call put = PUT(kept[i].sent == NULL ? NULL : kept[i].name, kept[i].sent);
-        assert_int_equal(cluster_status(cluster, &put), 200);
-        expect_get(cluster, "/bucket/key", kept[i].name, kept[i].answered);
+        assert_int_equal(service_status(service, &put), 200);
+        expect_get(service, "/bucket/key", kept[i].name, kept[i].answered);
     }
 }
 
@@ -94,36 +94,36 @@ static const struct {
 static void what_is_not_done_is_refused_before_anything_is_stored(void **state)
 {
     (void)state;
-    AUTO(cluster) cluster = cluster_new();
+    AUTO(service) service = service_new();
     for (size_t i = 0; i < sizeof refused / sizeof refused[0]; i++) {
         struct call put = PUT(refused[i].name, refused[i].value);
         struct memory_exchange memory;
         char code[64];
-        cluster_call(cluster, &put, &memory);
+        service_exchange(service, &put, &memory);
         if (memory.exchange.status != refused[i].status)
             print_error("%s: %s\n", refused[i].name, refused[i].value);
         assert_int_equal(memory.exchange.status, refused[i].status);
-        assert_string_equal(cluster_code(&memory, code), refused[i].code);
+        assert_string_equal(answer_code(&memory, code), refused[i].code);
         memory_exchange_deinit(&memory);
     }
-    assert_int_equal(cluster_object_count(cluster), 0);
+    assert_int_equal(service_object_count(service), 0);
 }
 
 static void metadata_above_two_kibibytes_is_refused(void **state)
 {
     (void)state;
-    AUTO(cluster) cluster = cluster_new();
+    AUTO(service) service = service_new();
     static char value[2100];
     memset(value, 'v', sizeof value - 1);
     struct call put = PUT("x-amz-meta-a", value);
     struct memory_exchange memory;
     char code[64];
-    cluster_call(cluster, &put, &memory);
-    assert_string_equal(cluster_code(&memory, code), "MetadataTooLarge");
+    service_exchange(service, &put, &memory);
+    assert_string_equal(answer_code(&memory, code), "MetadataTooLarge");
     memory_exchange_deinit(&memory);
     value[2047] = '\0';
-    assert_int_equal(cluster_status(cluster, &put), 200);
-    expect_get(cluster, "/bucket/key", "x-amz-meta-a", value);
+    assert_int_equal(service_status(service, &put), 200);
+    expect_get(service, "/bucket/key", "x-amz-meta-a", value);
 }
 
 /* Words make short values much longer: the head of the answer has room for those of any object. */
@@ -131,7 +131,7 @@ static void as_much_metadata_as_is_taken_is_answered(void **state)
 {
     (void)state;
     enum { COUNT = 90 };
-    AUTO(cluster) cluster = cluster_new();
+    AUTO(service) service = service_new();
     static char names[COUNT][16];
     static char rest[6501];
     struct call put = PUT(NULL);
@@ -140,52 +140,52 @@ static void as_much_metadata_as_is_taken_is_answered(void **state)
         put.headers[2 * i] = names[i];
         put.headers[2 * i + 1] = "\xc3\xa9";
     }
-    assert_int_equal(cluster_status(cluster, &put), 200);
-    expect_get(cluster, "/bucket/key", names[COUNT - 1], "=?UTF-8?B?w6k=?=");
+    assert_int_equal(service_status(service, &put), 200);
+    expect_get(service, "/bucket/key", names[COUNT - 1], "=?UTF-8?B?w6k=?=");
     memset(rest, 'r', sizeof rest - 1);
     put.headers[2 * COUNT] = "content-disposition";
     put.headers[2 * COUNT + 1] = rest;
-    assert_int_equal(cluster_status(cluster, &put), 200);
-    expect_get(cluster, "/bucket/key", names[COUNT - 1], "\xc3\xa9");
+    assert_int_equal(service_status(service, &put), 200);
+    expect_get(service, "/bucket/key", names[COUNT - 1], "\xc3\xa9");
 }
 
 static void a_query_overrides_what_is_answered_but_not_what_is_kept(void **state)
 {
     (void)state;
-    AUTO(cluster) cluster = cluster_new();
+    AUTO(service) service = service_new();
     struct call put = PUT("content-type", "text/plain");
-    assert_int_equal(cluster_status(cluster, &put), 200);
-    expect_get(cluster, "/bucket/key?response-content-type=image%2Fpng", "content-type",
+    assert_int_equal(service_status(service, &put), 200);
+    expect_get(service, "/bucket/key?response-content-type=image%2Fpng", "content-type",
                "image/png");
-    expect_get(cluster, "/bucket/key?response-content-disposition=attachment",
+    expect_get(service, "/bucket/key?response-content-disposition=attachment",
                "content-disposition", "attachment");
-    expect_get(cluster, "/bucket/key", "content-type", "text/plain");
+    expect_get(service, "/bucket/key", "content-type", "text/plain");
     struct call splitting = {.method = "GET",
                              .target = "/bucket/key?response-content-type=a%0d%0aX:%20b"};
-    assert_int_equal(cluster_status(cluster, &splitting), 400);
+    assert_int_equal(service_status(service, &splitting), 400);
 }
 
 static void a_copy_keeps_or_replaces_attributes(void **state)
 {
     (void)state;
-    AUTO(cluster) cluster = cluster_new();
+    AUTO(service) service = service_new();
     struct call put = PUT("content-type", "text/plain", "x-amz-meta-a", "1",
                           "x-amz-website-redirect-location", "/there");
-    assert_int_equal(cluster_status(cluster, &put), 200);
+    assert_int_equal(service_status(service, &put), 200);
     struct call copy = {.method = "PUT",
                         .target = "/bucket/kept",
                         .headers = {"x-amz-copy-source", "/bucket/key", "content-type", "x/y"}};
-    assert_int_equal(cluster_status(cluster, &copy), 200);
-    expect_get(cluster, "/bucket/kept", "content-type", "text/plain");
-    expect_get(cluster, "/bucket/kept", "x-amz-meta-a", "1");
-    expect_get(cluster, "/bucket/kept", "x-amz-website-redirect-location", NULL);
+    assert_int_equal(service_status(service, &copy), 200);
+    expect_get(service, "/bucket/kept", "content-type", "text/plain");
+    expect_get(service, "/bucket/kept", "x-amz-meta-a", "1");
+    expect_get(service, "/bucket/kept", "x-amz-website-redirect-location", NULL);
     struct call replace = {.method = "PUT",
                            .target = "/bucket/replaced",
                            .headers = {"x-amz-copy-source", "bucket/key", "content-type", "x/y",
                                        "x-amz-metadata-directive", "REPLACE"}};
-    assert_int_equal(cluster_status(cluster, &replace), 200);
-    expect_get(cluster, "/bucket/replaced", "content-type", "x/y");
-    expect_get(cluster, "/bucket/replaced", "x-amz-meta-a", NULL);
+    assert_int_equal(service_status(service, &replace), 200);
+    expect_get(service, "/bucket/replaced", "content-type", "x/y");
+    expect_get(service, "/bucket/replaced", "x-amz-meta-a", NULL);
 }
 
 int main(void)

@@ -35,11 +35,6 @@ enum s3_error __wrap_op_rename_object(struct io *io, struct context *context)
     return context_respond_empty(io, context, 200);
 }
 
-static void raise_level(struct io *io, void *meta)
-{
-    assert_int_equal(meta_feature_level_raise(io, meta, FEATURE_LEVEL_LATEST), OK);
-}
-
 static void put(struct service *service, const char *target, const char *body)
 {
     struct answer answer = service_expect(service, 200, "PUT", target, body);
@@ -51,7 +46,6 @@ static struct service *open_tree(void **state)
     memset(&the, 0, sizeof the);
     the.is_split = *state != NULL;
     struct service *service = service_new();
-    service_with_meta(service, raise_level);
     put(service, "/bucket/d/", "");
     put(service, "/bucket/d/a", "a");
     put(service, "/bucket/d/secret/long", "b");

@@ -227,7 +227,7 @@ static void entries_tell_of_the_object(void **state)
     done(answer);
 }
 
-/* The metadata of the tests begins in this second and adds a millisecond per change. */
+/* The service begins with this second, and a change takes a few milliseconds. */
 static void times_are_the_whole_seconds_of_last_modified(void **state)
 {
     static const struct {
@@ -248,7 +248,7 @@ static void times_are_the_whole_seconds_of_last_modified(void **state)
     char upload[2048];
     struct answer answer = service_expect(service, 200, "HEAD", "/bucket/d/2", "");
     assert_string_equal(answer_header(&answer, "Last-Modified", text),
-                        "Tue, 14 Nov 2023 22:13:20 GMT");
+                        "Thu, 01 Jan 2026 00:00:05 GMT");
     done(answer);
     answer = service_expect(service, 200, "POST", "/bucket/up?uploads", "");
     answer_element(&answer, "UploadId", upload);
@@ -263,7 +263,7 @@ static void times_are_the_whole_seconds_of_last_modified(void **state)
         size_t from = 0;
         unsigned count = 0;
         while (answer_next(&answer, cases[i].element, &from, text)[0] != '\0') {
-            assert_string_equal(text, "2023-11-14T22:13:20.000Z");
+            assert_string_equal(text, "2026-01-01T00:00:05.000Z");
             count++;
         }
         assert_true(count > 0);

@@ -1,7 +1,7 @@
 /* GET, HEAD, PUT, DELETE, COPY of objects: ranges, parts, conditions, and what happens when a
  * service below fails at any point. */
-#include "cluster.h"
 #include "object_writer.h"
+#include "service.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -20,7 +20,7 @@ enum {
 
 static uint8_t pattern[HUGE_BYTES];
 
-static void put(struct cluster *cluster, const char *target, size_t bytes)
+static void put(struct service *service, const char *target, size_t bytes)
 {
     struct call call = {
         .method = "PUT",
@@ -28,7 +28,50 @@ static void put(struct cluster *cluster, const char *target, size_t bytes)
         .body = slice_of(pattern, bytes),
         .mode = S3_PAYLOAD_UNSIGNED,
     };
-    assert_int_equal(cluster_status(cluster, &call), 200);
+    assert_int_equal(service_status(service, &call), 200);
+}
+
+/* Complete the only upload. This bypasses the gateway, which refuses parts below 5 MiB. */
+static void complete_upload(struct io *io, void *service)
+{
+    struct meta_client *meta = service_meta(service);
+    struct list_query query = {.bucket_id = service_bucket_id(service), .max = 1};
+    AUTO(list_page) uploads = NULL;
+    assert_int_equal(meta_upload_list(io, meta, &query, &uploads), OK);
+    const struct list_entry *upload = &uploads->entries[0];
+    AUTO(part_page) page = NULL;
+    assert_int_equal(meta_part_list(io, meta, query.bucket_id, upload->key, upload->stamp, 0,
+                                    META_LIST_MAX, &page),
+                     OK);
+    struct upload_complete complete = {
+        .bucket_id = query.bucket_id,
+        .key = upload->key,
+        .upload_id = upload->stamp,
+        .parts = page->parts,
+        .part_count = page->count,
+        .etag.part_count = page->count,
+    };
+    struct object_written written;
+    assert_int_equal(meta_upload_complete(io, meta, &complete, &written), OK);
+}
+
+/* The parts have the numbers 1, 3, 5 and so on. */
+static void put_multipart(struct service *service, const char *key, const uint32_t *part_bytes,
+                          uint32_t part_count)
+{
+    char target[4096];
+    char upload[2048];
+    snprintf(target, sizeof target, "/bucket/%s?uploads", key);
+    AUTO_VALUE(answer) created = service_expect(service, 200, "POST", target, "");
+    answer_element(&created, "UploadId", upload);
+    struct call call = {.method = "PUT", .target = target, .mode = S3_PAYLOAD_UNSIGNED};
+    for (uint32_t i = 0, offset = 0; i < part_count; offset += part_bytes[i++]) {
+        snprintf(target, sizeof target, "/bucket/%s?partNumber=%u&uploadId=%s", key, 2 * i + 1,
+                 upload);
+        call.body = slice_of(pattern + offset, part_bytes[i]);
+        assert_int_equal(service_status(service, &call), 200);
+    }
+    service_run(service, complete_upload, service);
 }
 
 static struct call fox(void)
@@ -50,12 +93,12 @@ struct expectation {
 };
 
 /* Run it; the answer is left to the caller. */
-static void expect_open(struct cluster *cluster, const struct expectation *expected,
+static void expect_open(struct service *service, const struct expectation *expected,
                         struct memory_exchange *memory)
 {
     char code[64];
-    cluster_call(cluster, &expected->call, memory);
-    cluster_code(memory, code);
+    service_exchange(service, &expected->call, memory);
+    answer_code(memory, code);
     const char *want = expected->code == NULL ? "" : expected->code;
     if (memory->exchange.status != expected->status || strcmp(code, want) != 0)
         print_error("case %s: %u %.300s\n", expected->name, memory->exchange.status,
@@ -70,10 +113,10 @@ static void expect_open(struct cluster *cluster, const struct expectation *expec
     assert_true(slice_equal(found, slice_of_text(expected->value)));
 }
 
-static void expect(struct cluster *cluster, const struct expectation *expected)
+static void expect(struct service *service, const struct expectation *expected)
 {
     struct memory_exchange memory;
-    expect_open(cluster, expected, &memory);
+    expect_open(service, expected, &memory);
     memory_exchange_deinit(&memory);
 }
 
@@ -106,8 +149,8 @@ static const struct {
 static void a_range_gives_its_bytes(void **state)
 {
     (void)state;
-    AUTO(cluster) cluster = cluster_new();
-    put(cluster, "/bucket/big", BIG_BYTES);
+    AUTO(service) service = service_new();
+    put(service, "/bucket/big", BIG_BYTES);
     for (size_t i = 0; i < sizeof ranges / sizeof ranges[0]; i++) {
         for (int head = 0; head < 2; head++) {
             struct expectation expected = {
@@ -121,7 +164,7 @@ static void a_range_gives_its_bytes(void **state)
                 .value = ranges[i].content_range,
             };
             struct memory_exchange memory;
-            expect_open(cluster, &expected, &memory);
+            expect_open(service, &expected, &memory);
             if (ranges[i].status != 416) {
                 assert_int_equal(memory.exchange.content_bytes, ranges[i].bytes);
                 assert_int_equal(memory.answer_bytes, head ? 0 : ranges[i].bytes);
@@ -159,11 +202,11 @@ static const struct {
 static void a_part_number_gives_that_part(void **state)
 {
     (void)state;
-    AUTO(cluster) cluster = cluster_new();
-    cluster_add_multipart(cluster, "multi", (const uint32_t[]){1500000, 1000000, 100000}, 3);
-    cluster_add_multipart(cluster, "many",
-                          (const uint32_t[]){1000000, 1, 1999999, 1000000, 999999, 1000001}, 6);
-    put(cluster, "/bucket/small", 1000);
+    AUTO(service) service = service_new();
+    put_multipart(service, "multi", (const uint32_t[]){1500000, 1000000, 100000}, 3);
+    put_multipart(service, "many",
+                  (const uint32_t[]){1000000, 1, 1999999, 1000000, 999999, 1000001}, 6);
+    put(service, "/bucket/small", 1000);
     for (size_t i = 0; i < sizeof parts / sizeof parts[0]; i++) {
         struct expectation expected = {
             .name = parts[i].target,
@@ -174,7 +217,7 @@ static void a_part_number_gives_that_part(void **state)
             .value = parts[i].parts,
         };
         struct memory_exchange memory;
-        expect_open(cluster, &expected, &memory);
+        expect_open(service, &expected, &memory);
         if (parts[i].status < 300) {
             assert_int_equal(memory.answer_bytes, parts[i].bytes);
             assert_memory_equal(memory.answer.data, pattern + parts[i].offset, parts[i].bytes);
@@ -188,11 +231,11 @@ static void a_part_number_gives_that_part(void **state)
 static void an_object_replaced_between_pages_of_extents_is_not_cut_short(void **state)
 {
     (void)state;
-    AUTO(cluster) cluster = cluster_new();
-    cluster_add_multipart(cluster, "many", (const uint32_t[]){100000, 200000, 300000, 400000}, 4);
-    cluster_fail(cluster, CALL_OBJECT_EXTENTS, 1, 1, ERR_STALE);
+    AUTO(service) service = service_new();
+    put_multipart(service, "many", (const uint32_t[]){100000, 200000, 300000, 400000}, 4);
+    probes_fail(CALL_OBJECT_EXTENTS, 1, 1, ERR_STALE);
     struct memory_exchange memory;
-    cluster_call(cluster, &(struct call){.method = "GET", .target = "/bucket/many"}, &memory);
+    service_exchange(service, &(struct call){.method = "GET", .target = "/bucket/many"}, &memory);
     assert_int_equal(memory.answer_bytes, 1000000);
     assert_memory_equal(memory.answer.data, pattern, 1000000);
     memory_exchange_deinit(&memory);
@@ -263,11 +306,11 @@ static const struct expectation reads[] = {
 static void reads_answer_as_documented(void **state)
 {
     (void)state;
-    AUTO(cluster) cluster = cluster_new();
+    AUTO(service) service = service_new();
     struct call call = fox();
-    assert_int_equal(cluster_status(cluster, &call), 200);
+    assert_int_equal(service_status(service, &call), 200);
     for (size_t i = 0; i < sizeof reads / sizeof reads[0]; i++)
-        expect(cluster, &reads[i]);
+        expect(service, &reads[i]);
 }
 
 static const struct {
@@ -289,15 +332,15 @@ static const struct {
 static void an_unchanged_object_has_the_length_and_lifetime_of_its_answer(void **state)
 {
     (void)state;
-    AUTO(cluster) cluster = cluster_new();
-    cluster_add_multipart(cluster, "multi", (const uint32_t[]){1000000, 500000}, 2);
+    AUTO(service) service = service_new();
+    put_multipart(service, "multi", (const uint32_t[]){1000000, 500000}, 2);
     struct call page = fox();
     page.target = "/bucket/page";
     page.headers[0] = "cache-control";
     page.headers[1] = "max-age=9";
     page.headers[2] = "expires";
     page.headers[3] = FUTURE;
-    assert_int_equal(cluster_status(cluster, &page), 200);
+    assert_int_equal(service_status(service, &page), 200);
     for (size_t i = 0; i < sizeof unchanged / sizeof unchanged[0]; i++) {
         struct expectation expected = {
             .name = unchanged[i].call.target,
@@ -310,7 +353,7 @@ static void an_unchanged_object_has_the_length_and_lifetime_of_its_answer(void *
         expected.call.headers[count] = "if-none-match";
         expected.call.headers[count + 1] = "*";
         struct memory_exchange memory;
-        expect_open(cluster, &expected, &memory);
+        expect_open(service, &expected, &memory);
         assert_int_equal(memory.exchange.content_bytes, unchanged[i].bytes);
         assert_int_equal(memory.answer_bytes, 0);
         assert_non_null(memory_exchange_answer_header(&memory, "Last-Modified").data);
@@ -323,8 +366,8 @@ static void an_unchanged_object_has_the_length_and_lifetime_of_its_answer(void *
 static void an_empty_object_is_an_object(void **state)
 {
     (void)state;
-    AUTO(cluster) cluster = cluster_new();
-    put(cluster, "/bucket/empty", 0);
+    AUTO(service) service = service_new();
+    put(service, "/bucket/empty", 0);
     const struct expectation expected[] = {
         {"get",
          {.method = "GET", .target = "/bucket/empty"},
@@ -352,13 +395,13 @@ static void an_empty_object_is_an_object(void **state)
          NULL},
     };
     for (size_t i = 0; i < sizeof expected / sizeof expected[0]; i++)
-        expect(cluster, &expected[i]);
+        expect(service, &expected[i]);
 }
 
 static void a_conditional_write_sees_the_current_object(void **state)
 {
     (void)state;
-    AUTO(cluster) cluster = cluster_new();
+    AUTO(service) service = service_new();
     static const struct {
         const char *header;
         const char *value;
@@ -382,7 +425,7 @@ static void a_conditional_write_sees_the_current_object(void **state)
         };
         expected.call.headers[0] = steps[i].header;
         expected.call.headers[1] = steps[i].value;
-        expect(cluster, &expected);
+        expect(service, &expected);
     }
 }
 
@@ -394,9 +437,9 @@ static void a_conditional_write_sees_the_current_object(void **state)
 static void a_delete_is_idempotent_and_keeps_its_conditions(void **state)
 {
     (void)state;
-    AUTO(cluster) cluster = cluster_new();
+    AUTO(service) service = service_new();
     struct call call = fox();
-    assert_int_equal(cluster_status(cluster, &call), 200);
+    assert_int_equal(service_status(service, &call), 200);
     const struct expectation steps[] = {
         {"another etag", DELETE_FOX("if-match", "\"x\""), 412, "PreconditionFailed", NULL, NULL},
         {"another size", DELETE_FOX("x-amz-if-match-size", "7"), 412, "PreconditionFailed", NULL,
@@ -418,8 +461,8 @@ static void a_delete_is_idempotent_and_keeps_its_conditions(void **state)
         {"size of nothing", DELETE_FOX("x-amz-if-match-size", "7"), 404, "NoSuchKey", NULL, NULL},
     };
     for (size_t i = 0; i < sizeof steps / sizeof steps[0]; i++)
-        expect(cluster, &steps[i]);
-    assert_int_equal(cluster_object_count(cluster), 0);
+        expect(service, &steps[i]);
+    assert_int_equal(service_object_count(service), 0);
 }
 
 static struct call delete_call(const char *text)
@@ -434,11 +477,11 @@ static struct call delete_call(const char *text)
 static void deleting_many_answers_for_each(void **state)
 {
     (void)state;
-    AUTO(cluster) cluster = cluster_new();
+    AUTO(service) service = service_new();
     char target[64];
     for (int i = 0; i < 40; i++) {
         snprintf(target, sizeof target, "/bucket/key-%d", i);
-        put(cluster, target, 10);
+        put(service, target, 10);
     }
     static char text[8192];
     size_t at = (size_t)snprintf(text, sizeof text, "<Delete>");
@@ -451,20 +494,20 @@ static void deleting_many_answers_for_each(void **state)
     struct expectation expected = {.name = "many", .call = delete_call(text), .status = 200};
     expected.code = "PreconditionFailed";
     struct memory_exchange memory;
-    expect_open(cluster, &expected, &memory);
+    expect_open(service, &expected, &memory);
     assert_true(answer_has(&memory, "<Deleted><Key>key-0</Key></Deleted>"));
     assert_true(answer_has(&memory, "<Deleted><Key>none</Key></Deleted>"));
     assert_true(answer_has(&memory, "<Error><Key>key-39</Key><Code>PreconditionFailed</Code>"));
     memory_exchange_deinit(&memory);
-    assert_int_equal(cluster_object_count(cluster), 1);
+    assert_int_equal(service_object_count(service), 1);
 
     expected.call = delete_call("<Delete><Quiet>true</Quiet><Object><Key>key-39</Key></Object>"
                                 "</Delete>");
     expected.code = "";
-    expect_open(cluster, &expected, &memory);
+    expect_open(service, &expected, &memory);
     assert_false(answer_has(&memory, "key-39"));
     memory_exchange_deinit(&memory);
-    assert_int_equal(cluster_object_count(cluster), 0);
+    assert_int_equal(service_object_count(service), 0);
 
     struct expectation refused[] = {
         {"not XML", delete_call("<Delete>"), 400, "MalformedXML", NULL, NULL},
@@ -473,7 +516,7 @@ static void deleting_many_answers_for_each(void **state)
     };
     refused[1].call.mode = S3_PAYLOAD_UNSIGNED;
     for (size_t i = 0; i < 2; i++)
-        expect(cluster, &refused[i]);
+        expect(service, &refused[i]);
 }
 
 #define COPY(target_, ...)                                                                         \
@@ -484,10 +527,11 @@ static void deleting_many_answers_for_each(void **state)
 static void copies_answer_as_documented(void **state)
 {
     (void)state;
-    AUTO(cluster) cluster = cluster_new();
+    AUTO(service) service = service_new();
     struct call call = fox();
-    assert_int_equal(cluster_status(cluster, &call), 200);
-    put(cluster, "/bucket/big", BIG_BYTES);
+    assert_int_equal(service_status(service, &call), 200);
+    put(service, "/bucket/big", BIG_BYTES);
+    service_add_bucket(service, "other");
     static const struct expectation steps[] = {
         {"plain", COPY("/bucket/copy", "/bucket/fox"), 200, "", "Content-Type", "application/xml"},
         {"to another bucket", COPY("/other/copy", "bucket/fox"), 200, "", NULL, NULL},
@@ -522,10 +566,10 @@ static void copies_answer_as_documented(void **state)
          "AccessDenied", NULL, NULL},
     };
     for (size_t i = 0; i < sizeof steps / sizeof steps[0]; i++)
-        expect(cluster, &steps[i]);
+        expect(service, &steps[i]);
     struct call get = {.method = "GET", .target = "/other/copy"};
     struct memory_exchange memory;
-    cluster_call(cluster, &get, &memory);
+    service_exchange(service, &get, &memory);
     assert_true(slice_equal(bytes_slice(&memory.answer), call.body));
     memory_exchange_deinit(&memory);
 }
@@ -533,10 +577,10 @@ static void copies_answer_as_documented(void **state)
 static void a_copy_with_another_checksum_reads_its_source(void **state)
 {
     (void)state;
-    AUTO(cluster) cluster = cluster_new();
+    AUTO(service) service = service_new();
     struct call call = fox();
-    assert_int_equal(cluster_status(cluster, &call), 200);
-    put(cluster, "/bucket/big", BIG_BYTES);
+    assert_int_equal(service_status(service, &call), 200);
+    put(service, "/bucket/big", BIG_BYTES);
     struct expectation steps[] = {
         {"inline", COPY("/bucket/copy", "bucket/fox", "x-amz-checksum-algorithm", "SHA1"), 200, "",
          NULL, NULL},
@@ -552,18 +596,18 @@ static void a_copy_with_another_checksum_reads_its_source(void **state)
          NULL, NULL},
     };
     for (size_t i = 0; i < sizeof steps / sizeof steps[0]; i++)
-        expect(cluster, &steps[i]);
-    cluster_fail(cluster, CALL_BLOCK_READ, 1, 1, ERR_CORRUPT);
+        expect(service, &steps[i]);
+    probes_fail(CALL_BLOCK_READ, 1, 1, ERR_CORRUPT);
     steps[2].status = 500;
     steps[2].code = "InternalError";
-    expect(cluster, &steps[2]);
+    expect(service, &steps[2]);
 }
 
 static void attributes_of_an_object_are_those_asked_for(void **state)
 {
     (void)state;
-    AUTO(cluster) cluster = cluster_new();
-    cluster_add_multipart(cluster, "multi", (const uint32_t[]){100, 200, 300}, 3);
+    AUTO(service) service = service_new();
+    put_multipart(service, "multi", (const uint32_t[]){100, 200, 300}, 3);
     struct expectation expected = {
         .name = "parts",
         .call = {.method = "GET",
@@ -573,20 +617,21 @@ static void attributes_of_an_object_are_those_asked_for(void **state)
         .status = 200,
     };
     struct memory_exchange memory;
-    expect_open(cluster, &expected, &memory);
+    expect_open(service, &expected, &memory);
     assert_true(answer_has(&memory, "<ObjectSize>600</ObjectSize>"));
     assert_true(answer_has(&memory, "<PartsCount>3</PartsCount>"));
     assert_true(answer_has(&memory, "<IsTruncated>true</IsTruncated>"));
-    assert_true(answer_has(&memory, "<Part><PartNumber>3</PartNumber><Size>200</Size></Part>"));
+    assert_true(answer_has(&memory, "<Part><ChecksumCRC64NVME>BHOGiqFT1BQ=</ChecksumCRC64NVME>"
+                                    "<PartNumber>3</PartNumber><Size>200</Size></Part>"));
     assert_false(answer_has(&memory, "ETag"));
     memory_exchange_deinit(&memory);
     expected.call.headers[1] = "Colour";
     expected.status = 400;
     expected.code = "InvalidArgument";
-    expect(cluster, &expected);
+    expect(service, &expected);
     expected.call.headers[0] = NULL;
     expected.code = "InvalidRequest";
-    expect(cluster, &expected);
+    expect(service, &expected);
 }
 
 static const struct {
@@ -615,9 +660,8 @@ static void a_write_that_fails_anywhere_leaves_nothing(void **state)
 {
     (void)state;
     for (size_t i = 0; i < sizeof put_faults / sizeof put_faults[0]; i++) {
-        AUTO(cluster) cluster = cluster_new();
-        cluster_fail(cluster, put_faults[i].call, put_faults[i].skip, put_faults[i].times,
-                     put_faults[i].err);
+        AUTO(service) service = service_new();
+        probes_fail(put_faults[i].call, put_faults[i].skip, put_faults[i].times, put_faults[i].err);
         bool staged = put_faults[i].call != CALL_BLOCK_APPEND && put_faults[i].skip > 0;
         staged = staged || put_faults[i].call == CALL_OBJECT_PUT;
         struct expectation expected = {
@@ -629,22 +673,18 @@ static void a_write_that_fails_anywhere_leaves_nothing(void **state)
             .status = put_faults[i].status,
             .code = put_faults[i].code,
         };
-        expect(cluster, &expected);
-        assert_int_equal(cluster_object_count(cluster), 0);
-        assert_int_equal(cluster_intents_dropped(cluster), staged ? 1 : 0);
+        expect(service, &expected);
+        assert_int_equal(service_object_count(service), 0);
+        assert_int_equal(probes_intents_dropped(), staged ? 1 : 0);
     }
 }
-
-struct writing {
-    struct cluster *cluster;
-    bool done;
-};
 
 static void write_pieces(struct io *io, void *argument)
 {
     static const size_t sizes[] = {10 << 10, 6 << 10, 1, 200000};
-    struct writing *writing = argument;
-    struct context context = {.gateway = cluster_gateway(writing->cluster), .bucket = {.id = 1}};
+    struct service *service = argument;
+    struct context context = {.gateway = service_gateway(service),
+                              .bucket = {.id = service_bucket_id(service)}};
     AUTO(object_writer) writer = NULL;
     static const struct encryption plain = {.settings.mode = SSE_NONE};
     assert_int_equal(object_writer_new(io, &context, SLICE_LITERAL("pieces"), 0, 0, 0, &plain,
@@ -665,18 +705,16 @@ static void write_pieces(struct io *io, void *argument)
     context.event_client = context.gateway->options.meta; /* there is no request to name */
     assert_int_equal(object_writer_commit(io, writer, &order, &written), OK);
     memory_reservation_deinit(&context.upload);
-    writing->done = true;
 }
 
 static void small_pieces_outgrow_the_metadata_and_become_a_block(void **state)
 {
     (void)state;
-    AUTO(cluster) cluster = cluster_new();
-    struct writing writing = {.cluster = cluster};
-    cluster_run(cluster, write_pieces, &writing, &writing.done);
+    AUTO(service) service = service_new();
+    service_run(service, write_pieces, service);
     struct call get = {.method = "GET", .target = "/bucket/pieces"};
     struct memory_exchange memory;
-    cluster_call(cluster, &get, &memory);
+    service_exchange(service, &get, &memory);
     assert_int_equal(memory.answer.bytes, (16 << 10) + 200001);
     assert_memory_equal(memory.answer.data, pattern, memory.answer.bytes);
     memory_exchange_deinit(&memory);
@@ -685,12 +723,12 @@ static void small_pieces_outgrow_the_metadata_and_become_a_block(void **state)
 static void an_object_of_two_blocks_comes_back(void **state)
 {
     (void)state;
-    AUTO(cluster) cluster = cluster_new();
-    put(cluster, "/bucket/huge", HUGE_BYTES);
-    assert_int_equal(cluster_intents_dropped(cluster), 0);
+    AUTO(service) service = service_new();
+    put(service, "/bucket/huge", HUGE_BYTES);
+    assert_int_equal(probes_intents_dropped(), 0);
     struct call get = {.method = "GET", .target = "/bucket/huge"};
     struct memory_exchange memory;
-    cluster_call(cluster, &get, &memory);
+    service_exchange(service, &get, &memory);
     assert_int_equal(memory.answer.bytes, HUGE_BYTES);
     assert_memory_equal(memory.answer.data, pattern, HUGE_BYTES);
     memory_exchange_deinit(&memory);
@@ -720,10 +758,9 @@ static void a_read_that_fails_is_an_error_or_a_closed_connection(void **state)
 {
     (void)state;
     for (size_t i = 0; i < sizeof get_faults / sizeof get_faults[0]; i++) {
-        AUTO(cluster) cluster = cluster_new();
-        put(cluster, "/bucket/big", BIG_BYTES);
-        cluster_fail(cluster, get_faults[i].call, get_faults[i].skip, get_faults[i].times,
-                     get_faults[i].err);
+        AUTO(service) service = service_new();
+        put(service, "/bucket/big", BIG_BYTES);
+        probes_fail(get_faults[i].call, get_faults[i].skip, get_faults[i].times, get_faults[i].err);
         struct expectation expected = {
             .name = get_faults[i].name,
             .call = {.method = "GET", .target = "/bucket/big"},
@@ -733,7 +770,7 @@ static void a_read_that_fails_is_an_error_or_a_closed_connection(void **state)
             .value = get_faults[i].status == 503 ? "1" : NULL,
         };
         struct memory_exchange memory;
-        expect_open(cluster, &expected, &memory);
+        expect_open(service, &expected, &memory);
         assert_int_equal(memory.exchange.close, get_faults[i].short_answer);
         if (get_faults[i].status == 200)
             assert_true(get_faults[i].short_answer == (memory.answer_bytes < BIG_BYTES));
@@ -744,11 +781,11 @@ static void a_read_that_fails_is_an_error_or_a_closed_connection(void **state)
 static void a_reader_that_leaves_leaks_nothing(void **state)
 {
     (void)state;
-    AUTO(cluster) cluster = cluster_new();
-    put(cluster, "/bucket/big", BIG_BYTES);
+    AUTO(service) service = service_new();
+    put(service, "/bucket/big", BIG_BYTES);
     struct call get = {.method = "GET", .target = "/bucket/big", .client_leaves = true};
     struct memory_exchange memory;
-    cluster_call(cluster, &get, &memory);
+    service_exchange(service, &get, &memory);
     assert_int_equal(memory.answer_bytes, 0);
     memory_exchange_deinit(&memory);
 }
@@ -756,33 +793,33 @@ static void a_reader_that_leaves_leaks_nothing(void **state)
 static void more_requests_than_memory_take_turns(void **state)
 {
     (void)state;
-    AUTO(cluster) cluster = cluster_new(); /* 8 MiB for bodies */
-    put(cluster, "/bucket/big", BIG_BYTES);
+    AUTO(service) service = service_new(); /* 8 MiB for bodies */
+    put(service, "/bucket/big", BIG_BYTES);
     struct call get = {.method = "GET", .target = "/bucket/big"};
-    assert_int_equal(cluster_call_together(cluster, &get, 24), 24 * (uint64_t)BIG_BYTES);
+    assert_int_equal(service_exchange_together(service, &get, 24), 24 * (uint64_t)BIG_BYTES);
     struct call write = {
         .method = "PUT",
         .target = "/bucket/big",
         .body = slice_of(pattern, BIG_BYTES),
         .mode = S3_PAYLOAD_UNSIGNED,
     };
-    assert_int_equal(cluster_call_together(cluster, &write, 24), 0);
+    assert_int_equal(service_exchange_together(service, &write, 24), 0);
 }
 
 /* Twice as many as a reactor runs at once. */
 static void more_requests_than_run_at_once_take_turns(void **state)
 {
     (void)state;
-    AUTO(cluster) cluster = cluster_new();
-    put(cluster, "/bucket/small", 100);
+    AUTO(service) service = service_new();
+    put(service, "/bucket/small", 100);
     struct call get = {.method = "GET", .target = "/bucket/small"};
-    assert_int_equal(cluster_call_together(cluster, &get, 2000), 2000 * 100);
+    assert_int_equal(service_exchange_together(service, &get, 2000), 2000 * 100);
 }
 
 static void what_shale_has_not_is_never_a_plain_put(void **state)
 {
     (void)state;
-    AUTO(cluster) cluster = cluster_new();
+    AUTO(service) service = service_new();
     static const struct expectation steps[] = {
         {"rename",
          {.method = "PUT", .target = "/bucket/fox?renameObject"},
@@ -810,13 +847,12 @@ static void what_shale_has_not_is_never_a_plain_put(void **state)
          NULL},
     };
     for (size_t i = 0; i < sizeof steps / sizeof steps[0]; i++)
-        expect(cluster, &steps[i]);
+        expect(service, &steps[i]);
 }
 
 int main(void)
 {
-    for (size_t i = 0; i < sizeof pattern; i++)
-        pattern[i] = cluster_pattern(i);
+    service_fill_pattern(pattern, sizeof pattern);
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(an_object_replaced_between_pages_of_extents_is_not_cut_short),
         cmocka_unit_test(a_range_gives_its_bytes),

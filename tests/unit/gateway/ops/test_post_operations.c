@@ -1,7 +1,7 @@
 /* PostObject: a browser's form through the gateway, signed with version 2 so that no clock is
  * needed. What a form makes of an object, what is answered, and that a form that is refused or ends
  * early leaves nothing. */
-#include "cluster.h"
+#include "service.h"
 
 #include "base/hmac.h"
 #include "base/mem.h"
@@ -38,7 +38,7 @@ static struct form_case {
      204,
      "",
      "Location",
-     "http://127.0.0.1:9000/bucket/dir%2Fa%20b"},
+     "http://shale.test:9000/bucket/dir%2Fa%20b"},
     {"etag", BUCKET ANY("key"), {NULL}, 204, "", "ETag", HELLO_ETAG},
     {"status 200",
      BUCKET ANY("key") "," ANY("success_action_status"),
@@ -240,13 +240,13 @@ static struct call form_call(const struct bytes *body)
     };
 }
 
-static void expect(struct cluster *cluster, const char *name, const struct call *call,
+static void expect(struct service *service, const char *name, const struct call *call,
                    unsigned status, const char *code)
 {
     struct memory_exchange memory;
     char got[64];
-    cluster_call(cluster, call, &memory);
-    cluster_code(&memory, got);
+    service_exchange(service, call, &memory);
+    answer_code(&memory, got);
     if (memory.exchange.status != status || strcmp(got, code) != 0)
         print_error("case %s: %u %s\n", name, memory.exchange.status, got);
     assert_int_equal(memory.exchange.status, status);
@@ -256,14 +256,14 @@ static void expect(struct cluster *cluster, const char *name, const struct call 
 
 static void check_case(const struct form_case *row)
 {
-    AUTO(cluster) cluster = cluster_new();
+    AUTO(service) service = service_new();
     AUTO_VALUE(bytes) body = {.max = 1 << 20};
     struct memory_exchange memory;
     char code[64];
     build(&body, row->conditions, row->fields, hello);
     struct call call = form_call(&body);
-    cluster_call(cluster, &call, &memory);
-    cluster_code(&memory, code);
+    service_exchange(service, &call, &memory);
+    answer_code(&memory, code);
     struct slice value = {0};
     if (row->header != NULL)
         value = memory_exchange_answer_header(&memory, row->header);
@@ -273,7 +273,7 @@ static void check_case(const struct form_case *row)
         print_error("case %s: %u %s %.*s\n", row->name, memory.exchange.status, code,
                     SLICE_PRINT(value));
     assert_true(fits);
-    assert_int_equal(cluster_object_count(cluster), row->status < 400 ? 1 : 0);
+    assert_int_equal(service_object_count(service), row->status < 400 ? 1 : 0);
     memory_exchange_deinit(&memory);
 }
 
@@ -287,7 +287,7 @@ static void a_form_is_stored_or_refused(void **state)
 static void an_object_has_what_its_form_said(void **state)
 {
     (void)state;
-    AUTO(cluster) cluster = cluster_new();
+    AUTO(service) service = service_new();
     AUTO_VALUE(bytes) body = {.max = 1 << 20};
     static const char *const fields[] = {"Content-Type", "image/png", "x-amz-meta-Tag", "1", NULL};
     struct memory_exchange memory;
@@ -296,9 +296,9 @@ static void an_object_has_what_its_form_said(void **state)
     struct call call = form_call(&body);
     call.headers[2] = "x-amz-meta-head"; /* nobody signed it */
     call.headers[3] = "1";
-    expect(cluster, "post", &call, 204, "");
+    expect(service, "post", &call, 204, "");
     struct call get = {.method = "GET", .target = "/bucket/dir/a%20b"};
-    cluster_call(cluster, &get, &memory);
+    service_exchange(service, &get, &memory);
     assert_true(slice_equal(bytes_slice(&memory.answer), hello));
     assert_true(
         slice_equal_text(memory_exchange_answer_header(&memory, "content-type"), "image/png"));
@@ -307,22 +307,30 @@ static void an_object_has_what_its_form_said(void **state)
     memory_exchange_deinit(&memory);
 }
 
+/* The last `tail_bytes` of the file have many line ends, some of them like a boundary. They are
+ * slow to parse. */
+static void build_big(struct bytes *body, size_t tail_bytes)
+{
+    service_fill_pattern(big, sizeof big);
+    for (size_t i = BIG_BYTES - tail_bytes; i < BIG_BYTES; i++)
+        big[i] = (uint8_t) "\r\n--ab\r\n-"[big[i] % 9];
+    build(body, BUCKET ANY("key"), NULL, slice_of(big, sizeof big));
+}
+
 static void a_large_file_arrives_in_any_pieces(void **state)
 {
     (void)state;
-    AUTO(cluster) cluster = cluster_new();
+    AUTO(service) service = service_new();
     AUTO_VALUE(bytes) body = {.max = 8 << 20};
     static const size_t reads[] = {0, 997, 65536};
-    for (size_t i = 0; i < BIG_BYTES; i++) /* many line ends, some of them like a boundary */
-        big[i] = (uint8_t) "\r\n--ab\r\n-"[cluster_pattern(i) % 9];
-    build(&body, BUCKET ANY("key"), NULL, slice_of(big, sizeof big));
+    build_big(&body, BIG_BYTES);
     for (size_t i = 0; i < sizeof reads / sizeof reads[0]; i++) {
         struct memory_exchange memory;
         struct call call = form_call(&body);
         call.read_bytes_max = reads[i];
-        expect(cluster, "post", &call, 204, "");
+        expect(service, "post", &call, 204, "");
         struct call get = {.method = "GET", .target = "/bucket/dir/a%20b"};
-        cluster_call(cluster, &get, &memory);
+        service_exchange(service, &get, &memory);
         assert_true(slice_equal(bytes_slice(&memory.answer), slice_of(big, sizeof big)));
         memory_exchange_deinit(&memory);
     }
@@ -331,20 +339,20 @@ static void a_large_file_arrives_in_any_pieces(void **state)
 static void a_form_that_ends_early_leaves_nothing(void **state)
 {
     (void)state;
-    AUTO(cluster) cluster = cluster_new();
+    AUTO(service) service = service_new();
     AUTO_VALUE(bytes) body = {.max = 8 << 20};
-    build(&body, BUCKET ANY("key"), NULL, slice_of(big, sizeof big));
+    build_big(&body, 64 << 10);
     struct call call = form_call(&body);
     for (size_t missing = 3; missing < 12; missing++) { /* of the closing boundary */
         call.body = slice_first(bytes_slice(&body), body.bytes - missing);
-        expect(cluster, "closing boundary", &call, 400, "MalformedPOSTRequest");
+        expect(service, "closing boundary", &call, 400, "MalformedPOSTRequest");
     }
     call.body = bytes_slice(&body);
     call.client_leaves = true;
     struct memory_exchange memory;
-    cluster_call(cluster, &call, &memory);
+    service_exchange(service, &call, &memory);
     memory_exchange_deinit(&memory);
-    assert_int_equal(cluster_object_count(cluster), 0);
+    assert_int_equal(service_object_count(service), 0);
 }
 
 static void a_failing_service_leaves_nothing(void **state)
@@ -353,41 +361,42 @@ static void a_failing_service_leaves_nothing(void **state)
     static const enum service_call calls[] = {CALL_BLOCK_OPEN, CALL_BLOCK_APPEND, CALL_BLOCK_FINISH,
                                               CALL_OBJECT_PUT};
     AUTO_VALUE(bytes) body = {.max = 8 << 20};
-    build(&body, BUCKET ANY("key"), NULL, slice_of(big, sizeof big));
+    build_big(&body, 64 << 10);
     for (size_t i = 0; i < sizeof calls / sizeof calls[0]; i++) {
-        AUTO(cluster) cluster = cluster_new();
+        AUTO(service) service = service_new();
         struct call call = form_call(&body);
-        cluster_fail(cluster, calls[i], 0, 1, ERR_NO_SPACE);
-        expect(cluster, "no space", &call, 507, "InsufficientStorage");
-        assert_int_equal(cluster_object_count(cluster), 0);
+        probes_fail(calls[i], 0, 1, ERR_NO_SPACE);
+        expect(service, "no space", &call, 507, "InsufficientStorage");
+        assert_int_equal(service_object_count(service), 0);
     }
 }
 
 static void who_is_not_signed_for_gets_nothing(void **state)
 {
     (void)state;
-    AUTO(cluster) cluster = cluster_new();
+    AUTO(service) service = service_new();
     AUTO_VALUE(bytes) unsigned_body = {.max = 1 << 20};
     AUTO_VALUE(bytes) signed_body = {.max = 1 << 20};
     build(&unsigned_body, NULL, NULL, hello);
     build(&signed_body, BUCKET ANY("key"), NULL, hello);
     struct call call = form_call(&unsigned_body);
-    expect(cluster, "anonymous", &call, 403, "AccessDenied");
+    expect(service, "anonymous", &call, 403, "AccessDenied");
     call.anonymous = false;
-    expect(cluster, "a signature in the head alone", &call, 400, "InvalidArgument");
+    expect(service, "a signature in the head alone", &call, 400, "InvalidArgument");
     call = form_call(&signed_body);
     call.anonymous = false;
-    expect(cluster, "two signatures", &call, 400, "InvalidArgument");
+    expect(service, "two signatures", &call, 400, "InvalidArgument");
     call = form_call(&signed_body);
     call.target = "/other";
-    expect(cluster, "another bucket", &call, 403, "AccessDenied");
+    service_add_bucket(service, "other");
+    expect(service, "another bucket", &call, 403, "AccessDenied");
     call = form_call(&signed_body);
     call.headers[1] = "application/json";
-    expect(cluster, "no form", &call, 412, "PreconditionFailed");
+    expect(service, "no form", &call, 412, "PreconditionFailed");
     call = form_call(&signed_body);
     call.without_length = true;
-    expect(cluster, "no length", &call, 411, "MissingContentLength");
-    assert_int_equal(cluster_object_count(cluster), 0);
+    expect(service, "no length", &call, 411, "MissingContentLength");
+    assert_int_equal(service_object_count(service), 0);
 }
 
 enum { CROWD = 200 };
@@ -396,7 +405,7 @@ enum { CROWD = 200 };
 static void slow_forms_of_one_client_leave_room_for_others(void **state)
 {
     (void)state;
-    AUTO(cluster) cluster = cluster_new();
+    AUTO(service) service = service_new();
     AUTO_VALUE(bytes) body = {.max = 1 << 20};
     build(&body, BUCKET ANY("key"), NULL, hello);
     struct call slow = form_call(&body);
@@ -412,7 +421,7 @@ static void slow_forms_of_one_client_leave_room_for_others(void **state)
     for (unsigned i = 0; i < CROWD; i++)
         calls[i] = i % 2 == 0 ? &slow : &slow_too;
     calls[CROWD] = &good;
-    cluster_call_all(cluster, calls, CROWD + 1, statuses);
+    service_exchange_all(service, calls, CROWD + 1, statuses);
     unsigned refused = 0;
     for (unsigned i = 0; i < CROWD; i++) {
         assert_true(statuses[i] == 503 || statuses[i] == 400);
@@ -425,15 +434,15 @@ static void slow_forms_of_one_client_leave_room_for_others(void **state)
 static void fields_that_take_longer_than_a_head_may_are_refused(void **state)
 {
     (void)state;
-    AUTO(cluster) cluster = cluster_new();
+    AUTO(service) service = service_new();
     AUTO_VALUE(bytes) body = {.max = 1 << 20};
     build(&body, BUCKET ANY("key"), NULL, hello);
     struct call call = form_call(&body);
     call.read_bytes_max = 40;
     call.read_delay_ns = 2 * IO_NS_PER_S;
-    expect(cluster, "slow", &call, 400, "RequestTimeout");
+    expect(service, "slow", &call, 400, "RequestTimeout");
     call.read_delay_ns = IO_NS_PER_S / 10;
-    expect(cluster, "less slow", &call, 204, "");
+    expect(service, "less slow", &call, 204, "");
 }
 
 int main(void)

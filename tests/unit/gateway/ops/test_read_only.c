@@ -1,12 +1,10 @@
 /* A bucket that only replication may change, over the real metadata. */
-#include "meta/features.h"
 #include "meta/replication.h"
 #include "service.h"
 
 static void set_read_only(struct io *io, struct meta_client *meta, bool is_read_only)
 {
     struct bucket bucket;
-    assert_int_equal(meta_feature_level_raise(io, meta, FEATURE_LEVEL_LATEST), OK);
     assert_int_equal(meta_bucket_find(io, meta, SLICE_LITERAL("bucket"), &bucket), OK);
     assert_int_equal(meta_bucket_read_only_put(io, meta, bucket.id, is_read_only), OK);
 }

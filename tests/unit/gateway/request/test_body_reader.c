@@ -1,6 +1,6 @@
 /* Request bodies in every payload mode, whole and damaged, through PutObject: what is answered, and
  * that nothing is stored unless everything agreed. */
-#include "cluster.h"
+#include "service.h"
 
 #include "base/mem.h"
 #include "base/text.h"
@@ -146,26 +146,25 @@ static const struct put_case {
 
 static void put_case(const struct put_case *put, struct slice body)
 {
-    AUTO(cluster) cluster = cluster_new();
+    AUTO(service) service = service_new();
     struct call call = put->call;
     call.method = "PUT";
     call.target = "/bucket/key";
     call.body = body;
     struct memory_exchange memory;
-    cluster_call(cluster, &call, &memory);
+    service_exchange(service, &call, &memory);
     char code[64];
-    if (memory.exchange.status != put->status ||
-        strcmp(cluster_code(&memory, code), put->code) != 0)
+    if (memory.exchange.status != put->status || strcmp(answer_code(&memory, code), put->code) != 0)
         print_error("case %s: %u %.*s\n", put->name, memory.exchange.status,
                     SLICE_PRINT(bytes_slice(&memory.answer)));
     assert_int_equal(memory.exchange.status, put->status);
-    assert_string_equal(cluster_code(&memory, code), put->code);
-    assert_int_equal(cluster_object_count(cluster), put->status == 200 ? 1 : 0);
+    assert_string_equal(answer_code(&memory, code), put->code);
+    assert_int_equal(service_object_count(service), put->status == 200 ? 1 : 0);
     memory_exchange_deinit(&memory);
     if (put->status != 200)
         return;
     struct call get = {.method = "GET", .target = "/bucket/key"};
-    cluster_call(cluster, &get, &memory);
+    service_exchange(service, &get, &memory);
     assert_true(slice_equal(bytes_slice(&memory.answer), body));
     memory_exchange_deinit(&memory);
 }
@@ -180,8 +179,7 @@ static void a_body_is_stored_only_when_all_of_it_agrees(void **state)
 static void a_long_body_arrives_unchanged_in_every_mode(void **state)
 {
     (void)state;
-    for (size_t i = 0; i < BIG_BYTES; i++)
-        big[i] = cluster_pattern(i);
+    service_fill_pattern(big, sizeof big);
     static const size_t chunk_bytes[] = {100000, 777};
     for (int i = 0; i < 2; i++)
         for (int mode = S3_PAYLOAD_UNSIGNED; mode <= S3_PAYLOAD_CHUNKS_UNSIGNED_TRAILER; mode++) {
@@ -202,7 +200,7 @@ static void a_long_body_arrives_unchanged_in_every_mode(void **state)
 static void a_client_that_leaves_stores_nothing_and_leaks_nothing(void **state)
 {
     (void)state;
-    AUTO(cluster) cluster = cluster_new();
+    AUTO(service) service = service_new();
     struct call call = {
         .method = "PUT",
         .target = "/bucket/key",
@@ -211,10 +209,10 @@ static void a_client_that_leaves_stores_nothing_and_leaks_nothing(void **state)
         .client_leaves = true,
     };
     struct memory_exchange memory;
-    cluster_call(cluster, &call, &memory);
+    service_exchange(service, &call, &memory);
     assert_true(memory.client_gone);
     assert_int_equal(memory.answer_bytes, 0);
-    assert_int_equal(cluster_object_count(cluster), 0);
+    assert_int_equal(service_object_count(service), 0);
     memory_exchange_deinit(&memory);
 }
 
@@ -222,10 +220,10 @@ static void a_client_that_leaves_stores_nothing_and_leaks_nothing(void **state)
 
 static size_t memory_of(enum s3_payload_mode mode)
 {
-    AUTO(cluster) cluster = cluster_new();
+    AUTO(service) service = service_new();
     struct call call = {.method = "PUT", .target = "/bucket/k", .body = hello, .mode = mode};
-    assert_int_equal(cluster_status(cluster, &call), 200);
-    return cluster_body_bytes_max(cluster);
+    assert_int_equal(service_status(service, &call), 200);
+    return probes_body_bytes_max();
 }
 
 static void bytes_that_are_not_decoded_yet_count(void **state)
@@ -240,7 +238,7 @@ enum { LISTS = 20, LIST_KEYS = 1000, LIST_KEY_BYTES = 1000 };
 static void documents_count_while_they_come(void **state)
 {
     (void)state;
-    AUTO(cluster) cluster = cluster_new();
+    AUTO(service) service = service_new();
     AUTO_VALUE(bytes) body = {.max = 2 << 20};
     bytes_append_text(&body, "<Delete>");
     for (unsigned i = 0; i < LIST_KEYS; i++)
@@ -256,7 +254,7 @@ static void documents_count_while_they_come(void **state)
     unsigned statuses[LISTS];
     for (unsigned i = 0; i < LISTS; i++)
         calls[i] = &call;
-    cluster_call_all(cluster, calls, LISTS, statuses);
+    service_exchange_all(service, calls, LISTS, statuses);
     unsigned taken = 0;
     for (unsigned i = 0; i < LISTS; i++) {
         assert_true(statuses[i] == 200 || statuses[i] == 503);

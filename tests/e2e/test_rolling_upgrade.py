@@ -20,8 +20,17 @@ from wire import eventually
 from cluster import Client
 
 # By format version.
-REVISIONS = {4: "e58dd16", 5: "035c804", 7: "921546f", 8: "8032248", 9: "9b10d92", 10: "b790c13", 11: "44423d2"}
-LATEST = 12
+REVISIONS = {
+    4: "e58dd16",
+    5: "035c804",
+    7: "921546f",
+    8: "8032248",
+    9: "9b10d92",
+    10: "b790c13",
+    11: "44423d2",
+    12: "9dc5d49",
+}
+LATEST = 13
 SECONDS_MAX = 60
 
 pytestmark = pytest.mark.full  # it builds the earlier releases

@@ -5,6 +5,7 @@
 #include "base/mem.h"
 #include "imported.h"
 #include "meta/site_fence.h"
+#include "minio_names.h"
 #include "operations.h"
 #include "read_only.h"
 #include "replica_operations.h"
@@ -189,8 +190,10 @@ enum s3_error dispatch_admit(struct io *io, struct context *context)
     bool writes = operation->writes && !imported_is_repair(context);
     if (operation->configures || (writes && context->bucket.is_read_only))
         TRY(check_site(io, context));
-    if (writes) /* the bucket of a form is found later, by its handler */
+    if (writes) { /* the bucket and key of a form are found later, by its handler */
         TRY(read_only_check(context));
+        TRY(minio_names_check_write(io, context, s3_request_key(context->request)));
+    }
     /* Below the reserve deletes and reads go on, and what was begun may be completed. */
     if (operation->grows)
         TRY(s3_error_from(storage_await_space(io, storage), "space"));

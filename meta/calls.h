@@ -101,6 +101,9 @@ enum err client_list_in(struct io *io, struct meta_client *client, const struct 
                         struct key_list_query *query);
 /* ERR_UNSUPPORTED: the cluster's feature level is lower. */
 enum err client_require_level(struct io *io, struct meta_client *client, uint32_t required);
+/* The same for a kind of configuration, in a command or query that an older host would refuse. */
+enum err client_require_config(struct io *io, struct meta_client *client,
+                               enum bucket_config_kind kind);
 /* A feature level that the cluster is known to have reached; 0 at first. */
 _Atomic uint32_t *client_known_level(struct meta_client *client);
 /* See meta_client_seal; may be NULL. */

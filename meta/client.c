@@ -169,8 +169,7 @@ enum err meta_bucket_config_put(struct io *io, struct meta_client *client, uint6
 {
     if (value.bytes > META_BUCKET_CONFIG_BYTES_MAX)
         return FAIL(ERR_LIMIT, "bucket configuration too large bytes=%zu", value.bytes);
-    if (kind >= BUCKET_CONFIG_SNAPSHOTS)
-        TRY(client_require_level(io, client, FEATURE_SNAPSHOTS));
+    TRY(client_require_config(io, client, kind));
     struct command command = {
         .type = COMMAND_BUCKET_CONFIG,
         .config = {.bucket_id = bucket_id, .kind = kind, .value = value},
@@ -184,6 +183,7 @@ enum err meta_bucket_config_replace(struct io *io, struct meta_client *client, u
 {
     if (value.bytes > META_BUCKET_CONFIG_BYTES_MAX || expected.bytes > META_BUCKET_CONFIG_BYTES_MAX)
         return FAIL(ERR_LIMIT, "bucket configuration too large bytes=%zu", value.bytes);
+    TRY(client_require_config(io, client, kind));
     struct command command = {
         .type = COMMAND_BUCKET_CONFIG_REPLACE,
         .config = {.bucket_id = bucket_id, .kind = kind, .value = value, .expected = expected},

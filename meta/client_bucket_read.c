@@ -8,6 +8,15 @@
 
 #define ALL_KINDS (BUCKET_CONFIG_BIT(BUCKET_CONFIG_KIND_MAX + 1) - BUCKET_CONFIG_BIT(1))
 
+enum err client_require_config(struct io *io, struct meta_client *client,
+                               enum bucket_config_kind kind)
+{
+    if (kind < BUCKET_CONFIG_SNAPSHOTS)
+        return OK;
+    return client_require_level(
+        io, client, kind == BUCKET_CONFIG_SLASHES ? FEATURE_SLASH_RULE : FEATURE_SNAPSHOTS);
+}
+
 /* --- from the root --- */
 
 /* A half-done deletion is finished first, since the object role may refuse the bucket already;
@@ -37,6 +46,13 @@ static enum err look_up_in_root(struct io *io, struct meta_client *client, struc
 {
     struct bucket_lookup_query query = {
         .kinds = kinds, .find = {.name = name}, .point = &lookup->point};
+    if ((kinds & BUCKET_CONFIG_BIT(BUCKET_CONFIG_SLASHES)) != 0) {
+        enum err err = client_require_config(io, client, BUCKET_CONFIG_SLASHES);
+        if (err == ERR_UNSUPPORTED) /* no bucket has it yet */
+            query.kinds &= ~BUCKET_CONFIG_BIT(BUCKET_CONFIG_SLASHES);
+        else
+            TRY(err);
+    }
     TRY(client_query(io, client, &bucket_lookup_query, &query));
     if (query.find.row.state != BUCKET_LIVE) {
         bucket_lookup_query.release(&query);
@@ -143,10 +159,8 @@ enum err meta_bucket_config_find(struct io *io, struct meta_client *client, uint
         epoch != 0 ? leased_buckets_find_id(client_cache_of(io, client)->buckets, epoch, bucket_id)
                    : NULL;
     if (leased == NULL) {
-        if (kind >= BUCKET_CONFIG_SNAPSHOTS) { /* an older host would refuse the query */
-            enum err err = client_require_level(io, client, FEATURE_SNAPSHOTS);
-            TRY(err == ERR_UNSUPPORTED ? ERR_NOT_FOUND : err);
-        }
+        enum err err = client_require_config(io, client, kind);
+        TRY(err == ERR_UNSUPPORTED ? ERR_NOT_FOUND : err);
         struct bucket_config_query query = {
             .bucket_id = bucket_id, .kind = kind, .value = {.out = out_value}};
         return client_query(io, client, &bucket_config_query, &query);

@@ -3,6 +3,7 @@
 
 #include "admin_backup_command.h"
 #include "admin_bucket_class_command.h"
+#include "admin_bucket_slashes_command.h"
 #include "admin_diagnosis.h"
 #include "admin_gcs_key.h"
 #include "admin_holds_command.h"
@@ -408,6 +409,13 @@ const struct action admin_actions[] = {
      .scope = JSON | WATCH,
      .help = "Show or set the storage class of new objects that name none.",
      .example = "buckets class photos STANDARD_IA"},
+    {.name = "buckets slashes",
+     .operands = "BUCKET [strip|keep|mixed]",
+     RUN(admin_bucket_slashes),
+     .scope = JSON,
+     .help = "Show or set what the key /a means: `strip` reads it as a, like MinIO; `keep` as "
+             "another object, like Amazon; `mixed` as a if only that exists.",
+     .example = "buckets slashes photos strip"},
     {.name = "usage",
      .operands = "[BUCKET]",
      RUN(admin_usage),

@@ -4,7 +4,7 @@ shale_module(gateway_auth
             ownership.c permissions.c policy_aliases.c policy_submit.c policy_values.c principal.c
             principal_decide.c public_access.c random_word.c session_issue.c visibility.c
             web_identity.c key_options.c principal_admin.c
-            cluster_dialect.c policy_claims.c
+            bucket_slashes.c cluster_dialect.c policy_claims.c
             reauthorize.c authorize_kms.c login_limiter.c revocations.c
             delegation.c key_lineage.c credentials.c ticket.c public_key.c
             external_identity.c external_user.c identity_mapping.c sign_in_options.c

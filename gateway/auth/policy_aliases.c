@@ -95,6 +95,57 @@ static void add_grantees(struct policy_values *values, const char *header, struc
     }
 }
 
+/* --- leading slashes (I409) --- */
+
+static struct bucket_slashes find_slashes(struct policy_values *values, const struct bucket *bucket)
+{
+    struct bucket_slashes other = {0};
+    struct bucket_slashes *slashes = bucket->id == values->bucket->id ? &values->slashes : &other;
+    struct meta_client *meta = values->context->gateway->options.meta;
+    if (slashes->rule == 0 && bucket->id != 0)
+        (void)policy_values_found(values, bucket_slashes_find(values->io, meta, bucket, slashes),
+                                  "leading slashes"); /* a failure voids the verdict */
+    return *slashes;
+}
+
+static void add_resource(struct policy_values *values, struct bytes *out)
+{
+    if (find_slashes(values, values->bucket).source == SLASHES_BY_DEFAULT)
+        return;
+    bytes_append_format(out, "%s/", values->bucket->name);
+    s3_strip_slashes(values->details->key, out);
+    end_alias(out);
+}
+
+/* The other spellings of a key or prefix: without leading slashes, and in a mixed bucket with one.
+ * Returns their number. They borrow from `text`, which is empty before. */
+static unsigned respell(struct policy_values *values, const struct bucket *bucket, struct slice key,
+                        struct bytes *text, struct slice out_keys[2])
+{
+    struct bucket_slashes slashes = find_slashes(values, bucket);
+    unsigned count = 0;
+    text->max = key.bytes + 1;
+    bytes_append_byte(text, '/');
+    s3_strip_slashes(key, text);
+    if (slashes.source != SLASHES_BY_DEFAULT && slice_starts_with(key, SLICE_LITERAL("/")))
+        out_keys[count++] = slice_skip(bytes_slice(text), 1);
+    if (slashes.rule == SLASHES_MIXED)
+        out_keys[count++] = bytes_slice(text);
+    return count;
+}
+
+static void add_prefixes(struct policy_values *values, struct slice name, struct bytes *out)
+{
+    AUTO_VALUE(bytes) text = {0};
+    struct slice prefix, others[2];
+    if (!policy_value(values, name, 0, &prefix) || prefix.bytes == 0) {
+        add(out, SLICE_LITERAL(""));
+        return;
+    }
+    for (unsigned i = respell(values, values->bucket, prefix, &text, others); i-- > 0;)
+        add(out, others[i]);
+}
+
 /* --- others --- */
 
 static bool has_minio_dialect(struct policy_values *values)
@@ -120,15 +171,6 @@ static void add_object_paths(struct slice bucket, struct slice key, struct bytes
     }
 }
 
-static void add_source_paths(struct policy_values *values, struct slice bucket, struct slice key,
-                             struct bytes *out)
-{
-    AUTO_VALUE(bytes) respelled = {0};
-    add_object_paths(bucket, key, out);
-    if (s3_minio_key(key, &respelled) && has_minio_dialect(values))
-        add_object_paths(bucket, bytes_slice(&respelled), out);
-}
-
 /* The value is Shale's id of the version, also if the request has MinIO's. */
 static void add_sent_version(struct policy_values *values, struct bytes *out)
 {
@@ -149,15 +191,25 @@ static void add_copy_sources(struct policy_values *values, struct bytes *out)
     struct s3_copy_source source;
     if (header.bytes == 0 || s3_copy_source_parse(header, &arena, &ignored, &source) != S3_OK)
         return;
-    add_source_paths(values, source.bucket, source.key, out);
-    if (!s3_bucket_is_alias(source.bucket))
-        return;
-    struct bucket live;
+    add_object_paths(source.bucket, source.key, out);
+    struct meta_client *meta = context->gateway->options.meta;
+    struct bucket live = *values->bucket;
     struct bucket_snapshot snapshot;
-    enum err err = meta_snapshot_resolve(values->io, context->gateway->options.meta, source.bucket,
-                                         &live, &snapshot);
-    if (policy_values_found(values, err, "snapshot lookup"))
-        add_source_paths(values, slice_of_text(live.name), source.key, out);
+    bool is_snapshot = s3_bucket_is_alias(source.bucket);
+    enum err err = OK;
+    if (is_snapshot)
+        err = meta_snapshot_resolve(values->io, meta, source.bucket, &live, &snapshot);
+    else if (!slice_equal_text(source.bucket, live.name))
+        err = meta_bucket_find(values->io, meta, source.bucket, &live);
+    if (!policy_values_found(values, err, "source lookup"))
+        return;
+    AUTO_VALUE(bytes) text = {0};
+    struct slice keys[3] = {source.key};
+    unsigned count = 1 + respell(values, &live, source.key, &text, keys + 1);
+    for (unsigned i = 1; i < count; i++)
+        add_object_paths(source.bucket, keys[i], out);
+    for (unsigned i = 0; i < count && is_snapshot; i++)
+        add_object_paths(slice_of_text(live.name), keys[i], out);
 }
 
 /* An ETag with and without its quotes. */
@@ -263,8 +315,8 @@ static void collect(struct policy_values *values, const struct s3_policy_key *ke
         add_etags(values, name, out);
     else if (strcmp(key->name, "s3:" SSE_KEY_ID_HEADER) == 0)
         add_key_ids(values, name, out);
-    else if (source == S3_KEY_PREFIX && !policy_value(values, name, 0, &value))
-        add(out, SLICE_LITERAL(""));
+    else if (source == S3_KEY_PREFIX)
+        add_prefixes(values, name, out);
     else if (source == S3_KEY_LOCATION_CONSTRAINT &&
              slice_equal_text(values->details->location_constraint, "EU"))
         add(out, SLICE_LITERAL("eu-west-1"));
@@ -285,7 +337,9 @@ bool policy_alias(void *context, struct slice name, uint32_t index, struct slice
         const struct s3_policy_key *key = policy_values_key(values, name);
         values->aliases.max = ALIASES_BYTES_MAX;
         bytes_clear(&values->aliases);
-        if (key != NULL)
+        if (slice_equal_text(name, S3_POLICY_RESOURCE_ALIAS))
+            add_resource(values, &values->aliases);
+        else if (key != NULL)
             collect(values, key, name, &values->aliases);
         if (values->aliases.overflow)
             values->error = S3_FAIL(S3_ACCESS_DENIED, "too many aliases of a condition key");

@@ -4,6 +4,7 @@
  * none, so it can neither satisfy an Allow nor hide the real value from a Deny. */
 #pragma once
 #include "context.h"
+#include "gateway/bucket_slashes.h"
 #include "s3/acl.h"
 #include "s3/policy.h"
 #include "s3/policy_key.h"
@@ -55,8 +56,9 @@ struct policy_values {
     struct bytes request_tags, object_tags, bucket_tags;
     bool has_request_tags, has_object_tags, has_bucket_tags, has_upload; /* were looked up */
     struct upload *upload;
-    struct policy_text *texts; /* computed values */
-    struct bytes aliases;      /* of one key, each ended by a NUL */
+    struct bucket_slashes slashes; /* of `bucket`; its rule is 0 until it is looked up */
+    struct policy_text *texts;     /* computed values */
+    struct bytes aliases;          /* of one key, each ended by a NUL */
 };
 /* Releases what the questions made it look up. */
 void policy_values_deinit(struct policy_values *values);

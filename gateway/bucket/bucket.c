@@ -2,9 +2,11 @@
 #include "gateway/bucket.h"
 
 #include "base/mem.h"
+#include "gateway/cluster_dialect.h"
 #include "meta/bucket_snapshots.h"
 #include "owner.h"
 #include "ownership.h"
+#include "s3/minio_request.h"
 
 #include <jansson.h>
 
@@ -40,7 +42,12 @@ enum err bucket_create(struct io *io, struct meta_client *meta, const struct new
         if (configs[kind].bytes > 0 && !level_has(level, setting->feature))
             return FAIL(ERR_UNSUPPORTED, "%s", setting->without_feature.cause);
     }
-    return meta_bucket_create_with(io, meta, bucket, out_bucket);
+    struct new_bucket complete = *bucket;
+    enum cluster_dialect dialect = DIALECT_UNSET;
+    if (level_has(level, FEATURE_SLASH_RULE))
+        TRY(cluster_dialect_find(io, meta, &dialect));
+    complete.slash_rule = dialect_is_minio(dialect) ? SLASHES_STRIP : 0;
+    return meta_bucket_create_with(io, meta, &complete, out_bucket);
 }
 
 enum err bucket_configure(struct io *io, struct meta_client *meta, const struct bucket *bucket,

@@ -1,6 +1,7 @@
 /* See gateway/bucket_setting.h. */
 #include "gateway/bucket_setting.h"
 
+#include "gateway/bucket_slashes.h"
 #include "meta/replication.h"
 #include "meta/site_fence.h"
 #include "notification_rules.h"
@@ -191,6 +192,22 @@ static enum err check_policy(struct io *io, struct meta_client *meta,
     return OK;
 }
 
+static enum err check_slashes(struct io *io, struct meta_client *meta,
+                              const struct setting_change *change,
+                              const struct setting_conflict **conflict)
+{
+    static const struct setting_conflict unreachable = {
+        "keys that start with a slash would become unreachable; move the objects, and remove the "
+        "versions, uploads and snapshots that have such keys",
+        S3_INVALID_BUCKET_STATE, NULL};
+    bool in_use = false;
+    if (change->value.bytes > 0 && change->value.data[0] == SLASHES_STRIP)
+        TRY(bucket_slashes_in_use(io, meta, change->bucket->id, &in_use));
+    if (in_use)
+        *conflict = &unreachable;
+    return OK;
+}
+
 /* --- the table --- */
 
 #define DOCUMENT(kind, function) .body_kind = (kind), .encode = (function)
@@ -211,6 +228,8 @@ const struct bucket_setting BUCKET_SETTINGS[] = {
      DOCUMENT(BODY_OBJECT_LOCK, encode_object_lock), .find_conflict = check_object_lock},
     {BUCKET_CONFIG_ENCRYPTION, "encryption", DOCUMENT(BODY_ENCRYPTION, encode_encryption),
      NEEDS(FEATURE_ENCRYPTION, "Encryption needs format version 8")},
+    {BUCKET_CONFIG_SLASHES, "slashes", .find_conflict = check_slashes,
+     NEEDS(FEATURE_SLASH_RULE, "this needs format version 13")},
     {BUCKET_CONFIG_TAGS, "tags", DOCUMENT(BODY_TAGGING, encode_tags)},
     {BUCKET_CONFIG_CORS, "cors", DOCUMENT(BODY_CORS, encode_cors)},
     {BUCKET_CONFIG_WEBSITE, "website", DOCUMENT(BODY_WEBSITE, encode_website),

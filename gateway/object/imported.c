@@ -18,6 +18,11 @@ bool imported_is_requested(const struct context *context)
     return s3_request_header(context->request, ORIGIN).data != NULL;
 }
 
+bool imported_is_permitted(const struct context *context)
+{
+    return context->is_root && context->session.kind == SESSION_NONE;
+}
+
 static bool has_repair_header(const struct context *context)
 {
     return s3_request_header(context->request, ORIGIN "-repair").data != NULL;
@@ -29,14 +34,13 @@ bool imported_is_repair(const struct context *context)
     bool uploads = operation == S3_OP_PUT_OBJECT || operation == S3_OP_CREATE_MULTIPART_UPLOAD ||
                    operation == S3_OP_COMPLETE_MULTIPART_UPLOAD ||
                    operation == S3_OP_ABORT_MULTIPART_UPLOAD;
-    return context->is_root && context->session.kind == SESSION_NONE &&
-           has_repair_header(context) &&
+    return imported_is_permitted(context) && has_repair_header(context) &&
            (operation == S3_OP_UPLOAD_PART || (uploads && imported_is_requested(context)));
 }
 
 static enum s3_error admit(struct io *io, struct context *context)
 {
-    if (!context->is_root || context->session.kind != SESSION_NONE)
+    if (!imported_is_permitted(context))
         return S3_FAIL_SAY(&context->failure, S3_ACCESS_DENIED,
                            "Only the root credentials can import objects.");
     struct slice origin = s3_request_header(context->request, ORIGIN);

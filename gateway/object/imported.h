@@ -28,6 +28,8 @@ enum s3_error imported_report_origin(struct io *io, struct context *context,
                                      const struct object *object);
 /* Whether the request has the first header. */
 bool imported_is_requested(const struct context *context);
+/* Whether the caller may use it. Anybody can send it to an operation that does not import. */
+bool imported_is_permitted(const struct context *context);
 /* Whether root sends the request to repair a version. That works in a read-only bucket too, and the
  * data gets no default encryption. */
 bool imported_is_repair(const struct context *context);

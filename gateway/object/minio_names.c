@@ -4,6 +4,7 @@
 #include "attributes.h"
 #include "base/mem.h"
 #include "context_events.h"
+#include "gateway/bucket_slashes.h"
 #include "gateway/cluster_dialect.h"
 #include "grants.h"
 #include "imported.h"
@@ -19,16 +20,20 @@
 
 enum { VERSIONS_PER_PAGE = 100, VERSION_PAGES_MAX = 1000 };
 
-/* Imports and replicas name exactly what they mean. A host of an earlier release would not find a
- * key that another has respelled. */
+/* Other protocols, imports and replicas name exactly what they mean. */
+static bool names_exactly(const struct context *context)
+{
+    return context->inner != NULL || context->is_site ||
+           (imported_is_requested(context) && imported_is_permitted(context)) ||
+           s3_request_operation(context->request) == S3_OP_REPLICATE_OBJECT;
+}
+
 static enum s3_error replaces_minio(struct io *io, struct context *context, bool *out_replaces)
 {
     struct meta_client *meta = context->gateway->options.meta;
     enum cluster_dialect dialect = DIALECT_UNSET;
     uint32_t level = 0;
-    if (context->inner == NULL && !context->is_site && !imported_is_requested(context) &&
-        s3_request_operation(context->request) != S3_OP_REPLICATE_OBJECT)
-        TRY(s3_error_from(meta_feature_level(io, meta, &level), "feature level"));
+    TRY(s3_error_from(meta_feature_level(io, meta, &level), "feature level"));
     if (level_has(level, FEATURE_MINIO_NAMES))
         TRY(s3_error_from(cluster_dialect_find(io, meta, &dialect), "dialect"));
     *out_replaces = dialect_is_minio(dialect);
@@ -37,17 +42,59 @@ static enum s3_error replaces_minio(struct io *io, struct context *context, bool
 
 /* --- keys --- */
 
-/* OK if a version or delete marker has this key, or one that starts with it. ERR_NOT_FOUND. */
+static bool has_slash(struct slice key)
+{
+    return slice_starts_with(key, SLICE_LITERAL("/"));
+}
+
+/* The rule for `key`. Only a key with a leading slash costs a lookup. */
+static enum s3_error find_slashes(struct io *io, struct context *context,
+                                  const struct bucket *bucket, struct slice key,
+                                  struct bucket_slashes *out_slashes)
+{
+    *out_slashes = (struct bucket_slashes){SLASHES_KEEP, SLASHES_BY_DEFAULT};
+    if (!has_slash(key))
+        return S3_OK;
+    assert(bucket->id != 0);
+    return s3_error_from(
+        bucket_slashes_find(io, context->gateway->options.meta, bucket, out_slashes),
+        "leading slashes");
+}
+
+static bool continues_upload(const struct context *context)
+{
+    enum s3_operation operation = s3_request_operation(context->request);
+    return operation == S3_OP_UPLOAD_PART || operation == S3_OP_UPLOAD_PART_COPY ||
+           operation == S3_OP_COMPLETE_MULTIPART_UPLOAD;
+}
+
+enum s3_error minio_names_check_write(struct io *io, struct context *context, struct slice key)
+{
+    AUTO_VALUE(bytes) spelling = {0};
+    struct bucket_slashes slashes;
+    TRY(find_slashes(io, context, &context->bucket, key, &slashes));
+    if (slashes.rule != SLASHES_STRIP)
+        return S3_OK;
+    /* A provisional rule has not considered open uploads, nor keys that are kept apart. */
+    if (slashes.source == SLASHES_PROVISIONAL &&
+        (continues_upload(context) ||
+         (!names_exactly(context) && s3_respell_key(slashes.rule, key, &spelling))))
+        return S3_OK;
+    return S3_FAIL_SAY(&context->failure, S3_INVALID_ARGUMENT,
+                       "cannot write this key: the bucket stores no keys that start with a slash; "
+                       "use another key, or see `shale admin buckets slashes`");
+}
+
+/* OK if a version or delete marker has this key. ERR_NOT_FOUND. */
 static enum err find_key(struct io *io, struct meta_client *meta, const struct bucket *bucket,
-                         struct slice key, bool is_prefix)
+                         struct slice key)
 {
     AUTO(list_page) page = NULL;
     struct list_query query = {
         .bucket_id = bucket->id, .prefix = key, .snapshot = bucket->snapshot, .max = 1};
     TRY(bucket->snapshot != 0 ? meta_object_list(io, meta, &query, &page)
                               : meta_version_list(io, meta, &query, &page));
-    return page->count > 0 && (is_prefix || slice_equal(page->entries[0].key, key)) ? OK
-                                                                                    : ERR_NOT_FOUND;
+    return page->count > 0 && slice_equal(page->entries[0].key, key) ? OK : ERR_NOT_FOUND;
 }
 
 /* The value of ATTRIBUTE_EXACT_KEY. One that a copy or a renamed object has inherited differs. */
@@ -72,10 +119,10 @@ enum s3_error minio_names_keep_apart(struct io *io, struct context *context, str
     AUTO_VALUE(bytes) spelling = {0};
     AUTO_VALUE(bytes) attributes = {.max = META_ATTRIBUTES_BYTES_MAX};
     AUTO(object) twin = NULL;
-    bool applies = false;
-    if (s3_minio_key(key, &spelling))
-        TRY(replaces_minio(io, context, &applies));
-    if (!applies)
+    struct bucket_slashes slashes;
+    TRY(find_slashes(io, context, &context->bucket, key, &slashes));
+    if (slashes.rule != SLASHES_MIXED || names_exactly(context) ||
+        !s3_respell_key(slashes.rule, key, &spelling))
         return S3_OK;
     struct meta_client *meta = context->gateway->options.meta;
     enum err err =
@@ -93,11 +140,12 @@ enum s3_error minio_names_keep_apart(struct io *io, struct context *context, str
     return s3_error_from(err == ERR_PRECONDITION ? ERR_BUSY : err, "key without the slash");
 }
 
-/* I406. An earlier release, or another protocol, may have stored keys with a leading slash. They
- * stay reachable, and new keys join them, because their application may list them by prefix. */
+/* I406. Keys that are stored with a leading slash stay reachable, and in a mixed bucket new keys
+ * join them, because their application may list them by prefix. */
 static enum err choose_spelling(struct io *io, struct meta_client *meta,
-                                const struct bucket *bucket, const struct named_object *named,
-                                struct slice respelled, bool *out_respells)
+                                const struct bucket *bucket, enum slash_rule rule,
+                                const struct named_object *named, struct slice respelled,
+                                bool *out_respells)
 {
     const struct slice keys[] = {named->key, respelled};
     enum err err = ERR_NOT_FOUND;
@@ -108,10 +156,9 @@ static enum err choose_spelling(struct io *io, struct meta_client *meta,
     }
     if (err != ERR_NOT_FOUND)
         return err;
-    err = find_key(io, meta, bucket, SLICE_LITERAL("/"), true);
-    *out_respells = err == ERR_NOT_FOUND;
-    if (err == OK && (err = find_key(io, meta, bucket, named->key, false)) == ERR_NOT_FOUND) {
-        err = find_key(io, meta, bucket, respelled, false);
+    *out_respells = rule == SLASHES_STRIP;
+    if (rule == SLASHES_MIXED && (err = find_key(io, meta, bucket, named->key)) == ERR_NOT_FOUND) {
+        err = find_key(io, meta, bucket, respelled);
         *out_respells = err == OK;
     }
     AUTO(object) twin = NULL;
@@ -170,19 +217,28 @@ static enum err find_version(struct io *io, struct meta_client *meta, uint64_t b
 
 static bool needs_resolving(const struct named_object *named)
 {
-    return slice_starts_with(named->key, SLICE_LITERAL("/")) ||
-           import_id_is_minios(named->version_id);
+    return has_slash(named->key) ||
+           (named->key.bytes > 0 && import_id_is_minios(named->version_id));
 }
 
-static enum s3_error resolve(struct io *io, struct meta_client *meta, const struct bucket *bucket,
-                             struct named_object *named, struct bytes *spelling)
+enum s3_error minio_names_resolve(struct io *io, struct context *context,
+                                  const struct bucket *bucket, struct named_object *named,
+                                  struct bytes *spelling)
 {
-    bool has_minio_id = import_id_is_minios(named->version_id);
-    bool respells = s3_minio_key(named->key, spelling);
-    if (respells && !has_minio_id) /* no version of MinIO has a leading slash */
-        TRY(s3_error_from(
-            choose_spelling(io, meta, bucket, named, bytes_slice(spelling), &respells),
-            "key lookup"));
+    struct meta_client *meta = context->gateway->options.meta;
+    struct bucket_slashes slashes;
+    bool has_minio_id = false;
+    if (!needs_resolving(named) || names_exactly(context))
+        return S3_OK;
+    if (import_id_is_minios(named->version_id))
+        TRY(replaces_minio(io, context, &has_minio_id));
+    TRY(find_slashes(io, context, bucket, named->key, &slashes));
+    bool respells = s3_respell_key(slashes.rule, named->key, spelling);
+    bool looks_up = slashes.rule == SLASHES_MIXED || slashes.source == SLASHES_PROVISIONAL;
+    if (respells && looks_up && !has_minio_id) /* no version of MinIO has a leading slash */
+        TRY(s3_error_from(choose_spelling(io, meta, bucket, slashes.rule, named,
+                                          bytes_slice(spelling), &respells),
+                          "key lookup"));
     if (respells)
         named->key = bytes_slice(spelling);
     else
@@ -191,16 +247,6 @@ static enum s3_error resolve(struct io *io, struct meta_client *meta, const stru
         return S3_OK;
     enum err err = find_version(io, meta, bucket->id, named);
     return s3_error_from(err == ERR_NOT_FOUND ? OK : err, "version lookup");
-}
-
-enum s3_error minio_names_resolve(struct io *io, struct context *context,
-                                  const struct bucket *bucket, struct named_object *named,
-                                  struct bytes *spelling)
-{
-    bool applies = false;
-    if (needs_resolving(named))
-        TRY(replaces_minio(io, context, &applies));
-    return applies ? resolve(io, context->gateway->options.meta, bucket, named, spelling) : S3_OK;
 }
 
 /* --- ACLs --- */
@@ -232,10 +278,10 @@ enum s3_error minio_names_resolve_request(struct io *io, struct context *context
     struct s3_minio_meaning *meaning = s3_request_minio_meaning(request);
     struct named_object named = {.key = s3_request_key(request),
                                  .version_id = s3_request_query(request, "versionId")};
-    bool has_acl = creates_with_acl(context), applies = false;
-    if (has_acl || (named.key.bytes > 0 && needs_resolving(&named)))
-        TRY(replaces_minio(io, context, &applies));
-    if (!applies)
+    bool has_acl = false;
+    if (creates_with_acl(context) && !names_exactly(context))
+        TRY(replaces_minio(io, context, &has_acl));
+    if (!has_acl && !needs_resolving(&named))
         return S3_OK;
     if (s3_request_operation(request) == S3_OP_CREATE_BUCKET) {
         enum ownership usual = OWNERSHIP_ENFORCED;
@@ -253,7 +299,7 @@ enum s3_error minio_names_resolve_request(struct io *io, struct context *context
     }
     TRY(error);
     (void)upload_text_parse(s3_request_query(request, "uploadId"), &named.upload_id); /* if any */
-    TRY(resolve(io, context->gateway->options.meta, &bucket, &named, &meaning->key));
+    TRY(minio_names_resolve(io, context, &bucket, &named, &meaning->key));
     meaning->version_stamp = named.version.stamp;
     return has_acl ? judge_acl(io, context, bucket.id, &meaning->ignores_acl) : S3_OK;
 }

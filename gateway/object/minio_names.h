@@ -1,6 +1,7 @@
 /* Lets applications keep MinIO's version ids, keys with a leading slash and ignored ACLs
  * (docs/reference/import.md#references-and-habits). This applies to S3 requests in a cluster with
- * MinIO's dialect; requests that have none of the three cost no lookup.
+ * MinIO's dialect, except that slashes follow gateway/bucket_slashes.h. Requests that have none of
+ * the three cost no lookup.
  *
  * Names are resolved before authorization, so that fails only if the metadata does. */
 #pragma once
@@ -21,6 +22,11 @@ enum s3_error minio_names_resolve(struct io *io, struct context *context,
                                   const struct bucket *bucket, struct named_object *named,
                                   struct bytes *spelling);
 
-/* Call this before an authorized request removes the stored `key`. If that is "/a", and "a" exists
- * too, "a" is marked so that "/a" does not come to mean it. A retry would remove it otherwise. */
+/* Call this before an authorized request of any protocol writes to the resolved `key`.
+ * S3_INVALID_ARGUMENT: it starts with a slash, and the bucket cannot have such keys (I408). */
+enum s3_error minio_names_check_write(struct io *io, struct context *context, struct slice key);
+
+/* Call this before an authorized request removes the stored `key`. If that is "/a" in a mixed
+ * bucket, and "a" exists too, "a" is marked so that "/a" does not come to mean it. A retry would
+ * remove it otherwise. */
 enum s3_error minio_names_keep_apart(struct io *io, struct context *context, struct slice key);

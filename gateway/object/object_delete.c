@@ -16,8 +16,10 @@ enum s3_error object_delete(struct io *io, struct context *context,
                                       .version = &ref,
                                       .version_id = deletion->version_id,
                                       .if_match = deletion->if_match};
-    if (s3_request_operation(context->request) == S3_OP_DELETE_OBJECTS)
+    if (s3_request_operation(context->request) == S3_OP_DELETE_OBJECTS) {
         TRY(authorize_operation(io, context, &details));
+        TRY(minio_names_check_write(io, context, deletion->key));
+    }
     if (ref.choice == VERSION_LATEST)
         ref.choice = VERSION_CURRENT;
     else

@@ -9,6 +9,7 @@
 #include "gateway/chunk_cipher.h"
 #include "intent_keeper.h"
 #include "meta/prefix_crc.h"
+#include "minio_names.h"
 #include "quota_check.h"
 #include "reauthorize.h"
 
@@ -383,5 +384,7 @@ enum s3_error object_writer_receive(struct io *io, struct object_writer *writer,
     TRY(append_body(io, writer, reader));
     TRY(object_writer_finish(io, writer, put)); /* first: hashing goes on while drives write */
     TRY(body_reader_finish(io, reader, out_values));
-    return reauthorize_write(io, writer->context, put->tags);
+    TRY(reauthorize_write(io, writer->context, put->tags));
+    /* The bucket's setting can have changed while the body arrived. */
+    return minio_names_check_write(io, writer->context, s3_request_key(writer->context->request));
 }

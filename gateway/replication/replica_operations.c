@@ -11,6 +11,7 @@
 #include "meta/class_names.h"
 #include "meta/replication_receive.h"
 #include "meta/site_fence.h"
+#include "minio_names.h"
 #include "object_lock.h"
 #include "reauthorize.h"
 #include "replica_base.h"
@@ -179,8 +180,14 @@ static enum s3_error read_descriptor(struct io *io, struct arrival *arrival)
 
 static enum s3_error authorize(struct io *io, struct arrival *arrival)
 {
-    return replica_authorize(io, arrival->context, &arrival->descriptor, bytes_slice(&arrival->acl),
-                             &arrival->may_unlock);
+    struct context *context = arrival->context;
+    const struct descriptor *descriptor = &arrival->descriptor;
+    TRY(replica_authorize(io, context, descriptor, bytes_slice(&arrival->acl),
+                          &arrival->may_unlock));
+    /* A standby needs every version, and can get one before the setting that allowed it. */
+    if (descriptor->is_from_site || descriptor->is_deletion)
+        return S3_OK;
+    return minio_names_check_write(io, context, s3_request_key(context->request));
 }
 
 static enum s3_error check_acl(struct io *io, struct arrival *arrival)

@@ -5,22 +5,34 @@
 
 #include <assert.h>
 
-bool s3_minio_key(struct slice key, struct bytes *out)
+void s3_strip_slashes(struct slice text, struct bytes *out)
 {
-    assert(out->bytes == 0);
-    if (!slice_starts_with(key, SLICE_LITERAL("/")))
-        return false;
-    out->max = key.bytes;
+    bool strips = slice_starts_with(text, SLICE_LITERAL("/"));
+    for (size_t i = 0; i < text.bytes; i++) {
+        if (!strips || text.data[i] != '/' || (i > 0 && text.data[i - 1] != '/'))
+            bytes_append_byte(out, text.data[i]);
+    }
+}
+
+static bool has_dot_component(struct slice key)
+{
     while (key.bytes > 0) {
         struct slice component = slice_first(key, slice_find(key, '/'));
-        if (slice_equal_text(component, ".") || slice_equal_text(component, "..")) {
-            bytes_clear(out);
-            break;
-        }
-        if (component.bytes > 0)
-            bytes_append(out, slice_first(key, component.bytes + 1));
+        if (slice_equal_text(component, ".") || slice_equal_text(component, ".."))
+            return true;
         key = slice_skip(key, component.bytes + 1);
     }
+    return false;
+}
+
+bool s3_respell_key(enum slash_rule rule, struct slice key, struct bytes *out)
+{
+    assert(out->bytes == 0);
+    if (rule == SLASHES_KEEP || !slice_starts_with(key, SLICE_LITERAL("/")) ||
+        has_dot_component(key))
+        return false;
+    out->max = key.bytes;
+    s3_strip_slashes(key, out);
     return out->bytes > 0;
 }
 

@@ -1,5 +1,6 @@
 /* Resource and NotResource (IAM User Guide, "IAM JSON policy elements: Resource"). */
 #include "policy_private.h"
+#include "s3/minio_request.h"
 
 enum { ARN_PARTITION = 1, ARN_SERVICE, ARN_REGION, ARN_ACCOUNT, ARN_RESOURCE, ARN_FIELDS };
 
@@ -138,6 +139,25 @@ static bool covers(struct slice pattern, struct slice path, enum coverage covera
     return policy_matches(pattern, path, true);
 }
 
+/* Whether the pattern matches once it and the key have lost their leading slashes (I409). A pattern
+ * for all keys with such a slash is about the spelling itself, and must not reach every object. */
+static bool covers_other_spelling(struct slice pattern, const struct s3_policy_question *question)
+{
+    struct slice bucket = slice_first(pattern, slice_find(pattern, '/') + 1);
+    struct slice key = slice_skip(pattern, bucket.bytes);
+    bool has_slash = slice_starts_with(key, SLICE_LITERAL("/"));
+    if (question->alias == NULL || question->key.bytes == 0 ||
+        (!has_slash && question->key.data[0] != '/'))
+        return false;
+    AUTO_VALUE(bytes) stripped = {.max = pattern.bytes};
+    struct slice path;
+    bytes_append(&stripped, bucket);
+    s3_strip_slashes(key, &stripped);
+    return !slice_equal_text(slice_skip(bytes_slice(&stripped), bucket.bytes), "*") &&
+           question->alias(question->context, SLICE_LITERAL(S3_POLICY_RESOURCE_ALIAS), 0, &path) &&
+           policy_matches(bytes_slice(&stripped), path, true);
+}
+
 bool policy_resources_apply(const struct policy_statement *statement, bool variables,
                             const struct s3_policy_question *question, struct slice path)
 {
@@ -165,7 +185,9 @@ bool policy_resources_apply(const struct policy_statement *statement, bool varia
                 continue;
             pattern = bytes_slice(&filled);
         }
-        if (covers(pattern, question->arn.bytes > 0 ? question->arn : path, coverage))
+        if (covers(pattern, question->arn.bytes > 0 ? question->arn : path, coverage) ||
+            (statement->denies != statement->not_resources &&
+             covers_other_spelling(pattern, question)))
             return !statement->not_resources;
     }
     return statement->not_resources;

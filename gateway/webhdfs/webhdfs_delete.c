@@ -279,7 +279,8 @@ static enum s3_error refuse_configured(struct io *io, struct webhdfs_call *call)
     is_configured |= context->bucket.has_quota;
     for (unsigned kind = 1; kind <= BUCKET_CONFIG_KIND_MAX && !is_configured; kind++) {
         if (kind == BUCKET_CONFIG_SPLITS || kind == BUCKET_CONFIG_OWNERSHIP ||
-            kind == BUCKET_CONFIG_SNAPSHOTS || kind == BUCKET_CONFIG_RESTORE)
+            kind == BUCKET_CONFIG_SNAPSHOTS || kind == BUCKET_CONFIG_RESTORE ||
+            kind == BUCKET_CONFIG_SLASHES)
             continue;
         AUTO_VALUE(bytes) value = {.max = META_BUCKET_CONFIG_BYTES_MAX};
         enum err err = context_bucket_config(io, context, context->bucket.id,

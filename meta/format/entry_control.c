@@ -29,6 +29,11 @@ void walk_new_bucket(struct codec *codec, struct command *command)
     walk_bucket_text(codec, &bucket->region, OWNER_BYTES_MAX);
     for (unsigned kind = 1; kind <= INITIAL_CONFIG_KIND_MAX; kind++)
         codec_slice(codec, &bucket->configs[kind], META_BUCKET_CONFIG_BYTES_MAX);
+    if (!codec_continues(codec, bucket->slash_rule != 0))
+        return;
+    CODEC_NUMBER(codec, bucket->slash_rule, UINT8_MAX);
+    if (bucket->slash_rule == 0)
+        codec_fail(codec);
 }
 
 void walk_config(struct codec *codec, struct command *command)

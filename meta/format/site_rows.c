@@ -30,5 +30,6 @@ void codec_site_removal(struct codec *codec, struct site_removal *removal)
 /* Snapshots, links and the splitting of a bucket are each site's own. */
 bool site_shares_config(enum bucket_config_kind kind)
 {
-    return kind >= BUCKET_CONFIG_TAGS && kind <= BUCKET_CONFIG_WEBSITE;
+    return (kind >= BUCKET_CONFIG_TAGS && kind <= BUCKET_CONFIG_WEBSITE) ||
+           kind == BUCKET_CONFIG_SLASHES;
 }

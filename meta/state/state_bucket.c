@@ -456,6 +456,9 @@ static enum err apply_bucket_create(struct change *change, const struct new_buck
         if (config.value.bytes > 0)
             TRY(put_config(change, &config));
     }
+    if (bucket->slash_rule != 0)
+        TRY(bucket_config_write(change, row->bucket.id, BUCKET_CONFIG_SLASHES,
+                                slice_of(&bucket->slash_rule, 1)));
     row->attempt = BUCKET_ATTEMPT_CONFIGURED;
     if (key_range_is_whole(&change->bounds->range))
         row->state = BUCKET_LIVE;

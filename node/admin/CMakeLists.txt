@@ -6,7 +6,7 @@ shale_module(node_admin
             admin_recovery.c admin_removal.c admin_rights.c admin_storage.c admin_usage.c
             minio_health.c process_metrics.c request_log.c socket_owner.c
             usage_metrics.c admin_holds.c admin_problems.c
-            admin_bucket_class.c admin_ranges.c admin_lost_found.c
+            admin_bucket_class.c admin_bucket_slashes.c admin_ranges.c admin_lost_found.c
             admin_provision.c
             admin_kms.c admin_kms_status.c
             admin_targets.c target_status.c admin_tasks.c

@@ -4,6 +4,7 @@
 
 #include "admin_backup.h"
 #include "admin_bucket_class.h"
+#include "admin_bucket_slashes.h"
 #include "admin_explain.h"
 #include "admin_holds.h"
 #include "admin_imports.h"
@@ -216,6 +217,10 @@ const struct admin_route ADMIN_ROUTES[] = {
      .timeout_s = 10, TAKES(BUCKET)},
     {PRIMARY_POST("/buckets/class", admin_set_bucket_class), .needs = NEEDS(SET_BUCKET_CLASS),
      .timeout_s = 10, TAKES(BUCKET, {TEXT("class"), REQUIRED})},
+    {GET("/buckets/slashes", admin_serve_bucket_slashes), .needs = NEEDS(INSPECT_DATA),
+     .timeout_s = 20, TAKES(BUCKET)},
+    {PRIMARY_POST("/buckets/slashes", admin_serve_bucket_slashes), .needs = NEEDS(CONFIG_UPDATE),
+     .timeout_s = 20, TAKES(BUCKET, {WORD("slashes", "strip", "keep", "mixed"), REQUIRED})},
 
     {GET("/snapshots", admin_list_snapshots), .needs = NEEDS(LIST_SNAPSHOTS), .timeout_s = 20,
      TAKES({TEXT("bucket")}, {LIST("after")})},

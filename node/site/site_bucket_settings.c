@@ -112,7 +112,9 @@ enum err site_settings_read(struct io *io, struct site_run *run, const struct si
     AUTO(bucket_lookup) lookup = mem_new(struct bucket_lookup);
     json_auto_t *settings = json_object();
     struct slice name = slice_of_text(bucket->name);
-    uint32_t kinds = BUCKET_CONFIG_BIT(BUCKET_CONFIG_WEBSITE + 1) - BUCKET_CONFIG_BIT(1);
+    uint32_t kinds = 0;
+    for (size_t i = 0; i < SHARED_SETTING_COUNT; i++)
+        kinds |= BUCKET_CONFIG_BIT(BUCKET_SETTINGS[i].kind);
     TRY(meta_bucket_lookup(io, run->meta, name, slice_of(NULL, 0), kinds, lookup));
     for (size_t i = 0; i < SHARED_SETTING_COUNT; i++)
         TRY(read_kind(io, run, names, lookup, &BUCKET_SETTINGS[i], settings));
@@ -170,7 +172,8 @@ static enum err apply_kind(struct site_run *run, const struct site_names *names,
 {
     AUTO_VALUE(bytes) shared = {.max = META_BUCKET_CONFIG_BYTES_MAX};
     AUTO_VALUE(bytes) value = {.max = META_BUCKET_CONFIG_BYTES_MAX};
-    if (!kind_differs(row, own, wanted))
+    /* The other site may have been upgraded first. */
+    if (!kind_differs(row, own, wanted) || !level_has(run->level, row->feature))
         return OK;
     TRY(site_bytes(wanted, row->site_name, &shared));
     TRY(translate(names, row->kind, false, bytes_slice(&shared), &value));

@@ -50,7 +50,8 @@ static enum err read_buckets(struct site_run *run, const struct site_section *se
 static enum err ask_adoption(struct site_run *run, const struct bucket *bucket, uint64_t link_id,
                              const json_t *own)
 {
-    static const char *const kept[] = {"versioning", "object_lock", "ownership", "encryption"};
+    static const char *const kept[] = {"versioning", "object_lock", "ownership", "encryption",
+                                       "slashes"};
     json_t *settings = json_object();
     for (size_t i = 0; i < sizeof kept / sizeof kept[0]; i++) {
         const char *value = site_text(json_object_get(own, "settings"), kept[i]);

@@ -55,6 +55,7 @@ struct tenure {
     /* The last complete copy. */
     bool has_copy;
     struct site_view copied_own, copied_peer;
+    uint32_t copied_level; /* it has left out the settings that need a higher one */
     /* The primary's changes of access that are copied but not confirmed, if `changes` is set. */
     struct copied_access {
         uint64_t changes, root, due_ns;
@@ -129,7 +130,7 @@ static enum err copy_settings(struct site_run *run, struct tenure *tenure,
 {
     struct site_record *record = &run->record;
     if (tenure->has_copy && (peer->uncopied_access == 0 || tenure->access.changes != 0) &&
-        tenure->copied_peer.version == peer->version &&
+        tenure->copied_level == run->level && tenure->copied_peer.version == peer->version &&
         tenure->copied_peer.incarnation == peer->incarnation &&
         tenure->copied_own.version == run->own.version &&
         tenure->copied_own.incarnation == run->own.incarnation)
@@ -143,6 +144,7 @@ static enum err copy_settings(struct site_run *run, struct tenure *tenure,
         note_access(run, tenure, peer);
     TRY(err);
     tenure->has_copy = !copy.is_incomplete;
+    tenure->copied_level = run->level;
     tenure->copied_own = run->own;
     tenure->copied_peer = *peer;
     if (!copy.has_failed && site_copy_may_lose(&copy))

@@ -102,6 +102,8 @@ ROUTES = {
     "POST buckets/quota?bucket=none&bytes=1": "SetBucketQuota",
     "GET buckets/class?bucket=none": "GetBucketClass",
     "POST buckets/class?bucket=none&class=GLACIER": "SetBucketClass",
+    "GET buckets/slashes?bucket=none": "InspectData",
+    "POST buckets/slashes?bucket=none&slashes=keep": "ConfigUpdate",
     "GET snapshots": "ListSnapshots",
     "GET snapshots/diff?bucket=none&name=x": "ListSnapshots",
     "POST snapshots/create?bucket=none&name=x": "CreateSnapshot",

@@ -71,6 +71,7 @@ def populate(site, folder, url):
         "percent": "80",
         "split_bytes": "off",
         "keep_together": "on",
+        "slashes": "keep",
         "generation": "1",
         "seconds": "86400",
         "interval_seconds": "3600",

@@ -8,6 +8,7 @@ struct new_bucket {
     struct slice name, owner, region;
     /* By kind, as for meta_bucket_config_put; empty: not set. No notification rules. */
     struct slice configs[INITIAL_CONFIG_KIND_MAX + 1];
+    uint8_t slash_rule; /* the value of BUCKET_CONFIG_SLASHES; 0: not set */
 };
 
 /* One entry stores the name and the settings. If the root has split, or below

@@ -107,6 +107,7 @@ enum feature {
     FEATURE_TARGET_ANNOTATIONS = FEATURE_LEVEL_12,
     FEATURE_WRITE_WINDOWS = FEATURE_LEVEL_12,
     FEATURE_WRONG_CLOCKS = FEATURE_LEVEL_12,
+    FEATURE_SLASH_RULE = FEATURE_LEVEL_13,
 };
 
 /* `level` is a feature level or a format version. */

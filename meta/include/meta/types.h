@@ -327,8 +327,9 @@ enum bucket_config_kind {
     BUCKET_CONFIG_REPLICATION = 18, /* meta/replication.h, as is the next */
     BUCKET_CONFIG_READ_ONLY = 19,   /* one byte, 1: only replication changes its objects */
     BUCKET_CONFIG_RESTORE = 20,     /* exists while a snapshot is being restored */
+    BUCKET_CONFIG_SLASHES = 21,     /* one byte: enum slash_rule; feature level 13 */
 };
-enum { BUCKET_CONFIG_KIND_MAX = BUCKET_CONFIG_RESTORE };
+enum { BUCKET_CONFIG_KIND_MAX = BUCKET_CONFIG_SLASHES };
 
 /* What new versions of a bucket with object lock get. */
 struct lock_default {

@@ -2,10 +2,20 @@
 #pragma once
 #include "s3/request.h"
 
-/* MinIO removes leading and repeated slashes from a key that starts with one. True if that changes
- * `key`; the result is then in *out, which must be empty. A key of only slashes, or with a
- * component "." or "..", which MinIO refuses, stays as it is. */
-bool s3_minio_key(struct slice key, struct bytes *out);
+/* What the leading slash of a key means in a bucket. The numbers are stored. */
+enum slash_rule {
+    SLASHES_KEEP = 1,  /* "/a" and "a" are two objects, as at Amazon */
+    SLASHES_STRIP = 2, /* "/a" is "a", as in MinIO, and no stored key starts with a slash */
+    SLASHES_MIXED = 3, /* "/a" is "a" if only that is stored */
+};
+
+/* Append `text`, without its leading and repeated slashes if it starts with one. */
+void s3_strip_slashes(struct slice text, struct bytes *out);
+
+/* True if `key` stands for another key under `rule`, or can with SLASHES_MIXED. That key is then in
+ * *out, which must be empty. A key of only slashes, or with a component "." or "..", which MinIO
+ * refuses, stays as it is. */
+bool s3_respell_key(enum slash_rule rule, struct slice key, struct bytes *out);
 
 /* Set after the signature is verified and before the request is authorized, so that policies and
  * handlers see the same request (I405). */

@@ -97,6 +97,10 @@ struct s3_policy_question {
     struct s3_policy_trace *trace; /* updated by each evaluation; may be NULL */
 };
 
+/* `alias` has one value for this name if policies ignore leading slashes in the bucket: BUCKET/KEY
+ * after s3_strip_slashes. No condition key has it, because those are in lower case. */
+#define S3_POLICY_RESOURCE_ALIAS "Resource"
+
 enum s3_verdict {
     S3_VERDICT_NONE, /* no statement speaks of it */
     S3_VERDICT_ALLOW,

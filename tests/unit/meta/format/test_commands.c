@@ -484,7 +484,7 @@ static void retain_copies(struct history *history)
     uint64_t id = PIN(BUCKET_TAKE, .bucket = {KEY}).bucket.bucket.id;
     PIN(BUCKET_SETTLE, .bucket = {KEY, .id = id});
     assert_int_equal(PIN(BUCKET_RENAME, .bucket = {KEY, .id = id, .new_name = TEXT}).err, OK);
-    struct new_bucket created = {KEY, TEXT, KEY, {[BUCKET_CONFIG_TAGS] = TEXT}};
+    struct new_bucket created = {KEY, TEXT, KEY, .configs = {[BUCKET_CONFIG_TAGS] = TEXT}};
     assert_int_equal(PIN(BUCKET_CREATE, .new_bucket = created).err, OK);
 }
 
@@ -510,6 +510,16 @@ static void extend_crc(struct history *history)
     assert_int_equal(PIN(VERSION_CRC, .crc = crc).err, ERR_STALE);
     crc.serial = crc.stamp;
     assert_int_equal(PIN(VERSION_CRC, .crc = crc).err, OK);
+    history->server = NULL;
+}
+
+static void create_with_slash_rule(struct history *history)
+{
+    AUTO(meta_group) server = server_new();
+    history->server = server;
+    history->level = FEATURE_LEVEL_13;
+    struct new_bucket created = {KEY, TEXT, KEY, .slash_rule = 2};
+    assert_int_equal(PIN(BUCKET_CREATE, .new_bucket = created).err, OK);
     history->server = NULL;
 }
 
@@ -563,6 +573,7 @@ static void commands_keep_their_bytes_and_effects(void **unused)
     retain_copies(&history);
     guard_paths(&history);
     extend_crc(&history);
+    create_with_slash_rule(&history);
     end_history(&history);
 
     for (unsigned type = 0; type <= UINT8_MAX; type++) {

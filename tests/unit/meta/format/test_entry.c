@@ -274,6 +274,7 @@ static void deletions_and_revocations_outrank_other_writes(void **unused)
         SPACE_OF(DELETE, BUCKET_CONFIG, CONFIG(PUBLIC_ACCESS), .has_origin = true),
         SPACE_OF(DELETE, BUCKET_CONFIG, CONFIG(ACL)),
         SPACE_OF(DELETE, BUCKET_CONFIG, CONFIG(LIFECYCLE)),
+        SPACE_OF(DELETE, BUCKET_CONFIG_REPLACE, CONFIG(SLASHES)),
         SPACE_OF(DELETE, BUCKET_CONFIG, .config = {.kind = BUCKET_CONFIG_WEBSITE}),
         SPACE_OF(METADATA, BUCKET_CONFIG, CONFIG(WEBSITE)),
         SPACE_OF(DELETE, OBJECT_TAG, .tag = {.key = KEY}),

@@ -1,0 +1,100 @@
+/* See gateway/bucket_slashes.h. */
+#include "gateway/bucket_slashes.h"
+
+#include "base/log.h"
+#include "base/mem.h"
+#include "gateway/cluster_dialect.h"
+#include "meta/bucket_snapshots.h"
+#include "meta/features.h"
+#include "meta/site_fence.h"
+
+/* Among the versions if `snapshot` is 0. */
+static enum err find_slash(struct io *io, struct meta_client *meta, uint64_t bucket_id,
+                           uint64_t snapshot, bool *out_found)
+{
+    AUTO(list_page) page = NULL;
+    struct list_query query = {
+        .bucket_id = bucket_id, .prefix = SLICE_LITERAL("/"), .snapshot = snapshot, .max = 1};
+    enum err err = snapshot != 0 ? meta_object_list(io, meta, &query, &page)
+                                 : meta_version_list(io, meta, &query, &page);
+    TRY(err == ERR_NOT_FOUND || err == ERR_COMPACTED ? OK : err); /* deleted meanwhile */
+    *out_found = err == OK && page->count > 0;
+    return OK;
+}
+
+/* Keys move from uploads to versions to snapshots, so this order misses none on its way. */
+enum err bucket_slashes_in_use(struct io *io, struct meta_client *meta, uint64_t bucket_id,
+                               bool *out_in_use)
+{
+    AUTO(list_page) uploads = NULL;
+    AUTO(snapshot_list) snapshots = NULL;
+    struct list_query query = {.bucket_id = bucket_id, .prefix = SLICE_LITERAL("/"), .max = 1};
+    TRY(meta_upload_list(io, meta, &query, &uploads));
+    bool found = uploads->count > 0;
+    if (!found)
+        TRY(find_slash(io, meta, bucket_id, 0, &found));
+    TRY(meta_snapshot_list(io, meta, bucket_id, &snapshots));
+    for (uint32_t i = 0; i < snapshots->count && !found; i++)
+        TRY(find_slash(io, meta, bucket_id, snapshots->of[i].generation, &found));
+    *out_in_use = found;
+    return OK;
+}
+
+/* ERR_NOT_FOUND. */
+static enum err read_stored(struct io *io, struct meta_client *meta, uint64_t bucket_id,
+                            struct bucket_slashes *out_slashes)
+{
+    AUTO_VALUE(bytes) value = {.max = META_BUCKET_CONFIG_BYTES_MAX};
+    TRY(meta_bucket_config_find(io, meta, bucket_id, BUCKET_CONFIG_SLASHES, &value));
+    if (value.bytes != 1 || value.data[0] < SLASHES_KEEP || value.data[0] > SLASHES_MIXED)
+        return FAIL(ERR_CORRUPT, "invalid setting for leading slashes");
+    *out_slashes = (struct bucket_slashes){(enum slash_rule)value.data[0], SLASHES_STORED};
+    return OK;
+}
+
+/* ERR_FENCED: this is a standby. ERR_PRECONDITION: another request was faster. */
+static enum err store_first(struct io *io, struct meta_client *meta, const struct bucket *bucket)
+{
+    AUTO_STRING cause = NULL;
+    bool in_use = false;
+    TRY(meta_site_check_open(io, meta, &cause));
+    TRY(bucket_slashes_in_use(io, meta, bucket->id, &in_use));
+    uint8_t rule = in_use ? SLASHES_MIXED : SLASHES_STRIP;
+    TRY(meta_bucket_config_replace(io, meta, bucket->id, BUCKET_CONFIG_SLASHES, slice_of(NULL, 0),
+                                   slice_of(&rule, 1)));
+    if (in_use)
+        log_warn("gateway: new keys keep their leading slash, because the bucket has such keys; "
+                 "see `shale admin buckets slashes` bucket=%s",
+                 bucket->name);
+    return OK;
+}
+
+enum err bucket_slashes_find(struct io *io, struct meta_client *meta, const struct bucket *bucket,
+                             struct bucket_slashes *out_slashes)
+{
+    enum err err = read_stored(io, meta, bucket->id, out_slashes);
+    if (err != ERR_NOT_FOUND)
+        return err;
+    enum cluster_dialect dialect = DIALECT_UNSET;
+    TRY(cluster_dialect_find(io, meta, &dialect));
+    if (!dialect_is_minio(dialect)) {
+        *out_slashes = (struct bucket_slashes){SLASHES_KEEP, SLASHES_BY_DEFAULT};
+        return OK;
+    }
+    uint32_t level = 0;
+    TRY(meta_feature_level(io, meta, &level));
+    if (level_has(level, FEATURE_SLASH_RULE)) {
+        (void)store_first(io, meta, bucket); /* a site that cannot write must still serve reads */
+        err = read_stored(io, meta, bucket->id, out_slashes);
+        if (err != ERR_NOT_FOUND)
+            return err;
+    }
+    enum slash_rule rule = SLASHES_KEEP; /* format version 11 would not find a respelled key */
+    if (level_has(level, FEATURE_MINIO_NAMES)) {
+        bool found = false;
+        TRY(find_slash(io, meta, bucket->id, bucket->snapshot, &found));
+        rule = found ? SLASHES_MIXED : SLASHES_STRIP;
+    }
+    *out_slashes = (struct bucket_slashes){rule, SLASHES_PROVISIONAL};
+    return OK;
+}

@@ -4,6 +4,7 @@
 #include "base/mem.h"
 #include "gateway/cluster_dialect.h"
 #include "meta/bucket_snapshots.h"
+#include "meta/retained.h"
 #include "owner.h"
 #include "ownership.h"
 #include "s3/minio_request.h"
@@ -47,7 +48,12 @@ enum err bucket_create(struct io *io, struct meta_client *meta, const struct new
     if (level_has(level, FEATURE_SLASH_RULE))
         TRY(cluster_dialect_find(io, meta, &dialect));
     complete.slash_rule = dialect_is_minio(dialect) ? SLASHES_STRIP : 0;
-    return meta_bucket_create_with(io, meta, &complete, out_bucket);
+    TRY(meta_bucket_create_with(io, meta, &complete, out_bucket));
+    if (!bucket_is_hidden(out_bucket))
+        return OK;
+    /* The name of a hidden bucket follows from its id and time, which a client can guess. */
+    TRY(meta_bucket_delete(io, meta, bucket->name));
+    return FAIL(ERR_BUSY, "the new bucket would pass for a removed one");
 }
 
 enum err bucket_configure(struct io *io, struct meta_client *meta, const struct bucket *bucket,

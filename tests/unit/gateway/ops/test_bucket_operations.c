@@ -1,6 +1,9 @@
 /* Buckets, ACLs and settings over the real metadata. */
 #include "service.h"
 
+#include "gateway/bucket.h"
+#include "meta/retained.h"
+
 static void done(struct answer answer)
 {
     answer_deinit(&answer);
@@ -24,6 +27,30 @@ static void a_bucket_lives_from_create_to_delete(void **state)
     done(service_expect(service, 204, "DELETE", "/fresh", ""));
     service_refuses(service, 404, "NoSuchBucket", "DELETE", "/fresh", "");
     done(service_expect(service, 404, "HEAD", "/fresh", ""));
+}
+
+/* The clock of the service advances with each entry, so two buckets predict the third. */
+static void guess_hidden_name(struct io *io, void *meta)
+{
+    struct bucket first, next;
+    struct new_bucket wanted = {.name = SLICE_LITERAL("first")};
+    assert_int_equal(bucket_create(io, meta, &wanted, &first), OK);
+    wanted.name = SLICE_LITERAL("next");
+    assert_int_equal(bucket_create(io, meta, &wanted, &next), OK);
+    next.id++;
+    next.created_ms += next.created_ms - first.created_ms;
+    struct hidden_name name = bucket_hidden_name(&next);
+    wanted.name = slice_of_text(name.text);
+    assert_int_equal(bucket_create(io, meta, &wanted, &next), ERR_BUSY);
+    assert_int_equal(bucket_create(io, meta, &wanted, &next), OK);
+    assert_false(bucket_is_hidden(&next));
+}
+
+static void no_name_makes_a_new_bucket_hidden(void **state)
+{
+    (void)state;
+    AUTO(service) service = service_new();
+    service_with_meta(service, guess_hidden_name);
 }
 
 static void the_location_is_the_one_given(void **state)
@@ -213,6 +240,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_bucket_lives_from_create_to_delete),
+        cmocka_unit_test(no_name_makes_a_new_bucket_hidden),
         cmocka_unit_test(the_location_is_the_one_given),
         cmocka_unit_test(create_refuses_what_it_cannot_do),
         cmocka_unit_test(buckets_are_listed_page_by_page),

@@ -29,19 +29,23 @@ static void a_bucket_lives_from_create_to_delete(void **state)
     done(service_expect(service, 404, "HEAD", "/fresh", ""));
 }
 
-/* The clock of the service advances with each entry, so two buckets predict the third. */
+/* Each bucket predicts the id of the next, and a client can guess the millisecond. */
 static void guess_hidden_name(struct io *io, void *meta)
 {
-    struct bucket first, next;
+    struct bucket next;
+    struct hidden_name name;
     struct new_bucket wanted = {.name = SLICE_LITERAL("first")};
-    assert_int_equal(bucket_create(io, meta, &wanted, &first), OK);
-    wanted.name = SLICE_LITERAL("next");
-    assert_int_equal(bucket_create(io, meta, &wanted, &next), OK);
-    next.id++;
-    next.created_ms += next.created_ms - first.created_ms;
-    struct hidden_name name = bucket_hidden_name(&next);
-    wanted.name = slice_of_text(name.text);
-    assert_int_equal(bucket_create(io, meta, &wanted, &next), ERR_BUSY);
+    enum err err = bucket_create(io, meta, &wanted, &next);
+    for (unsigned guess = 0; err == OK && guess < 100; guess++) {
+        assert_false(bucket_is_hidden(&next));
+        assert_int_equal(io_sleep_ms(io, 10), OK);
+        next.id++;
+        next.created_ms = io_wall_ms(io) + guess % 3;
+        name = bucket_hidden_name(&next);
+        wanted.name = slice_of_text(name.text);
+        err = bucket_create(io, meta, &wanted, &next);
+    }
+    assert_int_equal(err, ERR_BUSY);
     assert_int_equal(bucket_create(io, meta, &wanted, &next), OK);
     assert_false(bucket_is_hidden(&next));
 }

@@ -67,10 +67,12 @@ struct pair pair_make(const struct pair_wish *wish)
         gnutls_x509_privkey_export2_pkcs8(key, GNUTLS_X509_FMT_PEM, NULL, GNUTLS_PKCS_PLAIN, &text),
         0);
     pair.key = text_of(&text);
-    assert_int_equal(gnutls_x509_privkey_export2_pkcs8(key, GNUTLS_X509_FMT_PEM, "passphrase",
-                                                       GNUTLS_PKCS_PBES2_AES_128, &text),
-                     0);
-    pair.key_encrypted = text_of(&text);
+    if (wish->is_encrypted_too) {
+        assert_int_equal(gnutls_x509_privkey_export2_pkcs8(key, GNUTLS_X509_FMT_PEM, "passphrase",
+                                                           GNUTLS_PKCS_PBES2_AES_128, &text),
+                         0);
+        pair.key_encrypted = text_of(&text);
+    }
     gnutls_x509_privkey_deinit(key);
     return pair;
 }

@@ -39,7 +39,7 @@ static void good_pairs_are_taken(void **state)
 static void bad_pairs_are_refused_with_their_reason(void **state)
 {
     (void)state;
-    struct pair one = pair_make(&(struct pair_wish){.serial = 1});
+    struct pair one = pair_make(&(struct pair_wish){.serial = 1, .is_encrypted_too = true});
     struct pair two = pair_make(&(struct pair_wish){.serial = 2});
     AUTO_STRING cut_certificate = mem_format("%.100s", one.certificate);
     AUTO_STRING cut_key = mem_format("%.60s", one.key);

@@ -2463,7 +2463,8 @@ static unsigned serial_seen(struct server *server)
 static void replaced(struct server *server)
 {
     struct pair three = pair_make(&(struct pair_wish){.serial = 3, .key = PAIR_RSA});
-    struct pair four = pair_make(&(struct pair_wish){.serial = 4, .lasts_s = -1});
+    struct pair four =
+        pair_make(&(struct pair_wish){.is_encrypted_too = true, .serial = 4, .lasts_s = -1});
     struct client old;
     client_open(&old, server);
     expect_reusable(&old);

@@ -12,6 +12,7 @@ import hmac
 import http.client
 import socket
 import struct
+import sys
 import time
 import urllib.parse
 import xml.etree.ElementTree
@@ -306,13 +307,31 @@ def receive_stream(server, bucket, key, on_bytes):
 
 
 def eventually(holds, seconds=15, step=0.1):
-    """Whether `holds()` is true within that time."""
+    """Whether `holds()` is true within that time. If not, the test's output shows what its last attempt saw."""
     until = time.monotonic() + seconds
     while not holds():
         if time.monotonic() > until:
-            return False
+            return last_attempt(holds, seconds)
         time.sleep(step)
     return True
+
+
+def last_attempt(holds, seconds):
+    """Most conditions are comparisons, so the values of the functions that they call say more than their own."""
+    values = []
+
+    def record(frame, event, value):
+        if event == "return" and frame.f_back.f_code is getattr(holds, "__code__", None):
+            values.append(f"{frame.f_code.co_name} returned {value!r:.2000}")
+
+    sys.setprofile(record)
+    try:
+        result = holds()
+    finally:
+        sys.setprofile(None)
+    if not result:
+        print(f"a condition was still {result!r} after {seconds} s", *values[-8:], sep="\n  ")
+    return bool(result)
 
 
 def live_files(directory, pattern, read=lambda path: path):

@@ -32,4 +32,3 @@ add_custom_target(commit BYPRODUCTS commit.c VERBATIM
         -P ${PROJECT_SOURCE_DIR}/cmake/commit.cmake)
 target_sources(shale PRIVATE ${CMAKE_CURRENT_BINARY_DIR}/commit.c)
 add_dependencies(shale commit)
-add_dependencies(shale layers)

@@ -88,7 +88,7 @@ add_custom_target(layers)
 file(CONFIGURE OUTPUT empty.c CONTENT "int main(void)\n{\n    return 0;\n}\n")
 add_library(empty_program OBJECT EXCLUDE_FROM_ALL ${CMAKE_BINARY_DIR}/empty.c)
 function(shale_check_layer name)
-    if(SHALE_WERROR AND NOT SHALE_SANITIZE)
+    if(NOT SHALE_SANITIZE)
         add_executable(layer_${name} EXCLUDE_FROM_ALL $<TARGET_OBJECTS:empty_program>)
         target_link_libraries(layer_${name} PRIVATE "$<LINK_LIBRARY:WHOLE_ARCHIVE,${name}>")
         target_link_options(layer_${name} PRIVATE -s)
@@ -135,6 +135,13 @@ function(shale_see_private target)
     endforeach()
 endfunction()
 
+# For test code that computes for longer than the optimizer takes.
+function(shale_optimize)
+    foreach(target ${ARGN})
+        target_compile_options(${target} PRIVATE -O1)
+    endforeach()
+endfunction()
+
 # A source file that several tests name in USES, and the libraries whose headers it includes. It is
 # linked as an object, so that its functions take the place of a library's.
 function(shale_test_support name source)
@@ -144,20 +151,30 @@ function(shale_test_support name source)
     target_compile_options(${name} PRIVATE -Wno-missing-prototypes)
 endfunction()
 
+# Give a test its labels. The target LABEL_programs builds the programs of all tests with a label,
+# and the label program:TARGET tells `./dev unit` what to build for this one.
+function(shale_label_test test program)
+    set_tests_properties(${test} PROPERTIES LABELS "${ARGN};program:${program}")
+    foreach(label ${ARGN})
+        add_dependencies(${label}_programs ${program})
+    endforeach()
+endfunction()
+
 # A cmocka program test_<name>.c in this folder or one below it, run by ctest. PRIVATE names
 # libraries whose private headers the test includes.
-# SEEDED tests (tests/unit/seeds.h) also run in the release build, where they get through more seeds:
-# target `seeded`, label `seeds`. KERNEL tests run once more with threads in place of io_uring.
+# SEEDED tests (tests/unit/seeds.h) get the label `seeds`, and `./dev full` gives them fresh seeds.
+# LONG tests are left to `./dev check`: they get the label `unit_check` instead of `unit_test`.
+# KERNEL tests run once more with threads in place of io_uring.
 function(shale_unit_test name)
-    cmake_parse_arguments(PARSE_ARGV 1 T "SEEDED;KERNEL" "TIMEOUT" "USES;PRIVATE;SOURCES")
+    cmake_parse_arguments(PARSE_ARGV 1 T "SEEDED;KERNEL;LONG" "TIMEOUT" "USES;PRIVATE;SOURCES")
     file(GLOB source test_${name}.c */test_${name}.c)
     if(NOT source)
         message(FATAL_ERROR "There is no test_${name}.c below ${CMAKE_CURRENT_SOURCE_DIR}")
     endif()
     add_executable(test_${name} ${source} ${T_SOURCES})
-    target_link_libraries(test_${name} PRIVATE ${T_USES} ${T_PRIVATE} runtime_linux runtime_sim cmocka)
-    target_include_directories(test_${name} PRIVATE ${CMAKE_CURRENT_SOURCE_DIR}
-        ${PROJECT_SOURCE_DIR}/tests/unit)
+    target_link_libraries(test_${name} PRIVATE ${T_USES} ${T_PRIVATE} runtime_linux runtime_sim
+        seeds cmocka)
+    target_include_directories(test_${name} PRIVATE ${CMAKE_CURRENT_SOURCE_DIR})
     shale_see_private(test_${name} ${T_PRIVATE})
     target_compile_options(test_${name} PRIVATE -Wno-missing-prototypes)
     add_test(NAME unit.${name} COMMAND test_${name})
@@ -170,14 +187,20 @@ function(shale_unit_test name)
     if(CMAKE_CROSSCOMPILING_EMULATOR)
         math(EXPR limit "4 * ${limit}")
     endif()
-    set_tests_properties(unit.${name} PROPERTIES TIMEOUT ${limit} COST ${T_TIMEOUT} LABELS unit)
-    if(T_SEEDED)
-        set_tests_properties(unit.${name} PROPERTIES LABELS "unit;seeds")
-        add_dependencies(seeded test_${name})
+    set_tests_properties(unit.${name} PROPERTIES TIMEOUT ${limit} COST ${T_TIMEOUT})
+    set(labels unit_test)
+    if(T_LONG)
+        set(labels unit_check)
     endif()
+    if(T_SEEDED)
+        list(APPEND labels seeds)
+        shale_optimize(test_${name})
+    endif()
+    shale_label_test(unit.${name} test_${name} ${labels})
     if(T_KERNEL)
         add_test(NAME unit.${name}_threads COMMAND test_${name})
-        set_tests_properties(unit.${name}_threads PROPERTIES TIMEOUT ${limit} LABELS unit
+        set_tests_properties(unit.${name}_threads PROPERTIES TIMEOUT ${limit}
             ENVIRONMENT SHALE_IO=threads)
+        shale_label_test(unit.${name}_threads test_${name} ${labels})
     endif()
 endfunction()

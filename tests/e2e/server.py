@@ -286,7 +286,7 @@ class LoopDisk:
 
 
 # For scripts in a mount namespace of their own: what other tests have mounted must not be held there, or they wait
-# when they unmount it. The folder of the whole run (tests/tools/stages.sh) stays.
+# when they unmount it. The folder of the whole run (tests/tools/commit_stages.sh) stays.
 LEAVE_DISKS = "awk '$1 ~ /^.dev.loop/ && $2 !~ /shale-e2e[.][^/]*$/ {print $2}' /proc/mounts | xargs -r umount -l"
 
 

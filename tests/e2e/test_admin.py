@@ -7,6 +7,8 @@ import json
 import pytest
 from server import ACCESS_KEY, SECRET_KEY, Server
 
+pytestmark = pytest.mark.basic
+
 KNOWN_NAME = "shale.example"
 
 

@@ -10,6 +10,8 @@ import pytest
 from names import unique
 from wire import Connection
 
+pytestmark = pytest.mark.basic
+
 DELETION = b"<Delete><Object><Key>open/k</Key></Object><Object><Key>k</Key></Object></Delete>"
 
 

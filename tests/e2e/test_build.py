@@ -78,7 +78,7 @@ def test_without_a_network_the_build_says_how_to_omit_the_console(tmp_path):
 def test_a_call_to_a_higher_layer_does_not_build(tmp_path):
     source, build = tmp_path / "source", tmp_path / "build"
     shutil.copytree(ROOT, source, ignore=shutil.ignore_patterns(".git", "build", "node_modules"))
-    options = ["-DSHALE_WERROR=ON", "-DSHALE_CONSOLE=OFF", "-DCMAKE_BUILD_TYPE=None"]
+    options = ["-DSHALE_CONSOLE=OFF", "-DCMAKE_BUILD_TYPE=None"]
     subprocess.run(["cmake", "-S", source, "-B", build, *options], check=True, capture_output=True)
     command = ["cmake", "--build", build, "--target", "layer_meta_format"]
     subprocess.run(command, check=True, capture_output=True)

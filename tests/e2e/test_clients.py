@@ -5,6 +5,7 @@ import itertools
 import json
 import os
 import random
+import shutil
 import subprocess
 
 import aws_cli
@@ -72,6 +73,8 @@ def output_of(done):
 
 
 def call(*command, environment=None):
+    if shutil.which(command[0]) is None:
+        pytest.skip(f"not installed: {command[0]}")
     return output_of(subprocess.run(list(map(str, command)), capture_output=True, env=environment, timeout=180))
 
 
@@ -314,13 +317,20 @@ def put_and_get(client, bucket, file, tmp_path):
     back.unlink()
 
 
+@pytest.mark.basic
 def test_what_is_put_is_what_is_got(client, made_bucket, files, tmp_path):
-    # Only rclone needs the largest size to upload in parts. For the others it is more of the same, as in
-    # test_a_large_object.
-    for name in [name for name in SIZES if name != "blocks" or client.name in ("boto3", "rclone")]:
-        put_and_get(client, made_bucket, files[name], tmp_path)
+    for name in SIZES:
+        if name != "blocks":
+            put_and_get(client, made_bucket, files[name], tmp_path)
     client.delete(made_bucket, "folder/object")
     assert client.keys(made_bucket) == set()
+
+
+# Only rclone needs this size to upload in parts. For the others it is more of the same, as in test_a_large_object.
+@pytest.mark.parametrize("client", [Boto3, Rclone], ids=lambda kind: kind.name, indirect=True)
+def test_an_object_of_several_blocks(client, made_bucket, files, tmp_path):
+    put_and_get(client, made_bucket, files["blocks"], tmp_path)
+    client.delete(made_bucket, "folder/object")
 
 
 @pytest.mark.full

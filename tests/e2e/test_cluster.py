@@ -11,6 +11,7 @@ from wire import eventually
 from cluster import write_and_read_everywhere
 
 
+@pytest.mark.basic
 @pytest.mark.parametrize(
     ("order", "pause"),
     [

@@ -20,6 +20,8 @@ from test_rolling_upgrade import previous, start_previous, switch  # noqa: F401 
 from test_site import add, up_to, wait
 from wire import eventually
 
+pytestmark = pytest.mark.basic
+
 KEYS = ["..", ".", "a/../b", "//x//", "100% <b>ü🙂 +&=?#", "é" * 512]
 WEEK = 7 * 86400
 

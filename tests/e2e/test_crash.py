@@ -40,6 +40,7 @@ def crash_many_times(server, cycles):
     server.stop()
 
 
+@pytest.mark.basic
 def test_eight_crashes_in_a_row(new_server):
     crash_many_times(new_server(), 8)
 

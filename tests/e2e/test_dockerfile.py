@@ -46,11 +46,9 @@ def buildah():
         authorities = os.environ.get("NODE_EXTRA_CA_CERTS", "/etc/ssl/certs/ca-certificates.crt")
         run(*command, "copy", base, authorities, "/etc/authorities.crt")
         run(*command, "config", "--env", "NODE_EXTRA_CA_CERTS=/etc/authorities.crt", base)
-        # With the locale and the compiler flags of ./dev test --all, this machine's ccache has the object files.
+        # With the same locale, this machine's ccache has the object files.
         locale = [f"--env={name}={value}" for name, value in os.environ.items() if name.startswith(("LANG", "LC_"))]
-        pathlib.Path(store, "strict.cmake").write_text('set(SHALE_WERROR ON CACHE BOOL "")')
-        run(*command, "copy", base, f"{store}/strict.cmake", "/etc/")
-        run(*command, "config", "--env", "CMAKE_TOOLCHAIN_FILE=/etc/strict.cmake", *locale, base)
+        run(*command, "config", *locale, base)
         run(*command, "commit", POLICY, "--rm", base, "debian:12")
         yield command
 

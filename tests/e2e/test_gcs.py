@@ -22,6 +22,8 @@ from names import unique
 from test_https import Authority
 from wire import checksum, eventually, md5_text
 
+pytestmark = pytest.mark.basic
+
 UNIT = 256 << 10
 
 

@@ -9,6 +9,8 @@ import pytest
 
 from wire import Connection, encode_path, request
 
+pytestmark = pytest.mark.basic
+
 KEY_COUNT = 3000
 PREFIXES = ["", "a", "a/", "dir/", "dir/sub", "dir/sub/", "dir//", "ü", "漢/", "zz", "no-such", "+ %", "flat-00"]
 DELIMITERS = ["", "/", "b", "//", "-0", "ü", "no-such"]

@@ -18,6 +18,8 @@ import wire
 from conftest import DOMAIN
 from wire import ALGORITHMS, Connection, checksum, encode_path, request
 
+pytestmark = pytest.mark.basic
+
 MIB = 1 << 20
 PART = 5 * MIB
 

@@ -10,6 +10,8 @@ from names import unique
 from test_admin_command import admin
 from test_https import Authority
 
+pytestmark = pytest.mark.basic
+
 BOM = b"\xef\xbb\xbf"
 KMS = {
     "Effect": "Allow",

@@ -19,6 +19,8 @@ from conftest import DOMAIN
 from server import ACCESS_KEY, SECRET_KEY
 from wire import Answer, Connection, checksum, md5_text
 
+pytestmark = pytest.mark.basic
+
 MIB = 1 << 20
 BOUNDARY = "----WebKitFormBoundary7MA4YWxkTrZu0gW"
 

@@ -4,6 +4,8 @@ import botocore.session
 import pytest
 from wire import request
 
+pytestmark = pytest.mark.basic
+
 # Operation: method, key, query parameter.
 OPERATIONS = {
     "CreateBucket": ("PUT", None, None),

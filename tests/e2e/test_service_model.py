@@ -18,6 +18,8 @@ from server import ACCESS_KEY, SECRET_KEY
 from test_provision import admin
 from wire import base64_text, eventually, md5_text
 
+pytestmark = pytest.mark.basic
+
 MODEL = botocore.session.get_session().get_service_model("s3")
 FUTURE = datetime.datetime(2100, 1, 1, tzinfo=datetime.UTC)
 MISSING_VERSION = "00000000ffffffff"

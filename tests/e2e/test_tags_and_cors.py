@@ -15,6 +15,8 @@ import pytest
 from test_operations import error_of
 from wire import Connection, request
 
+pytestmark = pytest.mark.basic
+
 PART = 5 << 20
 VARY = "Origin, Access-Control-Request-Headers, Access-Control-Request-Method"
 

@@ -8,6 +8,8 @@ import botocore.exceptions
 import pytest
 from server import ACCESS_KEY, SECRET_KEY
 
+pytestmark = pytest.mark.basic
+
 BODIES = [b"first", b"second" * 4000, b"third" * 300_000]  # in the metadata, and in blocks
 
 

@@ -94,8 +94,9 @@ static void build(const struct s3_chunked_options *options, struct slice runs, s
         runs = slice_skip(runs, run.bytes + 1);
         /* All chunks but the last have a least size: repeat the run up to it. */
         bool is_last = runs.bytes <= 1;
-        for (size_t i = 0; i < sizeof filled; i++)
-            filled[i] = run.data[i % run.bytes];
+        memcpy(filled, run.data, run.bytes);
+        for (size_t done = run.bytes; done < sizeof filled; done *= 2)
+            memcpy(filled + done, filled, 2 * done < sizeof filled ? done : sizeof filled - done);
         if (!is_last)
             run = slice_of(filled, sizeof filled);
         s3_signer_chunk(chain, run, body);

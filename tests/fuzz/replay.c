@@ -7,10 +7,8 @@
 #include <assert.h>
 #include <dirent.h>
 #include <inttypes.h>
-#include <signal.h>
 #include <stdio.h>
 #include <string.h>
-#include <unistd.h>
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes);
 
@@ -29,33 +27,6 @@ struct input {
 
 static struct input files[INPUTS_MAX];
 static unsigned file_count;
-static char running[64]; /* how to run this input again; empty: a file as it is */
-
-/* --- after a crash --- */
-
-static void tell_seed(void)
-{
-    if (write(STDERR_FILENO, running, strlen(running)) < 0)
-        return; /* there is nobody to tell */
-}
-
-static void on_abort(int number)
-{
-    tell_seed();
-    (void)signal(number, SIG_DFL);
-    (void)raise(number);
-}
-
-static void watch(void)
-{
-    (void)signal(SIGABRT, on_abort); /* assertions */
-#if SEEDS_SHARE > 1
-    extern void __sanitizer_set_death_callback(void (*callback)(void));
-    __sanitizer_set_death_callback(tell_seed);
-#else
-    (void)signal(SIGSEGV, on_abort);
-#endif
-}
 
 /* --- changes --- */
 
@@ -125,7 +96,6 @@ static void run_seed(uint64_t seed, struct input *input)
 {
     struct sim_random random = sim_random_stream(seed, 0);
     const struct input *from = &files[below(&random, file_count)];
-    (void)snprintf(running, sizeof running, "SHALE_SEED_BASE=%" PRIu64 " SHALE_SEEDS=1\n", seed);
     input->bytes = from->bytes;
     memcpy(input->data, from->data, from->bytes);
     for (size_t changes = 1 + below(&random, CHANGES_MAX); changes > 0; changes--)
@@ -164,15 +134,14 @@ int main(int argc, char **argv)
 {
     int status = 0;
     struct input input = {.data = mem_alloc(INPUT_BYTES_MAX)};
-    watch();
     add(input.data, 0);
     for (int i = 1; i < argc; i++)
         status |= add_folder(argv[i], input.data);
     for (unsigned i = 0; i < file_count; i++)
         run(&files[i]);
-    for (uint64_t seed = seeds_first(); seed < seeds_end(SEEDS); seed++)
+    SEEDS_EACH (seed, SEEDS)
         run_seed(seed, &input);
-    printf("%u files, %" PRIu64 " changed ones\n", file_count, seeds_end(SEEDS) - seeds_first());
+    printf("%u files, %" PRIu64 " changed ones\n", file_count, seeds_count(SEEDS));
     for (unsigned i = 0; i < file_count; i++)
         mem_free(files[i].data);
     mem_free(input.data);

@@ -1,7 +1,7 @@
 # Models of protocols. They use no product code.
 add_library(model STATIC model.c)
-target_include_directories(model PRIVATE ${PROJECT_SOURCE_DIR}/tests/unit)
-target_link_libraries(model PUBLIC cmocka)
+target_link_libraries(model PUBLIC seeds cmocka)
+shale_optimize(model)
 
 # `./dev full seeds` also runs NAME_more, which has far more seeds.
 function(shale_model_test name)

@@ -53,12 +53,10 @@ static uint64_t check_seed(model_run_fn *schedule, uint64_t seed)
 static void the_invariants_hold_for_every_seed(void **state)
 {
     const struct model_spec *spec = *state;
-    uint64_t first = seeds_first();
-    uint64_t end = seeds_end(spec->seed_count);
     uint64_t events = 0;
-    for (uint64_t seed = first; seed < end; seed++)
+    SEEDS_EACH (seed, spec->seed_count)
         events |= check_seed(spec->run, seed);
-    if (end - first < spec->seed_count / SEEDS_SHARE)
+    if (seeds_count(spec->seed_count) < spec->seed_count / SEEDS_SHARE)
         return; /* too few were selected to reach everything */
     for (unsigned event = 0; event < spec->event_count; event++)
         if (!set_has(events, event))

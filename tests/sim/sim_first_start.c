@@ -8,6 +8,7 @@
 #include "node/health.h"
 #include "sim_story.h"
 
+#include <inttypes.h>
 #include <stdio.h>
 
 enum { META_HOSTS = 3, HOSTS = 6, STEP_MS = 100, STEPS = 100, LATE_STEPS = 40 };
@@ -72,7 +73,9 @@ int main(int argc, char **argv)
         fprintf(stderr, "usage: %s [FIRST_SEED [SEEDS]]\n", argv[0]);
         return 2;
     }
-    for (uint64_t seed = first; seed < first + count; seed++)
+    for (uint64_t seed = first; seed < first + count; seed++) {
+        fprintf(stderr, "seed %" PRIu64 "\r", seed);
         run_seed(seed);
+    }
     return 0;
 }

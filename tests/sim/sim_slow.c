@@ -2,7 +2,7 @@
  * GET stays within twice that of a healthy node. Virtual time, so the numbers are the same in each
  * run.
  *
- * sim_slow [--seed SEED] */
+ * sim_slow [SEED] */
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/text.h"
@@ -130,10 +130,9 @@ static uint64_t parse_seed(int argc, char **argv)
     uint64_t seed = 1;
     if (argc == 1)
         return seed;
-    if (argc == 3 && strcmp(argv[1], "--seed") == 0 &&
-        text_parse_u64(slice_of_text(argv[2]), UINT64_MAX, &seed) == OK)
+    if (argc == 2 && text_parse_u64(slice_of_text(argv[1]), UINT64_MAX, &seed) == OK)
         return seed;
-    fputs("sim_slow [--seed SEED]\n", stderr);
+    fputs("sim_slow [SEED]\n", stderr);
     exit(2);
 }
 

@@ -397,6 +397,7 @@ static void live(const struct story *story, uint64_t seed)
                           .configure = story->configure};
     uint32_t hosts_max = story->hosts_max > story->hosts ? story->hosts_max : story->hosts;
     uint32_t machine_count = hosts_max > MACHINES_MIN ? hosts_max : MACHINES_MIN;
+    fprintf(stderr, "seed %" PRIu64 "\r", seed);
     world_begin(&world, machine_count);
     story->tell(&world);
     world_deinit(&world);

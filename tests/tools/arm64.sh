@@ -53,7 +53,7 @@ cmake --preset release -B build/arm64 -DSHALE_WERROR=ON -DSHALE_CONSOLE=OFF \
 
 selection=(-R "^unit\.($(IFS='|' && echo "$*"))\$")
 if [ $# -eq 0 ]; then
-    selection=(-L unit)
+    selection=(-L ^unit_)
     mapfile -t names < <(ninja -C build/arm64 -t targets all |
         sed -n 's/^test_\(\w*\): phony$/\1/p')
     ninja -C build/arm64 shale

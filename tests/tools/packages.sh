@@ -16,29 +16,40 @@ TEXT
     exit 1
 }
 
+# A new system often runs its automatic upgrades. apt's own option waits for only one of its locks.
 apt_as_root() { # ARGS of apt-get
-    local sudo=()
+    local sudo=() errors waited=0
     if [ "$(id -u)" -ne 0 ]; then
         sudo=(sudo)
         has sudo || die "cannot get packages: sudo is not installed; run as root: apt-get $*"
     fi
-    "${sudo[@]}" env DEBIAN_FRONTEND=noninteractive apt-get -qq "$@" >/dev/null
+    until errors=$("${sudo[@]}" env DEBIAN_FRONTEND=noninteractive LC_ALL=C \
+        apt-get -qq "$@" 2>&1 >/dev/null); do
+        [[ $errors == *"Could not get lock"* && $waited -lt 900 ]] ||
+            die "cannot get packages: apt-get $* failed"$'\n'"$errors"
+        [ $waited -gt 0 ] || echo "waiting for up to 15 minutes for another package manager to end"
+        sleep 2
+        waited=$((waited + 2))
+    done
 }
 
 # Install the packages that are missing. For one that has a service or a timer, use `unpack`.
 need() { # PACKAGE...
-    local missing=() package
+    local missing=() package states
     has_apt || return 0
     refuse_old_system
+    states=$(dpkg-query -W -f ' ${Package}=${db:Status-Status} ' "$@" 2>/dev/null) || true
     for package in "$@"; do
-        [[ $(dpkg-query -W -f '${Status}' "$package" 2>/dev/null) == *"ok installed"* ]] ||
-            missing+=("$package")
+        [[ $states == *" $package=installed "* ]] || missing+=("$package")
     done
     [ ${#missing[@]} -gt 0 ] || return 0
     echo "installing: ${missing[*]}"
     if [ "$(id -u)" -eq 0 ] || has sudo; then apt_as_root update; fi
     apt_as_root install -y --no-install-recommends "${missing[@]}"
 }
+
+# The same for packages that are optional: a failure does not end the script.
+want() { (need "$@") || echo "continuing without the optional packages"; }
 
 # Extract packages into a folder, unless it has them, and install the libraries that they need.
 # Their scripts do not run, so no service is enabled.

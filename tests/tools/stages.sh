@@ -1,4 +1,4 @@
-# The stages of `./dev test`, `./dev full` and `./dev soak`. ./dev sources this file and provides
+# The stages of `./dev full` and `./dev soak`. ./dev sources this file and provides
 # need, venv, build and configure_and_build; stage_runner.sh runs the stages. Each stage of `full`
 # and `soak` can run alone. A stage that both have does more when $suite is "soak".
 
@@ -20,7 +20,7 @@ full_stages=(
     "test             everything in ./dev test --all"
     "foreign          the third-party S3 conformance suite (needs Go)"
     "google           Google's clients, Spark and others through its APIs (needs Go, Maven, Node)"
-    "seeds            the randomized unit tests with all their seeds; the simulated scenarios"
+    "seeds            the seeded tests with fresh seeds; the long simulated scenarios"
     "tsan             the multithreaded modules and a loaded cluster under ThreadSanitizer"
     "clang            everything compiled with clang, each public header alone; the unit tests"
     "compilers        no warnings from the newest GCC and Clang (needs micromamba)"
@@ -48,6 +48,7 @@ full_stages=(
 
 soak_stages=(
     "scenarios-asan   all simulated scenarios under ASan and UBSan"
+    "scenarios-fresh  the simulated scenarios of ./dev check with fresh seeds"
     "large-cluster    128 simulated hosts serve, report their status and remove a dead host"
     "clang            the unit tests and the simulated scenarios built with clang"
     "arm64            the program and the unit tests, built for arm64 and run under qemu-user"
@@ -62,140 +63,7 @@ soak_stages=(
 
 is_soak() { [ "$suite" = soak ]; }
 
-# A small quarantine keeps memory in the processor's cache, which saves a quarter of the time.
-asan_options=detect_stack_use_after_return=0:malloc_context_size=4:quarantine_size_mb=8
-
-run_ctest() { # FOLDER_IN_BUILD [ARGS of ctest]
-    ASAN_OPTIONS=$asan_options ctest --test-dir "build/$1" --output-on-failure --no-tests=error \
-        -j $(($(nproc) + 1)) "${@:2}"
-}
-
-# The tests mostly wait for processes and timers, so more files run at a time than there are cores.
-# tests/e2e/server.py has ports for 12.
-e2e_workers=$(($(nproc) < 8 ? $(nproc) + 4 : 12))
-
-# The drives are kept in memory if there is enough of it, because the test servers write gigabytes.
-e2e_folder() {
-    local memory_kib shm_kib
-    memory_kib=$(awk '/^MemAvailable/ {print $2}' /proc/meminfo)
-    shm_kib=$(df -k --output=avail /dev/shm 2>/dev/null | tail -1)
-    if ((memory_kib >> 20 >= 3 * e2e_workers && ${shm_kib:-0} >> 20 >= 2 * e2e_workers + 2)); then
-        mktemp -d /dev/shm/shale-e2e.XXXXXX
-    else
-        mktemp -d
-    fi
-}
-
-# Put ext4 over a folder in memory, where permitted. tmpfs allocates every page that a server
-# preallocates, which costs five times as much as the rest of a short test.
-e2e_mount() { # FOLDER
-    [[ $1 == /dev/shm/* ]] && truncate -s 64G "$1/image" &&
-        mkfs.ext4 -q -m 0 -O ^has_journal -E lazy_itable_init=1,nodiscard "$1/image" &&
-        mount -o loop,discard,noinit_itable "$1/image" "$1"
-}
-
-e2e_parallel() ( # MARKERS [AREA...]
-    files=("${@:2}")
-    files=("${files[@]/#/tests/e2e/test_}")
-    files=("${files[@]/%/.py}")
-    folder=$(e2e_folder)
-    trap 'umount -l "$folder" 2>/dev/null || true; rm -rf "$folder"' EXIT
-    e2e_mount "$folder" 2>/dev/null || true
-    "${e2e_wrapper[@]}" build/venv/bin/python -m pytest -q -n $e2e_workers --dist loadfile \
-        --no-loadscope-reorder --basetemp "$folder/tests" -m "$1 and not alone" \
-        "${files[@]:-tests/e2e}"
-)
-
-# Limits on time and memory are tested with no other test running, and on a real disk.
-e2e_alone() { # MARKERS
-    # shellcheck disable=SC2046
-    "${e2e_wrapper[@]}" build/venv/bin/python -m pytest -q -m "$1 and alone" \
-        $(grep -l pytest.mark.alone tests/e2e/*.py)
-}
-
-e2e_wrapper=()
-
-# --- ./dev test ---
-
-# With --all, the unit tests run under the sanitizers instead of in the release build.
-stage_build() {
-    prepare_tests
-    if ! $all_checks; then
-        configure release -DSHALE_WERROR=OFF
-        build all
-        return
-    fi
-    need "${clang_packages[@]}"
-    need_browser
-    (use_pinned_clang_tools) # lint runs in the background, where sudo cannot ask for a password
-    configure release -DSHALE_WERROR=ON
-    build shale quick || { allow_warnings && return 1; }
-}
-
-stage_build_asan() { configure_and_build asan; }
-stage_lint() { lint; }
-stage_e2e() { e2e_parallel "not full"; }
-stage_unit() { run_ctest release -L 'unit|fuzz'; }
-stage_unit_asan() { run_ctest asan -LE sim; }
-stage_sim() { run_ctest release/tests/sim -L quick; }
-stage_limits() { e2e_alone "not full"; }
-stage_chart() { tests/kubernetes/run.sh; }
-
-stage_sim_asan() {
-    until has_ended build-asan; do sleep 1; done
-    has_passed build-asan
-    run_ctest asan/tests/sim -LE "full|soak"
-}
-
-run_basic_stages() {
-    local simulating
-    export SHALE_E2E_BROWSER=optional # Chromium is large, and its dependencies enable services
-    in_background sim
-    simulating=$!
-    run_stage unit
-    run_stage e2e
-    run_stage limits
-    finish_background $simulating sim
-    left_out="lint, the sanitizers and the Helm chart; ./dev test --all runs them"
-    end_suite build unit sim e2e limits
-}
-
-run_all_stages() {
-    local stages=(build lint e2e build-asan unit-asan sim sim-asan limits) building checking
-    in_background build-asan
-    building=$!
-    in_background lint sim sim-asan
-    checking=$!
-    run_stage e2e
-    finish_background $building build-asan
-    if has_passed build-asan; then run_stage unit-asan; fi
-    run_stage limits
-    finish_background $checking lint sim sim-asan
-    if has "${HELM:-helm}"; then
-        stages+=(chart)
-        run_stage chart
-    else
-        left_out="the Helm chart, because helm is not installed"
-    fi
-    end_suite "${stages[@]}"
-}
-
-run_tests() { # [--all]
-    case $* in
-    "") all_checks=false ;;
-    --all) all_checks=true ;;
-    *) echo "usage: ./dev test [--all]" >&2 && exit 2 ;;
-    esac
-    begin_suite test
-    rm -f "$logs"/*
-    run_stage build
-    has_passed build || end_suite build
-    if $all_checks; then run_all_stages; else run_basic_stages; fi
-}
-
-# --- ./dev full and ./dev soak ---
-
-stage_test() { run_tests --all; }
+stage_test() { ./dev test --all; }
 
 fresh_system() { # SUITE
     need debootstrap
@@ -217,20 +85,27 @@ stage_google() {
     tests/google/run.sh
 }
 
-# The scenarios in tests/sim/CMakeLists.txt keep their seeds; `./dev test` has run the quick ones.
 stage_seeds() {
-    build seeded
-    SHALE_SEED_BASE=$seed_base run_ctest release -L seeds -LE 'quick|soak'
+    local status=0
+    build seeds_programs sim_test_programs sim_full_programs
+    SHALE_SEED_BASE=$seed_base run_ctest release -L '^(seeds|sim_test)$' || status=1
+    SHALE_SEED_BASE=1 run_ctest release -L '^sim_full$' || status=1
+    return $status
+}
+
+stage_scenarios_fresh() {
+    build sim_check_programs
+    SHALE_SEED_BASE=$seed_base run_ctest release -L '^sim_check$'
 }
 
 stage_scenarios_asan() {
-    configure_and_build asan seeded quick
-    run_ctest asan -L 'full|soak'
+    configure_and_build asan sim_{check,full,soak}_programs
+    SHALE_SEED_BASE=1 run_ctest asan -L '^sim_(check|full|soak)$'
 }
 
 stage_large_cluster() {
-    build seeded
-    run_ctest release/tests/sim -L soak
+    build sim_soak_programs
+    run_ctest release -L '^sim_soak$'
 }
 
 # Run end-to-end tests with the server of a sanitizer build. The reports go to files, because a test
@@ -259,8 +134,8 @@ stage_tsan() {
 }
 
 stage_clang() {
-    local labels=unit
-    ! is_soak || labels='unit|sim'
+    local labels=^unit_
+    ! is_soak || labels='^(unit|sim)_'
     configure_and_build clang all all_verify_interface_header_sets
     run_ctest clang -L "$labels"
 }

@@ -2,6 +2,7 @@
  * each takes far longer. SHALE_SEED_BASE and SHALE_SEEDS choose others. */
 #pragma once
 
+#include <stdbool.h>
 #include <stdint.h>
 #include <stdlib.h>
 
@@ -16,19 +17,18 @@
 #define SEEDS_SHARE 1
 #endif
 
-static inline uint64_t seeds_number(const char *name, uint64_t otherwise)
-{
-    const char *text = getenv(name);
-    return text == NULL ? otherwise : strtoull(text, NULL, 10);
-}
+uint64_t seeds_first(void);
+/* How many seeds to run of a test that asks for `count`. */
+uint64_t seeds_count(uint64_t count);
 
-static inline uint64_t seeds_first(void)
-{
-    return seeds_number("SHALE_SEED_BASE", 1);
-}
+/* Run the following statement for each seed. If it fails an assertion or crashes, the seed and the
+ * command that repeats it are printed. */
+#define SEEDS_EACH(seed, count)                                                                    \
+    for (uint64_t seed __attribute__((cleanup(seeds_leave))) = seeds_enter(),                      \
+                       seed##_end = (seed) + seeds_count(count);                                   \
+         seeds_step(seed, seed##_end); (seed)++)
 
-/* The one behind the last. */
-static inline uint64_t seeds_end(uint64_t count)
-{
-    return seeds_first() + seeds_number("SHALE_SEEDS", (count + SEEDS_SHARE - 1) / SEEDS_SHARE);
-}
+/* For SEEDS_EACH. */
+uint64_t seeds_enter(void);
+bool seeds_step(uint64_t seed, uint64_t end);
+void seeds_leave(const uint64_t *seed);

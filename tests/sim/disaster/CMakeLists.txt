@@ -6,5 +6,5 @@ set_target_properties(sim_disaster PROPERTIES
 target_link_libraries(sim_disaster PRIVATE sim_support node_admin meta_format storaged_format)
 shale_see_private(sim_disaster runtime_sim)
 
-shale_sim_test(disaster_0 "quick;full" sim_disaster --seeds 4 --base 1)
+shale_sim_test(disaster_0 check sim_disaster --seeds 4 --base 1)
 shale_sim_test(disaster_1 full sim_disaster --seeds 4 --base 5)

@@ -5,7 +5,3 @@ shale_unit_test(aead USES base)
 shale_unit_test(crc USES base PRIVATE base)
 shale_unit_test(md5 USES base PRIVATE base)
 shale_unit_test(sha256 USES base PRIVATE base)
-
-find_package(Python3 REQUIRED COMPONENTS Interpreter)
-get_filename_component(root ${CMAKE_CURRENT_LIST_DIR}/../../.. ABSOLUTE)
-add_test(NAME tidy COMMAND ${Python3_EXECUTABLE} ${root}/tests/tools/tidy.py ${root})

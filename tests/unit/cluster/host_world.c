@@ -226,7 +226,7 @@ void run_story(void (*story)(struct io *io, struct world *world), uint32_t hosts
 void run_story_seeds(void (*story)(struct io *io, struct world *world), uint32_t hosts,
                      uint64_t seed_count)
 {
-    for (uint64_t seed = seeds_first(); seed < seeds_end(seed_count); seed++) {
+    SEEDS_EACH (seed, seed_count) {
         struct world *world = mem_new(struct world);
         *world = (struct world){.sim = sim_new(&(struct sim_options){.seed = seed}),
                                 .stores = kv_memory_world_new(),

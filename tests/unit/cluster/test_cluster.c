@@ -227,7 +227,7 @@ static void run_for(struct world *world, uint64_t ns)
 static void hosts_started_in_any_order_are_one_cluster(void **state)
 {
     (void)state;
-    for (uint64_t seed = seeds_first(); seed < seeds_end(40); seed++) {
+    SEEDS_EACH (seed, 40) {
         struct world *world = world_new(seed, 2 + seed % 4);
         uint32_t first = (uint32_t)sim_draw(world->sim, world->count);
         for (uint32_t i = 0; i < world->count; i++) {
@@ -266,7 +266,7 @@ static void restart_with_other_transport(struct host *host)
 static void encryption_is_turned_off_and_on(void **state)
 {
     (void)state;
-    for (uint64_t seed = seeds_first(); seed < seeds_end(4); seed++) {
+    SEEDS_EACH (seed, 4) {
         struct world *world = world_new(seed, 3);
         world->plain = seed % 2 == 0;
         for (uint32_t i = 0; i < 3; i++)

@@ -251,7 +251,7 @@ static void lose_one(uint64_t seed)
 static void a_host_that_is_gone_is_away_until_it_is_back(void **state)
 {
     (void)state;
-    for (uint64_t seed = seeds_first(); seed < seeds_end(20); seed++)
+    SEEDS_EACH (seed, 20)
         lose_one(seed);
 }
 
@@ -271,7 +271,7 @@ static void cut_one_off(uint64_t seed)
 static void a_host_that_is_cut_off_one_way_is_away_for_both(void **state)
 {
     (void)state;
-    for (uint64_t seed = seeds_first(); seed < seeds_end(20); seed++)
+    SEEDS_EACH (seed, 20)
         cut_one_off(seed);
 }
 

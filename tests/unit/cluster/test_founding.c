@@ -25,6 +25,16 @@ static struct host_list list_of(uint32_t count, uint32_t own)
     return list;
 }
 
+/* Parsing the list at each start would take most of the test's time. */
+static const struct host_list *shared_list(uint32_t count, uint32_t own)
+{
+    static struct host_list lists[HOSTS_MAX + 1];
+    if (lists[count].count == 0)
+        lists[count] = list_of(count, own);
+    lists[count].own = own;
+    return &lists[count];
+}
+
 /* --- a world of hosts --- */
 
 struct host {
@@ -66,15 +76,15 @@ static void id_of(uint64_t cluster, uint8_t out[CLUSTER_ID_BYTES])
 static void start(struct world *world, uint32_t place)
 {
     struct host *host = &world->hosts[place];
-    struct host_list list = list_of(world->count, place);
+    const struct host_list *list = shared_list(world->count, place);
     uint8_t id[CLUSTER_ID_BYTES];
     id_of(host->drives, id);
     if (host->settled)
-        founding_begin_member(&host->founding, &list, ++world->lives, id);
+        founding_begin_member(&host->founding, list, ++world->lives, id);
     else if (world->has_roles && place + 1 < world->count && draw(world, 2) == 0)
-        founding_begin_abstaining(&host->founding, &list, ++world->lives);
+        founding_begin_abstaining(&host->founding, list, ++world->lives);
     else
-        founding_begin(&host->founding, &list, ++world->lives);
+        founding_begin(&host->founding, list, ++world->lives);
 }
 
 static void ask_all(struct world *world, uint32_t from)
@@ -248,17 +258,13 @@ static const char *live(unsigned seed, bool has_roles)
 static void one_cluster_comes_of_any_start(void **state)
 {
     (void)state;
-    unsigned wrong = 0;
-    for (unsigned seed = (unsigned)seeds_first(); seed < seeds_end(10000) && wrong == 0; seed++) {
-        const char *what = live(seed, false);
+    SEEDS_EACH (seed, 10000) {
+        const char *what = live((unsigned)seed, false);
         if (what == NULL && seed % 4 == 0)
-            what = live(seed, true);
-        if (what != NULL) {
-            printf("seed=%u: %s\n", seed, what);
-            wrong = seed;
-        }
+            what = live((unsigned)seed, true);
+        if (what != NULL)
+            fail_msg("%s", what);
     }
-    assert_int_equal(wrong, 0);
 }
 
 /* --- cases --- */

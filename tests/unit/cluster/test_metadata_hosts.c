@@ -695,7 +695,7 @@ static void no_acknowledged_write_is_lost_on_any_host(void **state)
 {
     (void)state;
     static const uint32_t counts[8] = {3, 2, 3, 5, 3, 4, 3, 3};
-    for (uint64_t seed = seeds_first(); seed < seeds_end(12); seed++)
+    SEEDS_EACH (seed, 12)
         live(seed, counts[seed % 8]);
 }
 

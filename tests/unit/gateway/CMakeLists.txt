@@ -16,7 +16,8 @@ shale_unit_test(http USES http exchange runtime s3 base PkgConfig::GNUTLS
     PkgConfig::MICROHTTPD Threads::Threads SOURCES http/pair.c TIMEOUT 240)
 # All of it again through TLS.
 add_test(NAME unit.https COMMAND test_http --tls)
-set_tests_properties(unit.https PROPERTIES TIMEOUT 1200 LABELS unit)
+set_tests_properties(unit.https PROPERTIES TIMEOUT 1200)
+shale_label_test(unit.https test_http unit_check)
 shale_unit_test(http_version USES http base PkgConfig::MICROHTTPD PRIVATE http)
 
 shale_unit_test(pending_writes USES gateway base)

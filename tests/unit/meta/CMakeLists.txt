@@ -2,11 +2,13 @@ add_subdirectory(raft)
 
 shale_unit_test(state_removal USES kv base PRIVATE meta)
 foreach(test bucket_cache entry seal state_session state_bucket state_object state_upload
-        state_list state_repair state_lock state_model state_version state_setting state_expire
+        state_list state_repair state_lock state_model state_setting state_expire
         state_site
-        state_relocate state_usage state_volume state_import state_pack)
+        state_relocate state_volume state_import state_pack)
     shale_unit_test(${test} USES kv base PRIVATE meta)
 endforeach()
+shale_unit_test(state_usage SEEDED USES kv base PRIVATE meta)
+shale_unit_test(state_version SEEDED USES kv base PRIVATE meta)
 shale_unit_test(commands USES kv base PRIVATE meta)
 target_compile_definitions(test_commands PRIVATE
     COMMANDS_FILE="${PROJECT_SOURCE_DIR}/tests/data/commands.txt"
@@ -33,8 +35,8 @@ shale_unit_test(state_attributes USES kv base PRIVATE meta)
 shale_unit_test(state_open_files USES kv base PRIVATE meta)
 shale_unit_test(state_snapshot USES kv base PRIVATE meta)
 shale_unit_test(snapshot_recovery USES kv base PRIVATE meta)
-shale_unit_test(snapshot_model SEEDED USES kv base PRIVATE meta)
-shale_unit_test(state_replication SEEDED USES kv base PRIVATE meta)
+shale_unit_test(snapshot_model LONG SEEDED USES kv base PRIVATE meta)
+shale_unit_test(state_replication LONG SEEDED USES kv base PRIVATE meta)
 foreach(name state_snapshot snapshot_recovery snapshot_model state_replication)
     target_compile_options(test_${name} PRIVATE -Wno-missing-field-initializers)
 endforeach()
@@ -48,7 +50,8 @@ shale_unit_test(leased_buckets USES base PRIVATE meta)
 shale_unit_test(client_route USES kv base PRIVATE meta)
 shale_unit_test(group_plan USES meta raft kv runtime base PRIVATE meta)
 shale_unit_test(group_clone USES meta raft kv runtime base PRIVATE meta)
-foreach(test meta_log log_crash server group)
+shale_unit_test(server LONG SEEDED TIMEOUT 300 USES meta raft kv runtime base PRIVATE meta)
+foreach(test meta_log log_crash group)
     shale_unit_test(${test} SEEDED TIMEOUT 300 USES meta raft kv runtime base PRIVATE meta)
 endforeach()
 shale_unit_test(log_salvage USES meta_log base)

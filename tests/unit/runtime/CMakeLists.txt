@@ -13,7 +13,8 @@ target_include_directories(test_fiber_ucontext PRIVATE ${PROJECT_SOURCE_DIR}/run
     ${PROJECT_SOURCE_DIR}/runtime/include)
 target_link_libraries(test_fiber_ucontext PRIVATE base cmocka)
 add_test(NAME unit.fiber_ucontext COMMAND test_fiber_ucontext)
-set_tests_properties(unit.fiber_ucontext PROPERTIES TIMEOUT 600 LABELS unit)
+set_tests_properties(unit.fiber_ucontext PROPERTIES TIMEOUT 600)
+shale_label_test(unit.fiber_ucontext test_fiber_ucontext unit_test)
 
 shale_unit_test(deadline USES base runtime)
 foreach(function io_deadline io_now_ns io_set_deadline)

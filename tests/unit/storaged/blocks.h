@@ -3,6 +3,7 @@
 #pragma once
 #include "base/log.h"
 #include "base/mem.h"
+#include "content.h"
 #include "fake_meta.h"
 #include "kv/memory.h"
 #include "runtime/sim.h"
@@ -31,41 +32,6 @@ static inline void require(uint64_t a, uint64_t b, const char *what, int line)
     fprintf(stderr, "line %d: %s: %llu, %llu\n", line, what, (unsigned long long)a,
             (unsigned long long)b);
     abort();
-}
-
-static inline uint64_t mix(uint64_t x)
-{
-    x += UINT64_C(0x9e3779b97f4a7c15);
-    x = (x ^ (x >> 30)) * UINT64_C(0xbf58476d1ce4e5b9);
-    x = (x ^ (x >> 27)) * UINT64_C(0x94d049bb133111eb);
-    return x ^ (x >> 31);
-}
-
-/* Contents of seed `seed`: word i is mix(seed, i), from any byte on. */
-static inline void fill_content(uint64_t seed, uint64_t from, uint8_t *out, size_t bytes)
-{
-    for (size_t i = 0; i < bytes;) {
-        uint64_t word = mix(seed ^ ((from + i) / 8) << 20);
-        size_t skip = (from + i) % 8;
-        size_t take = 8 - skip < bytes - i ? 8 - skip : bytes - i;
-        if (take == 8) /* of a constant length: no call */
-            memcpy(out + i, &word, 8);
-        else
-            memcpy(out + i, (const uint8_t *)&word + skip, take);
-        i += take;
-    }
-}
-
-static inline bool content_matches(uint64_t seed, uint64_t from, const uint8_t *data, size_t bytes)
-{
-    for (size_t i = 0; i < bytes; i += 4096) {
-        uint8_t page[4096];
-        size_t take = bytes - i < sizeof page ? bytes - i : sizeof page;
-        fill_content(seed, from + i, page, take);
-        if (memcmp(page, data + i, take) != 0)
-            return false;
-    }
-    return true;
 }
 
 struct known_block {

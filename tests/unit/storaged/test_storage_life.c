@@ -256,14 +256,14 @@ static void run_lives(uint64_t seed, uint32_t drives, uint8_t data_shards, uint8
 static void a_drive_keeps_what_was_acknowledged_over_power_cuts(void **state)
 {
     (void)state;
-    for (uint64_t seed = seeds_first(); seed < seeds_end(8); seed++)
+    SEEDS_EACH (seed, 8)
         run_lives(seed, 1, 0, 0, 6);
 }
 
 static void a_striped_volume_keeps_what_was_acknowledged_over_power_cuts(void **state)
 {
     (void)state;
-    for (uint64_t seed = seeds_first(); seed < seeds_end(4); seed++)
+    SEEDS_EACH (seed, 4)
         run_lives(1000 + seed, 3, 2, 1, 4);
 }
 
@@ -359,7 +359,7 @@ static void run_lives_of_many(uint64_t seed)
 static void six_drives_keep_what_was_acknowledged_with_two_of_them_bad(void **state)
 {
     (void)state;
-    for (uint64_t seed = seeds_first(); seed < seeds_end(4); seed++)
+    SEEDS_EACH (seed, 4)
         run_lives_of_many(2000 + seed);
 }
 

@@ -673,7 +673,7 @@ static void run_seed(uint64_t seed)
 static void no_acknowledged_write_is_lost_while_drives_fail_and_come(void **state)
 {
     (void)state;
-    for (uint64_t seed = seeds_first(); seed < seeds_end(24); seed++)
+    SEEDS_EACH (seed, 24)
         run_seed(seed);
 }
 

@@ -360,7 +360,7 @@ static void tear(struct writer *writer, struct image *image, uint32_t acknowledg
 static void any_tearing_of_sectors_recovers_the_acknowledged_prefix(void **state)
 {
     (void)state;
-    for (uint64_t seed = seeds_first(); seed < seeds_end(400); seed++) {
+    SEEDS_EACH (seed, 400) {
         struct writer writer;
         writer_init(&writer, seed);
         uint32_t acknowledged = make_trace(&writer);
@@ -405,7 +405,7 @@ static void next_life(struct writer *writer, struct image *image, uint32_t whole
 static void crashes_while_recovering_from_crashes_lose_nothing(void **state)
 {
     (void)state;
-    for (uint64_t seed = seeds_first(); seed < seeds_end(1500); seed++) {
+    SEEDS_EACH (seed, 1500) {
         struct writer writer;
         writer_init(&writer, seed);
         uint32_t acknowledged = make_trace(&writer);

@@ -256,7 +256,7 @@ static void one_seed(uint64_t seed)
 static void power_cuts_never_lose_what_was_acknowledged(void **state)
 {
     (void)state;
-    for (uint64_t seed = seeds_first(); seed < seeds_end(200); seed++)
+    SEEDS_EACH (seed, 200)
         one_seed(seed);
 }
 

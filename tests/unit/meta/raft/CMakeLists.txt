@@ -19,9 +19,9 @@ foreach(mutant RANGE 1 14)
     target_link_libraries(raft_mutant_${mutant} PUBLIC base)
     foreach(kind script seeds)
         add_executable(raft_mutant_${mutant}_${kind} EXCLUDE_FROM_ALL test_raft_${kind}.c group.c)
-        target_link_libraries(raft_mutant_${mutant}_${kind} PRIVATE raft_mutant_${mutant} cmocka)
-        target_include_directories(raft_mutant_${mutant}_${kind} PRIVATE
-            ${PROJECT_SOURCE_DIR}/tests/unit)
+        target_link_libraries(raft_mutant_${mutant}_${kind} PRIVATE
+            raft_mutant_${mutant} seeds cmocka)
+        shale_optimize(raft_mutant_${mutant} raft_mutant_${mutant}_${kind})
         target_compile_options(raft_mutant_${mutant}_${kind} PRIVATE -Wno-missing-prototypes)
         target_compile_definitions(raft_mutant_${mutant}_${kind} PRIVATE
             RAFT_SCRIPT_DIRECTORY="${PROJECT_SOURCE_DIR}/tests/data/raft")

@@ -646,7 +646,7 @@ static void groups_keep_their_invariants_under_faults(void **state)
 {
     (void)state;
     signal(SIGABRT, print_seed);
-    for (uint64_t seed = seeds_first(); seed < seeds_end(1000); seed++)
+    SEEDS_EACH (seed, 1000)
         run_seed(seed);
 }
 

@@ -638,7 +638,7 @@ static void run_seed(uint64_t seed, unsigned node_count)
 
 static void run_seeds(unsigned node_count)
 {
-    for (uint64_t seed = seeds_first(); seed < seeds_end(100); seed++)
+    SEEDS_EACH (seed, 100)
         run_seed(seed, node_count);
 }
 

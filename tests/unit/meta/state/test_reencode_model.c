@@ -711,7 +711,7 @@ static void no_interleaving_loses_a_block_or_leaves_garbage(void **unused)
     (void)unused;
     unsigned jobs_done = 0;
     unsigned stranded = 0;
-    for (uint64_t seed = seeds_first(); seed < seeds_end(16); seed++) {
+    SEEDS_EACH (seed, 16) {
         const char *violation = run(seed, BUG_NONE, &jobs_done, &stranded);
         if (violation != NULL)
             fail_msg("seed %llu: %s", (unsigned long long)seed, violation);

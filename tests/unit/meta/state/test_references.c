@@ -741,7 +741,7 @@ static void step(bool is_closed)
 static void every_live_block_is_seen_and_every_dead_one_can_be_reclaimed(void **unused)
 {
     uint64_t splits = 0;
-    for (uint64_t seed = seeds_first(); seed < seeds_end(20); seed++) {
+    SEEDS_EACH (seed, 20) {
         (void)tear_down(unused);
         (void)set_up(unused);
         model.random = seed;

@@ -321,7 +321,7 @@ static void expect_all_freed(void)
 static void snapshots_keep_their_contents_until_they_are_deleted(void **state)
 {
     (void)state;
-    for (uint64_t seed = seeds_first(); seed < seeds_end(100); seed++) {
+    SEEDS_EACH (seed, 100) {
         print_message("\rseed %llu ", (unsigned long long)seed);
         memset(&model, 0, sizeof model);
         model.random = seed;

@@ -737,7 +737,7 @@ static void splitting_stores_behave_like_one_and_lose_no_block(void **unused)
 {
     (void)unused;
     uint32_t splits = 0;
-    for (uint64_t seed = seeds_first(); seed < seeds_end(SEEDS_DEFAULT); seed++)
+    SEEDS_EACH (seed, SEEDS_DEFAULT)
         splits += run_seed(seed);
     print_message("splits=%u\n", splits);
     assert_true(splits > 0);

@@ -928,7 +928,7 @@ static void take_step(struct send in_flight[IN_FLIGHT_MAX], bool has_locks)
 static void sites_converge_whatever_the_order_of_messages(void **state)
 {
     (void)state;
-    for (uint64_t seed = seeds_first(); seed < seeds_end(120); seed++) {
+    SEEDS_EACH (seed, 120) {
         struct send in_flight[IN_FLIGHT_MAX] = {0};
         bool has_locks = seed % 3 == 0;
         print_message("\rseed %llu ", (unsigned long long)seed);
@@ -1036,7 +1036,7 @@ static void expect_objects_of(uint64_t snapshot, uint64_t generation)
 static void a_point_has_what_a_snapshot_has_and_every_version(void **state)
 {
     (void)state;
-    for (uint64_t seed = seeds_first(); seed < seeds_end(100); seed++) {
+    SEEDS_EACH (seed, 100) {
         print_message("\rseed %llu ", (unsigned long long)seed);
         open_sites(false);
         sites.random = seed;

@@ -290,7 +290,7 @@ static unsigned count_under_load(uint64_t seed)
 static void the_count_is_exact_despite_writes_and_restarts(void **state)
 {
     (void)state;
-    for (uint64_t seed = seeds_first(); seed < seeds_end(4); seed++) {
+    SEEDS_EACH (seed, 4) {
         print_message("seed %llu\n", (unsigned long long)seed);
         assert_int_equal(count_under_load(seed), 1u | 1u << (TABLE_HISTORY - TABLE_CURRENT) |
                                                      1u << (TABLE_UPLOAD - TABLE_CURRENT));

@@ -341,7 +341,7 @@ static void run_seed(uint64_t seed)
 static void versions_are_what_a_plain_list_says(void **state)
 {
     (void)state;
-    for (uint64_t seed = seeds_first(); seed < seeds_end(SEEDS); seed++) {
+    SEEDS_EACH (seed, SEEDS) {
         print_message("seed %llu\n", (unsigned long long)seed);
         run_seed(seed);
     }

@@ -69,7 +69,7 @@ static void doubling_the_hosts_moves_little_more_than_the_minimum(void **state)
         unsigned volumes;
         uint64_t bytes;
     } cases[] = {{64, 16 * MIB}, {200, 100 * GIB}};
-    for (uint64_t seed = seeds_first(); seed < seeds_end(4); seed++) {
+    SEEDS_EACH (seed, 4) {
         AUTO(model) model =
             settled_cluster(seed, 6, cases[seed % 2].volumes, cases[seed % 2].bytes);
         uint64_t minimum = model_stored_bytes(model) / 2;
@@ -87,7 +87,7 @@ static void doubling_the_hosts_moves_little_more_than_the_minimum(void **state)
 static void a_seventh_host_gets_its_share(void **state)
 {
     (void)state;
-    for (uint64_t seed = seeds_first(); seed < seeds_end(4); seed++) {
+    SEEDS_EACH (seed, 4) {
         AUTO(model) model = settled_cluster(seed, 6, 60, 16 * MIB);
         model_add_hosts(model, 1, 1, 16 * TIB, 0);
         model_run(model);
@@ -100,7 +100,7 @@ static void a_seventh_host_gets_its_share(void **state)
 static void huge_volumes_are_split_only_where_whole_slots_cannot_balance(void **state)
 {
     (void)state;
-    for (uint64_t seed = seeds_first(); seed < seeds_end(8); seed++) {
+    SEEDS_EACH (seed, 8) {
         AUTO(model) model = model_new(seed);
         model_add_hosts(model, 6, 1, 16 * TIB, 0);
         model_write(model, 6, TIB, seed % 2 == 0);
@@ -122,7 +122,7 @@ static void huge_volumes_are_split_only_where_whole_slots_cannot_balance(void **
 static void unequal_hosts_are_filled_in_proportion(void **state)
 {
     (void)state;
-    for (uint64_t seed = seeds_first(); seed < seeds_end(4); seed++) {
+    SEEDS_EACH (seed, 4) {
         AUTO(model) model = model_new(seed);
         model_add_hosts(model, 6, 1, 4 * TIB, 0);
         model_write(model, 150, 10 * GIB, true);
@@ -202,7 +202,7 @@ static void small_changes_do_not_restart_balancing(void **state)
 static void no_host_of_twelve_performs_a_quarter_of_a_rebuild(void **state)
 {
     (void)state;
-    for (uint64_t seed = seeds_first(); seed < seeds_end(4); seed++) {
+    SEEDS_EACH (seed, 4) {
         AUTO(model) model = settled_cluster(seed, 11, 100, 16 * MIB);
         model->cluster.is_stable = false;
         model_add_hosts(model, 1, 1, 16 * TIB, 0); /* an empty host must not attract all of it */
@@ -636,7 +636,7 @@ static void assert_at_target(const struct model *model)
 static void random_histories_end_at_the_target_or_name_an_obstacle(void **state)
 {
     (void)state;
-    for (uint64_t seed = seeds_first(); seed < seeds_end(24); seed++) {
+    SEEDS_EACH (seed, 24) {
         AUTO(model) model = model_new(seed);
         bool has_zones = seed % 2 == 0;
         model_add_hosts(model, 1, 1 + (unsigned)(seed % 3), TIB, has_zones ? 'a' : 0);

@@ -261,7 +261,7 @@ static void a_power_cut_during_compaction_loses_nothing(void **state)
 {
     (void)state;
     unsigned interrupted = 0;
-    for (uint64_t seed = seeds_first(); seed < seeds_end(8); seed++) {
+    SEEDS_EACH (seed, 8) {
         struct store *store = store_new(seed, seed % 2 == 0 ? NO_PUNCH : WHOLE_EXTENTS);
         struct node *node = &store->node;
         node_run(node, fill_and_delete);

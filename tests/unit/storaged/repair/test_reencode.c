@@ -607,7 +607,7 @@ static void serve_until_cut(struct io *io, void *argument)
 static void a_job_resumes_after_a_power_cut_at_any_point(void **state)
 {
     (void)state;
-    for (uint64_t seed = seeds_first(); seed < seeds_end(4); seed++) {
+    SEEDS_EACH (seed, 4) {
         struct many *many = many_new(seed, 4);
         struct node *node = &many->node;
         node->data_shards = 3;

@@ -928,7 +928,7 @@ static void run_lives(uint64_t seed, uint32_t drives, unsigned lives)
 static void nothing_is_lost_while_drives_come_and_go_and_the_power_fails(void **state)
 {
     (void)state;
-    for (uint64_t seed = seeds_first(); seed < seeds_end(4); seed++) {
+    SEEDS_EACH (seed, 4) {
         fprintf(stderr, "seed %llu\n", (unsigned long long)seed);
         run_lives(seed, 6 + (uint32_t)(seed % 3), 4);
     }

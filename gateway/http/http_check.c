@@ -6,13 +6,10 @@
 #include "http_address.h"
 #include "http_version.h"
 
-#include <assert.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <string.h>
 #include <unistd.h>
-
-enum { SERVERS_MAX = 4 };
 
 /* Up to CERTIFICATE_FILE_BYTES_MAX + 1 bytes; -1 with errno. */
 static ssize_t read_whole(const char *path, uint8_t *out)
@@ -74,12 +71,9 @@ static enum err check_certificate(const struct http_options *options)
     return err;
 }
 
-enum err http_servers_check(const struct http_options *options, uint32_t count)
+static enum err check_servers(const struct http_options *options, uint32_t count,
+                              struct http_address *addresses)
 {
-    struct http_address addresses[SERVERS_MAX];
-    assert(count <= SERVERS_MAX);
-    if (!http_library_check())
-        return ERR_UNSUPPORTED;
     for (uint32_t i = 0; i < count; i++) {
         TRY(http_address_parse(options[i].address, &addresses[i]));
         for (uint32_t j = 0; j < i; j++) {
@@ -97,4 +91,14 @@ enum err http_servers_check(const struct http_options *options, uint32_t count)
             TRY(check_certificate(&options[i]));
     }
     return OK;
+}
+
+enum err http_servers_check(const struct http_options *options, uint32_t count)
+{
+    if (!http_library_check())
+        return ERR_UNSUPPORTED;
+    struct http_address *addresses = mem_alloc(count * sizeof *addresses);
+    enum err err = check_servers(options, count, addresses);
+    mem_free(addresses);
+    return err;
 }

@@ -1,5 +1,6 @@
 """Static websites, as the S3 User Guide describes them in "Hosting a static website"."""
 
+import http.client
 import itertools
 import json
 import re
@@ -330,3 +331,16 @@ def test_a_domain_alone_serves_websites_on_the_s3_listener(new_server):
 def test_contradictory_flags_are_refused(new_server, flags):
     with pytest.raises(NotStarted, match="cannot use .*--website-"):
         new_server(flags=flags.split()).start()
+
+
+def test_all_listeners_work_together(new_server):
+    flags = [f"--{name}-address=127.0.0.1:0" for name in ("website", "gcs", "webhdfs", "console")]
+    server = new_server(flags=flags).start()
+    ports = set(re.findall(r"127\.0\.0\.1:(\d+)", server.log_path.with_suffix(".out").read_text()))
+    ports = {*map(int, ports), website_endpoint(server).port}
+    assert len(ports) == 6
+    for port in ports:
+        connection = http.client.HTTPConnection("127.0.0.1", port, timeout=30)
+        connection.request("GET", "/")
+        assert connection.getresponse().status < 500
+        connection.close()

@@ -117,21 +117,19 @@ static void add_resource(struct policy_values *values, struct bytes *out)
     end_alias(out);
 }
 
-/* The other spellings of a key or prefix: without leading slashes, and in a mixed bucket with one.
- * Returns their number. They borrow from `text`, which is empty before. */
+/* The spellings of a key or prefix without leading slashes: with and without its repeated ones.
+ * Returns their number, which is 0 if policies take the bucket's keys literally. They borrow from
+ * `key` and from `text`, which is empty before. */
 static unsigned respell(struct policy_values *values, const struct bucket *bucket, struct slice key,
                         struct bytes *text, struct slice out_keys[2])
 {
-    struct bucket_slashes slashes = find_slashes(values, bucket);
-    unsigned count = 0;
-    text->max = key.bytes + 1;
-    bytes_append_byte(text, '/');
+    if (find_slashes(values, bucket).source == SLASHES_BY_DEFAULT)
+        return 0;
+    text->max = key.bytes;
     s3_strip_slashes(key, text);
-    if (slashes.source != SLASHES_BY_DEFAULT && slice_starts_with(key, SLICE_LITERAL("/")))
-        out_keys[count++] = slice_skip(bytes_slice(text), 1);
-    if (slashes.rule == SLASHES_MIXED)
-        out_keys[count++] = bytes_slice(text);
-    return count;
+    out_keys[0] = s3_trim_slashes(key);
+    out_keys[1] = bytes_slice(text);
+    return out_keys[0].bytes == out_keys[1].bytes ? 1 : 2;
 }
 
 static void add_prefixes(struct policy_values *values, struct slice name, struct bytes *out)
@@ -182,7 +180,7 @@ static void add_sent_version(struct policy_values *values, struct bytes *out)
 }
 
 /* Without the version. An object of a snapshot also goes by the name of the live one. */
-static void add_copy_sources(struct policy_values *values, struct bytes *out)
+static void add_copy_sources(struct policy_values *values, bool with_sent_key, struct bytes *out)
 {
     const struct context *context = values->context;
     struct slice header = s3_request_header(context->request, "x-amz-copy-source");
@@ -191,7 +189,8 @@ static void add_copy_sources(struct policy_values *values, struct bytes *out)
     struct s3_copy_source source;
     if (header.bytes == 0 || s3_copy_source_parse(header, &arena, &ignored, &source) != S3_OK)
         return;
-    add_object_paths(source.bucket, source.key, out);
+    if (with_sent_key)
+        add_object_paths(source.bucket, source.key, out);
     struct meta_client *meta = context->gateway->options.meta;
     struct bucket live = *values->bucket;
     struct bucket_snapshot snapshot;
@@ -208,7 +207,7 @@ static void add_copy_sources(struct policy_values *values, struct bytes *out)
     unsigned count = 1 + respell(values, &live, source.key, &text, keys + 1);
     for (unsigned i = 1; i < count; i++)
         add_object_paths(source.bucket, keys[i], out);
-    for (unsigned i = 0; i < count && is_snapshot; i++)
+    for (unsigned i = with_sent_key ? 0 : 1; i < count && is_snapshot; i++)
         add_object_paths(slice_of_text(live.name), keys[i], out);
 }
 
@@ -304,7 +303,7 @@ static void collect(struct policy_values *values, const struct s3_policy_key *ke
     else if (source == S3_KEY_GRANT)
         add_grantees(values, key->name + strlen("s3:"), out);
     else if (source == S3_KEY_COPY_SOURCE)
-        add_copy_sources(values, out);
+        add_copy_sources(values, true, out);
     else if (source == S3_KEY_VERSION_ID)
         add_sent_version(values, out);
     else if (source == S3_KEY_CLAIM)
@@ -334,11 +333,16 @@ bool policy_alias(void *context, struct slice name, uint32_t index, struct slice
 {
     struct policy_values *values = context;
     if (index == 0) {
+        bool is_source = slice_equal_text(name, S3_POLICY_SOURCE_ALIAS);
+        if (is_source)
+            name = SLICE_LITERAL("s3:x-amz-copy-source");
         const struct s3_policy_key *key = policy_values_key(values, name);
         values->aliases.max = ALIASES_BYTES_MAX;
         bytes_clear(&values->aliases);
         if (slice_equal_text(name, S3_POLICY_RESOURCE_ALIAS))
             add_resource(values, &values->aliases);
+        else if (key != NULL && is_source)
+            add_copy_sources(values, false, &values->aliases);
         else if (key != NULL)
             collect(values, key, name, &values->aliases);
         if (values->aliases.overflow)

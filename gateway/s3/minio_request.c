@@ -14,6 +14,27 @@ void s3_strip_slashes(struct slice text, struct bytes *out)
     }
 }
 
+struct slice s3_trim_slashes(struct slice text)
+{
+    while (slice_starts_with(text, SLICE_LITERAL("/")))
+        text = slice_skip(text, 1);
+    return text;
+}
+
+bool s3_respell_pattern(struct slice pattern, size_t key_offset, bool collapses, struct bytes *out)
+{
+    struct slice key = slice_skip(pattern, key_offset);
+    struct slice trimmed = s3_trim_slashes(key);
+    bytes_append(out, slice_first(pattern, key_offset));
+    if (collapses)
+        s3_strip_slashes(key, out);
+    else
+        bytes_append(out, trimmed);
+    while (slice_starts_with(trimmed, SLICE_LITERAL("*")))
+        trimmed = slice_skip(trimmed, 1);
+    return trimmed.bytes > 0;
+}
+
 static bool has_dot_component(struct slice key)
 {
     while (key.bytes > 0) {

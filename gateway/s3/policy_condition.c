@@ -1,6 +1,7 @@
 /* Condition operators (IAM User Guide, "IAM JSON policy elements: Condition operators"). */
 #include "policy_private.h"
 #include "s3/date.h"
+#include "s3/minio_request.h"
 
 #include <arpa/inet.h>
 #include <ctype.h>
@@ -478,6 +479,47 @@ static bool holds_as_sent(const struct condition *condition, struct slice key, j
     return condition->quantifier == ALL_VALUES ? all : one;
 }
 
+/* Whether a prefix or copy source fits once the key in `wanted` has lost its leading slashes. */
+static bool fits_without_slashes(const struct comparison *comparison, bool is_source,
+                                 struct slice wanted, const struct s3_policy_question *question)
+{
+    struct slice name = slice_of_text(is_source ? S3_POLICY_SOURCE_ALIAS : "s3:prefix");
+    struct slice alias;
+    /* A source is BUCKET/KEY or /BUCKET/KEY. */
+    size_t key_offset = is_source ? slice_find(slice_skip(wanted, 1), '/') + 2 : 0;
+    if (key_offset >= wanted.bytes || wanted.data[key_offset] != '/')
+        return false;
+    for (unsigned form = 0; form < 2; form++) {
+        AUTO_VALUE(bytes) other = {.max = wanted.bytes};
+        if (!s3_respell_pattern(wanted, key_offset, form == 0, &other))
+            return false;
+        for (uint32_t i = 0; question->alias(question->context, name, i, &alias); i++)
+            if (fits(comparison, alias, bytes_slice(&other)))
+                return true;
+    }
+    return false;
+}
+
+/* I409. */
+static bool other_spelling_fits(const struct comparison *comparison, struct slice key,
+                                json_t *values, bool variables,
+                                const struct s3_policy_question *question)
+{
+    char number[NUMBER_CHARS_MAX];
+    struct policy_reading reading = {.variables = variables,
+                                     .wildcards = comparison->kind == PATTERN};
+    bool is_source = slice_equal_text(key, "s3:x-amz-copy-source");
+    if (!is_source && !slice_equal_text(key, "s3:prefix"))
+        return false;
+    for (size_t i = 0; i < policy_list_count(values); i++) {
+        AUTO_VALUE(bytes) wanted = {.max = POLICY_PATTERN_BYTES_MAX};
+        if (policy_expand(text_of(policy_list_at(values, i), number), reading, question, &wanted) &&
+            fits_without_slashes(comparison, is_source, bytes_slice(&wanted), question))
+            return true;
+    }
+    return false;
+}
+
 static bool alias_fits(const struct condition *condition, struct slice key, json_t *values,
                        bool variables, const struct s3_policy_question *question)
 {
@@ -487,7 +529,7 @@ static bool alias_fits(const struct condition *condition, struct slice key, json
     for (uint32_t i = 0; question->alias(question->context, key, i, &alias); i++)
         if (fits_one(condition, values, variables, alias, question))
             return true;
-    return false;
+    return other_spelling_fits(condition->comparison, key, values, variables, question);
 }
 
 /* The alias of aws:SourceIp is a second address: an Allow needs both, and a Deny either. One that

@@ -139,8 +139,7 @@ static bool covers(struct slice pattern, struct slice path, enum coverage covera
     return policy_matches(pattern, path, true);
 }
 
-/* Whether the pattern matches once it and the key have lost their leading slashes (I409). A pattern
- * for all keys with such a slash is about the spelling itself, and must not reach every object. */
+/* Whether the pattern matches once it and the key have lost their leading slashes (I409). */
 static bool covers_other_spelling(struct slice pattern, const struct s3_policy_question *question)
 {
     struct slice bucket = slice_first(pattern, slice_find(pattern, '/') + 1);
@@ -149,13 +148,20 @@ static bool covers_other_spelling(struct slice pattern, const struct s3_policy_q
     if (question->alias == NULL || question->key.bytes == 0 ||
         (!has_slash && question->key.data[0] != '/'))
         return false;
-    AUTO_VALUE(bytes) stripped = {.max = pattern.bytes};
-    struct slice path;
-    bytes_append(&stripped, bucket);
-    s3_strip_slashes(key, &stripped);
-    return !slice_equal_text(slice_skip(bytes_slice(&stripped), bucket.bytes), "*") &&
-           question->alias(question->context, SLICE_LITERAL(S3_POLICY_RESOURCE_ALIAS), 0, &path) &&
-           policy_matches(bytes_slice(&stripped), path, true);
+    struct slice stripped;
+    if (!question->alias(question->context, SLICE_LITERAL(S3_POLICY_RESOURCE_ALIAS), 0, &stripped))
+        return false;
+    AUTO_VALUE(bytes) trimmed = {.max = stripped.bytes + question->key.bytes};
+    bytes_append(&trimmed, slice_first(stripped, slice_find(stripped, '/') + 1));
+    bytes_append(&trimmed, s3_trim_slashes(question->key));
+    for (unsigned form = 0; form < 2; form++) {
+        AUTO_VALUE(bytes) other = {.max = pattern.bytes};
+        bool collapses = form == 0;
+        if ((s3_respell_pattern(pattern, bucket.bytes, collapses, &other) || !has_slash) &&
+            policy_matches(bytes_slice(&other), collapses ? stripped : bytes_slice(&trimmed), true))
+            return true;
+    }
+    return false;
 }
 
 bool policy_resources_apply(const struct policy_statement *statement, bool variables,

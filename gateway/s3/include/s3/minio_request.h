@@ -12,6 +12,18 @@ enum slash_rule {
 /* Append `text`, without its leading and repeated slashes if it starts with one. */
 void s3_strip_slashes(struct slice text, struct bytes *out);
 
+/* `text` without its leading slashes, but with the repeated ones. */
+struct slice s3_trim_slashes(struct slice text);
+
+/* Append a policy's pattern without the slashes that start its key, and with `collapses` without
+ * the repeated ones (I409). False: at most "*" follows them. Such a pattern is about the spelling
+ * itself, and must not reach every object. */
+bool s3_respell_pattern(struct slice pattern, size_t key_offset, bool collapses, struct bytes *out);
+
+/* Like S3_POLICY_RESOURCE_ALIAS: the spellings of s3:x-amz-copy-source if policies ignore leading
+ * slashes in the source's bucket, otherwise nothing. */
+#define S3_POLICY_SOURCE_ALIAS "CopySource"
+
 /* True if `key` stands for another key under `rule`, or can with SLASHES_MIXED. That key is then in
  * *out, which must be empty. A key of only slashes, or with a component "." or "..", which MinIO
  * refuses, stays as it is. */

@@ -6,6 +6,7 @@
 #include "context_events.h"
 #include "gateway/bucket_slashes.h"
 #include "gateway/cluster_dialect.h"
+#include "gateway/key_spelling.h"
 #include "grants.h"
 #include "imported.h"
 #include "meta/unchanged.h"
@@ -18,7 +19,7 @@
 
 #define ATTRIBUTE_EXACT_KEY "exact-key"
 
-enum { VERSIONS_PER_PAGE = 100, VERSION_PAGES_MAX = 1000 };
+enum { VERSIONS_PER_PAGE = 100, VERSION_PAGES_MAX = 1000, MARK_ATTEMPTS_MAX = 4 };
 
 /* Other protocols, imports and replicas name exactly what they mean. */
 static bool names_exactly(const struct context *context)
@@ -114,27 +115,37 @@ static bool is_other_attribute(struct slice name)
     return !slice_equal_text(name, ATTRIBUTE_EXACT_KEY);
 }
 
+static enum s3_error add_mark(const struct object *object, struct bytes *out_attributes)
+{
+    AUTO_STRING mark = exact_key_mark(object);
+    TRY(attributes_filter(object->attributes, is_other_attribute, out_attributes));
+    return attributes_add(out_attributes, ATTRIBUTE_EXACT_KEY, slice_of_text(mark));
+}
+
 enum s3_error minio_names_keep_apart(struct io *io, struct context *context, struct slice key)
 {
     AUTO_VALUE(bytes) spelling = {0};
-    AUTO_VALUE(bytes) attributes = {.max = META_ATTRIBUTES_BYTES_MAX};
-    AUTO(object) twin = NULL;
     struct bucket_slashes slashes;
     TRY(find_slashes(io, context, &context->bucket, key, &slashes));
-    if (slashes.rule != SLASHES_MIXED || names_exactly(context) ||
-        !s3_respell_key(slashes.rule, key, &spelling))
+    if (slashes.rule != SLASHES_MIXED || !s3_respell_key(slashes.rule, key, &spelling))
         return S3_OK;
     struct meta_client *meta = context->gateway->options.meta;
-    enum err err =
-        meta_object_find(io, meta, context->bucket.id, bytes_slice(&spelling), false, &twin);
-    if (err == OK && !needs_exact_key(twin)) {
-        AUTO_STRING mark = exact_key_mark(twin);
+    /* A request that removes nothing must not change what the key means. */
+    enum err err = names_exactly(context) ? find_key(io, meta, &context->bucket, key) : OK;
+    if (err != OK)
+        return s3_error_from(err == ERR_NOT_FOUND ? OK : err, "key lookup");
+    unsigned attempts = 0;
+    do { /* removals of "/a" and "//a" compete to mark "a" */
+        AUTO_VALUE(bytes) attributes = {.max = META_ATTRIBUTES_BYTES_MAX};
+        AUTO(object) twin = NULL;
+        err = meta_object_find(io, meta, context->bucket.id, bytes_slice(&spelling), false, &twin);
+        if (err != OK || needs_exact_key(twin))
+            break;
         struct write_conditions unchanged = unchanged_condition(twin);
-        TRY(attributes_filter(twin->attributes, is_other_attribute, &attributes));
-        TRY(attributes_add(&attributes, ATTRIBUTE_EXACT_KEY, slice_of_text(mark)));
+        TRY(add_mark(twin, &attributes));
         err = meta_object_attributes_put(io, context_event_client(context), context->bucket.id,
                                          twin->key, &unchanged, bytes_slice(&attributes));
-    }
+    } while (err == ERR_PRECONDITION && ++attempts < MARK_ATTEMPTS_MAX);
     if (err == ERR_NOT_FOUND || err == ERR_LOCKED) /* no deletion destroys a locked version */
         return S3_OK;
     return s3_error_from(err == ERR_PRECONDITION ? ERR_BUSY : err, "key without the slash");
@@ -166,6 +177,35 @@ static enum err choose_spelling(struct io *io, struct meta_client *meta,
         (err = meta_object_find(io, meta, bucket->id, respelled, false, &twin)) == OK)
         *out_respells = !needs_exact_key(twin);
     return err == ERR_NOT_FOUND ? OK : err;
+}
+
+static enum err resolve_key(struct io *io, struct meta_client *meta, const struct bucket *bucket,
+                            struct bucket_slashes slashes, bool has_minio_id,
+                            struct named_object *named, struct bytes *spelling)
+{
+    bool respells = s3_respell_key(slashes.rule, named->key, spelling);
+    bool looks_up = slashes.rule == SLASHES_MIXED || slashes.source == SLASHES_PROVISIONAL;
+    if (respells && looks_up && !has_minio_id) /* no version of MinIO has a leading slash */
+        TRY(choose_spelling(io, meta, bucket, slashes.rule, named, bytes_slice(spelling),
+                            &respells));
+    if (respells)
+        named->key = bytes_slice(spelling);
+    else
+        bytes_clear(spelling);
+    return OK;
+}
+
+enum err key_spelling_find(struct io *io, struct meta_client *meta, struct slice bucket_name,
+                           struct slice key, struct bytes *spelling)
+{
+    struct bucket bucket;
+    struct bucket_slashes slashes;
+    if (!has_slash(key))
+        return OK;
+    TRY(meta_bucket_find(io, meta, bucket_name, &bucket));
+    TRY(bucket_slashes_find(io, meta, &bucket, &slashes));
+    return resolve_key(io, meta, &bucket, slashes, false, &(struct named_object){.key = key},
+                       spelling);
 }
 
 /* --- version ids --- */
@@ -233,16 +273,8 @@ enum s3_error minio_names_resolve(struct io *io, struct context *context,
     if (import_id_is_minios(named->version_id))
         TRY(replaces_minio(io, context, &has_minio_id));
     TRY(find_slashes(io, context, bucket, named->key, &slashes));
-    bool respells = s3_respell_key(slashes.rule, named->key, spelling);
-    bool looks_up = slashes.rule == SLASHES_MIXED || slashes.source == SLASHES_PROVISIONAL;
-    if (respells && looks_up && !has_minio_id) /* no version of MinIO has a leading slash */
-        TRY(s3_error_from(choose_spelling(io, meta, bucket, slashes.rule, named,
-                                          bytes_slice(spelling), &respells),
-                          "key lookup"));
-    if (respells)
-        named->key = bytes_slice(spelling);
-    else
-        bytes_clear(spelling);
+    TRY(s3_error_from(resolve_key(io, meta, bucket, slashes, has_minio_id, named, spelling),
+                      "key lookup"));
     if (!has_minio_id || bucket->snapshot != 0)
         return S3_OK;
     enum err err = find_version(io, meta, bucket->id, named);

@@ -2,6 +2,7 @@
 #include "admin_explain.h"
 
 #include "base/mem.h"
+#include "gateway/key_spelling.h"
 #include "s3/name.h"
 
 static const char *reason_text(enum access_reason reason)
@@ -52,6 +53,24 @@ struct admin_result admin_refuse_question(const struct access_question *question
                                                            : "the key is not valid");
 }
 
+/* Policies apply to the key that the request would access (I405). */
+static enum s3_error decide(struct io *io, const struct explain_request *request,
+                            struct principal *subject, struct access_decision *out_decision)
+{
+    struct access_question question = request->question;
+    AUTO_VALUE(bytes) spelling = {0};
+    if (question.key.bytes > 0 && s3_bucket_name_valid(question.bucket)) {
+        TRY(s3_key_check(question.key));
+        enum err err = key_spelling_find(io, node_meta_client(request->node), question.bucket,
+                                         question.key, &spelling);
+        if (err != OK && err != ERR_NOT_FOUND)
+            return S3_FAIL(S3_INTERNAL_ERROR, "key lookup");
+    }
+    if (spelling.bytes > 0)
+        question.key = bytes_slice(&spelling);
+    return principal_decide(io, subject, &question, out_decision);
+}
+
 /* The statement is shown only to a caller who could read its policy. */
 static struct admin_result explain(struct io *io, const struct explain_request *request,
                                    struct principal *subject)
@@ -59,7 +78,7 @@ static struct admin_result explain(struct io *io, const struct explain_request *
     const struct access_question *question = &request->question;
     AUTO_VALUE(access_decision) decision = {0};
     AUTO_VALUE(access_decision) reading = {.allowed = request->caller == NULL};
-    enum s3_error error = principal_decide(io, subject, question, &decision);
+    enum s3_error error = decide(io, request, subject, &decision);
     bool has_statement = decision.statement_number > 0;
     struct access_question read = {.action = s3_admin_action_name(ADMIN_GET_POLICY)};
     if (decision.in_bucket_policy)

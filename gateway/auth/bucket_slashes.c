@@ -23,20 +23,28 @@ static enum err find_slash(struct io *io, struct meta_client *meta, uint64_t buc
 }
 
 /* Keys move from uploads to versions to snapshots, so this order misses none on its way. */
-enum err bucket_slashes_in_use(struct io *io, struct meta_client *meta, uint64_t bucket_id,
-                               bool *out_in_use)
+enum err bucket_slashes_find_use(struct io *io, struct meta_client *meta, uint64_t bucket_id,
+                                 char **out_use)
 {
     AUTO(list_page) uploads = NULL;
     AUTO(snapshot_list) snapshots = NULL;
     struct list_query query = {.bucket_id = bucket_id, .prefix = SLICE_LITERAL("/"), .max = 1};
     TRY(meta_upload_list(io, meta, &query, &uploads));
-    bool found = uploads->count > 0;
-    if (!found)
-        TRY(find_slash(io, meta, bucket_id, 0, &found));
+    bool found = false;
+    TRY(find_slash(io, meta, bucket_id, 0, &found));
+    if (found || uploads->count > 0) {
+        *out_use = mem_format("%s", found ? "a version or delete marker" : "an open upload");
+        return OK;
+    }
     TRY(meta_snapshot_list(io, meta, bucket_id, &snapshots));
-    for (uint32_t i = 0; i < snapshots->count && !found; i++)
+    for (uint32_t i = 0; i < snapshots->count; i++) {
         TRY(find_slash(io, meta, bucket_id, snapshots->of[i].generation, &found));
-    *out_in_use = found;
+        if (found) {
+            *out_use = mem_format("snapshot %s", snapshots->of[i].name);
+            return OK;
+        }
+    }
+    *out_use = NULL;
     return OK;
 }
 
@@ -56,13 +64,13 @@ static enum err read_stored(struct io *io, struct meta_client *meta, uint64_t bu
 static enum err store_first(struct io *io, struct meta_client *meta, const struct bucket *bucket)
 {
     AUTO_STRING cause = NULL;
-    bool in_use = false;
+    AUTO_STRING use = NULL;
     TRY(meta_site_check_open(io, meta, &cause));
-    TRY(bucket_slashes_in_use(io, meta, bucket->id, &in_use));
-    uint8_t rule = in_use ? SLASHES_MIXED : SLASHES_STRIP;
+    TRY(bucket_slashes_find_use(io, meta, bucket->id, &use));
+    uint8_t rule = use != NULL ? SLASHES_MIXED : SLASHES_STRIP;
     TRY(meta_bucket_config_replace(io, meta, bucket->id, BUCKET_CONFIG_SLASHES, slice_of(NULL, 0),
                                    slice_of(&rule, 1)));
-    if (in_use)
+    if (use != NULL)
         log_warn("gateway: new keys keep their leading slash, because the bucket has such keys; "
                  "see `shale admin buckets slashes` bucket=%s",
                  bucket->name);

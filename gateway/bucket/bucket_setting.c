@@ -1,6 +1,7 @@
 /* See gateway/bucket_setting.h. */
 #include "gateway/bucket_setting.h"
 
+#include "base/mem.h"
 #include "gateway/bucket_slashes.h"
 #include "meta/replication.h"
 #include "meta/site_fence.h"
@@ -200,10 +201,10 @@ static enum err check_slashes(struct io *io, struct meta_client *meta,
         "keys that start with a slash would become unreachable; move the objects, and remove the "
         "versions, uploads and snapshots that have such keys",
         S3_INVALID_BUCKET_STATE, NULL};
-    bool in_use = false;
+    AUTO_STRING use = NULL;
     if (change->value.bytes > 0 && change->value.data[0] == SLASHES_STRIP)
-        TRY(bucket_slashes_in_use(io, meta, change->bucket->id, &in_use));
-    if (in_use)
+        TRY(bucket_slashes_find_use(io, meta, change->bucket->id, &use));
+    if (use != NULL)
         *conflict = &unreachable;
     return OK;
 }

@@ -118,9 +118,10 @@ def test_a_deny_covers_both_spellings(site, kind, denied):
 
 
 @pytest.mark.parametrize("denied", ["private/*", "/private/*"])
-def test_a_condition_denies_both_spellings(site, denied):
+@pytest.mark.parametrize("setting", ["mixed", "strip", "keep"])
+def test_a_condition_denies_both_spellings(site, setting, denied):
     statuses = {"/private/a": 403, "private/b": 403, "//private//c": 403, "/open": 200}
-    bucket, other = bucket_with(site, "mixed", *statuses), site.bucket()
+    bucket, other = bucket_with(site, setting, *statuses), site.bucket()
     user = site.user(
         allow("*"),
         deny("ListBucket", Condition={"StringLike": {"s3:prefix": denied}}),
@@ -129,6 +130,74 @@ def test_a_condition_denies_both_spellings(site, denied):
     for key, status in statuses.items():
         assert user.status("GET", bucket, query={"prefix": key}) == copy(user, bucket, key, "new") == status, key
         assert user.status("PUT", other, "new", headers={"x-amz-copy-source": f"{bucket}/{key}"}) == status
+
+
+def denials(bucket, pattern):
+    return (
+        deny("GetObject", f"{bucket}/{pattern}"),
+        deny("PutObject", Condition={"StringLike": {"s3:x-amz-copy-source": f"{bucket}/{pattern}"}}),
+    )
+
+
+@pytest.mark.parametrize("setting", ["mixed", "keep"])
+def test_a_deny_with_repeated_slashes_covers_both_spellings(site, setting):
+    keys = ("/t//x/a", "t//x/a", "//t//x/a")
+    bucket = bucket_with(site, setting, *keys)
+    for denial in (*denials(bucket, "t//x/*"), *denials(bucket, "/t//x/*")):
+        user = site.user(allow("*"), denial)
+        assert [copy(user, bucket, key, "new") for key in keys] == 3 * [403], denial
+
+
+@pytest.mark.parametrize("setting", ["mixed", "strip"])
+def test_a_wildcard_does_not_match_a_slash_that_the_key_lacks(site, setting):
+    bucket = bucket_with(site, setting, "private/a")
+    user = site.user(allow("*"), *denials(bucket, "/*"), *denials(bucket, "*/private/*"))
+    assert copy(user, bucket, "private/a", "new") == 200
+    assert user.status("GET", bucket, "/private/a") == 200  # as in MinIO
+
+
+@pytest.mark.parametrize("setting", ["mixed", "strip", "keep"])
+def test_explain_agrees_with_requests(site, setting):
+    bucket = bucket_with(site, setting, "pub/only", "/pub/slashed")
+    for allowed in ("pub/*", "/pub/*"):
+        user = site.user(allow("GetObject", f"{bucket}/{allowed}"), allow("ListBucket", bucket))
+        for key in ("/pub/only", "/pub/slashed"):
+            is_denied = user.status("GET", bucket, key) == 403
+            admin(site.hosts[0], "explain", user.name, "s3:GetObject", f"{bucket}/{key}", status=int(is_denied))
+
+
+def test_a_removal_in_another_protocol_spares_the_key_without_the_slash(site):
+    host, bucket = site.hosts[0], bucket_with(site, "mixed", "/g", "g", "/m", "m", "/w", "w", "only")
+    s3, google = host.client(), gcs.Client.with_secret(host)
+    assert google.call("DELETE", gcs.path_of(bucket, "/g")).status == 204
+    assert google.call("POST", gcs.path_of(bucket, "/m") + "/moveTo/o/moved").status == 200
+    assert webhdfs.WebHdfs(host).call("DELETE", f"/{bucket}//w").status == 200  # as in HDFS, this path is w
+    assert keys_of(s3, bucket) == ["/w", "g", "m", "moved", "only"]
+    for key in "gm":
+        s3.delete_object(Bucket=bucket, Key=f"/{key}")
+        assert read(s3, bucket, key) == key.encode()
+    assert google.call("DELETE", gcs.path_of(bucket, "/only")).status == 404
+    assert read(s3, bucket, "/only") == b"only"
+    s3.put_object(Bucket=bucket, Key="g", Body=b"+", WriteOffsetBytes=1)
+    assert read(s3, bucket, "/g") == b"g+"
+
+
+def test_one_request_deletes_several_spellings(site):
+    keys = ("///h", "//h", "/h")
+    s3, bucket = site.hosts[0].client(), bucket_with(site, "mixed", *keys, "h")
+    for _ in range(2):
+        assert "Errors" not in s3.delete_objects(Bucket=bucket, Delete={"Objects": [{"Key": key} for key in keys]})
+        assert keys_of(s3, bucket) == ["h"]
+
+
+def test_the_documented_migration_can_be_undone(site):
+    host, bucket = site.hosts[0], bucket_with(site, "mixed", "/uploads//photo")
+    rule(host, bucket, "keep")
+    assert copy(site.root, bucket, "/uploads//photo", "uploads/photo") == 200
+    site.root.must("DELETE", bucket, "/uploads//photo")
+    for setting in ("strip", "mixed"):
+        rule(host, bucket, setting)
+        site.root.must("GET", bucket, "/uploads//photo")
 
 
 def test_an_allow_covers_one_spelling(site):
@@ -148,22 +217,22 @@ def test_strip_is_refused_while_anything_has_a_slash(site):
     host, bucket = site.hosts[0], bucket_with(site, "mixed", "/a")
     s3, named = host.client(), {"Bucket": bucket, "Key": "/a"}
 
-    def assert_refused():
-        assert "unreachable" in admin(host, "buckets", "slashes", bucket, "strip", status=1)
+    def assert_refused(cause):
+        assert cause in admin(host, "buckets", "slashes", bucket, "strip", status=1)
         assert rule(host, bucket) == "mixed"
 
-    assert_refused()
+    assert_refused("a version")
     admin(host, "snapshot", "create", bucket, "old")
     s3.delete_object(**named)
-    assert_refused()
+    assert_refused("snapshot old")
     assert read(s3, f"{bucket}-old-s3alias", "/a") == b"/a"
     admin(host, "snapshot", "delete", bucket, "old")
     upload_id = s3.create_multipart_upload(**named)["UploadId"]
-    assert_refused()
+    assert_refused("an open upload")
     s3.abort_multipart_upload(**named, UploadId=upload_id)
     set_versioning(s3, bucket, "Enabled")
     marker = s3.delete_object(**named)["VersionId"]
-    assert_refused()
+    assert_refused("delete marker")
     s3.delete_object(**named, VersionId=marker)
     assert rule(host, bucket, "strip") == "strip"
     assert_strips(host, bucket)
@@ -302,6 +371,28 @@ def test_a_rolling_upgrade_protects_a_bucket_that_an_upload_has_changed(new_clus
     assert eventually(lambda: all(level(host) == LATEST for host in cluster.hosts), 60)
     check("")
     site.close()
+
+
+@pytest.mark.full
+def test_an_upgrade_announces_a_setting_that_will_differ(new_server):
+    host = new_server()
+    host.wrapper = release(12)
+    s3, causes = host.start().client(), {"snap": "snapshot old", "upload": "an open upload"}
+    for bucket in causes:
+        s3.create_bucket(Bucket=bucket)
+    s3.create_multipart_upload(Bucket="upload", Key="/a")
+    s3.put_object(Bucket="snap", Key="/a", Body=b"a")
+    admin(host, "snapshot", "create", "snap", "old")
+    s3.delete_object(Bucket="snap", Key="/a")
+    admin(host, "policy", "dialect", "minio")
+    host.flags.append("--hold-upgrade")
+    switch(host, [])
+    for bucket, cause in causes.items():
+        assert rule(host, bucket).startswith(f"strip (not stored)\nwill be stored as: mixed, because {cause} ")
+    host.flags.remove("--hold-upgrade")
+    admin(host.restart(), "upgrade", "finalize")
+    assert eventually(lambda: all(rule(host, bucket) == "mixed" for bucket in causes), 60)
+    assert read(host.client(), "snap-old-s3alias", "/a") == b"a"
 
 
 @with_minio

@@ -7,7 +7,8 @@
 #     tests/tools/fresh_system.sh noble http://archive.ubuntu.com/ubuntu
 #
 # Needs root, debootstrap and the mirror. The system is in build/fresh-SUITE, which is kept after a
-# failure. Its mounts and processes are in namespaces of their own.
+# failure. Its mounts and processes are in namespaces of their own. Only the compiler's cache,
+# build/fresh-SUITE.ccache, carries over to the next run; it repeats warnings too.
 set -euo pipefail
 
 bootstrap() {
@@ -26,7 +27,10 @@ bootstrap() {
     chroot "$root" useradd --create-home --user-group newcomer
     echo 'newcomer ALL=(ALL) NOPASSWD: ALL' >"$root/etc/sudoers.d/newcomer"
     git clone -q --bare "file://$PWD" "$root/srv/shale.git"
+    chroot "$root" install -d -o newcomer /home/newcomer/.cache{,/ccache}
     chroot "$root" chown -R newcomer: /srv/shale.git
+    mkdir -p "$root.ccache"
+    chown -R --reference "$root/home/newcomer" "$root.ccache"
 }
 
 # After chroot instead of pivot_root, the kernel would refuse the tests their user namespaces.
@@ -34,6 +38,7 @@ as_newcomer() { # SCRIPT
     unshare --mount --pid --fork --kill-child bash -euc '
         mount --bind "$1" "$1"
         cd "$1"
+        mount --bind "$1.ccache" home/newcomer/.cache/ccache
         mount -t proc proc proc
         mount --rbind /dev dev
         mount --rbind /sys sys

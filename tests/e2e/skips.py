@@ -32,7 +32,7 @@ def always():
 EXPECTED = {
     "root|namespaces|mounts|loop devices|another user|copy of this Debian": is_confined,
     "not installed|needs libfaketime|copy of this Debian": lacks_debian_packages,
-    "not installed": lambda: os.environ.get("SHALE_E2E_PROGRAMS") == "optional",  # ./dev test and coverage
+    "not installed: (chrom|s3cmd|rclone)": lambda: os.environ.get("SHALE_E2E_PROGRAMS") == "optional",
     "io_uring is refused": io_uring_refused,
     "SHALE_CONSOLE=OFF": lambda: "SHALE_BINARY" in os.environ,
     "the shared server is a cluster": lambda: os.environ.get("SHALE_E2E_ROLES") == "1",

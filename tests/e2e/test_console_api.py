@@ -20,8 +20,6 @@ from test_rolling_upgrade import previous, start_previous, switch  # noqa: F401 
 from test_site import add, up_to, wait
 from wire import eventually
 
-pytestmark = pytest.mark.basic
-
 KEYS = ["..", ".", "a/../b", "//x//", "100% <b>ü🙂 +&=?#", "é" * 512]
 WEEK = 7 * 86400
 
@@ -39,6 +37,7 @@ def printed_port(server, scheme="http"):
 # --- assets and listeners ---
 
 
+@pytest.mark.basic
 def test_the_printed_url_and_its_redirects(server):
     assert printed_port(server) == server.admin_port
     for target in ("/", "/console"):

@@ -2,7 +2,7 @@ shale_unit_test(raft USES base PRIVATE raft)
 shale_unit_test(raft_script SOURCES group.c USES raft base)
 target_compile_definitions(test_raft_script PRIVATE
     RAFT_SCRIPT_DIRECTORY="${PROJECT_SOURCE_DIR}/tests/data/raft")
-shale_unit_test(raft_seeds SEEDED SOURCES group.c USES raft base)
+shale_unit_test(raft_seeds LONG SEEDED SOURCES group.c USES raft base)
 
 # The core with one deliberate bug each (core.h), and the tests that must notice it. Not part of a
 # default build: tests/tools/raft_mutants.sh builds and runs them. clang-tidy would check these

@@ -14,7 +14,7 @@ uint64_t mix(uint64_t x)
 }
 
 /* Fill the page that holds `offset`, and return how many of the next `bytes` are in it. Each page
- * has its own first word and step. The sanitizers check the caller's memory in memcpy and memcmp. */
+ * has its own first word and step. Sanitizers still check the caller's memory, in libc. */
 __attribute__((no_sanitize("address", "undefined"))) static size_t
 fill_page(uint64_t seed, uint64_t offset, size_t bytes, uint64_t page[PAGE_WORDS])
 {

@@ -41,7 +41,8 @@ run_stage() { # NAME
 # Of the steps that report no fault, show every 100th of the build and every 50th of ctest.
 condense() {
     grep --line-buffered -aPv \
-        '^\[\d+(?<!00)/\d+\] |^ +Start +\d+: |^ *\d+(?<![05]0)/\d+ Test +#.* Passed |^SKIPPED \['
+        '^\[\d+(?<!00)/\d+\] |^ +Start +\d+: |^ *\d+(?<![05]0)/\d+ Test +#.* Passed |^SKIPPED \[' ||
+        true # no line was left
 }
 
 # Run stages at the lowest priority, with their output only in their logs. They use the processor

@@ -1974,7 +1974,7 @@ static void clients_leave_descriptors_to_others(void **state)
 static void stopping_finishes_what_runs(void **state)
 {
     (void)state;
-    struct server server = {.reactor_count = 2};
+    struct server server = {.reactor_count = 2, .stop_after_ms = 60000};
     start_server(&server);
     struct client idle;
     struct client sleeper;

@@ -197,15 +197,15 @@ static enum err check_slashes(struct io *io, struct meta_client *meta,
                               const struct setting_change *change,
                               const struct setting_conflict **conflict)
 {
-    static const struct setting_conflict unreachable = {
-        "keys that start with a slash would become unreachable; move the objects, and remove the "
+    static const struct setting_conflict in_use = {
+        "the bucket has keys that start with a slash; move the objects, and remove the "
         "versions, uploads and snapshots that have such keys",
         S3_INVALID_BUCKET_STATE, NULL};
     AUTO_STRING use = NULL;
     if (change->value.bytes > 0 && change->value.data[0] == SLASHES_STRIP)
         TRY(bucket_slashes_find_use(io, meta, change->bucket->id, &use));
     if (use != NULL)
-        *conflict = &unreachable;
+        *conflict = &in_use;
     return OK;
 }
 

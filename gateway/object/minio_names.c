@@ -62,30 +62,6 @@ static enum s3_error find_slashes(struct io *io, struct context *context,
         "leading slashes");
 }
 
-static bool continues_upload(const struct context *context)
-{
-    enum s3_operation operation = s3_request_operation(context->request);
-    return operation == S3_OP_UPLOAD_PART || operation == S3_OP_UPLOAD_PART_COPY ||
-           operation == S3_OP_COMPLETE_MULTIPART_UPLOAD;
-}
-
-enum s3_error minio_names_check_write(struct io *io, struct context *context, struct slice key)
-{
-    AUTO_VALUE(bytes) spelling = {0};
-    struct bucket_slashes slashes;
-    TRY(find_slashes(io, context, &context->bucket, key, &slashes));
-    if (slashes.rule != SLASHES_STRIP)
-        return S3_OK;
-    /* A provisional rule has not considered open uploads, nor keys that are kept apart. */
-    if (slashes.source == SLASHES_PROVISIONAL &&
-        (continues_upload(context) ||
-         (!names_exactly(context) && s3_respell_key(slashes.rule, key, &spelling))))
-        return S3_OK;
-    return S3_FAIL_SAY(&context->failure, S3_INVALID_ARGUMENT,
-                       "cannot write this key: the bucket stores no keys that start with a slash; "
-                       "use another key, or see `shale admin buckets slashes`");
-}
-
 /* OK if a version or delete marker has this key. ERR_NOT_FOUND. */
 static enum err find_key(struct io *io, struct meta_client *meta, const struct bucket *bucket,
                          struct slice key)
@@ -98,6 +74,32 @@ static enum err find_key(struct io *io, struct meta_client *meta, const struct b
     return page->count > 0 && slice_equal(page->entries[0].key, key) ? OK : ERR_NOT_FOUND;
 }
 
+static bool continues_upload(const struct context *context)
+{
+    enum s3_operation operation = s3_request_operation(context->request);
+    return operation == S3_OP_UPLOAD_PART || operation == S3_OP_UPLOAD_PART_COPY ||
+           operation == S3_OP_COMPLETE_MULTIPART_UPLOAD;
+}
+
+enum s3_error minio_names_check_write(struct io *io, struct context *context, struct slice key)
+{
+    AUTO_VALUE(bytes) spelling = {0};
+    struct bucket_slashes slashes;
+    TRY(find_slashes(io, context, &context->bucket, key, &slashes));
+    if (slashes.rule != SLASHES_STRIP || continues_upload(context))
+        return S3_OK;
+    /* A provisional rule has not considered keys that are kept apart. */
+    if (slashes.source == SLASHES_PROVISIONAL && !names_exactly(context) &&
+        s3_respell_key(slashes.rule, key, &spelling))
+        return S3_OK;
+    enum err err = find_key(io, context->gateway->options.meta, &context->bucket, key);
+    if (err != ERR_NOT_FOUND)
+        return s3_error_from(err, "key lookup");
+    return S3_FAIL_SAY(&context->failure, S3_INVALID_ARGUMENT,
+                       "cannot write this key: the bucket stores no keys that start with a slash; "
+                       "use another key, or see `shale admin buckets slashes`");
+}
+
 /* The value of ATTRIBUTE_EXACT_KEY. One that a copy or a renamed object has inherited differs. */
 static char *exact_key_mark(const struct object *object)
 {
@@ -108,6 +110,12 @@ static bool needs_exact_key(const struct object *object)
 {
     AUTO_STRING mark = exact_key_mark(object);
     return slice_equal_text(attributes_find(object->attributes, ATTRIBUTE_EXACT_KEY), mark);
+}
+
+/* Under a stored SLASHES_STRIP, a mark would make "/a" a key that cannot be written. */
+static bool honours_marks(struct bucket_slashes slashes)
+{
+    return slashes.rule == SLASHES_MIXED || slashes.source == SLASHES_PROVISIONAL;
 }
 
 static bool is_other_attribute(struct slice name)
@@ -127,7 +135,7 @@ enum s3_error minio_names_keep_apart(struct io *io, struct context *context, str
     AUTO_VALUE(bytes) spelling = {0};
     struct bucket_slashes slashes;
     TRY(find_slashes(io, context, &context->bucket, key, &slashes));
-    if (slashes.rule != SLASHES_MIXED || !s3_respell_key(slashes.rule, key, &spelling))
+    if (!s3_respell_key(slashes.rule, key, &spelling))
         return S3_OK;
     struct meta_client *meta = context->gateway->options.meta;
     /* A request that removes nothing must not change what the key means. */
@@ -139,6 +147,10 @@ enum s3_error minio_names_keep_apart(struct io *io, struct context *context, str
         AUTO_VALUE(bytes) attributes = {.max = META_ATTRIBUTES_BYTES_MAX};
         AUTO(object) twin = NULL;
         err = meta_object_find(io, meta, context->bucket.id, bytes_slice(&spelling), false, &twin);
+        if (err == OK && !honours_marks(slashes))
+            return S3_FAIL_SAY(&context->failure, S3_INVALID_BUCKET_STATE,
+                               "cannot remove this key: it exists with and without the leading "
+                               "slash; choose `keep` with `shale admin buckets slashes` first");
         if (err != OK || needs_exact_key(twin))
             break;
         struct write_conditions unchanged = unchanged_condition(twin);
@@ -151,10 +163,11 @@ enum s3_error minio_names_keep_apart(struct io *io, struct context *context, str
     return s3_error_from(err == ERR_PRECONDITION ? ERR_BUSY : err, "key without the slash");
 }
 
-/* I406. Keys that are stored with a leading slash stay reachable, and in a mixed bucket new keys
- * join them, because their application may list them by prefix. */
+/* I406. Keys that are stored with a leading slash stay reachable under every rule: a write in
+ * flight, a failover or a recovery can bring one from the time of another rule. In a mixed bucket
+ * new keys join them, because their application may list them by prefix. */
 static enum err choose_spelling(struct io *io, struct meta_client *meta,
-                                const struct bucket *bucket, enum slash_rule rule,
+                                const struct bucket *bucket, struct bucket_slashes slashes,
                                 const struct named_object *named, struct slice respelled,
                                 bool *out_respells)
 {
@@ -167,13 +180,14 @@ static enum err choose_spelling(struct io *io, struct meta_client *meta,
     }
     if (err != ERR_NOT_FOUND)
         return err;
-    *out_respells = rule == SLASHES_STRIP;
-    if (rule == SLASHES_MIXED && (err = find_key(io, meta, bucket, named->key)) == ERR_NOT_FOUND) {
+    err = find_key(io, meta, bucket, named->key);
+    *out_respells = err == ERR_NOT_FOUND;
+    if (*out_respells && slashes.rule == SLASHES_MIXED) {
         err = find_key(io, meta, bucket, respelled);
         *out_respells = err == OK;
     }
     AUTO(object) twin = NULL;
-    if (*out_respells && bucket->snapshot == 0 &&
+    if (*out_respells && honours_marks(slashes) && bucket->snapshot == 0 &&
         (err = meta_object_find(io, meta, bucket->id, respelled, false, &twin)) == OK)
         *out_respells = !needs_exact_key(twin);
     return err == ERR_NOT_FOUND ? OK : err;
@@ -184,10 +198,8 @@ static enum err resolve_key(struct io *io, struct meta_client *meta, const struc
                             struct named_object *named, struct bytes *spelling)
 {
     bool respells = s3_respell_key(slashes.rule, named->key, spelling);
-    bool looks_up = slashes.rule == SLASHES_MIXED || slashes.source == SLASHES_PROVISIONAL;
-    if (respells && looks_up && !has_minio_id) /* no version of MinIO has a leading slash */
-        TRY(choose_spelling(io, meta, bucket, slashes.rule, named, bytes_slice(spelling),
-                            &respells));
+    if (respells && !has_minio_id) /* no version of MinIO has a leading slash */
+        TRY(choose_spelling(io, meta, bucket, slashes, named, bytes_slice(spelling), &respells));
     if (respells)
         named->key = bytes_slice(spelling);
     else

@@ -23,10 +23,10 @@ enum s3_error minio_names_resolve(struct io *io, struct context *context,
                                   struct bytes *spelling);
 
 /* Call this before an authorized request of any protocol writes to the resolved `key`.
- * S3_INVALID_ARGUMENT: it starts with a slash, and the bucket cannot have such keys (I408). */
+ * S3_INVALID_ARGUMENT: it is new and starts with a slash, and the bucket strips those (I408). */
 enum s3_error minio_names_check_write(struct io *io, struct context *context, struct slice key);
 
 /* Call this before an authorized request removes the stored `key`. If that is "/a" in a mixed
  * bucket, and "a" exists too, "a" is marked so that "/a" does not come to mean it. A retry would
- * remove it otherwise. */
+ * remove it otherwise. S3_INVALID_BUCKET_STATE: both exist in a bucket that strips slashes. */
 enum s3_error minio_names_keep_apart(struct io *io, struct context *context, struct slice key);

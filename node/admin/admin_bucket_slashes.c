@@ -7,31 +7,8 @@
 #include "gateway/bucket_slashes.h"
 #include "meta/site_fence.h"
 
-enum { COMMIT_WAIT_MS = 1000 };
-
 static const char *const NAMES[] = {
     [SLASHES_KEEP] = "keep", [SLASHES_STRIP] = "strip", [SLASHES_MIXED] = "mixed"};
-
-/* A write that the former rule has admitted can commit after the check, so that is repeated. */
-static enum err change_rule(struct io *io, struct meta_client *meta, const struct bucket *bucket,
-                            uint8_t rule, const struct setting_conflict **conflict)
-{
-    struct setting_change change = {
-        .bucket = bucket, .kind = BUCKET_CONFIG_SLASHES, .value = slice_of(&rule, 1)};
-    struct bucket_slashes before;
-    TRY(bucket_slashes_find(io, meta, bucket, &before));
-    TRY(bucket_configure(io, meta, bucket, change.kind, change.value, conflict));
-    if (rule != SLASHES_STRIP || before.rule == SLASHES_STRIP)
-        return OK;
-    TRY(io_sleep_ms(io, COMMIT_WAIT_MS));
-    TRY(bucket_setting_check(io, meta, &change, conflict));
-    if (*conflict == NULL)
-        return OK;
-    /* Meanwhile "/a" may have been stored as "a", so only this rule finds everything. */
-    rule = SLASHES_MIXED;
-    TRY(meta_bucket_config_put(io, meta, bucket->id, change.kind, slice_of(&rule, 1)));
-    return ERR_INVALID;
-}
 
 /* The stored rule can differ from a provisional one, which ignores uploads and snapshots. */
 static enum err add_pending(struct io *io, struct meta_client *meta, uint64_t bucket_id,
@@ -55,9 +32,10 @@ static enum err access_bucket(struct io *io, struct meta_client *meta, const str
                               json_t **out_response)
 {
     struct bucket_slashes slashes;
-    for (unsigned rule = SLASHES_KEEP; rule <= SLASHES_MIXED; rule++) {
+    for (uint8_t rule = SLASHES_KEEP; rule <= SLASHES_MIXED; rule++) {
         if (slice_equal_text(choice, NAMES[rule]))
-            TRY(change_rule(io, meta, bucket, (uint8_t)rule, conflict));
+            TRY(bucket_configure(io, meta, bucket, BUCKET_CONFIG_SLASHES, slice_of(&rule, 1),
+                                 conflict));
     }
     TRY(bucket_slashes_find(io, meta, bucket, &slashes));
     json_auto_t *response =
@@ -78,7 +56,7 @@ static struct admin_result refuse(struct io *io, struct meta_client *meta, uint6
     if (use == NULL)
         return admin_failure(409, action, "%s", conflict->cause);
     return admin_failure(409, action,
-                         "%s has a key that starts with a slash and would become unreachable; copy "
+                         "%s has a key that starts with a slash; copy "
                          "what you need to other keys, then remove it",
                          use);
 }

@@ -24,7 +24,7 @@ struct bucket_slashes {
 enum err bucket_slashes_find(struct io *io, struct meta_client *meta, const struct bucket *bucket,
                              struct bucket_slashes *out_slashes);
 
-/* Find something that has a key with a leading slash, which SLASHES_STRIP would make unreachable.
+/* Find something that has a key with a leading slash, which SLASHES_STRIP does not admit.
  * out_use  such as "an open upload" or "snapshot NAME", which the caller frees; NULL: nothing. */
 enum err bucket_slashes_find_use(struct io *io, struct meta_client *meta, uint64_t bucket_id,
                                  char **out_use);

@@ -47,7 +47,7 @@ foreach(function meta_bucket_lookup meta_version_find_since meta_object_extents 
 endforeach()
 foreach(name access_caches bucket_operations listing_operations multipart_operations
         tagging_operations revocations key_lineage authorize_kms directory_rename read_only
-        body_reader attributes object_operations post_operations)
+        body_reader attributes object_operations post_operations minio_names)
     shale_unit_test(${name} USES gateway_service node gateway exchange meta storaged kv runtime base
         PRIVATE gateway meta s3)
 endforeach()

@@ -5,7 +5,7 @@
 /* What the leading slash of a key means in a bucket. The numbers are stored. */
 enum slash_rule {
     SLASHES_KEEP = 1,  /* "/a" and "a" are two objects, as at Amazon */
-    SLASHES_STRIP = 2, /* "/a" is "a", as in MinIO, and no stored key starts with a slash */
+    SLASHES_STRIP = 2, /* "/a" is "a", as in MinIO, unless "/a" is already stored */
     SLASHES_MIXED = 3, /* "/a" is "a" if only that is stored */
 };
 

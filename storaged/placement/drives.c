@@ -11,19 +11,16 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "drive.h"
+#include "drives_table.h"
 #include "ladder.h"
 #include "meta/features.h"
-#include "runtime/deadline.h"
 #include "storaged/format.h"
 #include <assert.h>
 #include <inttypes.h>
 
-enum { LOOK_TIMEOUT_S = 5 };
-
 /* --- looking --- */
 
-/* A directory on another device than its parent is where a file system is mounted. */
-static bool is_mount_point(struct io *io, const char *drive)
+bool drives_is_mount_point(struct io *io, const char *drive)
 {
     AUTO_STRING directory = drive_path_data_directory(drive);
     AUTO_STRING parent = mem_format("%s/..", directory);
@@ -32,8 +29,7 @@ static bool is_mount_point(struct io *io, const char *drive)
            here.device != above.device;
 }
 
-/* The superblock is the caller's to free. */
-static void look(struct io *io, const char *directory, struct roster_found *out)
+void drives_look(struct io *io, const char *directory, struct roster_found *out)
 {
     struct superblock *superblock = mem_new(struct superblock);
     struct file_info info = {.bytes = 0};
@@ -45,10 +41,10 @@ static void look(struct io *io, const char *directory, struct roster_found *out)
     out->exists = io_stat(io, data_directory, &info) == OK && info.is_directory;
     out->device = info.device;
     out->inode = info.inode;
-    out->is_mount_point = out->exists && is_mount_point(io, directory);
+    out->is_mount_point = out->exists && drives_is_mount_point(io, directory);
 }
 
-static void free_superblock(const struct roster_found *found)
+void drives_free_found(const struct roster_found *found)
 {
     struct superblock *superblock = (struct superblock *)(uintptr_t)found->superblock;
     mem_free(superblock);
@@ -87,7 +83,7 @@ uint32_t storage_stored_format_version(struct io *io, const char *const *directo
 
 /* --- the table of known drives --- */
 
-static struct known_drive *find_known(struct storage *storage, const struct drive_id *id)
+struct known_drive *drives_find_known(struct storage *storage, const struct drive_id *id)
 {
     for (uint32_t i = 0; i < storage->known_count; i++) {
         if (drive_id_equal(&storage->known[i].entry.id, id))
@@ -101,10 +97,10 @@ static void set_place(struct io *io, struct superblock_drive *entry, const char 
     size_t bytes = strnlen(directory, sizeof entry->path - 1);
     memset(entry->path, 0, sizeof entry->path);
     memcpy(entry->path, directory, bytes);
-    entry->was_mount_point = is_mount_point(io, directory);
+    entry->was_mount_point = drives_is_mount_point(io, directory);
 }
 
-static struct known_drive *add_known(struct io *io, struct storage *storage, const char *directory,
+struct known_drive *drives_add_known(struct io *io, struct storage *storage, const char *directory,
                                      bool for_metadata)
 {
     assert(storage->known_count < STORAGE_DRIVES_MAX);
@@ -116,7 +112,7 @@ static struct known_drive *add_known(struct io *io, struct storage *storage, con
     return known;
 }
 
-static void remove_known(struct storage *storage, struct known_drive *known)
+void drives_remove_known(struct storage *storage, struct known_drive *known)
 {
     struct known_drive *last = &storage->known[--storage->known_count];
     memmove(known, known + 1, (size_t)((char *)(last + 1) - (char *)(known + 1)));
@@ -217,10 +213,10 @@ enum err drives_set_floor(struct io *io, struct storage *storage, uint8_t parity
 enum err drives_forget(struct io *io, struct storage *storage, const struct drive_id *id)
 {
     TRY(fiber_mutex_lock(io, &storage->membership));
-    struct known_drive *known = find_known(storage, id);
+    struct known_drive *known = drives_find_known(storage, id);
     enum err err = OK;
     if (known != NULL && known->state == ROSTER_LOST) {
-        remove_known(storage, known);
+        drives_remove_known(storage, known);
         err = drives_write_tables(io, storage);
     }
     fiber_mutex_unlock(io, &storage->membership);
@@ -229,7 +225,7 @@ enum err drives_forget(struct io *io, struct storage *storage, const struct driv
 
 /* --- formatting and opening one --- */
 
-static uint64_t bytes_min(const struct storage_options *options)
+uint64_t drives_bytes_min(const struct storage_options *options)
 {
     return options->drive_bytes_min > 0 ? options->drive_bytes_min : STORAGE_DRIVE_BYTES_MIN;
 }
@@ -239,16 +235,16 @@ static enum err check_size(struct io *io, const struct storage_options *options,
 {
     struct space_info space;
     TRY(io_space(io, directory, &space));
-    if (space.total_bytes < bytes_min(options)) {
+    if (space.total_bytes < drives_bytes_min(options)) {
         log_error("format: file system too small bytes=%" PRIu64 " minimum=%" PRIu64 " path=%s",
-                  space.total_bytes, bytes_min(options), directory);
+                  space.total_bytes, drives_bytes_min(options), directory);
         return FAIL(ERR_NO_SPACE, "file system too small");
     }
     *out_bytes = space.total_bytes;
     return OK;
 }
 
-static enum err format_one(struct io *io, struct storage *storage, const struct known_drive *known)
+enum err drives_format_one(struct io *io, struct storage *storage, const struct known_drive *known)
 {
     uint64_t bytes = 0;
     TRY(check_size(io, &storage->options, known->entry.path, &bytes));
@@ -269,8 +265,7 @@ static enum err format_one(struct io *io, struct storage *storage, const struct 
     return err;
 }
 
-/* In its place of the table; used by nobody before the tables are written. */
-static enum err open_one(struct io *io, struct storage *storage, struct known_drive *known,
+enum err drives_open_one(struct io *io, struct storage *storage, struct known_drive *known,
                          struct drive **out_drive)
 {
     if (atomic_load(&storage->drive_count) == STORAGE_DRIVES_LIFE_MAX) {
@@ -285,7 +280,7 @@ static enum err open_one(struct io *io, struct storage *storage, struct known_dr
         .directory = known->entry.path,
         .kv = storage->options.kv,
         .segment_bytes = storage->options.segment_bytes,
-        .drive_bytes_min = bytes_min(&storage->options),
+        .drive_bytes_min = drives_bytes_min(&storage->options),
         .copies_index = storage->options.metadata_drive_count > 0 && !known->entry.for_metadata,
         .budgets = &storage->budgets,
         .corrupt_cells = storage->corrupt_cells,
@@ -303,8 +298,7 @@ static enum err open_one(struct io *io, struct storage *storage, struct known_dr
     return err;
 }
 
-/* Into the list of the life: from here on other reactors may see it. */
-static void publish(struct storage *storage, struct known_drive *known, struct drive *drive)
+void drives_publish(struct storage *storage, struct known_drive *known, struct drive *drive)
 {
     uint32_t index = atomic_load(&storage->drive_count);
     drive->index = index;
@@ -372,7 +366,7 @@ static void warn_of_given_up(struct storage *storage, const struct roster_found 
     for (uint32_t i = 0; i < storage->options.directory_count; i++) {
         if (found[i].err != OK || found[i].kind != DRIVE_SHALE)
             continue;
-        const struct known_drive *known = find_known(storage, &found[i].superblock->drive);
+        const struct known_drive *known = drives_find_known(storage, &found[i].superblock->drive);
         if (known == NULL || known->state == ROSTER_LOST)
             log_warn("storage: ignoring %s: its drive was declared lost; stop the server, and "
                      "empty the directory only if shale fsck finds no damage on the other drives",
@@ -429,7 +423,8 @@ static void open_fiber(struct io *io, void *argument)
 {
     struct opening *opening = argument;
     (void)io_set_deadline(io, opening->deadline_ns);
-    (void)open_one(io, opening->storage, opening->known, &opening->drive); /* sets open_err */
+    (void)drives_open_one(io, opening->storage, opening->known,
+                          &opening->drive); /* sets open_err */
 }
 
 /* Each drive waits for its own device. They are published in the order of the table. */
@@ -447,7 +442,7 @@ static void open_together(struct io *io, struct storage *storage)
     fiber_group_wait(io, &group);
     for (uint32_t i = 0; i < storage->known_count; i++) {
         if (openings[i].drive != NULL)
-            publish(storage, &storage->known[i], openings[i].drive);
+            drives_publish(storage, &storage->known[i], openings[i].drive);
     }
 }
 
@@ -490,8 +485,7 @@ static char *existing_place(const struct roster_found *found)
     return bytes == 0 ? mem_format(".") : mem_format("%.*s", (int)bytes, directory);
 }
 
-/* Formatting makes only the drive's own name durable, and the data directory may be as new. */
-static enum err make_hidden_folder(struct io *io, const char *drive)
+enum err drives_make_hidden_folder(struct io *io, const char *drive)
 {
     if (!drive_path_is_hidden(drive))
         return OK;
@@ -499,7 +493,7 @@ static enum err make_hidden_folder(struct io *io, const char *drive)
     enum err err = io_make_directory(io, drive);
     if (err != OK && err != ERR_EXISTS)
         return err;
-    return is_mount_point(io, drive) ? OK : io_sync_parent(io, directory);
+    return drives_is_mount_point(io, drive) ? OK : io_sync_parent(io, directory);
 }
 
 static enum err format_new(struct io *io, struct storage *storage, const struct roster *roster,
@@ -519,17 +513,17 @@ static enum err format_new(struct io *io, struct storage *storage, const struct 
         AUTO_STRING directory = drive_path_data_directory(found[i].directory);
         if (!found[i].exists)
             TRY(io_make_directory(io, directory));
-        TRY(make_hidden_folder(io, found[i].directory));
-        (void)add_known(io, storage, found[i].directory, found[i].for_metadata);
+        TRY(drives_make_hidden_folder(io, found[i].directory));
+        (void)drives_add_known(io, storage, found[i].directory, found[i].for_metadata);
     }
     for (uint32_t i = first; i < storage->known_count; i++) {
-        TRY(format_one(io, storage, &storage->known[i]));
+        TRY(drives_format_one(io, storage, &storage->known[i]));
         log_info("storage: new drive directory=%s", storage->known[i].entry.path);
     }
     for (uint32_t i = first; i < storage->known_count; i++) {
         struct drive *drive = NULL;
-        TRY(open_one(io, storage, &storage->known[i], &drive));
-        publish(storage, &storage->known[i], drive);
+        TRY(drives_open_one(io, storage, &storage->known[i], &drive));
+        drives_publish(storage, &storage->known[i], drive);
     }
     return OK;
 }
@@ -580,7 +574,7 @@ enum err drives_open(struct io *io, struct storage *storage)
     struct roster_found found[STORAGE_DRIVES_MAX];
     for (uint32_t i = 0; i < options->directory_count; i++) {
         io_isolate(io, options->directories[i]);
-        look(io, options->directories[i], &found[i]);
+        drives_look(io, options->directories[i], &found[i]);
         found[i].for_metadata = i >= options->directory_count - options->metadata_drive_count;
         found[i].unfit = options->unfit != NULL ? options->unfit[i] : NULL;
         if (found[i].err == OK && found[i].kind == DRIVE_SHALE && found[i].unfit != NULL)
@@ -594,201 +588,6 @@ enum err drives_open(struct io *io, struct storage *storage)
         err = open_all(io, storage, roster, found);
     mem_free(roster);
     for (uint32_t i = 0; i < options->directory_count; i++)
-        free_superblock(&found[i]);
+        drives_free_found(&found[i]);
     return err;
-}
-
-/* --- while running --- */
-
-static bool is_given(const struct storage *storage, const char *path)
-{
-    for (uint32_t i = 0; i < storage->options.directory_count; i++) {
-        if (roster_same_path(storage->options.directories[i], path))
-            return true;
-    }
-    return false;
-}
-
-bool drives_is_omitted(const struct storage *storage, const struct known_drive *known)
-{
-    return known->drive == NULL && known->state != ROSTER_LOST &&
-           !is_given(storage, known->entry.path);
-}
-
-enum err drives_vacate(struct io *io, struct storage *storage, const struct drive_id *id)
-{
-    TRY(fiber_mutex_lock(io, &storage->membership));
-    struct known_drive *known = find_known(storage, id);
-    enum err err = OK;
-    if (known != NULL && known->state != ROSTER_HERE && known->state != ROSTER_LOST) {
-        bool given = is_given(storage, known->entry.path);
-        bool changes = !given || !known->entry.vacated;
-        known->entry.vacated = true;
-        if (!given)
-            known->state = ROSTER_LOST;
-        if (changes)
-            err = drives_write_tables(io, storage);
-    }
-    fiber_mutex_unlock(io, &storage->membership);
-    return err;
-}
-
-/* The directory is checked every second, so a refusal is logged once for each size. */
-static enum err check_replacement_size(struct io *io, const struct storage *storage,
-                                       struct known_drive *old)
-{
-    struct space_info space;
-    TRY(io_space(io, old->entry.path, &space));
-    if (space.total_bytes >= bytes_min(&storage->options))
-        return OK;
-    if (space.total_bytes != old->refused_bytes)
-        log_error("storage: the replacement drive is too small; use a larger one bytes=%" PRIu64
-                  " minimum=%" PRIu64 " directory=%s",
-                  space.total_bytes, bytes_min(&storage->options), old->entry.path);
-    old->refused_bytes = space.total_bytes;
-    return FAIL(ERR_NO_SPACE, "replacement drive too small");
-}
-
-/* The old one is lost, a new one takes its place: `made`, or with NULL one that is formatted now. A
- * new one that does not open is tried again as any drive that is missing. */
-static enum err replace(struct io *io, struct storage *storage, uint32_t index,
-                        const struct drive_id *made)
-{
-    struct known_drive *old = &storage->known[index];
-    if (storage->known_count == STORAGE_DRIVES_MAX) {
-        if (!old->complained)
-            log_error("storage: the drive table is full; %s cannot be added until the lost drives "
-                      "are rebuilt",
-                      old->entry.path);
-        old->complained = true;
-        return ERR_LIMIT;
-    }
-    if (made == NULL) {
-        TRY(make_hidden_folder(io, old->entry.path));
-        TRY(check_replacement_size(io, storage, old));
-    }
-    enum roster_state state_before = old->state;
-    old->state = ROSTER_LOST;
-    storage->table_version++;
-    struct known_drive *new = add_known(io, storage, old->entry.path, old->entry.for_metadata);
-    if (made != NULL)
-        new->entry.id = *made;
-    enum err err = made != NULL ? OK : format_one(io, storage, new);
-    if (err != OK) {
-        remove_known(storage, new);
-        old->state = state_before;
-        return err;
-    }
-    log_warn("storage: a drive was emptied, rebuilding its data directory=%s", new->entry.path);
-    struct drive *drive = NULL;
-    new->state = ROSTER_UNREADABLE;
-    err = open_one(io, storage, new, &drive);
-    if (err == OK) {
-        new->state = ROSTER_HERE;
-        publish(storage, new, drive);
-    }
-    TRY(drives_write_tables(io, storage));
-    return err;
-}
-
-static enum err rejoin(struct io *io, struct storage *storage, struct known_drive *known)
-{
-    struct drive *drive = NULL;
-    TRY(open_one(io, storage, known, &drive));
-    log_info("storage: a missing drive is back directory=%s", known->entry.path);
-    known->state = ROSTER_HERE;
-    known->entry.was_mount_point = is_mount_point(io, known->entry.path);
-    publish(storage, known, drive);
-    return drives_write_tables(io, storage);
-}
-
-static bool may_rejoin(const struct storage *storage, const struct known_drive *known,
-                       const struct superblock *superblock)
-{
-    return known->drive == NULL && known->state != ROSTER_ROLLED_BACK &&
-           memcmp(superblock->node.cluster_id, storage->identity.cluster_id, 16) == 0 &&
-           superblock->node.node_id == storage->identity.node_id &&
-           drive_id_equal(&superblock->drive, &known->entry.id) &&
-           superblock->mount_counter >= known->entry.mount_counter;
-}
-
-/* True: the set changed. */
-static bool look_again(struct io *io, struct storage *storage, uint32_t index)
-{
-    struct known_drive *known = &storage->known[index];
-    struct roster_found found;
-    WITH_DETACHED_TIMEOUT(io, LOOK_TIMEOUT_S * IO_NS_PER_S, look(io, known->entry.path, &found));
-    enum err err = found.err;
-    bool empty = err == OK && found.kind == DRIVE_EMPTY && found.exists;
-    bool changed = false;
-    if (empty && known->entry.was_mount_point && !found.is_mount_point) {
-        if (known->state != ROSTER_NOT_MOUNTED)
-            log_error("storage: the file system of a drive is not mounted directory=%s",
-                      known->entry.path);
-        known->state = ROSTER_NOT_MOUNTED;
-    } else if (empty) {
-        err = replace(io, storage, index, NULL);
-        changed = err == OK;
-    } else if (err == OK && found.kind == DRIVE_SHALE &&
-               find_known(storage, &found.superblock->drive) == NULL &&
-               roster_is_successor(found.superblock, &known->entry.id)) {
-        err = replace(io, storage, index, &found.superblock->drive);
-        changed = err == OK;
-    } else if (err == OK && found.kind == DRIVE_SHALE &&
-               may_rejoin(storage, known, found.superblock)) {
-        err = rejoin(io, storage, known);
-        changed = err == OK;
-    }
-    free_superblock(&found);
-    return changed;
-}
-
-bool drives_watch(struct io *io, struct storage *storage)
-{
-    bool changed = false;
-    if (fiber_mutex_lock(io, &storage->membership) != OK)
-        return false; /* the storage stops */
-    uint32_t count = storage->known_count;
-    for (uint32_t i = 0; i < count && !atomic_load(&storage->stopping); i++) {
-        struct known_drive *known = &storage->known[i];
-        bool turned = known->drive != NULL && drive_judge_hanging(io, known->drive);
-        if (turned && known->state == ROSTER_MISSING && drive_is_ok(known->drive)) {
-            known->state = ROSTER_HERE;
-            known->entry.vacated = false;
-            changed = true;
-        }
-        if (known->state == ROSTER_HERE && !drive_is_ok(known->drive)) {
-            known->state =
-                atomic_load(&known->drive->rolled_back) ? ROSTER_ROLLED_BACK : ROSTER_MISSING;
-            changed = true;
-        }
-        bool here = known->state == ROSTER_HERE;
-        bool full = here && atomic_load(&known->drive->health.space->full);
-        bool tight =
-            full || (here && known->was_tight && budget_is_tight(known->drive->health.space));
-        if (here && known->was_full && !full)
-            storage_expect_more(io, storage);
-        changed = changed || full != known->was_full || tight != known->was_tight;
-        known->was_full = full;
-        known->was_tight = tight;
-    }
-    fiber_mutex_unlock(io, &storage->membership);
-    return changed;
-}
-
-bool drives_look_for_absent(struct io *io, struct storage *storage)
-{
-    bool changed = false;
-    if (fiber_mutex_lock(io, &storage->membership) != OK)
-        return false; /* the storage stops */
-    uint32_t count = storage->known_count;
-    for (uint32_t i = 0; i < count && !atomic_load(&storage->stopping); i++) {
-        const struct known_drive *known = &storage->known[i];
-        bool absent = known->state != ROSTER_HERE && known->state != ROSTER_LOST;
-        absent = absent && (known->drive == NULL || !atomic_load(&known->drive->health.hangs));
-        if (absent && storage->options.checks_mounts && is_given(storage, known->entry.path))
-            changed = look_again(io, storage, i) || changed;
-    }
-    fiber_mutex_unlock(io, &storage->membership);
-    return changed;
 }

@@ -89,7 +89,7 @@ MUTANTS = {
     "storaged/drive/drive.c write_superblock": ("superblock", ["test_storage_cut"]),
     "storaged/drive/drive.c sync_parent#1": ("drive-parent", ["test_storage_cut"]),
     "storaged/drive/drive.c sync_parent#2": ("drive-parent-fallback", ["test_storage_cut"]),
-    "storaged/placement/drives.c make_hidden_folder": ("data-directory", ["test_storage_cut"]),
+    "storaged/placement/drives.c drives_make_hidden_folder": ("data-directory", ["test_storage_cut"]),
     "storaged/drive/drive.c open_segments": ("segments-directory", ["test_storage_life"]),
     "storaged/drive/index_copy.c write_batch": ("index-copy", ["test_index_copy"]),
     "storaged/drive/index_rows.c flush_job": ("index-flush", ["test_storage_cut"]),

@@ -5,6 +5,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/text_list.h"
+#include "runtime/revoke.h"
 #include "scheduler.h"
 #include <assert.h>
 #include <inttypes.h>
@@ -156,6 +157,7 @@ void file_init(struct file *file, const struct io_backend *backend, const char *
     file->path = mem_format("%s", path);
     atomic_init(&file->references, 1);
     atomic_init(&file->direct, direct);
+    atomic_init(&file->revoked, false);
 }
 
 void file_deinit(struct file *file)
@@ -166,7 +168,7 @@ void file_deinit(struct file *file)
 
 struct file *file_ref(struct file *file)
 {
-    uint32_t former = atomic_fetch_add_explicit(&file->references, 1, memory_order_relaxed);
+    uint32_t former = atomic_fetch_add(&file->references, 1);
     assert(former > 0);
     return file;
 }
@@ -255,6 +257,11 @@ static enum err operation_new(struct io *io, enum io_kind kind, struct file *fil
     *operation = (struct io_operation){.io = io, .kind = kind};
     if (file != NULL)
         operation->file = file_ref(file);
+    /* After the reference: either io_revoke sees that, or this sees its flag. */
+    if (file != NULL && kind != IO_REVOKE && atomic_load(&file->revoked)) {
+        operation_release(operation);
+        return ERR_FENCED;
+    }
     *out_operation = operation;
     return OK;
 }
@@ -481,6 +488,28 @@ enum err io_file_info(struct io *io, struct file *file, struct file_info *out_in
     TRY(operation_run(io, &operation));
     *out_info = operation->out_info;
     return OK;
+}
+
+enum err io_find_data(struct io *io, struct file *file, uint64_t offset,
+                      struct file_range *out_data)
+{
+    assert(offset <= INT64_MAX);
+    AUTO(io_operation) operation = NULL;
+    TRY(operation_new(io, IO_FIND_DATA, file, &operation));
+    operation->offset = offset;
+    TRY(operation_run(io, &operation));
+    *out_data = operation->out_range;
+    return OK;
+}
+
+enum err io_revoke(struct io *io, struct file *file)
+{
+    atomic_store(&file->revoked, true);
+    if (atomic_load(&file->references) > 1)
+        return ERR_BUSY;
+    AUTO(io_operation) operation = NULL;
+    TRY(operation_new(io, IO_REVOKE, file, &operation));
+    return operation_run(io, &operation);
 }
 
 /* --- names --- */

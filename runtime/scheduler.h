@@ -37,6 +37,7 @@
 #include "fiber.h"
 #include "runtime/io.h"
 #include "runtime/lane.h"
+#include "runtime/sparse.h"
 #include <stdatomic.h>
 
 #define IO_NEVER UINT64_MAX /* a deadline that does not come */
@@ -178,6 +179,8 @@ enum io_kind {
     IO_LIST_DIRECTORY,   /* path -> names (max is set) */
     IO_SPACE,            /* path -> out_space */
     IO_RESOLVE,          /* path: a host's name -> names: union inet_address, one after the other */
+    IO_REVOKE,           /* file, which has no other operation; may be repeated */
+    IO_FIND_DATA,        /* file, offset -> out_range */
 };
 
 enum { STAT_NO_FOLLOW = 1 }; /* of a symbolic link itself */
@@ -188,6 +191,7 @@ struct file {
     _Atomic uint32_t references; /* the holder's and one per operation in flight */
     unsigned flags;              /* enum file_flag */
     _Atomic bool direct;         /* may turn false at the first transfer */
+    _Atomic bool revoked;        /* runtime/revoke.h */
     char *path;
 };
 
@@ -210,6 +214,7 @@ struct io_operation {
     struct file *out_file;
     size_t out_bytes;
     struct file_info out_info;
+    struct file_range out_range;
     struct space_info out_space;
     struct bytes names;
     /* the back end's own */

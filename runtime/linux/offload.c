@@ -195,6 +195,34 @@ static enum err run_lock(struct io_operation *operation)
     return error_of_errno(number, "flock", operation->file->path);
 }
 
+/* Transfers name their offsets, so the file's position is free to move. */
+static enum err run_find_data(struct io_operation *operation)
+{
+    int fd = open_file_of(operation->file)->fd;
+    off_t from = lseek(fd, (off_t)operation->offset, SEEK_DATA);
+    off_t to = from;
+    if (from >= 0)
+        to = lseek(fd, from, SEEK_HOLE);
+    else if (errno == ENXIO)
+        from = to = lseek(fd, 0, SEEK_END);
+    if (to < 0)
+        return error_of_errno(errno, "lseek", operation->file->path);
+    operation->out_range = (struct file_range){(uint64_t)from, (uint64_t)to};
+    return OK;
+}
+
+static void close_descriptor(struct open_file *file)
+{
+    if (file->fd < 0)
+        return;
+    if (atomic_load(&file->file.revoked))
+        (void)posix_fadvise(file->fd, 0, 0, POSIX_FADV_DONTNEED); /* advice */
+    /* Durability was the business of an explicit sync, so there is nobody to tell. */
+    if (close(file->fd) != 0)
+        log_warn("io: close failed path=%s cause=\"%s\"", file->file.path, strerrordesc_np(errno));
+    file->fd = -1;
+}
+
 /* --- names --- */
 
 static enum err run_stat(struct io_operation *operation)
@@ -306,6 +334,11 @@ static enum err run_operation(struct offload *offload, struct io_operation *oper
         return run_lock(operation);
     case IO_FILE_INFO:
         return run_file_info(operation);
+    case IO_FIND_DATA:
+        return run_find_data(operation);
+    case IO_REVOKE:
+        close_descriptor(open_file_of(operation->file));
+        return OK;
     case IO_STAT:
         return run_stat(operation);
     case IO_MAKE_DIRECTORY:
@@ -361,9 +394,7 @@ static void close_job(struct io *none, struct io_message *message)
     (void)none;
     struct open_file *file = CONTAINER_OF(message, struct open_file, close_message);
     struct offload *offload = file->offload;
-    /* Durability was the business of an explicit sync, so there is nobody to tell. */
-    if (close(file->fd) != 0)
-        log_warn("io: close failed path=%s cause=\"%s\"", file->file.path, strerrordesc_np(errno));
+    close_descriptor(file);
     file_deinit(&file->file);
     mem_free(file);
     atomic_fetch_sub(&offload->closing_count, 1);

@@ -159,6 +159,8 @@ static void kernel_submit(struct io *io, struct io_operation *operation)
     case IO_TRUNCATE:
     case IO_LOCK:
     case IO_FILE_INFO:
+    case IO_FIND_DATA:
+    case IO_REVOKE:
     case IO_STAT:
     case IO_MAKE_DIRECTORY:
     case IO_RENAME:

@@ -200,6 +200,8 @@ static void prepare(struct io_uring_sqe *sqe, struct io_operation *operation)
     case IO_TRUNCATE:
     case IO_LOCK:
     case IO_FILE_INFO:
+    case IO_FIND_DATA:
+    case IO_REVOKE:
     case IO_STAT:
     case IO_MAKE_DIRECTORY:
     case IO_RENAME:

@@ -98,6 +98,8 @@ static const char *call_name(enum io_kind kind)
     case IO_TRUNCATE:
     case IO_LOCK:
     case IO_FILE_INFO:
+    case IO_FIND_DATA:
+    case IO_REVOKE:
     case IO_STAT:
     case IO_MAKE_DIRECTORY:
     case IO_RENAME:

@@ -302,6 +302,7 @@ struct sim_machine *sim_machine_new(struct sim *sim, unsigned reactor_count)
     machine->crash_random = sim_random_stream(seed, PURPOSE_CRASH + index);
     machine->wall_random = sim_random_stream(seed, PURPOSE_WALL + index);
     list_init(&machine->operations);
+    list_init(&machine->open_files);
     machine->clock_ppm = draw_clock_rate(sim, index);
     for (unsigned i = 0; i < reactor_count; i++) {
         struct sim_reactor *reactor = &machine->reactors[i];

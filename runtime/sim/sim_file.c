@@ -842,3 +842,9 @@ void sim_file_crash(struct sim_file *file, struct sim_random *random,
     make_truncate_durable(file, file->durable_bytes, ++file->sequence);
     reload(file);
 }
+
+void sim_file_drop_cache(struct sim_file *file)
+{
+    sim_file_sync(file, file->sequence);
+    reload(file);
+}

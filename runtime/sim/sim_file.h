@@ -120,6 +120,8 @@ void sim_file_sync(struct sim_file *file, uint64_t sequence);
  * reach the disk, though readers see them until the next crash (Rebello et al., USENIX ATC
  * 2020). */
 void sim_file_lose_writes(struct sim_file *file);
+/* Readers no longer see writes that a failed fsync has lost. The others are written back. */
+void sim_file_drop_cache(struct sim_file *file);
 /* Flip a bit in both images. ERR_INVALID beyond the end. */
 enum err sim_file_flip(struct sim_file *file, uint64_t bit);
 

@@ -34,6 +34,7 @@ struct sim_machine {
     uint64_t clock_ppm; /* what its clock counts in a million virtual nanoseconds */
     struct sim_disk *disk;
     struct list operations; /* struct io_operation in flight, oldest first */
+    struct list open_files;
     struct sim_fault faults[SIM_FAULTS_MAX];
     char *fault_prefixes[SIM_FAULTS_MAX]; /* owned; the same as faults[i].prefix */
     unsigned fault_count;

@@ -15,6 +15,8 @@ struct sim_handle {
     struct file file;
     struct sim_node *node;
     uint64_t life;
+    struct sim_machine *machine; /* NULL: closed */
+    struct list_node open_node;
 };
 
 static struct sim_handle *handle_of(struct file *file)
@@ -22,10 +24,17 @@ static struct sim_handle *handle_of(struct file *file)
     return CONTAINER_OF(file, struct sim_handle, file);
 }
 
+static void close_handle(struct sim_handle *handle)
+{
+    sim_node_unlock(handle->node, handle);
+    if (handle->machine != NULL)
+        list_remove(&TAKE(handle->machine)->open_files, &handle->open_node);
+}
+
 void sim_handle_release(struct file *file)
 {
     struct sim_handle *handle = handle_of(file);
-    sim_node_unlock(handle->node, handle);
+    close_handle(handle);
     sim_node_release(handle->node);
     file_deinit(file);
     mem_free(handle);
@@ -53,6 +62,16 @@ static bool is_sync(const struct io_operation *operation)
 static bool has_prefix(const char *path, const char *prefix)
 {
     return path != NULL && strncmp(path, prefix, strlen(prefix)) == 0;
+}
+
+uint32_t sim_open_file_count(const struct sim_machine *machine, const char *prefix)
+{
+    uint32_t found = 0;
+    LIST_EACH(const struct sim_handle, handle, &machine->open_files, open_node)
+    {
+        found += has_prefix(handle->file.path, prefix);
+    }
+    return found;
 }
 
 static bool touches_bad(const struct sim_fault *fault, const struct io_operation *operation)
@@ -144,6 +163,8 @@ static enum err run_open(struct sim_machine *machine, struct io_operation *opera
     file_init(&handle->file, &sim_backend, operation->path, operation->flags,
               (operation->flags & FILE_DIRECT) != 0);
     handle->life = machine->life;
+    handle->machine = machine;
+    list_push_back(&machine->open_files, &handle->open_node);
     handle->node = TAKE(node);
     operation->out_file = &handle->file;
     return OK;
@@ -321,6 +342,18 @@ static enum err run_allocate(struct sim_machine *machine, struct io_operation *o
     return sim_file_allocate(file, operation->offset, operation->bytes);
 }
 
+static struct file_range find_data(const struct sim_file *file, uint64_t offset)
+{
+    uint64_t end = sim_file_bytes(file);
+    if (offset >= end)
+        return (struct file_range){end, end};
+    uint64_t from = sim_file_next_data(file, offset - offset % SIM_PAGE_BYTES);
+    uint64_t to = from;
+    while (to < end && sim_file_next_data(file, to) == to)
+        to += SIM_PAGE_BYTES;
+    return (struct file_range){from > offset ? from : offset, to < end ? to : end};
+}
+
 /* A read-only disk: nothing that changes the file system succeeds. */
 static bool changes_file_system(struct sim_machine *machine, const struct io_operation *operation)
 {
@@ -340,6 +373,8 @@ static bool changes_file_system(struct sim_machine *machine, const struct io_ope
     case IO_SYNC:
     case IO_LOCK:
     case IO_FILE_INFO:
+    case IO_FIND_DATA:
+    case IO_REVOKE:
     case IO_STAT:
     case IO_LIST_DIRECTORY:
     case IO_SPACE:
@@ -377,6 +412,14 @@ static enum err run_operation(struct sim_machine *machine, struct io_operation *
         return sim_node_lock(handle->node, handle);
     case IO_FILE_INFO:
         sim_node_info(handle->node, &operation->out_info);
+        return OK;
+    case IO_FIND_DATA:
+        operation->out_range = find_data(sim_node_file(handle->node), operation->offset);
+        return OK;
+    case IO_REVOKE:
+        if (sim_node_file(handle->node) != NULL)
+            sim_file_drop_cache(sim_node_file(handle->node));
+        close_handle(handle);
         return OK;
     case IO_STAT:
         return sim_disk_stat(disk, operation->path, &operation->out_info);
@@ -447,6 +490,8 @@ static void run_unanswered(struct sim_machine *machine, struct io_operation *ope
     case IO_READ:
     case IO_LOCK:
     case IO_FILE_INFO:
+    case IO_FIND_DATA:
+    case IO_REVOKE:
     case IO_STAT:
     case IO_LIST_DIRECTORY:
     case IO_SPACE:

@@ -84,6 +84,7 @@ struct sim_disk_totals sim_disk_totals(const struct sim_machine *machine, const 
         sum.flushes += disk->totals.flushes;
         sum.seeks += disk->totals.seeks;
         sum.lookups += disk->totals.lookups;
+        sum.read_bytes += disk->totals.read_bytes;
     }
     return sum;
 }
@@ -123,6 +124,7 @@ static uint64_t queue_at_disk(struct sim_machine *machine, const struct io_opera
     bool reads = operation->kind == IO_READ, writes = operation->kind == IO_WRITE;
     uint64_t former_seeks = disk->totals.seeks, bytes = 0;
     disk->totals.reads += reads;
+    disk->totals.read_bytes += reads ? operation->bytes : 0;
     disk->totals.writes += writes;
     if (reads || (writes && operation->file->direct))
         bytes += transfer(disk, operation);

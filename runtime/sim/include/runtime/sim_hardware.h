@@ -33,10 +33,13 @@ void sim_set_page_cache(struct sim *sim, uint64_t bytes);
 
 struct sim_disk_totals {
     uint64_t reads, writes, flushes, seeks;
-    uint64_t lookups; /* io_open and io_stat */
+    uint64_t read_bytes; /* requested */
+    uint64_t lookups;    /* io_open and io_stat */
 };
 /* Of one disk so far, or of all disks of the machine if `directory` is NULL. */
 struct sim_disk_totals sim_disk_totals(const struct sim_machine *machine, const char *directory);
+/* The files whose paths start with `prefix` and that would prevent an unmount. */
+uint32_t sim_open_file_count(const struct sim_machine *machine, const char *prefix);
 
 /* Draw hard disks, round trips of 2 to 20 ms, and links of 100 to 1,000 Mbit/s. */
 void sim_draw_slow_hardware(struct sim *sim);

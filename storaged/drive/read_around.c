@@ -3,9 +3,11 @@
 
 #include "base/mem.h"
 #include "record.h"
+#include "runtime/sparse.h"
 #include <string.h>
 
 enum { STEP_BYTES = 64 << 10, PASSES_MAX = 4, PAUSE_MS = 100 };
+enum { SCAN_BYTES_MIN = 128 << 10 }; /* reading a shorter hole costs less than another request */
 
 struct reading {
     struct io *io;
@@ -106,4 +108,25 @@ enum err read_around(struct io *io, struct file *file, struct buf *buf, uint64_t
     memset(buf->data + got, 0, whole - got);
     *out_bytes = whole;
     return OK;
+}
+
+void skip_hole(struct io *io, struct file *file, struct segment_scan *scan, uint64_t *data_end,
+               size_t *bytes)
+{
+    if (scan->position >= *data_end) {
+        struct file_range data = {.from = scan->position, .to = UINT64_MAX};
+        (void)io_find_data(io, file, scan->position, &data); /* then everything is read */
+        uint64_t from = data.from - data.from % RECORD_ALIGN_BYTES;
+        if (from > scan->position) {
+            /* Within a record, zeros are payload, which some file systems store as holes. */
+            if (scan->state != SCAN_STEP || scan->in_stream)
+                return;
+            scan->position = from;
+        }
+        *data_end = data.to;
+    }
+    uint64_t wanted =
+        *data_end > scan->position + SCAN_BYTES_MIN ? *data_end - scan->position : SCAN_BYTES_MIN;
+    if (wanted < *bytes)
+        *bytes = (size_t)record_align(wanted);
 }

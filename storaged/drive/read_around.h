@@ -1,6 +1,7 @@
-/* Reading a segment of a drive that cannot read some of its sectors. */
+/* Reading a segment of a drive around its holes and unreadable sectors. */
 #pragma once
 #include "runtime/io.h"
+#include "segment.h"
 
 typedef void unreadable_fn(void *context, uint64_t offset);
 
@@ -11,3 +12,8 @@ typedef void unreadable_fn(void *context, uint64_t offset);
 enum err read_around(struct io *io, struct file *file, struct buf *buf, uint64_t offset,
                      size_t bytes, uint32_t *left, unreadable_fn *fn, void *context,
                      size_t *out_bytes);
+
+/* Before each read of a scan: move it past a hole between records, and lower *bytes to what is
+ * worth reading there. *data_end is 0 at first and belongs to this function. */
+void skip_hole(struct io *io, struct file *file, struct segment_scan *scan, uint64_t *data_end,
+               size_t *bytes);

@@ -113,9 +113,10 @@ static enum err read_blocks(struct io *io, struct recovery *recovery, struct fil
 static enum err scan_file(struct io *io, struct recovery *recovery, struct file *file)
 {
     AUTO(buf) buf = buf_new(READ_BYTES);
-    for (;;) {
-        size_t bytes = 0;
-        TRY(read_blocks(io, recovery, file, buf, recovery->scan.position, READ_BYTES, &bytes));
+    for (uint64_t data_end = 0;;) {
+        size_t bytes = READ_BYTES;
+        skip_hole(io, file, &recovery->scan, &data_end, &bytes);
+        TRY(read_blocks(io, recovery, file, buf, recovery->scan.position, bytes, &bytes));
         if (bytes == 0)
             break;
         /* At most one event for each block fed, and room for what was begun before. */

@@ -212,14 +212,16 @@ static void add_progress(struct survey *survey, uint64_t bytes)
 static enum err read_all(struct segment_survey *scan)
 {
     AUTO(buf) buf = buf_new(READ_BYTES);
-    for (;;) {
-        size_t bytes = 0;
-        TRY(read_blocks(scan, buf, scan->scan.position, READ_BYTES, &bytes));
+    for (uint64_t data_end = 0;;) {
+        uint64_t from = scan->scan.position;
+        size_t bytes = READ_BYTES;
+        skip_hole(scan->io, scan->file, &scan->scan, &data_end, &bytes);
+        TRY(read_blocks(scan, buf, scan->scan.position, bytes, &bytes));
+        add_progress(scan->drive->survey, scan->scan.position - from + bytes);
         if (bytes == 0)
             break;
         feed(scan, buf->data, bytes);
         TRY(scan->err);
-        add_progress(scan->drive->survey, bytes);
         TRY(io_yield(scan->io));
     }
     segment_scan_finish(&scan->scan);

@@ -164,7 +164,7 @@ static enum err tick_drive(struct io *io, struct task *task)
     const struct drive_health *health = &tick->drive->health;
     task->subject = tick->drive->directory;
     if (atomic_load(&health->fenced))
-        return task_done(task);
+        return drive_release(io, tick->drive) == OK ? task_done(task) : task_idle(task);
     if (task->run_ns >= tick->due_ns) {
         /* Of what is given up here, a sync above all, nobody would know the end. */
         (void)io_set_deadline(io, io_now_ns(io) + IO_PATIENCE_NS);

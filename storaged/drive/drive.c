@@ -7,6 +7,7 @@
 #include "drive_index.h"
 #include "index_copy.h"
 #include "recovery.h"
+#include "runtime/revoke.h"
 #include "segment_check.h"
 #include <assert.h>
 #include <inttypes.h>
@@ -299,7 +300,7 @@ void drive_tick(struct io *io, struct drive *drive, bool checks_mount)
     enum err err = budget_tick(io, drive->health.space);
     if (err == ERR_IO)
         drive_fence(drive, "space", err);
-    if (drive_check(drive) != OK)
+    if (drive_check(drive) != OK || drive_enter(drive) != OK)
         return;
     (void)drive_index_drain(io, drive); /* fences the drive itself */
     segment_check_some(io, drive);
@@ -309,6 +310,7 @@ void drive_tick(struct io *io, struct drive *drive, bool checks_mount)
     if (unflushed > kv_write_buffer_share(drive->kv, INDEX_FLUSH_BYTES) ||
         (unflushed > 0 && drive->tick_count % INDEX_FLUSH_TICKS == 0))
         (void)drive_index_flush(io, drive); /* likewise */
+    drive_leave(drive);
 }
 
 /* --- opening --- */
@@ -399,6 +401,7 @@ enum err drive_open(struct io *io, const struct drive_options *options, struct d
     for (unsigned i = 0; i < PENDING_BUCKETS; i++)
         list_init(&drive->pending[i]);
     list_init(&drive->pending_queue);
+    list_init(&drive->doomed);
     enum err err = open_all(io, drive, options);
     if (err != OK) {
         drive_close(io, drive);
@@ -407,6 +410,24 @@ enum err drive_open(struct io *io, const struct drive_options *options, struct d
     drive->holder.claim = claim;
     budget_add_holder(drive->health.space, &drive->holder);
     *out_drive = drive;
+    return OK;
+}
+
+/* --- closing --- */
+
+enum err drive_release(struct io *io, struct drive *drive)
+{
+    assert(io == drive->home);
+    assert(atomic_load(&drive->health.fenced));
+    if (atomic_load(&drive->users) > 0)
+        return ERR_BUSY;
+    budget_remove_holder(&drive->holder);
+    drive_index_close_store(io, drive);
+    TRY(drive_segments_revoke(io, drive));
+    TRY(io_revoke(io, drive->segments_directory));
+    TRY(io_revoke(io, drive->lock)); /* last, so that no write can follow the next opening */
+    drive->is_released = true;
+    log_info("drive: closed the data files of a fenced drive directory=%s", drive->directory);
     return OK;
 }
 

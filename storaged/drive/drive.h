@@ -62,6 +62,7 @@ struct segment_file {
     bool dirty;      /* its row must be written */
     bool has_unread; /* recovery could not read all of it, so it is not sealed yet (recovery.h) */
     bool doomed;     /* out of the table: freed by the last user */
+    struct list_node doomed_node;
     struct file *direct;
     struct file *buffered;
     uint64_t used_at;          /* for closing the least recently used files */
@@ -139,6 +140,8 @@ struct drive {
     uint64_t segment_bytes;
 
     struct drive_health health;
+    _Atomic uint32_t users;      /* drive_enter */
+    bool is_released;            /* drive_release has succeeded; home reactor */
     struct list *budgets;        /* as in drive_options */
     struct budget_holder holder; /* for the index */
     _Atomic uint32_t writes_out;
@@ -150,12 +153,13 @@ struct drive {
 
     struct lane *index_lane; /* one thread: all writes */
     struct lane *read_lane;  /* of its own, so that a drive that hangs stops no other's lookups */
-    struct kv *kv;
+    struct kv *kv;           /* only between drive_enter and drive_leave */
     struct index_copy *copy; /* index_copy.h; constant, and NULL without metadata drives */
 
     pthread_mutex_t mutex;
     struct segment_file **segments; /* by rising id */
     uint32_t segment_count, segment_capacity;
+    struct list doomed; /* segments that have left the table and still have users */
     uint64_t segment_next;
     uint64_t use_clock;
     uint32_t open_files;
@@ -211,6 +215,13 @@ void drive_close(struct io *io, struct drive *drive);
 void drive_fence(struct drive *drive, const char *why, enum err cause);
 /* ERR_FENCED, or OK. A drive that hangs is as good as fenced while it does. */
 enum err drive_check(const struct drive *drive);
+/* Keep the index open, and the right to open files, until drive_leave (I450). From any reactor.
+ * ERR_FENCED. */
+enum err drive_enter(struct drive *drive);
+void drive_leave(struct drive *drive);
+/* Close all files of a fenced drive, so that it can be unmounted. Its memory stays valid until
+ * drive_close. ERR_BUSY: it has users, or I/O in flight. After any error, call it again. */
+enum err drive_release(struct io *io, struct drive *drive);
 /* After a failed write nobody knows what is on the medium, so it is never tried again. No space and
  * no room for another operation are another thing: nothing was promised. A canceled write is the
  * end of this process's life. */
@@ -245,9 +256,11 @@ void drive_segment_insert(struct drive *drive, struct segment_file *segment);
 struct segment_file *drive_segment_acquire(struct drive *drive, uint64_t segment);
 void drive_segment_use(struct drive *drive, struct segment_file *segment);
 void drive_segment_release(struct drive *drive, struct segment_file *segment);
-/* A file of a segment in use; stays open as long as the use. */
+/* A file of a segment in use; valid as long as the use. ERR_FENCED. */
 enum err drive_segment_file(struct io *io, struct drive *drive, struct segment_file *segment,
                             bool direct, struct file **out_file);
+/* For drive_release: io_revoke on the files of all segments. */
+enum err drive_segments_revoke(struct io *io, struct drive *drive);
 /* Reserve an extent at the end; false: no room. */
 bool drive_segment_reserve(struct drive *drive, struct segment_file *segment, uint64_t bytes,
                            uint64_t *out_offset, uint64_t *out_durable_offset);

@@ -2,6 +2,7 @@
 #include "drive.h"
 
 #include "base/log.h"
+#include <assert.h>
 
 #define HANGS_NS (10 * IO_NS_PER_S) /* without an answer to any write */
 enum { TEST_BLOCK_BYTES = 4096 };
@@ -10,6 +11,22 @@ enum err drive_check(const struct drive *drive)
 {
     return atomic_load(&drive->health.fenced) || atomic_load(&drive->health.hangs) ? ERR_FENCED
                                                                                    : OK;
+}
+
+enum err drive_enter(struct drive *drive)
+{
+    /* In this order: either drive_release sees the user, or the user sees the fence. */
+    atomic_fetch_add(&drive->users, 1);
+    if (!atomic_load(&drive->health.fenced))
+        return OK;
+    drive_leave(drive);
+    return ERR_FENCED;
+}
+
+void drive_leave(struct drive *drive)
+{
+    uint32_t former = atomic_fetch_sub(&drive->users, 1);
+    assert(former > 0);
 }
 
 void drive_write_begin(struct io *io, struct drive *drive)

@@ -282,7 +282,9 @@ static void get_job(struct lane *lane, void *argument)
 static enum err find_stored(struct io *io, struct drive *drive, const struct shard_key *key,
                             struct place *out_place)
 {
+    TRY(drive_enter(drive));
     enum err err = get_place(NULL, drive, key, out_place);
+    drive_leave(drive);
     if (err != ERR_WOULD_BLOCK)
         return err;
     err = index_copy_find(io, drive->copy, key, out_place);
@@ -439,7 +441,7 @@ static void open_job(struct lane *lane, void *argument)
         kv_close(TAKE(job->drive->kv));
 }
 
-/* Named after the drive: the store of one whose place this one took in the same life is still open,
+/* Named after the drive: the store of one whose place this one took in the same life may be open,
  * and a store is known by its path. */
 static char *path_of_store(const struct drive *drive)
 {
@@ -510,8 +512,14 @@ static void drop_all_pending(struct drive *drive)
 static void close_job(struct lane *lane, void *argument)
 {
     (void)lane;
-    struct index_job *job = argument;
-    kv_close(TAKE(job->drive->kv));
+    kv_close(argument);
+}
+
+void drive_index_close_store(struct io *io, struct drive *drive)
+{
+    struct kv *kv = TAKE(drive->kv);
+    if (kv != NULL && lane_run(io, drive->index_lane, close_job, kv) != OK)
+        kv_close(kv);
 }
 
 static void write_rest(struct io *io, struct drive *drive)
@@ -533,12 +541,9 @@ static void write_rest(struct io *io, struct drive *drive)
 
 void drive_index_close(struct io *io, struct drive *drive)
 {
-    if (drive->kv == NULL)
-        return;
-    write_rest(io, drive);
+    if (drive->kv != NULL)
+        write_rest(io, drive);
     drop_all_pending(drive);
     index_copy_free(io, TAKE(drive->copy));
-    struct index_job job = {.drive = drive};
-    if (lane_run(io, drive->index_lane, close_job, &job) != OK && drive->kv != NULL)
-        kv_close(TAKE(drive->kv));
+    drive_index_close_store(io, drive);
 }

@@ -32,6 +32,8 @@ enum err drive_index_open(struct io *io, struct drive *drive, struct kv_provider
 /* Write all pending rows, flush, close. Past drive->drain_until_ns what is not written is left to
  * the scan of the next start. */
 void drive_index_close(struct io *io, struct drive *drive);
+/* Close the store without a flush, if it is open. Nobody can use it any more. */
+void drive_index_close_store(struct io *io, struct drive *drive);
 
 /* How a new record stands to one of the same shard that may be here. Of two the one of the higher
  * epoch counts; the other is stale: its record row stays until it is punched. */

@@ -3,6 +3,7 @@
 #include "base/mem.h"
 #include "drive.h"
 #include "drive_index.h"
+#include "runtime/revoke.h"
 #include "segment_check.h"
 #include <assert.h>
 #include <inttypes.h>
@@ -65,6 +66,7 @@ void drive_segment_remove(struct drive *drive, struct segment_file *segment)
     memmove(drive->segments + at, drive->segments + at + 1,
             (drive->segment_count - at) * sizeof(struct segment_file *));
     segment->doomed = true;
+    list_push_back(&drive->doomed, &segment->doomed_node);
 }
 
 struct segment_file *drive_segment_acquire(struct drive *drive, uint64_t id)
@@ -130,27 +132,21 @@ void drive_segment_release(struct drive *drive, struct segment_file *segment)
     assert(segment->users > 0);
     bool last = --segment->users == 0;
     bool gone = last && segment->doomed;
-    if (gone)
+    if (gone) {
         close_files(drive, segment);
-    else if (last && drive->open_files > DRIVE_HANDLES_MAX)
+        list_remove(&drive->doomed, &segment->doomed_node);
+    } else if (last && drive->open_files > DRIVE_HANDLES_MAX) {
         evict_files(drive);
+    }
     pthread_mutex_unlock(&drive->mutex);
     if (gone)
         segment_free(segment);
 }
 
-enum err drive_segment_file(struct io *io, struct drive *drive, struct segment_file *segment,
-                            bool direct, struct file **out_file)
+static enum err open_file(struct io *io, struct drive *drive, struct segment_file *segment,
+                          bool direct, struct file **out_file)
 {
     struct file **slot = direct ? &segment->direct : &segment->buffered;
-    pthread_mutex_lock(&drive->mutex);
-    assert(segment->users > 0);
-    struct file *file = *slot;
-    pthread_mutex_unlock(&drive->mutex);
-    if (file != NULL) {
-        *out_file = file;
-        return OK;
-    }
     TRY(segment_check(io, drive, segment));
     char path[DRIVE_PATH_BYTES_MAX];
     drive_segment_path(drive, segment->identity.segment, path);
@@ -166,6 +162,50 @@ enum err drive_segment_file(struct io *io, struct drive *drive, struct segment_f
     *out_file = *slot;
     pthread_mutex_unlock(&drive->mutex);
     return OK;
+}
+
+enum err drive_segment_file(struct io *io, struct drive *drive, struct segment_file *segment,
+                            bool direct, struct file **out_file)
+{
+    pthread_mutex_lock(&drive->mutex);
+    assert(segment->users > 0);
+    struct file *file = direct ? segment->direct : segment->buffered;
+    pthread_mutex_unlock(&drive->mutex);
+    if (file != NULL) {
+        *out_file = file;
+        return OK;
+    }
+    TRY(drive_enter(drive));
+    enum err err = open_file(io, drive, segment, direct, out_file);
+    drive_leave(drive);
+    return err;
+}
+
+/* Idle appenders and stalled uploads use a segment for any time, so this does not wait for them. */
+enum err drive_segments_revoke(struct io *io, struct drive *drive)
+{
+    pthread_mutex_lock(&drive->mutex);
+    struct segment_file **all = mem_alloc_array(
+        (size_t)drive->segment_count + drive->doomed.count + 1, sizeof(struct segment_file *));
+    uint32_t count = 0;
+    for (; count < drive->segment_count; count++)
+        all[count] = drive->segments[count];
+    LIST_EACH(struct segment_file, segment, &drive->doomed, doomed_node)
+    {
+        all[count++] = segment;
+    }
+    for (uint32_t i = 0; i < count; i++)
+        all[i]->users++;
+    pthread_mutex_unlock(&drive->mutex);
+    enum err err = OK;
+    for (uint32_t i = 0; err == OK && i < 2 * count; i++) {
+        struct file *file = i % 2 == 0 ? all[i / 2]->direct : all[i / 2]->buffered;
+        err = file != NULL ? io_revoke(io, file) : OK;
+    }
+    for (uint32_t i = 0; i < count; i++)
+        drive_segment_release(drive, all[i]);
+    mem_free(all);
+    return err;
 }
 
 /* The next segment with an open file after `name_checked`, wrapping around; with a use. */
@@ -210,8 +250,8 @@ static enum err write_header(struct io *io, struct file *file, const struct segm
     return io_write(io, file, &part, 1, 0, WRITE_DURABLE);
 }
 
-enum err drive_segment_create(struct io *io, struct drive *drive, enum segment_kind kind,
-                              struct segment_file **out_segment)
+static enum err create_segment(struct io *io, struct drive *drive, enum segment_kind kind,
+                               struct segment_file **out_segment)
 {
     TRY(drive_check(drive));
     pthread_mutex_lock(&drive->mutex);
@@ -256,6 +296,15 @@ enum err drive_segment_create(struct io *io, struct drive *drive, enum segment_k
     pthread_mutex_unlock(&drive->mutex);
     *out_segment = segment;
     return OK;
+}
+
+enum err drive_segment_create(struct io *io, struct drive *drive, enum segment_kind kind,
+                              struct segment_file **out_segment)
+{
+    TRY(drive_enter(drive));
+    enum err err = create_segment(io, drive, kind, out_segment);
+    drive_leave(drive);
+    return err;
 }
 
 /* --- extents --- */

@@ -272,6 +272,12 @@ enum err index_copy_attach(struct io *io, struct index_copy *copy, struct drive 
 {
     assert(copy->holder == NULL);
     AUTO_STRING path = path_on(copy, holder);
+    /* Until detach: the copy reads the index of one drive, and has files on the other. */
+    TRY(drive_enter(copy->drive));
+    if (drive_enter(holder) != OK) {
+        drive_leave(copy->drive);
+        return ERR_FENCED;
+    }
     copy->holder = holder;
     drive_check_mount(io, holder);
     TRY(drive_check(holder));
@@ -293,6 +299,12 @@ static void close_store(struct io *io, struct index_copy *copy)
         kv_close(kv);
 }
 
+static void detach(struct index_copy *copy)
+{
+    drive_leave(TAKE(copy->holder));
+    drive_leave(copy->drive);
+}
+
 static bool turn_readers_away(struct index_copy *copy)
 {
     pthread_mutex_lock(&copy->mutex);
@@ -304,13 +316,15 @@ static bool turn_readers_away(struct index_copy *copy)
 
 enum err index_copy_discard(struct io *io, struct index_copy *copy)
 {
+    if (copy->holder == NULL)
+        return OK;
     while (!turn_readers_away(copy))
         TRY(io_sleep_ms(io, READERS_POLL_MS));
     close_store(io, copy);
     AUTO_STRING path = path_on(copy, copy->holder);
     if (drive_check(copy->holder) == OK)
         (void)io_remove_tree(io, path); /* what remains has no valid stamp */
-    copy->holder = NULL;
+    detach(copy);
     return OK;
 }
 
@@ -343,6 +357,8 @@ void index_copy_free(struct io *io, struct index_copy *copy)
         return;
     assert(copy->readers == 0);
     close_store(io, copy);
+    if (copy->holder != NULL)
+        detach(copy);
     lane_free(copy->lane);
     bytes_deinit(&copy->next_key);
     bytes_deinit(&copy->changes);

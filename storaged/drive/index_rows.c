@@ -225,20 +225,27 @@ void remove_record_rows(struct kv_batch *batch, const struct index_record *recor
 
 enum err index_run(struct io *io, struct lane *lane, lane_fn *fn, struct index_job *job)
 {
-    TRY(lane_run(io, lane, fn, job));
-    return job->err;
+    TRY(drive_enter(job->drive));
+    enum err err = lane_run(io, lane, fn, job);
+    drive_leave(job->drive);
+    return err == OK ? job->err : err;
 }
 
-static bool lacks_flush_space(const struct drive *drive)
+/* ERR_NO_SPACE: at least `bytes_min` are unflushed, and flushing them would stop the store. */
+static enum err check_flush_space(struct drive *drive, uint64_t bytes_min)
 {
-    return budget_available_bytes(drive->health.space, BUDGET_DELETION) <=
-           2 * kv_unflushed_bytes(drive->kv);
+    TRY(drive_enter(drive));
+    uint64_t bytes = kv_unflushed_bytes(drive->kv);
+    drive_leave(drive);
+    if (bytes >= bytes_min &&
+        budget_available_bytes(drive->health.space, BUDGET_DELETION) <= 2 * bytes)
+        return FAIL(ERR_NO_SPACE, "not enough space to flush the index");
+    return OK;
 }
 
 enum err index_change(struct io *io, struct drive *drive, lane_fn *fn, struct index_job *job)
 {
-    if (lacks_flush_space(drive) && kv_unflushed_bytes(drive->kv) >= UNFLUSHED_BYTES_MAX)
-        return FAIL(ERR_NO_SPACE, "no space for index changes");
+    TRY(check_flush_space(drive, UNFLUSHED_BYTES_MAX));
     enum err err = index_run(io, drive->index_lane, fn, job);
     if (err == ERR_IO || err == ERR_CORRUPT)
         drive_fence(drive, "index", err);
@@ -254,8 +261,7 @@ static void flush_job(struct lane *lane, void *argument)
 enum err drive_index_flush(struct io *io, struct drive *drive)
 {
     TRY(drive_check(drive));
-    if (lacks_flush_space(drive)) /* the store would stop */
-        return FAIL(ERR_NO_SPACE, "not enough space to flush the index");
+    TRY(check_flush_space(drive, 0));
     struct index_job job = {.drive = drive};
     return index_change(io, drive, flush_job, &job);
 }

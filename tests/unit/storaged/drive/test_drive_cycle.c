@@ -1,0 +1,130 @@
+/* Drives are closed, scanned and opened while their host runs. */
+#include "drives_test.h"
+#include "runtime/sim_hardware.h"
+#include "storage.h"
+
+static void run(uint32_t drives, unsigned seeds, void (*story)(struct io *io, struct node *node))
+{
+    for (unsigned seed = 1; seed <= seeds; seed++) {
+        struct many *many = many_new(seed, drives);
+        node_run(&many->node, story);
+        many_free(many);
+    }
+}
+
+static void pass_seconds(struct io *io, uint64_t seconds)
+{
+    assert_int_equal(io_sleep_ms(io, seconds * 1000), OK);
+}
+
+/* The server probes the directory once a second, so one moment without files must do. */
+static bool can_unmount(struct io *io, struct node *node, const char *prefix)
+{
+    for (unsigned i = 0; i < 100 && sim_open_file_count(node->machine, prefix) > 0; i++)
+        assert_int_equal(io_sleep_ms(io, 50), OK);
+    return sim_open_file_count(node->machine, prefix) == 0;
+}
+
+/* --- closing --- */
+
+static void fail_during_upload(struct io *io, struct node *node)
+{
+    enum { HALF_BYTES = 3 << 20 };
+    struct known_block block = {.seed = 5};
+    struct block_writer *writer = NULL;
+    struct lease lease;
+    AUTO(buf) buf = buf_new(2 * HALF_BYTES);
+    fill_content(block.seed, 0, buf->data, 2 * HALF_BYTES);
+    assert_int_equal(node_start(io, node), OK);
+    write_blocks(io, node);
+    assert_int_equal(block_writer_open(io, node->client, &(struct block_hint){.bucket_id = 7},
+                                       2 * HALF_BYTES, &writer),
+                     OK);
+    assert_int_equal(block_writer_append(io, writer, buf, 0, HALF_BYTES), OK);
+    pass_seconds(io, 1);
+    break_drive(io, node, "/d1");
+    assert_true(can_unmount(io, node, "/d1/"));
+    assert_int_equal(block_writer_append(io, writer, buf, HALF_BYTES, HALF_BYTES), OK);
+    assert_int_equal(block_writer_finish(io, writer, &block.ref, &lease), OK);
+    block_writer_free(writer);
+    assert_int_equal(check_block(io, node->client, &block, node->pool), OK);
+    read_blocks(io, node);
+    assert_true(can_unmount(io, node, "/d1/"));
+    node_stop(io, node);
+}
+
+static void a_stalled_upload_does_not_keep_a_failed_drive_open(void **state)
+{
+    (void)state;
+    run(4, 2, fail_during_upload);
+}
+
+static void fail_while_hanging(struct io *io, struct node *node)
+{
+    AUTO(file) lock = NULL;
+    assert_int_equal(node_start(io, node), OK);
+    write_blocks(io, node);
+    sim_set_fault(node->machine, &(struct sim_fault){.prefix = "/d1/segments/",
+                                                     .sync_latency_ns = 100 * IO_NS_PER_S});
+    write_blocks(io, node);
+    sim_clear_faults(node->machine);
+    drive_fence(node->storage->drives[1], "test", ERR_IO);
+    assert_true(!can_unmount(io, node, "/d1/"));
+    assert_int_equal(io_open(io, "/d1/superblock", 0, &lock), OK);
+    assert_int_equal(io_lock(io, lock), ERR_LOCKED);
+    read_blocks(io, node);
+    pass_seconds(io, 100);
+    assert_int_equal(io_lock(io, lock), OK);
+    file_close(TAKE(lock));
+    assert_true(can_unmount(io, node, "/d1/"));
+    node_stop(io, node);
+}
+
+static void a_drive_stays_locked_while_a_write_can_still_arrive(void **state)
+{
+    (void)state;
+    run(4, 2, fail_while_hanging);
+}
+
+/* --- scanning --- */
+
+static void scan_aged_drive(struct io *io, struct node *node)
+{
+    enum { COUNT = 40, KEPT = 4, BYTES = 600000 };
+    struct known_block blocks[COUNT];
+    struct lease lease;
+    assert_int_equal(node_start(io, node), OK);
+    for (unsigned i = 0; i < COUNT; i++)
+        assert_int_equal(write_one(io, node, i, BYTES, &blocks[i], &lease), OK);
+    for (unsigned i = 0; i < COUNT; i++) {
+        if (i % (COUNT / KEPT) != 0)
+            fake_meta_delete(node->server, blocks[i].ref.id);
+    }
+    pass_seconds(io, 30);
+    assert_int_equal(drive_index_condemn(io, node->storage->drives[0]), OK);
+    node_stop(io, node);
+    uint64_t before = sim_disk_totals(node->machine, NULL).read_bytes;
+    assert_int_equal(node_start(io, node), OK);
+    uint64_t bytes = sim_disk_totals(node->machine, NULL).read_bytes - before;
+    assert_true(bytes > KEPT * BYTES);
+    assert_true(bytes < 2 * KEPT * BYTES);
+    for (unsigned i = 0; i < COUNT; i += COUNT / KEPT)
+        assert_int_equal(check_block(io, node->client, &blocks[i], node->pool), OK);
+    node_stop(io, node);
+}
+
+static void a_scan_reads_little_more_than_the_live_records(void **state)
+{
+    (void)state;
+    run(1, 1, scan_aged_drive);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_stalled_upload_does_not_keep_a_failed_drive_open),
+        cmocka_unit_test(a_drive_stays_locked_while_a_write_can_still_arrive),
+        cmocka_unit_test(a_scan_reads_little_more_than_the_live_records),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

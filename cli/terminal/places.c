@@ -7,6 +7,8 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <mntent.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -151,12 +153,87 @@ static char *examine_pair(const char *inner, const char *outer)
         outer_directory);
 }
 
+/* --- where no new drive may be made --- */
+
+static bool has_superblock(const char *directory, const char *suffix)
+{
+    AUTO_STRING path = mem_format("%s%s/superblock", directory, suffix);
+    struct stat status;
+    return stat(path, &status) == 0 && S_ISREG(status.st_mode);
+}
+
+/* The images keep their drive in /data and in /data/drive. An empty store beside the real one would
+ * look like the loss of all data. */
+static char *examine_neighbours(const char *directory)
+{
+    AUTO_STRING parent = parent_of(directory);
+    AUTO_STRING child = mem_format("%s/drive", directory);
+    const char *const neighbours[] = {parent, child};
+    for (unsigned i = 0; i < 2; i++) {
+        if (has_superblock(neighbours[i], "") || has_superblock(neighbours[i], DRIVE_HIDDEN_SUFFIX))
+            return mem_format("%s already holds a store; specify that directory to use it, or an "
+                              "unrelated one for a new store",
+                              neighbours[i]);
+    }
+    return NULL;
+}
+
+/* The length of the longest mount point in `table` that contains `path`; 0 without a table. Entries
+ * are compared as text, because resolving them could hang on an unrelated network file system. */
+static size_t find_mount_point(const char *table, const char *path)
+{
+    FILE *file = setmntent(table, "re");
+    if (file == NULL)
+        return 0;
+    char line[4 * IO_PATH_BYTES_MAX];
+    size_t longest = 0;
+    for (struct mntent entry; getmntent_r(file, &entry, line, sizeof line) != NULL;) {
+        size_t bytes = strlen(entry.mnt_dir);
+        while (bytes > 1 && entry.mnt_dir[bytes - 1] == '/')
+            entry.mnt_dir[--bytes] = '\0';
+        if (bytes > longest && (strcmp(path, entry.mnt_dir) == 0 || is_below(path, entry.mnt_dir)))
+            longest = bytes;
+    }
+    (void)endmntent(file); /* only read */
+    return longest;
+}
+
+/* `spelling` is a name of the directory that fstab may use, and `resolved` the kernel's. */
+static char *examine_mount(const char *spelling, const char *resolved)
+{
+    size_t bytes = find_mount_point("/etc/fstab", spelling);
+    if (bytes == 0)
+        return NULL;
+    AUTO_STRING listed = mem_format("%.*s", (int)bytes, spelling);
+    AUTO_STRING expected = resolve(listed);
+    size_t mounted = find_mount_point("/proc/self/mounts", resolved);
+    bool contains = strcmp(resolved, expected) == 0 || is_below(resolved, expected);
+    if (!contains || mounted == 0 || mounted >= strlen(expected))
+        return NULL;
+    return mem_format(
+        "%s is listed in /etc/fstab but is not mounted; mount it, or remove that entry", listed);
+}
+
+static char *examine_new(const char *drive)
+{
+    if (has_superblock(drive, ""))
+        return NULL;
+    AUTO_STRING directory = drive_path_data_directory(drive);
+    AUTO_STRING resolved = resolve(directory);
+    char *unfit = examine_mount(resolved, resolved);
+    if (unfit == NULL)
+        unfit = examine_mount(directory, resolved);
+    return unfit != NULL ? unfit : examine_neighbours(resolved);
+}
+
 void places_examine(const char *const *directories, uint32_t count, char **out_unfit)
 {
     for (uint32_t i = 0; i < count; i++) {
         out_unfit[i] = NULL;
         for (uint32_t j = 0; out_unfit[i] == NULL && j < count; j++)
             out_unfit[i] = i == j ? NULL : examine_pair(directories[i], directories[j]);
+        if (out_unfit[i] == NULL)
+            out_unfit[i] = examine_new(directories[i]);
         if (out_unfit[i] == NULL)
             out_unfit[i] = examine(directories[i]);
     }

@@ -78,6 +78,9 @@ static enum err check_each(const struct roster_found *found, uint32_t count, str
         if (err == ERR_LOCKED || err == ERR_UNSUPPORTED || err == ERR_CANCELED ||
             err == ERR_INVALID)
             return refuse(roster, err, "%s: %s", found[i].directory, error_of(&found[i]));
+        if (err == OK && found[i].kind == DRIVE_FOREIGN && found[i].unfit != NULL)
+            return refuse(roster, ERR_EXISTS, "cannot use %s: %s", found[i].directory,
+                          found[i].unfit);
         if (err == OK && found[i].kind == DRIVE_FOREIGN)
             return refuse(
                 roster, ERR_EXISTS,

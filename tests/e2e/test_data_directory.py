@@ -133,3 +133,46 @@ def test_no_hidden_drive_is_made_where_a_disk_is_not_mounted(new_server, loop_di
     assert list(disk.mount_point.iterdir()) == []
     server.stop()
     disk.mount()  # for the fixture to unmount
+
+
+@pytest.mark.parametrize("first_as_minio", [False, True])
+@pytest.mark.parametrize("first, second", [("data", "data/drive"), ("data/drive", "data")])
+def test_no_store_is_created_beside_that_of_the_other_image(new_server, tmp_path, first, second, first_as_minio):
+    (tmp_path / "data").mkdir()
+    server, mistake = new_server(tmp_path / first), new_server(tmp_path / second)
+    (server if first_as_minio else mistake).wrapper = NAMED_MINIO
+    server.start().client().create_bucket(Bucket="kept")
+    server.stop()
+    before = set((tmp_path / "data").rglob("*"))
+    with pytest.raises(NotStarted):
+        mistake.start()
+    assert f"{tmp_path / first} already holds a store" in mistake.log()
+    assert set((tmp_path / "data").rglob("*")) == before
+    assert buckets(server.start()) == ["kept"]
+
+
+def with_fstab(tmp_path, mount_point, *mounted):
+    """A wrapper for a server that sees its own fstab, and the directories `mounted` as mount points."""
+    escaped = str(mount_point).replace(" ", r"\040")
+    (tmp_path / "fstab").write_text(f"# drives\n/dev/a / ext4 defaults\n/dev/b\t{escaped}/ xfs nofail 0 2\n")
+    mounts = [(tmp_path / "fstab", "/etc/fstab"), *((path, path) for path in mounted)]
+    script = "".join(f"mount --bind '{source}' '{target}'; " for source, target in mounts)
+    return ["unshare", "--mount", "sh", "-ec", script + 'exec "$@"', "sh"]
+
+
+@pytest.mark.skipif(loop_disks_missing() is not None, reason=str(loop_disks_missing()))
+@pytest.mark.parametrize(
+    "listed, given", [("disk 1", "disk 1"), ("disk 1", "disk 1/shale"), ("disk 1", "link"), ("link", "link/shale")]
+)
+def test_an_unmounted_mount_point_is_not_formatted(new_server, tmp_path, listed, given):
+    disk = tmp_path / "disk 1"
+    disk.mkdir()
+    (tmp_path / "link").symlink_to(disk)
+    server = new_server(tmp_path / given)
+    server.wrapper = with_fstab(tmp_path, tmp_path / listed)
+    with pytest.raises(NotStarted):
+        server.start()
+    assert "is listed in /etc/fstab but is not mounted" in server.log()
+    assert not list(disk.iterdir())
+    server.wrapper = with_fstab(tmp_path, tmp_path / listed, disk)
+    assert buckets(server.start()) == []

@@ -1,28 +1,41 @@
 /* See peer_inventory.h. */
 #include "peer_inventory.h"
 
-#include "base/encode.h"
-
 enum { ASK_TIMEOUT_S = 1 };
 
-void inventory_encode(const struct storage *storage, struct bytes *out)
+static const struct drive_id SEPARATOR;
+
+static void encode_ids(const struct storage *storage, bool unverified, struct bytes *out)
 {
     for (uint32_t i = 0; i < atomic_load(&storage->drive_count); i++) {
         const struct drive *drive = storage->drives[i];
-        const struct drive_id *id = &drive->superblock->drive;
-        bool lacks = atomic_load(&drive->health.lacks_shards);
-        for (size_t at = 0; lacks && at < sizeof id->bytes; at++)
-            encode_u8(out, id->bytes[at]);
+        const struct drive_health *health = &drive->health;
+        if (!atomic_load(&health->fenced) &&
+            atomic_load(unverified ? &health->is_unverified : &health->lacks_shards))
+            bytes_append(out, slice_of(&drive->superblock->drive, sizeof(struct drive_id)));
     }
 }
 
-static bool lists(struct slice ids, const struct drive_id *id)
+void inventory_encode(const struct storage *storage, struct bytes *out)
+{
+    /* In this order, because a comparison sets `lacks_shards` before it clears `is_unverified`. */
+    AUTO_VALUE(bytes) unverified = {.max = out->max};
+    encode_ids(storage, true, &unverified);
+    encode_ids(storage, false, out);
+    if (unverified.bytes == 0)
+        return;
+    bytes_append(out, slice_of(&SEPARATOR, sizeof SEPARATOR));
+    bytes_append(out, bytes_slice(&unverified));
+}
+
+/* The offset of `id`, or the length of `ids`. */
+static size_t find_id(struct slice ids, const struct drive_id *id)
 {
     for (size_t at = 0; at + sizeof id->bytes <= ids.bytes; at += sizeof id->bytes) {
         if (memcmp(ids.data + at, id->bytes, sizeof id->bytes) == 0)
-            return true;
+            return at;
     }
-    return false;
+    return ids.bytes;
 }
 
 /* Not through peer_ask: a host of an older release does not know the request, and is not lost. */
@@ -38,11 +51,26 @@ enum err inventory_ask(struct io *io, const struct storage *storage, uint64_t ho
     (void)io_set_deadline(io, former_ns);
     if (err != OK && err != ERR_UNSUPPORTED)
         return err;
+    struct slice ids = err == OK ? bytes_slice(&answer.head) : slice_of(NULL, 0);
+    size_t separator = find_id(ids, &SEPARATOR);
+    struct slice unverified = slice_skip(ids, separator);
     for (uint32_t i = 0; i < atomic_load(&storage->target_count); i++) {
         struct target *target = storage->targets[i];
-        if (target->host == host)
-            atomic_store(&target->told.lacks_shards,
-                         err == OK && lists(bytes_slice(&answer.head), &target->id));
+        if (target->host != host)
+            continue;
+        atomic_store(&target->told.lacks_shards, find_id(ids, &target->id) < separator);
+        atomic_store(&target->told.is_unverified,
+                     find_id(unverified, &target->id) < unverified.bytes);
     }
     return OK;
+}
+
+const struct target *inventory_find_unverified(const struct storage *storage)
+{
+    for (uint32_t i = 0; i < atomic_load(&storage->target_count); i++) {
+        const struct target *target = storage->targets[i];
+        if (target_is_ok(target) && atomic_load(&target->health->is_unverified))
+            return target;
+    }
+    return NULL;
 }

@@ -397,6 +397,7 @@ enum err drive_open(struct io *io, const struct drive_options *options, struct d
     drive->budgets = options->budgets;
     drive->corrupt_cells = options->corrupt_cells;
     drive->segment_next = 1;
+    drive->health.is_unverified = true; /* also for the close after a failed open */
     pthread_mutex_init(&drive->mutex, NULL);
     for (unsigned i = 0; i < PENDING_BUCKETS; i++)
         list_init(&drive->pending[i]);

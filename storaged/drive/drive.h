@@ -35,7 +35,7 @@ enum segment_state { SEGMENT_OPEN = 1, SEGMENT_CLOSING = 2, SEGMENT_SEALED = 3 }
  * and is done once it is punched. The watermark passes only extents that are done (I420). */
 enum extent_state { EXTENT_ACTIVE = 1, EXTENT_DEAD = 2, EXTENT_DURABLE = 3, EXTENT_DONE = 4 };
 /* What is known of a segment's file (segment_check.h), by rising urgency. */
-enum segment_finding { SEGMENT_INTACT, SEGMENT_UNCHECKED, SEGMENT_TRUNCATED, SEGMENT_UNUSABLE };
+enum segment_finding { SEGMENT_INTACT, SEGMENT_UNCHECKED, SEGMENT_RESIZED, SEGMENT_UNUSABLE };
 struct segment_extent {
     uint64_t offset;
     uint64_t bytes;
@@ -123,9 +123,10 @@ struct footer_entry {
 
 /* How a drive is; read from all reactors. */
 struct drive_health {
-    _Atomic bool fenced;       /* failed in this life */
-    _Atomic bool hangs;        /* taken for away until it answers */
-    _Atomic bool lacks_shards; /* it lost some that are not rebuilt yet (inventory.h) */
+    _Atomic bool fenced;        /* failed in this life */
+    _Atomic bool hangs;         /* taken for away until it answers */
+    _Atomic bool lacks_shards;  /* it lost some that are not rebuilt yet (inventory.h) */
+    _Atomic bool is_unverified; /* it may be a copy, and was not compared yet (inventory.h) */
     struct budget *space;
 };
 

@@ -5,6 +5,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/text.h"
+#include "drive_inventory.h"
 #include "index_copy.h"
 #include "index_rows.h"
 #include "stale_marks.h"
@@ -535,6 +536,7 @@ static void write_rest(struct io *io, struct drive *drive)
     }
     if (drive_index_drain(io, drive) != OK) /* the watermarks of the last rows */
         return;
+    inventory_note_close(io, drive);
     index_copy_stamp(io, drive->copy);
     (void)drive_index_flush(io, drive); /* what is not flushed is found by the next scan */
 }

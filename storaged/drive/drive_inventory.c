@@ -10,8 +10,31 @@
 
 enum {
     NOTE_INVENTORY = 2,
+    NOTE_CLOSED = 4,
     NOTE_BYTES_MAX = 16,
 };
+
+void inventory_note_open(struct io *io, struct drive *drive)
+{
+    AUTO_VALUE(bytes) stored = {.max = NOTE_BYTES_MAX};
+    AUTO_VALUE(bytes) expected = {.max = NOTE_BYTES_MAX};
+    uint64_t previous = drive->superblock->mount_counter - 1;
+    encode_u64(&expected, previous);
+    bool is_new = previous == 0;
+    if (is_new || (drive_index_get_note(io, drive, NOTE_CLOSED, &stored) == OK &&
+                   slice_equal(bytes_slice(&stored), bytes_slice(&expected))))
+        atomic_store(&drive->health.is_unverified, false);
+}
+
+void inventory_note_close(struct io *io, struct drive *drive)
+{
+    AUTO_VALUE(bytes) note = {.max = NOTE_BYTES_MAX};
+    if (atomic_load(&drive->health.is_unverified) || atomic_load(&drive->health.lacks_shards))
+        return;
+    encode_u64(&note, drive->superblock->mount_counter);
+    /* A lost note costs a comparison. */
+    (void)drive_index_put_note(io, drive, NOTE_CLOSED, bytes_slice(&note));
+}
 
 void inventory_note_loss(struct io *io, struct drive *drive)
 {
@@ -63,7 +86,8 @@ void inventory_decide(struct io *io, struct drive *drive)
     /* A new or rebuilt index has no note, which is no evidence of a loss yet. */
     if (differs && (err == OK || drive->absent_count > 0))
         atomic_store(&drive->health.lacks_shards, true);
-    drive->needs_inventory = differs || atomic_load(&drive->health.lacks_shards);
+    drive->needs_inventory = differs || atomic_load(&drive->health.lacks_shards) ||
+                             atomic_load(&drive->health.is_unverified);
 }
 
 void inventory_note_complete(struct io *io, struct drive *drive)

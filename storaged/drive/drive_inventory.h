@@ -3,6 +3,11 @@
 #pragma once
 #include "drive_index.h"
 
+/* A copy of a running drive looks like a crash. A drive is therefore unverified when it opens,
+ * unless it was verified and complete at its last close (I421). Both need the open index. */
+void inventory_note_open(struct io *io, struct drive *drive);
+void inventory_note_close(struct io *io, struct drive *drive);
+
 /* Stored records are damaged or gone. Call it on the home reactor, before the evidence changes. */
 void inventory_note_loss(struct io *io, struct drive *drive);
 

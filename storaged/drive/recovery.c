@@ -362,6 +362,7 @@ static void report_missing(struct drive *drive, const struct segment_row *rows, 
 enum err drive_recover(struct io *io, struct drive *drive, const struct segment_row *rows,
                        uint32_t row_count, bool rebuild)
 {
+    inventory_note_open(io, drive);
     for (uint32_t i = 0; i < row_count; i++) {
         if (rows[i].segment >= drive->segment_next)
             drive->segment_next = rows[i].segment + 1;

@@ -10,6 +10,9 @@
 /* Of each tick. A hard disk checks three segments in that time, or 20 TB in two hours. */
 #define CHECK_NS (40 * IO_NS_PER_MS)
 
+/* Streams end in any order, so an intact record says little about those just before it. */
+enum { STREAMS_CHECKED = 8 };
+
 struct segment_identity segment_identity_of_row(const struct drive *drive,
                                                 const struct segment_row *row)
 {
@@ -59,8 +62,8 @@ enum err segment_read_header(struct io *io, struct drive *drive, uint64_t id,
 }
 
 /* The mark is stored because sealing extends the file again, which hides the truncation. */
-static enum err mark_truncated(struct io *io, struct drive *drive, struct segment_file *segment,
-                               const struct segment_entry *record)
+static enum err mark_absent(struct io *io, struct drive *drive, struct segment_file *segment,
+                            const struct segment_entry *record, bool is_truncated)
 {
     struct index_entry entry = {.key = {.block = record->block, .slot = record->slot}};
     enum err err = drive_index_find(io, drive, &entry.key, &entry.place);
@@ -69,14 +72,56 @@ static enum err mark_truncated(struct io *io, struct drive *drive, struct segmen
     if (entry.place.bad || entry.place.segment != segment->identity.segment ||
         entry.place.offset != record->offset)
         return OK;
-    log_error("recovery: a stored record is beyond the end of its file directory=%s "
-              "segment=%" PRIu64 " offset=%" PRIu64,
-              drive->directory, entry.place.segment, record->offset);
-    inventory_note_loss(io, drive);
+    if (is_truncated) { /* zeros can also be a deleted record, which the comparison tells */
+        log_error("recovery: a stored record is beyond the end of its file directory=%s "
+                  "segment=%" PRIu64 " offset=%" PRIu64,
+                  drive->directory, entry.place.segment, record->offset);
+        inventory_note_loss(io, drive);
+    }
     entry.place.bad = true;
     err = drive_index_restore(io, drive, segment, &entry, 1);
     drive->needs_inventory = true; /* a comparison that began meanwhile may have passed the row */
     return err;
+}
+
+/* An unreadable block proves nothing, and is left to readers and the scrub. */
+static bool is_zero_block(struct io *io, struct file *file, uint64_t offset)
+{
+    AUTO(buf) buf = buf_new(RECORD_ALIGN_BYTES);
+    size_t bytes = 0;
+    return io_read(io, file, buf, 0, RECORD_ALIGN_BYTES, offset, &bytes) == OK &&
+           bytes == RECORD_ALIGN_BYTES && buf->data[0] == 0 &&
+           memcmp(buf->data, buf->data + 1, bytes - 1) == 0;
+}
+
+/* A record that lacks only its header or footer stays readable with the checksums of the index. */
+static bool is_unwritten(struct io *io, struct file *file, const struct segment_entry *record,
+                         bool has_footer)
+{
+    uint64_t last = record->offset + record->bytes - RECORD_ALIGN_BYTES;
+    if (has_footer)
+        return record->bytes > RECORD_FOOTER_BYTES_MAX && is_zero_block(io, file, last) &&
+               is_zero_block(io, file, last - RECORD_ALIGN_BYTES) &&
+               is_zero_block(io, file, last - RECORD_FOOTER_BYTES_MAX);
+    return is_zero_block(io, file, record->offset) && is_zero_block(io, file, last);
+}
+
+/* A file that was copied before its index has preallocated zeros in place of the last records. */
+static enum err mark_unwritten(struct io *io, struct drive *drive, struct segment_file *segment,
+                               const char *path, const struct segment_entry *entries,
+                               uint32_t count)
+{
+    AUTO(file) file = NULL;
+    TRY(io_open(io, path, FILE_DIRECT, &file));
+    bool has_footers = segment->kind == SEGMENT_STREAMED;
+    for (uint32_t intact = 0; count > 0 && intact < (has_footers ? STREAMS_CHECKED : 1);) {
+        const struct segment_entry *record = &entries[--count];
+        if (is_unwritten(io, file, record, has_footers))
+            TRY(mark_absent(io, drive, segment, record, false));
+        else
+            intact++;
+    }
+    return OK;
 }
 
 enum err segment_check_length(struct io *io, struct drive *drive, struct segment_file *segment)
@@ -88,10 +133,12 @@ enum err segment_check_length(struct io *io, struct drive *drive, struct segment
     struct segment_entry *entries = NULL;
     uint32_t count = 0;
     enum err err = drive_index_entries(io, drive, segment->identity.segment, &entries, &count);
-    for (uint32_t i = 0; err == OK && i < count; i++) {
-        if (entries[i].offset + entries[i].bytes > info.bytes)
-            err = mark_truncated(io, drive, segment, &entries[i]);
-    }
+    while (err == OK && count > 0 &&
+           entries[count - 1].offset + entries[count - 1].bytes > info.bytes)
+        err = mark_absent(io, drive, segment, &entries[--count], true);
+    if (err == OK && count > 0 &&
+        (segment->state == SEGMENT_SEALED || atomic_load(&drive->health.is_unverified)))
+        err = mark_unwritten(io, drive, segment, path, entries, count);
     mem_free(entries);
     return err;
 }
@@ -108,7 +155,7 @@ static enum err examine(struct io *io, struct drive *drive, const struct segment
     if (err == OK)
         err = io_stat(io, path, &info);
     if (err == OK)
-        *out_finding = info.bytes < segment->end ? SEGMENT_TRUNCATED : SEGMENT_INTACT;
+        *out_finding = info.bytes != segment->end ? SEGMENT_RESIZED : SEGMENT_INTACT;
     else if (err == ERR_MISMATCH || err == ERR_NOT_FOUND || err == ERR_UNSUPPORTED)
         *out_finding = SEGMENT_UNUSABLE;
     else
@@ -153,20 +200,20 @@ static enum err resolve(struct io *io, struct drive *drive, struct segment_file 
     enum segment_finding finding = atomic_load(&segment->finding);
     if (finding == SEGMENT_UNUSABLE)
         return give_up(io, drive, segment);
-    if (finding != SEGMENT_TRUNCATED)
+    if (finding != SEGMENT_RESIZED)
         return err;
     TRY(segment_check_length(io, drive, segment));
     atomic_store(&segment->finding, SEGMENT_INTACT);
     return OK;
 }
 
-/* A segment with a finding, or else an unchecked one; with a use. */
+/* A segment with a finding, or else the newest unchecked one; with a use. */
 static struct segment_file *next_to_resolve(struct drive *drive)
 {
     struct segment_file *found = NULL;
     enum segment_finding worst = SEGMENT_INTACT;
     pthread_mutex_lock(&drive->mutex);
-    for (uint32_t i = 0; i < drive->segment_count; i++) {
+    for (uint32_t i = drive->segment_count; i-- > 0;) {
         enum segment_finding finding = atomic_load(&drive->segments[i]->finding);
         if (finding > worst) {
             found = drive->segments[i];

@@ -172,7 +172,8 @@ uint64_t hosts_digest_term(const struct target *target)
     encode_u64(&state, leading_bits(free_bytes)); /* status shows it also within the reserve */
     encode_u64(&state, leading_bits(free_bytes > reserve_bytes ? free_bytes - reserve_bytes : 0));
     encode_u8(&state, atomic_load(&health->space->full));
-    encode_u8(&state, atomic_load(&health->lacks_shards));
+    encode_u8(&state, (uint8_t)(atomic_load(&health->lacks_shards) +
+                                2 * atomic_load(&health->is_unverified)));
     if (atomic_load(&target->writes_slowly)) /* otherwise the digest is that of 0.11.0 */
         encode_u8(&state, 1);
     return hash64_of(bytes_slice(&state)) << 1; /* even, so that a digest is never 0 */

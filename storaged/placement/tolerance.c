@@ -215,6 +215,9 @@ const char *assessment_data_advice(const struct assessment *data)
     case REDUNDANCY_OK:
         return NULL;
     case REDUNDANCY_UNKNOWN:
+        if ((data->shortfalls & SHORTFALL_UNVERIFIED) != 0)
+            return "wait for the drives to be compared with the metadata, which follows an unclean "
+                   "stop; requests are served meanwhile";
         return "restore the connection to the metadata leader (shale admin hosts), or query "
                "another host";
     case REDUNDANCY_UNAVAILABLE:

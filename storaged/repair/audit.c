@@ -9,6 +9,7 @@
 #include "losses.h"
 #include "meta/reencode.h"
 #include "meta/usage.h"
+#include "peer_inventory.h"
 #include "placement.h"
 #include "shard_probe.h"
 #include "storaged/topology.h"
@@ -475,9 +476,24 @@ static void add_lost_drives(const struct audit *audit, struct assessment *worst)
         assessment_merge(worst, &start);
 }
 
+/* Another host has often finished its comparison since it was last polled. */
+static bool has_unverified_drive(struct io *io, const struct storage *storage)
+{
+    const struct target *target = inventory_find_unverified(storage);
+    for (unsigned asked = 0; target != NULL && asked < TOLERANCE_HOSTS_MAX; asked++) {
+        if (target->host == 0 || inventory_ask(io, storage, target->host) != OK ||
+            atomic_load(&target->health->is_unverified))
+            return true;
+        target = inventory_find_unverified(storage);
+    }
+    return target != NULL;
+}
+
 enum err audit_all(struct io *io, const struct audit *audit, struct assessment *out_worst)
 {
     struct assessment worst = assessment_empty(audit->target);
+    /* First, so that the volumes are assessed with the result of a comparison that has ended. */
+    bool is_unverified = has_unverified_drive(io, audit->storage);
     TRY(add_volumes(io, audit, &worst));
     TRY(add_damaged(io, audit, &worst));
     add_lost_drives(audit, &worst);
@@ -487,6 +503,8 @@ enum err audit_all(struct io *io, const struct audit *audit, struct assessment *
     }
     if (audit->has_more_losses && assessment_state(&worst) != REDUNDANCY_UNAVAILABLE)
         worst = (struct assessment){.target = audit->target};
+    else if (is_unverified && !worst.empty && assessment_state(&worst) != REDUNDANCY_UNAVAILABLE)
+        worst = (struct assessment){.target = audit->target, .shortfalls = SHORTFALL_UNVERIFIED};
     *out_worst = worst;
     return OK;
 }
@@ -573,7 +591,8 @@ struct audit_counts audit_count(struct io *io, const struct audit *audit)
         if (i + 1 == usage->count || usage->classes[i + 1].volume != class.volume)
             err = count_volume(io, audit, class.volume, class.missing != 0, &tally);
     }
-    tally.counts.exact =
-        err == OK && is_complete && !audit->unlisted_loss && !audit->has_more_losses;
+    tally.counts.exact = err == OK && is_complete && !audit->unlisted_loss &&
+                         !audit->has_more_losses &&
+                         inventory_find_unverified(audit->storage) == NULL;
     return tally.counts;
 }

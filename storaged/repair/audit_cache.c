@@ -54,6 +54,7 @@ uint64_t audit_view(const struct storage *storage)
             continue;
         uint64_t hash = hash64_of(slice_of(&target->id, sizeof target->id)) | 1;
         view += atomic_load(&target->health->lacks_shards) ? 3 * hash : hash;
+        view += atomic_load(&target->health->is_unverified) ? 4 * hash : 0;
     }
     return view;
 }

@@ -61,6 +61,11 @@ static enum err check_shard(struct io *io, struct inventory *inventory, const st
     inventory->has_gaps |= err != OK;
     if (err != OK || now.bytes == 0)
         return err == ERR_NOT_FOUND ? OK : err;
+    /* The slot can have moved to another drive since the comparison began. */
+    AUTO(volume_entry) current = NULL;
+    err = volumes_find(io, storage, volume->id, &current);
+    if (err != OK || !drive_id_equal(&current->volume.slots[slot], &volume->slots[slot]))
+        return err == ERR_NOT_FOUND ? OK : err;
     inventory->missing++;
     atomic_store(&inventory->drive->health.lacks_shards, true);
     return report(io, storage, &now, slot);
@@ -129,6 +134,8 @@ static enum err step(struct io *io, struct task *task)
         return give_up_unread(io, task, inventory);
     inventory->base_ms = PAUSE_MS;
     TRY(compare(io, inventory));
+    if (!inventory->has_gaps)
+        atomic_store(&drive->health.is_unverified, false);
     if (inventory->missing == 0 && !inventory->has_gaps) {
         inventory_note_complete(io, drive);
         inventory->is_complete = true;

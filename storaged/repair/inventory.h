@@ -6,6 +6,10 @@
  * that result is stored (a note in the index), so a restart of either host loses no work. While
  * shards are known to be missing, `lacks_shards` is set in the drive's health on every host.
  *
+ * The same comparison follows every unclean stop, because the drive may be a copy that was taken
+ * while it ran. It reads only the index and the metadata. Until it has ended once, `is_unverified`
+ * is set on every host, and the redundancy of the data is unknown (I421).
+ *
  * Segments that recovery could not read completely are released for sealing afterwards, once no
  * block of the cluster is known to be damaged and no recovery hold is on. */
 #pragma once

@@ -3,6 +3,8 @@
 import json
 import os
 import shutil
+import signal
+import subprocess
 
 import pytest
 from test_admin_command import admin
@@ -147,3 +149,28 @@ def test_loss_on_a_follower_is_repaired_and_counts_follow_deletes(tmp_path):
         assert block_counts(damaged) == (len(KEYS) - 1, 0)
     finally:
         cluster.kill9()
+
+
+def copy_while_running(server, source, target):
+    os.kill(server.pid, signal.SIGSTOP)
+    try:
+        subprocess.run(["cp", "-a", source, target], check=True)
+    finally:
+        os.kill(server.pid, signal.SIGCONT)
+
+
+def test_a_backup_whose_metadata_is_newer_than_its_data_is_never_called_healthy(new_server, tmp_path):
+    drive, backup = tmp_path / "drive", tmp_path / "backup"
+    server = new_server(drive).start().restart()  # the index now records that the drive is complete
+    copy_while_running(server, drive, backup)
+    store(server)
+    shutil.rmtree(backup / "meta")
+    copy_while_running(server, drive / "meta", backup / "meta")
+    server.stop()
+    restored = new_server(backup).start()
+
+    def counts_the_loss():
+        assert status_of(restored) != 0
+        return block_counts(restored) == (len(KEYS), len(KEYS))
+
+    assert eventually(counts_the_loss, SECONDS)

@@ -54,8 +54,9 @@ struct tolerance tolerance_metadata_target(const struct tolerance_layout *layout
 enum shortfall {
     SHORTFALL_OFFLINE = 1 << 0,
     SHORTFALL_MISSING = 1 << 1,
-    SHORTFALL_PLACEMENT = 1 << 2, /* even when intact: too many fragments on one host or zone */
-    SHORTFALL_PROFILE = 1 << 3,   /* however it is placed: too few redundant fragments */
+    SHORTFALL_PLACEMENT = 1 << 2,  /* even when intact: too many fragments on one host or zone */
+    SHORTFALL_PROFILE = 1 << 3,    /* however it is placed: too few redundant fragments */
+    SHORTFALL_UNVERIFIED = 1 << 4, /* why it is unknown: a drive is being checked (I421) */
 };
 
 /* The numbers are the values of the metric shale_redundancy_state. */

@@ -1,0 +1,98 @@
+/* A drive that is restored from a copy taken while it ran is not trusted until it has been compared
+ * with the metadata, and regains its shards without any read. */
+#include "drive.h"
+#include "drives_test.h"
+#include "storage.h"
+
+static bool is_trusted(const struct node *node)
+{
+    const struct drive_health *health = &node->storage->drives[0]->health;
+    return !health->is_unverified && !health->lacks_shards;
+}
+
+static void copy(struct io *io, struct node *node, const char *from, const char *to)
+{
+    (void)io_remove_tree(io, to); /* if it exists */
+    assert_int_equal(sim_copy_directory(node->machine, from, node->machine, to), OK);
+    struct kv_provider *stores = kv_memory_provider(node->world);
+    if (strstr(from, "segments") == NULL)
+        assert_int_equal(stores->copy(stores, from, to), OK);
+}
+
+/* Open and close the drives, without time for a comparison. */
+static bool is_trusted_at_open(struct io *io, struct node *node)
+{
+    struct storage_options options = node_options(node);
+    assert_int_equal(storage_open(io, &options, &node->storage), OK);
+    bool trusted = is_trusted(node);
+    storage_stop(io, TAKE(node->storage));
+    return trusted;
+}
+
+static void write_and_flush(struct io *io, struct node *node, bool is_small)
+{
+    struct lease lease;
+    for (unsigned i = 0; is_small && i < BLOCKS; i++)
+        assert_int_equal(write_one(io, node, i, 5000, &many_of(node)->blocks[i], &lease), OK);
+    if (!is_small)
+        write_blocks(io, node);
+    assert_int_equal(io_sleep_ms(io, 40000), OK);
+}
+
+/* A copy reads its files at different times, so each of these parts can be the older one. */
+enum { OLD_SEGMENTS = 1, OLD_INDEX = 2, SMALL_BLOCKS = 4, VARIANTS = 8 };
+
+static void restore_live_copy(struct io *io, struct node *node)
+{
+    uint64_t variant = many_of(node)->count;
+    assert_int_equal(node_start(io, node), OK);
+    assert_true(is_trusted(node));
+    write_and_flush(io, node, variant & SMALL_BLOCKS);
+    copy(io, node, "/d0", "/early");
+    write_and_flush(io, node, variant & SMALL_BLOCKS);
+    static const char *const drives[][2] = {{"/d0", "/c0"}, {"/d1", "/c1"}, {"/d2", "/c2"}};
+    for (unsigned i = 0; i < 3; i++)
+        copy(io, node, drives[i][0], drives[i][1]);
+    node_stop(io, node);
+    for (unsigned i = 0; i < 3; i++)
+        copy(io, node, drives[i][1], drives[i][0]);
+    if (variant & OLD_SEGMENTS)
+        copy(io, node, "/early/segments", "/d0/segments");
+    if (variant & OLD_INDEX)
+        copy(io, node, "/early/index", "/d0/index");
+
+    for (unsigned i = 0; i < 2; i++)
+        assert_false(is_trusted_at_open(io, node));
+    assert_int_equal(node_start(io, node), OK);
+    for (unsigned ms = 0; !is_trusted(node); ms += 10) {
+        assert_true(ms < 120000);
+        assert_int_equal(io_sleep_ms(io, 10), OK);
+    }
+    node_stop(io, node);
+    assert_true(is_trusted_at_open(io, node));
+
+    /* At 2+1, this needs every shard of the first drive. */
+    assert_int_equal(sim_move_directory(node->machine, "/d1", "/away"), OK);
+    assert_int_equal(node_start(io, node), OK);
+    read_blocks(io, node);
+    node_stop(io, node);
+}
+
+static void a_live_copy_is_trusted_only_when_it_has_every_shard(void **state)
+{
+    (void)state;
+    for (unsigned variant = 0; variant < VARIANTS; variant++) {
+        struct many *many = many_new(1 + variant, 3);
+        many->count = variant;
+        node_run(&many->node, restore_live_copy);
+        many_free(many);
+    }
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_live_copy_is_trusted_only_when_it_has_every_shard),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -45,7 +45,13 @@ static enum err read_copies(struct io *io, struct drive_survey *drive)
 static enum err open_drive(struct io *io, struct drive_survey *drive)
 {
     AUTO_STRING path = mem_format("%s/superblock", drive->directory);
-    TRY(io_open(io, path, 0, &drive->lock));
+    AUTO_STRING segments = mem_format("%s/segments", drive->directory);
+    enum err err = io_open(io, path, 0, &drive->lock);
+    if (err == ERR_NOT_FOUND && io_stat(io, segments, &(struct file_info){0}) == OK) {
+        survey_report(drive->survey, path, 0, "the superblock is missing", NULL, 0);
+        return OK;
+    }
+    TRY(err);
     TRY(io_lock(io, drive->lock));
     TRY(read_copies(io, drive));
     if (drive->superblock != NULL) {

@@ -170,49 +170,6 @@ static void take_table(const struct superblock *newest, struct roster *roster)
                                   .found = ROSTER_NONE};
 }
 
-static enum err add_known(struct roster *roster, const struct superblock *superblock,
-                          struct roster_known **out_known)
-{
-    if (roster->known_count == STORAGE_DRIVES_MAX)
-        return refuse(roster, ERR_LIMIT, "more than %d drives", STORAGE_DRIVES_MAX);
-    *out_known = &roster->known[roster->known_count++];
-    **out_known =
-        (struct roster_known){.entry = {.id = superblock->drive}, .state = ROSTER_MISSING};
-    for (uint32_t i = 0; i < superblock->drive_count; i++) {
-        if (drive_id_equal(&superblock->drives[i].id, &superblock->drive))
-            (*out_known)->entry.for_metadata = superblock->drives[i].for_metadata;
-    }
-    return OK;
-}
-
-/* A drive that the newest table does not name was given up long ago, unless its own table is as
- * new: then a crash kept the change from the others. */
-static enum err place_drive(const struct roster_found *found, uint32_t count, uint32_t index,
-                            struct roster *roster)
-{
-    const struct superblock *superblock = found[index].superblock;
-    struct roster_known *known = find_known(roster, &superblock->drive);
-    roster->actions[index] = ROSTER_LEAVE;
-    if (superblock->parity_floor > roster->parity_floor &&
-        superblock->table_version == roster->table_version)
-        roster->parity_floor = superblock->parity_floor;
-    if (known == NULL) {
-        if (superblock->table_version < roster->table_version)
-            return OK;
-        TRY(add_known(roster, superblock, &known));
-    }
-    known->found = index;
-    if (known->state == ROSTER_LOST)
-        return OK;
-    if (superblock->mount_counter < counter_recorded(found, count, &superblock->drive)) {
-        known->state = ROSTER_ROLLED_BACK;
-        return OK;
-    }
-    known->state = ROSTER_HERE;
-    roster->actions[index] = ROSTER_OPEN;
-    return OK;
-}
-
 static struct roster_known *known_at(struct roster *roster, const char *directory)
 {
     for (uint32_t i = 0; i < roster->known_count; i++) {
@@ -223,34 +180,67 @@ static struct roster_known *known_at(struct roster *roster, const char *director
     return NULL;
 }
 
-bool roster_is_successor(const struct superblock *superblock, const struct drive_id *former)
+struct superblock_drive roster_own_entry(const struct superblock *superblock)
 {
-    bool unused = false;
-    bool former_is_lost = false;
     for (uint32_t i = 0; i < superblock->drive_count; i++) {
-        const struct superblock_drive *entry = &superblock->drives[i];
-        unused |= drive_id_equal(&entry->id, &superblock->drive) && entry->mount_counter == 0;
-        former_is_lost |= drive_id_equal(&entry->id, former) && entry->lost;
+        if (drive_id_equal(&superblock->drives[i].id, &superblock->drive))
+            return superblock->drives[i];
     }
-    return unused && former_is_lost;
+    return (struct superblock_drive){.id = superblock->drive};
 }
 
-/* The others went on without it, so their tables are newer and still wait for the former drive. */
-static enum err place_successor(const struct roster_found *found, uint32_t index,
-                                struct roster *roster)
+bool roster_is_unmounted(const struct superblock_drive *entry, const struct roster_found *found)
 {
-    struct roster_known *former = known_at(roster, found->directory);
-    if (former == NULL || !roster_is_successor(found->superblock, &former->entry.id))
-        return OK;
-    former->state = ROSTER_LOST;
-    struct roster_known *known = find_known(roster, &found->superblock->drive);
-    if (known != NULL)
-        return OK;
-    TRY(add_known(roster, found->superblock, &known));
+    return entry->was_mount_point && !found->is_mount_point;
+}
+
+static void place_drive(const struct roster_found *found, uint32_t count, uint32_t index,
+                        struct roster_known *known, struct roster *roster)
+{
+    const struct superblock *superblock = found[index].superblock;
+    uint64_t recorded = counter_recorded(found, count, &superblock->drive);
+    bool is_outdated = superblock->mount_counter < recorded;
+    if (superblock->parity_floor > roster->parity_floor &&
+        superblock->table_version == roster->table_version)
+        roster->parity_floor = superblock->parity_floor;
+    if (is_outdated) /* the table that knows it is about to be overwritten */
+        known->entry.mount_counter = recorded;
     known->found = index;
-    known->state = ROSTER_HERE;
-    roster->actions[index] = ROSTER_OPEN;
-    return OK;
+    known->state = is_outdated ? ROSTER_ROLLED_BACK : ROSTER_HERE;
+    roster->actions[index] = is_outdated ? ROSTER_LEAVE : ROSTER_OPEN;
+}
+
+/* NULL: the newest table lacks the drive, or has it as lost. */
+static struct roster_known *find_member(struct roster *roster, const struct roster_found *found)
+{
+    struct roster_known *known = find_known(roster, &found->superblock->drive);
+    return known != NULL && known->state != ROSTER_LOST ? known : NULL;
+}
+
+/* I440: a lost or unlisted drive is a member again, in place of an absent one at its path. */
+static void place_returned(const struct roster_found *found, uint32_t count, uint32_t index,
+                           struct roster *roster)
+{
+    struct superblock_drive own = roster_own_entry(found[index].superblock);
+    struct roster_known *absent = known_at(roster, found[index].directory);
+    if (absent != NULL && roster_is_unmounted(&absent->entry, &found[index])) {
+        absent->found = index;
+        absent->state = ROSTER_NOT_MOUNTED;
+        roster->actions[index] = ROSTER_LEAVE;
+        return;
+    }
+    if (absent != NULL) {
+        absent->state = ROSTER_LOST;
+        absent->entry.vacated |= own.mount_counter > 0; /* an unused drive makes up for nothing */
+    }
+    struct roster_known *known = find_known(roster, &own.id);
+    if (known == NULL) {
+        assert(roster->known_count < ROSTER_KNOWN_MAX);
+        known = &roster->known[roster->known_count++];
+        known->entry = own;
+    }
+    known->has_returned = true;
+    place_drive(found, count, index, known, roster);
 }
 
 static void place_empty(const struct roster_found *found, uint32_t index, struct roster *roster)
@@ -260,7 +250,7 @@ static void place_empty(const struct roster_found *found, uint32_t index, struct
     if (known == NULL)
         return;
     known->found = index;
-    if (known->entry.was_mount_point && !found->is_mount_point)
+    if (roster_is_unmounted(&known->entry, found))
         known->state = ROSTER_NOT_MOUNTED;
     else if (known->entry.mount_counter == 0)
         known->state = ROSTER_NEVER_MADE;
@@ -357,20 +347,25 @@ static enum err check_fit(const struct roster_found *found, uint32_t count, stru
 static enum err place_all(const struct roster_found *found, uint32_t count, struct roster *roster)
 {
     for (uint32_t i = 0; i < count; i++) {
-        if (is_shale(&found[i]))
-            TRY(place_drive(found, count, i, roster));
+        struct roster_known *member = is_shale(&found[i]) ? find_member(roster, &found[i]) : NULL;
+        if (member != NULL)
+            place_drive(found, count, i, member, roster);
     }
-    uint32_t formats = 0;
+    uint32_t members = 0;
     for (uint32_t i = 0; i < count; i++) {
-        if (is_shale(&found[i]))
-            TRY(place_successor(&found[i], i, roster));
+        if (is_shale(&found[i]) && find_member(roster, &found[i]) == NULL)
+            place_returned(found, count, i, roster);
         if (is_empty(&found[i]))
             place_empty(&found[i], i, roster);
-        formats += is_empty(&found[i]) && roster->actions[i] == ROSTER_FORMAT;
+        members += roster->actions[i] == ROSTER_FORMAT;
     }
-    if (roster->known_count + formats > STORAGE_DRIVES_MAX)
+    for (uint32_t i = 0; i < roster->known_count; i++)
+        members +=
+            roster->known[i].state != ROSTER_LOST && roster->known[i].state != ROSTER_NEVER_MADE;
+    if (members > STORAGE_DRIVES_MAX)
         return refuse(roster, ERR_LIMIT,
-                      "more than %d drives, including lost drives that are not yet rebuilt",
+                      "more than %d drives, including missing ones; mount a replacement at the "
+                      "path of the drive that it replaces",
                       STORAGE_DRIVES_MAX);
     for (uint32_t i = 0; i < count; i++) {
         if (found[i].err != OK)

@@ -4,11 +4,12 @@
  * Nothing is formatted where data may be: an empty directory becomes a drive when all are empty (a
  * new node), when it is where a drive of the node was (that drive was emptied: declared lost), or
  * when no known drive was there (a drive is added). What is missing or lost beyond the parity that
- * the node promised is for the operator to decide. */
+ * the node promised is for the operator to decide. A lost drive that is given again returns. */
 #pragma once
 #include "superblock.h"
 
 enum { ROSTER_REASON_BYTES = 2048, ROSTER_NONE = UINT32_MAX };
+enum { ROSTER_KNOWN_MAX = 2 * STORAGE_DRIVES_MAX }; /* a table, and drives that it does not list */
 
 /* What a directory was found to be. */
 struct roster_found {
@@ -43,7 +44,8 @@ enum roster_state {
 struct roster_known {
     struct superblock_drive entry;
     enum roster_state state;
-    uint32_t found; /* its directory, or ROSTER_NONE */
+    uint32_t found;    /* its directory, or ROSTER_NONE */
+    bool has_returned; /* it was lost or unlisted */
 };
 
 struct roster {
@@ -53,7 +55,7 @@ struct roster {
     uint64_t table_version; /* highest seen */
     uint8_t parity_floor;
     uint32_t known_count;
-    struct roster_known known[STORAGE_DRIVES_MAX];
+    struct roster_known known[ROSTER_KNOWN_MAX];
     enum roster_action actions[STORAGE_DRIVES_MAX]; /* by directory */
     char reason[ROSTER_REASON_BYTES];               /* of a refusal, for the operator */
 };
@@ -70,9 +72,10 @@ enum err roster_decide(const struct roster_found *found, uint32_t count, bool ac
 uint32_t roster_absent(const struct roster *roster);
 /* Whether the parity floor bears what is absent; else the reason is filled. */
 bool roster_bears_absent(struct roster *roster);
-/* Whether the drive with this superblock was made in the place of `former`, which had been emptied,
- * and never came into use: a crash may have kept that from the other drives. */
-bool roster_is_successor(const struct superblock *superblock, const struct drive_id *former);
+/* What a drive's table says about the drive itself. Its counter is 0 until the first use. */
+struct superblock_drive roster_own_entry(const struct superblock *superblock);
+/* Whether the drive's mount point is bare, so that `found` is whatever the mount used to hide. */
+bool roster_is_unmounted(const struct superblock_drive *entry, const struct roster_found *found);
 const char *roster_state_text(enum roster_state state);
 /* Same place: trailing slashes do not count. */
 bool roster_same_path(const char *a, const char *b);

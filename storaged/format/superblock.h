@@ -21,8 +21,8 @@ enum drive_kind { DRIVE_EMPTY = 1, DRIVE_SHALE = 2, DRIVE_FOREIGN = 3 };
 struct superblock_drive {
     struct drive_id id;
     bool was_mount_point;
-    bool lost;                    /* declared: what it held is gone, it is never taken back */
-    bool vacated;                 /* away, and all it held is elsewhere: no loss any more */
+    bool lost;                    /* replaced or given up, until it is attached again */
+    bool vacated;                 /* its absence does not count against a start */
     bool for_metadata;            /* a metadata drive, which holds no shards */
     bool draining;                /* of such a drive: its last known standing */
     uint64_t mount_counter;       /* at least so high is its own: else it is an older copy */

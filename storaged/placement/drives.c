@@ -100,10 +100,21 @@ static void set_place(struct io *io, struct superblock_drive *entry, const char 
     entry->was_mount_point = drives_is_mount_point(io, directory);
 }
 
+/* A full table drops its oldest lost drive. The metadata still knows that one (I441). */
+static void make_room(struct storage *storage)
+{
+    for (uint32_t i = 0; storage->known_count == STORAGE_DRIVES_MAX && i < STORAGE_DRIVES_MAX;
+         i++) {
+        if (storage->known[i].state == ROSTER_LOST)
+            drives_remove_known(storage, &storage->known[i]);
+    }
+    assert(storage->known_count < STORAGE_DRIVES_MAX);
+}
+
 struct known_drive *drives_add_known(struct io *io, struct storage *storage, const char *directory,
                                      bool for_metadata)
 {
-    assert(storage->known_count < STORAGE_DRIVES_MAX);
+    make_room(storage);
     struct known_drive *known = &storage->known[storage->known_count++];
     *known = (struct known_drive){
         .entry.for_metadata = for_metadata, .state = ROSTER_HERE, .fresh = true};
@@ -114,6 +125,8 @@ struct known_drive *drives_add_known(struct io *io, struct storage *storage, con
 
 void drives_remove_known(struct storage *storage, struct known_drive *known)
 {
+    if (known->state_gauge != NULL)
+        gauge_set(known->state_gauge, 0);
     struct known_drive *last = &storage->known[--storage->known_count];
     memmove(known, known + 1, (size_t)((char *)(last + 1) - (char *)(known + 1)));
 }
@@ -347,30 +360,19 @@ static void take_roster(struct io *io, struct storage *storage, const struct ros
         const struct roster_known *from = &roster->known[i];
         if (from->state == ROSTER_NEVER_MADE)
             continue;
+        make_room(storage);
         struct known_drive *known = &storage->known[storage->known_count++];
         *known = (struct known_drive){.entry = from->entry, .state = from->state};
         if (from->entry.for_metadata && from->found == ROSTER_NONE)
             known->entry.vacated = true; /* the roster has allowed that it is left out */
-        if (from->state == ROSTER_HERE)
+        if (from->state == ROSTER_HERE || from->has_returned)
             set_place(io, &known->entry, found[from->found].directory);
-        else
+        if (from->state == ROSTER_HERE && from->has_returned)
+            log_info("storage: a lost drive is back directory=%s", known->entry.path);
+        if (from->state != ROSTER_HERE)
             log_write(from->state == ROSTER_LOST ? LOG_WARN : LOG_ERROR,
                       "storage: a drive of this host is %s last_path=%s",
                       roster_state_text(from->state), from->entry.path);
-    }
-}
-
-/* Directories with a drive that was replaced or taken out: nothing else would tell of them. */
-static void warn_of_given_up(struct storage *storage, const struct roster_found *found)
-{
-    for (uint32_t i = 0; i < storage->options.directory_count; i++) {
-        if (found[i].err != OK || found[i].kind != DRIVE_SHALE)
-            continue;
-        const struct known_drive *known = drives_find_known(storage, &found[i].superblock->drive);
-        if (known == NULL || known->state == ROSTER_LOST)
-            log_warn("storage: ignoring %s: its drive was declared lost; stop the server, and "
-                     "empty the directory only if shale fsck finds no damage on the other drives",
-                     found[i].directory);
     }
 }
 
@@ -449,12 +451,11 @@ static void open_together(struct io *io, struct storage *storage)
 /* Those that are here; one that does not open counts as missing where the redundancy bears it. */
 static enum err open_known(struct io *io, struct storage *storage, struct roster *roster)
 {
-    uint32_t at = 0;
     open_together(io, storage);
     for (uint32_t i = 0; i < roster->known_count; i++) {
-        if (roster->known[i].state == ROSTER_NEVER_MADE)
+        if (roster->known[i].state != ROSTER_HERE)
             continue;
-        struct known_drive *known = &storage->known[at++];
+        struct known_drive *known = drives_find_known(storage, &roster->known[i].entry.id);
         enum err err = known->open_err;
         if (err == OK)
             continue;
@@ -500,7 +501,7 @@ static enum err format_new(struct io *io, struct storage *storage, const struct 
                            const struct roster_found *found)
 {
     const struct storage_options *options = &storage->options;
-    uint32_t first = storage->known_count;
+    uint32_t added = 0;
     uint64_t bytes = 0;
     for (uint32_t i = 0; i < options->directory_count; i++) {
         AUTO_STRING place = existing_place(&found[i]);
@@ -515,7 +516,9 @@ static enum err format_new(struct io *io, struct storage *storage, const struct 
             TRY(io_make_directory(io, directory));
         TRY(drives_make_hidden_folder(io, found[i].directory));
         (void)drives_add_known(io, storage, found[i].directory, found[i].for_metadata);
+        added++;
     }
+    uint32_t first = storage->known_count - added;
     for (uint32_t i = first; i < storage->known_count; i++) {
         TRY(drives_format_one(io, storage, &storage->known[i]));
         log_info("storage: new drive directory=%s", storage->known[i].entry.path);
@@ -551,7 +554,6 @@ static enum err open_all(struct io *io, struct storage *storage, struct roster *
     for (uint32_t i = 0; i < storage->options.directory_count; i++)
         formats += roster->actions[i] == ROSTER_FORMAT && !found[i].for_metadata;
     take_roster(io, storage, roster, found);
-    warn_of_given_up(storage, found);
     enum err err = check_promise(storage, formats, &reason);
     if (err != OK)
         log_error("storage: cannot start: %s", reason);

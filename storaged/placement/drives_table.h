@@ -9,6 +9,7 @@ bool drives_is_mount_point(struct io *io, const char *drive);
 void drives_look(struct io *io, const char *directory, struct roster_found *out);
 void drives_free_found(const struct roster_found *found);
 struct known_drive *drives_find_known(struct storage *storage, const struct drive_id *id);
+/* Appends. A full table must have a lost drive; it is dropped, and the others move. */
 struct known_drive *drives_add_known(struct io *io, struct storage *storage, const char *directory,
                                      bool for_metadata);
 void drives_remove_known(struct storage *storage, struct known_drive *known);

@@ -58,47 +58,72 @@ static enum err check_replacement_size(struct io *io, const struct storage *stor
     return FAIL(ERR_NO_SPACE, "replacement drive too small");
 }
 
-/* The old one is lost, a new one takes its place: `made`, or with NULL one that is formatted now. A
- * new one that does not open is tried again as any drive that is missing. */
-static enum err replace(struct io *io, struct storage *storage, uint32_t index,
-                        const struct drive_id *made)
+/* The drive at `index` is lost. Returns a new entry at its path, which is not open yet. */
+static struct known_drive *supersede(struct io *io, struct storage *storage, uint32_t index)
 {
-    struct known_drive *old = &storage->known[index];
-    if (storage->known_count == STORAGE_DRIVES_MAX) {
-        if (!old->complained)
-            log_error("storage: the drive table is full; %s cannot be added until the lost drives "
-                      "are rebuilt",
-                      old->entry.path);
-        old->complained = true;
-        return ERR_LIMIT;
-    }
-    if (made == NULL) {
-        TRY(drives_make_hidden_folder(io, old->entry.path));
-        TRY(check_replacement_size(io, storage, old));
-    }
-    enum roster_state state_before = old->state;
-    old->state = ROSTER_LOST;
+    struct superblock_drive old = storage->known[index].entry; /* a full table may drop it */
+    storage->known[index].state = ROSTER_LOST;
     storage->table_version++;
-    struct known_drive *new =
-        drives_add_known(io, storage, old->entry.path, old->entry.for_metadata);
-    if (made != NULL)
-        new->entry.id = *made;
-    enum err err = made != NULL ? OK : drives_format_one(io, storage, new);
-    if (err != OK) {
-        drives_remove_known(storage, new);
-        old->state = state_before;
-        return err;
-    }
-    log_warn("storage: a drive was emptied, rebuilding its data directory=%s", new->entry.path);
-    struct drive *drive = NULL;
+    struct known_drive *new = drives_add_known(io, storage, old.path, old.for_metadata);
     new->state = ROSTER_UNREADABLE;
-    err = drives_open_one(io, storage, new, &drive);
+    return new;
+}
+
+/* A drive that does not open is tried again like any that is missing. */
+static enum err open_successor(struct io *io, struct storage *storage, struct known_drive *new)
+{
+    struct drive *drive = NULL;
+    enum err err = drives_open_one(io, storage, new, &drive);
     if (err == OK) {
         new->state = ROSTER_HERE;
         drives_publish(storage, new, drive);
     }
     TRY(drives_write_tables(io, storage));
     return err;
+}
+
+/* Format the empty directory at the path of the drive at `index`. */
+static enum err replace(struct io *io, struct storage *storage, uint32_t index)
+{
+    TRY(drives_make_hidden_folder(io, storage->known[index].entry.path));
+    TRY(check_replacement_size(io, storage, &storage->known[index]));
+    struct known_drive before = storage->known[index];
+    struct known_drive *new = supersede(io, storage, index);
+    enum err err = drives_format_one(io, storage, new);
+    if (err != OK) {
+        struct known_drive *old = drives_find_known(storage, &before.entry.id);
+        if (old != NULL)
+            drives_remove_known(storage, new);
+        *(old != NULL ? old : new) = before;
+        return err;
+    }
+    log_warn("storage: a drive was emptied, rebuilding its data directory=%s", new->entry.path);
+    return open_successor(io, storage, new);
+}
+
+/* I440: a lost or unlisted drive has appeared at the path of the drive at `index`. */
+static enum err take_back(struct io *io, struct storage *storage, uint32_t index,
+                          const struct superblock *superblock)
+{
+    struct known_drive *absent = &storage->known[index];
+    struct superblock_drive own = roster_own_entry(superblock);
+    if (targets_find(storage, &own.id) != NULL || own.for_metadata != absent->entry.for_metadata) {
+        if (!absent->complained)
+            log_error("storage: a lost drive is back; restart the server to use it directory=%s",
+                      absent->entry.path);
+        absent->complained = true;
+        return ERR_LOCKED;
+    }
+    absent->entry.vacated |= own.mount_counter > 0; /* as at a start */
+    struct known_drive *new = supersede(io, storage, index);
+    struct known_drive *former = drives_find_known(storage, &own.id);
+    new->entry.id = own.id;
+    new->entry.mount_counter = superblock->mount_counter;
+    new->fresh = own.mount_counter == 0;
+    log_info("storage: a lost drive is back directory=%s", new->entry.path);
+    if (former != NULL)
+        drives_remove_known(storage, former);
+    return open_successor(io, storage, drives_find_known(storage, &own.id));
 }
 
 static enum err rejoin(struct io *io, struct storage *storage, struct known_drive *known)
@@ -112,14 +137,16 @@ static enum err rejoin(struct io *io, struct storage *storage, struct known_driv
     return drives_write_tables(io, storage);
 }
 
-static bool may_rejoin(const struct storage *storage, const struct known_drive *known,
-                       const struct superblock *superblock)
+/* A drive of this host that is not known to be an outdated copy. */
+static bool is_current(struct storage *storage, const struct roster_found *found)
 {
-    return known->drive == NULL && known->state != ROSTER_ROLLED_BACK &&
-           memcmp(superblock->node.cluster_id, storage->identity.cluster_id, 16) == 0 &&
+    const struct superblock *superblock = found->superblock;
+    if (found->err != OK || found->kind != DRIVE_SHALE)
+        return false;
+    const struct known_drive *known = drives_find_known(storage, &superblock->drive);
+    return memcmp(superblock->node.cluster_id, storage->identity.cluster_id, 16) == 0 &&
            superblock->node.node_id == storage->identity.node_id &&
-           drive_id_equal(&superblock->drive, &known->entry.id) &&
-           superblock->mount_counter >= known->entry.mount_counter;
+           (known == NULL || superblock->mount_counter >= known->entry.mount_counter);
 }
 
 /* True: the set changed. */
@@ -129,26 +156,23 @@ static bool look_again(struct io *io, struct storage *storage, uint32_t index)
     struct roster_found found;
     WITH_DETACHED_TIMEOUT(io, LOOK_TIMEOUT_S * IO_NS_PER_S,
                           drives_look(io, known->entry.path, &found));
-    enum err err = found.err;
-    bool empty = err == OK && found.kind == DRIVE_EMPTY && found.exists;
+    bool empty = found.err == OK && found.kind == DRIVE_EMPTY && found.exists;
+    bool current = is_current(storage, &found);
+    const struct known_drive *listed =
+        current ? drives_find_known(storage, &found.superblock->drive) : NULL;
+    bool returns = current && (listed == NULL || listed->state == ROSTER_LOST);
     bool changed = false;
-    if (empty && known->entry.was_mount_point && !found.is_mount_point) {
+    if ((empty || returns) && roster_is_unmounted(&known->entry, &found)) {
         if (known->state != ROSTER_NOT_MOUNTED)
             log_error("storage: the file system of a drive is not mounted directory=%s",
                       known->entry.path);
         known->state = ROSTER_NOT_MOUNTED;
     } else if (empty) {
-        err = replace(io, storage, index, NULL);
-        changed = err == OK;
-    } else if (err == OK && found.kind == DRIVE_SHALE &&
-               drives_find_known(storage, &found.superblock->drive) == NULL &&
-               roster_is_successor(found.superblock, &known->entry.id)) {
-        err = replace(io, storage, index, &found.superblock->drive);
-        changed = err == OK;
-    } else if (err == OK && found.kind == DRIVE_SHALE &&
-               may_rejoin(storage, known, found.superblock)) {
-        err = rejoin(io, storage, known);
-        changed = err == OK;
+        changed = replace(io, storage, index) == OK;
+    } else if (returns) {
+        changed = take_back(io, storage, index, found.superblock) == OK;
+    } else if (listed == known && known->drive == NULL) {
+        changed = rejoin(io, storage, known) == OK;
     }
     drives_free_found(&found);
     return changed;
@@ -192,8 +216,8 @@ bool drives_look_for_absent(struct io *io, struct storage *storage)
     bool changed = false;
     if (fiber_mutex_lock(io, &storage->membership) != OK)
         return false; /* the storage stops */
-    uint32_t count = storage->known_count;
-    for (uint32_t i = 0; i < count && !atomic_load(&storage->stopping); i++) {
+    /* A change can move the entries. One that is skipped has its turn at the next call. */
+    for (uint32_t i = 0; i < storage->known_count && !atomic_load(&storage->stopping); i++) {
         const struct known_drive *known = &storage->known[i];
         bool absent = known->state != ROSTER_HERE && known->state != ROSTER_LOST;
         absent = absent && (known->drive == NULL || !atomic_load(&known->drive->health.hangs));

@@ -4,6 +4,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "drives.h"
+#include "drives_table.h"
 #include "fitness.h"
 #include "hosts.h"
 #include "meta/features.h"
@@ -325,7 +326,7 @@ static enum err tell_drives(struct io *io, struct storage *storage)
             return err;
         /* The table may have moved meanwhile; telling again does no harm. */
         if (i < storage->known_count && drive_id_equal(&storage->known[i].entry.id, &id))
-            storage->known[i].told_lost = true;
+            storage->known[i].told_lost = storage->known[i].state == ROSTER_LOST;
     }
     return OK;
 }
@@ -374,10 +375,28 @@ static enum err drop_forgotten(struct io *io, struct storage *storage)
     return OK;
 }
 
+/* I441: a drive that has left this host's table is lost, even if a crash kept tell_drives from
+ * saying so. It is in service again if it returns and registers. */
+static enum err give_up_unlisted(struct io *io, struct storage *storage, struct drive_page *page)
+{
+    for (uint32_t i = 0; i < page->count; i++) {
+        struct drive_record *record = &page->drives[i];
+        if (record->node_id != storage->identity.node_id || record->standing == DRIVE_LOST ||
+            drives_find_known(storage, &record->id) != NULL)
+            continue;
+        enum err err = meta_drive_set_standing(io, storage->meta, &record->id, DRIVE_LOST);
+        if (err != ERR_NOT_FOUND)
+            TRY(err);
+        record->standing = DRIVE_LOST;
+    }
+    return OK;
+}
+
 static enum err learn_drives(struct io *io, struct storage *storage)
 {
     AUTO(drive_page) page = NULL;
     TRY(meta_drive_list(io, storage->meta, &page));
+    TRY(give_up_unlisted(io, storage, page));
     /* First, so that no drive takes shards before the roles of its host are known (I78). Readers
      * need the drives even if this fails. */
     enum err layout_err = topology_refresh(io, storage, page);

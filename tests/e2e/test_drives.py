@@ -350,7 +350,7 @@ def test_an_old_copy_of_a_drive_is_not_used(new_server, tmp_path):
     server.stop()
 
 
-def test_a_replaced_drive_that_is_given_again_is_named_with_the_remedy(new_server, tmp_path):
+def test_a_replaced_drive_that_is_given_again_returns(new_server, tmp_path):
     folders = directories_of(tmp_path, 3)
     server = new_server(folders)
     server.start()
@@ -360,18 +360,15 @@ def test_a_replaced_drive_that_is_given_again_is_named_with_the_remedy(new_serve
     server.start()
     wait_until_whole(server)
     server.stop()
-    assert "storage: ignoring" not in server.log()
+    assert "a lost drive is back" not in server.log()
 
     server = new_server([*folders, former])
     server.start()
-    assert f"storage: ignoring {former}: " in server.log()
-    assert str(former) not in server.admin("/drives")[1]
-    server.stop()
-    assert "only if shale fsck finds no damage" in server.log()
-    assert "no damage found" in run(BINARY, "fsck", *folders)
-    empty(former)
-    server.start()
+    assert f"a lost drive is back directory={former}" in server.log()
     assert str(former) in server.admin("/drives")[1]
+    wait_until_whole(server)
+    server.stop()
+    assert "no damage found" in run(BINARY, "fsck", *folders, former)
 
 
 @pytest.mark.parametrize("cycles", [5, pytest.param(20, marks=pytest.mark.full)])

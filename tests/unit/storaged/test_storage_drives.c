@@ -314,6 +314,63 @@ static void the_metadata_knows_an_older_copy_of_a_lone_drive(void **state)
     many_free(many);
 }
 
+/* --- replacements that are undone --- */
+
+static void swap_in(struct io *io, const char *path, const char *shelf, const char *other)
+{
+    assert_int_equal(io_rename(io, path, shelf), OK);
+    assert_int_equal(other != NULL ? io_rename(io, other, path) : io_make_directory(io, path), OK);
+}
+
+static void require_exchange(struct io *io, struct node *node, struct drive_id *serving)
+{
+    assert_int_equal(io_sleep_ms(io, 3500), OK);
+    struct drive_status status = status_at(io, node, "/d2");
+    assert_int_equal(status.state, DRIVE_STATE_OK);
+    assert_int_equal(fake_meta_standing(node->server, &status.id), DRIVE_IN_SERVICE);
+    assert_true(fake_meta_standing(node->server, serving) != DRIVE_IN_SERVICE);
+    *serving = status.id;
+    read_blocks(io, node);
+}
+
+static void replace_and_put_back(struct io *io, struct node *node)
+{
+    assert_int_equal(node_start(io, node), OK);
+    write_blocks(io, node);
+    struct drive_id original = status_at(io, node, "/d2").id;
+    struct drive_id serving = original;
+    node_stop(io, node);
+    swap_in(io, "/d2", "/original", NULL);
+    assert_int_equal(node_start(io, node), OK);
+    require_exchange(io, node, &serving);
+    swap_in(io, "/d2", "/first", "/original");
+    require_exchange(io, node, &serving);
+    assert_true(drive_id_equal(&serving, &original));
+
+    swap_in(io, "/d2", "/original", NULL);
+    require_exchange(io, node, &serving);
+    node_stop(io, node);
+    swap_in(io, "/d2", "/second", "/original");
+    assert_int_equal(node_start(io, node), OK);
+    require_exchange(io, node, &serving);
+    assert_true(drive_id_equal(&serving, &original));
+    node_stop(io, node);
+}
+
+static void a_host_with_a_full_table_replaces_a_drive_and_takes_it_back(void **state)
+{
+    (void)state;
+    struct many *many = many_new(8, 1);
+    char names[sizeof many->node.directories / sizeof many->node.directories[0]][8];
+    many->node.directory_count = sizeof names / sizeof names[0];
+    for (uint8_t i = 0; i < many->node.directory_count; i++) {
+        (void)snprintf(names[i], sizeof names[i], "/d%u", i);
+        many->node.directories[i] = names[i];
+    }
+    node_run(&many->node, replace_and_put_back);
+    many_free(many);
+}
+
 /* --- options --- */
 
 static void ask_for_profiles(struct io *io, struct node *node)
@@ -503,6 +560,7 @@ int main(void)
             what_a_node_put_into_an_emptied_directory_does_not_hold_up_its_replacement),
         cmocka_unit_test(a_missing_drive_that_is_back_serves_again),
         cmocka_unit_test(an_older_copy_of_a_drive_is_never_used),
+        cmocka_unit_test(a_host_with_a_full_table_replaces_a_drive_and_takes_it_back),
         cmocka_unit_test(the_metadata_knows_an_older_copy_of_a_lone_drive),
         cmocka_unit_test(the_promised_parity_stays),
         cmocka_unit_test(an_addition_that_is_cut_off_ends_in_the_old_or_the_new_set),

@@ -61,9 +61,16 @@ static const struct roster_case cases[] = {
      ERR_NOT_FOUND, "", ""},
     {"a place that was emptied twice counts once", 1, false, "1/a@5 2/b@5l 4/b@5 3/c@5",
      "/a=1@5 /b=E /c=3@5", OK, "OFO", "hllh"},
-    {"a lost drive that comes back is left alone", 1, false, "1/a@5 2/b@5l", "/a=1@5 /b=2@5v", OK,
-     "O-", "hl"},
-    {"so is one that nobody remembers", 0, false, "1/a@5", "/a=1@5 /z=9@5v", OK, "O-", "h"},
+    {"a lost drive returns", 1, false, "1/a@5 2/b@5l", "/a=1@5 /b=2@5v", OK, "OO", "hh"},
+    {"so does an unlisted one", 0, false, "1/a@5", "/a=1@5 /z=9@5v", OK, "OO", "hh"},
+    {"its absent replacement is lost and does not count", 1, false, "1/a@5 2/b@5l 3/c@5 4/b@2",
+     "/a=1@5 /b=2@5v", OK, "OO", "hhml"},
+    {"a replacement at another path stays", 1, false, "1/a@5 2/b@5l 4/b@2", "/b=2@5v /a=1@5 /z=4@2",
+     OK, "OOO", "hhh"},
+    {"an older copy of a lost drive is not opened", 1, false, "1/a@5 2/b@5l", "/a=1@5 /b=2@4v", OK,
+     "O-", "hr"},
+    {"a drive under a bare mount point displaces nothing", 1, false, "1/a@5m 2/b@5m",
+     "/a=1@5m /b=9@1v", OK, "O-", "hn"},
     {"an older copy of a drive is not opened", 1, false, THREE, "/a=1@5 /b=2@4 /c=3@5", OK, "O-O",
      "hrh"},
     {"a drive that was opened more often than was noted is", 1, false, THREE,
@@ -226,9 +233,9 @@ static void a_successor_that_only_knows_of_itself_is_taken(void **state)
     } successors[] = {
         {"3/c@5l 4/c@0", 1, "/c=4@1 /a=1@5 /b=2@5", "OOO", "hhlh"},
         {"3/c@5l 4/c@0", 7, "/c=4@1 /a=1@5 /b=2@5", "OOO", "hhlh"},
-        {"3/c@5l 4/c@1", 1, "/c=4@1 /a=1@5 /b=2@5", "-OO", "hhm"}, /* it was in use */
-        {"3/c@5 4/d@0", 1, "/c=4@1 /a=1@5 /b=2@5", "-OO", "hhm"},  /* it replaced nothing */
-        {"3/c@5l 4/c@0", 1, "/c=4@1 /a=1@5 /z=3@5", "-OO", "hmh"}, /* the former one is back */
+        {"3/c@5l 4/c@1", 1, "/c=4@1 /a=1@5 /b=2@5", "OOO", "hhlh"}, /* it was in use */
+        {"3/c@5 4/d@0", 1, "/c=4@1 /a=1@5 /b=2@5", "OOO", "hhlh"},  /* it replaced nothing */
+        {"3/c@5l 4/c@0", 1, "/c=4@1 /a=1@5 /z=3@5", "OOO", "hmhh"}, /* the former one is back */
     };
     for (unsigned i = 0; i < sizeof successors / sizeof successors[0]; i++) {
         struct roster_case c = {.floor = 1, .table = THREE, .places = successors[i].places};

@@ -21,6 +21,7 @@
 #include "runtime/deadline.h"
 #include "runtime/task.h"
 #include "shard_probe.h"
+#include "unmapped.h"
 #include "wire.h"
 #include "worker.h"
 #include <assert.h>
@@ -133,13 +134,18 @@ static enum err find_own(const struct request *request, const struct drive_id *i
     return OK;
 }
 
+/* *out_target can be `stand_in`, unless that is NULL. */
 static enum err read_shard(const struct request *request, struct wire_shard *shard,
-                           struct target **out_target)
+                           struct target *stand_in, struct target **out_target)
 {
     struct codec codec = codec_reader(request->arrival->head);
     wire_shard_walk(&codec, shard);
     TRY(codec_finish(&codec, "shard request"));
-    return find_own(request, &shard->drive, out_target);
+    if (!shard->is_unmapped || stand_in == NULL)
+        return find_own(request, &shard->drive, out_target);
+    unmapped_stand_in_init(stand_in, request->storage, 0, &shard->drive);
+    *out_target = stand_in;
+    return OK;
 }
 
 static void answer_state(const struct request *request, struct shard_state *state)
@@ -155,7 +161,8 @@ static enum err serve_find(const struct request *request)
     struct wire_shard shard = {0};
     struct target *target = NULL;
     struct shard_state state = {0};
-    TRY(read_shard(request, &shard, &target));
+    struct target stand_in;
+    TRY(read_shard(request, &shard, &stand_in, &target));
     enum err err = target_find(request->io, target, &shard.wanted, &state);
     answer_state(request, &state);
     return err;
@@ -172,7 +179,7 @@ static enum err serve_check(const struct request *request)
     struct wire_shard shard = {0};
     struct target *target = NULL;
     struct shard_state state = {0};
-    TRY(read_shard(request, &shard, &target));
+    TRY(read_shard(request, &shard, NULL, &target));
     enum err err = target_check(request->io, target, &shard.wanted, &state);
     answer_state(request, &state);
     return err;
@@ -183,7 +190,8 @@ static enum err serve_identify(const struct request *request)
     struct wire_shard shard = {0};
     struct target *target = NULL;
     struct shard_origin origin = {0};
-    TRY(read_shard(request, &shard, &target));
+    struct target stand_in;
+    TRY(read_shard(request, &shard, &stand_in, &target));
     TRY(target_identify(request->io, target, &shard.wanted, &origin));
     struct wire_origin wire = {.hint = origin.hint, .payload_hash = origin.payload_hash};
     struct codec codec = codec_writer(&request->answer->head);
@@ -215,7 +223,8 @@ static enum err serve_read(const struct request *request)
     struct wire_shard shard = {0};
     struct target *target = NULL;
     struct shard_piece piece = {0};
-    TRY(read_shard(request, &shard, &target));
+    struct target stand_in;
+    TRY(read_shard(request, &shard, &stand_in, &target));
     if (shard.bytes == 0)
         return FAIL(ERR_INVALID, "zero-length read");
     TRY(await_read_memory(request->io, request->storage->peer_read_pool));

@@ -18,6 +18,7 @@
 #include "metadata_drives.h"
 #include "orphan_search.h"
 #include "placement.h"
+#include "read_only_drives.h"
 #include "repair.h"
 #include "room.h"
 #include "runtime/task.h"
@@ -119,6 +120,7 @@ static struct storage *storage_new(struct io *io, const struct storage_options *
     storage->scrub = scrub_new(storage->metrics);
     storage->free_cursor = free_cursor_new();
     storage->orphans = orphan_search_new();
+    storage->read_only = read_only_drives_new();
     return storage;
 }
 
@@ -248,6 +250,9 @@ static enum err watch_drives(struct io *io, struct task *task)
     drives_judge_latency(io, storage, task->steps % LATENCY_AGE_TICKS == 0);
     drives_show(storage);
     room_tell(storage);
+    struct storage_health health;
+    storage->has_unreadable_blocks =
+        storage_health(io, storage, &health) && health.unreadable_blocks > 0;
     if (changed) {
         (void)placement_reconcile(io, storage); /* the next tick tries again */
         task_wake(io, &COORDINATOR_TASK, storage);
@@ -409,6 +414,7 @@ void storage_stop(struct io *io, struct storage *storage)
     mem_free(storage->topology);
     mem_free(storage->load);
     repair_free(storage->repair);
+    read_only_drives_free(storage->read_only);
     scrub_free(storage->scrub);
     free_cursor_free(storage->free_cursor);
     orphan_search_free(storage->orphans);

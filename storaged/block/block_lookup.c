@@ -5,6 +5,7 @@
  * where the block is now. If it is not there either, it was deleted before it moved. */
 #include "block_reader.h"
 
+#include "block_search.h"
 #include "former_layouts.h"
 #include "hosts.h"
 #include "meta/reencode.h"
@@ -15,19 +16,21 @@ enum {
     FORMER_TRIES_MAX = 64,
 };
 
-static bool lacks_shards(enum err err)
-{
-    return err == ERR_NOT_FOUND || err == ERR_CORRUPT || err == ERR_FENCED || err == ERR_IO;
-}
-
-static enum err read_in(struct io *io, struct storage *storage, struct volume_entry *entry,
-                        const struct block_ref *logical, struct block_piece *piece)
+static struct block_ref physical_ref(const struct volume_entry *entry,
+                                     const struct block_ref *logical)
 {
     struct block_ref ref = *logical;
     if (entry->volume.id != logical->id.volume) {
         ref.id.volume = entry->volume.id;
         ref.missing = 0; /* it describes the slots of the origin */
     }
+    return ref;
+}
+
+static enum err read_in(struct io *io, struct storage *storage, struct volume_entry *entry,
+                        const struct block_ref *logical, struct block_piece *piece)
+{
+    struct block_ref ref = physical_ref(entry, logical);
     return block_read_from(io, storage, entry, &ref, piece);
 }
 
@@ -55,11 +58,11 @@ static enum err read_former(struct io *io, struct storage *storage,
     uint32_t count = former_layouts_find(storage, ref->id, entries, FORMER_TRIES_MAX);
     enum err err = cause;
     for (uint32_t i = 0; i < count; i++) {
-        if (lacks_shards(err) && !is_same_layout(tried, entries[i]))
+        if (block_lacks_shards(err) && !is_same_layout(tried, entries[i]))
             err = read_in(io, storage, entries[i], ref, piece);
         volume_unref(entries[i]);
     }
-    return lacks_shards(err) ? cause : err;
+    return block_lacks_shards(err) ? cause : err;
 }
 
 enum err block_read_earlier(struct io *io, struct storage *storage, const struct volume *holder,
@@ -69,9 +72,9 @@ enum err block_read_earlier(struct io *io, struct storage *storage, const struct
     struct block_ref logical = *ref;
     logical.id.volume = volume_range(holder).origin;
     enum err err = ERR_NOT_FOUND;
-    for (uint32_t i = 0; i < earlier->count && lacks_shards(err); i++)
+    for (uint32_t i = 0; i < earlier->count && block_lacks_shards(err); i++)
         err = read_in(io, storage, earlier->entries[i], &logical, piece);
-    return lacks_shards(err) ? ERR_NOT_FOUND : err;
+    return block_lacks_shards(err) ? ERR_NOT_FOUND : err;
 }
 
 static enum err read_anywhere(struct io *io, struct storage *storage, const struct block_ref *ref,
@@ -81,7 +84,7 @@ static enum err read_anywhere(struct io *io, struct storage *storage, const stru
     enum err err = volumes_find_block(io, storage, ref->id, &entry);
     if (err == OK)
         err = read_in(io, storage, entry, ref, piece);
-    for (unsigned moves = 0; lacks_shards(err) && moves < MOVES_MAX; moves++) {
+    for (unsigned moves = 0; block_lacks_shards(err) && moves < MOVES_MAX; moves++) {
         AUTO(volume_entry) current = NULL;
         enum err found = find_current(io, storage, ref->id, &current);
         if (found != OK && found != ERR_NOT_FOUND && err != ERR_FENCED)
@@ -92,11 +95,14 @@ static enum err read_anywhere(struct io *io, struct storage *storage, const stru
         entry = TAKE(current);
         err = read_in(io, storage, entry, ref, piece);
     }
-    err = lacks_shards(err) ? read_former(io, storage, entry, ref, piece, err) : err;
-    if (!lacks_shards(err) || entry == NULL)
+    err = block_lacks_shards(err) ? read_former(io, storage, entry, ref, piece, err) : err;
+    if (!block_lacks_shards(err) || entry == NULL)
         return err;
     enum err earlier = block_read_earlier(io, storage, &entry->volume, ref, piece);
-    return earlier == ERR_NOT_FOUND ? err : earlier;
+    if (earlier != ERR_NOT_FOUND)
+        return earlier;
+    struct block_ref physical = physical_ref(entry, ref);
+    return block_search_read(io, storage, entry, &physical, piece, err);
 }
 
 static enum err read_for_client(struct io *io, struct storage *storage, const struct block_ref *ref,

@@ -14,6 +14,12 @@ struct block_piece {
     struct block_parts *parts;
 };
 
+/* Whether a read that failed in this way may succeed from other drives. */
+static inline bool block_lacks_shards(enum err err)
+{
+    return err == ERR_NOT_FOUND || err == ERR_CORRUPT || err == ERR_FENCED || err == ERR_IO;
+}
+
 /* Read from the drives that `entry` names; `ref` has the physical id in that volume. Does not count
  * as client load. Errors as for block_read. */
 enum err block_read_from(struct io *io, struct storage *storage, struct volume_entry *entry,

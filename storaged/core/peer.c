@@ -72,8 +72,11 @@ bool peer_is_congested(struct io *io, const struct storage *storage, uint64_t ho
 static void write_shard(const struct target *target, const struct shard_wanted *wanted,
                         uint32_t offset, uint32_t bytes, struct bytes *out)
 {
-    struct wire_shard shard = {
-        .drive = target->id, .wanted = *wanted, .offset = offset, .bytes = bytes};
+    struct wire_shard shard = {.drive = target->id,
+                               .wanted = *wanted,
+                               .offset = offset,
+                               .bytes = bytes,
+                               .is_unmapped = target->is_stand_in};
     struct codec codec = codec_writer(out);
     wire_shard_walk(&codec, &shard);
 }

@@ -56,6 +56,8 @@ bool roster_same_path(const char *a, const char *b)
 /* What the look at it gave, in the operator's words where there are any. */
 static const char *error_of(const struct roster_found *found)
 {
+    if (found->lacks_superblock)
+        return "its superblock is missing or damaged; `shale extract` can copy its objects";
     return found->unfit != NULL ? found->unfit : err_text(found->err);
 }
 
@@ -206,6 +208,7 @@ static void place_drive(const struct roster_found *found, uint32_t count, uint32
     if (is_outdated) /* the table that knows it is about to be overwritten */
         known->entry.mount_counter = recorded;
     known->found = index;
+    known->is_read_only = is_outdated;
     known->state = is_outdated ? ROSTER_ROLLED_BACK : ROSTER_HERE;
     roster->actions[index] = is_outdated ? ROSTER_LEAVE : ROSTER_OPEN;
 }
@@ -240,7 +243,25 @@ static void place_returned(const struct roster_found *found, uint32_t count, uin
         known->entry = own;
     }
     known->has_returned = true;
+    if (found[index].superblock->parity_floor > roster->returned_floor)
+        roster->returned_floor = found[index].superblock->parity_floor;
     place_drive(found, count, index, known, roster);
+}
+
+static enum err place_without_superblock(const struct roster_found *found, uint32_t index,
+                                         struct roster *roster)
+{
+    if (memcmp(found->superblock->node.cluster_id, roster->node.cluster_id,
+               sizeof roster->node.cluster_id) != 0)
+        return refuse(roster, ERR_MISMATCH, "%s belongs to a different cluster", found->directory);
+    struct roster_known *known = find_known(roster, &found->superblock->drive);
+    roster->actions[index] = ROSTER_LEAVE;
+    if (known == NULL || known->found != ROSTER_NONE)
+        return OK;
+    known->found = index;
+    known->state = ROSTER_UNREADABLE;
+    known->is_read_only = true;
+    return OK;
 }
 
 static void place_empty(const struct roster_found *found, uint32_t index, struct roster *roster)
@@ -282,7 +303,7 @@ static enum err place_unreadable(const struct roster_found *found, uint32_t inde
 static bool is_absent(const struct roster_known *known)
 {
     return known->state != ROSTER_HERE && known->state != ROSTER_NEVER_MADE &&
-           !known->entry.vacated && !known->entry.for_metadata;
+           !known->is_read_only && !known->entry.vacated && !known->entry.for_metadata;
 }
 
 /* It took the place of one that is lost. No block has shards on both: the older one got no slot any
@@ -309,7 +330,7 @@ uint32_t roster_absent(const struct roster *roster)
 bool roster_bears_absent(struct roster *roster)
 {
     uint32_t absent = roster_absent(roster);
-    if (absent <= roster->parity_floor)
+    if (absent <= roster->parity_floor || absent <= roster->returned_floor)
         return true;
     char names[ROSTER_REASON_BYTES / 2] = "";
     size_t used = 0;
@@ -351,10 +372,16 @@ static enum err place_all(const struct roster_found *found, uint32_t count, stru
         if (member != NULL)
             place_drive(found, count, i, member, roster);
     }
-    uint32_t members = 0;
     for (uint32_t i = 0; i < count; i++) {
         if (is_shale(&found[i]) && find_member(roster, &found[i]) == NULL)
             place_returned(found, count, i, roster);
+    }
+    for (uint32_t i = 0; i < count; i++) {
+        if (found[i].lacks_superblock)
+            TRY(place_without_superblock(&found[i], i, roster));
+    }
+    uint32_t members = 0;
+    for (uint32_t i = 0; i < count; i++) {
         if (is_empty(&found[i]))
             place_empty(&found[i], i, roster);
         members += roster->actions[i] == ROSTER_FORMAT;
@@ -368,7 +395,7 @@ static enum err place_all(const struct roster_found *found, uint32_t count, stru
                       "path of the drive that it replaces",
                       STORAGE_DRIVES_MAX);
     for (uint32_t i = 0; i < count; i++) {
-        if (found[i].err != OK)
+        if (found[i].err != OK && !found[i].lacks_superblock)
             TRY(place_unreadable(&found[i], i, roster));
     }
     return check_fit(found, count, roster);

@@ -21,13 +21,14 @@ struct roster_found {
     bool exists; /* an empty place may also be no directory at all */
     bool is_mount_point;
     uint64_t device, inode;
-    const struct superblock *superblock; /* DRIVE_SHALE */
+    const struct superblock *superblock; /* DRIVE_SHALE, or the result of drive_identify */
+    bool lacks_superblock;               /* with ERR_CORRUPT: drive_identify has succeeded */
 };
 
 enum roster_action {
     ROSTER_OPEN = 1,
     ROSTER_FORMAT = 2,
-    ROSTER_LEAVE = 3, /* neither read nor written */
+    ROSTER_LEAVE = 3, /* at most read (read_only_drives.h) */
 };
 
 /* Why a known drive does not serve. */
@@ -36,7 +37,7 @@ enum roster_state {
     ROSTER_MISSING = 2,
     ROSTER_NOT_MOUNTED = 3, /* missing; where it was a mount point there is none now */
     ROSTER_UNREADABLE = 4,  /* missing; its directory gives errors */
-    ROSTER_ROLLED_BACK = 5, /* an older copy of itself: taken for missing, never opened */
+    ROSTER_ROLLED_BACK = 5, /* an older copy of itself: out of service, at most read */
     ROSTER_LOST = 6,        /* declared: emptied, or given up */
     ROSTER_NEVER_MADE = 7,  /* a format that was cut off: nothing was ever written there */
 };
@@ -46,6 +47,7 @@ struct roster_known {
     enum roster_state state;
     uint32_t found;    /* its directory, or ROSTER_NONE */
     bool has_returned; /* it was lost or unlisted */
+    bool is_read_only; /* outdated, or without a superblock: out of service, but not absent */
 };
 
 struct roster {
@@ -54,6 +56,7 @@ struct roster {
     uint64_t incarnation;
     uint64_t table_version; /* highest seen */
     uint8_t parity_floor;
+    uint8_t returned_floor; /* as drives that return know it, before --accept-loss lowered it */
     uint32_t known_count;
     struct roster_known known[ROSTER_KNOWN_MAX];
     enum roster_action actions[STORAGE_DRIVES_MAX]; /* by directory */

@@ -4,13 +4,14 @@
 #include "base/mem.h"
 #include "peer.h"
 #include "runtime/deadline.h"
+#include "unmapped.h"
 #include "wire.h"
 #include <stdlib.h>
 
 enum { REQUEST_SHARDS_MAX = 256 };
 #define ASK_NS (4 * IO_NS_PER_S)
 
-/* Probes of one drive. */
+/* Probes of one drive, or of the stand-ins of one host. */
 struct question {
     const struct shard_probe *probes;
     uint32_t count;
@@ -26,7 +27,7 @@ static enum shard_presence find(struct io *io, struct target *target,
                                                         : SHARD_UNKNOWN;
 }
 
-enum err shard_probes_serve(struct io *io, const struct storage *storage, struct slice request,
+enum err shard_probes_serve(struct io *io, struct storage *storage, struct slice request,
                             struct bytes *out)
 {
     struct codec codec = codec_reader(request);
@@ -35,8 +36,10 @@ enum err shard_probes_serve(struct io *io, const struct storage *storage, struct
     for (uint32_t i = 0; i < count; i++) {
         struct wire_shard shard = {0};
         wire_shard_walk(&codec, &shard);
-        struct target *target = codec.in.failed ? NULL : targets_find(storage, &shard.drive);
-        bool is_own = target != NULL && target->drive != NULL;
+        struct target stand_in;
+        unmapped_stand_in_init(&stand_in, storage, 0, &shard.drive);
+        struct target *target = shard.is_unmapped ? &stand_in : targets_find(storage, &shard.drive);
+        bool is_own = !codec.in.failed && target != NULL && target->host == 0;
         encode_u8(out, (uint8_t)(is_own ? find(io, target, &shard.wanted) : SHARD_UNKNOWN));
     }
     return codec_finish(&codec, "shard probe");
@@ -50,7 +53,8 @@ static enum err ask_peer(struct io *io, struct question *question)
     struct codec codec = codec_writer(&head);
     codec_count(&codec, &question->count, REQUEST_SHARDS_MAX, sizeof(struct drive_id));
     for (uint32_t i = 0; i < question->count; i++)
-        wire_shard_walk(&codec, &(struct wire_shard){.drive = target->id,
+        wire_shard_walk(&codec, &(struct wire_shard){.drive = question->probes[i].target->id,
+                                                     .is_unmapped = target->is_stand_in,
                                                      .wanted = question->probes[i].wanted});
     struct rpc_request request = {
         .kind = WIRE_PROBE, .class = RPC_BULK, .head = bytes_slice(&head)};
@@ -66,10 +70,10 @@ static void ask(struct io *io, void *argument)
     struct question question = *(struct question *)argument; /* valid until the first wait */
     struct target *target = question.probes[0].target;
     SCOPED_DETACHED_TIMEOUT(io, ASK_NS);
-    if (target->drive != NULL || ask_peer(io, &question) == ERR_UNSUPPORTED) {
+    if (target->host == 0 || ask_peer(io, &question) == ERR_UNSUPPORTED) {
         for (uint32_t i = 0; i < question.count; i++)
             *question.probes[i].out_presence =
-                (uint8_t)find(io, target, &question.probes[i].wanted);
+                (uint8_t)find(io, question.probes[i].target, &question.probes[i].wanted);
     }
 }
 
@@ -77,6 +81,8 @@ static int compare_drives(const void *left, const void *right)
 {
     const struct shard_probe *a = left;
     const struct shard_probe *b = right;
+    if (a->target->is_stand_in)
+        return (a->target->host > b->target->host) - (a->target->host < b->target->host);
     return memcmp(&a->target->id, &b->target->id, sizeof a->target->id);
 }
 
@@ -87,7 +93,7 @@ void shard_probes_run(struct io *io, struct shard_probe *probes, uint32_t count)
     qsort(probes, count, sizeof *probes, compare_drives);
     for (uint32_t from = 0, to = 0; from < count; from = to) {
         while (to < count && to - from < REQUEST_SHARDS_MAX &&
-               probes[to].target == probes[from].target)
+               compare_drives(&probes[to], &probes[from]) == 0)
             to++;
         struct question question = {probes + from, to - from};
         if (fiber_group_spawn(io, &askers, ask, &question) != OK)

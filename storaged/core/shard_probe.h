@@ -14,9 +14,9 @@ struct shard_probe {
     uint8_t *out_presence; /* left as it is if the drive does not respond in time */
 };
 
-/* Ask all drives in parallel. Reorders the probes. */
+/* Ask all drives in parallel. Reorders the probes. All targets are stand-ins, or none. */
 void shard_probes_run(struct io *io, struct shard_probe *probes, uint32_t count);
 
 /* Append the response to WIRE_PROBE. */
-enum err shard_probes_serve(struct io *io, const struct storage *storage, struct slice request,
+enum err shard_probes_serve(struct io *io, struct storage *storage, struct slice request,
                             struct bytes *out);

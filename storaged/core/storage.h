@@ -13,6 +13,7 @@
 enum {
     STORAGE_VOLUMES_MAX = 1 << 20,
     STORAGE_TARGETS_MAX = 4096, /* drives of all hosts that were known in one life */
+    STORAGE_VERIFIED_BLOCKS = 256,
     STORAGE_BUFFER_BYTES_DEFAULT = 128 << 20,
 };
 
@@ -60,11 +61,12 @@ struct known_drive {
     struct drive *drive;   /* opened in this life, also when fenced since; else NULL */
     struct target *target; /* likewise */
     bool fresh;
-    bool told_lost;   /* the metadata knows */
-    bool was_full;    /* when it was looked at last */
-    bool was_tight;   /* and had not twice its reserve since it was full */
-    bool complained;  /* said once why its directory cannot be taken */
-    bool said_scarce; /* that it is rather full */
+    bool lacks_superblock; /* at the start */
+    bool told_lost;        /* the metadata knows */
+    bool was_full;         /* when it was looked at last */
+    bool was_tight;        /* and had not twice its reserve since it was full */
+    bool complained;       /* said once why its directory cannot be taken */
+    bool said_scarce;      /* that it is rather full */
 
     uint64_t refused_bytes; /* size of the last replacement that was too small */
     enum err open_err;      /* result of the last attempt to open it */
@@ -162,6 +164,12 @@ struct storage {
         uint32_t count;
         bool overflow, collecting;
     } former; /* former_layouts.h; guarded by the mutex */
+    struct {
+        _Atomic uint32_t running;
+        _Atomic uint64_t verified[STORAGE_VERIFIED_BLOCKS];
+    } search; /* block_search.c */
+    struct read_only_drives *read_only;
+    bool has_unreadable_blocks; /* as the coordinator counts; home reactor */
     struct repair_queue repair_queue;
     struct pace_meter clients; /* their reads and writes of blocks */
     struct repair *repair;     /* home reactor */

@@ -6,6 +6,7 @@
 #include "peer.h"
 #include "record_check.h"
 #include "storage.h"
+#include "unmapped.h"
 #include <assert.h>
 #include <inttypes.h>
 
@@ -28,6 +29,11 @@ static struct index_record record_of(const struct shard_wanted *wanted, const st
                                  .bytes = place->bytes};
 }
 
+static bool stands_in_here(const struct target *target)
+{
+    return target->is_stand_in && target->host == 0;
+}
+
 /* Compaction moves records under their readers. */
 static bool tries_again(struct io *io, struct target *target, const struct shard_wanted *wanted,
                         const struct place *place, enum err err, unsigned *tries)
@@ -43,6 +49,9 @@ enum err target_find(struct io *io, struct target *target, const struct shard_wa
     *out_state = (struct shard_state){.epoch = 0};
     if (!target_is_ok(target))
         return ERR_FENCED;
+    if (stands_in_here(target))
+        return unmapped_query_run(io,
+                                  (struct unmapped_query){target, wanted, .out_state = out_state});
     if (target->drive == NULL)
         return peer_find(io, target, wanted, false, out_state);
     enum err err = shard_find(io, target->drive, wanted, &place);
@@ -90,6 +99,9 @@ static enum err identify(struct io *io, struct target *target, const struct shar
 enum err target_identify(struct io *io, struct target *target, const struct shard_wanted *wanted,
                          struct shard_origin *out_origin)
 {
+    if (stands_in_here(target))
+        return unmapped_query_run(
+            io, (struct unmapped_query){target, wanted, .out_origin = out_origin});
     if (target->drive == NULL)
         return peer_identify(io, target, wanted, out_origin);
     struct place place;
@@ -123,6 +135,15 @@ enum err target_read(struct io *io, struct target *target, const struct shard_wa
                      struct shard_piece *out_piece)
 {
     struct shard_reader reader;
+    if (target->is_stand_in) {
+        struct unmapped_query query = {target, wanted, .out_piece = out_piece, offset, bytes, pool};
+        enum err err = stands_in_here(target)
+                           ? unmapped_query_run(io, query)
+                           : peer_read(io, target, wanted, offset, bytes, pool, out_piece);
+        if (err != ERR_NOT_FOUND || !target_is_ok(target->fallback))
+            return err;
+        target = target->fallback;
+    }
     if (target->drive == NULL)
         return peer_read(io, target, wanted, offset, bytes, pool, out_piece);
     enum err err = OK;

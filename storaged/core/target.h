@@ -24,6 +24,9 @@ struct target {
     char directory[64];               /* its end, as the other host told; home reactor */
     _Atomic uint32_t block_bytes_max; /* the largest block it takes a shard of */
 
+    bool is_stand_in;        /* unmapped.h */
+    struct target *fallback; /* of a stand-in: read if its own records are damaged; or NULL */
+
     /* Of another host: when it last reported the drive online, and first after an outage. */
     _Atomic uint64_t served_ns, returned_ns;
 

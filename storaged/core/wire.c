@@ -2,6 +2,8 @@
 #include "wire.h"
 
 enum { WIRE_VERSION = 1 };
+/* A host below format version 13 takes this flag for an epoch, and so finds no record. */
+#define EPOCH_UNMAPPED (UINT64_C(1) << 63)
 
 static void walk_drive(struct codec *codec, struct drive_id *id)
 {
@@ -29,7 +31,10 @@ void wire_shard_walk(struct codec *codec, struct wire_shard *shard)
     struct shard_wanted *wanted = &shard->wanted;
     walk_drive(codec, &shard->drive);
     walk_key(codec, &wanted->key);
-    codec_number(codec, &wanted->epoch_min, UINT64_MAX);
+    uint64_t epoch = wanted->epoch_min | (shard->is_unmapped ? EPOCH_UNMAPPED : 0);
+    codec_number(codec, &epoch, UINT64_MAX);
+    wanted->epoch_min = epoch & ~EPOCH_UNMAPPED;
+    shard->is_unmapped = (epoch & EPOCH_UNMAPPED) != 0;
     CODEC_NUMBER(codec, wanted->block_bytes, BLOCK_BYTES_MAX);
     CODEC_NUMBER(codec, wanted->unit_bytes, GEOMETRY_UNIT_BYTES_MAX);
     walk_profile(codec, &wanted->data_shards, &wanted->parity_shards);

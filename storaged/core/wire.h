@@ -27,6 +27,7 @@ struct wire_shard {
     struct drive_id drive;
     struct shard_wanted wanted;
     uint32_t offset, bytes; /* WIRE_READ */
+    bool is_unmapped;       /* any record but the one that the other fields name (unmapped.h) */
 };
 void wire_shard_walk(struct codec *codec, struct wire_shard *shard);
 void wire_state_walk(struct codec *codec, struct shard_state *state);

@@ -352,7 +352,8 @@ static struct budget_claim claim(struct budget_holder *holder)
     return (struct budget_claim){.returns_space = kv_is_compacting(drive->kv)};
 }
 
-static enum err open_all(struct io *io, struct drive *drive, const struct drive_options *options)
+static enum err open_for_writing(struct io *io, struct drive *drive,
+                                 const struct drive_options *options)
 {
     TRY(open_identity(io, drive));
     drive->segment_bytes =
@@ -374,7 +375,18 @@ static enum err open_all(struct io *io, struct drive *drive, const struct drive_
     /* A directory that was emptied just before has `segments` again. With shards in it and no
      * superblock, it would count as another program's and prevent the next start. */
     drive_check_mount(io, drive);
-    TRY(drive_check(drive));
+    return drive_check(drive);
+}
+
+static enum err open_all(struct io *io, struct drive *drive, const struct drive_options *options)
+{
+    drive->is_read_only = options->read_only_as != NULL;
+    if (drive->is_read_only) {
+        *drive->superblock = *options->read_only_as;
+        TRY(budget_open(io, drive->directory, drive->budgets, &drive->health.space));
+    } else {
+        TRY(open_for_writing(io, drive, options));
+    }
     TRY(lane_new(io, "index", 1, &drive->index_lane));
     TRY(lane_new(io, "index-read", READ_LANE_THREADS, &drive->read_lane));
     struct segment_row *rows = NULL;

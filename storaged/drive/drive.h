@@ -139,6 +139,7 @@ struct drive {
     struct io *home;
     unsigned index; /* in the storage */
     uint64_t segment_bytes;
+    bool is_read_only;
 
     struct drive_health health;
     _Atomic uint32_t users;      /* drive_enter */
@@ -197,6 +198,9 @@ struct drive_options {
     struct list *budgets;          /* for budget_open */
     struct counter *corrupt_cells; /* that failed their checksum on the device */
     bool copies_index;             /* index_copy.h */
+    /* If set, this identity replaces the superblock, and nothing but the index is written. Such a
+     * drive is only read and closed. */
+    const struct superblock *read_only_as;
 };
 
 /* --- drive.c --- */

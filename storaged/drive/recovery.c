@@ -268,7 +268,7 @@ static enum err scan_segment(struct io *io, struct drive *drive, struct segment_
     enum err err = scan_file(io, recovery, file);
     if (err == OK)
         err = check_trailer(io, recovery, file, from);
-    if (err == OK) {
+    if (err == OK && !drive->is_read_only) {
         report(io, recovery);
         err = seal(io, recovery);
     }
@@ -310,8 +310,8 @@ static enum err take_segment(struct io *io, struct drive *drive, uint64_t id,
         is_sealed ? OK : segment_read_header(io, drive, id, row != NULL ? &known : NULL, &header);
     char path[DRIVE_PATH_BYTES_MAX];
     drive_segment_path(drive, id, path);
-    if (err == ERR_NOT_FOUND)
-        return io_unlink(io, path); /* its header was never durable, so nothing in it was */
+    if (err == ERR_NOT_FOUND) /* its header was never durable, so nothing in it was */
+        return drive->is_read_only ? OK : io_unlink(io, path);
     if (err == ERR_CORRUPT || err == ERR_MISMATCH) {
         log_error("recovery: cannot read a segment, leaving it unchanged path=%s cause=\"%s\"",
                   path, err_text(err));

@@ -11,6 +11,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "drive.h"
+#include "drive_identify.h"
 #include "drives_table.h"
 #include "ladder.h"
 #include "meta/features.h"
@@ -362,10 +363,13 @@ static void take_roster(struct io *io, struct storage *storage, const struct ros
             continue;
         make_room(storage);
         struct known_drive *known = &storage->known[storage->known_count++];
-        *known = (struct known_drive){.entry = from->entry, .state = from->state};
+        *known = (struct known_drive){.entry = from->entry,
+                                      .state = from->state,
+                                      .lacks_superblock = from->is_read_only &&
+                                                          found[from->found].lacks_superblock};
         if (from->entry.for_metadata && from->found == ROSTER_NONE)
             known->entry.vacated = true; /* the roster has allowed that it is left out */
-        if (from->state == ROSTER_HERE || from->has_returned)
+        if (from->state == ROSTER_HERE || from->is_read_only)
             set_place(io, &known->entry, found[from->found].directory);
         if (from->state == ROSTER_HERE && from->has_returned)
             log_info("storage: a lost drive is back directory=%s", known->entry.path);
@@ -570,6 +574,18 @@ static enum err open_all(struct io *io, struct storage *storage, struct roster *
     return OK;
 }
 
+static void look_at_segments(struct io *io, struct roster_found *found)
+{
+    enum err err =
+        drive_identify(io, found->directory, (struct superblock *)(uintptr_t)found->superblock);
+    if (err != OK && err != ERR_CORRUPT)
+        return;
+    log_error("storage: the superblock of a drive is missing or damaged directory=%s",
+              found->directory);
+    found->err = ERR_CORRUPT;
+    found->lacks_superblock = err == OK;
+}
+
 enum err drives_open(struct io *io, struct storage *storage)
 {
     const struct storage_options *options = &storage->options;
@@ -577,6 +593,8 @@ enum err drives_open(struct io *io, struct storage *storage)
     for (uint32_t i = 0; i < options->directory_count; i++) {
         io_isolate(io, options->directories[i]);
         drives_look(io, options->directories[i], &found[i]);
+        if (found[i].err == ERR_CORRUPT || found[i].kind == DRIVE_FOREIGN)
+            look_at_segments(io, &found[i]);
         found[i].for_metadata = i >= options->directory_count - options->metadata_drive_count;
         found[i].unfit = options->unfit != NULL ? options->unfit[i] : NULL;
         if (found[i].err == OK && found[i].kind == DRIVE_SHALE && found[i].unfit != NULL)

@@ -376,13 +376,22 @@ static enum err drop_forgotten(struct io *io, struct storage *storage)
 }
 
 /* I441: a drive that has left this host's table is lost, even if a crash kept tell_drives from
- * saying so. It is in service again if it returns and registers. */
-static enum err give_up_unlisted(struct io *io, struct storage *storage, struct drive_page *page)
+ * saying so. So is a read-only drive once blocks are unreadable: the planner would wait for it to
+ * come online, although repair can read it now. Either is in service again if it registers. */
+static bool is_given_up(struct storage *storage, const struct drive_id *id)
+{
+    const struct known_drive *known = drives_find_known(storage, id);
+    return known == NULL ||
+           (storage->has_unreadable_blocks && (known->state == ROSTER_ROLLED_BACK ||
+                                               (known->lacks_superblock && known->drive == NULL)));
+}
+
+static enum err give_up_drives(struct io *io, struct storage *storage, struct drive_page *page)
 {
     for (uint32_t i = 0; i < page->count; i++) {
         struct drive_record *record = &page->drives[i];
         if (record->node_id != storage->identity.node_id || record->standing == DRIVE_LOST ||
-            drives_find_known(storage, &record->id) != NULL)
+            !is_given_up(storage, &record->id))
             continue;
         enum err err = meta_drive_set_standing(io, storage->meta, &record->id, DRIVE_LOST);
         if (err != ERR_NOT_FOUND)
@@ -396,7 +405,7 @@ static enum err learn_drives(struct io *io, struct storage *storage)
 {
     AUTO(drive_page) page = NULL;
     TRY(meta_drive_list(io, storage->meta, &page));
-    TRY(give_up_unlisted(io, storage, page));
+    TRY(give_up_drives(io, storage, page));
     /* First, so that no drive takes shards before the roles of its host are known (I78). Readers
      * need the drives even if this fails. */
     enum err layout_err = topology_refresh(io, storage, page);

@@ -4,6 +4,7 @@
 #include "audit_cache.h"
 #include "audit_damage.h"
 #include "base/mem.h"
+#include "block_search.h"
 #include "damage.h"
 #include "gone.h"
 #include "losses.h"
@@ -304,6 +305,10 @@ static enum err judge_probed(struct io *io, const struct audit *audit,
         TRY(gone_slots(io, audit->storage, volume, &gone));
     out->present = slots_with(block, SHARD_PRESENT);
     out->may_return = silent & ~gone;
+    /* Unmapped records never count as good, because the collector would then delete them (I126). */
+    if (__builtin_popcount(out->present | out->may_return) < volume->data_shards)
+        out->may_return |=
+            block_search_slots(io, audit->storage, block->entry, &block->ref) & ~out->present;
     return OK;
 }
 

@@ -47,13 +47,26 @@ static enum err probe_present_drives(struct io *io, struct storage *storage, str
     return OK;
 }
 
+static bool is_readable_without(struct io *io, const struct old_shard *shard, unsigned slot)
+{
+    const struct volume_entry *entry = shard->entry;
+    unsigned present = 0;
+    for (unsigned other = 0; other < volume_slots(entry); other++) {
+        struct shard_wanted wanted = volume_wants(&entry->volume, &shard->ref, other);
+        struct shard_state state;
+        present += other != slot && target_find(io, entry->targets[other], &wanted, &state) == OK;
+    }
+    return present >= entry->volume.data_shards;
+}
+
 /* What a cancelled job wrote does not wait for an offline drive: its space may be needed to rebuild
- * that drive. */
-static bool is_redundant(const struct old_shard *shard, unsigned slot)
+ * that drive. But on a drive that had the slot before, it may have superseded the last copy. */
+static bool is_redundant(struct io *io, const struct old_shard *shard, unsigned slot)
 {
     return shard->presence == SHARD_PRESENT ||
            (shard->presence == SHARD_UNKNOWN && shard->entry != NULL &&
-            shard->epoch > shard->entry->volume.slot_epochs[slot]);
+            shard->epoch > shard->entry->volume.slot_epochs[slot] &&
+            is_readable_without(io, shard, slot));
 }
 
 /* The record is copied as it is, and verified by its own hash. Fails only if the host stops. */
@@ -98,7 +111,7 @@ enum err handover_run(struct io *io, struct storage *storage, struct drive *driv
         struct index_record record = records[i];
         if (err == OK && shards[i].presence == SHARD_ABSENT)
             err = copy_shard(io, storage, drive, &shards[i], record.key.slot);
-        if (err == OK && is_redundant(&shards[i], record.key.slot)) {
+        if (err == OK && is_redundant(io, &shards[i], record.key.slot)) {
             records[i] = records[*out_redundant];
             records[(*out_redundant)++] = record;
         }

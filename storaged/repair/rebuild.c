@@ -6,6 +6,7 @@
 #include "base/hash.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "block_search.h"
 #include "drives.h"
 #include "needed.h"
 #include "placement.h"
@@ -489,9 +490,8 @@ static enum err copy_some(struct io *io, struct job *job)
     return OK;
 }
 
-static enum err rebuild_here(struct io *io, void *argument)
+static enum err rebuild_from_entry(struct io *io, struct rebuild *rebuild)
 {
-    struct rebuild *rebuild = argument;
     struct job *job = mem_new(struct job);
     job->rebuild = rebuild;
     enum err err = copy_some(io, job);
@@ -505,6 +505,27 @@ static enum err rebuild_here(struct io *io, void *argument)
     reset(job);
     mem_free(job->origin.memory);
     mem_free(job);
+    return err;
+}
+
+static enum err rebuild_here(struct io *io, void *argument)
+{
+    struct rebuild *rebuild = argument;
+    enum err cause = rebuild_from_entry(io, rebuild);
+    if (!block_lacks_shards(cause) || rebuild->target_failed)
+        return cause;
+    AUTO(volume_entry) found = block_search(io, rebuild->storage, rebuild->entry, rebuild->ref);
+    if (found == NULL)
+        return cause;
+    struct rebuild again = *rebuild; /* `bad` must keep describing the mapped drives */
+    again.entry = found;
+    for (unsigned slot = 0; slot < volume_slots(found); slot++) {
+        if (found->targets[slot] != rebuild->entry->targets[slot])
+            again.avoid &= ~(1u << slot);
+    }
+    enum err err = rebuild_from_entry(io, &again);
+    rebuild->bytes = again.bytes;
+    rebuild->target_failed = again.target_failed;
     return err;
 }
 

@@ -4,7 +4,7 @@
 #include "base/hash.h"
 #include "base/log.h"
 #include "base/mem.h"
-#include "block_reader.h"
+#include "block_search.h"
 #include "needed.h"
 #include "runtime/fan_out.h"
 #include "runtime/visit.h"
@@ -101,7 +101,8 @@ static enum err read_piece(struct io *io, struct copy *copy)
     uint32_t rest = recode->ref->bytes - copy->read_bytes;
     uint32_t bytes = rest < BLOCK_READ_BYTES_MAX ? rest : BLOCK_READ_BYTES_MAX;
     struct block_piece piece = {.offset = copy->read_bytes, .bytes = bytes, .pool = recode->pool};
-    TRY(block_read_from(io, recode->storage, recode->source, recode->ref, &piece));
+    enum err err = block_read_from(io, recode->storage, recode->source, recode->ref, &piece);
+    TRY(block_search_read(io, recode->storage, recode->source, recode->ref, &piece, err));
     copy->piece = piece.buf;
     copy->piece_at = piece.at;
     copy->piece_bytes = bytes;

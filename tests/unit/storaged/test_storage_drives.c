@@ -280,7 +280,7 @@ static void put_back_an_older_copy(struct io *io, struct node *node)
     node_stop(io, node);
 }
 
-static void an_older_copy_of_a_drive_is_never_used(void **state)
+static void an_older_copy_of_a_drive_stays_out_of_service(void **state)
 {
     (void)state;
     struct many *many = many_new(6, 4);
@@ -312,6 +312,45 @@ static void the_metadata_knows_an_older_copy_of_a_lone_drive(void **state)
                      OK);
     node_run(&many->node, roll_back_the_only_drive);
     many_free(many);
+}
+
+/* Two drives are replaced, so every block needs the one in /d2. */
+static void repair_from_a_read_only_drive(struct io *io, struct node *node)
+{
+    assert_int_equal(node_start(io, node), OK);
+    node_stop(io, node);
+    assert_int_equal(io_remove_tree(io, "/d2"), OK);
+    assert_int_equal(io_rename(io, "/copy", "/d2"), OK);
+    if (many_of(node)->count % 2 == 1)
+        assert_int_equal(io_unlink(io, "/d2/superblock"), OK);
+    empty_directory(io, "/d0");
+    empty_directory(io, "/d1");
+    assert_int_equal(node_start(io, node), OK);
+    struct known_block namesake = many_of(node)->blocks[0]; /* other data under the same id */
+    namesake.ref.hash.bytes[0] ^= 1;
+    assert_int_not_equal(check_range(io, node->client, &namesake, 1, 1 << 20, node->pool), OK);
+    read_blocks(io, node);
+    assert_int_equal(io_sleep_ms(io, 25000), OK);
+    assert_int_not_equal(status_at(io, node, "/d2").state, DRIVE_STATE_OK);
+    empty_directory(io, "/d2");
+    assert_int_equal(io_sleep_ms(io, 3500), OK);
+    assert_int_equal(status_at(io, node, "/d2").state, DRIVE_STATE_OK);
+    read_blocks(io, node);
+    node_stop(io, node);
+}
+
+static void a_drive_that_is_outdated_or_lacks_its_superblock_supplies_reads_and_repair(void **state)
+{
+    (void)state;
+    for (unsigned i = 0; i < 2; i++) {
+        struct many *many = many_new(9, 6);
+        many->count = i;
+        node_run(&many->node, start_write_stop);
+        assert_int_equal(sim_copy_directory(many->node.machine, "/d2", many->node.machine, "/copy"),
+                         OK);
+        node_run(&many->node, repair_from_a_read_only_drive);
+        many_free(many);
+    }
 }
 
 /* --- replacements that are undone --- */
@@ -559,7 +598,9 @@ int main(void)
         cmocka_unit_test(
             what_a_node_put_into_an_emptied_directory_does_not_hold_up_its_replacement),
         cmocka_unit_test(a_missing_drive_that_is_back_serves_again),
-        cmocka_unit_test(an_older_copy_of_a_drive_is_never_used),
+        cmocka_unit_test(an_older_copy_of_a_drive_stays_out_of_service),
+        cmocka_unit_test(
+            a_drive_that_is_outdated_or_lacks_its_superblock_supplies_reads_and_repair),
         cmocka_unit_test(a_host_with_a_full_table_replaces_a_drive_and_takes_it_back),
         cmocka_unit_test(the_metadata_knows_an_older_copy_of_a_lone_drive),
         cmocka_unit_test(the_promised_parity_stays),

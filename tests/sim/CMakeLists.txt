@@ -144,4 +144,5 @@ endif()
 
 add_subdirectory(costs)
 add_subdirectory(disaster)
+add_subdirectory(drive_operator)
 add_subdirectory(sites)

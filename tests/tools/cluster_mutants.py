@@ -26,6 +26,7 @@ EVENTS = (*LIVES, "--events", "--faults", "3")
 BUCKETS = ("test_split_buckets",)
 GROWTH = (*LIVES, "--growth", "--faults", "3")
 DISASTERS = ("sim_disaster", "--seeds", "100", "--base", "1")
+DRIVE_MISTAKES = ("sim_drive_operator", "--seeds", "100", "--base", "1")
 SITES = ("sim_sites", "--seeds", "60", "--base", "1")
 SITE_LOSS = ("sim_site_loss", "--seeds", "60", "--base", "1")
 RENAMES = (*LIVES, "--renames", "--splits", "--pack", "--encrypt", "--hosts", "3", "--faults", "3")
@@ -86,6 +87,10 @@ MUTANTS = (
     Mutant("abandoned-prefix-lock-stays", "meta/rename_task.c",
            "meta_prefix_renames_finish(io, finisher->range.owner, finisher->range.group)", "OK",
            ("sim_range_recovery", "1", "1", "the_tasks_end")),
+    Mutant("read-ignores-unmapped-shards", "storaged/block/block_search.c", "holders.slots != 0 ?", "false ?",
+           DRIVE_MISTAKES),
+    Mutant("lost-drive-stays-out", "storaged/core/roster.c",
+           "absent != NULL && roster_is_unmounted(&absent->entry, &found[index])", "absent != NULL", DRIVE_MISTAKES),
     Mutant("guard-needs-no-claim", "meta/state/state_path_guard.c", " || (survey.is_partial && guard->claim == 0)", "",
            ("test_state_paths",)),
     Mutant("lost-claim-still-commits", "meta/state/state_path_guard.c", "return refuse(0, result);",
@@ -351,7 +356,7 @@ MUTANTS = (
     Mutant("later-term-is-ignored", "meta/group/group_plan_choose.c", "if (replica->ahead)", "if (false)",
            ("test_replica_cap",)),
     Mutant("emptied-drive-opens", "storaged/drive/drive.c",
-           "drive_check_mount(io, drive);\n    TRY(drive_check(drive));", "", ("test_storage_drives",)),
+           "drive_check_mount(io, drive);\n    return drive_check(drive);", "return OK;", ("test_storage_drives",)),
     Mutant("passing-read-error-loses-a-record", "storaged/drive/read_around.c", "PASSES_MAX = 4", "PASSES_MAX = 1",
            ("test_storage_faults",)),
     Mutant("unread-segment-is-sealed", "storaged/drive/drive_segments.c", "!segment->has_unread)", "true)",
@@ -658,9 +663,7 @@ def passes_without_mutant(test: tuple[str, ...]) -> bool:
 
 def control_of(test: tuple[str, ...], failure: str) -> tuple[str, ...]:
     """The part of the test that failed: one seed of the simulator, or a whole unit test."""
-    if test[0] in ("sim_node", "sim_cluster", "sim_disaster", "sim_sites", "sim_site_loss") and failure.startswith(
-        "seed "
-    ):
+    if "--seeds" in test and failure.startswith("seed "):
         return (*test, "--seeds", "1", "--base", failure.removeprefix("seed "))
     return test
 

@@ -16,6 +16,7 @@
 #include "meta/collection.h"
 #include "meta/features.h"
 #include "metadata_drives.h"
+#include "mount_counters.h"
 #include "orphan_search.h"
 #include "placement.h"
 #include "read_only_drives.h"
@@ -292,6 +293,7 @@ enum err storage_start(struct io *io, struct storage *storage, struct meta_clien
         TRY(task_start(io, &ANNOUNCE_TASK, storage, NULL));
     TRY(start_drive_tasks(io, storage));
     TRY(task_start(io, &WATCH_TASK, storage, NULL));
+    TRY(task_start(io, &MOUNT_COUNTERS_TASK, storage, NULL));
     TRY(task_start(io, &PLACEMENT_TASK, storage, NULL));
     if (!is_gateway(storage))
         TRY(task_start(io, &CATALOG_TASK, storage, NULL));
@@ -403,6 +405,8 @@ void storage_stop(struct io *io, struct storage *storage)
     for (unsigned i = 0; i < storage->reactor_count; i++)
         io_call(io, storage->reactors[i].io, stop_reactor, &storage->reactors[i]);
     leases_deinit(storage);
+    if (storage->meta != NULL && !storage->reads_only)
+        mount_counters_finish(io, storage);
     close_drives(io, storage);
     targets_deinit(storage);
     volumes_deinit(storage);

@@ -254,6 +254,18 @@ enum err drive_format(struct io *io, const char *directory, const struct superbl
     return io_rename(io, path_new, path);
 }
 
+static enum err update_superblock(struct io *io, struct drive *drive,
+                                  const struct superblock *superblock)
+{
+    enum err err = write_superblock(io, drive->lock, superblock);
+    /* Without room or memory the old copies stay. One that is written late, after a later table, is
+     * told from its version, and the other copy has that one. */
+    if (err != OK && err != ERR_CANCELED && err != ERR_NO_SPACE && err != ERR_BUSY &&
+        err != ERR_TIMEOUT)
+        drive_fence(drive, "superblock", err);
+    return err;
+}
+
 enum err drive_write_table(struct io *io, struct drive *drive, const struct superblock *table)
 {
     assert(table->drive_count > 0);
@@ -264,13 +276,20 @@ enum err drive_write_table(struct io *io, struct drive *drive, const struct supe
     drive->superblock->parity_floor = table->parity_floor;
     drive->superblock->drive_count = table->drive_count;
     memcpy(drive->superblock->drives, table->drives, sizeof table->drives);
-    enum err err = write_superblock(io, drive->lock, drive->superblock);
-    /* Without room or memory the old copies stay. One that is written late, after a later table, is
-     * told from its version, and the other copy has that one. */
-    if (err != OK && err != ERR_CANCELED && err != ERR_NO_SPACE && err != ERR_BUSY &&
-        err != ERR_TIMEOUT)
-        drive_fence(drive, "superblock", err);
-    return err;
+    return update_superblock(io, drive, drive->superblock);
+}
+
+enum err drive_advance_counter(struct io *io, struct drive *drive)
+{
+    TRY(drive_check(drive));
+    /* On a copy, because a counter that is not durable must not be registered. */
+    struct superblock *next = mem_copy(drive->superblock, sizeof *next);
+    next->mount_counter++;
+    enum err err = update_superblock(io, drive, next);
+    mem_free(next);
+    TRY(err);
+    drive->superblock->mount_counter++;
+    return OK;
 }
 
 /* --- every second --- */

@@ -214,6 +214,8 @@ enum err drive_format(struct io *io, const char *directory, const struct superbl
 enum err drive_open(struct io *io, const struct drive_options *options, struct drive **out_drive);
 /* Rewrite the superblock with the table of `table`: version, parity floor, drives. */
 enum err drive_write_table(struct io *io, struct drive *drive, const struct superblock *table);
+/* Raise the mount counter durably. Not at the same time as drive_write_table. */
+enum err drive_advance_counter(struct io *io, struct drive *drive);
 /* Flush the index and release everything; nobody uses the drive any more. */
 void drive_close(struct io *io, struct drive *drive);
 /* Every later operation gives ERR_FENCED. Logs once. */

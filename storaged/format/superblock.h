@@ -34,7 +34,7 @@ struct superblock {
     struct storage_identity node;
     struct drive_id drive;
     uint64_t incarnation;   /* of the cluster */
-    uint64_t mount_counter; /* +1 at each open: a copy of an image that went on alone shows */
+    uint64_t mount_counter; /* rises at each open and in between, which exposes older copies */
     uint64_t segment_bytes;
     uint32_t block_bytes_max;
     uint64_t formatted_ms;

@@ -2,6 +2,7 @@
  * with the metadata, and regains its shards without any read. */
 #include "drive.h"
 #include "drives_test.h"
+#include "mount_counters.h"
 #include "storage.h"
 
 static bool is_trusted(const struct node *node)
@@ -9,6 +10,8 @@ static bool is_trusted(const struct node *node)
     const struct drive_health *health = &node->storage->drives[0]->health;
     return !health->is_unverified && !health->lacks_shards;
 }
+
+static const char *const drives[][2] = {{"/d0", "/c0"}, {"/d1", "/c1"}, {"/d2", "/c2"}};
 
 static void copy(struct io *io, struct node *node, const char *from, const char *to)
 {
@@ -50,7 +53,6 @@ static void restore_live_copy(struct io *io, struct node *node)
     write_and_flush(io, node, variant & SMALL_BLOCKS);
     copy(io, node, "/d0", "/early");
     write_and_flush(io, node, variant & SMALL_BLOCKS);
-    static const char *const drives[][2] = {{"/d0", "/c0"}, {"/d1", "/c1"}, {"/d2", "/c2"}};
     for (unsigned i = 0; i < 3; i++)
         copy(io, node, drives[i][0], drives[i][1]);
     node_stop(io, node);
@@ -89,10 +91,42 @@ static void a_live_copy_is_trusted_only_when_it_has_every_shard(void **state)
     }
 }
 
+/* The first drive is copied `count` periods before the others, or else restored alone. */
+static void restore_uneven_copies(struct io *io, struct node *node)
+{
+    uint32_t periods = (uint32_t)many_of(node)->count;
+    assert_int_equal(node_start(io, node), OK);
+    write_and_flush(io, node, true);
+    copy(io, node, drives[0][0], drives[0][1]);
+    assert_int_equal(io_sleep_ms(io, periods * MOUNT_COUNTERS_PERIOD_MS), OK);
+    for (unsigned i = 1; i < 3; i++)
+        copy(io, node, drives[i][0], drives[i][1]);
+    node_stop(io, node);
+    for (unsigned i = 0; i < (periods == 0 ? 1 : 3); i++)
+        copy(io, node, drives[i][1], drives[i][0]);
+    assert_int_equal(node_start(io, node), OK);
+    assert_int_equal(status_at(io, node, "/d0").state,
+                     periods == 1 ? DRIVE_STATE_OK : DRIVE_STATE_QUARANTINED);
+    read_blocks(io, node);
+    node_stop(io, node);
+}
+
+static void a_live_copy_is_outdated_after_a_stop_or_two_periods(void **state)
+{
+    (void)state;
+    for (unsigned periods = 0; periods <= 2; periods++) {
+        struct many *many = many_new(1, 3);
+        many->count = periods;
+        node_run(&many->node, restore_uneven_copies);
+        many_free(many);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_live_copy_is_trusted_only_when_it_has_every_shard),
+        cmocka_unit_test(a_live_copy_is_outdated_after_a_stop_or_two_periods),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,0 +1,64 @@
+/* See mount_counters.h. */
+#include "mount_counters.h"
+
+#include "drives.h"
+#include "drives_table.h"
+
+#define ROUND_NS IO_NS_PER_S
+
+static void advance_drive(struct io *io, void *argument)
+{
+    struct known_drive *known = argument;
+    (void)io_set_deadline(io, io_now_ns(io) + ROUND_NS);
+    if (drive_advance_counter(io, known->drive) == OK)
+        known->entry.mount_counter = known->drive->superblock->mount_counter;
+}
+
+static bool takes_part(const struct known_drive *known)
+{
+    return known->state == ROSTER_HERE && known->drive != NULL && drive_is_ok(known->drive);
+}
+
+static void record_counters(struct storage *storage, struct superblock *table)
+{
+    for (uint32_t i = 0; i < table->drive_count; i++) {
+        const struct known_drive *known = drives_find_known(storage, &table->drives[i].id);
+        if (known != NULL && known->entry.mount_counter > table->drives[i].mount_counter)
+            table->drives[i].mount_counter = known->entry.mount_counter;
+    }
+}
+
+static enum err run_round(struct io *io, struct storage *storage)
+{
+    if (storage->known_count < 2) /* no other drive could record it */
+        return OK;
+    TRY(fiber_mutex_lock(io, &storage->membership));
+    for (uint32_t i = 0; i < storage->known_count; i++) {
+        if (takes_part(&storage->known[i]))
+            record_counters(storage, storage->known[i].drive->superblock);
+    }
+    struct fiber_group group;
+    fiber_group_init(&group);
+    for (uint32_t i = 0; i < storage->known_count; i++) {
+        if (takes_part(&storage->known[i]))
+            (void)fiber_group_spawn(io, &group, advance_drive, &storage->known[i]); /* next time */
+    }
+    fiber_group_wait(io, &group);
+    fiber_mutex_unlock(io, &storage->membership);
+    return OK;
+}
+
+static enum err step(struct io *io, struct task *task)
+{
+    return run_round(io, task->owner);
+}
+
+const struct task_type MOUNT_COUNTERS_TASK =
+    TASK("mount-counters", step, MOUNT_COUNTERS_PERIOD_MS, .delay_ms = MOUNT_COUNTERS_PERIOD_MS,
+         .completes_step = true);
+
+void mount_counters_finish(struct io *io, struct storage *storage)
+{
+    for (unsigned round = 0; round < 2; round++)
+        (void)run_round(io, storage); /* the inventory still finds what a copy lacks */
+}

@@ -3,9 +3,7 @@
 #include "cluster/cluster.h"
 #include "base/log.h"
 #include "base/mem.h"
-#include "cluster/founding.h"
-#include "cluster/no_secret.h"
-#include "hello.h"
+#include "cluster_core.h"
 #include "kept.h"
 #include "key_wrap.h"
 #include "runtime/deadline.h"
@@ -28,65 +26,6 @@ enum {
 #define COMPARE_NS IO_NS_PER_S
 #define POOL_BYTES_DEFAULT (64 << 20)
 
-/* In memory that core dumps leave out. */
-struct secrets {
-    uint8_t key[HOST_KEY_BYTES];
-    uint8_t secret[CLUSTER_SECRET_BYTES_MAX];
-    size_t secret_bytes;
-};
-
-struct seed {
-    struct cluster *cluster;
-    uint32_t place;   /* in the list */
-    uint64_t node_id; /* of the member that responded there last; 0: none did */
-    struct rpc_peer *peer;
-};
-
-struct cluster {
-    struct io *home;
-    struct host_list list;
-    enum err (*keep)(struct io *io, void *context, struct slice text);
-    enum err (*check_growth)(struct io *io, void *context);
-    void *context;
-    cluster_admit_fn *admit;
-    void *admit_context;
-    uint8_t incarnation[HELLO_INCARNATION_BYTES_MAX]; /* of the hello */
-    struct secrets *secrets;
-    uint8_t key[HOST_KEY_BYTES]; /* public */
-    bool is_plain;
-    struct founding founding;
-    struct hello hello;
-    struct members members; /* with this one, once it joined */
-    struct tombstones tombstones;
-    bool was_member;       /* before this start: a host keeps no table until it has joined */
-    bool is_entry_pending; /* its own entry is in the table, but not yet durable */
-    bool was_removed;
-    bool is_displaced;
-    bool has_left_seat; /* since this start */
-    bool is_gateway;
-    struct rpc *rpc;
-    struct buf_pool *pool;
-    struct connections *connections;
-    struct seed seeds[CLUSTER_HOSTS_MAX]; /* the others of the list */
-    uint32_t seed_count;
-    struct fiber_group fibers;
-    struct signal changed;
-    struct signal refreshed;
-    uint64_t refreshes_asked, refreshes_done;
-    bool has_met; /* the others are asked nothing more about founding */
-    bool table_changed;
-    bool allows_growth;
-    bool stopping;
-    uint64_t witness_due_ns; /* until when a doubtful entry needs a third host's word */
-    uint64_t said_ns;        /* in the log, for whom it waits */
-    uint32_t same, foreign;  /* hosts of this and of another cluster, when it met them */
-};
-
-static struct slice secret_of(const struct cluster *cluster)
-{
-    return slice_of(cluster->secrets->secret, cluster->secrets->secret_bytes);
-}
-
 /* --- hellos --- */
 
 /* Until it has met the others a host does not say which cluster it is of, so that it can ask those
@@ -97,12 +36,12 @@ static void write_hellos(const struct cluster *cluster, bool has_met, struct byt
     struct hello hello = cluster->hello;
     if (!has_met)
         memset(hello.cluster_id, 0, sizeof hello.cluster_id);
-    hello_prove(&hello, secret_of(cluster), cluster->key);
+    hello_prove(&hello, cluster_secret(cluster), cluster->key);
     struct codec codec = codec_writer(out);
     hello_walk(&codec, &hello);
     if (!cluster->is_plain)
         return;
-    hello_prove(&hello, secret_of(cluster), (uint8_t[HOST_KEY_BYTES]){0});
+    hello_prove(&hello, cluster_secret(cluster), (uint8_t[HOST_KEY_BYTES]){0});
     codec = codec_writer(out_plain);
     hello_walk(&codec, &hello);
 }
@@ -113,112 +52,6 @@ static void show_hello(struct cluster *cluster)
     AUTO_VALUE(bytes) plain = {.max = RPC_HELLO_BYTES_MAX};
     write_hellos(cluster, true, &text, &plain);
     rpc_set_hello(cluster->rpc, bytes_slice(&text), bytes_slice(&plain));
-}
-
-struct judgement {
-    struct cluster *cluster;
-    struct rpc_identity *peer;
-    struct bytes *out_reason;
-    uint64_t whom; /* was to be reached; 0: anybody */
-    enum err result;
-};
-
-/* A member that is still starting shows no cluster id, but the table knows it. */
-static bool is_of_this_cluster(struct cluster *cluster, const struct hello *hello)
-{
-    if (!cluster_id_is_set(hello->cluster_id))
-        return members_find(&cluster->members, hello->node_id) != NULL;
-    return memcmp(hello->cluster_id, cluster->hello.cluster_id, CLUSTER_ID_BYTES) == 0;
-}
-
-/* I34. A connection to a member is refused outright, because the caller sends on it whatever id the
- * other side has. */
-static void judge_incarnation(struct io *io, struct judgement *judgement, const struct hello *hello,
-                              bool *member)
-{
-    struct cluster *cluster = judgement->cluster;
-    if (cluster->admit == NULL || !is_of_this_cluster(cluster, hello))
-        return;
-    bool is_listed = members_find(&cluster->members, hello->node_id) != NULL;
-    struct cluster_visitor visitor = {.member = is_listed ? hello->node_id : 0,
-                                      .address = judgement->peer->address,
-                                      .incarnation = hello->incarnation,
-                                      .format_version =
-                                          judgement->peer->version_max + RPC_FORMAT_VERSION_OFFSET};
-    enum err err = cluster->admit(io, cluster->admit_context, &visitor, judgement->out_reason);
-    if (err != OK)
-        *member = false;
-    if (err == ERR_STALE && judgement->whom == 0)
-        bytes_clear(judgement->out_reason);
-    else
-        judgement->result = err;
-}
-
-/* I407. A member that has proved its key does not depend on the DNS. */
-static bool is_stranger(struct io *io, struct cluster *cluster, const struct rpc_identity *peer,
-                        uint64_t node_id)
-{
-    if (peer->called != NULL || !slice_equal_text(secret_of(cluster), CLUSTER_NO_SECRET))
-        return false;
-    const struct member *member = members_find(&cluster->members, node_id);
-    if (member != NULL && memcmp(member->key, peer->key, HOST_KEY_BYTES) == 0 &&
-        memcmp(member->key, (uint8_t[HOST_KEY_BYTES]){0}, HOST_KEY_BYTES) != 0)
-        return false;
-    return !host_list_resolves_to(io, &cluster->list, peer->address);
-}
-
-static void judge_at_home(struct io *io, void *argument)
-{
-    struct judgement *judgement = argument;
-    struct cluster *cluster = judgement->cluster;
-    struct rpc_identity *peer = judgement->peer;
-    struct hello hello = {0};
-    bool member = false;
-    struct codec codec = codec_reader(peer->hello);
-    hello_walk(&codec, &hello);
-    if (is_stranger(io, cluster, peer, hello.node_id)) {
-        bytes_append_text(
-            judgement->out_reason,
-            "the cluster has no secret, so it admits only the addresses of its listed hosts; "
-            "check that the DNS resolves their names, or set MINIO_ROOT_USER and "
-            "MINIO_ROOT_PASSWORD on every host");
-        judgement->result = ERR_MISMATCH;
-        return;
-    }
-    struct hello own = cluster->hello;
-    if (!cluster->has_met && peer->called != NULL)
-        memset(own.cluster_id, 0, sizeof own.cluster_id); /* as it was shown */
-    judgement->result = codec_finish(&codec, "hello");
-    if (judgement->result != OK)
-        bytes_append_text(judgement->out_reason, "the hosts run incompatible releases");
-    else
-        judgement->result = hello_judge(&own, &cluster->members, secret_of(cluster), &hello,
-                                        peer->key, &member, judgement->out_reason);
-    if (judgement->result == OK && judgement->whom != 0 && judgement->whom != hello.node_id) {
-        bytes_append_text(judgement->out_reason, "a different host responds at this address");
-        judgement->result = ERR_MISMATCH;
-    }
-    /* The handshake completes, so that a removed host can ask why it is no member. */
-    if (tombstones_have_id(&cluster->tombstones, hello.node_id))
-        member = false;
-    else if (judgement->result == OK)
-        judge_incarnation(io, judgement, &hello, &member);
-    peer->id = member ? hello.node_id : 0;
-    for (uint32_t i = 0; i < cluster->seed_count; i++) {
-        if (cluster->seeds[i].peer == peer->called)
-            cluster->seeds[i].node_id = peer->id;
-    }
-}
-
-static enum err judge(struct io *io, void *context, struct rpc_identity *peer,
-                      struct bytes *out_reason)
-{
-    struct cluster *cluster = context;
-    struct judgement judgement = {.cluster = cluster, .peer = peer, .out_reason = out_reason};
-    if (peer->called != NULL && cluster->connections != NULL)
-        judgement.whom = connections_whom(io, cluster->connections, peer->called);
-    io_call(io, cluster->home, judge_at_home, &judgement);
-    return judgement.result;
 }
 
 /* --- answers to others --- */
@@ -264,89 +97,6 @@ static void write_members(struct cluster *cluster, struct bytes *out)
     members_walk(&codec, &cluster->members);
 }
 
-/* Earlier releases cannot decode a longer table, so one that exists proves that they are gone. */
-static uint32_t members_max(const struct cluster *cluster)
-{
-    return cluster->allows_growth || cluster->members.count > CLUSTER_HOSTS_FORMAT_8_MAX
-               ? CLUSTER_HOSTS_MAX
-               : CLUSTER_HOSTS_FORMAT_8_MAX;
-}
-
-void cluster_allow_growth(struct cluster *cluster)
-{
-    cluster->allows_growth = true;
-}
-
-static void leave_seat(struct cluster *cluster, struct member *own)
-{
-    log_warn("cluster: this host was replaced while it was away; rejoining as an additional host");
-    member_leave_seat(own);
-    memcpy(own->address, cluster->list.own_address, sizeof own->address);
-    cluster->is_displaced = false;
-    cluster->has_left_seat = true;
-    cluster->table_changed = true;
-}
-
-/* A host never drops itself from its table, or its next start would take the seat back from its
- * replacement. False: `other` is that replacement, and the two have the same address. */
-static bool make_room_for(struct cluster *cluster, const struct member *other)
-{
-    struct member *own = members_find(&cluster->members, cluster->hello.node_id);
-    if (own == NULL || other->seat != own->seat || member_precedes(other, own))
-        return true;
-    if (strcmp(other->address, cluster->list.own_address) != 0) {
-        leave_seat(cluster, own);
-        return true;
-    }
-    if (!cluster->is_displaced)
-        log_error("cluster: cannot rejoin: another host has replaced this one at %s; run the "
-                  "replacement there, and start this host with its drives at a new address",
-                  other->address);
-    cluster->is_displaced = true;
-    return false;
-}
-
-bool cluster_is_displaced(const struct cluster *cluster)
-{
-    return cluster->is_displaced;
-}
-
-/* A joining host knows of no holder whom a doubtful entry could evict. It therefore gives the other
- * members time to name one, before it takes the word of the entry's owner. */
-static bool awaits_witness(struct cluster *cluster, const struct member *member, uint64_t sender)
-{
-    return member->node_id == sender && member_is_doubtful(member) &&
-           members_find_seat(&cluster->members, member->seat) == NULL &&
-           io_now_ns(cluster->home) < cluster->witness_due_ns;
-}
-
-/* Each host alone knows what is true of itself. ERR_BUSY: the sender's own entry has to wait. */
-static enum err take_members(struct cluster *cluster, struct slice text, uint64_t sender)
-{
-    bool is_deferred = false;
-    struct members *members = mem_new(struct members);
-    struct codec codec = codec_reader(text);
-    members_walk(&codec, members);
-    enum err err = codec_finish(&codec, "cluster members");
-    if (err == OK && members->count > CLUSTER_HOSTS_FORMAT_8_MAX)
-        cluster_allow_growth(cluster);
-    for (uint32_t i = 0; err == OK && i < members->count; i++) {
-        bool changed = false;
-        const struct member *member = &members->of[i];
-        if (awaits_witness(cluster, member, sender))
-            is_deferred = true;
-        else if (member->node_id != cluster->hello.node_id &&
-                 members_trust_claim(&cluster->members, member, sender) &&
-                 !tombstones_cover(&cluster->tombstones, member) && make_room_for(cluster, member))
-            err = members_put_within(&cluster->members, member, members_max(cluster), &changed);
-        cluster->table_changed |= changed;
-    }
-    mem_free(members);
-    if (cluster->table_changed)
-        task_wake(cluster->home, NULL, cluster);
-    return err == OK && is_deferred ? ERR_BUSY : err;
-}
-
 static void say_members(struct io *io, void *argument)
 {
     struct question *question = argument;
@@ -356,8 +106,8 @@ static void say_members(struct io *io, void *argument)
         question->result = ERR_BUSY;
         return;
     }
-    question->result =
-        take_members(question->cluster, question->arrival->head, question->arrival->peer->id);
+    question->result = cluster_take_members(question->cluster, question->arrival->head,
+                                            question->arrival->peer->id);
     if (question->result == OK)
         write_members(question->cluster, &question->answer->head);
 }
@@ -616,13 +366,13 @@ static enum err exchange_with(struct io *io, struct cluster *cluster, struct rpc
     write_members(cluster, &text);
     struct rpc_request request = {.kind = KIND_MEMBERS, .head = bytes_slice(&text)};
     TRY(WITH_DETACHED_TIMEOUT(io, ASK_NS, rpc_call(io, peer, &request, &answer)));
-    TRY(take_members(cluster, bytes_slice(&answer.head), id_of_peer(io, cluster, peer)));
+    TRY(cluster_take_members(cluster, bytes_slice(&answer.head), id_of_peer(io, cluster, peer)));
     if (seat == 0 || has_seat(bytes_slice(&answer.head), seat))
         return OK;
     /* A tombstone covers the seat: that of this host, or of its replacement. */
     ask_if_removed(io, cluster, peer);
     if (!cluster->was_removed && !cluster->has_left_seat)
-        leave_seat(cluster, members_find(&cluster->members, cluster->hello.node_id));
+        cluster_leave_seat(cluster, members_find(&cluster->members, cluster->hello.node_id));
     return OK;
 }
 
@@ -751,8 +501,9 @@ static enum err add_own(struct io *io, struct cluster *cluster)
         members_reseat(&cluster->members, &own);
     else if (known == NULL)
         members_seat(&cluster->members, &own, io_wall_ms(io));
-    enum err err = members_put_within(&cluster->members, &own, members_max(cluster), &changed);
-    if (err == ERR_LIMIT && members_max(cluster) < CLUSTER_HOSTS_MAX) {
+    enum err err =
+        members_put_within(&cluster->members, &own, cluster_members_max(cluster), &changed);
+    if (err == ERR_LIMIT && cluster_members_max(cluster) < CLUSTER_HOSTS_MAX) {
         TRY(check_growth(io, cluster));
         err = members_put(&cluster->members, &own, &changed);
     }
@@ -840,12 +591,12 @@ void cluster_seal(struct io *io, const struct cluster *cluster, struct slice req
 {
     uint8_t random[KEY_WRAP_RANDOM_BYTES];
     io_random(io, random, sizeof random);
-    key_wrap(secret_of(cluster), request, random, key, out);
+    key_wrap(cluster_secret(cluster), request, random, key, out);
 }
 
 enum err cluster_unseal(const struct cluster *cluster, struct slice sealed, uint8_t out_key[32])
 {
-    return key_unwrap(secret_of(cluster), sealed, out_key);
+    return key_unwrap(cluster_secret(cluster), sealed, out_key);
 }
 
 /* --- life --- */
@@ -902,7 +653,7 @@ static enum err listen_for_hosts(struct io *io, struct cluster *cluster)
                                   .private_key = cluster->secrets->key,
                                   .hello = bytes_slice(&hello),
                                   .plain_hello = bytes_slice(&plain),
-                                  .judge = judge,
+                                  .judge = cluster_judge,
                                   .judge_context = cluster,
                                   .pool = cluster->pool};
     enum err err = rpc_new(io, &options, &cluster->rpc);

@@ -446,7 +446,7 @@ MUTANTS = (
            "if (acceptor_set_equal(&wanted, &next.acceptors))", "if (wanted.count == next.acceptors.count)",
            ("sim_register", "1", "2", "every_host")),
     # Broken promises, which the oracle must find by itself.
-    Mutant("promise-recovery-fences", "cluster/cluster.c",
+    Mutant("promise-recovery-fences", "cluster/handshake.c",
            "if (cluster->admit == NULL || !is_of_this_cluster(cluster, hello))", "if (true)",
            promise("recover", "--hosts", "2")),
     Mutant("promise-superseded-replica-stays-closed", "meta/format/incarnation.c",

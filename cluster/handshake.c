@@ -1,0 +1,109 @@
+/* Decides whether the other side of a connection is admitted, and as which member. */
+#include "cluster/no_secret.h"
+#include "cluster_core.h"
+
+struct judgement {
+    struct cluster *cluster;
+    struct rpc_identity *peer;
+    struct bytes *out_reason;
+    uint64_t whom; /* was to be reached; 0: anybody */
+    enum err result;
+};
+
+/* A member that is still starting shows no cluster id, but the table knows it. */
+static bool is_of_this_cluster(struct cluster *cluster, const struct hello *hello)
+{
+    if (!cluster_id_is_set(hello->cluster_id))
+        return members_find(&cluster->members, hello->node_id) != NULL;
+    return memcmp(hello->cluster_id, cluster->hello.cluster_id, CLUSTER_ID_BYTES) == 0;
+}
+
+/* I34. A connection to a member is refused outright, because the caller sends on it whatever id the
+ * other side has. */
+static void judge_incarnation(struct io *io, struct judgement *judgement, const struct hello *hello,
+                              bool *member)
+{
+    struct cluster *cluster = judgement->cluster;
+    if (cluster->admit == NULL || !is_of_this_cluster(cluster, hello))
+        return;
+    bool is_listed = members_find(&cluster->members, hello->node_id) != NULL;
+    struct cluster_visitor visitor = {.member = is_listed ? hello->node_id : 0,
+                                      .address = judgement->peer->address,
+                                      .incarnation = hello->incarnation,
+                                      .format_version =
+                                          judgement->peer->version_max + RPC_FORMAT_VERSION_OFFSET};
+    enum err err = cluster->admit(io, cluster->admit_context, &visitor, judgement->out_reason);
+    if (err != OK)
+        *member = false;
+    if (err == ERR_STALE && judgement->whom == 0)
+        bytes_clear(judgement->out_reason);
+    else
+        judgement->result = err;
+}
+
+/* I407. A member that has proved its key does not depend on the DNS. */
+static bool is_stranger(struct io *io, struct cluster *cluster, const struct rpc_identity *peer,
+                        uint64_t node_id)
+{
+    if (peer->called != NULL || !slice_equal_text(cluster_secret(cluster), CLUSTER_NO_SECRET))
+        return false;
+    const struct member *member = members_find(&cluster->members, node_id);
+    if (member != NULL && memcmp(member->key, peer->key, HOST_KEY_BYTES) == 0 &&
+        memcmp(member->key, (uint8_t[HOST_KEY_BYTES]){0}, HOST_KEY_BYTES) != 0)
+        return false;
+    return !host_list_resolves_to(io, &cluster->list, peer->address);
+}
+
+static void judge_at_home(struct io *io, void *argument)
+{
+    struct judgement *judgement = argument;
+    struct cluster *cluster = judgement->cluster;
+    struct rpc_identity *peer = judgement->peer;
+    struct hello hello = {0};
+    bool member = false;
+    struct codec codec = codec_reader(peer->hello);
+    hello_walk(&codec, &hello);
+    if (is_stranger(io, cluster, peer, hello.node_id)) {
+        bytes_append_text(
+            judgement->out_reason,
+            "the cluster has no secret, so it admits only the addresses of its listed hosts; "
+            "check that the DNS resolves their names, or set MINIO_ROOT_USER and "
+            "MINIO_ROOT_PASSWORD on every host");
+        judgement->result = ERR_MISMATCH;
+        return;
+    }
+    struct hello own = cluster->hello;
+    if (!cluster->has_met && peer->called != NULL)
+        memset(own.cluster_id, 0, sizeof own.cluster_id); /* as it was shown */
+    judgement->result = codec_finish(&codec, "hello");
+    if (judgement->result != OK)
+        bytes_append_text(judgement->out_reason, "the hosts run incompatible releases");
+    else
+        judgement->result = hello_judge(&own, &cluster->members, cluster_secret(cluster), &hello,
+                                        peer->key, &member, judgement->out_reason);
+    if (judgement->result == OK && judgement->whom != 0 && judgement->whom != hello.node_id) {
+        bytes_append_text(judgement->out_reason, "a different host responds at this address");
+        judgement->result = ERR_MISMATCH;
+    }
+    /* The handshake completes, so that a removed host can ask why it is no member. */
+    if (tombstones_have_id(&cluster->tombstones, hello.node_id))
+        member = false;
+    else if (judgement->result == OK)
+        judge_incarnation(io, judgement, &hello, &member);
+    peer->id = member ? hello.node_id : 0;
+    for (uint32_t i = 0; i < cluster->seed_count; i++) {
+        if (cluster->seeds[i].peer == peer->called)
+            cluster->seeds[i].node_id = peer->id;
+    }
+}
+
+enum err cluster_judge(struct io *io, void *context, struct rpc_identity *peer,
+                       struct bytes *out_reason)
+{
+    struct cluster *cluster = context;
+    struct judgement judgement = {.cluster = cluster, .peer = peer, .out_reason = out_reason};
+    if (peer->called != NULL && cluster->connections != NULL)
+        judgement.whom = connections_whom(io, cluster->connections, peer->called);
+    io_call(io, cluster->home, judge_at_home, &judgement);
+    return judgement.result;
+}

@@ -315,12 +315,13 @@ static enum err receive_append(struct raft *raft, const struct raft_message *mes
     return OK;
 }
 
-static void receive_heartbeat(struct raft *raft, const struct raft_message *message)
+static enum err receive_heartbeat(struct raft *raft, const struct raft_message *message)
 {
-    /* The leader sends no more than what this replica acknowledged in this term. */
-    uint64_t commit =
-        message->commit < raft->log.last_index ? message->commit : raft->log.last_index;
-    raft_set_commit(raft, commit);
+    /* I433: the leader sends no more than what this replica acknowledged in this term. */
+    if (message->commit > raft->log.last_index)
+        return FAIL(ERR_CORRUPT, "log was rolled back last=%" PRIu64 " acknowledged=%" PRIu64,
+                    raft->log.last_index, message->commit);
+    raft_set_commit(raft, message->commit);
     uint64_t settled = raft->commit < raft->durable_index ? raft->commit : raft->durable_index;
     raft_send(raft, (struct raft_message){
                         .type = RAFT_HEARTBEAT_REPLY,
@@ -328,6 +329,7 @@ static void receive_heartbeat(struct raft *raft, const struct raft_message *mess
                         .round = message->round,
                         .commit = settled,
                     });
+    return OK;
 }
 
 /* ---- messages ---- */
@@ -398,8 +400,7 @@ static enum err dispatch(struct raft *raft, const struct raft_message *message)
     case RAFT_APPEND:
         return receive_append(raft, message);
     case RAFT_HEARTBEAT:
-        receive_heartbeat(raft, message);
-        return OK;
+        return receive_heartbeat(raft, message);
     case RAFT_APPEND_REPLY:
         raft_receive_append_reply(raft, message);
         return OK;

@@ -138,6 +138,25 @@ static void payloads_are_joined_and_limited(void **state)
 
 /* ---- start ---- */
 
+static void a_heartbeat_beyond_the_log_exposes_a_rollback(void **state)
+{
+    (void)state;
+    static const struct raft_membership_at three = {
+        .membership = {.voters = {1, 2, 3}, .voter_count = 3}};
+    static const struct raft_term_run runs[] = {{1, 1}};
+    struct raft_config config = sole_config();
+    config.memberships = &three;
+    config.hard_state.term = 1;
+    config.log = (struct raft_log_view){.last_index = 5, .runs = runs, .run_count = 1};
+    AUTO(raft) raft = NULL;
+    assert_int_equal(raft_new(&config, &raft), OK);
+    struct raft_message heartbeat = {
+        .type = RAFT_HEARTBEAT, .group = config.group, .from = 2, .to = 1, .term = 1, .commit = 5};
+    assert_int_equal(raft_receive(raft, &heartbeat), OK);
+    heartbeat.commit++;
+    assert_int_equal(raft_receive(raft, &heartbeat), ERR_CORRUPT);
+}
+
 static void contradictions_on_disk_are_refused(void **state)
 {
     (void)state;
@@ -432,6 +451,7 @@ int main(void)
         cmocka_unit_test(uncommitted_bytes_have_a_limit),
         cmocka_unit_test(unapplied_bytes_have_a_limit),
         cmocka_unit_test(payloads_are_joined_and_limited),
+        cmocka_unit_test(a_heartbeat_beyond_the_log_exposes_a_rollback),
         cmocka_unit_test(contradictions_on_disk_are_refused),
         cmocka_unit_test(terms_are_known_inside_the_log_only),
         cmocka_unit_test(log_finds_the_last_place_of_a_term),

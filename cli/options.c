@@ -555,7 +555,8 @@ const struct flag server_flags[] = {
     {.name = "accept-loss",
      .scope = STORAGE | META,
      FIELD(accept_loss),
-     .help = "Start even if more drives are missing than the redundancy tolerates."},
+     .help = "Start even if more drives are missing than the redundancy tolerates, or if a "
+             "cluster host's drives are outdated copies."},
     {.name = "abandon-seal-key",
      .scope = STORAGE | META,
      FIELD(abandon_seal_key),

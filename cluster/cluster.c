@@ -3,6 +3,8 @@
 #include "cluster/cluster.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "cluster/endpoints.h"
+#include "cluster/host_file.h"
 #include "cluster_core.h"
 #include "kept.h"
 #include "key_wrap.h"
@@ -13,9 +15,6 @@
 #include <stdio.h>
 
 enum {
-    KIND_FOUNDING = 1,    /* claims u8 -> struct founding_word */
-    KIND_MEMBERS = 2,     /* struct members -> struct members */
-    KIND_REMOVED = 0x0f0, /* node id u64 -> that host was removed u8 */
     ASK_MS = 200,
     EXCHANGE_MS = 2000,
     COMPLAIN_MS = 10000,
@@ -28,14 +27,9 @@ enum {
 
 /* --- hellos --- */
 
-/* Until it has met the others a host does not say which cluster it is of, so that it can ask those
- * of another one. */
-static void write_hellos(const struct cluster *cluster, bool has_met, struct bytes *out,
+static void write_hellos(const struct cluster *cluster, struct hello hello, struct bytes *out,
                          struct bytes *out_plain)
 {
-    struct hello hello = cluster->hello;
-    if (!has_met)
-        memset(hello.cluster_id, 0, sizeof hello.cluster_id);
     hello_prove(&hello, cluster_secret(cluster), cluster->key);
     struct codec codec = codec_writer(out);
     hello_walk(&codec, &hello);
@@ -50,7 +44,7 @@ static void show_hello(struct cluster *cluster)
 {
     AUTO_VALUE(bytes) text = {.max = RPC_HELLO_BYTES_MAX};
     AUTO_VALUE(bytes) plain = {.max = RPC_HELLO_BYTES_MAX};
-    write_hellos(cluster, true, &text, &plain);
+    write_hellos(cluster, cluster->hello, &text, &plain);
     rpc_set_hello(cluster->rpc, bytes_slice(&text), bytes_slice(&plain));
 }
 
@@ -100,13 +94,7 @@ static void write_members(struct cluster *cluster, struct bytes *out)
 static void say_members(struct io *io, void *argument)
 {
     struct question *question = argument;
-    (void)io; /* it is the home */
-    /* If the entry were lost, the next start would have its count and be taken for a copy. */
-    if (question->cluster->is_entry_pending) {
-        question->result = ERR_BUSY;
-        return;
-    }
-    question->result = cluster_take_members(question->cluster, question->arrival->head,
+    question->result = cluster_take_members(io, question->cluster, question->arrival->head,
                                             question->arrival->peer->id);
     if (question->result == OK)
         write_members(question->cluster, &question->answer->head);
@@ -119,6 +107,19 @@ static enum err handle_members(struct io *io, void *context, const struct rpc_ar
         return FAIL(ERR_MISMATCH, "member list requested by a non-member address=%s",
                     arrival->peer->address);
     return bring_home(io, context, arrival, answer, say_members);
+}
+
+static void say_verdict(struct io *io, void *argument)
+{
+    struct question *question = argument;
+    question->result = cluster_judge_claim(io, question->cluster, question->arrival->head,
+                                           &question->answer->head);
+}
+
+static enum err handle_claim(struct io *io, void *context, const struct rpc_arrival *arrival,
+                             struct rpc_answer *answer)
+{
+    return bring_home(io, context, arrival, answer, say_verdict);
 }
 
 /* --- removed hosts --- */
@@ -139,8 +140,7 @@ static enum err handle_removed(struct io *io, void *context, const struct rpc_ar
     return bring_home(io, context, arrival, answer, say_removed);
 }
 
-/* Without a response, as from an earlier release, nothing is learned. */
-static void ask_if_removed(struct io *io, struct cluster *cluster, struct rpc_peer *peer)
+void cluster_ask_if_removed(struct io *io, struct cluster *cluster, struct rpc_peer *peer)
 {
     AUTO_VALUE(bytes) head = {.max = sizeof(uint64_t)};
     AUTO_VALUE(rpc_answer) answer = {0};
@@ -266,13 +266,13 @@ static void compare_fiber(struct io *io, void *argument)
     const struct seed *seed = argument;
     struct cluster *cluster = seed->cluster;
     struct founding_word word = {0};
-    if (ask_word(io, seed, false, COMPARE_NS, &word) != OK || word.state != FOUNDING_MEMBER)
+    if (seed->is_silent || ask_word(io, seed, false, COMPARE_NS, &word) != OK ||
+        word.state != FOUNDING_MEMBER)
         return;
     if (memcmp(word.cluster_id, cluster->hello.cluster_id, CLUSTER_ID_BYTES) == 0)
         cluster->same++;
     else
         cluster->foreign++;
-    ask_if_removed(io, cluster, seed->peer);
 }
 
 static enum err compare(struct io *io, struct cluster *cluster)
@@ -280,8 +280,6 @@ static enum err compare(struct io *io, struct cluster *cluster)
     for (uint32_t i = 0; i < cluster->seed_count; i++)
         TRY(fiber_group_spawn(io, &cluster->fibers, compare_fiber, &cluster->seeds[i]));
     fiber_group_wait(io, &cluster->fibers);
-    if (cluster->was_removed)
-        return ERR_FENCED;
     if (cluster->foreign == 0 || cluster->same > 0)
         return OK;
     log_error("cluster: cannot join: this host's drives hold data of a different cluster; a "
@@ -289,10 +287,8 @@ static enum err compare(struct io *io, struct cluster *cluster)
     return FAIL(ERR_MISMATCH, "drives belong to another cluster");
 }
 
-enum err cluster_meet(struct io *io, struct cluster *cluster)
+static enum err find_cluster(struct io *io, struct cluster *cluster)
 {
-    if (cluster->founding.own.state == FOUNDING_MEMBER)
-        return compare(io, cluster);
     const uint8_t *own_id = cluster->founding.own.cluster_id;
     for (uint32_t i = 0; i < cluster->seed_count && is_undecided(cluster); i++)
         TRY(fiber_group_spawn(io, &cluster->fibers, ask_fiber, &cluster->seeds[i]));
@@ -326,6 +322,20 @@ enum err cluster_meet(struct io *io, struct cluster *cluster)
     if (!cluster_id_is_set(own_id))
         memcpy(cluster->founding.own.cluster_id, cluster->hello.cluster_id, CLUSTER_ID_BYTES);
     return OK;
+}
+
+/* A member claims its identity before it shows it. A new host must first find the cluster. */
+enum err cluster_meet(struct io *io, struct cluster *cluster)
+{
+    bool is_settled = cluster->founding.own.state == FOUNDING_MEMBER;
+    if (is_settled || cluster->was_member) {
+        TRY(cluster_claim(io, cluster, cluster->hello.node_id));
+        return is_settled ? compare(io, cluster) : find_cluster(io, cluster);
+    }
+    TRY(find_cluster(io, cluster));
+    if (cluster->is_gateway || cluster->founding.founds)
+        return OK;
+    return cluster_claim(io, cluster, cluster->hello.node_id);
 }
 
 /* --- the table of members --- */
@@ -365,12 +375,16 @@ static enum err exchange_with(struct io *io, struct cluster *cluster, struct rpc
     uint64_t seat = own_seat(cluster);
     write_members(cluster, &text);
     struct rpc_request request = {.kind = KIND_MEMBERS, .head = bytes_slice(&text)};
-    TRY(WITH_DETACHED_TIMEOUT(io, ASK_NS, rpc_call(io, peer, &request, &answer)));
-    TRY(cluster_take_members(cluster, bytes_slice(&answer.head), id_of_peer(io, cluster, peer)));
+    enum err err = WITH_DETACHED_TIMEOUT(io, ASK_NS, rpc_call(io, peer, &request, &answer));
+    /* A copy that kept trying would be admitted as soon as its original restarts. */
+    cluster->is_displaced |= err == ERR_CLOSED && cluster_is_refused_as_copy(cluster, peer);
+    TRY(err);
+    TRY(cluster_take_members(io, cluster, bytes_slice(&answer.head),
+                             id_of_peer(io, cluster, peer)));
     if (seat == 0 || has_seat(bytes_slice(&answer.head), seat))
         return OK;
     /* A tombstone covers the seat: that of this host, or of its replacement. */
-    ask_if_removed(io, cluster, peer);
+    cluster_ask_if_removed(io, cluster, peer);
     if (!cluster->was_removed && !cluster->has_left_seat)
         cluster_leave_seat(cluster, members_find(&cluster->members, cluster->hello.node_id));
     return OK;
@@ -387,33 +401,46 @@ static void exchange_with_all(struct io *io, struct cluster *cluster)
         struct rpc_peer *peer = connections_find(io, cluster->connections, ids[i]);
         /* Only this fiber frees peers. After any other error the host is asked again soon. */
         if (peer != NULL && exchange_with(io, cluster, peer) == ERR_MISMATCH)
-            ask_if_removed(io, cluster, peer);
+            cluster_ask_if_removed(io, cluster, peer);
     }
     for (uint32_t i = 0; i < cluster->seed_count && !cluster->stopping; i++) {
         const char *address = cluster->list.hosts[cluster->seeds[i].place];
         if (members_find_address(&cluster->members, address) == NULL &&
             !is_vacated(cluster, address) &&
             exchange_with(io, cluster, cluster->seeds[i].peer) == ERR_MISMATCH)
-            ask_if_removed(io, cluster, cluster->seeds[i].peer);
+            cluster_ask_if_removed(io, cluster, cluster->seeds[i].peer);
     }
 }
 
+/* The list of replaced hosts has the format of the host file, without a key. */
+static enum err keep_file(struct io *io, struct cluster *cluster, bool is_replaced)
+{
+    struct kept *kept = OPENSSL_secure_zalloc(sizeof *kept);
+    AUTO_VALUE(bytes) text = {.max = CLUSTER_KEPT_BYTES_MAX};
+    assert(kept != NULL); /* its size is reckoned with */
+    if (!is_replaced)
+        memcpy(kept->key, cluster->secrets->key, sizeof kept->key);
+    kept->starts = cluster->hello.starts;
+    kept->members = is_replaced ? cluster->replaced : cluster->members;
+    enum err err = kept_encode(kept, &text);
+    OPENSSL_secure_clear_free(kept, sizeof *kept);
+    if (err == OK)
+        err = (is_replaced ? cluster->keep_replaced : cluster->keep)(io, cluster->context,
+                                                                     bytes_slice(&text));
+    OPENSSL_cleanse(text.data, text.bytes);
+    return err;
+}
+
+/* I432: an entry is in the list of replaced hosts before it leaves the host file. */
 static enum err keep(struct io *io, struct cluster *cluster)
 {
     if (cluster->is_gateway)
         return OK;
-    struct kept *kept = OPENSSL_secure_zalloc(sizeof *kept);
-    AUTO_VALUE(bytes) text = {.max = CLUSTER_KEPT_BYTES_MAX};
-    assert(kept != NULL); /* its size is reckoned with */
-    memcpy(kept->key, cluster->secrets->key, sizeof kept->key);
-    kept->starts = cluster->hello.starts;
-    kept->members = cluster->members;
-    enum err err = kept_encode(kept, &text);
-    OPENSSL_secure_clear_free(kept, sizeof *kept);
-    if (err == OK)
-        err = cluster->keep(io, cluster->context, bytes_slice(&text));
-    OPENSSL_cleanse(text.data, text.bytes);
-    return err;
+    for (uint64_t saved = 0; saved != members_hash(&cluster->replaced);) {
+        saved = members_hash(&cluster->replaced); /* it can change during the write */
+        TRY(keep_file(io, cluster, true));
+    }
+    return keep_file(io, cluster, false);
 }
 
 static void follow_table(struct io *io, struct cluster *cluster)
@@ -491,7 +518,6 @@ static enum err add_own(struct io *io, struct cluster *cluster)
     assert(!cluster->is_gateway); /* I82 */
     const struct member *known = members_find(&cluster->members, cluster->hello.node_id);
     struct member own = known != NULL ? *known : (struct member){.node_id = cluster->hello.node_id};
-    bool changed = false;
     memcpy(own.key, cluster->is_plain ? (uint8_t[HOST_KEY_BYTES]){0} : cluster->key,
            sizeof own.key);
     memcpy(own.address, cluster->list.own_address, sizeof own.address);
@@ -501,11 +527,11 @@ static enum err add_own(struct io *io, struct cluster *cluster)
         members_reseat(&cluster->members, &own);
     else if (known == NULL)
         members_seat(&cluster->members, &own, io_wall_ms(io));
-    enum err err =
-        members_put_within(&cluster->members, &own, cluster_members_max(cluster), &changed);
+    cluster->has_taken_seat = !cluster->was_member && own.seat != own.node_id;
+    enum err err = cluster_put_member(cluster, &own);
     if (err == ERR_LIMIT && cluster_members_max(cluster) < CLUSTER_HOSTS_MAX) {
         TRY(check_growth(io, cluster));
-        err = members_put(&cluster->members, &own, &changed);
+        err = cluster_put_member(cluster, &own);
     }
     if (err == ERR_LIMIT)
         log_error("cluster: cannot add a host: the cluster already has the maximum of %d",
@@ -639,6 +665,22 @@ static void begin_founding(struct cluster *cluster, const struct cluster_options
         founding_begin(&cluster->founding, &cluster->list, cluster->hello.life);
 }
 
+static enum err open_rpc(struct io *io, struct cluster *cluster, const char *listen,
+                         const struct hello *shown, rpc_judge_fn *judge, struct rpc **out_rpc)
+{
+    AUTO_VALUE(bytes) hello = {.max = RPC_HELLO_BYTES_MAX};
+    AUTO_VALUE(bytes) plain = {.max = RPC_HELLO_BYTES_MAX};
+    write_hellos(cluster, *shown, &hello, &plain);
+    struct rpc_options options = {.listen = listen,
+                                  .private_key = cluster->secrets->key,
+                                  .hello = bytes_slice(&hello),
+                                  .plain_hello = bytes_slice(&plain),
+                                  .judge = judge,
+                                  .judge_context = cluster,
+                                  .pool = cluster->pool};
+    return rpc_new(io, &options, out_rpc);
+}
+
 /* An address in numbers is that of an interface; behind a name others may find several. */
 static enum err listen_for_hosts(struct io *io, struct cluster *cluster)
 {
@@ -646,17 +688,11 @@ static enum err listen_for_hosts(struct io *io, struct cluster *cluster)
     const char *listen = cluster->is_gateway               ? NULL
                          : host_address_is_number(address) ? address
                                                            : strrchr(address, ':');
-    AUTO_VALUE(bytes) hello = {.max = RPC_HELLO_BYTES_MAX};
-    AUTO_VALUE(bytes) plain = {.max = RPC_HELLO_BYTES_MAX};
-    write_hellos(cluster, false, &hello, &plain);
-    struct rpc_options options = {.listen = listen,
-                                  .private_key = cluster->secrets->key,
-                                  .hello = bytes_slice(&hello),
-                                  .plain_hello = bytes_slice(&plain),
-                                  .judge = cluster_judge,
-                                  .judge_context = cluster,
-                                  .pool = cluster->pool};
-    enum err err = rpc_new(io, &options, &cluster->rpc);
+    /* Until it has met the others a host does not say which cluster it is of, so that it can ask
+     * those of another one. */
+    struct hello hello = cluster->hello;
+    memset(hello.cluster_id, 0, sizeof hello.cluster_id);
+    enum err err = open_rpc(io, cluster, listen, &hello, cluster_judge, &cluster->rpc);
     if (err != OK)
         log_error("cluster: cannot listen on %s: %s", address, err_text(err));
     return err;
@@ -665,6 +701,9 @@ static enum err listen_for_hosts(struct io *io, struct cluster *cluster)
 static enum err start(struct io *io, struct cluster *cluster, const struct cluster_options *options)
 {
     TRY(take_kept(io, cluster, options->kept));
+    if (options->replaced.bytes > 0)
+        TRY(host_file_members(options->replaced, &cluster->replaced));
+    bytes_append(&cluster->saved_endpoints, options->endpoints);
     rpc_public_key(cluster->secrets->key, cluster->key);
     memcpy(cluster->hello.cluster_id, options->cluster_id, CLUSTER_ID_BYTES);
     cluster->hello.node_id = options->node_id;
@@ -672,6 +711,9 @@ static enum err start(struct io *io, struct cluster *cluster, const struct clust
         cluster_set_tombstones(cluster, options->tombstones);
     if (cluster->hello.starts < options->starts_min)
         cluster->hello.starts = options->starts_min;
+    const struct member *own = members_find(&cluster->members, options->node_id);
+    if (own != NULL && own->starts == cluster->hello.starts)
+        cluster->previous_life = own->life;
     cluster->hello.starts++;
     assert(options->incarnation.bytes <= sizeof cluster->incarnation);
     if (options->incarnation.bytes > 0)
@@ -680,11 +722,15 @@ static enum err start(struct io *io, struct cluster *cluster, const struct clust
     io_random(io, &cluster->hello.life, sizeof cluster->hello.life);
     cluster->hello.life |= 1; /* never 0 */
     begin_founding(cluster, options);
+    /* With a life of its own, a probe can reach this process too. */
+    struct hello anonymous = {.life = ~cluster->hello.life};
+    TRY(open_rpc(io, cluster, NULL, &anonymous, probe_judge, &cluster->probe_rpc));
     TRY(listen_for_hosts(io, cluster));
     TRY(connections_new(io, cluster->rpc, options->metrics, &cluster->connections));
     rpc_handle(cluster->rpc, KIND_FOUNDING, handle_founding, cluster);
     rpc_handle(cluster->rpc, KIND_MEMBERS, handle_members, cluster);
     rpc_handle(cluster->rpc, KIND_REMOVED, handle_removed, cluster);
+    rpc_handle(cluster->rpc, KIND_CLAIM, handle_claim, cluster);
     make_seeds(io, cluster);
     cluster->said_ns = io_now_ns(io);
     return OK;
@@ -702,6 +748,9 @@ enum err cluster_open(struct io *io, const struct cluster_options *options,
                                 .is_gateway = options->gateway,
                                 .is_plain = options->plain,
                                 .keep = options->keep,
+                                .keep_replaced = options->keep_replaced,
+                                .discard_votes = options->discard_votes,
+                                .saved_endpoints.max = ENDPOINTS_SAVED_BYTES_MAX,
                                 .check_growth = options->check_growth,
                                 .context = options->context,
                                 .admit = options->admit,
@@ -712,6 +761,9 @@ enum err cluster_open(struct io *io, const struct cluster_options *options,
     memcpy(cluster->secrets->secret, options->secret.data, options->secret.bytes);
     cluster->secrets->secret_bytes = options->secret.bytes;
     fiber_group_init(&cluster->fibers);
+    fiber_group_init(&cluster->searches);
+    list_init(&cluster->probes);
+    signal_init(&cluster->inquired);
     signal_init(&cluster->changed);
     signal_init(&cluster->refreshed);
     enum err err = start(io, cluster, options);
@@ -733,10 +785,12 @@ void cluster_rest(struct io *io, struct cluster *cluster)
 
 void cluster_stop(struct io *io, struct cluster *cluster)
 {
+    cluster->is_closed = true;
     cluster_rest(io, cluster);
     free_seeds(io, cluster);
     if (cluster->rpc != NULL)
         rpc_stop(io, cluster->rpc);
+    fiber_group_wait(io, &cluster->searches);
 }
 
 void cluster_free(struct io *io, struct cluster *cluster)
@@ -748,6 +802,9 @@ void cluster_free(struct io *io, struct cluster *cluster)
         connections_free(io, cluster->connections);
     if (cluster->rpc != NULL)
         rpc_free(io, cluster->rpc);
+    if (cluster->probe_rpc != NULL)
+        rpc_free(io, cluster->probe_rpc);
+    bytes_deinit(&cluster->saved_endpoints);
     buf_pool_free(cluster->pool);
     OPENSSL_secure_clear_free(cluster->secrets, sizeof *cluster->secrets);
     mem_free(cluster);

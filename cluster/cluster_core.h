@@ -2,8 +2,15 @@
 #pragma once
 #include "cluster/cluster.h"
 #include "cluster/founding.h"
-#include "hello.h"
+#include "incumbent.h"
 #include "runtime/sync.h"
+
+enum {
+    KIND_FOUNDING = 1,    /* claims u8 -> struct founding_word */
+    KIND_MEMBERS = 2,     /* struct members -> struct members */
+    KIND_REMOVED = 0x0f0, /* node id u64 -> that host was removed u8 */
+    KIND_CLAIM = 0x0f1,   /* struct claim -> struct verdict */
+};
 
 /* In memory that core dumps leave out. */
 struct secrets {
@@ -16,6 +23,7 @@ struct seed {
     struct cluster *cluster;
     uint32_t place;   /* in the list */
     uint64_t node_id; /* of the member that responded there last; 0: none did */
+    bool is_silent;   /* its probe has timed out */
     struct rpc_peer *peer;
 };
 
@@ -24,6 +32,8 @@ struct cluster {
     struct host_list list;
     enum err (*keep)(struct io *io, void *context, struct slice text);
     enum err (*check_growth)(struct io *io, void *context);
+    enum err (*keep_replaced)(struct io *io, void *context, struct slice text);
+    enum err (*discard_votes)(struct io *io, void *context);
     void *context;
     cluster_admit_fn *admit;
     void *admit_context;
@@ -33,15 +43,26 @@ struct cluster {
     bool is_plain;
     struct founding founding;
     struct hello hello;
-    struct members members; /* with this one, once it joined */
+    struct members members;  /* with this one, once it joined */
+    struct members replaced; /* the last entries of hosts that have lost their seats */
+    uint64_t previous_life;  /* of the start before this one; 0: unknown */
     struct tombstones tombstones;
     bool was_member;       /* before this start: a host keeps no table until it has joined */
     bool is_entry_pending; /* its own entry is in the table, but not yet durable */
     bool was_removed;
     bool is_displaced;
-    bool has_left_seat; /* since this start */
+    bool has_left_seat;  /* since this start */
+    bool has_taken_seat; /* from another host, likewise */
+    bool has_reported_copy;
     bool is_gateway;
     struct rpc *rpc;
+    struct rpc *probe_rpc;
+    struct list probes;
+    struct bytes saved_endpoints;
+    struct inquiry inquiries[CLUSTER_HOSTS_MAX];
+    struct fiber_group searches; /* of the inquiries */
+    struct signal inquired;
+    bool is_closed; /* no inquiry begins any more */
     struct buf_pool *pool;
     struct connections *connections;
     struct seed seeds[CLUSTER_HOSTS_MAX]; /* the others of the list */
@@ -64,16 +85,34 @@ static inline struct slice cluster_secret(const struct cluster *cluster)
     return slice_of(cluster->secrets->secret, cluster->secrets->secret_bytes);
 }
 
+/* --- cluster.c --- */
+
+/* Sets `was_removed`. Without a response, as from an earlier release, nothing is learned. */
+void cluster_ask_if_removed(struct io *io, struct cluster *cluster, struct rpc_peer *peer);
+
+/* --- claim.c --- */
+
+/* Respond to KIND_CLAIM. */
+enum err cluster_judge_claim(struct io *io, struct cluster *cluster, struct slice request,
+                             struct bytes *out_response);
+
 /* --- handshake.c --- */
 
 /* The context is the cluster. On any reactor. */
 rpc_judge_fn cluster_judge;
+/* Whether the peer has refused this process because another one runs with its node id. */
+bool cluster_is_refused_as_copy(const struct cluster *cluster, struct rpc_peer *peer);
 
 /* --- member_merge.c --- */
 
 /* How many members the table may have. */
 uint32_t cluster_members_max(const struct cluster *cluster);
+/* The latest entry of a member or of a replaced host. NULL: there is none. */
+const struct member *cluster_last_start(struct cluster *cluster, uint64_t node_id);
+/* As members_put_within, and remember the host that loses its seat. */
+enum err cluster_put_member(struct cluster *cluster, const struct member *member);
 /* Continue as an additional host. `own` is this host's entry in the table. */
 void cluster_leave_seat(struct cluster *cluster, struct member *own);
 /* Merge the encoded table of `sender`. ERR_BUSY: the sender's own entry has to wait. */
-enum err cluster_take_members(struct cluster *cluster, struct slice text, uint64_t sender);
+enum err cluster_take_members(struct io *io, struct cluster *cluster, struct slice text,
+                              uint64_t sender);

@@ -226,13 +226,25 @@ static void save_table(struct io *io, struct endpoints *endpoints)
     endpoints->save_ns = io_now_ns(io) + SAVE_EVERY_NS;
 }
 
-static void restore_table(struct endpoints *endpoints, struct slice saved)
+static void restore_table(struct table *table, struct slice saved)
 {
     if (saved.bytes <= CRC_BYTES)
         return;
     struct slice text = slice_first(saved, saved.bytes - CRC_BYTES);
     if (load_u32(saved.data + text.bytes) == crc32c_update(0, text))
-        (void)decode_table(text, &endpoints->table); /* it stays empty otherwise */
+        (void)decode_table(text, table); /* it stays empty otherwise */
+}
+
+bool endpoints_find_saved(struct slice saved, const struct member *member,
+                          char out[HOST_ADDRESS_BYTES_MAX])
+{
+    struct table table = {.count = 0};
+    restore_table(&table, saved);
+    const struct entry *entry = find_entry(&table, member->node_id);
+    if (entry == NULL || host_address_is_number(member->address))
+        return false;
+    (void)snprintf(out, HOST_ADDRESS_BYTES_MAX, "%s%s", entry->ip, strrchr(member->address, ':'));
+    return true;
 }
 
 static bool uses_names(const struct endpoints *endpoints)
@@ -269,7 +281,7 @@ struct endpoints *endpoints_new(struct io *io, const struct endpoints_options *o
     endpoints->save = options->save;
     endpoints->context = options->context;
     endpoints->has_name = !host_address_is_number(options->own_address);
-    restore_table(endpoints, options->saved);
+    restore_table(&endpoints->table, options->saved);
     rpc_handle(options->rpc, KIND_ENDPOINTS, handle_call, endpoints);
     return endpoints;
 }

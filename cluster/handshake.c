@@ -1,6 +1,12 @@
 /* Decides whether the other side of a connection is admitted, and as which member. */
+#include "base/mem.h"
 #include "cluster/no_secret.h"
 #include "cluster_core.h"
+
+#include <inttypes.h>
+
+/* Part of the protocol: the refused process recognizes it. */
+#define COPY_REFUSAL "process %016" PRIx64 " uses copies of the drives of a running host"
 
 struct judgement {
     struct cluster *cluster;
@@ -42,16 +48,44 @@ static void judge_incarnation(struct io *io, struct judgement *judgement, const 
 }
 
 /* I407. A member that has proved its key does not depend on the DNS. */
-static bool is_stranger(struct io *io, struct cluster *cluster, const struct rpc_identity *peer,
-                        uint64_t node_id)
+static bool is_stranger(struct io *io, struct cluster *cluster, const struct rpc_identity *peer)
 {
     if (peer->called != NULL || !slice_equal_text(cluster_secret(cluster), CLUSTER_NO_SECRET))
         return false;
-    const struct member *member = members_find(&cluster->members, node_id);
-    if (member != NULL && memcmp(member->key, peer->key, HOST_KEY_BYTES) == 0 &&
-        memcmp(member->key, (uint8_t[HOST_KEY_BYTES]){0}, HOST_KEY_BYTES) != 0)
-        return false;
+    for (uint32_t i = 0; i < cluster->members.count && host_key_is_set(peer->key); i++) {
+        if (memcmp(cluster->members.of[i].key, peer->key, HOST_KEY_BYTES) == 0)
+            return false;
+    }
     return !host_list_resolves_to(io, &cluster->list, peer->address);
+}
+
+bool cluster_is_refused_as_copy(const struct cluster *cluster, struct rpc_peer *peer)
+{
+    struct rpc_peer_state state;
+    AUTO_STRING refusal = mem_format(COPY_REFUSAL, cluster->hello.life);
+    rpc_peer_get_state(peer, &state);
+    return strstr(state.trouble, refusal) != NULL;
+}
+
+/* I431, I432. A starting host is judged too: its incarnation could fence this one, and
+ * a connection to it outlasts its start. */
+static enum err judge_process(struct io *io, const struct judgement *judgement,
+                              const struct hello *hello, bool is_member)
+{
+    struct cluster *cluster = judgement->cluster;
+    const struct member *known = members_find(&cluster->members, hello->node_id);
+    enum err err = OK;
+    if (known != NULL && known->life != hello->life)
+        err = hello->node_id == cluster->hello.node_id
+                  ? ERR_EXISTS
+                  : incumbent_await(io, cluster, known, hello->life);
+    if (err == ERR_EXISTS)
+        bytes_append_format(judgement->out_reason, COPY_REFUSAL, hello->life);
+    TRY(err);
+    known = cluster_last_start(cluster, hello->node_id);
+    bool carries_votes = is_member || judgement->whom != 0;
+    return known != NULL && carries_votes ? hello_judge_start(known, hello, judgement->out_reason)
+                                          : OK;
 }
 
 static void judge_at_home(struct io *io, void *argument)
@@ -63,7 +97,7 @@ static void judge_at_home(struct io *io, void *argument)
     bool member = false;
     struct codec codec = codec_reader(peer->hello);
     hello_walk(&codec, &hello);
-    if (is_stranger(io, cluster, peer, hello.node_id)) {
+    if (is_stranger(io, cluster, peer)) {
         bytes_append_text(
             judgement->out_reason,
             "the cluster has no secret, so it admits only the addresses of its listed hosts; "
@@ -85,6 +119,8 @@ static void judge_at_home(struct io *io, void *argument)
         bytes_append_text(judgement->out_reason, "a different host responds at this address");
         judgement->result = ERR_MISMATCH;
     }
+    if (judgement->result == OK)
+        judgement->result = judge_process(io, judgement, &hello, member);
     /* The handshake completes, so that a removed host can ask why it is no member. */
     if (tombstones_have_id(&cluster->tombstones, hello.node_id))
         member = false;

@@ -74,6 +74,16 @@ static bool key_fits(const struct member *known, const struct hello *hello,
                                 : hello->starts > known->starts;
 }
 
+enum err hello_judge_start(const struct member *known, const struct hello *hello,
+                           struct bytes *out_reason)
+{
+    if (hello->starts < known->starts)
+        return refuse(out_reason, "the host's drives are outdated copies");
+    if (hello->starts == known->starts && hello->life != known->life)
+        return refuse(out_reason, "two hosts are running on copies of the same drives");
+    return OK;
+}
+
 static enum err judge_member(const struct hello *own, const struct members *members,
                              const struct hello *hello, const uint8_t key[HOST_KEY_BYTES],
                              struct bytes *out_reason)
@@ -88,10 +98,7 @@ static enum err judge_member(const struct hello *own, const struct members *memb
             continue;
         if (!key_fits(known, hello, key))
             return refuse(out_reason, "the host's key has changed");
-        if (hello->starts < known->starts)
-            return refuse(out_reason, "the host's drives are outdated copies");
-        if (hello->starts == known->starts && hello->life != known->life)
-            return refuse(out_reason, "two hosts are running on copies of the same drives");
+        return hello_judge_start(known, hello, out_reason);
     }
     return OK;
 }

@@ -24,3 +24,6 @@ void hello_prove(struct hello *hello, struct slice secret, const uint8_t key[HOS
 enum err hello_judge(const struct hello *own, const struct members *members, struct slice secret,
                      const struct hello *hello, const uint8_t key[HOST_KEY_BYTES], bool *out_member,
                      struct bytes *out_reason);
+/* The part of it that refuses drives that have missed the start recorded in `known`. */
+enum err hello_judge_start(const struct member *known, const struct hello *hello,
+                           struct bytes *out_reason);

@@ -22,27 +22,51 @@ void cluster_leave_seat(struct cluster *cluster, struct member *own)
     log_warn("cluster: this host was replaced while it was away; rejoining as an additional host");
     member_leave_seat(own);
     memcpy(own->address, cluster->list.own_address, sizeof own->address);
-    cluster->is_displaced = false;
     cluster->has_left_seat = true;
     cluster->table_changed = true;
 }
 
-/* A host never drops itself from its table, or its next start would take the seat back from its
- * replacement. False: `other` is that replacement, and the two have the same address. */
-static bool make_room_for(struct cluster *cluster, const struct member *other)
+const struct member *cluster_last_start(struct cluster *cluster, uint64_t node_id)
+{
+    const struct member *member = members_find(&cluster->members, node_id);
+    const struct member *replaced = members_find(&cluster->replaced, node_id);
+    return member == NULL || (replaced != NULL && replaced->starts > member->starts) ? replaced
+                                                                                     : member;
+}
+
+enum err cluster_put_member(struct cluster *cluster, const struct member *member)
+{
+    const struct member *incumbent = members_find_superseded(&cluster->members, member);
+    bool changed = false;
+    if (incumbent != NULL && incumbent->node_id != member->node_id)
+        members_remember(&cluster->replaced, incumbent);
+    TRY(members_put_within(&cluster->members, member, cluster_members_max(cluster), &changed));
+    cluster->table_changed |= changed;
+    return OK;
+}
+
+/* A host never drops itself from its table. False: `other` replaced it, and stays out (I138). */
+static bool make_room_for(struct io *io, struct cluster *cluster, const struct member *other)
 {
     struct member *own = members_find(&cluster->members, cluster->hello.node_id);
     if (own == NULL || other->seat != own->seat || member_precedes(other, own))
         return true;
+    if (own->life != cluster->hello.life)
+        return false; /* this start may yet be refused */
     if (strcmp(other->address, cluster->list.own_address) != 0) {
         cluster_leave_seat(cluster, own);
         return true;
     }
-    if (!cluster->is_displaced)
-        log_error("cluster: cannot rejoin: another host has replaced this one at %s; run the "
-                  "replacement there, and start this host with its drives at a new address",
-                  other->address);
-    cluster->is_displaced = true;
+    if (cluster->has_taken_seat) { /* or two running hosts would take turns for ever */
+        cluster->is_displaced = true;
+        return false;
+    }
+    log_warn("cluster: this host was replaced while it was away; taking its place back. Keep the "
+             "replacement stopped, and its drives until the cluster is fully redundant");
+    members_remember(&cluster->replaced, other);
+    member_take_seat_back(own, other, io_wall_ms(io));
+    cluster->has_taken_seat = true;
+    cluster->table_changed = true;
     return false;
 }
 
@@ -61,29 +85,94 @@ static bool awaits_witness(struct cluster *cluster, const struct member *member,
 }
 
 /* Each host alone knows what is true of itself. */
-enum err cluster_take_members(struct cluster *cluster, struct slice text, uint64_t sender)
+static bool is_credible(struct cluster *cluster, const struct member *member, uint64_t sender)
 {
+    const struct member *known = cluster_last_start(cluster, member->node_id);
+    return member->node_id != cluster->hello.node_id &&
+           (known == NULL || !member_supersedes(known, member->starts, member->life)) &&
+           members_trust_claim(&cluster->members, member, sender) &&
+           !tombstones_cover(&cluster->tombstones, member);
+}
+
+/* The other process that must be absent before the entry is taken (I431); NULL: none. */
+static const struct member *find_incumbent(struct io *io, struct cluster *cluster,
+                                           const struct member *member)
+{
+    const struct member *incumbent = members_find_superseded(&cluster->members, member);
+    if (incumbent == NULL || incumbent->life == member->life ||
+        incumbent->node_id == cluster->hello.node_id)
+        return NULL;
+    /* Another member has checked an ordinary restart, and a large cluster connects on demand. */
+    bool is_restart =
+        incumbent->node_id == member->node_id && strcmp(incumbent->address, member->address) == 0;
+    return is_restart && !incumbent_is_connected(io, cluster, incumbent) ? NULL : incumbent;
+}
+
+/* The first pass begins the inquiries, so that they run in parallel. */
+static void inquire(struct io *io, struct cluster *cluster, const struct members *members,
+                    uint64_t sender)
+{
+    for (uint32_t i = 0; i < 2 * members->count; i++) {
+        const struct member *member = &members->of[i % members->count];
+        const struct member *incumbent = find_incumbent(io, cluster, member);
+        if (incumbent == NULL || !is_credible(cluster, member, sender))
+            continue;
+        if (i < members->count)
+            incumbent_inquire(io, cluster, incumbent, member->life);
+        else
+            (void)incumbent_await(io, cluster, incumbent, member->life); /* merge looks it up */
+    }
+}
+
+static void report_copy(struct cluster *cluster, struct members *members)
+{
+    const struct member *entry = members_find(members, cluster->hello.node_id);
+    if (entry == NULL || !cluster->has_met || cluster->has_reported_copy ||
+        !member_supersedes(entry, cluster->hello.starts, cluster->hello.life))
+        return;
+    cluster->has_reported_copy = true;
+    log_error("cluster: a copy of this host was admitted while this one was unreachable; stop the "
+              "copy, then restart this host once with --accept-loss copy=%s",
+              entry->address);
+}
+
+/* Does not wait. An entry that is left out comes again with the next exchange. */
+static enum err merge(struct io *io, struct cluster *cluster, struct members *members,
+                      uint64_t sender)
+{
+    /* If the entry were sent and then lost, the next start would be taken for a copy. */
+    if (cluster->is_entry_pending)
+        return ERR_BUSY;
     bool is_deferred = false;
+    if (members->count > CLUSTER_HOSTS_FORMAT_8_MAX)
+        cluster_allow_growth(cluster);
+    report_copy(cluster, members);
+    for (uint32_t i = 0; i < members->count; i++) {
+        const struct member *member = &members->of[i];
+        const struct member *incumbent = find_incumbent(io, cluster, member);
+        if (incumbent != NULL && !incumbent_is_absent(io, cluster, incumbent, member->life))
+            continue;
+        if (awaits_witness(cluster, member, sender))
+            is_deferred = true;
+        else if (is_credible(cluster, member, sender) && make_room_for(io, cluster, member))
+            TRY(cluster_put_member(cluster, member));
+    }
+    return is_deferred ? ERR_BUSY : OK;
+}
+
+enum err cluster_take_members(struct io *io, struct cluster *cluster, struct slice text,
+                              uint64_t sender)
+{
     struct members *members = mem_new(struct members);
     struct codec codec = codec_reader(text);
     members_walk(&codec, members);
     enum err err = codec_finish(&codec, "cluster members");
-    if (err == OK && members->count > CLUSTER_HOSTS_FORMAT_8_MAX)
-        cluster_allow_growth(cluster);
-    for (uint32_t i = 0; err == OK && i < members->count; i++) {
-        bool changed = false;
-        const struct member *member = &members->of[i];
-        if (awaits_witness(cluster, member, sender))
-            is_deferred = true;
-        else if (member->node_id != cluster->hello.node_id &&
-                 members_trust_claim(&cluster->members, member, sender) &&
-                 !tombstones_cover(&cluster->tombstones, member) && make_room_for(cluster, member))
-            err = members_put_within(&cluster->members, member, cluster_members_max(cluster),
-                                     &changed);
-        cluster->table_changed |= changed;
+    if (err == OK) {
+        inquire(io, cluster, members, sender);
+        err = merge(io, cluster, members, sender);
     }
     mem_free(members);
     if (cluster->table_changed)
-        task_wake(cluster->home, NULL, cluster);
-    return err == OK && is_deferred ? ERR_BUSY : err;
+        task_wake(io, NULL, cluster);
+    return err;
 }

@@ -32,8 +32,8 @@ struct member *members_find_seat(struct members *members, uint64_t seat)
 
 bool member_precedes(const struct member *a, const struct member *b)
 {
-    bool is_a_first = a->node_id == a->seat;
-    bool is_b_first = b->node_id == b->seat;
+    bool is_a_first = a->node_id == a->seat && a->changes == 0;
+    bool is_b_first = b->node_id == b->seat && b->changes == 0;
     return is_a_first != is_b_first ? is_a_first : a->number < b->number;
 }
 
@@ -66,6 +66,13 @@ static uint64_t seat_after(uint64_t node_id, uint64_t seat)
 void member_leave_seat(struct member *host)
 {
     host->seat = seat_after(host->node_id, host->seat);
+    host->changes++;
+}
+
+void member_take_seat_back(struct member *host, const struct member *holder, uint64_t now_ms)
+{
+    assert(host->seat == holder->seat);
+    host->number = holder->number < now_ms ? now_ms : holder->number + 1;
     host->changes++;
 }
 
@@ -112,6 +119,43 @@ static bool is_newer(const struct member *known, const struct member *member)
                                            : member->changes > known->changes;
 }
 
+bool member_supersedes(const struct member *known, uint64_t starts, uint64_t life)
+{
+    return starts < known->starts || (starts == known->starts && life != known->life);
+}
+
+/* A host is not compared with itself: in a crash, it can forget that it took its seat back. */
+static bool is_news(struct members *members, const struct member *member)
+{
+    const struct member *known = members_find(members, member->node_id);
+    const struct member *holder = members_find_seat(members, member->seat);
+    return (holder == NULL || holder == known || !member_precedes(member, holder)) &&
+           (known == NULL || is_newer(known, member));
+}
+
+struct member *members_find_superseded(struct members *members, const struct member *member)
+{
+    if (!is_news(members, member))
+        return NULL;
+    struct member *known = members_find(members, member->node_id);
+    return known != NULL ? known : members_find_seat(members, member->seat);
+}
+
+void members_remember(struct members *history, const struct member *member)
+{
+    struct member *dropped = members_find(history, member->node_id);
+    if (dropped != NULL && !is_newer(dropped, member))
+        return;
+    if (dropped == NULL && history->count == CLUSTER_HOSTS_MAX)
+        dropped = history->of;
+    if (dropped != NULL) {
+        history->count--;
+        memmove(dropped, dropped + 1,
+                (size_t)(history->of + history->count - dropped) * sizeof *dropped);
+    }
+    history->of[history->count++] = *member;
+}
+
 enum err members_put(struct members *members, const struct member *member, bool *out_changed)
 {
     return members_put_within(members, member, CLUSTER_HOSTS_MAX, out_changed);
@@ -121,14 +165,10 @@ enum err members_put_within(struct members *members, const struct member *member
                             uint32_t count_max, bool *out_changed)
 {
     assert(count_max <= CLUSTER_HOSTS_MAX);
-    struct member *place = members_find(members, member->node_id);
-    struct member *holder = members_find_seat(members, member->seat);
     *out_changed = false;
-    if ((holder != NULL && member_precedes(member, holder)) ||
-        (place != NULL && !is_newer(place, member)))
+    if (!is_news(members, member))
         return OK;
-    if (place == NULL)
-        place = holder;
+    struct member *place = members_find_superseded(members, member);
     if (place == NULL && members->count >= count_max)
         return FAIL(ERR_LIMIT, "more than %u hosts", count_max);
     if (place == NULL)

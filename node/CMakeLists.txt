@@ -10,6 +10,7 @@ add_subdirectory(site)
 shale_library(node
     SOURCES catalog_merger.c credentials.c decommission.c gateway_registry.c gateway_start.c
             health.c health_advice.c node.c node_cluster.c node_fence.c node_metadata.c
+            outdated_host.c
             node_recovery.c readiness.c removal.c removal_files.c restore.c root_sync.c seal_key.c
             traffic.c node_kms.c node_register.c node_roles.c node_state.c upgrade.c
             upgrade_control.c upgrade_decision.c

@@ -64,6 +64,14 @@ static void depart(struct io *io, struct decommission *d, uint64_t delay_ns)
         io_cancel(io, d->cluster->fence->starter);
 }
 
+static void give_way(struct io *io, const struct decommission *d)
+{
+    if (!atomic_exchange(&d->cluster->is_displaced, true))
+        log_warn("node: another process runs as this host; restarting to find out which may stay");
+    if (d->cluster->fence->starter != NULL)
+        io_cancel(io, d->cluster->fence->starter);
+}
+
 /* --- following --- */
 
 static void take_tombstone(void *context, const struct host_tombstone *tombstone)
@@ -232,8 +240,8 @@ static enum err run_round(struct io *io, struct task *task)
         depart(io, d, 0);
     else if (own != NULL && own->stopping)
         depart(io, d, NOT_READY_NS);
-    else if (cluster_is_displaced(cluster) && d->cluster->fence->starter != NULL)
-        io_cancel(io, d->cluster->fence->starter); /* no leader will ever call its replica */
+    else if (cluster_is_displaced(cluster))
+        give_way(io, d);
     task->pause_ms = d->removals.count > 0 ? ACTIVE_MS : IDLE_MS;
     task->is_done = atomic_load(&d->cluster->was_removed);
     return err;

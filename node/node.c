@@ -50,7 +50,8 @@ enum { LEADER_MS = 100 };
 bool node_must_restart(const struct node *node)
 {
     return atomic_load(&node->fence.superseded) || recover_agent_must_restart(node->agent) ||
-           gateway_lease_is_lost(node->lease) || atomic_load(&node->root_sync.key_is_outdated);
+           gateway_lease_is_lost(node->lease) || atomic_load(&node->root_sync.key_is_outdated) ||
+           atomic_load(&node->cluster.is_displaced);
 }
 
 const struct host_removals *node_removals(const struct node *node)
@@ -382,8 +383,6 @@ static enum err join_as_gateway(struct io *io, const struct node_options *option
 static enum err join_as_member(struct io *io, const struct node_options *options, struct node *node)
 {
     struct node_metadata *metadata = &node->metadata;
-    if (node->cluster.cluster != NULL && cluster_is_displaced(node->cluster.cluster))
-        return FAIL(ERR_MISMATCH, "another host has replaced this one at its address");
     node->reads_only = node_metadata_reads_only(io, metadata);
     readiness_begin_step(node->readiness, "registering the drives with the metadata service");
     if (node->reads_only) {
@@ -620,8 +619,8 @@ static enum err refuse_removed(const struct node_options *options)
     return ERR_FENCED;
 }
 
-/* Each repetition has a higher incarnation than the one before, or follows a gateway's expiry or a
- * request of `shale recover`. */
+/* Each repetition has a higher incarnation than the one before, or follows a gateway's expiry, a
+ * request of `shale recover` or a conflict with another process. */
 enum err node_start(struct io *io, const struct node_options *options, struct node **out_node)
 {
     assert((options->directory_count == 0) == (options->roles == HOST_ROLE_GATEWAY));

@@ -6,6 +6,7 @@
 #include "meta/voters.h"
 #include "node/health.h"
 #include "node_roles.h"
+#include "outdated_host.h"
 #include "removal_files.h"
 #include "rpc/gateway_id.h"
 #include "runtime/deadline.h"
@@ -19,6 +20,7 @@
 enum { KIND_SEAL_KEY = 0x010 };
 #define ASK_NS (2 * IO_NS_PER_S)
 #define FILE_NAME "host"
+#define REPLACED_FILE_NAME "replaced-hosts"
 #define ENDPOINTS_FILE_NAME "endpoints"
 
 /* --- what stands on the drives --- */
@@ -43,14 +45,24 @@ static enum err keep(struct io *io, void *context, struct slice text)
     return write_to_drives(io, context, FILE_NAME, text);
 }
 
+static enum err keep_replaced(struct io *io, void *context, struct slice text)
+{
+    return write_to_drives(io, context, REPLACED_FILE_NAME, text);
+}
+
+static enum err discard_votes(struct io *io, void *context)
+{
+    const struct node_cluster *cluster = context;
+    return outdated_host_discard_votes(io, cluster->options);
+}
+
 static enum err save_endpoints(struct io *io, void *context, struct slice text)
 {
     return write_to_drives(io, context, ENDPOINTS_FILE_NAME, text);
 }
 
-static enum err start_endpoints(struct io *io, struct node_cluster *cluster)
+static void load_endpoints(struct io *io, const struct node_options *options, struct bytes *out)
 {
-    const struct node_options *options = cluster->options;
     uint8_t saved[ENDPOINTS_SAVED_BYTES_MAX];
     size_t bytes = 0;
     for (uint32_t i = 0; i < options->directory_count && bytes == 0; i++) {
@@ -58,10 +70,17 @@ static enum err start_endpoints(struct io *io, struct node_cluster *cluster)
                             &bytes) != OK)
             bytes = 0;
     }
+    bytes_append(out, slice_of(saved, bytes));
+}
+
+static enum err start_endpoints(struct io *io, struct node_cluster *cluster)
+{
+    AUTO_VALUE(bytes) saved = {.max = ENDPOINTS_SAVED_BYTES_MAX};
+    load_endpoints(io, cluster->options, &saved);
     struct endpoints_options with = {.rpc = cluster_rpc(cluster->cluster),
                                      .connections = cluster_connections(cluster->cluster),
                                      .own_address = cluster_own_address(cluster->cluster),
-                                     .saved = slice_of(saved, bytes),
+                                     .saved = bytes_slice(&saved),
                                      .save = save_endpoints,
                                      .context = cluster};
     cluster->endpoints = endpoints_new(io, &with);
@@ -69,14 +88,15 @@ static enum err start_endpoints(struct io *io, struct node_cluster *cluster)
 }
 
 /* The newest of the drives'. Secret. */
-static void find_kept(struct io *io, const struct node_options *options, struct bytes *out)
+static void find_kept(struct io *io, const struct node_options *options, const char *name,
+                      struct bytes *out)
 {
     uint8_t *text = OPENSSL_secure_zalloc(DRIVE_FILE_BYTES_MAX);
     uint64_t newest = 0;
     assert(text != NULL); /* its size is reckoned with */
     for (uint32_t i = 0; i < options->directory_count; i++) {
         size_t bytes = 0;
-        if (drive_file_read(io, options->directories[i], FILE_NAME, text, DRIVE_FILE_BYTES_MAX,
+        if (drive_file_read(io, options->directories[i], name, text, DRIVE_FILE_BYTES_MAX,
                             &bytes) != OK)
             continue;
         uint64_t starts = cluster_kept_starts(slice_of(text, bytes));
@@ -248,14 +268,32 @@ static enum clock_quorum find_members_quorum(void *context)
 
 /* --- life --- */
 
+/* Completes `with` from the drives. The fence is loaded. */
+static enum err open_from_drives(struct io *io, const struct node_options *options,
+                                 struct node_cluster *cluster, struct cluster_options with)
+{
+    AUTO_VALUE(bytes) kept = {.max = DRIVE_FILE_BYTES_MAX};
+    AUTO_VALUE(bytes) replaced = {.max = DRIVE_FILE_BYTES_MAX};
+    AUTO_VALUE(bytes) endpoints = {.max = ENDPOINTS_SAVED_BYTES_MAX};
+    find_kept(io, options, FILE_NAME, &kept);
+    find_kept(io, options, REPLACED_FILE_NAME, &replaced);
+    load_endpoints(io, options, &endpoints);
+    with.kept = bytes_slice(&kept);
+    with.replaced = bytes_slice(&replaced);
+    with.endpoints = bytes_slice(&endpoints);
+    /* Drives that were recovered from a backup must not be refused as older copies. */
+    with.starts_min = cluster->fence->own.number << 32;
+    enum err err = cluster_open(io, &with, &cluster->cluster);
+    OPENSSL_cleanse(kept.data, kept.bytes);
+    return err;
+}
+
 static enum err open_cluster(struct io *io, const struct node_options *options,
                              struct node_cluster *cluster, const struct storage_identity *identity)
 {
-    AUTO_VALUE(bytes) kept = {.max = DRIVE_FILE_BYTES_MAX};
     AUTO_VALUE(bytes) incarnation = {.max = META_INCARNATION_BYTES_MAX};
     TRY(node_fence_load(io, cluster->fence, options, identity->cluster_id));
     meta_incarnation_encode(&cluster->fence->own, &incarnation);
-    find_kept(io, options, &kept);
     cluster->had_metadata = has_marker(io, options);
     cluster->had_seal_key = seal_key_is_there(io, options->directories, options->directory_count);
     struct tombstones *tombstones = mem_new(struct tombstones);
@@ -267,23 +305,21 @@ static enum err open_cluster(struct io *io, const struct node_options *options,
         .joins_only = !host_roles_include(options->roles, HOST_ROLE_META),
         .gateway = options->roles == HOST_ROLE_GATEWAY,
         .node_id = identity->node_id,
-        .kept = bytes_slice(&kept),
         .settled = cluster->had_metadata,
         .metrics = options->metrics,
         .buffer_bytes = options->peer_buffer_bytes,
         .incarnation = bytes_slice(&incarnation),
-        /* Drives that were recovered from a backup must not be refused as older copies. */
-        .starts_min = cluster->fence->own.number << 32,
         .admit = node_fence_admit,
         .admit_context = cluster->fence,
         .tombstones = tombstones,
         .keep = keep,
+        .discard_votes = options->accepts_loss ? discard_votes : NULL,
+        .keep_replaced = keep_replaced,
         .check_growth = node_roles_check_growth,
         .context = cluster,
     };
     memcpy(with.cluster_id, identity->cluster_id, sizeof with.cluster_id);
-    enum err err = cluster_open(io, &with, &cluster->cluster);
-    OPENSSL_cleanse(kept.data, kept.bytes);
+    enum err err = open_from_drives(io, options, cluster, with);
     mem_free(tombstones);
     return err;
 }
@@ -292,18 +328,13 @@ enum err node_cluster_open_anonymous(struct io *io, const struct node_options *o
                                      struct node_cluster *cluster, const uint8_t cluster_id[16],
                                      struct cluster **out_cluster)
 {
-    AUTO_VALUE(bytes) kept = {.max = DRIVE_FILE_BYTES_MAX};
-    find_kept(io, options, &kept);
     struct cluster_options with = {.list = options->cluster->hosts,
                                    .secret = options->cluster->secret,
                                    .plain = options->cluster->plain,
-                                   .kept = bytes_slice(&kept),
                                    .settled = true, /* or an empty host could found a new cluster */
                                    .metrics = options->metrics};
     memcpy(with.cluster_id, cluster_id, sizeof with.cluster_id);
-    enum err err = cluster_open(io, &with, &cluster->cluster);
-    OPENSSL_cleanse(kept.data, kept.bytes);
-    TRY(err);
+    TRY(open_from_drives(io, options, cluster, with));
     cluster->home = io;
     node_roles_serve(cluster);
     *out_cluster = TAKE(cluster->cluster);

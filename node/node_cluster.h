@@ -18,11 +18,12 @@ struct node_cluster {
     uint64_t own_id;         /* once it has joined */
     struct cluster *cluster;
     struct cluster_clock *clock;
-    bool had_metadata;        /* at its start */
-    bool had_seal_key;        /* likewise, unless that key has proved wrong */
-    bool awaits_seal_key;     /* its start waits, because no reachable host has the key */
-    bool departs;             /* it was removed from the cluster, and is not ready any more */
-    _Atomic bool was_removed; /* and is to be stopped now */
+    bool had_metadata;         /* at its start */
+    bool had_seal_key;         /* likewise, unless that key has proved wrong */
+    bool awaits_seal_key;      /* its start waits, because no reachable host has the key */
+    bool departs;              /* it was removed from the cluster, and is not ready any more */
+    _Atomic bool was_removed;  /* and is to be stopped now */
+    _Atomic bool is_displaced; /* cluster_is_displaced: it is to be restarted now */
     uint64_t leaving[1 + CLUSTER_HOSTS_MAX]; /* members that are being removed */
     uint32_t leaving_count;
     struct endpoints *endpoints;

@@ -3,6 +3,7 @@
 #include "base/mem.h"
 #include "greeting.h"
 #include "peer.h"
+#include "rpc/hint.h"
 #include "rpc/idle.h"
 #include "rpc/pipeline.h"
 #include <stdio.h>
@@ -100,7 +101,7 @@ static enum err open(struct io *io, struct channel *channel, struct connection *
     char address[STREAM_ADDRESS_BYTES_MAX];
     uint64_t begin_ns = io_now_ns(io);
     channel->hint_version = atomic_load(&peer->hint_version);
-    if (atomic_load(&peer->prefers_hint) && peer_copy_hint(peer, address)) {
+    if (atomic_load(&peer->prefers_hint) && rpc_peer_get_hint(peer, address, sizeof address)) {
         AUTO_VALUE(bytes) ignored = {.max = RPC_REASON_BYTES_MAX};
         (void)io_set_deadline(io, begin_ns + HINT_NS);
         enum err result = open_at(io, channel, address, out_connection, &ignored);

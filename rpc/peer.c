@@ -6,6 +6,7 @@
 #include "rpc/hint.h"
 #include "rpc/idle.h"
 #include "rpc/pipeline.h"
+#include "rpc/quiet.h"
 #include <assert.h>
 #include <stdio.h>
 
@@ -113,12 +114,12 @@ void rpc_peer_set_hint(struct rpc_peer *peer, const char *address)
     pthread_mutex_unlock(&peer->mutex);
 }
 
-bool peer_copy_hint(struct rpc_peer *peer, char out[STREAM_ADDRESS_BYTES_MAX])
+bool rpc_peer_get_hint(struct rpc_peer *peer, char *out, size_t bytes)
 {
     pthread_mutex_lock(&peer->mutex);
-    memcpy(out, peer->hint, sizeof peer->hint);
+    int length = snprintf(out, bytes, "%s", peer->hint);
     pthread_mutex_unlock(&peer->mutex);
-    return out[0] != '\0';
+    return length > 0 && (size_t)length < bytes;
 }
 
 void peer_copy_address(struct rpc_peer *peer, char out[STREAM_ADDRESS_BYTES_MAX])
@@ -128,6 +129,11 @@ void peer_copy_address(struct rpc_peer *peer, char out[STREAM_ADDRESS_BYTES_MAX]
     pthread_mutex_unlock(&peer->mutex);
 }
 
+void rpc_peer_set_quiet(struct rpc_peer *peer)
+{
+    peer->is_quiet = true;
+}
+
 void peer_note_connect(struct rpc_peer *peer, const char *reason, bool refused)
 {
     pthread_mutex_lock(&peer->mutex);
@@ -135,6 +141,8 @@ void peer_note_connect(struct rpc_peer *peer, const char *reason, bool refused)
     bool is_news = was_well != is_well || (refused && strcmp(peer->trouble, reason) != 0);
     (void)snprintf(peer->trouble, sizeof peer->trouble, "%s", reason);
     pthread_mutex_unlock(&peer->mutex);
+    if (peer->is_quiet)
+        return;
     char address[STREAM_ADDRESS_BYTES_MAX];
     peer_copy_address(peer, address);
     if (is_news && is_well)

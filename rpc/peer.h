@@ -12,6 +12,7 @@ struct reactor_channels {
 
 struct rpc_peer {
     struct rpc *rpc;
+    bool is_quiet;
     _Atomic unsigned connections;
     _Atomic uint64_t latency_ns, heard_ns, failures, dropped;
     _Atomic uint64_t congested_until_ns;
@@ -25,7 +26,5 @@ struct rpc_peer {
 };
 
 void peer_copy_address(struct rpc_peer *peer, char out[STREAM_ADDRESS_BYTES_MAX]);
-/* False when there is no hint. */
-bool peer_copy_hint(struct rpc_peer *peer, char out[STREAM_ADDRESS_BYTES_MAX]);
 /* A connect ended: `reason` empty when it was good. A change is logged. */
 void peer_note_connect(struct rpc_peer *peer, const char *reason, bool refused);

@@ -21,6 +21,7 @@ enum { ADDRESSES_MAX = 2 * CLUSTER_HOSTS_MAX, RETRY_MS = 200 };
 struct address {
     struct takeover *takeover;
     char text[HOST_ADDRESS_BYTES_MAX];
+    uint64_t former_host; /* that responded in the round before */
     struct rpc_peer *peer;
     uint64_t host; /* that responded there last; 0: none did */
 };
@@ -167,6 +168,19 @@ static enum err wait_for_leases(struct io *io, const struct takeover *takeover)
     return io_sleep_until(io, takeover->succession.wait_end_ns);
 }
 
+/* I430: a recovered copy must not fence the cluster of a running original. Each host can object
+ * before it is asked for a vote, also one that was unreachable at first. */
+static enum err claim(struct io *io, struct takeover *takeover)
+{
+    bool is_due = false;
+    for (uint32_t i = 0; i < takeover->address_count; i++) {
+        struct address *address = &takeover->addresses[i];
+        is_due |= address->host != 0 && address->host != address->former_host;
+        address->former_host = address->host;
+    }
+    return is_due ? cluster_claim(io, takeover->cluster, takeover->options->host) : OK;
+}
+
 static enum err take_over(struct io *io, struct takeover *takeover)
 {
     const struct takeover_options *options = takeover->options;
@@ -175,6 +189,7 @@ static enum err take_over(struct io *io, struct takeover *takeover)
         options->begin_step(options->context, "waiting for a majority of the register's acceptors, "
                                               "which must fence the old metadata");
         ask_addresses(io, takeover);
+        TRY(claim(io, takeover));
         enum err err = succession_step(io, &takeover->succession, takeover->proposer);
         if (err == OK || err == ERR_CANCELED)
             return err;

@@ -9,6 +9,7 @@
 #include "recovery.h"
 #include "runtime/revoke.h"
 #include "segment_check.h"
+#include "storaged/format.h"
 #include <assert.h>
 #include <inttypes.h>
 #include <stdio.h>
@@ -71,32 +72,14 @@ static enum err write_superblock(struct io *io, struct file *file,
 }
 
 /* What the node notes on each of its drives. One that was emptied just before has it alone. */
-static const char *const notes[] = {"metadata-made",
-                                    "root-credentials",
-                                    "root-credentials.new",
-                                    "seal-key",
-                                    "seal-key.new",
-                                    "seal-key.former",
-                                    "seal-key.former.new",
-                                    "host",
-                                    "host.new",
-                                    "endpoints",
-                                    "endpoints.new",
-                                    "meta.incarnation",
-                                    "meta.incarnation.new",
-                                    "catalog",
-                                    "catalog.new",
-                                    "register",
-                                    "register.new",
-                                    "acceptor",
-                                    "acceptor.new",
-                                    "bucket-directories",
-                                    "bucket-directories.new",
-                                    "minio-imported",
-                                    "minio-imported.new",
-                                    "minio-importing",
-                                    "minio-importing.new",
-                                    NULL};
+static const char *const notes[] = {
+    "metadata-made",      "root-credentials",   "root-credentials.new",   "seal-key",
+    "seal-key.new",       "seal-key.former",    "seal-key.former.new",    "host",
+    "host.new",           "replaced-hosts",     "replaced-hosts.new",     "endpoints",
+    "endpoints.new",      "meta.incarnation",   "meta.incarnation.new",   "catalog",
+    "catalog.new",        "register",           "register.new",           "acceptor",
+    "acceptor.new",       "bucket-directories", "bucket-directories.new", "minio-imported",
+    "minio-imported.new", "minio-importing",    "minio-importing.new",    NULL};
 
 static bool is_note(const char *name)
 {
@@ -263,6 +246,32 @@ static enum err update_superblock(struct io *io, struct drive *drive,
     if (err != OK && err != ERR_CANCELED && err != ERR_NO_SPACE && err != ERR_BUSY &&
         err != ERR_TIMEOUT)
         drive_fence(drive, "superblock", err);
+    return err;
+}
+
+static enum err raise_counters(struct io *io, struct file *file, struct superblock *superblock,
+                               uint64_t counter)
+{
+    TRY(read_superblock(io, file, superblock));
+    if (superblock->mount_counter < counter)
+        superblock->mount_counter = counter;
+    for (uint32_t i = 0; i < superblock->drive_count; i++) {
+        uint64_t *recorded = &superblock->drives[i].mount_counter;
+        if (*recorded != 0 && *recorded < counter) /* 0: never used */
+            *recorded = counter;
+    }
+    return write_superblock(io, file, superblock);
+}
+
+enum err storage_raise_mount_counters(struct io *io, const char *directory, uint64_t counter)
+{
+    AUTO_STRING path = path_of(directory, "superblock");
+    AUTO(file) file = NULL;
+    TRY(io_open(io, path, FILE_WRITE, &file));
+    TRY(io_lock(io, file));
+    struct superblock *superblock = mem_new(struct superblock);
+    enum err err = raise_counters(io, file, superblock, counter);
+    mem_free(superblock);
     return err;
 }
 

@@ -1,12 +1,15 @@
 """Hosts that turn up with intact drives after they were replaced; see docs/operate/clusters.md."""
 
 import json
+import subprocess
 
 import pytest
 from server import NotStarted
 from test_backup import admin
 from test_range_recovery import BODIES, check
 from test_recover_command import fill, launch, starting
+from test_rolling_upgrade import release
+from test_tags_and_cors import aws
 from wire import eventually
 
 pytestmark = pytest.mark.full
@@ -69,16 +72,17 @@ def test_originals_bring_their_objects_back_at_new_addresses(new_cluster, accept
     check(replacements[0], BODIES)
 
 
-def test_an_original_is_refused_at_its_address_until_its_replacement_is_removed(new_cluster):
+def test_an_original_returns_at_its_address_also_after_its_replacement_is_removed(new_cluster):
     cluster, (spare,) = start_three(new_cluster, 1)
     first, _, host = cluster.hosts
     swap_drives(host, spare)
     host.start()
     cluster.wait_until_whole()
     swap_drives(host, spare)
-    for _ in range(2):
-        with pytest.raises(NotStarted, match="at a new address"):
-            host.start()
+    host.start()
+    cluster.wait_until_whole()
+    assert count_hosts(first) == 3
+    check(host, BODIES)
 
     swap_drives(host, spare)
     host.start()
@@ -89,3 +93,61 @@ def test_an_original_is_refused_at_its_address_until_its_replacement_is_removed(
     host.start()
     assert eventually(lambda: count_hosts(first) == 3, 30)
     check(host, BODIES)
+
+
+def test_a_copy_is_refused_beside_its_original_and_needs_consent_once_it_is_outdated(new_cluster):
+    cluster, (spare,) = start_three(new_cluster, 1)
+    first, second, host = cluster.hosts
+    host.stop()
+    spare.directories[0].parent.mkdir(exist_ok=True)
+    for pair in zip(host.directories, spare.directories, strict=True):
+        subprocess.run(["cp", "-aT", "--sparse=always", *pair], check=True)
+    host.start()
+    cluster.wait_until_whole()
+    with pytest.raises(NotStarted, match=f"already running at {address(host)}"):
+        spare.start()
+
+    swap_drives(host, spare)
+    for _ in range(3):
+        with pytest.raises(NotStarted, match="outdated copies; start it with its current drives"):
+            host.start()
+    host.flags.append("--accept-loss")
+    host.start()
+    cluster.wait_until_whole()
+    assert list(host.directories[0].parent.glob("*/meta.old-*"))
+    second.kill9()
+    check(first, BODIES)
+
+
+def test_hosts_that_0_12_locked_out_return_after_the_upgrade(new_cluster, tmp_path):
+    cluster = new_cluster(3)
+    for host in cluster.hosts:
+        host.wrapper = release(12)
+    cluster.start().wait_until_whole()
+    survivor, *others = cluster.hosts
+    fill(survivor)
+
+    def member_ids():
+        return {host["id"] for host in json.loads(survivor.admin("/cluster")[1])["hosts"]}
+
+    originals = member_ids()
+    volumes = [host.directories for host in others]
+    for number, host in enumerate(others):
+        host.kill9()
+        host.directories = [tmp_path / f"unmounted{number}"]
+    with pytest.raises(NotStarted), starting(*others):  # without a majority they never become ready
+        assert eventually(lambda: len(member_ids() - originals) == 2, 60)
+        for host in others:
+            host.process.kill()
+    for host, directories in zip(others, volumes, strict=True):
+        host.directories = directories
+        with pytest.raises(NotStarted, match="cannot rejoin"):
+            host.start()
+
+    cluster.kill9()
+    for host in cluster.hosts:
+        host.wrapper = []
+    cluster.start().wait_until_whole()
+    assert member_ids() == originals
+    aws(survivor, "s3", "sync", "--quiet", "s3://data", str(tmp_path / "read"))
+    assert {key: (tmp_path / "read" / key).read_bytes() for key in BODIES} == BODIES

@@ -46,12 +46,19 @@ struct cluster_options {
     /* What the drives say; zeros and empty: nothing yet. */
     uint8_t cluster_id[CLUSTER_ID_BYTES];
     uint64_t node_id;
-    struct slice kept; /* what `keep` was given last */
-    bool settled;      /* they have had metadata */
+    struct slice kept;      /* what `keep` was given last */
+    struct slice replaced;  /* likewise, `keep_replaced` */
+    struct slice endpoints; /* as endpoints_options.saved */
+    bool settled;           /* they have had metadata */
     struct metrics *metrics;
     size_t buffer_bytes; /* for what other hosts send; 0: 64 MiB */
     /* Write it to the drives, durably. Secret. */
     enum err (*keep)(struct io *io, void *context, struct slice text);
+    /* The same for the list of replaced hosts, which is another file of the same format. */
+    enum err (*keep_replaced)(struct io *io, void *context, struct slice text);
+    /* The drives are outdated copies: durably set aside every replica and acceptor, so that the
+     * host can join. NULL: it is refused. */
+    enum err (*discard_votes)(struct io *io, void *context);
     /* Called before this host joins as one of more than CLUSTER_HOSTS_FORMAT_8_MAX. OK: every
      * member has format version 9. ERR_LIMIT: not yet. NULL: the same as ERR_LIMIT. */
     enum err (*check_growth)(struct io *io, void *context);
@@ -70,9 +77,13 @@ uint64_t cluster_kept_starts(struct slice kept);
  * a log line. */
 enum err cluster_open(struct io *io, const struct cluster_options *options,
                       struct cluster **out_cluster);
+/* Ask all known addresses whether this process may run as `node_id`, which is 0 for empty drives.
+ * Takes seconds at most. With a log line, ERR_MISMATCH: another process has its id or seat;
+ * ERR_STALE: the drives are outdated copies. ERR_FENCED: cluster_was_removed. */
+enum err cluster_claim(struct io *io, struct cluster *cluster, uint64_t node_id);
 /* Waits as long as it takes, and says in the log for whom. ERR_MISMATCH: the drives are of another
- * cluster than the other hosts. ERR_FENCED: cluster_was_removed. ERR_INVALID: there is no cluster,
- * and no host of the list can found one. */
+ * cluster than the other hosts. ERR_INVALID: there is no cluster, and no host of the list can found
+ * one. Includes cluster_claim and its errors. */
 enum err cluster_meet(struct io *io, struct cluster *cluster);
 /* This host makes the cluster; false: it has joined one. */
 bool cluster_founds(const struct cluster *cluster);
@@ -110,7 +121,7 @@ const struct tombstones *cluster_tombstones(const struct cluster *cluster);
 void cluster_set_tombstones(struct cluster *cluster, const struct tombstones *tombstones);
 /* Another host has reported that this one was removed from the cluster. */
 bool cluster_was_removed(const struct cluster *cluster);
-/* This host has the address of its replacement, so no member calls it. The remedy is logged. */
+/* Another process has this host's id or seat. It must restart, so that cluster_claim decides. */
 bool cluster_is_displaced(const struct cluster *cluster);
 
 /* What a host sends to ask for a sealed key: it names the formats that the host can read. */

@@ -25,6 +25,10 @@ struct endpoints_options {
     void *context;
 };
 
+/* The "IP:PORT" of a member in a saved table. False: it has none, or needs none. Pure. */
+bool endpoints_find_saved(struct slice saved, const struct member *member,
+                          char out[HOST_ADDRESS_BYTES_MAX]);
+
 /* Restore the table and serve calls. `io` is the home of the connections; all functions are called
  * there. */
 struct endpoints *endpoints_new(struct io *io, const struct endpoints_options *options);

@@ -51,15 +51,19 @@ struct member *members_find_address(struct members *members, const char *address
 /* NULL: the seat is free. */
 struct member *members_find_seat(struct members *members, uint64_t seat);
 /* Whether `a` had their common seat before `b`. The first holder precedes all others, whatever
- * its number. */
+ * its number, until it takes the seat back. */
 bool member_precedes(const struct member *a, const struct member *b);
-/* True if the entry could be that of a replaced host that has taken its seat back. */
+/* Whether a process with this count of starts and this life has missed the start in `known`. */
+bool member_supersedes(const struct member *known, uint64_t starts, uint64_t life);
+/* True if the entry could be that of a replaced host that has taken its seat back unchecked. */
 bool member_is_doubtful(const struct member *member);
 /* False if a doubtful entry would evict another host, unless `sender` is a third host that was a
  * member before the entry's seat was taken (I138). */
 bool members_trust_claim(struct members *members, const struct member *claim, uint64_t sender);
 /* Give a replaced host an unused seat, so that it can be a member beside its replacement. */
 void member_leave_seat(struct member *host);
+/* Make a replaced host the successor of `holder`, its replacement. */
+void member_take_seat_back(struct member *host, const struct member *holder, uint64_t now_ms);
 /* True if `host` has replaced another one, which it did at host->number, in milliseconds. */
 bool members_is_replacement(const struct members *members, const struct member *host);
 /* Seat and number of a host that joins; its node id and address are filled in. */
@@ -73,6 +77,11 @@ enum err members_put(struct members *members, const struct member *member, bool 
 /* The same, but ERR_LIMIT if a new seat would make more than `count_max` members. */
 enum err members_put_within(struct members *members, const struct member *member,
                             uint32_t count_max, bool *out_changed);
+/* The entry that members_put would overwrite. NULL: none. */
+struct member *members_find_superseded(struct members *members, const struct member *member);
+/* Record the entry in a list that has the latest of each node id, whatever their seats. A full list
+ * drops the one that was recorded first. */
+void members_remember(struct members *history, const struct member *member);
 /* Equal for tables with the same entries, in any order. */
 uint64_t members_hash(const struct members *members);
 void members_walk(struct codec *codec, struct members *members);

@@ -9,3 +9,5 @@
  * and an attempt that is not being answered. The judge verifies who answers, as always. Changing
  * the peer's address drops the hint. */
 void rpc_peer_set_hint(struct rpc_peer *peer, const char *address);
+/* Copy the hint into `out`, which has room for `bytes`. False: there is none, or it is longer. */
+bool rpc_peer_get_hint(struct rpc_peer *peer, char *out, size_t bytes);

@@ -15,3 +15,7 @@ uint32_t storage_format_version(const struct storage *storage);
 /* Durably record `version` on the drives that are online, unless they have it already. Other drives
  * get it when they return. From reactor 0. */
 enum err storage_raise_format_version(struct io *io, struct storage *storage, uint32_t version);
+
+/* Before the storage is opened: durably raise the drive's mount counter, and those in its table, to
+ * `counter`. An outdated copy then counts as current, so it must hold no vote. ERR_LOCKED. */
+enum err storage_raise_mount_counters(struct io *io, const char *directory, uint64_t counter);

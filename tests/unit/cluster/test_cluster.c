@@ -61,6 +61,13 @@ static enum err keep(struct io *io, void *context, struct slice text)
     return OK;
 }
 
+/* sim_hosts tests that this list outlasts a restart. */
+static enum err keep_replaced(struct io *io, void *context, struct slice text)
+{
+    (void)context, (void)text;
+    return io_sleep_ms(io, 1);
+}
+
 static enum err check_growth(struct io *io, void *context)
 {
     (void)io;
@@ -122,6 +129,7 @@ static void host_fiber(struct io *io, void *argument)
         .settled = host->drives.settled,
         .metrics = metrics,
         .keep = keep,
+        .keep_replaced = keep_replaced,
         .check_growth = check_growth,
         .context = host,
         .plain = host->world->plain != host->differs,
@@ -468,7 +476,7 @@ static void restart_with(struct host *host, const struct drives *drives)
     run_for(host->world, 10 * IO_NS_PER_S);
 }
 
-static void a_replaced_host_rejoins_only_at_a_new_address(void **state)
+static void a_replaced_host_rejoins_at_its_own_or_a_new_address(void **state)
 {
     (void)state;
     struct world *world = world_new(seeds_first(), 3);
@@ -479,14 +487,17 @@ static void a_replaced_host_rejoins_only_at_a_new_address(void **state)
     struct drives original = host->drives;
     restart_with(host, &(struct drives){0});
     struct drives replacement = host->drives;
+    struct drives outdated = original;
     for (unsigned i = 0; i < 2; i++) { /* the second start has the table that the first saved */
         restart_with(host, &original);
-        assert_true(cluster_is_displaced(host->cluster));
+        assert_true(is_whole(world));
         original = host->drives;
     }
     restart_with(host, &replacement);
     assert_true(is_whole(world));
     world_add(world);
+    restart_with(&world->hosts[3], &outdated);
+    assert_int_equal(world->hosts[3].result, ERR_STALE);
     for (unsigned i = 0; i < 2; i++) {
         restart_with(&world->hosts[3], &original);
         assert_true(is_whole(world));
@@ -527,7 +538,7 @@ static bool lists(const struct host *host, uint64_t node_id)
 
 /* The cases: the first or a later holder of the seat, after one or two starts with the earlier
  * release, at the address of its replacement or at a new one. */
-static void an_earlier_release_does_not_evict_its_replacement(void **state)
+static void an_earlier_release_does_not_lock_its_replacement_out(void **state)
 {
     (void)state;
     for (unsigned variant = 0; variant < 8; variant++) {
@@ -545,8 +556,10 @@ static void an_earlier_release_does_not_evict_its_replacement(void **state)
         if ((variant & 4) != 0)
             world_add(world);
         restart_with((variant & 4) != 0 ? &world->hosts[3] : host, &original);
-        assert_true(lists(&world->hosts[0], replacement.node_id));
-        assert_true(lists(&world->hosts[2], replacement.node_id));
+        /* It returns in place of the stopped replacement, unless its entry is doubtful. */
+        uint64_t holder = variant < 3 ? original.node_id : replacement.node_id;
+        assert_true(lists(&world->hosts[0], holder));
+        assert_true(lists(&world->hosts[2], holder));
         restart_with(host, &replacement);
         assert_false(cluster_is_displaced(host->cluster));
         assert_true(lists(&world->hosts[0], replacement.node_id));
@@ -649,9 +662,9 @@ int main(void)
         cmocka_unit_test(failures_are_noticed_through_three_connections),
         cmocka_unit_test(a_new_member_becomes_known_to_hosts_that_it_cannot_reach),
         cmocka_unit_test(strangers_are_refused),
-        cmocka_unit_test(a_replaced_host_rejoins_only_at_a_new_address),
+        cmocka_unit_test(a_replaced_host_rejoins_at_its_own_or_a_new_address),
         cmocka_unit_test(a_joining_host_does_not_spread_the_claim_of_a_replaced_one),
-        cmocka_unit_test(an_earlier_release_does_not_evict_its_replacement),
+        cmocka_unit_test(an_earlier_release_does_not_lock_its_replacement_out),
         cmocka_unit_test(an_empty_host_that_is_sent_a_table_before_it_joins_takes_its_seat),
         cmocka_unit_test(keys_go_under_the_secret),
     };

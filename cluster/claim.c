@@ -1,0 +1,212 @@
+/* Before a starting host writes anything, it asks every address that it knows whether its node id
+ * or seat is in use, outdated or removed (I430). An objection stops it. Silence does not, so that
+ * hosts can move, and can start after a power failure. */
+#include "base/log.h"
+#include "base/mem.h"
+#include "cluster_core.h"
+#include "runtime/deadline.h"
+
+#include <inttypes.h>
+
+enum {
+    CLAIM_VERSION = 1,
+    WITNESSES_MAX = 3 * CLUSTER_HOSTS_MAX + 1, /* listed, stored, endpoints, and its own */
+};
+#define CLAIM_NS ((INQUIRY_ROUNDS_MAX + 1) * PROBE_NS)
+
+struct claim {
+    uint8_t cluster_id[CLUSTER_ID_BYTES];
+    uint64_t node_id; /* 0: its drives are empty */
+    uint64_t life;
+    char address[HOST_ADDRESS_BYTES_MAX];
+};
+
+struct verdict {
+    uint64_t starts, life;              /* the last start known of this node id; zeros: none */
+    char rival[HOST_ADDRESS_BYTES_MAX]; /* of the running incumbent; empty: there is none */
+};
+
+static void walk_claim(struct codec *codec, struct claim *claim)
+{
+    codec_version(codec, CLAIM_VERSION);
+    codec_raw(codec, claim->cluster_id, sizeof claim->cluster_id);
+    codec_u64(codec, &claim->node_id);
+    codec_u64(codec, &claim->life);
+    codec_text(codec, claim->address, sizeof claim->address);
+}
+
+static void walk_verdict(struct codec *codec, struct verdict *verdict)
+{
+    codec_u64(codec, &verdict->starts);
+    codec_u64(codec, &verdict->life);
+    codec_text(codec, verdict->rival, sizeof verdict->rival);
+}
+
+/* --- the witness --- */
+
+enum err cluster_judge_claim(struct io *io, struct cluster *cluster, struct slice request,
+                             struct bytes *out_response)
+{
+    struct claim claim = {0};
+    struct verdict verdict = {0};
+    struct codec codec = codec_reader(request);
+    walk_claim(&codec, &claim);
+    TRY(codec_finish(&codec, "claim"));
+    if (memcmp(claim.cluster_id, cluster->hello.cluster_id, CLUSTER_ID_BYTES) != 0)
+        return ERR_MISMATCH;
+    const struct member *known = cluster_last_start(cluster, claim.node_id);
+    if (known != NULL)
+        verdict = (struct verdict){.starts = known->starts, .life = known->life};
+    const struct member *incumbent = members_find(&cluster->members, claim.node_id);
+    if (incumbent == NULL)
+        incumbent = members_find_address(&cluster->members, claim.address);
+    if (incumbent != NULL) {
+        memcpy(verdict.rival, incumbent->address, sizeof verdict.rival);
+        if (incumbent->node_id != cluster->hello.node_id &&
+            incumbent_await(io, cluster, incumbent, claim.life) != ERR_EXISTS)
+            verdict.rival[0] = '\0';
+    }
+    codec = codec_writer(out_response);
+    walk_verdict(&codec, &verdict);
+    return OK;
+}
+
+/* --- the claimant --- */
+
+struct witness {
+    struct poll *poll;
+    char address[HOST_ADDRESS_BYTES_MAX];
+};
+
+struct poll {
+    struct cluster *cluster;
+    struct claim claim;
+    char rival[HOST_ADDRESS_BYTES_MAX];
+    uint64_t missed_start; /* the latest that the drives do not know of; 0: none */
+    uint32_t count;
+    struct witness witnesses[WITNESSES_MAX];
+};
+
+/* Comparing the previous start also exposes a copy that has caught up by starting in isolation. */
+static bool has_missed(const struct cluster *cluster, const struct verdict *verdict)
+{
+    uint64_t previous = cluster->hello.starts - 1;
+    return verdict->starts > previous ||
+           (verdict->starts == previous && cluster->previous_life != 0 &&
+            verdict->life != cluster->previous_life);
+}
+
+static void ask_verdict(struct io *io, struct poll *poll, struct rpc_peer *peer)
+{
+    AUTO_VALUE(bytes) head = {.max = RPC_HEAD_BYTES_MAX};
+    AUTO_VALUE(rpc_answer) answer = {0};
+    struct verdict verdict = {0};
+    struct codec codec = codec_writer(&head);
+    walk_claim(&codec, &poll->claim);
+    struct rpc_request request = {.kind = KIND_CLAIM, .head = bytes_slice(&head)};
+    if (WITH_DETACHED_TIMEOUT(io, CLAIM_NS, rpc_call(io, peer, &request, &answer)) != OK)
+        return; /* as from a release before format version 13 */
+    codec = codec_reader(bytes_slice(&answer.head));
+    walk_verdict(&codec, &verdict);
+    if (codec_finish(&codec, "verdict on a claim") != OK)
+        return;
+    if (verdict.rival[0] != '\0')
+        memcpy(poll->rival, verdict.rival, sizeof poll->rival);
+    if (has_missed(poll->cluster, &verdict) && verdict.starts > poll->missed_start)
+        poll->missed_start = verdict.starts;
+}
+
+static void ask_fiber(struct io *io, void *argument)
+{
+    const struct witness *witness = argument;
+    struct poll *poll = witness->poll;
+    struct cluster *cluster = poll->cluster;
+    struct probe probe;
+    enum err err = probe_open(io, cluster, witness->address, &probe);
+    for (uint32_t i = 0; i < cluster->seed_count; i++) {
+        if (strcmp(cluster->list.hosts[cluster->seeds[i].place], witness->address) == 0)
+            cluster->seeds[i].is_silent = err == ERR_TIMEOUT;
+    }
+    if (err == OK && probe.hello.life != poll->claim.life) {
+        if (poll->claim.node_id != 0 && probe.hello.node_id == poll->claim.node_id)
+            memcpy(poll->rival, witness->address, sizeof poll->rival);
+        ask_verdict(io, poll, probe.peer);
+        cluster_ask_if_removed(io, cluster, probe.peer);
+    }
+    probe_close(io, cluster, &probe);
+}
+
+static void add_witness(struct poll *poll, const char address[HOST_ADDRESS_BYTES_MAX])
+{
+    /* This process has bound its IP address, but its name may also lead to another one. */
+    bool is_needless = strcmp(address, poll->claim.address) == 0 && host_address_is_number(address);
+    for (uint32_t i = 0; i < poll->count; i++)
+        is_needless |= strcmp(poll->witnesses[i].address, address) == 0;
+    if (is_needless)
+        return;
+    assert(poll->count < WITNESSES_MAX);
+    poll->witnesses[poll->count].poll = poll;
+    memcpy(poll->witnesses[poll->count++].address, address, HOST_ADDRESS_BYTES_MAX);
+}
+
+static enum err ask_witnesses(struct io *io, struct poll *poll)
+{
+    const struct cluster *cluster = poll->cluster;
+    add_witness(poll, cluster->list.own_address);
+    for (uint32_t i = 0; i < cluster->list.count; i++)
+        add_witness(poll, cluster->list.hosts[i]);
+    for (uint32_t i = 0; i < cluster->members.count; i++) {
+        char endpoint[HOST_ADDRESS_BYTES_MAX] = "";
+        add_witness(poll, cluster->members.of[i].address);
+        if (probe_find_endpoint(io, cluster, &cluster->members.of[i], endpoint))
+            add_witness(poll, endpoint);
+    }
+    struct fiber_group asking;
+    fiber_group_init(&asking);
+    enum err err = OK;
+    for (uint32_t i = 0; i < poll->count && err == OK; i++)
+        err = fiber_group_spawn(io, &asking, ask_fiber, &poll->witnesses[i]);
+    fiber_group_wait(io, &asking);
+    return io_canceled(io) ? ERR_CANCELED : err;
+}
+
+static enum err conclude(struct io *io, const struct poll *poll)
+{
+    struct cluster *cluster = poll->cluster;
+    if (cluster->was_removed)
+        return ERR_FENCED;
+    if (poll->rival[0] != '\0') {
+        log_error("cluster: cannot join: this host is already running at %s; stop that server "
+                  "first if this one is to take its place. Copies for a restore drill need "
+                  "another SHALE_CLUSTER_SECRET",
+                  poll->rival);
+        return ERR_MISMATCH;
+    }
+    if (poll->missed_start == 0)
+        return OK;
+    if (cluster->discard_votes == NULL) {
+        log_error("cluster: cannot join: this host's drives are outdated copies; start it with its "
+                  "current drives. If those are lost, start it with empty ones, or once with "
+                  "--accept-loss to keep the shards starts=%" PRIu64 " recorded=%" PRIu64,
+                  cluster->hello.starts - 1, poll->missed_start);
+        return ERR_STALE;
+    }
+    TRY(cluster->discard_votes(io, cluster->context));
+    cluster->hello.starts = poll->missed_start + 1;
+    return OK;
+}
+
+enum err cluster_claim(struct io *io, struct cluster *cluster, uint64_t node_id)
+{
+    struct poll *poll = mem_new(struct poll);
+    poll->cluster = cluster;
+    poll->claim = (struct claim){.node_id = node_id, .life = cluster->hello.life};
+    memcpy(poll->claim.cluster_id,
+           node_id != 0 ? cluster->hello.cluster_id : cluster_id_of(cluster), CLUSTER_ID_BYTES);
+    memcpy(poll->claim.address, cluster->list.own_address, sizeof poll->claim.address);
+    enum err err = ask_witnesses(io, poll);
+    if (err == OK)
+        err = conclude(io, poll);
+    mem_free(poll);
+    return err;
+}

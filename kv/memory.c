@@ -656,6 +656,15 @@ void kv_memory_world_free(struct kv_memory_world *world)
     mem_free(world);
 }
 
+void kv_memory_world_copy(struct kv_memory_world *from, struct kv_memory_world *to)
+{
+    assert(list_empty(&to->stores));
+    LIST_EACH(struct store, store, &from->stores, node)
+    {
+        store_new(to, store->path, treap_ref(current(store)))->durable = true;
+    }
+}
+
 struct kv_provider *kv_memory_provider(struct kv_memory_world *world)
 {
     return &world->provider;

@@ -27,6 +27,7 @@ BUCKETS = ("test_split_buckets",)
 GROWTH = (*LIVES, "--growth", "--faults", "3")
 DISASTERS = ("sim_disaster", "--seeds", "100", "--base", "1")
 DRIVE_MISTAKES = ("sim_drive_operator", "--seeds", "100", "--base", "1")
+HOSTS = ("sim_hosts", "--seeds", "90", "--base", "1")
 SITES = ("sim_sites", "--seeds", "60", "--base", "1")
 SITE_LOSS = ("sim_site_loss", "--seeds", "60", "--base", "1")
 RENAMES = (*LIVES, "--renames", "--splits", "--pack", "--encrypt", "--hosts", "3", "--faults", "3")
@@ -333,6 +334,16 @@ MUTANTS = (
     Mutant("older-drives", "cluster/hello.c", "if (hello->starts < known->starts)", "if (false)", ("test_hello",)),
     Mutant("cloned-drives", "cluster/hello.c", "if (hello->starts == known->starts && hello->life != known->life)",
            "if (false)", ("test_hello",)),
+    Mutant("running-host-is-displaced", "cluster/incumbent.c", "search->inquiry->is_running = true;",
+           "search->inquiry->is_running = false;", HOSTS),
+    Mutant("replaced-host-stays-out", "cluster/members.c", "a->node_id == a->seat && a->changes == 0",
+           "a->node_id == a->seat", HOSTS),
+    Mutant("replaced-host-is-forgotten", "cluster/member_merge.c", "members_remember(&cluster->replaced, incumbent);",
+           "(void)incumbent;", HOSTS),
+    Mutant("recovered-copy-takes-over", "node/register/takeover.c", "return is_due ?", "return is_due && false ?",
+           HOSTS),
+    Mutant("outdated-host-keeps-its-replica", "node/outdated_host.c", "TRY(set_replica_aside(io, options, drive));", "",
+           HOSTS),
     Mutant("older-member-counts", "cluster/members.c", "member->starts > known->starts",
            "member->starts < known->starts", ("test_members",)),
     Mutant("empty-host-takes-no-seat", "cluster/members.c", "before != NULL ? before->seat : host->node_id",

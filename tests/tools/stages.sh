@@ -11,7 +11,7 @@ simulation_stages=(
     "sim-growth       simulated clusters that grow, shrink and change their profiles"
     "sim-ranges       simulated clusters whose key ranges split, move and are recovered"
     "sim-snapshots    simulated clusters with snapshots and restores of buckets"
-    "sim-recovery     simulated disasters, checked against the four promises of recovery"
+    "sim-recovery     simulated disasters and recoveries, and mistakes with hosts"
     "sim-sites        replication between two simulated clusters"
 )
 
@@ -350,9 +350,9 @@ stage_fuzz() { if is_soak; then fuzz 60; else fuzz 5; fi; }
 
 # The simulations run copies of the programs, because other stages rebuild build/release meanwhile.
 prepare_simulations() {
-    build sim_node sim_cluster sim_disaster sim_sites sim_site_loss
+    build sim_node sim_cluster sim_disaster sim_hosts sim_sites sim_site_loss
     install -D -t "build/$suite-simulators" \
-        build/release/tests/sim/sim_{node,cluster,disaster,sites,site_loss}
+        build/release/tests/sim/sim_{node,cluster,disaster,hosts,sites,site_loss}
 }
 
 # Each row is the number of seeds in `./dev full`, a program and its arguments.
@@ -419,5 +419,5 @@ stage_sim_snapshots() {
         "5 sim_cluster --snapshots --renames --faults 3"
 }
 
-stage_sim_recovery() { simulate "50 sim_disaster"; }
+stage_sim_recovery() { simulate "50 sim_disaster" "90 sim_hosts"; }
 stage_sim_sites() { simulate "50 sim_sites" "50 sim_site_loss"; }

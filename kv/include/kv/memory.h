@@ -11,6 +11,9 @@ DEFINE_AUTO(kv_memory_world, kv_memory_world_free)
 /* Its `copy` takes the current state of the store at `from`, or of all stores below it, open or
  * not. The copies are durable at once. */
 struct kv_provider *kv_memory_provider(struct kv_memory_world *world);
+/* Copy the current state of all stores into an empty world, durably. The two worlds share memory
+ * afterwards, so only one thread may use them. */
+void kv_memory_world_copy(struct kv_memory_world *from, struct kv_memory_world *to);
 /* Every write and flush finds no space, and changes nothing, until this is taken back. */
 void kv_memory_set_full(struct kv_memory_world *world, bool full);
 /* Deleted keys that iterators of all stores stepped over so far: what reads cost beyond what they

@@ -1,0 +1,59 @@
+/* An operator makes and reverses mistakes with the hosts of a cluster, amid crashes and partitions.
+ * Consecutive seeds begin with each mistake in turn, and some draw a second one.
+ *
+ * sim_hosts [--seeds N] [--base SEED] [--verbose] */
+#include "base/log.h"
+#include "mistakes.h"
+#include "oracle.h"
+#include "sim_seeds.h"
+#include "sim_story_ranges.h"
+
+#include <stdlib.h>
+
+static void shuffle_members(struct run *run)
+{
+    for (uint32_t i = 1; i < run->member_count; i++) {
+        uint32_t j = run_draw(run, i + 1);
+        struct machine *member = run->members[i];
+        run->members[i] = run->members[j];
+        run->members[j] = member;
+    }
+}
+
+static void run_seed(struct seed_options options, uint64_t *totals)
+{
+    if (options.is_verbose)
+        setenv("SIM_VERBOSE", "1", true);
+    struct run *run = run_new(options.seed);
+    if (run_draw(run, 4) == 0) {
+        oracle_expect_health(run);
+        split_at(run->members[0]->host, "key3");
+    }
+    oracle_expect_health(run);
+    uint32_t rounds = 1 + (run_draw(run, 4) == 0);
+    for (uint32_t round = 0; round < rounds; round++) {
+        uint64_t index = round == 0 ? options.seed % MISTAKE_COUNT : run_draw(run, MISTAKE_COUNT);
+        run->world.story = mistakes[index].name;
+        log_info("operator: %s", run->world.story);
+        shuffle_members(run);
+        for (uint32_t i = 0; i < KEYS; i++)
+            oracle_use(run, run->members[i % run->member_count], i == 0);
+        mistakes[index].make_and_reverse(run);
+        oracle_expect_health(run);
+        run->guards_members = false;
+        totals[index]++;
+    }
+    run_free(run);
+}
+
+int main(int argc, char **argv)
+{
+    const char *names[MISTAKE_COUNT];
+    for (uint32_t i = 0; i < MISTAKE_COUNT; i++)
+        names[i] = mistakes[i].name;
+    struct seeds_program program = {.name = "sim_hosts",
+                                    .total_names = names,
+                                    .total_count = MISTAKE_COUNT,
+                                    .run_seed = run_seed};
+    return seeds_main(&program, argc, argv);
+}

@@ -1,0 +1,161 @@
+/* See run.h. */
+#include "run.h"
+
+#include "base/log.h"
+#include "base/mem.h"
+#include "oracle.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+enum { CHECK_MS = 100 };
+
+uint32_t run_draw(struct run *run, uint32_t bound)
+{
+    return (uint32_t)sim_draw(run->world.sim, bound);
+}
+
+_Noreturn void run_fail(const struct run *run, const char *what, const struct machine *machine)
+{
+    fprintf(stderr, "sim_hosts: %s seed=%" PRIu64 " mistake=%s hosts=%u name=%s machine=%s\n", what,
+            run->world.seed, run->world.story, run->member_count, machine->name,
+            machine->host->name);
+    abort();
+}
+
+void run_pass(struct run *run, uint32_t ms)
+{
+    while (ms > 0) {
+        uint32_t step_ms = ms < CHECK_MS ? ms : CHECK_MS;
+        pass_time(&run->world, step_ms * IO_NS_PER_MS);
+        ms -= step_ms;
+        if (run->guards_members)
+            oracle_check_members(run);
+    }
+}
+
+void run_cut(struct machine *a, struct machine *b)
+{
+    struct sim_link link = {.cut_until_ns = UINT64_MAX};
+    if (a == b)
+        return;
+    log_info("operator: cut %s from %s", a->host->name, b->host->name);
+    sim_set_link(a->host->machine, b->host->machine, &link);
+    sim_set_link(b->host->machine, a->host->machine, &link);
+}
+
+void run_heal(struct run *run)
+{
+    log_info("operator: heal");
+    for (uint32_t i = 0; i < run->machine_count; i++)
+        isolate(run->machines[i].host, false);
+}
+
+/* --- machines --- */
+
+struct machine *machine_new(struct run *run, const char *name)
+{
+    assert(run->machine_count < MACHINES_MAX);
+    struct machine *machine = &run->machines[run->machine_count];
+    machine->host = &run->world.hosts[run->machine_count++];
+    machine->host->may_fail = true;
+    memcpy(machine->name, name != NULL ? name : machine->host->name, NAME_BYTES);
+    return machine;
+}
+
+struct machine *machine_copy(struct run *run, const struct machine *original, const char *name)
+{
+    struct machine *copy = machine_new(run, name);
+    log_info("operator: copy %s to %s", original->host->name, copy->host->name);
+    for (uint32_t i = 0; i < run->world.drive_count; i++)
+        CHECK(&run->world, sim_copy_directory(original->host->machine, drives[i],
+                                              copy->host->machine, drives[i]) == OK);
+    kv_memory_world_copy(original->host->stores, copy->host->stores);
+    memcpy(copy->responses, original->responses, sizeof copy->responses);
+    return copy;
+}
+
+/* The first name identifies the machine, in the log and to the oracle. */
+void machine_set_resolvable(struct machine *machine, bool is_resolvable)
+{
+    AUTO_STRING names =
+        mem_format("m%s %s", machine->host->name + 1, is_resolvable ? machine->name : "-");
+    sim_machine_set_names(machine->host->machine, names);
+}
+
+void machine_start(struct machine *machine)
+{
+    log_info("operator: start %s as %s", machine->host->name, machine->name);
+    machine_set_resolvable(machine, true);
+    start(machine->host);
+}
+
+void machine_end(struct run *run, struct machine *machine)
+{
+    log_info("operator: end %s", machine->host->name);
+    if (machine->host->node != NULL && run_draw(run, 2) == 0) {
+        machine->host->stopping = true;
+        wait_until(&run->world, has_ended, machine->host);
+    } else {
+        cut_power(machine->host);
+    }
+    machine_set_resolvable(machine, false);
+}
+
+static void list_machine(struct run *run, struct host_list *list, const struct machine *machine)
+{
+    AUTO_STRING address = mem_format("%s:9100", machine->name);
+    CHECK(&run->world, host_list_add(list, slice_of_text(address)) == OK);
+}
+
+static void configure(struct host *host, struct node_options *options)
+{
+    struct run *run = CONTAINER_OF(host->world, struct run, world);
+    struct machine *machine = &run->machines[host - run->world.hosts];
+    char reason[HOST_REASON_BYTES];
+    machine->list.count = 0;
+    for (uint32_t i = 0; !machine->is_drill && i < run->member_count; i++)
+        list_machine(run, &machine->list, run->members[i]);
+    for (uint32_t i = 0; machine->is_drill && i < run->machine_count; i++) {
+        if (run->machines[i].is_drill)
+            list_machine(run, &machine->list, &run->machines[i]);
+    }
+    CHECK(&run->world, host_list_find_own(&machine->list, NULL, machine->name, reason) == OK);
+    machine->cluster = *options->cluster;
+    machine->cluster.hosts = &machine->list;
+    machine->cluster.plain = run->world.seed % 17 != 1; /* TLS handshakes are expensive */
+    options->cluster = &machine->cluster;
+    options->log_segment_bytes = 256 << 10;
+    options->accepts_loss = machine->accepts_loss;
+}
+
+/* --- life cycle --- */
+
+struct run *run_new(uint64_t seed)
+{
+    static const uint32_t counts[] = {3, 3, 3, 4, 4, MEMBERS_MAX};
+    struct run *run = mem_new(struct run);
+    struct world *world = &run->world;
+    *world = (struct world){.seed = seed, .story = "none", .configure = configure};
+    world_init(world, MACHINES_MAX);
+    world->host_count = counts[run_draw(run, sizeof counts / sizeof counts[0])];
+    world->drive_count = 1 + (run_draw(run, 3) == 0);
+    oracle_watch_votes(run);
+    while (run->member_count < world->host_count)
+        run->members[run->member_count++] = machine_new(run, NULL);
+    for (uint32_t i = 0; i < run->member_count; i++)
+        machine_start(run->members[i]);
+    wait_until(world, is_united, world);
+    CHECK(world, put(&world->hosts[0], "/bucket", 0, 0));
+    return run;
+}
+
+void run_free(struct run *run)
+{
+    for (uint32_t i = 0; i < run->machine_count; i++)
+        cut_power(run->machines[i].host);
+    world_deinit(&run->world);
+    oracle_watch_votes(NULL);
+    mem_free(run);
+}

@@ -140,8 +140,9 @@ static void restore_beside(struct run *run)
         copies[i]->is_drill = true;
     }
     oracle_use(run, last_member(run), false);
-    if (chance(run, 3))
-        (void)on(copies[0]->host, recover, NULL); /* it may have no replica */
+    bool recovers = run->member_count == MEMBERS_MAX || chance(run, 3);
+    for (uint32_t i = 0; i < count && recovers; i++)
+        recovers = on(copies[i]->host, recover, NULL) != OK; /* it may have no replica */
     run->guards_members = true;
     for (uint32_t i = 0; i < count; i++) {
         if (is_isolated) {
@@ -157,7 +158,7 @@ static void restore_beside(struct run *run)
     if (is_isolated) {
         pause_briefly(run);
         run_heal(run);
-        run_pass(run, 8000);
+        run_pass(run, run->member_count == MEMBERS_MAX ? 20000 : 8000); /* a lease ends */
     }
     oracle_use(run, last_member(run), false);
     for (uint32_t i = 0; i < count; i++) {

@@ -134,13 +134,17 @@ static void configure(struct host *host, struct node_options *options)
 
 struct run *run_new(uint64_t seed)
 {
-    static const uint32_t counts[] = {3, 3, 3, 4, 4, MEMBERS_MAX};
+    static const uint32_t counts[] = {3, 3, 3, 4, 4, 5};
     struct run *run = mem_new(struct run);
     struct world *world = &run->world;
     *world = (struct world){.seed = seed, .story = "none", .configure = configure};
     world_init(world, MACHINES_MAX);
     world->host_count = counts[run_draw(run, sizeof counts / sizeof counts[0])];
     world->drive_count = 1 + (run_draw(run, 3) == 0);
+    if (seed % 19 == 4) { /* enough for a register, and several times as expensive */
+        world->host_count = MEMBERS_MAX;
+        world->drive_count = 1;
+    }
     oracle_watch_votes(run);
     while (run->member_count < world->host_count)
         run->members[run->member_count++] = machine_new(run, NULL);

@@ -6,7 +6,7 @@
 #include "cluster/host_list.h"
 #include "sim_story.h"
 
-enum { MEMBERS_MAX = 5, MACHINES_MAX = 32, KEYS = 6, VOTERS_MAX = 128, UNKNOWN_MAX = 32 };
+enum { MEMBERS_MAX = 7, MACHINES_MAX = 32, KEYS = 6, VOTERS_MAX = 128, UNKNOWN_MAX = 32 };
 enum { NAME_BYTES = 8 };
 
 struct machine {

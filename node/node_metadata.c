@@ -34,7 +34,8 @@ static bool is_usable(const struct drive_status *status)
 {
     /* A replica whose drive hangs is a follower that lags, and catches up from the log. */
     return status->state == DRIVE_STATE_OK || status->state == DRIVE_STATE_DRAINING ||
-           status->state == DRIVE_STATE_HANGING || status->state == DRIVE_STATE_FULL;
+           status->state == DRIVE_STATE_HANGING || status->state == DRIVE_STATE_FULL ||
+           status->state == DRIVE_STATE_INDEXING;
 }
 
 static enum drive_rank rank_of(const struct drive_status *status, bool is_too_slow)

@@ -38,8 +38,10 @@ const struct problem PROBLEMS[] = {
     {"not_ready", SEVERITY_CRITICAL, check_readiness, "the queried host is not ready",
      .remedy = "`shale admin ready` shows what it is waiting for"},
     {"drive_failed", SEVERITY_ERROR, check_failed_drives,
-     "has a drive that is missing, fenced, hanging or quarantined",
-     "mount or replace the drive; see `shale admin drives` and the host's log", BIT(8), PER_HOST},
+     "has a drive that is missing, fenced, hanging, indexing or quarantined",
+     "mount or replace the drive, unless its host is indexing it; see `shale admin drives` and "
+     "the host's log",
+     BIT(8), PER_HOST},
     {"drive_full", SEVERITY_ERROR, check_full_drives, "has a full drive",
      "add drives, or delete objects or snapshots; `shale admin usage` shows what takes the space",
      BIT(9), PER_HOST},

@@ -6,6 +6,7 @@
 #include "catalog_writer.h"
 #include "collector.h"
 #include "damage.h"
+#include "gone.h"
 #include "health.h"
 #include "host_load.h"
 #include "hosts.h"
@@ -658,7 +659,7 @@ static enum err tell_gone(struct io *io, const struct request *request)
     struct codec codec = codec_reader(request->arrival->head);
     codec_raw(&codec, drive.bytes, sizeof drive.bytes);
     TRY(codec_finish(&codec, "drive query"));
-    encode_u8(&request->answer->head, repair_drive_is_gone(request->storage, &drive));
+    encode_u8(&request->answer->head, (uint8_t)gone_prospect_here(request->storage, &drive));
     return OK;
 }
 

@@ -11,6 +11,7 @@
 #include "host_load.h"
 #include "hosts.h"
 #include "index_copy.h"
+#include "indexing.h"
 #include "inventory.h"
 #include "lease_closing.h"
 #include "meta/collection.h"
@@ -125,6 +126,15 @@ static struct storage *storage_new(struct io *io, const struct storage_options *
     return storage;
 }
 
+static enum err start_drive_tasks(struct io *io, struct storage *storage);
+
+static enum err open_drives(struct io *io, struct storage *storage)
+{
+    TRY(drives_open(io, storage));
+    TRY(start_drive_tasks(io, storage));
+    return indexing_await_enough(io, storage);
+}
+
 enum err storage_open(struct io *io, const struct storage_options *options,
                       struct storage **out_storage)
 {
@@ -136,7 +146,7 @@ enum err storage_open(struct io *io, const struct storage_options *options,
         storage->identity = options->identity;
         storage->format_version = FEATURE_GATEWAYS; /* that it requires of the hosts */
     } else {
-        err = drives_open(io, storage);
+        err = open_drives(io, storage);
     }
     if (err != OK) {
         storage_stop(io, storage);
@@ -156,7 +166,7 @@ struct tick {
 
 static void poll_space(struct io *io, struct drive *drive)
 {
-    if (drive_check(drive) == OK)
+    if (drive_check_device(drive) == OK)
         (void)budget_poll(io, drive->health.space); /* the next tick handles errors */
 }
 
@@ -173,7 +183,7 @@ static enum err tick_drive(struct io *io, struct task *task)
         (void)io_set_deadline(io, io_now_ns(io) + IO_PATIENCE_NS);
         drive_tick(io, tick->drive, storage->options.checks_mounts);
         tick->due_ns = io_now_ns(io) + TICK_MS * IO_NS_PER_MS;
-        if (!task->is_stopping)
+        if (!task->is_stopping && !atomic_load(&health->is_indexing))
             TRY(inventory_start(io, storage, tick->drive));
     } else if (task->steps > 1) {
         poll_space(io, tick->drive);
@@ -215,16 +225,29 @@ static enum err write_check_start(struct io *io, struct storage *storage, struct
     return task_start(io, &type, storage, mem_copy(&drive, sizeof(struct drive *)));
 }
 
-/* For the drives that have joined. After an error, the next call continues. */
+static const struct drive_task {
+    enum err (*start)(struct io *io, struct storage *storage, struct drive *drive);
+    bool needs_start, needs_index;
+} DRIVE_TASKS[] = {
+    {indexing_start, false, false},      {tick_start, true, false}, {write_check_start, true, true},
+    {inventory_start, true, true},       {scrub_start, true, true}, {compaction_start, true, true},
+    {metadata_drives_start, true, true},
+};
+
+/* Those that each drive can have by now. After an error, the next call continues. */
 static enum err start_drive_tasks(struct io *io, struct storage *storage)
 {
-    static enum err (*const starts[])(struct io *, struct storage *, struct drive *) = {
-        tick_start,  write_check_start, inventory_start,
-        scrub_start, compaction_start,  metadata_drives_start};
-    const uint32_t kinds = sizeof starts / sizeof starts[0];
-    for (uint32_t *at = &storage->drive_task_count;
-         *at < kinds * atomic_load(&storage->drive_count); (*at)++)
-        TRY(starts[*at % kinds](io, storage, storage->drives[*at / kinds]));
+    for (uint32_t i = 0; i < atomic_load(&storage->drive_count); i++) {
+        struct drive *drive = storage->drives[i];
+        for (; drive->task_count < sizeof DRIVE_TASKS / sizeof DRIVE_TASKS[0];
+             drive->task_count++) {
+            const struct drive_task *task = &DRIVE_TASKS[drive->task_count];
+            if ((task->needs_start && storage->meta == NULL) ||
+                (task->needs_index && atomic_load(&drive->health.is_indexing)))
+                break;
+            TRY(task->start(io, storage, drive));
+        }
+    }
     return OK;
 }
 
@@ -241,7 +264,8 @@ static enum err watch_drives(struct io *io, struct task *task)
     /* A loss is announced before a replacement is formatted. Otherwise the status would show
      * the new drive and still count the metadata replica of the old one. */
     bool changed = drives_watch(io, storage);
-    changed |= drives_judge_writes(storage);
+    changed |= drives_judge_writes(storage) || storage->has_drive_news;
+    storage->has_drive_news = false;
     if (changed)
         announce_drives(storage);
     if (drives_look_for_absent(io, storage)) {
@@ -463,6 +487,8 @@ const char *drive_state_text(enum drive_state state)
         return "draining";
     case DRIVE_STATE_HANGING:
         return "hanging";
+    case DRIVE_STATE_INDEXING:
+        return "indexing";
     }
     return "unknown";
 }
@@ -520,9 +546,9 @@ bool storage_drive_is_here(struct io *io, struct storage *storage, const struct 
     struct target *found = targets_find(storage, drive);
     if (found == NULL || found->drive == NULL)
         return false;
-    if (storage->options.checks_mounts && drive_check(found->drive) == OK)
+    if (storage->options.checks_mounts && drive_check_device(found->drive) == OK)
         drive_check_mount(io, found->drive);
-    return drive_check(found->drive) == OK;
+    return drive_check_device(found->drive) == OK;
 }
 
 static bool is_in(const struct volume_entry *entry, const struct drive_id *drive)

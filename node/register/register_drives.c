@@ -71,5 +71,5 @@ enum err register_drives_store_serving(struct io *io, struct storage *storage,
 bool register_drive_is_usable(const struct drive_status *drive)
 {
     return drive->state == DRIVE_STATE_OK || drive->state == DRIVE_STATE_FULL ||
-           drive->state == DRIVE_STATE_DRAINING;
+           drive->state == DRIVE_STATE_DRAINING || drive->state == DRIVE_STATE_INDEXING;
 }

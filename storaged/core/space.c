@@ -19,7 +19,7 @@ bool storage_lacks_space(const struct storage *storage)
     uint32_t roomy = 0;
     for (uint32_t i = 0; i < atomic_load(&storage->drive_count); i++) {
         const struct drive *drive = storage->drives[i];
-        if (drive_check(drive) != OK)
+        if (drive_check_device(drive) != OK)
             continue;
         /* The replicas leave a full metadata drive, which is one without a copy of its index. */
         if (atomic_load(&drive->health.space->full))

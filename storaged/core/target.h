@@ -13,11 +13,12 @@ struct storage;
 struct target {
     struct storage *storage;
     struct drive_id id;
-    uint64_t host;       /* 0: this one */
-    char *_Atomic name;  /* its directory, or the address of its host; valid until the stop */
-    char *id_name;       /* stands in for `name` until the member table has that address */
-    struct drive *drive; /* NULL: of another host */
-    struct drive_health *health;
+    uint64_t host;      /* 0: this one */
+    char *_Atomic name; /* its directory, or the address of its host; valid until the stop */
+    char *id_name;      /* stands in for `name` until the member table has that address */
+    /* Both change when the drive is reopened. The former stay valid, and fenced, until the stop. */
+    struct drive *_Atomic drive; /* NULL: of another host */
+    struct drive_health *_Atomic health;
     struct drive_health told;         /* by the other host */
     struct budget told_space;         /* likewise */
     uint64_t heard_ns;                /* when it told last; home reactor */
@@ -57,7 +58,7 @@ struct target {
 static inline bool target_is_ok(const struct target *target)
 {
     return target != NULL && !atomic_load(&target->health->fenced) &&
-           !atomic_load(&target->health->hangs);
+           !atomic_load(&target->health->hangs) && !atomic_load(&target->health->is_indexing);
 }
 static inline bool target_has_space(const struct target *target, uint64_t bytes)
 {
@@ -125,7 +126,7 @@ void shard_writer_free(struct shard_writer *writer);
 
 /* Of this life, by id; NULL. */
 struct target *targets_find(const struct storage *storage, const struct drive_id *id);
-/* A drive of this host joins. On the home reactor. */
+/* A drive of this host joins, or was reopened. On the home reactor. */
 struct target *targets_add_drive(struct storage *storage, struct drive *drive);
 /* One of another host, that serves once its host says so. On the home reactor. ERR_LIMIT. */
 enum err targets_add_remote(struct storage *storage, const struct drive_id *id, uint64_t host);

@@ -278,7 +278,7 @@ enum err storage_raise_mount_counters(struct io *io, const char *directory, uint
 enum err drive_write_table(struct io *io, struct drive *drive, const struct superblock *table)
 {
     assert(table->drive_count > 0);
-    TRY(drive_check(drive));
+    TRY(drive_check_device(drive));
     if (table->version > drive->superblock->version)
         drive->superblock->version = table->version;
     drive->superblock->table_version = table->table_version;
@@ -290,7 +290,7 @@ enum err drive_write_table(struct io *io, struct drive *drive, const struct supe
 
 enum err drive_advance_counter(struct io *io, struct drive *drive)
 {
-    TRY(drive_check(drive));
+    TRY(drive_check_device(drive));
     /* On a copy, because a counter that is not durable must not be registered. */
     struct superblock *next = mem_copy(drive->superblock, sizeof *next);
     next->mount_counter++;
@@ -319,7 +319,7 @@ void drive_check_mount(struct io *io, struct drive *drive)
 
 void drive_tick(struct io *io, struct drive *drive, bool checks_mount)
 {
-    if (drive_check(drive) != OK)
+    if (drive_check_device(drive) != OK)
         return;
     if (checks_mount) {
         drive_check_mount(io, drive);
@@ -328,11 +328,13 @@ void drive_tick(struct io *io, struct drive *drive, bool checks_mount)
     enum err err = budget_tick(io, drive->health.space);
     if (err == ERR_IO)
         drive_fence(drive, "space", err);
-    if (drive_check(drive) != OK || drive_enter(drive) != OK)
+    if (drive_check_device(drive) != OK || drive_enter(drive) != OK)
         return;
-    (void)drive_index_drain(io, drive); /* fences the drive itself */
-    segment_check_some(io, drive);
-    drive_tidy_segments(io, drive);
+    if (!atomic_load(&drive->health.is_indexing)) {
+        (void)drive_index_drain(io, drive); /* fences the drive itself */
+        segment_check_some(io, drive);
+        drive_tidy_segments(io, drive);
+    }
     uint64_t unflushed = kv_unflushed_bytes(drive->kv);
     drive->tick_count++;
     if (unflushed > kv_write_buffer_share(drive->kv, INDEX_FLUSH_BYTES) ||
@@ -417,14 +419,24 @@ static enum err open_all(struct io *io, struct drive *drive, const struct drive_
     }
     TRY(lane_new(io, "index", 1, &drive->index_lane));
     TRY(lane_new(io, "index-read", READ_LANE_THREADS, &drive->read_lane));
-    struct segment_row *rows = NULL;
-    uint32_t row_count = 0;
-    bool rebuild = false;
-    TRY(drive_index_open(io, drive, options->kv, &rows, &row_count, &rebuild));
+    bool is_new = false;
+    bool scans_all = false;
+    TRY(drive_index_open(io, drive, options->kv, &drive->rows, &drive->row_count, &is_new));
     if (options->copies_index)
         drive->copy = index_copy_new(io, drive, options->kv);
-    enum err err = drive_recover(io, drive, rows, row_count, rebuild);
-    mem_free(rows);
+    TRY(drive_plan_recovery(io, drive, is_new, &scans_all));
+    atomic_store(&drive->health.is_indexing, scans_all);
+    return scans_all && options->defers_rebuild ? OK : drive_recover(io, drive);
+}
+
+enum err drive_rebuild_index(struct io *io, struct drive *drive)
+{
+    assert(atomic_load(&drive->health.is_indexing));
+    TRY(drive_enter(drive));
+    enum err err = drive_recover(io, drive);
+    drive_leave(drive);
+    if (err != OK && err != ERR_CANCELED)
+        drive_fence(drive, "index rebuild", err);
     return err;
 }
 
@@ -499,6 +511,7 @@ void drive_close(struct io *io, struct drive *drive)
     for (unsigned i = 0; i < DRIVE_FOOTERS_MAX; i++)
         mem_free(drive->footers[i].cell_crcs);
     mem_free(drive->absent);
+    mem_free(drive->rows);
     block_spans_deinit(&drive->written);
     file_close(drive->segments_directory);
     file_close(drive->lock);

@@ -127,6 +127,7 @@ struct drive_health {
     _Atomic bool hangs;         /* taken for away until it answers */
     _Atomic bool lacks_shards;  /* it lost some that are not rebuilt yet (inventory.h) */
     _Atomic bool is_unverified; /* it may be a copy, and was not compared yet (inventory.h) */
+    _Atomic bool is_indexing;   /* it serves no shards before drive_rebuild_index has ended */
     struct budget *space;
 };
 
@@ -180,6 +181,12 @@ struct drive {
     bool needs_inventory; /* home reactor */
     bool has_unchecked;   /* likewise: a segment may have a finding */
 
+    struct segment_row *rows; /* as the index had them when it was opened; until the recovery */
+    uint32_t row_count;
+    enum err indexing_err;
+    uint32_t task_count; /* that the storage has started for it */
+    bool was_away;       /* since it was fenced, its directory was seen without it */
+
     bool punch_refused; /* said once */
     enum err tidy_err;  /* result of the last drive_tidy_segments */
     uint64_t tick_count;
@@ -201,6 +208,7 @@ struct drive_options {
     /* If set, this identity replaces the superblock, and nothing but the index is written. Such a
      * drive is only read and closed. */
     const struct superblock *read_only_as;
+    bool defers_rebuild; /* of the index: the caller looks at health.is_indexing */
 };
 
 /* --- drive.c --- */
@@ -212,6 +220,9 @@ enum err drive_probe(struct io *io, const char *directory, enum drive_kind *out_
 enum err drive_format(struct io *io, const char *directory, const struct superblock *superblock);
 /* Lock, superblock with a higher mount counter, index, recovery. */
 enum err drive_open(struct io *io, const struct drive_options *options, struct drive **out_drive);
+/* Scan all segments of a drive that is indexing, which can take hours. An error fences the drive.
+ * After ERR_CANCELED, the next opening continues the scan. */
+enum err drive_rebuild_index(struct io *io, struct drive *drive);
 /* Rewrite the superblock with the table of `table`: version, parity floor, drives. */
 enum err drive_write_table(struct io *io, struct drive *drive, const struct superblock *table);
 /* Raise the mount counter durably. Not at the same time as drive_write_table. */
@@ -221,6 +232,8 @@ void drive_close(struct io *io, struct drive *drive);
 /* Every later operation gives ERR_FENCED. Logs once. */
 void drive_fence(struct drive *drive, const char *why, enum err cause);
 /* ERR_FENCED, or OK. A drive that hangs is as good as fenced while it does. */
+enum err drive_check_device(const struct drive *drive);
+/* The same, and ERR_FENCED while its index is incomplete (I452). */
 enum err drive_check(const struct drive *drive);
 /* Keep the index open, and the right to open files, until drive_leave (I450). From any reactor.
  * ERR_FENCED. */

@@ -7,10 +7,15 @@
 #define HANGS_NS (10 * IO_NS_PER_S) /* without an answer to any write */
 enum { TEST_BLOCK_BYTES = 4096 };
 
-enum err drive_check(const struct drive *drive)
+enum err drive_check_device(const struct drive *drive)
 {
     return atomic_load(&drive->health.fenced) || atomic_load(&drive->health.hangs) ? ERR_FENCED
                                                                                    : OK;
+}
+
+enum err drive_check(const struct drive *drive)
+{
+    return atomic_load(&drive->health.is_indexing) ? ERR_FENCED : drive_check_device(drive);
 }
 
 enum err drive_enter(struct drive *drive)

@@ -273,7 +273,7 @@ static void put_note_job(struct lane *lane, void *argument)
 
 enum err drive_index_put_note(struct io *io, struct drive *drive, uint8_t note, struct slice value)
 {
-    TRY(drive_check(drive));
+    TRY(drive_check_device(drive));
     struct index_job job = {.drive = drive, .note = note, .value = value};
     return index_change(io, drive, put_note_job, &job);
 }

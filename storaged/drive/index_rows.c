@@ -260,7 +260,7 @@ static void flush_job(struct lane *lane, void *argument)
 
 enum err drive_index_flush(struct io *io, struct drive *drive)
 {
-    TRY(drive_check(drive));
+    TRY(drive_check_device(drive));
     TRY(check_flush_space(drive, 0));
     struct index_job job = {.drive = drive};
     return index_change(io, drive, flush_job, &job);

@@ -15,6 +15,7 @@
 enum {
     READ_BYTES = 1 << 20,
     EVENTS_BATCH = 256,
+    NOTE_SCANNING = 17, /* not empty until all segments have been scanned */
     NAMES_BYTES_MAX = 64 << 20,
     UNREADABLE_BLOCKS_MAX = 32, /* of one segment; each may take the device seconds */
 };
@@ -359,19 +360,41 @@ static void report_missing(struct drive *drive, const struct segment_row *rows, 
     }
 }
 
-enum err drive_recover(struct io *io, struct drive *drive, const struct segment_row *rows,
-                       uint32_t row_count, bool rebuild)
+static enum err list_segments(struct io *io, const struct drive *drive, struct bytes *out_names)
 {
+    AUTO_STRING path = mem_format("%s/segments", drive->directory);
+    return io_list_directory(io, path, out_names);
+}
+
+/* The note only decides whether a start waits. Segments without a row are scanned in any case. */
+enum err drive_plan_recovery(struct io *io, struct drive *drive, bool is_index_new,
+                             bool *out_scans_all)
+{
+    AUTO_VALUE(bytes) found = {.max = NAMES_BYTES_MAX};
+    if (is_index_new)
+        TRY(list_segments(io, drive, &found));
+    else
+        (void)drive_index_get_note(io, drive, NOTE_SCANNING, &found); /* usually there is none */
+    *out_scans_all = found.bytes > 0;
+    if (!*out_scans_all)
+        return OK;
+    log_warn("recovery: scanning every segment directory=%s", drive->directory);
+    if (drive_index_put_note(io, drive, NOTE_SCANNING, SLICE_LITERAL("1")) == OK)
+        (void)drive_index_flush(io, drive); /* the scan meets the same error */
+    return OK;
+}
+
+enum err drive_recover(struct io *io, struct drive *drive)
+{
+    const struct segment_row *rows = drive->rows;
+    uint32_t row_count = drive->row_count;
     inventory_note_open(io, drive);
     for (uint32_t i = 0; i < row_count; i++) {
         if (rows[i].segment >= drive->segment_next)
             drive->segment_next = rows[i].segment + 1;
     }
-    AUTO_STRING path = mem_format("%s/segments", drive->directory);
     AUTO_VALUE(bytes) names = {.max = NAMES_BYTES_MAX};
-    TRY(io_list_directory(io, path, &names));
-    if (rebuild && names.bytes > 0)
-        log_warn("recovery: scanning every segment directory=%s", drive->directory);
+    TRY(list_segments(io, drive, &names));
     TEXT_LIST_EACH (name, &names) {
         uint64_t id = 0;
         if (segment_parse_name(name, &id))
@@ -382,6 +405,14 @@ enum err drive_recover(struct io *io, struct drive *drive, const struct segment_
     }
     report_missing(drive, rows, row_count);
     inventory_decide(io, drive);
+    mem_free(TAKE(drive->rows));
+    if (atomic_load(
+            &drive->health.is_indexing)) /* if this fails, the next scan finds nothing to do */
+        (void)drive_index_put_note(io, drive, NOTE_SCANNING, SLICE_LITERAL(""));
     enum err err = drive_index_flush(io, drive);
-    return err == ERR_NO_SPACE ? OK : err; /* the next start finds the same again */
+    if (err != ERR_NO_SPACE) /* the next start finds the same again */
+        TRY(err);
+    if (atomic_exchange(&drive->health.is_indexing, false))
+        log_info("recovery: the index is rebuilt directory=%s", drive->directory);
+    return OK;
 }

@@ -12,6 +12,8 @@
 #pragma once
 #include "drive_index.h"
 
-/* Takes the rows of drive_index_open as they are; fills the drive's table of segments. */
-enum err drive_recover(struct io *io, struct drive *drive, const struct segment_row *rows,
-                       uint32_t row_count, bool rebuild);
+/* Whether the recovery scans every segment: the index is new, or such a scan was interrupted. */
+enum err drive_plan_recovery(struct io *io, struct drive *drive, bool is_index_new,
+                             bool *out_scans_all);
+/* Fill the drive's table of segments, starting from drive->rows, and clear health.is_indexing. */
+enum err drive_recover(struct io *io, struct drive *drive);

@@ -24,7 +24,7 @@ enum err drives_forget(struct io *io, struct storage *storage, const struct driv
 enum err drives_vacate(struct io *io, struct storage *storage, const struct drive_id *id);
 /* It is still in the table, but its directory was not given to this server. */
 bool drives_is_omitted(const struct storage *storage, const struct known_drive *known);
-/* May take new blocks: open, not fenced, and it answers. */
+/* Open, not fenced, and it responds. Whether it serves shards is up to target_is_ok. */
 static inline bool drive_is_ok(const struct drive *drive)
 {
     return drive != NULL && !atomic_load(&drive->health.fenced) &&

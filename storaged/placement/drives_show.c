@@ -28,6 +28,8 @@ enum drive_state drives_state(const struct known_drive *known)
         return DRIVE_STATE_FENCED;
     if (atomic_load(&drive->health.hangs))
         return DRIVE_STATE_HANGING;
+    if (atomic_load(&drive->health.is_indexing))
+        return DRIVE_STATE_INDEXING;
     if (target_is_being_drained(known->target))
         return DRIVE_STATE_DRAINING;
     return budget_refuses_data(drive->health.space) ? DRIVE_STATE_FULL : DRIVE_STATE_OK;
@@ -194,7 +196,7 @@ static void make_gauges(struct storage *storage, struct known_drive *known)
     known->state_gauge =
         metrics_gauge(metrics, "shale_drive_state", labels,
                       "Drive state: 1 ok, 2 full, 3 fenced, 4 missing, 5 quarantined, 6 draining, "
-                      "7 hanging, 0 removed from this host.");
+                      "7 hanging, 8 indexing, 0 removed from this host.");
     known->free_gauge = metrics_gauge(metrics, "shale_drive_free_bytes", labels,
                                       "Free space of the drive's file system in bytes.");
     known->total_gauge = metrics_gauge(metrics, "shale_drive_total_bytes", labels,

@@ -314,7 +314,7 @@ static enum err tell_drives(struct io *io, struct storage *storage)
     uint32_t count = atomic_load(&storage->target_count);
     for (uint32_t i = 0; i < count; i++) {
         if (storage->targets[i]->drive != NULL && !storage->targets[i]->registered &&
-            target_is_ok(storage->targets[i]))
+            drive_is_ok(storage->targets[i]->drive))
             TRY(register_drive(io, storage, storage->targets[i]));
     }
     for (uint32_t i = 0; i < storage->known_count; i++) {

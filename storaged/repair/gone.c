@@ -1,6 +1,7 @@
 /* See gone.h. */
 #include "gone.h"
 
+#include "indexing.h"
 #include "job_wire.h"
 #include "peer.h"
 #include "repair.h"
@@ -8,18 +9,29 @@
 
 #define ASK_NS (2 * IO_NS_PER_S)
 
-static bool host_confirms(struct io *io, const struct storage *storage,
-                          const struct drive_record *record)
+enum drive_prospect gone_prospect_here(const struct storage *storage, const struct drive_id *id)
 {
+    if (repair_drive_is_gone(storage, id))
+        return DRIVE_IS_GONE;
+    return indexing_is_running(storage, id) ? DRIVE_IS_INDEXING : DRIVE_MAY_RETURN;
+}
+
+enum drive_prospect gone_prospect(struct io *io, const struct storage *storage,
+                                  const struct drive_record *record)
+{
+    if (record->node_id == storage->identity.node_id || storage->peers.find == NULL)
+        return gone_prospect_here(storage, &record->id);
+    /* Removed or replaced. If it rejoins, it hands its shards over (I112). */
     if (storage->peers.find(io, storage->peers.context, record->node_id) == NULL)
-        return true; /* removed or replaced; if it rejoins, it hands its shards over (I112) */
+        return DRIVE_IS_GONE;
     AUTO_VALUE(rpc_answer) answer = {0};
     struct rpc_request request = {.kind = WIRE_DRIVE_GONE,
                                   .class = RPC_CONSENSUS,
                                   .head = slice_of(record->id.bytes, sizeof record->id.bytes)};
     enum err err = WITH_DETACHED_TIMEOUT(io, ASK_NS,
                                          peer_ask(io, storage, record->node_id, &request, &answer));
-    return err == OK && answer.head.bytes == 1 && answer.head.data[0] == 1;
+    bool is_valid = err == OK && answer.head.bytes == 1 && answer.head.data[0] <= DRIVE_IS_INDEXING;
+    return is_valid ? (enum drive_prospect)answer.head.data[0] : DRIVE_MAY_RETURN;
 }
 
 bool gone_drive(struct io *io, const struct storage *storage, const struct drive_page *drives,
@@ -31,7 +43,8 @@ bool gone_drive(struct io *io, const struct storage *storage, const struct drive
             continue;
         if (record->node_id == storage->identity.node_id)
             return repair_drive_is_gone(storage, id);
-        return record->standing == DRIVE_LOST && host_confirms(io, storage, record);
+        return record->standing == DRIVE_LOST &&
+               gone_prospect(io, storage, record) == DRIVE_IS_GONE;
     }
     return false; /* a drive that a slot names is never forgotten, so `volume` is out of date */
 }

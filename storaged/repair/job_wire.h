@@ -7,7 +7,7 @@
 enum {
     WIRE_JOB_REPORT = 0x222,       /* job_report -> job_reply */
     WIRE_JOB_NEWS = 0x223,         /* nothing -> nothing; see job_news.h */
-    WIRE_DRIVE_GONE = 0x224,       /* drive id -> u8: the drive was emptied or left the host */
+    WIRE_DRIVE_GONE = 0x224,       /* drive id -> u8: enum drive_prospect (gone.h) */
     WIRE_REBALANCE_STATUS = 0x225, /* u8 fresh -> rebalance_status */
     WIRE_PREFETCH = 0x260,         /* prefetch -> nothing; from format version 12 */
 };

@@ -13,7 +13,7 @@
 
 static enum drive_state state_of(const struct target *target)
 {
-    if (atomic_load(&target->health->fenced) || atomic_load(&target->health->hangs))
+    if (!target_is_ok(target))
         return DRIVE_STATE_MISSING;
     if (target_is_being_drained(target))
         return DRIVE_STATE_DRAINING;

@@ -436,7 +436,7 @@ uint32_t storage_scrub_state(struct io *io, struct storage *storage, struct scru
     for (uint32_t i = 0; i < atomic_load(&storage->drive_count) && count < max; i++) {
         const struct drive *drive = storage->drives[i];
         const struct drive_scrub *state = &storage->scrub->drives[i];
-        if (!drive_is_ok(drive))
+        if (drive_check(drive) != OK)
             continue;
         out[count++] = (struct scrub_status){
             .directory = drive->directory,

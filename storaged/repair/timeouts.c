@@ -3,6 +3,7 @@
 
 #include "base/log.h"
 #include "drives.h"
+#include "gone.h"
 #include "hosts.h"
 #include "meta/planned_stops.h"
 #include "repair.h"
@@ -81,8 +82,8 @@ static bool is_removed(const struct snapshot *snapshot, const struct drive_recor
 }
 
 static enum err time_out_drive(struct io *io, struct storage *storage,
-                               const struct drive_record *record, struct plan_absence effect,
-                               bool is_excused, bool *out_changed)
+                               const struct snapshot *snapshot, const struct drive_record *record,
+                               struct plan_absence effect, bool is_excused, bool *out_changed)
 {
     const struct storage_options *options = &storage->options;
     if (record->standing == DRIVE_LOST)
@@ -101,6 +102,12 @@ static enum err time_out_drive(struct io *io, struct storage *storage,
         return OK;
     if (io_now_ns(io) - absence->since_ns < out_s * IO_NS_PER_S)
         return OK;
+    /* Its scan reads less than a rebuild of its shards would. */
+    if (has_online_drive(snapshot, record->node_id) &&
+        gone_prospect(io, storage, record) == DRIVE_IS_INDEXING) {
+        absence->seen = false; /* the wait begins again */
+        return OK;
+    }
     /* No start of that host will close its leases, under which orphans would stay (L4). */
     if (was_replaced)
         TRY(meta_lease_close_stale(io, storage->meta, record->node_id, 0));
@@ -183,7 +190,7 @@ enum err time_out(struct io *io, struct storage *storage, const struct snapshot 
             continue;
         }
         bool is_excused = planned_stops_find(&excused, record->node_id).until_ms != 0;
-        TRY(time_out_drive(io, storage, record, effects[i], is_excused, out_changed));
+        TRY(time_out_drive(io, storage, snapshot, record, effects[i], is_excused, out_changed));
         if (record->standing == DRIVE_LOST && !effects[i].is_named)
             TRY(let_go(io, storage, &record->id, own));
     }

@@ -94,7 +94,7 @@ MUTANTS = {
     "storaged/drive/index_copy.c write_batch": ("index-copy", ["test_index_copy"]),
     "storaged/drive/index_rows.c flush_job": ("index-flush", ["test_storage_cut"]),
     "storaged/drive/drive_segments.c write_header": ("segment-header", ["test_storage_cut"]),
-    "storaged/drive/drive_segments.c drive_segment_create": ("segment-name", ["test_storage_life"]),
+    "storaged/drive/drive_segments.c create_segment": ("segment-name", ["test_storage_life"]),
     "storaged/drive/drive_segments.c delete_segment": ("segment-removal", ["test_compaction"]),
     "storaged/drive/drive_segments.c drive_segment_seal": ("seal", ["test_storage_life"]),
     "storaged/drive/drive_file.c replace#1": ("credentials", ["test_node"]),

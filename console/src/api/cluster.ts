@@ -28,7 +28,7 @@ export interface Redundancy {
 export interface Drive {
   id: string;
   directory: string;
-  state: "ok" | "full" | "fenced" | "missing" | "quarantined" | "draining" | "hanging";
+  state: "ok" | "full" | "fenced" | "missing" | "quarantined" | "draining" | "hanging" | "indexing";
   slow: boolean;
   saturated: boolean;
   /** Its host stores no shards. */

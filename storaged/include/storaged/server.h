@@ -139,6 +139,7 @@ enum drive_state {
     DRIVE_STATE_QUARANTINED = 5, /* an older copy of itself, never opened */
     DRIVE_STATE_DRAINING = 6,    /* its slots are on the way to others */
     DRIVE_STATE_HANGING = 7,     /* answers nothing; goes on as it was when it does again */
+    DRIVE_STATE_INDEXING = 8,    /* its replicas run, but its shards wait for a new index */
 };
 const char *drive_state_text(enum drive_state state);
 

@@ -22,6 +22,7 @@ const DRIVE_STATES: Record<Drive["state"], [string, Tone]> = {
   full: ["Full", "warn"],
   draining: ["Draining", "info"],
   hanging: ["Not responding", "bad"],
+  indexing: ["Rebuilding its index", "warn"],
   fenced: ["Fenced", "bad"],
   missing: ["Offline", "bad"],
   quarantined: ["Quarantined", "bad"],

@@ -119,12 +119,79 @@ static void a_scan_reads_little_more_than_the_live_records(void **state)
     run(1, 1, scan_aged_drive);
 }
 
+/* Restart with `count` damaged indexes. The scan of /d0 takes many minutes. */
+static void restart_damaged(struct io *io, struct node *node, unsigned count)
+{
+    for (unsigned i = 0; i < count; i++)
+        assert_int_equal(drive_index_condemn(io, node->storage->drives[i]), OK);
+    node_stop(io, node);
+    sim_set_fault(node->machine,
+                  &(struct sim_fault){.prefix = "/d0/segments/", .latency_ns = 20 * IO_NS_PER_S});
+    assert_int_equal(node_start(io, node), OK);
+}
+
+static void scan_in_background(struct io *io, struct node *node)
+{
+    node->data_shards = 2;
+    node->parity_shards = 1; /* so that the shards of /d0 could move to a fourth drive */
+    node->out_s = node->out_no_spare_s = 5;
+    assert_int_equal(node_start(io, node), OK);
+    write_blocks(io, node);
+    struct drive_status before = status_at(io, node, "/d0");
+    restart_damaged(io, node, 2); /* the start needs one of them */
+    for (unsigned round = 0; round < 2; round++) {
+        assert_int_equal(status_at(io, node, "/d1").state, DRIVE_STATE_OK);
+        read_blocks(io, node);
+        require_profile(io, node, 2, 1);
+        pass_seconds(io, 40 + sim_draw(node->sim, 120));
+        assert_int_equal(status_at(io, node, "/d0").state, DRIVE_STATE_INDEXING);
+        assert_int_equal(fake_meta_standing(node->server, &before.id), DRIVE_IN_SERVICE);
+        restart_damaged(io, node, 0);
+    }
+    sim_clear_faults(node->machine);
+    pass_seconds(io, 30);
+    assert_int_equal(status_at(io, node, "/d0").record_count, before.record_count);
+    drive_fence(node->storage->drives[1], "test", ERR_IO);
+    read_blocks(io, node);
+    restart_damaged(io, node, 0);
+    assert_int_equal(status_at(io, node, "/d0").state, DRIVE_STATE_OK);
+    node_stop(io, node);
+}
+
+static void a_start_waits_only_for_the_indexes_that_it_needs(void **state)
+{
+    (void)state;
+    run(4, 3, scan_in_background);
+}
+
+static void fail_while_scanning(struct io *io, struct node *node)
+{
+    assert_int_equal(node_start(io, node), OK);
+    write_blocks(io, node);
+    restart_damaged(io, node, 1);
+    sim_set_fault(node->machine,
+                  &(struct sim_fault){.prefix = "/d0/segments/", .write_fails = true});
+    pass_seconds(io, 60);
+    assert_int_equal(status_at(io, node, "/d0").state, DRIVE_STATE_FENCED);
+    assert_true(can_unmount(io, node, "/d0/"));
+    read_blocks(io, node);
+    node_stop(io, node);
+}
+
+static void a_drive_that_fails_during_its_scan_is_closed(void **state)
+{
+    (void)state;
+    run(3, 1, fail_while_scanning);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_stalled_upload_does_not_keep_a_failed_drive_open),
         cmocka_unit_test(a_drive_stays_locked_while_a_write_can_still_arrive),
         cmocka_unit_test(a_scan_reads_little_more_than_the_live_records),
+        cmocka_unit_test(a_start_waits_only_for_the_indexes_that_it_needs),
+        cmocka_unit_test(a_drive_that_fails_during_its_scan_is_closed),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -30,6 +30,7 @@ struct coordinator {
     bool is_quiet;     /* settled, and no drive is offline */
 
     uint64_t drives_hash, drives_changed_ns; /* as this host sees them, coordinator or not */
+    bool lacked_space;                       /* since that change, with every drive online */
     uint64_t planned_hash, planned_version;  /* the inputs of the last round */
     uint64_t planned_ns, rested_ns;
 
@@ -61,13 +62,21 @@ static void watch_drives(struct io *io, const struct storage *storage,
                          struct coordinator *coordinator)
 {
     uint64_t hash = 0;
+    bool are_all_online = true;
+    bool is_any_full = false;
     for (uint32_t i = 0; i < atomic_load(&storage->target_count); i++) {
         const struct target *target = storage->targets[i];
         hash += hash_drive(&target->id, 4u * target->lost + 2u * atomic_load(&target->draining) +
                                             target_is_ok(target));
+        is_any_full |= target_is_ok(target) && budget_refuses_data(target->health->space);
+        are_all_online &=
+            target_is_ok(target) || target->lost || repair_drive_is_gone(storage, &target->id);
     }
-    if (hash != coordinator->drives_hash)
+    if (hash != coordinator->drives_hash) {
         coordinator->drives_changed_ns = io_now_ns(io);
+        coordinator->lacked_space = false;
+    }
+    coordinator->lacked_space |= are_all_online && is_any_full;
     coordinator->drives_hash = hash;
 }
 
@@ -79,11 +88,12 @@ static uint64_t hash_records(const struct drive_page *records)
     return hash;
 }
 
-/* Rounded up; 0: the drives have been stable for long enough. */
+/* Rounded up; 0: the drives have been stable for long enough. A full store does not wait, because
+ * a new drive takes no block before shards have moved to it from the others. */
 static uint32_t seconds_until_stable(struct io *io, const struct storage *storage)
 {
     uint32_t delay_s = storage->options.rebalance_delay_s;
-    if (delay_s == STORAGE_REBALANCE_DELAY_NONE)
+    if (delay_s == STORAGE_REBALANCE_DELAY_NONE || storage->repair->coordinator->lacked_space)
         return 0;
     uint64_t stable_ns = storage->repair->coordinator->drives_changed_ns +
                          (delay_s > 0 ? delay_s : STORAGE_REBALANCE_DELAY_S) * IO_NS_PER_S;

@@ -59,6 +59,7 @@ struct server {
     struct report_sources report;
     struct startup_plans plans;
     struct admin admin;
+    struct admin_drives drives;
     struct startup_import import;
     struct http_server *admin_listener;
     struct console_listener console;
@@ -360,15 +361,43 @@ static enum err choose_dialect(struct io *io, const struct server *server, struc
     return startup->is_due ? err : OK;
 }
 
+static char *examine_directory(const char *directory)
+{
+    char *unfit = NULL;
+    places_examine(&directory, 1, &unfit);
+    return unfit;
+}
+
+struct drive_list {
+    const char *directories[STORAGE_DRIVES_MAX];
+    const char *unfit[STORAGE_DRIVES_MAX];
+    uint32_t count;
+};
+
+/* Those that were added since the process began, and then those of the command line. */
+static struct drive_list list_drives(const struct server *server)
+{
+    struct drive_list list = {0};
+    assert(server->drives.added_count + options_drive_count(server->options) <= STORAGE_DRIVES_MAX);
+    for (; list.count < server->drives.added_count; list.count++)
+        list.directories[list.count] = server->drives.added[list.count];
+    for (uint32_t i = 0; i < options_drive_count(server->options); i++, list.count++) {
+        list.directories[list.count] = server->options->directories[i];
+        list.unfit[list.count] = server->unfit[i];
+    }
+    return list;
+}
+
 static enum err run_node(struct io *io, struct server *server, const struct http_server *admin)
 {
     const struct server_options *options = server->options;
+    struct drive_list drives = list_drives(server);
     struct node_options node_options = {
         .roles = options->roles,
-        .directories = options->directories,
-        .directory_count = options_drive_count(options),
+        .directories = drives.directories,
+        .directory_count = drives.count,
         .metadata_drive_count = options->metadata_drive_count,
-        .unfit = (const char *const *)server->unfit,
+        .unfit = drives.unfit,
         .kv = server->kv,
         .metrics = server->metrics,
         .root_user = options->root_user,
@@ -548,6 +577,8 @@ static void run(struct server *server)
     mem_free(server->report.settings);
     for (uint32_t i = 0; i < options_drive_count(options); i++)
         mem_free(server->unfit[i]);
+    for (uint32_t i = 0; i < server->drives.added_count; i++)
+        mem_free(server->drives.added[i]);
 }
 
 /* Storage must not fail because there are many clients. */
@@ -579,6 +610,8 @@ int server_main(const struct server_options *options)
 {
     struct server server = {
         .options = options,
+        .drives.examine = examine_directory,
+        .admin.drives = &server.drives,
         .admin.restart_requested = &server.restart_requested,
         .admin.guard = {.hosts = options->admin_hosts, .host_count = options->admin_host_count},
         .admin.auth = {.requires_credentials = options->admin_requires_credentials,

@@ -108,3 +108,20 @@ int admin_run_drives(struct admin_run *run)
         return ADMIN_CARE;
     return status != 0 ? status : look_after(run, admin_run_drives);
 }
+
+int admin_print_added_drive(const json_t *answer, FILE *out)
+{
+    const char *directory = json_string_value(json_object_get(answer, "directory"));
+    const char *outcome = json_string_value(json_object_get(answer, "outcome"));
+    if (directory == NULL || outcome == NULL)
+        return ADMIN_CARE;
+    admin_print_text(out, directory);
+    fputs(strcmp(outcome, "formatted") == 0  ? " was added as a new drive\n"
+          : strcmp(outcome, "reopened") == 0 ? " was reopened\n"
+                                             : " is already in use\n",
+          out);
+    if (json_is_true(json_object_get(answer, "new_directory")))
+        fputs("add it to the server's command line, or it will be missing at the next start\n",
+              out);
+    return 0;
+}

@@ -1,5 +1,5 @@
 /* What is wrong with the directories given for drives, in words for the person who typed them.
- * Asked before the runtime runs: it may block, and changes nothing. */
+ * Not for reactors: it may block, and changes nothing. */
 #pragma once
 #include <stdint.h>
 

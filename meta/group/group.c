@@ -74,6 +74,7 @@ enum err meta_group_set_drives(struct io *io, struct meta_group *group,
         }
         AUTO(budget) former = drive->budget; /* a drive that comes back has a new one */
         drive->budget = budget_ref(drives[i].budget);
+        drive->reopened |= former != NULL && drive->budget != NULL && drive->budget != former;
         drive->listed = true;
         drive->usable = drives[i].usable;
         drive->hangs = drives[i].hangs;

@@ -16,6 +16,7 @@
 #include "server_core.h"
 #include <assert.h>
 #include <inttypes.h>
+#include <string.h>
 
 /* --- drives --- */
 
@@ -43,7 +44,8 @@ static void fail_lost(struct reconciler *r)
 {
     for (uint32_t i = 0; i < r->drive_count; i++) {
         struct group_drive *drive = r->drives[i];
-        if (drive->server == NULL || drive->server->failed || (drive->listed && drive->usable))
+        if (drive->server == NULL || drive->server->failed ||
+            (drive->listed && drive->usable && !drive->reopened))
             continue;
         drive->unknown = drive->left = true;
         server_fail(drive->server, ERR_FENCED, "drive removal");
@@ -73,7 +75,7 @@ static void close_aside(struct io *io, struct reconciler *r, struct group_drive 
         drive->busy = false; /* at the next look */
         return;
     }
-    /* One that failed is never opened again: what it said it had may not be there. */
+    /* One that failed is not opened again: what it said it had may not be there. */
     drive->returns = returns;
     drive->unknown |= returns;
     if (returns)
@@ -108,6 +110,13 @@ static void open_found(struct io *io, struct reconciler *r)
 {
     for (uint32_t i = 0; i < r->drive_count; i++) {
         struct group_drive *drive = r->drives[i];
+        /* I451: as after a restart, the log is read from the device, not from the page cache. */
+        if (drive->reopened && drive->server == NULL && !drive->busy) {
+            drive->reopened = false;
+            drive->unknown = true;
+            drive->broken &= drive->keeps;
+            memset(drive->tries_ns, 0, sizeof drive->tries_ns);
+        }
         if (!drive->unknown || drive->broken || !drive->usable || drive->server != NULL ||
             group_drive_in_use(r, drive) || io_now_ns(io) < drive->again_ns)
             continue;

@@ -31,6 +31,7 @@ struct group_drive {
     bool listed;    /* else it is gone, and goes from here too when its replica is closed */
     bool unknown;   /* may hold a replica that was not looked for yet */
     bool broken;    /* holds one that failed, and is not opened again */
+    bool reopened;  /* the drive was, since its replica was last looked for */
     bool left;      /* its replica ended with the drive, not by a fault of its own */
     bool returns;   /* its replica stopped for a shortage and is opened again */
     bool keeps;     /* what it holds is put aside for good, should a new one be made */

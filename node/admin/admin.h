@@ -7,6 +7,14 @@
 #include "node/node.h"
 #include "runtime/sync.h"
 
+/* For POST /drives/add. It outlasts the node, whose owner restarts it with these drives too. */
+struct admin_drives {
+    /* Why no drive can be in `directory`, for mem_free; or NULL. May block. */
+    char *(*examine)(const char *directory);
+    char *added[STORAGE_DRIVES_MAX];
+    uint32_t added_count;
+};
+
 struct admin {
     struct admin_guard guard;
     struct admin_auth auth;
@@ -21,6 +29,7 @@ struct admin {
     struct signal request_ended;
     bool releases_node;
     _Atomic bool *restart_requested; /* set by POST /restart; the owner restarts the node */
+    struct admin_drives *drives;     /* may be NULL */
 };
 
 /* Serves one route, after the checks that its row asks for (admin_routes.h); on reactor 0. The
@@ -59,7 +68,8 @@ admin_route_fn admin_show_cluster;
 
 /* --- admin_storage.c --- */
 
-admin_handler_fn admin_list_drives, admin_drain, admin_undrain, admin_show_scrub, admin_begin_scrub;
+admin_handler_fn admin_list_drives, admin_add_drive, admin_drain, admin_undrain, admin_show_scrub,
+    admin_begin_scrub;
 
 /* --- admin_tasks.c --- */
 

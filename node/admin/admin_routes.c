@@ -109,6 +109,8 @@ const struct admin_route ADMIN_ROUTES[] = {
     {POST("/imports/acknowledge", admin_acknowledge_import), .needs = NEEDS(CONFIG_UPDATE),
      .timeout_s = 10, TAKES({TEXT("id"), REQUIRED})},
     {GET("/drives", admin_list_drives), STATUS},
+    {POST("/drives/add", admin_add_drive), .needs = NEEDS_ALL, .timeout_s = 15,
+     TAKES({TEXT("directory"), REQUIRED})},
     {POST("/drives/drain", admin_drain), .needs = NEEDS(DECOMMISSION), .timeout_s = 10,
      TAKES({TEXT("id"), REQUIRED})},
     {POST("/drives/undrain", admin_undrain), .needs = NEEDS(DECOMMISSION), .timeout_s = 10,

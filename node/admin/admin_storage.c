@@ -5,7 +5,9 @@
 #include "base/mem.h"
 #include "base/text.h"
 #include "rpc/gateway_id.h"
+#include "storaged/add_drive.h"
 #include "storaged/locate.h"
+#include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -79,6 +81,79 @@ struct admin_result admin_list_drives(struct io *io, const struct admin_call *ca
     if (node_cluster(call->node) != NULL)
         add_others(io, storage, answer);
     return admin_ok(answer);
+}
+
+/* Without trailing slashes. NULL: it is not spelled as a start would store it. */
+static char *parse_directory(struct slice text)
+{
+    while (text.bytes > 0 && text.data[text.bytes - 1] == '/')
+        text.bytes--;
+    if (text.bytes == 0 || text.bytes >= IO_PATH_BYTES_MAX || text.data[0] != '/')
+        return NULL;
+    for (size_t i = 0; i < text.bytes; i++) {
+        if (text.data[i] < ' ')
+            return NULL;
+    }
+    AUTO_STRING path = mem_format("%.*s/", SLICE_PRINT(text));
+    if (strstr(path, "//") != NULL || strstr(path, "/./") != NULL || strstr(path, "/../") != NULL)
+        return NULL;
+    path[text.bytes] = '\0';
+    return TAKE(path);
+}
+
+struct examination {
+    const struct admin_drives *drives;
+    const char *directory;
+    char *unfit;
+};
+
+static void examine_job(struct lane *lane, void *argument)
+{
+    (void)lane;
+    struct examination *examination = argument;
+    examination->unfit = examination->drives->examine(examination->directory);
+}
+
+static enum err examine(struct io *io, struct examination *examination)
+{
+    struct file_info info;
+    AUTO(lane) lane = NULL;
+    /* First, because a job on a file system that hangs could not be abandoned. */
+    if (io_stat(io, examination->directory, &info) == ERR_TIMEOUT)
+        return ERR_TIMEOUT;
+    TRY(lane_new(io, "examine", 1, &lane));
+    return lane_run(io, lane, examine_job, examination);
+}
+
+struct admin_result admin_add_drive(struct io *io, const struct admin_call *call)
+{
+    static const char *const outcomes[] = {[DRIVE_UNCHANGED] = "unchanged",
+                                           [DRIVE_FORMATTED] = "formatted",
+                                           [DRIVE_REOPENED] = "reopened"};
+    AUTO_STRING directory = parse_directory(admin_query_text(call->query, "directory"));
+    if (directory == NULL)
+        return admin_error(400, "cannot add the drive: the path is not valid; specify an absolute "
+                                "path on the server, without `.`, `..` or `//`");
+    AUTO_STRING action = mem_format("add %s", directory);
+    struct admin_drives *drives = call->admin->drives;
+    struct examination examination = {.drives = drives, .directory = directory};
+    enum err err = drives != NULL ? examine(io, &examination) : OK;
+    AUTO_STRING unfit = examination.unfit;
+    struct drive_addition addition = {.refusal = unfit};
+    if (err == OK && unfit == NULL)
+        err = storage_add_drive(io, node_storage(call->node), directory, &addition);
+    if (addition.is_new_path && drives != NULL) {
+        assert(drives->added_count < STORAGE_DRIVES_MAX);
+        drives->added[drives->added_count++] = mem_format("%s", addition.path);
+    }
+    if (addition.refusal != NULL)
+        return admin_failure(409, action, "%s", addition.refusal);
+    if (err != OK)
+        return admin_failure(503, action, "%s; see the server's log and the kernel log",
+                             err_text(err));
+    return admin_ok(json_pack("{s:o, s:s, s:b}", "directory", admin_json_text(directory), "outcome",
+                              outcomes[addition.outcome], "new_directory",
+                              (int)addition.is_new_path));
 }
 
 static struct admin_result refuse_drain(struct io *io, struct storage *storage,

@@ -285,10 +285,20 @@ struct target *targets_add_drive(struct storage *storage, struct drive *drive)
 {
     const struct superblock *superblock = drive->superblock;
     uint64_t half = drive->segment_bytes / 2; /* a record is never larger than a segment */
-    struct target *target = mem_new(struct target);
+    struct target *target = targets_find(storage, &superblock->drive);
+    if (target != NULL && target->drive != NULL) {
+        assert(target->drive->is_released);  /* I451 */
+        mem_free(TAKE(target->write_speed)); /* its totals begin again */
+        target->registered = false;
+        target->name = drive->directory;
+        target->drive = drive;
+        target->health = &drive->health; /* last, because it admits requests */
+        return target;
+    }
+    target = mem_new(struct target);
     target->storage = storage;
     target->id = superblock->drive;
-    target->name = mem_format("%s", drive->directory);
+    target->name = drive->directory;
     target->drive = drive;
     target->health = &drive->health;
     target->block_bytes_max =
@@ -329,7 +339,8 @@ enum err targets_add_remote(struct storage *storage, const struct drive_id *id, 
 void targets_deinit(struct storage *storage)
 {
     for (uint32_t i = 0; i < atomic_load(&storage->target_count); i++) {
-        if (storage->targets[i]->name != storage->targets[i]->id_name)
+        if (storage->targets[i]->host != 0 &&
+            storage->targets[i]->name != storage->targets[i]->id_name)
             mem_free(storage->targets[i]->name);
         mem_free(storage->targets[i]->id_name);
         mem_free(storage->targets[i]->write_speed);

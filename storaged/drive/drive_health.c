@@ -87,7 +87,7 @@ void drive_fence(struct drive *drive, const char *why, enum err cause)
 {
     if (atomic_exchange(&drive->health.fenced, true))
         return;
-    log_error("drive: fenced, no reads or writes until the server restarts or the drive is "
-              "replaced with an empty directory directory=%s during=\"%s\" cause=\"%s\"",
+    log_error("drive: fenced, no reads or writes until it is replaced, or repaired and "
+              "reopened with `shale admin drives add` directory=%s during=\"%s\" cause=\"%s\"",
               drive->directory, why, err_text(cause));
 }

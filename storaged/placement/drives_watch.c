@@ -2,14 +2,19 @@
 #include "drives.h"
 
 #include "base/log.h"
+#include "base/mem.h"
 #include "drive.h"
 #include "drives_table.h"
+#include "drives_watch.h"
 #include "runtime/deadline.h"
 #include <inttypes.h>
 
-enum { LOOK_TIMEOUT_S = 5 };
+enum {
+    LOOK_TIMEOUT_S = 5,
+    REOPENINGS_MAX = 3, /* of one drive, without a command */
+};
 
-static bool is_given(const struct storage *storage, const char *path)
+bool drives_is_given(const struct storage *storage, const char *path)
 {
     for (uint32_t i = 0; i < storage->options.directory_count; i++) {
         if (roster_same_path(storage->options.directories[i], path))
@@ -21,7 +26,7 @@ static bool is_given(const struct storage *storage, const char *path)
 bool drives_is_omitted(const struct storage *storage, const struct known_drive *known)
 {
     return known->drive == NULL && known->state != ROSTER_LOST &&
-           !is_given(storage, known->entry.path);
+           !drives_is_given(storage, known->entry.path);
 }
 
 enum err drives_vacate(struct io *io, struct storage *storage, const struct drive_id *id)
@@ -30,7 +35,7 @@ enum err drives_vacate(struct io *io, struct storage *storage, const struct driv
     struct known_drive *known = drives_find_known(storage, id);
     enum err err = OK;
     if (known != NULL && known->state != ROSTER_HERE && known->state != ROSTER_LOST) {
-        bool given = is_given(storage, known->entry.path);
+        bool given = drives_is_given(storage, known->entry.path);
         bool changes = !given || !known->entry.vacated;
         known->entry.vacated = true;
         if (!given)
@@ -69,8 +74,7 @@ static struct known_drive *supersede(struct io *io, struct storage *storage, uin
     return new;
 }
 
-/* A drive that does not open is tried again like any that is missing. */
-static enum err open_successor(struct io *io, struct storage *storage, struct known_drive *new)
+enum err drives_open_new(struct io *io, struct storage *storage, struct known_drive *new)
 {
     struct drive *drive = NULL;
     enum err err = drives_open_one(io, storage, new, &drive);
@@ -82,8 +86,7 @@ static enum err open_successor(struct io *io, struct storage *storage, struct kn
     return err;
 }
 
-/* Format the empty directory at the path of the drive at `index`. */
-static enum err replace(struct io *io, struct storage *storage, uint32_t index)
+enum err drives_replace(struct io *io, struct storage *storage, uint32_t index)
 {
     TRY(drives_make_hidden_folder(io, storage->known[index].entry.path));
     TRY(check_replacement_size(io, storage, &storage->known[index]));
@@ -98,16 +101,15 @@ static enum err replace(struct io *io, struct storage *storage, uint32_t index)
         return err;
     }
     log_warn("storage: a drive was emptied, rebuilding its data directory=%s", new->entry.path);
-    return open_successor(io, storage, new);
+    return drives_open_new(io, storage, new);
 }
 
-/* I440: a lost or unlisted drive has appeared at the path of the drive at `index`. */
-static enum err take_back(struct io *io, struct storage *storage, uint32_t index,
+enum err drives_take_back(struct io *io, struct storage *storage, uint32_t index,
                           const struct superblock *superblock)
 {
     struct known_drive *absent = &storage->known[index];
     struct superblock_drive own = roster_own_entry(superblock);
-    if (targets_find(storage, &own.id) != NULL || own.for_metadata != absent->entry.for_metadata) {
+    if (own.for_metadata != absent->entry.for_metadata) {
         if (!absent->complained)
             log_error("storage: a lost drive is back; restart the server to use it directory=%s",
                       absent->entry.path);
@@ -123,10 +125,10 @@ static enum err take_back(struct io *io, struct storage *storage, uint32_t index
     log_info("storage: a lost drive is back directory=%s", new->entry.path);
     if (former != NULL)
         drives_remove_known(storage, former);
-    return open_successor(io, storage, drives_find_known(storage, &own.id));
+    return drives_open_new(io, storage, drives_find_known(storage, &own.id));
 }
 
-static enum err rejoin(struct io *io, struct storage *storage, struct known_drive *known)
+enum err drives_rejoin(struct io *io, struct storage *storage, struct known_drive *known)
 {
     struct drive *drive = NULL;
     TRY(drives_open_one(io, storage, known, &drive));
@@ -137,8 +139,7 @@ static enum err rejoin(struct io *io, struct storage *storage, struct known_driv
     return drives_write_tables(io, storage);
 }
 
-/* A drive of this host that is not known to be an outdated copy. */
-static bool is_current(struct storage *storage, const struct roster_found *found)
+bool drives_is_current(struct storage *storage, const struct roster_found *found)
 {
     const struct superblock *superblock = found->superblock;
     if (found->err != OK || found->kind != DRIVE_SHALE)
@@ -149,6 +150,32 @@ static bool is_current(struct storage *storage, const struct roster_found *found
            (known == NULL || superblock->mount_counter >= known->entry.mount_counter);
 }
 
+/* I451: a drive that has failed in place would fail again, so a fenced one is reopened only after
+ * somebody has taken it away and brought it back, and with one attempt each time. Another inode
+ * means a copy, which may be incomplete. */
+static bool claim_opening(struct io *io, struct storage *storage, const struct roster_found *found)
+{
+    const struct target *target = targets_find(storage, &found->superblock->drive);
+    struct drive *former = target != NULL ? target->drive : NULL;
+    if (former == NULL)
+        return true;
+    if (!former->is_released || !former->was_away)
+        return false;
+    former->was_away = false;
+    uint32_t openings = 0;
+    for (uint32_t i = 0; i < atomic_load(&storage->drive_count); i++)
+        openings += drive_id_equal(&storage->drives[i]->superblock->drive, &target->id);
+    AUTO_STRING path = mem_format("%s/superblock", found->directory);
+    struct file_info info;
+    if (openings <= REOPENINGS_MAX && !atomic_load(&former->rolled_back) &&
+        io_stat(io, path, &info) == OK && info.inode == former->superblock_inode)
+        return true;
+    log_error("storage: a fenced drive is back, but has failed repeatedly or is a copy; to use it, "
+              "run `shale admin drives add` directory=%s",
+              found->directory);
+    return false;
+}
+
 /* True: the set changed. */
 static bool look_again(struct io *io, struct storage *storage, uint32_t index)
 {
@@ -157,22 +184,24 @@ static bool look_again(struct io *io, struct storage *storage, uint32_t index)
     WITH_DETACHED_TIMEOUT(io, LOOK_TIMEOUT_S * IO_NS_PER_S,
                           drives_look(io, known->entry.path, &found));
     bool empty = found.err == OK && found.kind == DRIVE_EMPTY && found.exists;
-    bool current = is_current(storage, &found);
+    bool current = drives_is_current(storage, &found);
     const struct known_drive *listed =
         current ? drives_find_known(storage, &found.superblock->drive) : NULL;
     bool returns = current && (listed == NULL || listed->state == ROSTER_LOST);
     bool changed = false;
+    if (known->drive != NULL && found.err == OK && listed != known)
+        known->drive->was_away = true;
     if ((empty || returns) && roster_is_unmounted(&known->entry, &found)) {
         if (known->state != ROSTER_NOT_MOUNTED)
             log_error("storage: the file system of a drive is not mounted directory=%s",
                       known->entry.path);
         known->state = ROSTER_NOT_MOUNTED;
     } else if (empty) {
-        changed = replace(io, storage, index) == OK;
-    } else if (returns) {
-        changed = take_back(io, storage, index, found.superblock) == OK;
-    } else if (listed == known && known->drive == NULL) {
-        changed = rejoin(io, storage, known) == OK;
+        changed = drives_replace(io, storage, index) == OK;
+    } else if (returns && claim_opening(io, storage, &found)) {
+        changed = drives_take_back(io, storage, index, found.superblock) == OK;
+    } else if (listed == known && claim_opening(io, storage, &found)) {
+        changed = drives_rejoin(io, storage, known) == OK;
     }
     drives_free_found(&found);
     return changed;
@@ -221,7 +250,7 @@ bool drives_look_for_absent(struct io *io, struct storage *storage)
         const struct known_drive *known = &storage->known[i];
         bool absent = known->state != ROSTER_HERE && known->state != ROSTER_LOST;
         absent = absent && (known->drive == NULL || !atomic_load(&known->drive->health.hangs));
-        if (absent && storage->options.checks_mounts && is_given(storage, known->entry.path))
+        if (absent && storage->options.checks_mounts && drives_is_given(storage, known->entry.path))
             changed = look_again(io, storage, i) || changed;
     }
     fiber_mutex_unlock(io, &storage->membership);

@@ -97,13 +97,10 @@ static enum err keep_copy(struct io *io, struct task *task)
 static bool is_wanted_on(const struct storage *storage, const struct drive *holder,
                          const struct drive_id *id)
 {
-    for (uint32_t i = 0; i < atomic_load(&storage->drive_count); i++) {
-        const struct drive *drive = storage->drives[i];
-        if (drive_id_equal(&drive->superblock->drive, id))
-            return drive->copy == NULL || index_copy_holder(drive->copy) == holder ||
-                   choose_holder(storage, drive) == holder;
-    }
-    return false;
+    const struct target *target = targets_find(storage, id);
+    const struct drive *drive = target != NULL ? target->drive : NULL;
+    return drive != NULL && (drive->copy == NULL || index_copy_holder(drive->copy) == holder ||
+                             choose_holder(storage, drive) == holder);
 }
 
 /* Delete the copies of drives that are gone, or that have another holder since the last start. */

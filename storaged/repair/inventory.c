@@ -183,6 +183,13 @@ enum err inventory_start(struct io *io, struct storage *storage, struct drive *d
 
 bool impact_awaits_inventory(struct io *io, const struct storage *storage)
 {
+    /* A drive that has just begun to serve gets its tasks within a second. */
+    for (uint32_t i = 0; !storage->reads_only && i < atomic_load(&storage->drive_count); i++) {
+        const struct drive *drive = storage->drives[i];
+        if (drive->needs_inventory && drive_check(drive) == OK &&
+            !atomic_load(&drive->health.lacks_shards))
+            return true;
+    }
     LIST_EACH(const struct task, task, task_all(io), node)
     {
         const struct inventory *inventory = task->state;

@@ -31,6 +31,7 @@ PROTECTED = [
     ("POST", "/access/policy?name=mallory"),
     ("POST", "/access/key?user=mallory"),
     ("POST", "/access/remove?user=mallory"),
+    ("POST", "/drives/add?directory=relative"),
     ("POST", "/drives/drain?id=" + 32 * "0"),
     ("POST", "/drives/undrain?id=" + 32 * "0"),
     ("POST", "/scrub"),

@@ -28,6 +28,7 @@ ROUTES = {
     "POST hosts/cancel-stop": "Decommission",
     "POST hosts/pre-stop": "Decommission",
     "GET drives": "ServerInfo",
+    "POST drives/add": "*",
     "POST drives/drain": "Decommission",
     "POST drives/undrain": "Decommission",
     "GET hosts/versions": "ServerInfo",

@@ -8,8 +8,24 @@ import pathlib
 import pytest
 
 from ledger import Crowd
-from test_drives import directories_of
+from test_admin_command import admin
+from test_drives import directories_of, wait_until_whole
+from test_reserve import leave_free
 from wire import eventually, request
+
+BODY = os.urandom(1 << 20)
+
+
+def put(server, key):
+    return request(server, "PUT", "bucket", key, body=BODY).status
+
+
+def begin(server):
+    server.flags += ["--raft-segment-size", "8"]
+    server.start()
+    assert request(server, "PUT", "bucket").status == 200
+    assert put(server, "first") == 200
+    return server
 
 
 def open_files(server, directory):
@@ -29,7 +45,7 @@ def await_state(server, directory, state):
 
 
 @pytest.mark.parametrize("role", ["data", pytest.param("metadata", marks=pytest.mark.full)])
-def test_a_drive_that_fails_under_load_can_be_unmounted(loop_disk, new_server, tmp_path, role):
+def test_a_drive_that_fails_under_load_can_be_unmounted_and_reopened(loop_disk, new_server, tmp_path, role):
     disk = loop_disk(2048)
     folders = directories_of(tmp_path, 5)
     if role == "data":
@@ -48,9 +64,95 @@ def test_a_drive_that_fails_under_load_can_be_unmounted(loop_disk, new_server, t
         disk.cut_power()
         await_state(server, disk.mount_point, "fenced")
         assert eventually(lambda: not open_files(server, disk.mount_point), 60), open_files(server, disk.mount_point)
+        assert "cannot add" in admin(server, "drives", "add", disk.mount_point, status=1)
         disk.unmount()
+        assert "mount its file system" in admin(server, "drives", "add", disk.mount_point, status=1)
+        assert eventually(lambda: "is not mounted" in server.log(), seconds=60)
         disk.mount()
+        await_state(server, disk.mount_point, "ok")
     finally:
         crowd.end()
+    wait_until_whole(server)
+    assert eventually(lambda: open_files(server, disk.mount_point / "ranges"), seconds=60)
     crowd.check()
     server.stop()
+
+
+@pytest.mark.full
+@pytest.mark.parametrize("count", [1, 3])
+def test_the_metadata_returns_with_its_drives(loop_disk, new_server, count):
+    disks = [loop_disk(2048) for _ in range(count)]
+    server = begin(new_server([disk.mount_point for disk in disks]))
+    for disk in disks:
+        disk.cut_power()
+    assert request(server, "PUT", "bucket", "inline", body=b"small").status >= 500
+    assert put(server, "refused") >= 500
+    for disk in disks:
+        await_state(server, disk.mount_point, "fenced")
+        disk.unmount()
+        disk.mount()
+        admin(server, "drives", "add", disk.mount_point)
+    assert eventually(lambda: put(server, "second") == 200, seconds=60)
+    assert request(server, "GET", "bucket", "first").body == BODY
+    server.stop()
+
+
+@pytest.mark.parametrize("folder", ["", ".shale"])
+def test_an_added_drive_takes_data_and_stays(new_server, tmp_path, folder):
+    *old, new = directories_of(tmp_path, 3)
+    (old[0] / folder).mkdir(exist_ok=True)
+    server = begin(new_server(old))
+    assert "command line" in admin(server, "drives", "add", f"{new}/")
+    assert "already in use" in admin(server, "drives", "add", new)
+    assert eventually(lambda: put(server, "second") == 200 and drives_of(server)[new / folder]["records"], 60)
+    assert eventually(lambda: (new / folder / "meta/identity").exists(), 60)
+    wait_until_whole(server)
+    admin(server, "restart")
+    assert eventually(lambda: "restarting on request" in server.log() and server.is_ready(), 60)
+    assert drives_of(server)[new / folder]["state"] == "ok"
+    server.kill9()
+    server.directories = [old[1], new]
+    assert request(server.start(), "GET", "bucket", "second").body == BODY
+
+
+def test_unfit_directories_are_refused_and_left_unchanged(new_server, tmp_path):
+    other = new_server().start()
+    other.stop()
+    server = new_server().start()
+    own = server.directories[0]
+    (tmp_path / "home").mkdir()
+    (tmp_path / "home/letter").touch()
+    (tmp_path / "link").symlink_to(own)
+    (own / "a/b").mkdir(parents=True)
+    for path, cause in {
+        "relative": "absolute path",
+        f"{tmp_path}/home/..": "absolute path",
+        tmp_path / "typo": "does not exist",
+        tmp_path / "home": "not empty",
+        tmp_path / "home/letter": "not a directory",
+        tmp_path / "link": "another drive's directory",
+        tmp_path / "link/a/b": "inside one",
+        other.directories[0]: "another host",
+    }.items():
+        assert cause in admin(server, "drives", "add", path, status=1)
+    assert list(drives_of(server)) == [own]
+    assert not (tmp_path / "typo").exists()
+    assert os.listdir(tmp_path / "home") == ["letter"] and not os.listdir(own / "a/b")
+
+
+@pytest.mark.parametrize("how", ["command", pytest.param("restart", marks=pytest.mark.full)])
+def test_a_full_store_takes_writes_once_a_drive_is_added(loop_disk, new_server, how):
+    *old, new = [loop_disk(1200) for _ in range(4)]
+    server = begin(new_server([disk.mount_point for disk in old], ["--redundancy", "2+1", "--reactors", "1"]))
+    assert all(put(server, f"key{number}") == 200 for number in range(160))
+    server.restart()  # frees what was allocated ahead, which would otherwise make room later
+    for disk in old:
+        leave_free(disk, 124)
+    assert eventually(lambda: put(server, "more") == 507, seconds=60)
+    if how == "command":
+        admin(server, "drives", "add", new.mount_point)
+    else:
+        server.directories.append(new.mount_point)
+        server.restart()
+    for number in range(30):  # more than the space that a restart frees
+        assert eventually(lambda key=f"new{number}": put(server, key) == 200, seconds=60), drives_of(server)

@@ -2,6 +2,7 @@
 #include "drives_test.h"
 #include "runtime/sim_hardware.h"
 #include "storage.h"
+#include "storaged/add_drive.h"
 
 static void run(uint32_t drives, unsigned seeds, void (*story)(struct io *io, struct node *node))
 {
@@ -25,6 +26,12 @@ static bool can_unmount(struct io *io, struct node *node, const char *prefix)
     return sim_open_file_count(node->machine, prefix) == 0;
 }
 
+static enum err add(struct io *io, struct node *node, const char *directory)
+{
+    struct drive_addition addition;
+    return storage_add_drive(io, node->storage, directory, &addition);
+}
+
 /* --- closing --- */
 
 static void fail_during_upload(struct io *io, struct node *node)
@@ -44,12 +51,13 @@ static void fail_during_upload(struct io *io, struct node *node)
     pass_seconds(io, 1);
     break_drive(io, node, "/d1");
     assert_true(can_unmount(io, node, "/d1/"));
+    assert_int_equal(add(io, node, "/d1"), OK);
     assert_int_equal(block_writer_append(io, writer, buf, HALF_BYTES, HALF_BYTES), OK);
     assert_int_equal(block_writer_finish(io, writer, &block.ref, &lease), OK);
     block_writer_free(writer);
     assert_int_equal(check_block(io, node->client, &block, node->pool), OK);
+    assert_true(block.ref.missing != 0); /* a shard does not continue on the reopened drive */
     read_blocks(io, node);
-    assert_true(can_unmount(io, node, "/d1/"));
     node_stop(io, node);
 }
 
@@ -72,6 +80,7 @@ static void fail_while_hanging(struct io *io, struct node *node)
     assert_true(!can_unmount(io, node, "/d1/"));
     assert_int_equal(io_open(io, "/d1/superblock", 0, &lock), OK);
     assert_int_equal(io_lock(io, lock), ERR_LOCKED);
+    assert_int_equal(add(io, node, "/d1"), ERR_INVALID);
     read_blocks(io, node);
     pass_seconds(io, 100);
     assert_int_equal(io_lock(io, lock), OK);
@@ -84,6 +93,109 @@ static void a_drive_stays_locked_while_a_write_can_still_arrive(void **state)
 {
     (void)state;
     run(4, 2, fail_while_hanging);
+}
+
+/* --- reopening and adding --- */
+
+static void reopen_after_failed_sync(struct io *io, struct node *node)
+{
+    assert_int_equal(node_start(io, node), OK);
+    write_blocks(io, node);
+    sim_set_fault(node->machine, &(struct sim_fault){.prefix = "/d1/", .sync_fails = true});
+    write_blocks(io, node);
+    assert_int_equal(add(io, node, "/d1"), ERR_IO);
+    assert_true(can_unmount(io, node, "/d1/"));
+    sim_clear_faults(node->machine);
+    pass_seconds(io, 20);
+    assert_int_equal(status_at(io, node, "/d1").state, DRIVE_STATE_FENCED);
+    assert_int_equal(add(io, node, "/d1"), OK);
+    pass_seconds(io, 60);
+    require_profile(io, node, 2, 2);
+    /* The first block had a shard in the failed sync. Its repair has cleared the mark. */
+    assert_true(many_of(node)->blocks[0].ref.missing != 0);
+    many_of(node)->blocks[0].ref.missing = 0;
+    node_stop(io, node);
+}
+
+static void read_without_two(struct io *io, struct node *node)
+{
+    assert_int_equal(sim_move_directory(node->machine, "/d2", "/away2"), OK);
+    assert_int_equal(sim_move_directory(node->machine, "/d3", "/away3"), OK);
+    assert_int_equal(node_start(io, node), OK);
+    assert_int_equal(check_block(io, node->client, &many_of(node)->blocks[0], node->pool), OK);
+    node_stop(io, node);
+}
+
+static void what_a_failed_sync_lost_is_written_again(void **state)
+{
+    (void)state;
+    for (unsigned seed = 1; seed <= 2; seed++) {
+        struct many *many = many_new(seed, 4);
+        node_run(&many->node, reopen_after_failed_sync);
+        sim_power_cut(many->node.machine);
+        sim_power_on(many->node.machine);
+        node_run(&many->node, read_without_two);
+        many_free(many);
+    }
+}
+
+static void move(struct io *io, struct node *node, const char *from, const char *to)
+{
+    assert_int_equal(sim_move_directory(node->machine, from, to), OK);
+    pass_seconds(io, 5);
+}
+
+static void pull_repeatedly(struct io *io, struct node *node)
+{
+    assert_int_equal(node_start(io, node), OK);
+    write_blocks(io, node);
+    for (unsigned round = 1; round <= 4; round++) {
+        move(io, node, "/d1", "/away");
+        move(io, node, "/away", "/d1");
+        assert_int_equal(status_at(io, node, "/d1").state,
+                         round <= 3 ? DRIVE_STATE_OK : DRIVE_STATE_FENCED);
+    }
+    assert_int_equal(sim_copy_directory(node->machine, "/d1", node->machine, "/copy"), OK);
+    assert_int_equal(add(io, node, "/d1"), OK);
+    move(io, node, "/d1", "/bay");
+    assert_int_equal(add(io, node, "/copy"), ERR_INVALID);
+    assert_int_equal(add(io, node, "/bay"), OK);
+    pass_seconds(io, 5);
+    move(io, node, "/d0", "/away");
+    read_blocks(io, node);
+    node_stop(io, node);
+}
+
+static void a_drive_that_keeps_disappearing_needs_the_command(void **state)
+{
+    (void)state;
+    run(3, 2, pull_repeatedly);
+}
+
+static void swap_wrong_drive(struct io *io, struct node *node)
+{
+    assert_int_equal(node_start(io, node), OK);
+    write_blocks(io, node);
+    break_drive(io, node, "/d0");
+    move(io, node, "/d1", "/away");
+    empty_directory(io, "/d1");
+    pass_seconds(io, 30);
+    move(io, node, "/d1", "/spare");
+    move(io, node, "/away", "/d1");
+    pass_seconds(io, 30);
+    read_blocks(io, node);
+    assert_int_equal(add(io, node, "/spare"), OK);
+    empty_directory(io, "/new");
+    assert_int_equal(add(io, node, "/new"), OK);
+    pass_seconds(io, 5);
+    require_profile(io, node, 2, 2);
+    node_stop(io, node);
+}
+
+static void a_drive_that_was_replaced_by_mistake_returns_without_a_restart(void **state)
+{
+    (void)state;
+    run(3, 2, swap_wrong_drive);
 }
 
 /* --- scanning --- */
@@ -189,6 +301,9 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_stalled_upload_does_not_keep_a_failed_drive_open),
         cmocka_unit_test(a_drive_stays_locked_while_a_write_can_still_arrive),
+        cmocka_unit_test(what_a_failed_sync_lost_is_written_again),
+        cmocka_unit_test(a_drive_that_keeps_disappearing_needs_the_command),
+        cmocka_unit_test(a_drive_that_was_replaced_by_mistake_returns_without_a_restart),
         cmocka_unit_test(a_scan_reads_little_more_than_the_live_records),
         cmocka_unit_test(a_start_waits_only_for_the_indexes_that_it_needs),
         cmocka_unit_test(a_drive_that_fails_during_its_scan_is_closed),

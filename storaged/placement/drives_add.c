@@ -1,0 +1,290 @@
+/* See storaged/add_drive.h. */
+#include "storaged/add_drive.h"
+
+#include "base/drive_path.h"
+#include "base/log.h"
+#include "drives.h"
+#include "drives_table.h"
+#include "drives_watch.h"
+#include "runtime/deadline.h"
+#include <assert.h>
+#include <stdio.h>
+
+enum {
+    STAT_TIMEOUT_S = 2,
+    OPEN_TIMEOUT_S = 120,
+    DEPTH_MAX = 64,
+    RELEASE_POLLS = 50,
+    RELEASE_POLL_MS = 100
+};
+
+struct adding {
+    struct storage *storage;
+    struct drive_addition *result;
+    struct roster_found found;
+    struct known_drive *occupant; /* the drive that the table has at the path, or NULL */
+};
+
+static enum err refuse(const struct adding *adding, const char *refusal)
+{
+    adding->result->refusal = refusal;
+    return FAIL(ERR_INVALID, "%s", refusal);
+}
+
+/* --- the directory --- */
+
+/* As the next start will decide (cli/terminal/data_directory.h). */
+static bool is_hidden(struct io *io, const struct storage *storage, const char *directory)
+{
+    AUTO_STRING hidden = mem_format("%s" DRIVE_HIDDEN_SUFFIX, directory);
+    AUTO_VALUE(bytes) names = {.max = IO_PATH_BYTES_MAX};
+    struct file_info info;
+    if (drives_is_given(storage, directory) || drive_path_is_hidden(directory))
+        return false;
+    return drives_is_given(storage, hidden) || io_stat(io, hidden, &info) == OK ||
+           (drive_path_is_hidden(storage->directories[0]) &&
+            io_list_directory(io, directory, &names) == OK && names.bytes == 0);
+}
+
+/* By inode, so that symbolic links hide nothing. */
+static bool is_within(struct io *io, const char *drive, const char *other_drive)
+{
+    SCOPED_DETACHED_TIMEOUT(io, STAT_TIMEOUT_S * IO_NS_PER_S); /* the other may hang */
+    AUTO_STRING other = drive_path_data_directory(other_drive);
+    AUTO_STRING path = drive_path_data_directory(drive);
+    struct file_info outer, info, below = {0};
+    if (io_stat(io, other, &outer) != OK)
+        return false;
+    for (unsigned i = 0; i < DEPTH_MAX && io_stat(io, path, &info) == OK; i++) {
+        if (info.device == outer.device && info.inode == outer.inode)
+            return true;
+        if (info.device == below.device && info.inode == below.inode)
+            break; /* the root */
+        below = info;
+        AUTO_STRING child = path;
+        path = mem_format("%s/..", child);
+    }
+    return false;
+}
+
+static enum err check_path(struct io *io, const struct adding *adding)
+{
+    const struct storage *storage = adding->storage;
+    if (drives_is_given(storage, adding->result->path))
+        return OK;
+    if (storage->options.directory_count == STORAGE_DRIVES_MAX)
+        return refuse(adding,
+                      "this host has as many directories as it can use; replace a drive instead");
+    for (uint32_t i = 0; i < storage->options.directory_count; i++) {
+        if (is_within(io, adding->result->path, storage->directories[i]))
+            return refuse(
+                adding,
+                "it is another drive's directory, or inside one; choose a separate directory");
+    }
+    return OK;
+}
+
+/* From now on the path is watched like those of the start. */
+static void adopt_path(const struct adding *adding)
+{
+    struct storage *storage = adding->storage;
+    if (drives_is_given(storage, adding->result->path))
+        return;
+    storage->directories[storage->options.directory_count++] =
+        mem_format("%s", adding->result->path);
+    adding->result->is_new_path = true;
+}
+
+static enum err check_table_room(const struct adding *adding)
+{
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < adding->storage->known_count; i++)
+        count += adding->storage->known[i].state != ROSTER_LOST;
+    return count < STORAGE_DRIVES_MAX
+               ? OK
+               : refuse(adding, "this host has as many drives as it can use; replace one instead");
+}
+
+static uint32_t occupant_index(const struct adding *adding)
+{
+    return (uint32_t)(adding->occupant - adding->storage->known);
+}
+
+/* --- an empty directory --- */
+
+static bool expects_mount_point(const struct adding *adding)
+{
+    if (adding->occupant != NULL)
+        return adding->occupant->entry.was_mount_point;
+    bool are_all = true;
+    for (uint32_t i = 0; i < adding->storage->known_count; i++)
+        are_all &= adding->storage->known[i].entry.was_mount_point;
+    return are_all;
+}
+
+static enum err format(struct io *io, const struct adding *adding)
+{
+    struct storage *storage = adding->storage;
+    const char *path = adding->result->path;
+    AUTO_STRING directory = drive_path_data_directory(path);
+    struct space_info space;
+    if (expects_mount_point(adding) && !adding->found.is_mount_point)
+        return refuse(adding,
+                      "it is not a mount point, unlike this host's drives; mount its file system");
+    TRY(io_space(io, directory, &space));
+    if (space.total_bytes < drives_bytes_min(&storage->options))
+        return refuse(adding, "its file system is smaller than 1 GiB; use a larger one");
+    adding->result->outcome = DRIVE_FORMATTED;
+    if (adding->occupant != NULL) {
+        adopt_path(adding);
+        return drives_replace(io, storage, occupant_index(adding));
+    }
+    TRY(check_table_room(adding));
+    TRY(drives_make_hidden_folder(io, path));
+    storage->table_version++;
+    struct known_drive *known = drives_add_known(io, storage, path, false);
+    known->state = ROSTER_UNREADABLE;
+    enum err err = drives_format_one(io, storage, known);
+    if (err != OK) {
+        drives_remove_known(storage, known);
+        return err;
+    }
+    log_info("storage: new drive directory=%s", path);
+    adopt_path(adding);
+    return drives_open_new(io, storage, known);
+}
+
+/* --- a drive --- */
+
+/* I451, for a drive that has been open in this process. */
+static enum err await_release(struct io *io, const struct adding *adding,
+                              const struct drive *former)
+{
+    if (!atomic_load(&former->health.fenced))
+        return refuse(adding, "its drive is in use at another path; check `shale admin drives`");
+    /* Each opening raises the counter, until the copy would pass for the original. */
+    if (atomic_load(&former->rolled_back) &&
+        adding->found.superblock->mount_counter <= former->superblock->mount_counter)
+        return refuse(adding,
+                      "its drive is quarantined; attach the original and restart the server");
+    for (unsigned i = 0; i < RELEASE_POLLS && !former->is_released; i++)
+        TRY(io_sleep_ms(io, RELEASE_POLL_MS));
+    return former->is_released
+               ? OK
+               : refuse(
+                     adding,
+                     "earlier I/O on the drive has not ended; check the kernel log, and try again");
+}
+
+static enum err reopen(struct io *io, const struct adding *adding)
+{
+    struct storage *storage = adding->storage;
+    const char *path = adding->result->path;
+    const struct superblock *superblock = adding->found.superblock;
+    struct known_drive *known = drives_find_known(storage, &superblock->drive);
+    const struct target *target = targets_find(storage, &superblock->drive);
+    if (superblock->node.node_id != storage->identity.node_id)
+        return refuse(adding, "it holds a drive of another host; choose an empty directory");
+    if (!drives_is_current(storage, &adding->found))
+        return refuse(adding, "it holds an outdated copy of a drive; attach the original");
+    if (target != NULL && target->drive != NULL)
+        TRY(await_release(io, adding, target->drive));
+    bool is_lost = known == NULL || known->state == ROSTER_LOST;
+    bool for_metadata = adding->occupant != NULL && adding->occupant->entry.for_metadata;
+    if (roster_own_entry(superblock).for_metadata != for_metadata)
+        return refuse(adding, "a metadata drive has another path than at the start; restart the "
+                              "server with its present path");
+    if (adding->occupant != NULL && known != adding->occupant) {
+        if (roster_is_unmounted(&adding->occupant->entry, &adding->found))
+            return refuse(adding, "it is no longer a mount point; mount its file system");
+        if (!is_lost)
+            return refuse(adding, "it is the path of another drive; mount each drive where it was, "
+                                  "or restart the server");
+    } else if (is_lost) {
+        TRY(check_table_room(adding));
+    }
+    adding->result->outcome = DRIVE_REOPENED;
+    adopt_path(adding);
+    if (is_lost && adding->occupant != NULL)
+        return drives_take_back(io, storage, occupant_index(adding), superblock);
+    if (known == NULL) {
+        known = drives_add_known(io, storage, path, false);
+        known->entry.id = superblock->drive;
+        known->entry.mount_counter = superblock->mount_counter;
+        known->fresh = false;
+    }
+    known->state = ROSTER_UNREADABLE;
+    known->told_lost = false;
+    memcpy(known->entry.path, path, sizeof known->entry.path);
+    return drives_rejoin(io, storage, known);
+}
+
+/* --- either --- */
+
+static enum err add(struct io *io, struct adding *adding)
+{
+    struct storage *storage = adding->storage;
+    const char *path = adding->result->path;
+    for (struct known_drive *known = storage->known; known < storage->known + storage->known_count;
+         known++) {
+        if (known->state != ROSTER_LOST && roster_same_path(known->entry.path, path))
+            adding->occupant = known;
+    }
+    struct drive *open = adding->occupant != NULL ? adding->occupant->drive : NULL;
+    if (drive_is_ok(open))
+        drive_check_mount(io, open);
+    if (open != NULL && !atomic_load(&open->health.fenced))
+        return drive_is_ok(open)
+                   ? OK
+                   : refuse(adding,
+                            "its drive is not responding; it is used again as soon as it does");
+    if (adding->occupant != NULL && adding->occupant->entry.for_metadata &&
+        !drives_is_given(storage, path))
+        return refuse(
+            adding, "it is the path of a metadata drive; restart the server with --metadata-drive");
+    if (atomic_load(&storage->drive_count) == STORAGE_DRIVES_LIFE_MAX)
+        return refuse(adding,
+                      "too many drives have been opened since the start; restart the server");
+    drives_look(io, path, &adding->found);
+    TRY(adding->found.err);
+    if (!adding->found.exists)
+        return refuse(adding, "it does not exist on this host; create it or mount its file system");
+    if (adding->found.kind != DRIVE_EMPTY && adding->found.kind != DRIVE_SHALE)
+        return refuse(adding, "it is not empty and has no superblock; choose an empty directory");
+    TRY(check_path(io, adding));
+    io_isolate(io, path);
+    SCOPED_DETACHED_TIMEOUT(io, OPEN_TIMEOUT_S * IO_NS_PER_S);
+    return adding->found.kind == DRIVE_EMPTY ? format(io, adding) : reopen(io, adding);
+}
+
+enum err storage_add_drive(struct io *io, struct storage *storage, const char *directory,
+                           struct drive_addition *out)
+{
+    assert(io == storage->home);
+    *out = (struct drive_addition){.outcome = DRIVE_UNCHANGED};
+    struct adding adding = {.storage = storage, .result = out};
+    if (storage->options.directory_count == 0)
+        return refuse(&adding,
+                      "a gateway has no drives; send the request to a host that stores data");
+    if (storage->reads_only)
+        return refuse(&adding, "the metadata is read-only; restart the server with all its drives");
+    if (strlen(directory) + sizeof DRIVE_HIDDEN_SUFFIX > sizeof out->path)
+        return refuse(&adding, "the path is too long");
+    fiber_group_enter(&storage->background); /* a stop waits for it */
+    snprintf(out->path, sizeof out->path, "%s%s", directory,
+             is_hidden(io, storage, directory) ? DRIVE_HIDDEN_SUFFIX : "");
+    enum err err = fiber_mutex_lock(io, &storage->membership);
+    if (err == OK) {
+        err = add(io, &adding);
+        fiber_mutex_unlock(io, &storage->membership);
+    }
+    drives_free_found(&adding.found);
+    if (out->outcome != DRIVE_UNCHANGED && !atomic_load(&storage->stopping)) {
+        storage->has_drive_news = true;
+        /* Now, because the watch may be waiting for a quorum that needs this drive. */
+        if (storage->options.drives_changed != NULL)
+            storage->options.drives_changed(storage->options.context);
+    }
+    fiber_group_leave(io, &storage->background);
+    return err;
+}

@@ -103,16 +103,30 @@ def test_a_lost_repacking_prevents_acceptance(new_server, tmp_path):
 
 
 @pytest.mark.full
-@pytest.mark.parametrize("work", ["move", "reencoding", "stranded"])
+def test_a_block_whose_move_was_lost_is_served_and_repaired(new_server, tmp_path):
+    server = three_drives(new_server, tmp_path, "--redundancy", "1+0", "--rebalance-delay", "1")
+    objects = write(server, "o", 1)
+    keep_replica(server, tmp_path)
+    admin(server, "drives", "drain", block_of(server, "o/0")["shards"][0]["drive"])
+    assert eventually(lambda: punched(server) == 1, SECONDS)
+    recover_from_kept_replica(server, tmp_path, keeps_catalogs=False)
+    assert request(server, "GET", BUCKET, "o/0").body == objects["o/0"]
+    assert eventually(lambda: "rewrote shards of a block" in server.log(), SECONDS)
+    admin(server, "recovery", "accept", "force")
+    server.stop()
+    server.start()  # a start looks for orphans
+    assert_cleared(server)
+    assert request(server, "GET", BUCKET, "o/0").body == objects["o/0"]
+
+
+@pytest.mark.full
+@pytest.mark.parametrize("work", ["reencoding", "stranded"])
 def test_even_a_forced_acceptance_keeps_the_last_copy_of_a_block(new_server, tmp_path, work):
     server = three_drives(new_server, tmp_path, "--redundancy", "1+0", "--rebalance-delay", "1")
     objects = write(server, "o", 1)
     keep_replica(server, tmp_path)
-    if work == "move":
-        admin(server, "drives", "drain", block_of(server, "o/0")["shards"][0]["drive"])
-    else:
-        admin(server, "redundancy", "set", "2+1")
-        assert eventually(lambda: profiles(server, objects) == {"2+1"}, SECONDS)
+    admin(server, "redundancy", "set", "2+1")
+    assert eventually(lambda: profiles(server, objects) == {"2+1"}, SECONDS)
     assert eventually(lambda: punched(server) == 1, SECONDS)
     recover_from_kept_replica(server, tmp_path, keeps_catalogs=False)
     assert f"{BUCKET}/o/0" in admin(server, "recovery", "accept", status=1)

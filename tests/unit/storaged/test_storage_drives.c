@@ -400,9 +400,9 @@ static void a_host_with_a_full_table_replaces_a_drive_and_takes_it_back(void **s
 {
     (void)state;
     struct many *many = many_new(8, 1);
-    char names[sizeof many->node.directories / sizeof many->node.directories[0]][8];
+    char names[sizeof many->node.directories / sizeof many->node.directories[0]][16];
     many->node.directory_count = sizeof names / sizeof names[0];
-    for (uint8_t i = 0; i < many->node.directory_count; i++) {
+    for (uint32_t i = 0; i < many->node.directory_count; i++) {
         (void)snprintf(names[i], sizeof names[i], "/d%u", i);
         many->node.directories[i] = names[i];
     }

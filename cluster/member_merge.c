@@ -108,16 +108,15 @@ static const struct member *find_incumbent(struct io *io, struct cluster *cluste
     return is_restart && !incumbent_is_connected(io, cluster, incumbent) ? NULL : incumbent;
 }
 
-/* The first pass begins the inquiries, so that they run in parallel. */
 static void inquire(struct io *io, struct cluster *cluster, const struct members *members,
-                    uint64_t sender)
+                    uint64_t sender, bool waits)
 {
-    for (uint32_t i = 0; i < 2 * members->count; i++) {
-        const struct member *member = &members->of[i % members->count];
+    for (uint32_t i = 0; i < members->count; i++) {
+        const struct member *member = &members->of[i];
         const struct member *incumbent = find_incumbent(io, cluster, member);
         if (incumbent == NULL || !is_credible(cluster, member, sender))
             continue;
-        if (i < members->count)
+        if (!waits)
             incumbent_inquire(io, cluster, incumbent, member->life);
         else
             (void)incumbent_await(io, cluster, incumbent, member->life); /* merge looks it up */
@@ -168,7 +167,8 @@ enum err cluster_take_members(struct io *io, struct cluster *cluster, struct sli
     members_walk(&codec, members);
     enum err err = codec_finish(&codec, "cluster members");
     if (err == OK) {
-        inquire(io, cluster, members, sender);
+        inquire(io, cluster, members, sender, false); /* so that all run in parallel */
+        inquire(io, cluster, members, sender, true);
         err = merge(io, cluster, members, sender);
     }
     mem_free(members);

@@ -149,10 +149,9 @@ def leave_to_a_locked_snapshot(host, key):
 def test_a_locked_snapshot_does_not_prevent_a_forced_acceptance(new_server, tmp_path):
     server = three_drives(new_server, tmp_path, "--redundancy", "1+0", "--rebalance-delay", "1")
     write(server, "o", 1)
-    drive = block_of(server, "o/0")["shards"][0]["drive"]
     leave_to_a_locked_snapshot(server, "o/0")
     keep_replica(server, tmp_path)
-    admin(server, "drives", "drain", drive)
+    admin(server, "redundancy", "set", "2+1")
     assert eventually(lambda: punched(server) == 1, SECONDS)
     recover_from_kept_replica(server, tmp_path, keeps_catalogs=False)
     refusal = admin(server, "recovery", "accept", status=1)

@@ -122,7 +122,7 @@ struct survey_verdict {
 struct survey_verdict survey_judge(const struct survey_block *block, const struct block_ref *ref);
 
 /* Bit per slot that has a good record on drive `slots[slot]`. A copy on any other drive is a
- * leftover: it can be read here, but a server would not use it. */
+ * leftover: it can be read, but does not count toward the redundancy. */
 uint32_t survey_placed_slots(const struct survey *survey, const struct survey_block *block,
                              const struct drive_id slots[META_SHARDS_MAX]);
 /* Bit per data slot that holds no byte of a block of `bytes`, and so is never needed. */

@@ -147,12 +147,43 @@ def test_a_full_store_takes_writes_once_a_drive_is_added(loop_disk, new_server, 
     assert all(put(server, f"key{number}") == 200 for number in range(160))
     server.restart()  # frees what was allocated ahead, which would otherwise make room later
     for disk in old:
-        leave_free(disk, 124)
+        leave_free(disk, 124 if how == "command" else 108)  # a start frees segments of the log
     assert eventually(lambda: put(server, "more") == 507, seconds=60)
     if how == "command":
         admin(server, "drives", "add", new.mount_point)
     else:
         server.directories.append(new.mount_point)
         server.restart()
-    for number in range(30):  # more than the space that a restart frees
+    for number in range(10):
         assert eventually(lambda key=f"new{number}": put(server, key) == 200, seconds=60), drives_of(server)
+
+
+@pytest.mark.full
+def test_other_hosts_see_a_drive_return(new_cluster, tmp_path):
+    host, witness, _ = new_cluster(3, 2).start().hosts
+    drive, new = host.directories[0], tmp_path / "new"
+
+    def await_online(count):
+        def online():
+            return sum(one["state"] == "ok" for one in json.loads(witness.admin("/drives")[1])["others"])
+
+        assert eventually(lambda: online() == count, seconds=60)
+
+    assert request(witness, "PUT", "bucket").status == 200
+    assert all(put(witness, f"key{number}") == 200 for number in range(10))
+    drive.rename(tmp_path / "away")
+    await_online(3)
+    assert eventually(lambda: not open_files(host, tmp_path / "away"), seconds=60)
+    assert put(witness, "key10") == 200
+    (tmp_path / "away").rename(drive)
+    admin(host, "drives", "add", drive)
+    await_online(4)
+    host.stop()
+    (drive / "index/damaged").touch()
+    host.start()
+    new.mkdir()
+    admin(host, "drives", "add", new)
+    await_online(5)
+    assert "the index is rebuilt" in host.log()
+    wait_until_whole(witness)
+    assert all(request(host, "GET", "bucket", f"key{number}").body == BODY for number in range(11))

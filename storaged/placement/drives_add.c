@@ -6,6 +6,8 @@
 #include "drives.h"
 #include "drives_table.h"
 #include "drives_watch.h"
+#include "placement.h"
+#include "room.h"
 #include "runtime/deadline.h"
 #include <assert.h>
 #include <stdio.h>
@@ -13,6 +15,7 @@
 enum {
     STAT_TIMEOUT_S = 2,
     OPEN_TIMEOUT_S = 120,
+    REGISTER_TIMEOUT_S = 5,
     DEPTH_MAX = 64,
     RELEASE_POLLS = 50,
     RELEASE_POLL_MS = 100
@@ -257,6 +260,18 @@ static enum err add(struct io *io, struct adding *adding)
     return adding->found.kind == DRIVE_EMPTY ? format(io, adding) : reopen(io, adding);
 }
 
+/* Now, because the watch may be waiting for a quorum that needs this drive, and the operator's next
+ * command expects the metadata to know it. */
+static void announce(struct io *io, struct storage *storage)
+{
+    SCOPED_TIMEOUT(io, REGISTER_TIMEOUT_S * IO_NS_PER_S);
+    storage->has_drive_news = true;
+    if (storage->options.drives_changed != NULL)
+        storage->options.drives_changed(storage->options.context);
+    room_tell(storage);
+    (void)placement_reconcile(io, storage); /* the watch tries again */
+}
+
 enum err storage_add_drive(struct io *io, struct storage *storage, const char *directory,
                            struct drive_addition *out)
 {
@@ -279,12 +294,8 @@ enum err storage_add_drive(struct io *io, struct storage *storage, const char *d
         fiber_mutex_unlock(io, &storage->membership);
     }
     drives_free_found(&adding.found);
-    if (out->outcome != DRIVE_UNCHANGED && !atomic_load(&storage->stopping)) {
-        storage->has_drive_news = true;
-        /* Now, because the watch may be waiting for a quorum that needs this drive. */
-        if (storage->options.drives_changed != NULL)
-            storage->options.drives_changed(storage->options.context);
-    }
+    if (out->outcome != DRIVE_UNCHANGED && !atomic_load(&storage->stopping))
+        announce(io, storage);
     fiber_group_leave(io, &storage->background);
     return err;
 }

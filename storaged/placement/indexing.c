@@ -4,25 +4,7 @@
 #include "drives.h"
 #include "runtime/task.h"
 
-enum { POLL_MS = 20 };
-
-static enum err rebuild(struct io *io, struct task *task)
-{
-    struct storage *storage = task->owner;
-    struct drive *drive = *(struct drive **)task->state;
-    task->subject = drive->directory;
-    drive->indexing_err = drive_rebuild_index(io, drive);
-    storage->has_drive_news = true;
-    return task_done(task);
-}
-
-enum err indexing_start(struct io *io, struct storage *storage, struct drive *drive)
-{
-    static const struct task_type type = TASK("index-rebuild", rebuild, POLL_MS);
-    if (!atomic_load(&drive->health.is_indexing))
-        return OK;
-    return task_start(io, &type, storage, mem_copy(&drive, sizeof(struct drive *)));
-}
+enum { POLL_MS = 20, START_GRACE_S = 3 };
 
 bool indexing_is_running(const struct storage *storage, const struct drive_id *id)
 {
@@ -60,6 +42,35 @@ static bool is_enough(const struct storage *storage, struct census census)
     if (storage->peers.find != NULL)
         return census.serving > 0;
     return census.unavailable <= storage->parity_floor && census.serving > storage->parity_floor;
+}
+
+struct indexing {
+    struct drive *drive;
+    uint64_t due_ns;
+};
+
+static enum err rebuild(struct io *io, struct task *task)
+{
+    struct storage *storage = task->owner;
+    struct indexing *indexing = task->state;
+    task->subject = indexing->drive->directory;
+    /* The scan would slow down the start of the replicas on the same drive. */
+    if (storage->meta == NULL)
+        indexing->due_ns = io_now_ns(io) + START_GRACE_S * IO_NS_PER_S;
+    if (io_now_ns(io) < indexing->due_ns && is_enough(storage, count_drives(storage)))
+        return task_idle(task);
+    indexing->drive->indexing_err = drive_rebuild_index(io, indexing->drive);
+    storage->has_drive_news = true;
+    return task_done(task);
+}
+
+enum err indexing_start(struct io *io, struct storage *storage, struct drive *drive)
+{
+    static const struct task_type type = TASK("index-rebuild", rebuild, POLL_MS);
+    struct indexing indexing = {.drive = drive};
+    if (!atomic_load(&drive->health.is_indexing))
+        return OK;
+    return task_start(io, &type, storage, mem_copy(&indexing, sizeof indexing));
 }
 
 enum err indexing_await_enough(struct io *io, struct storage *storage)

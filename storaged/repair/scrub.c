@@ -412,7 +412,8 @@ enum err scrub_start(struct io *io, struct storage *storage, struct drive *drive
                                     .due_ns = io_now_ns(io),
                                     .target = targets_find(storage, &drive->superblock->drive),
                                     .state = &storage->scrub->drives[drive->index]};
-    scrubbing->state->served = storage->scrub->requests;
+    /* A request that came while the drive was indexing is still to be served. */
+    scrubbing->state->served = storage->scrub->requests - scrubbing->state->running;
     return task_start(io, &SCRUB_TASK, storage, scrubbing);
 }
 
@@ -424,6 +425,8 @@ enum err storage_scrub(struct io *io, struct storage *storage)
     if (storage->reads_only)
         return FAIL(ERR_NOT_LEADER, "metadata is read-only");
     storage->scrub->requests++;
+    for (uint32_t i = 0; i < atomic_load(&storage->drive_count); i++)
+        storage->scrub->drives[i].running = true;
     task_wake(io, &SCRUB_TASK, storage);
     return OK;
 }
@@ -436,7 +439,7 @@ uint32_t storage_scrub_state(struct io *io, struct storage *storage, struct scru
     for (uint32_t i = 0; i < atomic_load(&storage->drive_count) && count < max; i++) {
         const struct drive *drive = storage->drives[i];
         const struct drive_scrub *state = &storage->scrub->drives[i];
-        if (drive_check(drive) != OK)
+        if (!drive_is_ok(drive))
             continue;
         out[count++] = (struct scrub_status){
             .directory = drive->directory,

@@ -276,8 +276,9 @@ static void condemn_index(struct io *io, struct node *node)
     assert_int_equal(drive_index_condemn(io, node->storage->drives[2]), OK);
     node_stop(io, node);
     assert_int_equal(node_start(io, node), OK);
+    scrub_all(io, node); /* waits for the new index */
+    assert_true(node->storage->scrub->drives[2].bytes > 0);
     read_without_damage(io, node);
-    scrub_all(io, node);
     assert_int_equal(errors_of(io, node), 0);
     node_stop(io, node);
     struct file_info info;

@@ -6,7 +6,6 @@ import os
 import pathlib
 
 import pytest
-
 from ledger import Crowd
 from test_admin_command import admin
 from test_drives import directories_of, wait_until_whole

@@ -400,6 +400,7 @@ static enum err run_node(struct io *io, struct server *server, const struct http
         .unfit = drives.unfit,
         .kv = server->kv,
         .metrics = server->metrics,
+        .lacks_mount = places_lacks_mount,
         .root_user = options->root_user,
         .root_password = options->root_password,
         .initial_root = &options->initial_root,

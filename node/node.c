@@ -503,6 +503,7 @@ static enum err start(struct io *io, const struct node_options *options, struct 
         .directory_count = options->directory_count,
         .metadata_drive_count = options->metadata_drive_count,
         .unfit = options->unfit,
+        .lacks_mount = options->lacks_mount,
         .kv = options->kv,
         .metrics = options->metrics,
         .buffer_bytes = options->peer_buffer_bytes,

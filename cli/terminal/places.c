@@ -164,8 +164,10 @@ static bool has_superblock(const char *directory, const char *suffix)
 
 /* The images keep their drive in /data and in /data/drive. An empty store beside the real one would
  * look like the loss of all data. */
-static char *examine_neighbours(const char *directory)
+static char *examine_neighbours(const char *drive)
 {
+    AUTO_STRING given = drive_path_data_directory(drive);
+    AUTO_STRING directory = resolve(given);
     AUTO_STRING parent = parent_of(directory);
     AUTO_STRING child = mem_format("%s/drive", directory);
     const char *const neighbours[] = {parent, child};
@@ -214,16 +216,26 @@ static char *examine_mount(const char *spelling, const char *resolved)
         "%s is listed in /etc/fstab but is not mounted; mount it, or remove that entry", listed);
 }
 
+static char *examine_mounts(const char *drive)
+{
+    AUTO_STRING directory = drive_path_data_directory(drive);
+    AUTO_STRING resolved = resolve(directory);
+    char *unfit = examine_mount(resolved, resolved);
+    return unfit != NULL ? unfit : examine_mount(directory, resolved);
+}
+
+bool places_lacks_mount(const char *drive)
+{
+    AUTO_STRING unfit = examine_mounts(drive);
+    return unfit != NULL;
+}
+
 static char *examine_new(const char *drive)
 {
     if (has_superblock(drive, ""))
         return NULL;
-    AUTO_STRING directory = drive_path_data_directory(drive);
-    AUTO_STRING resolved = resolve(directory);
-    char *unfit = examine_mount(resolved, resolved);
-    if (unfit == NULL)
-        unfit = examine_mount(directory, resolved);
-    return unfit != NULL ? unfit : examine_neighbours(resolved);
+    char *unfit = examine_mounts(drive);
+    return unfit != NULL ? unfit : examine_neighbours(drive);
 }
 
 void places_examine(const char *const *directories, uint32_t count, char **out_unfit)

@@ -1,11 +1,14 @@
 /* What is wrong with the directories given for drives, in words for the person who typed them.
  * Not for reactors: it may block, and changes nothing. */
 #pragma once
+#include <stdbool.h>
 #include <stdint.h>
 
 /* Why no drive can be made or used in each directory, and what to do; NULL: nothing is in the way.
  * The caller frees them. Paths are absolute. */
 void places_examine(const char *const *directories, uint32_t count, char **out_unfit);
+/* Whether /etc/fstab lists a file system for the drive that is not mounted. */
+bool places_lacks_mount(const char *drive);
 /* `directory` is looked at by a tool; `mode` is R_OK, or R_OK | W_OK when it changes something.
  * NULL also when nothing is there. */
 char *places_examine_drive(const char *directory, int mode);

@@ -193,7 +193,7 @@ struct superblock_drive roster_own_entry(const struct superblock *superblock)
 
 bool roster_is_unmounted(const struct superblock_drive *entry, const struct roster_found *found)
 {
-    return entry->was_mount_point && !found->is_mount_point;
+    return found->lacks_mount || (entry->was_mount_point && !found->is_mount_point);
 }
 
 static void place_drive(const struct roster_found *found, uint32_t count, uint32_t index,

@@ -20,6 +20,7 @@ struct roster_found {
     enum drive_kind kind;
     bool exists; /* an empty place may also be no directory at all */
     bool is_mount_point;
+    bool lacks_mount; /* it is empty, and storage_options.lacks_mount says so */
     uint64_t device, inode;
     const struct superblock *superblock; /* DRIVE_SHALE, or the result of drive_identify */
     bool lacks_superblock;               /* with ERR_CORRUPT: drive_identify has succeeded */

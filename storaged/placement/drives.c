@@ -45,6 +45,30 @@ void drives_look(struct io *io, const char *directory, struct roster_found *out)
     out->is_mount_point = out->exists && drives_is_mount_point(io, directory);
 }
 
+struct mount_check {
+    const struct storage_options *options;
+    struct roster_found *found;
+};
+
+static void check_mount_job(struct lane *lane, void *argument)
+{
+    const struct mount_check *check = argument;
+    (void)lane;
+    check->found->lacks_mount = check->options->lacks_mount(check->found->directory);
+}
+
+void drives_check_mount(struct io *io, const struct storage *storage, struct roster_found *found)
+{
+    AUTO(lane) lane = NULL;
+    if (storage->options.lacks_mount == NULL || found->err != OK || found->kind != DRIVE_EMPTY ||
+        !found->exists || found->is_mount_point)
+        return;
+    found->err = lane_new(io, "mounts", 1, &lane);
+    if (found->err == OK)
+        found->err =
+            lane_run(io, lane, check_mount_job, &(struct mount_check){&storage->options, found});
+}
+
 void drives_free_found(const struct roster_found *found)
 {
     struct superblock *superblock = (struct superblock *)(uintptr_t)found->superblock;
@@ -594,6 +618,7 @@ enum err drives_open(struct io *io, struct storage *storage)
     for (uint32_t i = 0; i < options->directory_count; i++) {
         io_isolate(io, options->directories[i]);
         drives_look(io, options->directories[i], &found[i]);
+        drives_check_mount(io, storage, &found[i]);
         if (found[i].err == ERR_CORRUPT || found[i].kind == DRIVE_FOREIGN)
             look_at_segments(io, &found[i]);
         found[i].for_metadata = i >= options->directory_count - options->metadata_drive_count;

@@ -183,6 +183,8 @@ static bool look_again(struct io *io, struct storage *storage, uint32_t index)
     struct roster_found found;
     WITH_DETACHED_TIMEOUT(io, LOOK_TIMEOUT_S * IO_NS_PER_S,
                           drives_look(io, known->entry.path, &found));
+    if (!known->entry.was_mount_point)
+        drives_check_mount(io, storage, &found);
     bool empty = found.err == OK && found.kind == DRIVE_EMPTY && found.exists;
     bool current = drives_is_current(storage, &found);
     const struct known_drive *listed =

@@ -176,3 +176,19 @@ def test_an_unmounted_mount_point_is_not_formatted(new_server, tmp_path, listed,
     assert not list(disk.iterdir())
     server.wrapper = with_fstab(tmp_path, tmp_path / listed, disk)
     assert buckets(server.start()) == []
+
+
+@pytest.mark.skipif(loop_disks_missing() is not None, reason=str(loop_disks_missing()))
+def test_a_folder_under_a_missing_mount_is_no_replacement(new_server, tmp_path):
+    make_directories(tmp_path, "disk/shale")
+    drive = tmp_path / "disk/shale"
+    server = new_server([drive, tmp_path / "b", tmp_path / "c"]).start()
+    server.stop()
+    drive.rename(tmp_path / "away")
+    drive.mkdir()
+    server.wrapper = with_fstab(tmp_path, drive.parent)
+    server.start()
+    assert "is not mounted" in server.log()
+    assert not eventually(lambda: list(drive.iterdir()), 3)
+    (tmp_path / "away").rename(drive)
+    assert eventually(lambda: "a missing drive is back" in server.log(), 60)

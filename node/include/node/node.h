@@ -29,8 +29,9 @@ struct node_options {
     uint32_t roles; /* of enum host_role; 0: all. Fewer than all need `cluster`. */
     const char *const *directories;
     uint32_t directory_count;
-    uint32_t metadata_drive_count; /* the last so many of them */
-    const char *const *unfit;      /* storage_options.unfit */
+    uint32_t metadata_drive_count;              /* the last so many of them */
+    const char *const *unfit;                   /* storage_options.unfit */
+    bool (*lacks_mount)(const char *directory); /* likewise */
     struct kv_provider *kv;
     struct metrics *metrics;
     /* Root credentials; both or none. None: those made at the first start stay; at the first

@@ -59,6 +59,8 @@ struct storage_options {
     /* By directory: why no drive can be made or used there, for the operator; NULL: it can. NULL
      * for all. The start is refused with it, unless the redundancy bears that a drive is away. */
     const char *const *unfit;
+    /* Whether the system expects a mount that is missing under a drive. May block; may be NULL. */
+    bool (*lacks_mount)(const char *directory);
     struct kv_provider *kv;
     struct metrics *metrics;
     size_t buffer_bytes;    /* for shards that other hosts read, and for re-encoding; 0 = 128 MiB */

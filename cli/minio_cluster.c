@@ -74,13 +74,13 @@ static enum err add_url(void *context, const char *url)
 
 static enum err read_operands(struct layout *layout, const struct command_line *line)
 {
-    static_assert(CLUSTER_HOSTS_MAX == 128 && OPTIONS_DIRECTORIES_MAX == 24, "see the message");
+    static_assert(CLUSTER_HOSTS_MAX == 128 && OPTIONS_DIRECTORIES_MAX == 64, "see the message");
     for (uint32_t i = 0; i < line->operand_count; i++) {
         const char *pattern = line->operands[i];
         if (!is_url(pattern) || expand_ranges(pattern, URLS_MAX, add_url, layout) != OK)
             return command_refuse_operand(line->command, pattern,
                                           "only URLs such as http://minio{1...4}/data{1...2}, for "
-                                          "at most 128 hosts with 24 directories each");
+                                          "at most 128 hosts with 64 directories each");
     }
     return OK;
 }

@@ -172,7 +172,7 @@ static enum err set_redundancy(void *settings, const struct flag_value *value)
     if (plus == text.bytes ||
         text_parse_u64(slice_first(text, plus), CODEC_DATA_SHARDS_MAX, &data) != OK ||
         text_parse_u64(slice_skip(text, plus + 1), CODEC_PARITY_SHARDS_MAX, &parity) != OK ||
-        data == 0 || data + parity > OPTIONS_DIRECTORIES_MAX)
+        data == 0)
         return flag_refuse(value, "K+M with K from 1 to 16 and M from 0 to 8");
     options->data_shards = (uint8_t)data;
     options->parity_shards = (uint8_t)parity;

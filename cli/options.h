@@ -19,7 +19,7 @@
 #include <stdint.h>
 
 enum {
-    OPTIONS_DIRECTORIES_MAX = 24,
+    OPTIONS_DIRECTORIES_MAX = 64,
     OPTIONS_DOMAINS_MAX = 16,
     OPTIONS_KEPT_MAX = 32,
 };

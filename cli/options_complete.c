@@ -50,7 +50,7 @@ static enum err add_directory(void *context, const char *directory)
 
 static enum err add_directories(struct server_options *options, const struct command_line *line)
 {
-    static_assert(OPTIONS_DIRECTORIES_MAX == 24, "the message names the limit");
+    static_assert(OPTIONS_DIRECTORIES_MAX == 64, "the message names the limit");
     for (uint32_t i = 0; i < line->operand_count; i++) {
         const char *pattern = line->operands[i];
         uint32_t room = OPTIONS_DIRECTORIES_MAX - options->directory_count;
@@ -60,7 +60,7 @@ static enum err add_directories(struct server_options *options, const struct com
         if (strcmp(pattern, "-") == 0 || expand_ranges(pattern, room, add_directory, options) != OK)
             return command_refuse_operand(
                 line->command, pattern,
-                "a directory or a range such as /mnt/d{1...6}, and at most 24 directories");
+                "a directory or a range such as /mnt/d{1...6}, and at most 64 directories");
     }
     enum drive_preference preference = options->acts_as_minio       ? DRIVES_HIDDEN
                                        : options->cluster.count > 0 ? DRIVES_FLAT

@@ -72,7 +72,7 @@ const struct command server_command = {
     .name = "shale server",
     .summary = "serve the S3 API from local directories",
     .operands = "DIR...",
-    .description = "Serve the S3 API. Each DIR is one drive, and a host has at most 24. A range "
+    .description = "Serve the S3 API. Each DIR is one drive, and a host has at most 64. A range "
                    "such as `/mnt/d{1...6}` stands for six directories.",
     .notes = "Every flag has an environment variable: --admin-address is SHALE_ADMIN_ADDRESS. A "
              "flag overrides its variable, and an empty variable counts as unset. For a flag "

@@ -298,7 +298,7 @@ static enum err start_snapshot_scheduler(struct io *io, struct node *node)
 /* Somewhat before writes fail, because freeing space takes time. */
 static bool lacks_space(struct io *io, void *context)
 {
-    enum { MARGIN_SHARE = 50, OTHERS_MAX = META_HOSTS_MAX * STORAGE_DRIVES_MAX };
+    enum { MARGIN_SHARE = 50, OTHERS_MAX = STORAGE_CLUSTER_DRIVES_MAX };
     const struct node *node = context;
     struct drive_status own[STORAGE_DRIVES_MAX];
     struct other_drive *others = mem_alloc_array(OTHERS_MAX, sizeof *others);

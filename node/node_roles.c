@@ -62,16 +62,17 @@ static uint32_t ask_version(struct io *io, const struct node_cluster *cluster, c
     return err == OK && answer.head.bytes == 1 ? answer.head.data[0] : 0;
 }
 
-static enum err ask_hosts(struct io *io, const struct node_cluster *cluster, uint32_t *out_version)
+static enum err ask_hosts(struct io *io, const struct node_cluster *cluster, enum feature feature,
+                          uint32_t *out_version)
 {
     const struct host_list *list = cluster->options->cluster->hosts;
     for (uint32_t refusals = 0;;) {
         uint32_t newest = 0;
-        for (uint32_t i = 0; i < list->count && !level_has(newest, FEATURE_ROLES); i++) {
+        for (uint32_t i = 0; i < list->count && !level_has(newest, feature); i++) {
             uint32_t version = i == list->own ? 0 : ask_version(io, cluster, list->hosts[i]);
             newest = version > newest ? version : newest;
         }
-        if (level_has(newest, FEATURE_ROLES) || (newest > 0 && ++refusals == REFUSALS_MAX)) {
+        if (level_has(newest, feature) || (newest > 0 && ++refusals == REFUSALS_MAX)) {
             *out_version = newest;
             return OK;
         }
@@ -79,27 +80,43 @@ static enum err ask_hosts(struct io *io, const struct node_cluster *cluster, uin
     }
 }
 
-enum err node_roles_check_level(struct io *io, const struct node_cluster *cluster)
+/* ERR_UNSUPPORTED: the cluster lacks the feature. */
+static enum err require(struct io *io, const struct node_cluster *cluster, enum feature feature)
 {
     const struct node_options *options = cluster->options;
-    if (host_roles_are_all(options->roles) || cluster_founds(cluster->cluster))
+    if (cluster_founds(cluster->cluster))
         return OK;
     uint32_t version =
         storage_stored_format_version(io, options->directories, options->directory_count);
     /* A member does not wait for the others, whose start may in turn wait for its vote. */
-    if (!level_has(version, FEATURE_ROLES) && !cluster->had_metadata)
-        TRY(ask_hosts(io, cluster, &version));
-    if (level_has(version, FEATURE_ROLES))
-        return OK;
-    log_error("node: cannot start as `shale %s`: separate roles need format version 9; first run "
-              "this release with `shale server` on every host, until shale_feature_level is 9",
-              host_roles_command(options->roles));
-    return ERR_UNSUPPORTED;
+    if (!level_has(version, feature) && !cluster->had_metadata)
+        TRY(ask_hosts(io, cluster, feature, &version));
+    return level_has(version, feature) ? OK : ERR_UNSUPPORTED;
+}
+
+enum err node_roles_check_level(struct io *io, const struct node_cluster *cluster)
+{
+    const struct node_options *options = cluster->options;
+    enum err err = host_roles_are_all(options->roles) ? OK : require(io, cluster, FEATURE_ROLES);
+    if (err == ERR_UNSUPPORTED)
+        log_error(
+            "node: cannot start as `shale %s`: separate roles need format version 9; first run "
+            "this release with `shale server` on every host, until shale_feature_level is 9",
+            host_roles_command(options->roles));
+    TRY(err);
+    /* For a member, the roster decides. */
+    if (options->directory_count > STORAGE_DRIVES_FORMAT_12_MAX && !cluster->had_metadata)
+        err = require(io, cluster, FEATURE_LARGE_HOSTS);
+    if (err == ERR_UNSUPPORTED)
+        log_error("node: cannot join: more than %d drives need format version %d; complete the "
+                  "cluster's upgrade, or start with fewer drives and add the others later",
+                  STORAGE_DRIVES_FORMAT_12_MAX, FEATURE_LARGE_HOSTS);
+    return err;
 }
 
 enum err node_roles_check_growth(struct io *io, void *cluster)
 {
     uint32_t version = 0;
-    TRY(ask_hosts(io, cluster, &version));
+    TRY(ask_hosts(io, cluster, FEATURE_LARGE_CLUSTERS, &version));
     return level_has(version, FEATURE_LARGE_CLUSTERS) ? OK : ERR_LIMIT;
 }

@@ -11,7 +11,7 @@
 void node_roles_serve(struct node_cluster *cluster);
 
 /* After cluster_meet. Waits until a host of the list responds. ERR_UNSUPPORTED, with a log line:
- * the cluster cannot have this host's roles yet. */
+ * the cluster cannot have this host's roles, or its number of drives, yet. */
 enum err node_roles_check_level(struct io *io, const struct node_cluster *cluster);
 
 /* For cluster_options.check_growth; `cluster` is the struct node_cluster. */

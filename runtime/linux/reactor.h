@@ -14,7 +14,7 @@
 
 enum {
     REACTORS_MAX = 64,
-    PLACES_MAX = 64,
+    PLACES_MAX = 80,   /* for 64 drives, and the other directories of a server */
     PLACE_THREADS = 4, /* of PLACE_OTHERS, made at the start */
     PLACE_THREADS_MAX = 32,
     /* In the ring at once, of one reactor. All may wait in the kernel, each on a thread of it. */

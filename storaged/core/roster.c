@@ -380,20 +380,10 @@ static enum err place_all(const struct roster_found *found, uint32_t count, stru
         if (found[i].lacks_superblock)
             TRY(place_without_superblock(&found[i], i, roster));
     }
-    uint32_t members = 0;
     for (uint32_t i = 0; i < count; i++) {
         if (is_empty(&found[i]))
             place_empty(&found[i], i, roster);
-        members += roster->actions[i] == ROSTER_FORMAT;
     }
-    for (uint32_t i = 0; i < roster->known_count; i++)
-        members +=
-            roster->known[i].state != ROSTER_LOST && roster->known[i].state != ROSTER_NEVER_MADE;
-    if (members > STORAGE_DRIVES_MAX)
-        return refuse(roster, ERR_LIMIT,
-                      "more than %d drives, including missing ones; mount a replacement at the "
-                      "path of the drive that it replaces",
-                      STORAGE_DRIVES_MAX);
     for (uint32_t i = 0; i < count; i++) {
         if (found[i].err != OK && !found[i].lacks_superblock)
             TRY(place_unreadable(&found[i], i, roster));
@@ -444,6 +434,50 @@ static enum err check_version(const struct roster_found *found, uint32_t count,
     return OK;
 }
 
+const char *roster_refuse_large(uint32_t version, uint32_t table_count, size_t path_bytes_max)
+{
+    static_assert(STORAGE_DRIVES_FORMAT_12_MAX == 24 && SUPERBLOCK_SHORT_PATH_BYTES == 472);
+    if (table_count <= STORAGE_DRIVES_FORMAT_12_MAX && !level_has(version, FEATURE_LARGE_HOSTS))
+        return "more than 24 drives, including missing ones, need format version 13; first run "
+               "this "
+               "release with the former drives, until `shale admin upgrade` shows that version";
+    if (path_bytes_max >= SUPERBLOCK_SHORT_PATH_BYTES)
+        return "with more than 24 drives, their paths can have at most 471 bytes; use shorter ones";
+    return NULL;
+}
+
+static size_t longest_of(size_t bytes, const char *path)
+{
+    return strlen(path) > bytes ? strlen(path) : bytes;
+}
+
+/* `version` and `table_count` are those of the newest table. */
+static enum err check_count(const struct roster_found *found, uint32_t count, uint32_t version,
+                            uint32_t table_count, struct roster *roster)
+{
+    uint32_t members = 0;
+    size_t longest = 0;
+    for (uint32_t i = 0; i < count; i++) {
+        members += roster->actions[i] == ROSTER_FORMAT;
+        longest = longest_of(longest, found[i].directory);
+    }
+    for (uint32_t i = 0; i < roster->known_count; i++) {
+        const struct roster_known *known = &roster->known[i];
+        members += known->state != ROSTER_LOST && known->state != ROSTER_NEVER_MADE;
+        if (known->state != ROSTER_HERE)
+            longest = longest_of(longest, known->entry.path);
+    }
+    if (members > STORAGE_DRIVES_MAX)
+        return refuse(roster, ERR_LIMIT,
+                      "more than %d drives, including missing ones; mount a replacement at the "
+                      "path of the drive that it replaces",
+                      STORAGE_DRIVES_MAX);
+    if (members <= STORAGE_DRIVES_FORMAT_12_MAX && table_count <= STORAGE_DRIVES_FORMAT_12_MAX)
+        return OK;
+    const char *refusal = roster_refuse_large(version, table_count, longest);
+    return refusal != NULL ? refuse(roster, ERR_LIMIT, "%s", refusal) : OK;
+}
+
 /* Nothing of the node is known: all of it is to be made, or nothing. */
 static enum err decide_new(const struct roster_found *found, uint32_t count, struct roster *roster)
 {
@@ -454,6 +488,7 @@ static enum err decide_new(const struct roster_found *found, uint32_t count, str
                           error_of(&found[i]));
         roster->actions[i] = ROSTER_FORMAT;
     }
+    TRY(check_count(found, count, FEATURE_LEVEL_LATEST, 0, roster));
     return check_fit(found, count, roster);
 }
 
@@ -474,6 +509,7 @@ enum err roster_decide(const struct roster_found *found, uint32_t count, bool ac
     take_table(newest, out_roster);
     TRY(check_version(found, count, newest, out_roster));
     TRY(place_all(found, count, out_roster));
+    TRY(check_count(found, count, newest->version, newest->drive_count, out_roster));
     TRY(check_purposes(found, accepts_loss, out_roster));
     if (!accepts_loss && !roster_bears_absent(out_roster))
         return FAIL(ERR_NOT_FOUND, "%s", out_roster->reason);

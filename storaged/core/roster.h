@@ -80,6 +80,9 @@ bool roster_bears_absent(struct roster *roster);
 struct superblock_drive roster_own_entry(const struct superblock *superblock);
 /* Whether the drive's mount point is bare, so that `found` is whatever the mount used to hide. */
 bool roster_is_unmounted(const struct superblock_drive *entry, const struct roster_found *found);
+/* Why a host whose table has `table_count` entries now cannot have more than
+ * STORAGE_DRIVES_FORMAT_12_MAX; NULL: it can. */
+const char *roster_refuse_large(uint32_t version, uint32_t table_count, size_t path_bytes_max);
 const char *roster_state_text(enum roster_state state);
 /* Same place: trailing slashes do not count. */
 bool roster_same_path(const char *a, const char *b);

@@ -52,8 +52,16 @@ struct drive_layout {
     uint8_t path[IO_PATH_BYTES_MAX];
 };
 static_assert(sizeof(struct drive_layout) == 1056);
-static_assert(sizeof(struct superblock_layout) + STORAGE_DRIVES_MAX * sizeof(struct drive_layout) <=
-              SUPERBLOCK_COPY_BYTES);
+enum { SHORT_ENTRY_BYTES = offsetof(struct drive_layout, path) + SUPERBLOCK_SHORT_PATH_BYTES };
+enum { TABLE_BYTES_MAX = SUPERBLOCK_COPY_BYTES - sizeof(struct superblock_layout) };
+static_assert(STORAGE_DRIVES_FORMAT_12_MAX * sizeof(struct drive_layout) <= TABLE_BYTES_MAX);
+static_assert(STORAGE_DRIVES_MAX * SHORT_ENTRY_BYTES <= TABLE_BYTES_MAX);
+
+static size_t entry_bytes(uint32_t drive_count)
+{
+    return drive_count > STORAGE_DRIVES_FORMAT_12_MAX ? SHORT_ENTRY_BYTES
+                                                      : sizeof(struct drive_layout);
+}
 
 void superblock_encode(const struct superblock *superblock, uint8_t *out)
 {
@@ -78,6 +86,7 @@ void superblock_encode(const struct superblock *superblock, uint8_t *out)
     memcpy(layout.cluster_id, superblock->node.cluster_id, 16);
     memcpy(layout.drive_id, superblock->drive.bytes, 16);
     memset(out, 0, SUPERBLOCK_COPY_BYTES);
+    size_t stride = entry_bytes(superblock->drive_count);
     for (uint32_t i = 0; i < superblock->drive_count; i++) {
         const struct superblock_drive *drive = &superblock->drives[i];
         struct drive_layout entry = {
@@ -90,7 +99,8 @@ void superblock_encode(const struct superblock *superblock, uint8_t *out)
         };
         memcpy(entry.id, drive->id.bytes, 16);
         memcpy(entry.path, drive->path, entry.path_bytes);
-        memcpy(out + sizeof layout + i * sizeof entry, &entry, sizeof entry);
+        assert(offsetof(struct drive_layout, path) + entry.path_bytes < stride);
+        memcpy(out + sizeof layout + i * stride, &entry, stride);
     }
     memcpy(out, &layout, sizeof layout);
     layout.crc = crc32c_update(0, slice_of(out, SUPERBLOCK_COPY_BYTES));
@@ -132,10 +142,11 @@ static enum err unpack(const struct superblock_layout *layout, const uint8_t *co
     };
     memcpy(out->node.cluster_id, layout->cluster_id, 16);
     memcpy(out->drive.bytes, layout->drive_id, 16);
+    size_t stride = entry_bytes(layout->drive_count);
     for (uint32_t i = 0; i < layout->drive_count; i++) {
         struct drive_layout entry;
-        memcpy(&entry, copy + sizeof *layout + i * sizeof entry, sizeof entry);
-        if (entry.path_bytes >= IO_PATH_BYTES_MAX)
+        memcpy(&entry, copy + sizeof *layout + i * stride, stride);
+        if (offsetof(struct drive_layout, path) + entry.path_bytes >= stride)
             return FAIL(ERR_CORRUPT, "invalid superblock path_bytes=%u", entry.path_bytes);
         memcpy(out->drives[i].id.bytes, entry.id, 16);
         out->drives[i].was_mount_point = (entry.flags & FLAG_MOUNT_POINT) != 0;

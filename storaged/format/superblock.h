@@ -11,6 +11,8 @@ enum {
     SUPERBLOCK_COPIES = 4,
     SUPERBLOCK_COPY_BYTES = 32 << 10,
     SUPERBLOCK_BYTES = SUPERBLOCK_COPIES * SUPERBLOCK_COPY_BYTES,
+    /* With its NUL, in a table of more than STORAGE_DRIVES_FORMAT_12_MAX entries. */
+    SUPERBLOCK_SHORT_PATH_BYTES = 472,
 };
 
 /* What a directory is: nothing there (a missing directory too; lost+found alone does not count), a

@@ -125,11 +125,13 @@ static void set_place(struct io *io, struct superblock_drive *entry, const char 
     entry->was_mount_point = drives_is_mount_point(io, directory);
 }
 
-/* A full table drops its oldest lost drive. The metadata still knows that one (I441). */
+/* A full table drops its oldest lost drive. The metadata still knows that one (I441). A lost drive
+ * is no reason to outgrow the table that earlier releases read. */
 static void make_room(struct storage *storage)
 {
-    for (uint32_t i = 0; storage->known_count == STORAGE_DRIVES_MAX && i < STORAGE_DRIVES_MAX;
-         i++) {
+    uint32_t count = storage->known_count;
+    bool is_full = count == STORAGE_DRIVES_FORMAT_12_MAX || count == STORAGE_DRIVES_MAX;
+    for (uint32_t i = 0; is_full && i < count && storage->known_count == count; i++) {
         if (storage->known[i].state == ROSTER_LOST)
             drives_remove_known(storage, &storage->known[i]);
     }

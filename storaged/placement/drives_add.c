@@ -70,9 +70,25 @@ static bool is_within(struct io *io, const char *drive, const char *other_drive)
     return false;
 }
 
+/* For a table that has, or is about to get, more entries than format version 12 allows. */
+static enum err check_large_table(const struct adding *adding)
+{
+    const struct storage *storage = adding->storage;
+    size_t longest = strlen(adding->result->path);
+    for (uint32_t i = 0; i < storage->known_count; i++) {
+        if (strlen(storage->known[i].entry.path) > longest)
+            longest = strlen(storage->known[i].entry.path);
+    }
+    const char *refusal =
+        roster_refuse_large(storage->format_version, storage->known_count, longest);
+    return refusal != NULL ? refuse(adding, refusal) : OK;
+}
+
 static enum err check_path(struct io *io, const struct adding *adding)
 {
     const struct storage *storage = adding->storage;
+    if (storage->known_count > STORAGE_DRIVES_FORMAT_12_MAX)
+        TRY(check_large_table(adding));
     if (drives_is_given(storage, adding->result->path))
         return OK;
     if (storage->options.directory_count == STORAGE_DRIVES_MAX)
@@ -103,6 +119,8 @@ static enum err check_table_room(const struct adding *adding)
     uint32_t count = 0;
     for (uint32_t i = 0; i < adding->storage->known_count; i++)
         count += adding->storage->known[i].state != ROSTER_LOST;
+    if (count == STORAGE_DRIVES_FORMAT_12_MAX)
+        TRY(check_large_table(adding));
     return count < STORAGE_DRIVES_MAX
                ? OK
                : refuse(adding, "this host has as many drives as it can use; replace one instead");

@@ -6,7 +6,7 @@
 enum {
     LADDER_DATA_SHARDS_MAX = 4,   /* by itself; more only by option */
     LADDER_PERCENT_USED_MAX = 90, /* fuller drives get new slots only when needed */
-    LADDER_DRIVES_MAX = META_HOSTS_MAX * STORAGE_DRIVES_MAX,
+    LADDER_DRIVES_MAX = STORAGE_CLUSTER_DRIVES_MAX,
     LADDER_VOLUMES_MAX = 64, /* of one rung for a choice; more only to reach every drive */
 };
 

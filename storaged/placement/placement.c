@@ -276,6 +276,47 @@ void placement_release(struct placed *placed)
 
 /* --- what the metadata knows of the drives --- */
 
+static bool is_listed(const struct drive_page *page, const struct drive_id *id)
+{
+    for (uint32_t i = 0; i < page->count; i++)
+        if (drive_id_equal(&page->drives[i].id, id))
+            return true;
+    return false;
+}
+
+static bool awaits_registration(const struct target *target)
+{
+    return target != NULL && !target->registered && drive_is_ok(target->drive);
+}
+
+/* Fences the new drives for which the cluster has no room. Hosts that join at the same moment can
+ * exceed the limit a little, which placement and the planner tolerate. */
+static enum err check_cluster_size(struct io *io, struct storage *storage)
+{
+    AUTO(drive_page) page = NULL;
+    bool is_due = false;
+    for (uint32_t i = 0; i < storage->known_count; i++)
+        is_due |= awaits_registration(storage->known[i].target);
+    if (!is_due || storage->peers.find == NULL)
+        return OK;
+    TRY(meta_drive_list(io, storage->meta, &page));
+    /* Drives that are being replaced, alone or with their host, leave room for their successors. */
+    uint32_t count = 0;
+    for (const struct drive_record *record = page->drives; record < page->drives + page->count;
+         record++)
+        count += record->standing != DRIVE_LOST && record->node_id != storage->identity.node_id &&
+                 storage->peers.find(io, storage->peers.context, record->node_id) != NULL;
+    for (uint32_t i = 0; i < storage->known_count; i++) {
+        struct target *target = storage->known[i].target;
+        count += storage->known[i].state != ROSTER_LOST;
+        if (count > STORAGE_CLUSTER_DRIVES_MAX && awaits_registration(target) &&
+            !is_listed(page, &target->id))
+            drive_fence(target->drive, "registration: the cluster has its maximum number of drives",
+                        ERR_LIMIT);
+    }
+    return OK;
+}
+
 static enum err register_drive(struct io *io, struct storage *storage, struct target *target)
 {
     uint32_t level = FEATURE_LEVEL_LATEST;
@@ -310,6 +351,7 @@ static enum err register_drive(struct io *io, struct storage *storage, struct ta
 
 static enum err tell_drives(struct io *io, struct storage *storage)
 {
+    TRY(check_cluster_size(io, storage));
     TRY(topology_publish(io, storage));
     uint32_t count = atomic_load(&storage->target_count);
     for (uint32_t i = 0; i < count; i++) {
@@ -347,14 +389,6 @@ static enum err forget_drives(struct io *io, struct storage *storage)
             return err;
     }
     return OK;
-}
-
-static bool is_listed(const struct drive_page *page, const struct drive_id *id)
-{
-    for (uint32_t i = 0; i < page->count; i++)
-        if (drive_id_equal(&page->drives[i].id, id))
-            return true;
-    return false;
 }
 
 /* The coordinator forgets a drive that is gone and holds nothing, but can update only its own

@@ -211,7 +211,7 @@ static struct redundancy fit_profile(const struct layout *layout, struct storage
     for (uint32_t i = 0; i < layout->host_count; i++) {
         assert(layout->hosts[i].drives <= STORAGE_DRIVES_MAX);
         struct spread_drive drive = {.site = layout_site(layout, layout->hosts[i].id)};
-        for (uint32_t j = 0; j < layout->hosts[i].drives; j++)
+        for (uint32_t j = 0; j < layout->hosts[i].drives && pool.count < LADDER_DRIVES_MAX; j++)
             drives[pool.count++] = drive;
     }
     struct redundancy profile =

@@ -49,7 +49,7 @@ struct repair {
     struct buf_pool *pool;
     uint64_t offloads[OFFLOAD_KINDS];
     struct fiber_mutex prefetching[STORAGE_DRIVES_LIFE_MAX]; /* by drive index; prefetch.h */
-    struct absence absences[META_HOSTS_MAX * STORAGE_DRIVES_MAX];
+    struct absence absences[STORAGE_CLUSTER_DRIVES_MAX];
     uint32_t absence_count;
     /* Live blocks of the volumes that have offline drives, and of those with too few others. */
     uint64_t degraded_in_volumes, unreadable_in_volumes;

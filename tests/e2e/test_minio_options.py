@@ -170,7 +170,7 @@ def test_what_cannot_be_honoured_stops_the_start(tmp_path, name, value, says):
         ("server http://node{1...4}:65500/data", {}, "only URLs such as"),
         ("server http:///data", {}, "only URLs such as"),
         ("server http://node{1...129}/data", {}, "at most 128 hosts"),
-        ("server http://node{1...2}/data{1...25}", {}, "24 directories each"),
+        ("server http://node{1...2}/data{1...65}", {}, "64 directories each"),
         ("server data", {"MINIO_DISTRIBUTED_MODE_ENABLED": "yes"}, "no hosts are named"),
         ("server data", {"MINIO_ROOT_USER": "alone"}, "cannot use the root credentials"),
     ],

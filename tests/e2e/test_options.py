@@ -153,7 +153,7 @@ MESSAGES = [
     ("--verison", 2, "did you mean --version?"),
     ("server", 2, "missing operand; usage: shale server [FLAGS] DIR..."),
     ("server -", 2, "cannot use '-': expected a directory"),
-    ("server d{1...25}", 2, "at most 24 directories"),
+    ("server d{1...65}", 2, "at most 64 directories"),
     ("server d --accept", 2, "unknown flag '--accept'; did you mean --accept-loss?"),
     ("server d --root-password=hunter2", 2, "set the environment variable SHALE_ROOT_PASSWORD instead"),
     ("server d --io=aio", 2, "cannot use --io 'aio': expected auto, uring or threads"),

@@ -3,7 +3,7 @@
 #pragma once
 #include "storaged/server.h"
 
-enum { STORAGE_OTHER_DRIVES_MAX = META_HOSTS_MAX * STORAGE_DRIVES_MAX };
+enum { STORAGE_OTHER_DRIVES_MAX = STORAGE_CLUSTER_DRIVES_MAX };
 
 struct other_drive {
     struct drive_id id;

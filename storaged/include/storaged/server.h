@@ -16,8 +16,10 @@
 struct storage;
 
 enum {
-    STORAGE_DRIVES_MAX = 24,      /* of a node at a time */
-    STORAGE_DRIVES_LIFE_MAX = 96, /* opened between start and stop */
+    STORAGE_DRIVES_MAX = 64,           /* of a node at a time */
+    STORAGE_DRIVES_FORMAT_12_MAX = 24, /* likewise, before FEATURE_LARGE_HOSTS */
+    STORAGE_CLUSTER_DRIVES_MAX = 3072,
+    STORAGE_DRIVES_LIFE_MAX = 136, /* opened between start and stop */
     STORAGE_WRITES_TEXT_BYTES = 1024,
     STORAGE_REBALANCE_DELAY_S = 600,
     STORAGE_REBALANCE_DELAY_NONE = INT32_MAX,

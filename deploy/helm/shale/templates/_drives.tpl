@@ -94,8 +94,8 @@ for pod in {{ join " " . }}; do {{ $kubectl }} delete pod $pod; until {{ $kubect
 {{- $kind := hasPrefix "metadata-" .metadata.name | ternary "metadata" "drive" }}
 {{- $_ := set $templates $kind (append (get $templates $kind) .) }}
 {{- end }}
-{{- if gt (add $count (include "shale.metadataDrives" . | fromYaml).count) 24 }}
-{{- fail "cannot use more than 24 drives in a pod; reduce drives.count or metadataDrives.count" }}
+{{- if gt (add $count (include "shale.metadataDrives" . | fromYaml).count) 64 }}
+{{- fail "cannot use more than 64 drives in a pod; reduce drives.count or metadataDrives.count" }}
 {{- end }}
 {{- /* Claims remain while there is no StatefulSet. */}}
 {{- if or (gt (len $templates.drive) $count) (and (not $running) (lookup "v1" "PersistentVolumeClaim" $namespace (printf "drive-%d-%s-0" $count $name))) }}

@@ -52,7 +52,7 @@ list, and pods that it drops remain members. */}}
 {{- if $leftover }}
 {{- fail (printf "cannot raise %s from %d to %d: the new pods would get the volumes of removed hosts, which hold no current data; first run\n\n  kubectl -n %s delete pvc %s\n" $value $listed $wanted $namespace (join " " $leftover)) }}
 {{- end }}
-{{- /* Keep the annotation bounded: at most 127 pods of 24 drives are absent at a time. */}}
+{{- /* Keep the annotation bounded: a cluster has at most 3072 drives. */}}
 {{- $removed = uniq $removed }}
 {{- slice $removed (max 0 (sub (len $removed) 3072)) | join "," }}
 {{- end }}

@@ -28,8 +28,8 @@ static struct fixture *fixture_new(void)
                                 .formatted_ms = 6,
                                 .table_version = 9,
                                 .parity_floor = 2,
-                                .drive_count = STORAGE_DRIVES_MAX};
-    for (unsigned i = 0; i < STORAGE_DRIVES_MAX; i++) {
+                                .drive_count = STORAGE_DRIVES_FORMAT_12_MAX};
+    for (unsigned i = 0; i < STORAGE_DRIVES_FORMAT_12_MAX; i++) {
         f->in.drives[i].id.bytes[0] = (uint8_t)i;
         f->in.drives[i].was_mount_point = i % 2 == 0;
         f->in.drives[i].lost = i % 3 == 0;
@@ -112,6 +112,28 @@ static void versions_up_to_13_are_read_and_at_least_4_is_written(void **state)
     mem_free(f);
 }
 
+static void a_large_table_has_short_entries(void **state)
+{
+    (void)state;
+    for (size_t count = 24; count <= 64; count++) {
+        struct fixture *f = fixture_new();
+        f->in.version = 13;
+        f->in.drive_count = (uint32_t)count;
+        for (unsigned i = 0; i < count; i++) {
+            memset(f->in.drives[i].path, 0, IO_PATH_BYTES_MAX);
+            memset(f->in.drives[i].path, '0' + (int)i, 471);
+        }
+        superblock_encode(&f->in, f->file);
+        assert_int_equal(decode_as_version(f, 13), OK);
+        assert_memory_equal(&f->in, &f->out, sizeof f->in);
+        uint8_t *last_path_bytes = f->file + 120 + (count - 1) * (count > 24 ? 504 : 1056) + 20;
+        assert_int_equal(load_u32(last_path_bytes), 471);
+        store_u32(last_path_bytes, count > 24 ? 472 : 1024);
+        assert_int_equal(decode_as_version(f, 13), ERR_CORRUPT);
+        mem_free(f);
+    }
+}
+
 static void segments_are_a_32nd_of_the_drive_within_bounds(void **state)
 {
     (void)state;
@@ -128,6 +150,7 @@ int main(void)
         cmocka_unit_test(the_newest_copy_counts),
         cmocka_unit_test(a_short_or_empty_file_is_corrupt),
         cmocka_unit_test(versions_up_to_13_are_read_and_at_least_4_is_written),
+        cmocka_unit_test(a_large_table_has_short_entries),
         cmocka_unit_test(segments_are_a_32nd_of_the_drive_within_bounds),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

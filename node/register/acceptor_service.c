@@ -5,6 +5,7 @@
 #include "base/mem.h"
 #include "register_drives.h"
 #include "runtime/sync.h"
+#include "storaged/format.h"
 
 enum {
     KIND_ACCEPTOR = 0x040,    /* struct register_request -> struct register_response */
@@ -300,8 +301,11 @@ struct acceptor_service *acceptor_service_new(struct io *io, struct cluster *clu
 void acceptor_service_load(struct io *io, struct acceptor_service *service,
                            const char *const *directories, uint32_t count)
 {
-    for (uint32_t i = 0; i < count; i++)
-        acceptor_store_load(io, service->store, directories[i]);
+    uint64_t outdated = storage_outdated_drives(io, directories, count);
+    for (uint32_t i = 0; i < count; i++) {
+        if ((outdated >> i & 1) == 0) /* the acceptor of a copy has forgotten promises */
+            acceptor_store_load(io, service->store, directories[i]);
+    }
     service->may_write = true;
 }
 

@@ -158,6 +158,13 @@ static uint64_t counter_recorded(const struct roster_found *found, uint32_t coun
     return recorded;
 }
 
+bool roster_is_outdated(const struct roster_found *found, uint32_t count, uint32_t index)
+{
+    const struct superblock *superblock = found[index].superblock;
+    return is_shale(&found[index]) &&
+           superblock->mount_counter < counter_recorded(found, count, &superblock->drive);
+}
+
 static void take_table(const struct superblock *newest, struct roster *roster)
 {
     roster->node = newest->node;
@@ -200,13 +207,12 @@ static void place_drive(const struct roster_found *found, uint32_t count, uint32
                         struct roster_known *known, struct roster *roster)
 {
     const struct superblock *superblock = found[index].superblock;
-    uint64_t recorded = counter_recorded(found, count, &superblock->drive);
-    bool is_outdated = superblock->mount_counter < recorded;
+    bool is_outdated = roster_is_outdated(found, count, index);
     if (superblock->parity_floor > roster->parity_floor &&
         superblock->table_version == roster->table_version)
         roster->parity_floor = superblock->parity_floor;
     if (is_outdated) /* the table that knows it is about to be overwritten */
-        known->entry.mount_counter = recorded;
+        known->entry.mount_counter = counter_recorded(found, count, &superblock->drive);
     known->found = index;
     known->is_read_only = is_outdated;
     known->state = is_outdated ? ROSTER_ROLLED_BACK : ROSTER_HERE;

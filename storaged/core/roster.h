@@ -83,6 +83,8 @@ bool roster_is_unmounted(const struct superblock_drive *entry, const struct rost
 /* Why a host whose table has `table_count` entries now cannot have more than
  * STORAGE_DRIVES_FORMAT_12_MAX; NULL: it can. */
 const char *roster_refuse_large(uint32_t version, uint32_t table_count, size_t path_bytes_max);
+/* Whether found[index] is a drive whose counter is lower than in another drive's table. */
+bool roster_is_outdated(const struct roster_found *found, uint32_t count, uint32_t index);
 const char *roster_state_text(enum roster_state state);
 /* Same place: trailing slashes do not count. */
 bool roster_same_path(const char *a, const char *b);

@@ -106,6 +106,21 @@ uint32_t storage_stored_format_version(struct io *io, const char *const *directo
     return version;
 }
 
+uint64_t storage_outdated_drives(struct io *io, const char *const *directories, uint32_t count)
+{
+    static_assert(STORAGE_DRIVES_MAX <= 64);
+    struct roster_found found[STORAGE_DRIVES_MAX];
+    uint64_t outdated = 0;
+    assert(count <= STORAGE_DRIVES_MAX);
+    for (uint32_t i = 0; i < count; i++)
+        drives_look(io, directories[i], &found[i]);
+    for (uint32_t i = 0; i < count; i++)
+        outdated |= (uint64_t)roster_is_outdated(found, count, i) << i;
+    for (uint32_t i = 0; i < count; i++)
+        drives_free_found(&found[i]);
+    return outdated;
+}
+
 /* --- the table of known drives --- */
 
 struct known_drive *drives_find_known(struct storage *storage, const struct drive_id *id)

@@ -9,6 +9,9 @@
 uint32_t storage_stored_format_version(struct io *io, const char *const *directories,
                                        uint32_t count);
 
+/* Likewise: bit i is set if the other drives know directory i to hold an outdated copy. */
+uint64_t storage_outdated_drives(struct io *io, const char *const *directories, uint32_t count);
+
 /* From reactor 0. */
 uint32_t storage_format_version(const struct storage *storage);
 

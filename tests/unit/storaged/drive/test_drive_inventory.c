@@ -4,6 +4,7 @@
 #include "drives_test.h"
 #include "mount_counters.h"
 #include "storage.h"
+#include "storaged/format.h"
 
 static bool is_trusted(const struct node *node)
 {
@@ -104,6 +105,7 @@ static void restore_uneven_copies(struct io *io, struct node *node)
     node_stop(io, node);
     for (unsigned i = 0; i < (periods == 0 ? 1 : 3); i++)
         copy(io, node, drives[i][1], drives[i][0]);
+    assert_int_equal(storage_outdated_drives(io, node_options(node).directories, 3), periods != 1);
     assert_int_equal(node_start(io, node), OK);
     assert_int_equal(status_at(io, node, "/d0").state,
                      periods == 1 ? DRIVE_STATE_OK : DRIVE_STATE_QUARANTINED);

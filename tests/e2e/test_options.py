@@ -166,7 +166,7 @@ MESSAGES = [
     ("server - --cluster-plain", 2, "warning: --cluster-plain has no effect without --cluster"),
     ("SHALE_DOMAINS=a server -", 2, "unknown variable 'SHALE_DOMAINS' has no effect; did you mean SHALE_DOMAIN?"),
     ("admin", 2, "usage: shale admin"),
-    ("admin drives drian d", 2, "unknown subcommand 'drian' of 'drives': expected one of list, show, drain, remove"),
+    ("admin drives drian d", 2, "unknown subcommand 'drian' of 'drives': expected one of list, show, add, drain"),
     ("admin key add ann key hunter2", 2, "too many operands; usage: shale admin key add USER [ACCESS_KEY]"),
     ("admin user set ann" + " p" * 32, 2, "too many operands"),
     ("admin where photos", 2, "usage: shale admin where BUCKET/KEY"),

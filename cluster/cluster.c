@@ -405,8 +405,10 @@ static void exchange_with_all(struct io *io, struct cluster *cluster)
     }
     for (uint32_t i = 0; i < cluster->seed_count && !cluster->stopping; i++) {
         const char *address = cluster->list.hosts[cluster->seeds[i].place];
-        if (members_find_address(&cluster->members, address) == NULL &&
-            !is_vacated(cluster, address) &&
+        bool is_unknown = cluster->seeds[i].has_successor ||
+                          members_find_address(&cluster->members, address) == NULL;
+        cluster->seeds[i].has_successor = false;
+        if (is_unknown && !is_vacated(cluster, address) &&
             exchange_with(io, cluster, cluster->seeds[i].peer) == ERR_MISMATCH)
             cluster_ask_if_removed(io, cluster, cluster->seeds[i].peer);
     }

@@ -21,9 +21,10 @@ struct secrets {
 
 struct seed {
     struct cluster *cluster;
-    uint32_t place;   /* in the list */
-    uint64_t node_id; /* of the member that responded there last; 0: none did */
-    bool is_silent;   /* its probe has timed out */
+    uint32_t place;     /* in the list */
+    uint64_t node_id;   /* of the member that responded there last; 0: none did */
+    bool has_successor; /* a call to the member at its address has reached another one */
+    bool is_silent;     /* its probe has timed out */
     struct rpc_peer *peer;
 };
 

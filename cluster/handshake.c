@@ -88,6 +88,16 @@ static enum err judge_process(struct io *io, const struct judgement *judgement,
                                           : OK;
 }
 
+/* If all members that this host knows were replaced, only their successors can tell it so. */
+static void note_successor(struct cluster *cluster, uint64_t node_id)
+{
+    const struct member *called = members_find(&cluster->members, node_id);
+    for (uint32_t i = 0; called != NULL && i < cluster->seed_count; i++) {
+        struct seed *seed = &cluster->seeds[i];
+        seed->has_successor |= strcmp(cluster->list.hosts[seed->place], called->address) == 0;
+    }
+}
+
 static void judge_at_home(struct io *io, void *argument)
 {
     struct judgement *judgement = argument;
@@ -116,6 +126,8 @@ static void judge_at_home(struct io *io, void *argument)
         judgement->result = hello_judge(&own, &cluster->members, cluster_secret(cluster), &hello,
                                         peer->key, &member, judgement->out_reason);
     if (judgement->result == OK && judgement->whom != 0 && judgement->whom != hello.node_id) {
+        if (member)
+            note_successor(cluster, judgement->whom);
         bytes_append_text(judgement->out_reason, "a different host responds at this address");
         judgement->result = ERR_MISMATCH;
     }

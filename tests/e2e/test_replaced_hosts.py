@@ -9,6 +9,7 @@ from test_backup import admin
 from test_range_recovery import BODIES, check
 from test_recover_command import fill, launch, starting
 from test_rolling_upgrade import release
+from test_status import status_of
 from test_tags_and_cors import aws
 from wire import eventually
 
@@ -93,6 +94,17 @@ def test_an_original_returns_at_its_address_also_after_its_replacement_is_remove
     host.start()
     assert eventually(lambda: count_hosts(first) == 3, 30)
     check(host, BODIES)
+
+
+def test_a_rolling_start_without_volumes_is_undone_in_the_same_order(new_cluster):
+    cluster, spares = start_three(new_cluster, 3)
+    for host, spare in 2 * list(zip(cluster.hosts, spares, strict=True)):
+        swap_drives(host, spare)
+        host.start()
+        assert eventually(lambda: all(status_of(one) == 0 for one in cluster.hosts), 180)
+    for host in cluster.hosts:
+        assert count_hosts(host) == 3
+        check(host, BODIES)
 
 
 def test_a_copy_is_refused_beside_its_original_and_needs_consent_once_it_is_outdated(new_cluster):

@@ -108,6 +108,23 @@ static enum err lock_drives(struct io *io, struct stopped_drives *drives)
     return OK;
 }
 
+/* A server runs no replica on such a drive, so a recovery must not choose one there. */
+static void drop_without_superblock(struct io *io, struct stopped_drives *drives)
+{
+    uint32_t left = 0;
+    for (uint32_t i = 0; i < drives->count; i++) {
+        AUTO_STRING directory = drives->directories[i];
+        AUTO_STRING superblock = mem_format("%s/superblock", directory);
+        AUTO_STRING segments = mem_format("%s/segments", directory);
+        struct file_info info;
+        if (io_stat(io, superblock, &info) == ERR_NOT_FOUND && io_stat(io, segments, &info) == OK)
+            fprintf(stderr, "shale: %s has lost its superblock; skipping it\n", directory);
+        else
+            drives->directories[left++] = TAKE(directory);
+    }
+    drives->count = left;
+}
+
 struct locked_run {
     struct stopped_drives *drives;
     stopped_drives_fn *fn;
@@ -120,6 +137,7 @@ static void run_fiber(struct io *io, void *argument)
     struct locked_run *run = argument;
     struct stopped_drives *drives = run->drives;
     if (drives->count > 0) {
+        drop_without_superblock(io, drives);
         drives->count = vacant_drop(io, drives->directories, drives->count);
         run->err = drives->count > 0 ? lock_drives(io, drives) : ERR_NOT_FOUND;
     }

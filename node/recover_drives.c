@@ -150,7 +150,11 @@ static enum err survey_logs(struct io *io, const struct recover_drives *drives, 
                             struct recover_response *response)
 {
     AUTO_VALUE(root_paths) paths = root_paths_of(drives);
+    uint64_t rolled_back =
+        has_server ? 0 : meta_offline_rolled_back(io, (const char *const *)paths.of, drives->count);
     for (uint32_t i = 0; i < drives->count && !response->has_root_leader; i++) {
+        if ((rolled_back >> i & 1) != 0)
+            recover_response_add_unusable(response, paths.of[i]);
         if (recover_response_is_unusable(response, paths.of[i]) ||
             is_running(io, paths.of[i], response))
             continue;

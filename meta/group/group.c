@@ -158,7 +158,9 @@ static void report_replicas(const struct group_survey *survey)
                       " last index=%" PRIu64 " %s",
                       replica->log.found.replica_id, replica->directory,
                       replica->log.found.last_term, replica->log.found.last_index,
-                      replica->whole ? "whole" : "damaged");
+                      replica->whole         ? "whole"
+                      : replica->rolled_back ? "outdated"
+                                             : "damaged");
     }
 }
 

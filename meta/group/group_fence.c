@@ -103,7 +103,8 @@ enum err group_fence_survey(struct io *io, struct reconciler *r, struct group_su
         struct survey_replica *replica = &survey->replicas[i];
         record_on_drive(io, r, r->drives[i]);
         /* The incarnation of a damaged log is not known. */
-        r->drives[i]->keeps = replica->found && !replica->whole && r->incarnation.number > 0;
+        r->drives[i]->keeps = replica->rolled_back ||
+                              (replica->found && !replica->whole && r->incarnation.number > 0);
         if (!replica->superseded)
             continue;
         if (set_aside(io, r, replica) == OK) /* otherwise group_fence_drive tries again */

@@ -142,6 +142,41 @@ void group_survey_judge(struct group_survey *survey)
         !joint && m->voter_count == 1 && whole_of(survey, m->learners, m->learner_count) > 0;
 }
 
+static bool lacks_committed(const struct group_survey *survey, const struct survey_replica *replica,
+                            uint64_t commit)
+{
+    return replica->whole && replica->log.found.last_index < commit &&
+           raft_membership_is_voter(&survey->membership, replica->log.found.replica_id);
+}
+
+/* I423: a committed entry was durable on a majority. If a majority lacks it now, some of those logs
+ * were rolled back, and they would elect a leader that erases the entry from the others. */
+static void mark_rolled_back(struct group_survey *survey)
+{
+    if (!survey->quorum || survey->membership.old_voter_count > 0)
+        return;
+    const struct log_group *best = group_of(&survey->replicas[survey->best]);
+    uint64_t commit = best->hard_state.commit;
+    if (best->memberships[best->membership_count - 1].index > commit)
+        return; /* other voters may have committed it */
+    uint32_t behind = 0;
+    for (uint32_t i = 0; i < survey->count; i++)
+        behind += lacks_committed(survey, &survey->replicas[i], commit);
+    if (behind < majority_of(survey->membership.voter_count))
+        return;
+    for (uint32_t i = 0; i < survey->count; i++) {
+        struct survey_replica *replica = &survey->replicas[i];
+        if (!lacks_committed(survey, replica, commit))
+            continue;
+        replica->rolled_back = true;
+        log_error("meta: ignoring a replica that lacks committed changes, as after a restore "
+                  "directory=%s last=%" PRIu64 " committed=%" PRIu64,
+                  replica->directory, replica->log.found.last_index, commit);
+        replica->whole = false;
+    }
+    group_survey_judge(survey);
+}
+
 void group_survey_mark_superseded(struct group_survey *survey)
 {
     for (uint32_t i = 0; i < survey->count; i++) {
@@ -155,6 +190,7 @@ void group_survey_mark_superseded(struct group_survey *survey)
             meta_incarnation_lacks(&survey->incarnation, log->last_term, log->last_index);
     }
     group_survey_judge(survey);
+    mark_rolled_back(survey);
 }
 
 enum err group_survey_load_incarnation(struct io *io, struct group_survey *survey,
@@ -167,6 +203,19 @@ enum err group_survey_load_incarnation(struct io *io, struct group_survey *surve
     TRY(meta_incarnation_load(io, directories, survey->count, cluster_id, &survey->incarnation));
     group_survey_mark_superseded(survey);
     return OK;
+}
+
+uint64_t meta_offline_rolled_back(struct io *io, const char *const *directories, uint32_t count)
+{
+    static_assert(META_DRIVES_MAX <= 64);
+    AUTO_VALUE(group_survey) survey = {0};
+    uint64_t mask = 0;
+    if (count < 2 || group_survey_load(io, directories, count, &survey) != OK)
+        return 0;
+    mark_rolled_back(&survey);
+    for (uint32_t i = 0; i < count; i++)
+        mask |= (uint64_t)survey.replicas[i].rolled_back << i;
+    return mask;
 }
 
 /* --- recovering --- */

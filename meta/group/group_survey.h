@@ -19,6 +19,7 @@ struct survey_replica {
     bool found; /* a replica was made here */
     bool whole; /* identity and log are undamaged, and it is not superseded */
     bool superseded;
+    bool rolled_back;
     bool diverged; /* superseded, with entries that the current incarnation may lack */
     struct offline_log log;
 };
@@ -46,7 +47,7 @@ enum err group_survey_load(struct io *io, const char *const *directories, uint32
 void group_survey_judge(struct group_survey *survey);
 void group_survey_deinit(struct group_survey *survey);
 /* Raise the survey's incarnation to that of the drives, and mark the replicas that it supersedes.
- * Errors as meta_incarnation_load. */
+ * A majority that lacks committed entries is not whole either. Errors as meta_incarnation_load. */
 enum err group_survey_load_incarnation(struct io *io, struct group_survey *survey,
                                        const uint8_t cluster_id[16]);
 /* Only the second step. */

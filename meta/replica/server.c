@@ -232,7 +232,7 @@ static enum err act_write(struct meta_server *server, const struct raft_output *
         return OK;
     struct meta_log_write write = {
         .group = server->options.group_id,
-        .hard_state = output->hard_state_changed ? &output->hard_state : NULL,
+        .hard_state = &output->hard_state, /* its commit index exposes rolled-back logs (I423) */
         .truncate_from = output->truncate_from,
         .first_index = output->append_first,
         .entries = scratch_entries(server, output->append_count),

@@ -81,6 +81,7 @@ struct meta_server {
     bool stopping;
     bool failed;
     bool diverged;      /* failed because its state differs from that of the others */
+    bool has_conflict;  /* failed because it and the leader disagree on committed entries */
     bool passing;       /* failed for a shortage: its log is whole, and it can be opened again */
     bool reads_only;    /* no quorum: raft does not run, the state is that of the whole log */
     uint32_t successor; /* which voter is asked next to take over from a log that hangs */

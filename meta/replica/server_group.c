@@ -78,6 +78,7 @@ void server_receive_messages(struct meta_server *server)
         if (err == OK)
             err = raft_receive(server->raft, &message);
         message_free(received);
+        server->has_conflict |= err == ERR_CORRUPT;
         if (err == ERR_CORRUPT)
             server_fail(server, err, "a message that conflicts with committed entries");
         else if (err != OK)

@@ -7,7 +7,9 @@ import signal
 import subprocess
 
 import pytest
+from server import NotStarted
 from test_admin_command import admin
+from test_backup import shale
 from test_status import BODY, SECONDS, redundancy, status_of
 from wire import eventually
 
@@ -174,3 +176,39 @@ def test_a_backup_whose_metadata_is_newer_than_its_data_is_never_called_healthy(
         return block_counts(restored) == (len(KEYS), len(KEYS))
 
     assert eventually(counts_the_loss, SECONDS)
+
+
+@pytest.mark.parametrize("count", [2, 3])
+def test_rolled_back_voters_do_not_erase_what_another_drive_has(new_server, tmp_path, count):
+    drives = [tmp_path / f"d{number}" for number in range(count)]
+    server = new_server(drives).start()
+    assert eventually(lambda: status_of(server) == 0, SECONDS)
+    for drive in drives[:-1]:
+        copy_while_running(server, drive / "meta", drive.with_suffix(".old"))
+    store(server)
+    server.stop()
+    for drive in drives[:-1]:
+        shutil.rmtree(drive / "meta")
+        drive.with_suffix(".old").rename(drive / "meta")
+    if count == 2:
+        assert_readable(server.start(False))
+        assert status_of(server) != 0
+        server.stop()
+    else:
+        with pytest.raises(NotStarted):
+            server.start()
+    assert "a replica that lacks committed changes" in server.log()
+    shale("recover", "--accept-loss", *drives)
+    assert_readable(server.start())
+
+
+def test_a_recovery_skips_drives_that_have_lost_their_superblock(new_server, tmp_path):
+    drives = [tmp_path / f"d{number}" for number in range(3)]
+    server = new_server(drives).start()
+    store(server)
+    assert eventually(lambda: status_of(server) == 0, SECONDS)
+    server.stop()
+    for drive in drives[:2]:
+        (drive / "superblock").unlink()
+    assert "has lost its superblock" in shale("recover", "--accept-loss", *drives)
+    assert_readable(server.start(False))

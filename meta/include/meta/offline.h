@@ -49,6 +49,10 @@ struct meta_offline_log {
  * id 0). ERR_NOT_FOUND: no replica was made here. ERR_UNSUPPORTED: of a later release. */
 enum err meta_offline_check(struct io *io, const char *directory, struct meta_offline_log *out_log);
 
+/* Bit i: replica i belongs to a majority that lacks entries which another of these replicas knows
+ * to be committed, so no server runs it (I423). */
+uint64_t meta_offline_rolled_back(struct io *io, const char *const *directories, uint32_t count);
+
 /* Whether `logs[chosen]` provably holds every committed entry: no intact log is ahead of it, and
  * the intact logs include a voter of every possible majority (Raft §5.4.1). */
 bool meta_offline_is_current(const struct meta_offline_log *logs, uint32_t count, uint32_t chosen);

@@ -70,8 +70,7 @@ static void close_aside(struct io *io, struct reconciler *r, struct group_drive 
 {
     struct closing closing = {.r = r, .drive = drive};
     bool returns = drive->server->passing;
-    drive->keeps |=
-        drive->server->has_conflict; /* the leader may be the one that was rolled back */
+    drive->keeps |= drive->server->has_conflict; /* the leader may be the outdated one */
     drive->busy = true;
     if (fiber_group_spawn(io, &r->fibers, close_fiber, &closing) != OK) {
         drive->busy = false; /* at the next look */

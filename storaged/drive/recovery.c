@@ -406,8 +406,8 @@ enum err drive_recover(struct io *io, struct drive *drive)
     report_missing(drive, rows, row_count);
     inventory_decide(io, drive);
     mem_free(TAKE(drive->rows));
-    if (atomic_load(
-            &drive->health.is_indexing)) /* if this fails, the next scan finds nothing to do */
+    /* If this fails, the next scan finds nothing to do. */
+    if (atomic_load(&drive->health.is_indexing))
         (void)drive_index_put_note(io, drive, NOTE_SCANNING, SLICE_LITERAL(""));
     enum err err = drive_index_flush(io, drive);
     if (err != ERR_NO_SPACE) /* the next start finds the same again */

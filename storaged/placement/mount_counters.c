@@ -4,14 +4,18 @@
 #include "drives.h"
 #include "drives_table.h"
 
-#define ROUND_NS IO_NS_PER_S
+#define ROUND_NS (20 * IO_NS_PER_S)
 
 static void advance_drive(struct io *io, void *argument)
 {
     struct known_drive *known = argument;
+    /* No shorter: an abandoned write keeps the drive locked, which would fail a restart. */
     (void)io_set_deadline(io, io_now_ns(io) + ROUND_NS);
-    if (drive_advance_counter(io, known->drive) == OK)
+    enum err err = drive_advance_counter(io, known->drive);
+    if (err == OK)
         known->entry.mount_counter = known->drive->superblock->mount_counter;
+    if (err == ERR_TIMEOUT && atomic_load(&known->target->storage->stopping))
+        drive_fence(known->drive, "shutdown", err); /* so that nothing else waits for it */
 }
 
 static bool takes_part(const struct known_drive *known)

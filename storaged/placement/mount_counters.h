@@ -13,5 +13,5 @@ enum { MOUNT_COUNTERS_PERIOD_MS = 5 * 60 * 1000 };
 /* Its owner is the storage. */
 extern const struct task_type MOUNT_COUNTERS_TASK;
 
-/* At a clean stop: make all earlier copies outdated. A slow or failing drive is left as it is. */
+/* At a clean stop: make all earlier copies outdated. A hung or failing drive is left as it is. */
 void mount_counters_finish(struct io *io, struct storage *storage);

@@ -468,6 +468,15 @@ enum err server_start_replica(struct io *io, const struct meta_server_options *o
 
 /* --- stop --- */
 
+static void flush_finally(struct io *io, void *argument)
+{
+    struct meta_server *server = argument;
+    if (server_flush(io, server) != OK)
+        log_warn(
+            "meta: the final flush failed; the next start replays more of the log directory=%s",
+            server->directory);
+}
+
 void server_stop_replica(struct io *io, struct meta_server *server)
 {
     server->stopping = true;
@@ -478,11 +487,12 @@ void server_stop_replica(struct io *io, struct meta_server *server)
     if (server->kv != NULL)
         kv_wait_for_space(server->kv, false);
     fiber_group_wait(io, &server->fibers);
+    /* On its own fiber, because a recovery cancels the start of its source, and then expects the
+     * store to have what the replica had applied. */
     if (!server->failed && !server->reads_only && server->raft != NULL && !server->lacks_space &&
-        server_flush(io, server) != OK)
-        log_warn(
-            "meta: the final flush failed; the next start replays more of the log directory=%s",
-            server->directory);
+        fiber_group_spawn(io, &server->fibers, flush_finally, server) != OK)
+        flush_finally(io, server);
+    fiber_group_wait(io, &server->fibers);
     server_close(io, server);
 }
 

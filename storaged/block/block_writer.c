@@ -789,10 +789,18 @@ static bool may_write_again(const struct block_writer *writer, enum err err, uns
            failed_by_drives(writer, err);
 }
 
+/* Drives also refuse shards whose lease a repair has closed, which a retry must not use again. */
+static void distrust_lease(const struct block_writer *writer)
+{
+    if (writer->stripes->slot_err == ERR_FENCED)
+        leases_exhaust(writer->placed.lease);
+}
+
 /* All of the kept bytes under a new block id. */
 static enum err write_again(struct io *io, struct block_writer *writer)
 {
     log_warn("storage: drives failed during a block write, retrying in another placement group");
+    distrust_lease(writer);
     end_try(writer);
     TRY(begin(io, writer));
     for (unsigned i = 0; i < writer->kept_count; i++) {
@@ -856,6 +864,7 @@ static enum err copy_salvage(struct io *io, struct block_writer *writer,
 static enum err move(struct io *io, struct block_writer *writer)
 {
     struct block_ref salvage = {.bytes = 0};
+    distrust_lease(writer);
     if (writer->stripes->pushed_bytes > 0)
         TRY(make_salvage(io, writer, &salvage));
     log_warn("storage: a block lost too many drives, moving it to another placement group bytes=%u",

@@ -206,6 +206,11 @@ enum err leases_take(struct io *io, struct storage *storage, struct volume_entry
     return OK;
 }
 
+void leases_exhaust(struct held_lease *lease)
+{
+    atomic_fetch_add(&lease->next, lease->lease.to - lease->lease.from);
+}
+
 void leases_return(struct held_lease *lease)
 {
     uint32_t uses = atomic_fetch_sub(&lease->uses, 1);

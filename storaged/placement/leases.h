@@ -29,6 +29,8 @@ void leases_init(struct storage *storage);
  * more. */
 enum err leases_take(struct io *io, struct storage *storage, struct volume_entry *entry,
                      struct held_lease **out_lease, struct block_id *out_block);
+/* Give out no more ids of a lease in use, so that the next block opens another. Never waits. */
+void leases_exhaust(struct held_lease *lease);
 /* The use has ended. Never waits. */
 void leases_return(struct held_lease *lease);
 /* Call this on the drive's host between making a client's shard durable and confirming it. `epoch`

@@ -32,7 +32,7 @@ static enum err access_bucket(struct io *io, struct meta_client *meta, const str
                               json_t **out_response)
 {
     struct bucket_slashes slashes;
-    for (uint8_t rule = SLASHES_KEEP; rule <= SLASHES_MIXED; rule++) {
+    for (uint8_t rule = SLASHES_KEEP; rule <= (uint8_t)SLASHES_MIXED; rule++) {
         if (slice_equal_text(choice, NAMES[rule]))
             TRY(bucket_configure(io, meta, bucket, BUCKET_CONFIG_SLASHES, slice_of(&rule, 1),
                                  conflict));

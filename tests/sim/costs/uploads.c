@@ -261,6 +261,8 @@ void a_slow_drive_that_the_profile_needs_is_used(struct world *world)
 void busy_or_distant_drives_are_not_slow(struct world *world)
 {
     struct host *host = &world->hosts[0];
+    /* A drawn TCP window can be 4 KiB, which would limit the distant host to 40 KiB/s. */
+    sim_set_network_model(world->sim, (struct sim_network_model){0});
     sim_set_default_disk_model(world->sim, SIM_HARD_DISK);
     sim_set_disk_model(world->hosts[2].machine, drives[1],
                        (struct sim_disk_model){50000, 2000 * MIB});

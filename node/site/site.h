@@ -23,7 +23,7 @@ struct site_options {
     /* As in struct gateway_options. */
     enum err (*find_lost)(struct io *io, void *context, const char *bucket,
                           const struct object *version, bool *out_is_lost);
-    /* For the recovery points: whether they may expire, and whether they must make room. */
+    /* For the recovery points: whether they may expire, and whether the drives are almost full. */
     bool (*may_delete)(void *context);
     bool (*lacks_space)(struct io *io, void *context);
     void *context;

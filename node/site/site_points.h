@@ -42,10 +42,10 @@ struct point_facts {
     uint64_t now_ms;
     uint64_t elapsed_ms; /* since the last call, by the monotonic clock */
     uint64_t oldest_ms;  /* of any copy or hidden bucket; 0: there is none */
-    bool lacks_space;
-    bool is_held; /* nothing expires by its age */
+    bool is_held;        /* nothing expires by its age */
 };
-/* Decide which points end now. A pure function. */
+/* Decide which points end now. A pure function. Lack of space ends none,
+ * or a mass overwrite would erase the originals. */
 void points_advance(struct point_settings *settings, const struct point_facts *facts);
 
 /* --- site_points_report.c --- */

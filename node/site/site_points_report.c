@@ -10,8 +10,6 @@
 #include "site_control.h"
 #include "site_removal.h"
 
-enum { SHORTENED_MS = 3600 * 1000 /* so long, dropping points early is a problem */ };
-
 enum err site_held_by_bucket(struct io *io, struct site_run *run, const struct bucket *bucket,
                              struct retained_usage *usage)
 {
@@ -91,10 +89,12 @@ enum err site_points_status(struct site_run *run, json_t *status)
     else if (site_restore_stage(run, &settings) != STAGE_NONE)
         site_problem(run, "the return to a recovery point is not complete; if that lasts, see "
                           "`shale admin tasks` on the leader");
-    if (settings.held_bytes > 0 && settings.shortened_ms + SHORTENED_MS > run->own.now_ms)
+    const struct site_options *options = &run->site->options;
+    if (settings.held_bytes > 0 && options->lacks_space(run->io, options->context))
         site_problem(run,
-                     "recovery points are dropped before they are %s old, because this site lacks "
-                     "space; add drives, or run `shale admin site keep` with a shorter time",
+                     "this site is almost full, and its recovery points hold their space for %s; "
+                     "add drives, or check `shale admin site points` for unwanted changes before "
+                     "you shorten `shale admin site keep`",
                      duration_format(points_keep_ms(&settings) / 1000).text);
     return OK;
 }

@@ -2,20 +2,16 @@
  * the pair has ended. */
 #include "site_points.h"
 
-#include "base/log.h"
 #include "base/mem.h"
 #include "meta/features.h"
 #include "site_removal.h"
-
-#include <inttypes.h>
 
 enum {
     STEP_MS = 500,
     UNPAIRED_MS = 5000,
     PASS_MS = 30000,
     CATCH_UP_FACTOR = 2,
-    /* Without space, each pass drops this share of the points. The last share stays, or the other
-     * site could erase its traces by filling this one. */
+    /* This share of the period stays even if a fast clock has ended its points. */
     SHARES = 24,
 };
 
@@ -33,7 +29,7 @@ static uint64_t least(uint64_t a, uint64_t b)
 
 void points_advance(struct point_settings *settings, const struct point_facts *facts)
 {
-    uint64_t keep_ms = points_keep_ms(settings), share_ms = keep_ms / SHARES;
+    uint64_t keep_ms = points_keep_ms(settings);
     if (settings->clock_ms == 0)
         settings->clock_ms = facts->now_ms;
     else if (settings->clock_ms < facts->now_ms)
@@ -43,11 +39,6 @@ void points_advance(struct point_settings *settings, const struct point_facts *f
     if (facts->oldest_ms == 0 || now_ms < keep_ms)
         return;
     uint64_t end_ms = facts->is_held ? 0 : now_ms - keep_ms;
-    uint64_t early_ms = least(facts->oldest_ms + share_ms, now_ms - share_ms);
-    if (facts->lacks_space && early_ms > end_ms && early_ms > facts->oldest_ms) {
-        end_ms = early_ms;
-        settings->shortened_ms = facts->now_ms;
-    }
     if (end_ms > facts->oldest_ms && end_ms > settings->oldest_ms)
         settings->oldest_ms = end_ms;
 }
@@ -98,16 +89,12 @@ static enum err run_pass(struct site_run *run, struct keeper *keeper, struct poi
                    !options->may_delete(options->context)};
     keeper->pass_ns = io_now_ns(io);
     keeper->keep_s = before.keep_s;
-    if (keeper->has_more) /* the last decision has yet to free its space */
+    if (keeper->has_more) /* the last decision has yet to be carried out */
         facts.oldest_ms = 0;
-    facts.lacks_space = facts.oldest_ms != 0 && options->lacks_space(io, options->context);
     points_advance(&after, &facts);
     keeper->has_more = pass.has_more || after.oldest_ms > before.oldest_ms;
     if (after.oldest_ms == 0 && (run->own.role == SITE_STANDBY || pass.held.oldest_ms != 0))
         after.oldest_ms = 1;
-    if (after.shortened_ms != before.shortened_ms)
-        log_warn("site: dropping the oldest recovery points for lack of space held_bytes=%" PRIu64,
-                 pass.held.total.bytes);
     after.held_bytes = pass.held.total.bytes;
     if (run->own.role == SITE_NONE && err == OK && pass.held.oldest_ms == 0 &&
         !pass.held.has_skipped)

@@ -71,7 +71,7 @@ struct point_settings {
      * anything from the other one, so it has no points. */
     uint64_t oldest_ms;
     uint64_t clock_ms;     /* follows the wall clock, but does not jump ahead with it */
-    uint64_t shortened_ms; /* when copies were last dropped for lack of space, or 0 */
+    uint64_t shortened_ms; /* when 0.12.0 last dropped copies for lack of space, or 0 */
     uint64_t held_bytes;
     /* An unfinished return to a point, and `since_ms` of the role for which it holds. */
     uint64_t restore_ms, restore_role;

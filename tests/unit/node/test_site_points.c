@@ -34,20 +34,6 @@ static void a_jump_of_the_clock_ends_none(void **state)
     assert_int_equal(advanced(facts).oldest_ms, 1);
 }
 
-static void lack_of_space_ends_the_oldest_but_never_the_last_hour(void **state)
-{
-    (void)state;
-    struct point_settings settings =
-        ADVANCED(.oldest_ms = NOW_MS - 9 * HOUR_MS, .lacks_space = true);
-    assert_int_equal(settings.oldest_ms, NOW_MS - 8 * HOUR_MS);
-    assert_int_equal(settings.shortened_ms, NOW_MS);
-    assert_int_equal(ADVANCED(.oldest_ms = NOW_MS - HOUR_MS - 5, .lacks_space = true).oldest_ms,
-                     NOW_MS - HOUR_MS);
-    settings = ADVANCED(.oldest_ms = NOW_MS - HOUR_MS, .lacks_space = true);
-    assert_int_equal(settings.oldest_ms, 1);
-    assert_int_equal(settings.shortened_ms, 0);
-}
-
 static void only_real_times_name_a_point(void **state)
 {
     (void)state;
@@ -74,7 +60,6 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(points_last_a_day_unless_they_are_held),
         cmocka_unit_test(a_jump_of_the_clock_ends_none),
-        cmocka_unit_test(lack_of_space_ends_the_oldest_but_never_the_last_hour),
         cmocka_unit_test(only_real_times_name_a_point),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

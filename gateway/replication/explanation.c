@@ -52,7 +52,9 @@ static bool rejects_credentials(const struct remote *remote)
 bool explanation_is_of_item(const struct remote *remote)
 {
     unsigned status = remote->status;
-    if (status == 413 || slice_starts_with(slice_of_text(remote->code), SLICE_LITERAL("KMS.")))
+    /* A full target still accepts deletions, which free its space. */
+    if (status == 413 || status == 507 ||
+        slice_starts_with(slice_of_text(remote->code), SLICE_LITERAL("KMS.")))
         return true;
     /* A response without a code comes from a proxy. */
     return status / 100 == 4 && remote->code[0] != '\0' && status != 408 && status != 412 &&
@@ -82,7 +84,9 @@ struct explanation explanation_of_remote(const struct remote *remote,
     if (remote->status == 413)
         return explanation_of("a proxy refuses the size of the request; raise its limit");
     if (remote->status == 507)
-        return explanation_of("the target is out of space; add drives there, or free space");
+        return explanation_of(
+            "the target is out of space; add drives there, or free space; deletions that would "
+            "free it wait until `shale admin replication skip`");
     if (explanation_is_of_item(remote))
         return explanation_of("%s", remote->cause);
     return explanation_of("%.210s; see the status and the log of the target", remote->cause);

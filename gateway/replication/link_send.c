@@ -101,11 +101,16 @@ static enum err read_items_of_key(struct io *io, const struct link_send *send,
     return meta_replication_queue(io, meta, group, &query, out_page);
 }
 
+/* A marker below a version that is sent hides nothing, and could not be inserted afterwards. */
 static void drop_held(const struct link_queue *queue, struct replication_page *page)
 {
-    uint32_t kept = 0;
+    uint32_t kept = 0, covered = 0;
     for (uint32_t i = 0; i < page->count; i++) {
-        if (!item_is_held(queue, &page->items[i]))
+        if (!page->items[i].is_deletion && !item_is_held(queue, &page->items[i]))
+            covered = i;
+    }
+    for (uint32_t i = 0; i < page->count; i++) {
+        if (!item_is_held(queue, &page->items[i]) || (i < covered && !page->items[i].is_deletion))
             page->items[kept++] = page->items[i];
     }
     page->count = kept;

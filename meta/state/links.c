@@ -202,6 +202,15 @@ void pending_mark_deletion(struct pending *pending, struct link_state *link, uin
     pending_mark(pending, link, queued_ms, 0, true);
 }
 
+/* A marker hides the original of a move, so it waits like a deletion (I267). Those that a pass
+ * finds do not, or deleted objects would be visible at the target throughout the first copy. */
+static bool marker_waits(struct pending *pending, const struct link_state *link, uint64_t queued_ms)
+{
+    const struct pending_mark *mark = pending_find(pending, link->id);
+    return (queued_ms != 0 || (mark != NULL && is_waiting_deletion(mark))) &&
+           change_has_feature(pending->links->change, FEATURE_ORDERED_MARKERS);
+}
+
 /* At the other site of a pair, a null marker replaces the null version. */
 void pending_mark_version(struct pending *pending, struct link_state *link, uint64_t queued_ms,
                           const struct version_row *row, bool may_exist)
@@ -211,6 +220,8 @@ void pending_mark_version(struct pending *pending, struct link_state *link, uint
     if (row->is_marker && !row->has_id && configured != NULL && configured->is_site &&
         change_has_feature(pending->links->change, FEATURE_ORDERED_DELETIONS))
         pending_mark_deletion(pending, link, queued_ms);
+    else if (row->is_marker && marker_waits(pending, link, queued_ms))
+        pending_mark(pending, link, queued_ms | QUEUE_BACK, 0, may_exist);
     else
         pending_mark(pending, link, queued_ms, row->bytes, may_exist);
 }

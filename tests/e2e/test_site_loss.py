@@ -6,6 +6,7 @@ import subprocess
 import time
 
 import pytest
+import replicating
 from replicating import links
 from test_rolling_upgrade import LATEST, level, release
 from test_site import (
@@ -65,6 +66,28 @@ def test_a_deletion_waits_for_a_failed_write_to_another_bucket_until_that_is_ski
     admin(a, "replication", "set", "old", "--pause")
     add(a, b)
     assert links(a, "old")[0]["state"] == "paused"
+
+
+@pytest.mark.parametrize("is_pair", [False, pytest.param(True, marks=pytest.mark.full)])
+def test_a_delete_marker_waits_for_the_copy_of_a_move(two, is_pair):
+    a, b = (host.start() for host in two)
+    s3 = a.client()
+    s3.create_bucket(Bucket="data", ObjectLockEnabledForBucket=True)
+    fill(a, "data", old=b"data")
+    if is_pair:
+        add(a, b)
+    else:
+        replicating.add(a, "data", b)
+    wait(lambda: contents(b, "data"), a, b)
+    replicating.await_drained(a, "data")
+    s3.put_object(Bucket="data", Key="new", Body=b"data", ServerSideEncryption="AES256")  # needs HTTPS
+    s3.delete_object(Bucket="data", Key="old")
+    replicating.await_link(a, "data", lambda link: link["backlog"]["failed"] == 1)
+    fill(a, "data", later=b"later")
+    wait(lambda: "later" in (contents(b, "data") or {}), a, b)
+    assert contents(b, "data") == {"old": b"data", "later": b"later"}
+    admin(a, "replication", "skip", "data")
+    wait(lambda: contents(b, "data") == {"later": b"later"}, a, b)
 
 
 @pytest.mark.full

@@ -176,7 +176,7 @@ struct queue_position {
 };
 /* This bit of `queued_ms` puts an item at the back of its queue, where no deletion waits for it.
  * From FEATURE_ORDERED_DELETIONS on, deletions have it, and versions that the target has
- * deleted. */
+ * deleted; from FEATURE_ORDERED_MARKERS on, new delete markers too. */
 #define QUEUE_BACK (UINT64_C(1) << 62)
 static inline bool position_is_at_back(struct queue_position position)
 {

@@ -4,7 +4,6 @@
 #include "authorize.h"
 #include "base/mem.h"
 #include "imported.h"
-#include "meta/site_fence.h"
 #include "minio_names.h"
 #include "operations.h"
 #include "read_only.h"
@@ -166,17 +165,6 @@ const struct operation *dispatch_find(enum s3_operation operation)
     return &table[operation];
 }
 
-/* The metadata would refuse the change too, but could not name the primary. */
-static enum s3_error check_site(struct io *io, struct context *context)
-{
-    AUTO_STRING cause = NULL;
-    enum err err = meta_site_check_open(io, context->gateway->options.meta, &cause);
-    if (cause != NULL)
-        return S3_FAIL_SAY(&context->failure, S3_ACCESS_DENIED, "cannot make the change: %s",
-                           cause);
-    return s3_error_from(err, "site lookup");
-}
-
 enum s3_error dispatch_admit(struct io *io, struct context *context)
 {
     struct storage_client *storage = context->gateway->options.storage;
@@ -188,10 +176,10 @@ enum s3_error dispatch_admit(struct io *io, struct context *context)
         return S3_FAIL_SAY(&context->failure, S3_NOT_IMPLEMENTED, "%s is not implemented.",
                            s3_operation_name(s3_request_operation(context->request)));
     bool writes = operation->writes && !imported_is_repair(context);
-    if (operation->configures || (writes && context->bucket.is_read_only))
-        TRY(check_site(io, context));
+    if (operation->configures)
+        TRY(read_only_check_site(io, context));
     if (writes) { /* the bucket and key of a form are found later, by its handler */
-        TRY(read_only_check(context));
+        TRY(read_only_check(io, context));
         TRY(minio_names_check_write(io, context, s3_request_key(context->request)));
     }
     /* Below the reserve deletes and reads go on, and what was begun may be completed. */

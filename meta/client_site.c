@@ -66,10 +66,6 @@ enum err meta_site_check_open(struct io *io, struct meta_client *client, char **
         return err == ERR_FENCED ? OK : err;
     if (!fence.is_closed)
         return OK;
-    *out_cause =
-        fence.primary[0] != '\0'
-            ? mem_format("this site is a read-only standby; use the primary site, %s",
-                         fence.primary)
-            : mem_format("this site is read-only during a switch of sites; try again afterwards");
+    *out_cause = site_fence_explain(&fence);
     return ERR_FENCED;
 }

@@ -52,7 +52,7 @@ static enum s3_error authorize_form(struct io *io, struct context *context, stru
     struct request_details details = {
         .key = s3_request_key(context->request), .has_tags = true, .tags = bytes_slice(tags)};
     TRY(authorize_operation(io, context, &details));
-    TRY(read_only_check(context));
+    TRY(read_only_check(io, context));
     return minio_names_check_write(io, context, details.key);
 }
 

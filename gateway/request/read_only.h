@@ -1,13 +1,12 @@
-/* Buckets that only replication changes (meta/replication.h). */
+/* Sites and buckets that only replication changes (meta/site_fence.h, meta/replication.h). The
+ * metadata would refuse a client's change too, but could not name the primary.
+ *
+ * A standby refuses with S3_ACCESS_DENIED. While the roles change, the error is
+ * S3_SERVICE_UNAVAILABLE, which clients retry. */
 #pragma once
 #include "context.h"
 
-/* Before a client's request changes an object of context->bucket. S3_ACCESS_DENIED. */
-static inline enum s3_error read_only_check(struct context *context)
-{
-    if (!context->bucket.is_read_only)
-        return S3_OK;
-    return S3_FAIL_SAY(&context->failure, S3_ACCESS_DENIED,
-                       "cannot change objects: the bucket is a read-only replica; write to the "
-                       "primary site");
-}
+/* Before a client's request changes a shared setting. */
+enum s3_error read_only_check_site(struct io *io, struct context *context);
+/* Before it changes an object of context->bucket. */
+enum s3_error read_only_check(struct io *io, struct context *context);

@@ -2,6 +2,7 @@
 #include "meta/site_fence.h"
 
 #include "base/codec.h"
+#include "base/mem.h"
 
 enum { FENCE_VERSION = 1, REMOVAL_VERSION = 1 };
 
@@ -32,4 +33,11 @@ bool site_shares_config(enum bucket_config_kind kind)
 {
     return (kind >= BUCKET_CONFIG_TAGS && kind <= BUCKET_CONFIG_WEBSITE) ||
            kind == BUCKET_CONFIG_SLASHES;
+}
+
+char *site_fence_explain(const struct site_fence *fence)
+{
+    if (fence->primary[0] == '\0')
+        return mem_format("this site is read-only during a switch of sites; try again afterwards");
+    return mem_format("this site is a read-only standby; use the primary site, %s", fence->primary);
 }

@@ -17,7 +17,7 @@ from server import ACCESS_KEY, SECRET_KEY
 from test_admin_auth import shale_admin
 from test_alerts import assert_fire, await_metrics, scrape
 from test_backup import PASSPHRASE, destroy_replicas, folder, restore
-from wire import eventually
+from wire import eventually, request
 
 SECONDS = 90
 CREDENTIALS = {"SHALE_TARGET_ACCESS_KEY": ACCESS_KEY, "SHALE_TARGET_SECRET_KEY": SECRET_KEY}
@@ -287,7 +287,9 @@ def test_a_switch_that_takes_too_long_can_be_cancelled(two):
     admin(a, "replication", "set", "data", "--rate-limit", "64KiB")
     fill(a, "data", slow=bytes(16 << 20))
     assert "not complete" in admin(a, "site", "switch", "--timeout", "1", status=1)
-    assert "switch" in refusal(a.client().put_object, Bucket="data", Key="no", Body=b"")
+    for target in (("data", "no"), ("another",)):
+        answer = request(a, "PUT", *target)
+        assert (answer.status, answer.code) == (503, "ServiceUnavailable") and b"switch" in answer.body
     admin(a, "site", "cancel")
     fill(a, "data", later=b"2")
 

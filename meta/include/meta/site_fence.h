@@ -45,6 +45,9 @@ static inline bool site_fence_may_receive(const struct site_fence *fence, uint64
     return !fence->is_forced && !fence->has_old_users && root == fence->root;
 }
 
+/* Why the site refuses a change, and the remedy. The caller frees it. */
+char *site_fence_explain(const struct site_fence *fence);
+
 /* The value of SITE_ROW_FENCE starts with the fence. What follows belongs to node/site. */
 struct codec;
 void codec_site_fence(struct codec *codec, struct site_fence *fence);

@@ -107,13 +107,16 @@ enum err bucket_check_deletion(struct io *io, struct meta_client *meta, const st
 {
     AUTO(snapshot_list) snapshots = NULL;
     bool has_tenant = false;
+    uint32_t level = 0;
+    TRY(meta_feature_level(io, meta, &level));
     TRY(bucket_has_tenant(io, meta, bucket, &has_tenant));
     TRY(meta_snapshot_list(io, meta, bucket->id, &snapshots));
     if (has_tenant)
         *out_cause = mem_format(
             "it belongs to a Kubernetes namespace; run `shale admin tenants release %s` first",
             bucket->name);
-    else if (snapshots->count > 0)
+    else if (snapshots->count > 0 && !(snapshot_list_ends_with_bucket(snapshots) &&
+                                       level_has(level, FEATURE_REJOIN_SNAPSHOTS)))
         *out_cause = mem_format("it has snapshots; an administrator must delete them first, see "
                                 "`shale admin snapshot list %s`",
                                 bucket->name);

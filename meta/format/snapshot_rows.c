@@ -70,6 +70,24 @@ void snapshot_list_free(struct snapshot_list *list)
     mem_free(list);
 }
 
+static bool is_from_rejoin(const struct bucket_snapshot *snapshot)
+{
+    size_t chars = strlen(SNAPSHOT_REJOIN_PREFIX);
+    const char *epoch = snapshot->name + chars;
+    return snapshot->origin == SNAPSHOT_MANUAL &&
+           strncmp(snapshot->name, SNAPSHOT_REJOIN_PREFIX, chars) == 0 &&
+           epoch[strspn(epoch, "0123456789")] == '\0';
+}
+
+bool snapshot_list_ends_with_bucket(const struct snapshot_list *list)
+{
+    for (uint32_t i = 0; i < list->count; i++) {
+        if (!is_from_rejoin(&list->of[i]) || list->of[i].locked_until_ms != 0)
+            return false;
+    }
+    return true;
+}
+
 const struct bucket_snapshot *snapshot_list_find(const struct snapshot_list *list,
                                                  struct slice name)
 {

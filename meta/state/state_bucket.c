@@ -297,7 +297,7 @@ static bool owns_row(struct change *change, enum row_table table, uint64_t bucke
 enum err bucket_is_empty(struct change *change, uint64_t bucket_id, bool *out_empty)
 {
     bool has_snapshots = false;
-    TRY(snapshots_exist(change, bucket_id, &has_snapshots));
+    TRY(snapshots_keep_bucket(change, bucket_id, &has_snapshots));
     *out_empty = !has_snapshots && !owns_row(change, TABLE_CURRENT, bucket_id) &&
                  !owns_row(change, TABLE_HISTORY, bucket_id);
     return change->broken;

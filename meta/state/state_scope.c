@@ -251,7 +251,7 @@ static enum err apply_deletion_begin(struct change *change, const struct command
     if (row.state == BUCKET_DELETING)
         TRY(end_unsplit_deletion(change, command, &row));
     bool has_snapshots = false;
-    TRY(snapshots_exist(change, row.bucket.id, &has_snapshots));
+    TRY(snapshots_keep_bucket(change, row.bucket.id, &has_snapshots));
     if (has_snapshots)
         return FAIL(ERR_NOT_EMPTY, "bucket has snapshots");
     struct scope_row scope;

@@ -206,11 +206,12 @@ enum err snapshot_list_write(struct change *change, uint64_t bucket_id,
     return bucket_config_write(change, bucket_id, BUCKET_CONFIG_SNAPSHOTS, bytes_slice(&value));
 }
 
-enum err snapshots_exist(struct change *change, uint64_t bucket_id, bool *out_exist)
+enum err snapshots_keep_bucket(struct change *change, uint64_t bucket_id, bool *out_keep)
 {
     AUTO(snapshot_list) list = NULL;
     TRY(snapshot_list_read(change, bucket_id, &list));
-    *out_exist = list->count > 0;
+    *out_keep = list->count > 0 && !(snapshot_list_ends_with_bucket(list) &&
+                                     change_has_feature(change, FEATURE_REJOIN_SNAPSHOTS));
     return OK;
 }
 
@@ -324,12 +325,24 @@ static enum err change_one(const struct change *change, const struct command_sna
     return OK;
 }
 
+/* A deletion that has begun does not look at the locks again (I254). */
+static enum err check_lockable(struct change *change, uint64_t bucket_id)
+{
+    struct scope_row scope;
+    TRY(scope_read(change, bucket_id, &scope));
+    return scope.deletion != 0 && change_has_feature(change, FEATURE_REJOIN_SNAPSHOTS)
+               ? FAIL(ERR_BUSY, "the bucket is being deleted")
+               : OK;
+}
+
 /* See meta_snapshot_create and the calls after it. */
 static enum err apply_snapshot(struct change *change, const struct command_snapshot *command,
                                struct result *result)
 {
     AUTO(snapshot_list) list = NULL;
     TRY(bucket_check_open(change, command->bucket_id));
+    if (command->action == SNAPSHOT_LOCK)
+        TRY(check_lockable(change, command->bucket_id));
     TRY(snapshot_list_read(change, command->bucket_id, &list));
     TRY(snapshot_list_note_recovery(change, list));
     TRY(command->action == SNAPSHOT_BEGIN ? begin(change, command, list, result)

@@ -40,7 +40,7 @@ static enum err save_bucket(struct io *io, struct site_run *run, const struct bu
         return OK;
     AUTO(snapshot_list) list = NULL;
     struct bucket_snapshot snapshot = {.origin = SNAPSHOT_MANUAL};
-    (void)snprintf(snapshot.name, sizeof snapshot.name, "before-epoch-%" PRIu64,
+    (void)snprintf(snapshot.name, sizeof snapshot.name, SNAPSHOT_REJOIN_PREFIX "%" PRIu64,
                    run->record.epoch); /* it fits */
     TRY(meta_snapshot_list(io, meta, bucket->id, &list));
     const struct bucket_snapshot *taken = snapshot_list_find(list, slice_of_text(snapshot.name));

@@ -262,6 +262,16 @@ def test_failback_keeps_what_the_former_primary_had_not_sent(two):
     assert contents(a, "data") == merged | {"later": b"b"}
     assert (contents(a, "twice"), contents(a, "dropped")) == ({"key": b"b"}, None)
 
+    s3 = a.client()
+    assert request(a, "DELETE", "data").code == "BucketNotEmpty"
+    admin(a, "snapshot", "lock", "only-here", "before-epoch-2", "1d")
+    for bucket in ("data", "only-here"):
+        for name in contents(a, bucket):
+            s3.delete_object(Bucket=bucket, Key=name)
+    assert contents(a, "data-before-epoch-2-s3alias")
+    s3.delete_bucket(Bucket="data")
+    assert request(a, "DELETE", "only-here").code == "InvalidBucketState"
+
 
 def problems(host):
     return str(status_of(host)["problems"])

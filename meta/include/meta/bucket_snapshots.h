@@ -51,6 +51,12 @@ bool snapshot_name_is_valid(struct slice name);
 const struct bucket_snapshot *snapshot_list_find(const struct snapshot_list *list,
                                                  struct slice name);
 
+/* With an epoch, the name under which a former primary site saves its state. */
+#define SNAPSHOT_REJOIN_PREFIX "before-epoch-"
+/* Whether it has only such snapshots, and none was ever locked. Nobody has asked for them, so from
+ * FEATURE_REJOIN_SNAPSHOTS on they are deleted with their bucket. */
+bool snapshot_list_ends_with_bucket(const struct snapshot_list *list);
+
 #define SNAPSHOT_ALIAS_SUFFIX "-s3alias"
 struct snapshot_alias {
     char text[META_BUCKET_NAME_BYTES_MAX + 1];

@@ -17,7 +17,7 @@ enum err snapshot_list_read(struct change *change, uint64_t bucket_id,
                             struct snapshot_list **out_list);
 enum err snapshot_list_write(struct change *change, uint64_t bucket_id,
                              const struct snapshot_list *list);
-/* Whether the bucket's list has a snapshot, complete or not. */
+/* Whether the bucket's list has a snapshot, complete or not, that prevents its deletion. */
 enum err snapshots_keep_bucket(struct change *change, uint64_t bucket_id, bool *out_keep);
 /* A recovery gives the range keys of these buckets, whose rows another range had (I253). */
 void snapshots_mark_damaged(struct change *change, uint64_t first_bucket, uint64_t last_bucket);

@@ -342,6 +342,7 @@ def test_a_limited_key_writes_only_what_its_policies_allow(source, target):
     s3.put_object(Bucket=bucket, Key="public", Body=b"x", ACL="public-read")
     s3.put_object(Bucket=bucket, Key="tagged", Body=b"x", Tagging="a=1")
     s3.delete_object(Bucket=bucket, Key="marker")
+    replication(source, "skip", bucket)  # or the marker would wait for the others
     reasons = await_failures(source, bucket, 5)
     assert "denies s3:PutObject;" in reasons["denied"] and "denies s3:ReplicateDelete" in reasons["marker"]
     assert "s3:PutObjectTagging" in reasons["tagged"] and "s3:PutObjectLegalHold" in reasons["held"]

@@ -202,6 +202,7 @@ def test_a_retried_failure_does_not_stay_current(pair):
         pair.put(key, b"new")
     pair.delete("deleted")
     pair.put("large", bytes(16 * MIB + 1))
+    pair.command("skip")  # or the marker would wait for the failed versions
     assert all("check the key's policy" in each for each in await_failures(pair.source, pair.bucket, 3).values())
     assert pair.bodies("overwritten") == [b"new"]
     pair.target.tamper = None

@@ -18,7 +18,7 @@ NEW = {"small": b"new", "large": os.urandom(2 * MIB)}
 
 
 @pytest.fixture
-def two(new_server, loop_disk):
+def two(loop_disk, new_server):
     drive = loop_disk(1200, "ext4").mount_point / "drive"
     drive.mkdir()
     flags = ["--reactors", "1", "--raft-segment-size", "8"]

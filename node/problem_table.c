@@ -27,7 +27,8 @@ const struct problem PROBLEMS[] = {
      .remedy = "bring back or replace the offline hosts or drives, and free space on full ones"},
     {"metadata_diverged", SEVERITY_WARNING, check_metric,
      "has replaced a metadata replica that diverged",
-     "check its memory and its drives, then restart it",
+     "unless other hosts were restored from copies, check its memory and its drives; then restart "
+     "it",
      .metric = "shale_meta_hash_mismatches_total", BIT(7), PER_HOST},
 
     /* --- hosts and drives --- */

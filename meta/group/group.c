@@ -312,6 +312,9 @@ enum err group_open(struct io *io, struct reconciler *r)
 
 enum err group_run(struct io *io, struct reconciler *r)
 {
+    /* A single host has compared all logs instead (I423). */
+    for (uint32_t i = 0; r->group->hosts != NULL && i < r->group->replica_count; i++)
+        raft_doubt_log(r->group->replicas[i]->raft);
     group_hurry(r->group);
     TRY(fiber_group_spawn(io, &r->fibers, group_reconcile_fiber, r));
     if (r->group->hosts == NULL)

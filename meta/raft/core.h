@@ -140,6 +140,8 @@ struct raft {
     uint64_t random;
     bool transfer_campaign;
     struct raft_votes votes;
+    bool doubts_log;      /* see raft_doubt_log */
+    uint32_t doubt_ticks; /* since a quorum first granted its pre-vote; 0: none has yet */
 
     /* Leader only. */
     struct raft_peer *peers;
@@ -165,6 +167,7 @@ void raft_trim_cache(struct raft *raft);
 /* election.c */
 bool raft_promotable(const struct raft *raft);
 void raft_campaign(struct raft *raft, bool transfer);
+void raft_doubt_tick(struct raft *raft);
 void raft_count_own_vote(struct raft *raft);
 void raft_receive_vote(struct raft *raft, const struct raft_message *message);
 void raft_receive_vote_reply(struct raft *raft, const struct raft_message *message);

@@ -68,17 +68,50 @@ static void start_vote(struct raft *raft)
         raft_count_own_vote(raft);
 }
 
+/* I425. A voter that refuses has a longer log, and gets several timeouts to win instead. One that
+ * is silent is probably offline. */
+static bool defers_to_others(struct raft *raft)
+{
+    enum { SILENCE_TICKS = RAFT_ELECTION_TICKS / 2, REFUSAL_TICKS = 10 * RAFT_ELECTION_TICKS };
+    if (!raft->doubts_log)
+        return false;
+    raft->doubt_ticks += raft->doubt_ticks == 0;
+    if (raft->doubt_ticks > REFUSAL_TICKS)
+        return false;
+    uint64_t ids[RAFT_PEERS_MAX];
+    uint32_t count = raft_membership_ids(membership_of(raft), ids);
+    uint32_t voter_count = 0;
+    for (uint32_t i = 0; i < count; i++)
+        voter_count += raft_membership_is_voter(membership_of(raft), ids[i]);
+    return raft->votes.refused_count > 0 ||
+           (raft->votes.granted_count < voter_count && raft->election_elapsed < SILENCE_TICKS);
+}
+
 static void count_votes(struct raft *raft)
 {
     const struct raft_votes *votes = &raft->votes;
     if (raft_membership_quorum(membership_of(raft), votes->granted, votes->granted_count)) {
-        if (raft->role == RAFT_PRE_CANDIDATE)
-            start_vote(raft);
-        else
+        if (raft->role != RAFT_PRE_CANDIDATE)
             raft_lead(raft);
+        else if (!defers_to_others(raft))
+            start_vote(raft);
     } else if (raft_membership_blocked(membership_of(raft), votes->refused, votes->refused_count)) {
         raft_become_follower(raft, raft->term, 0);
     }
+}
+
+void raft_doubt_log(struct raft *raft)
+{
+    raft->doubts_log = raft->leader == 0;
+}
+
+void raft_doubt_tick(struct raft *raft)
+{
+    if (!raft->doubts_log || raft->doubt_ticks == 0)
+        return;
+    raft->doubt_ticks++;
+    if (raft->role == RAFT_PRE_CANDIDATE)
+        count_votes(raft);
 }
 
 static void start_prevote(struct raft *raft)

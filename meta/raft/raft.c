@@ -119,8 +119,10 @@ void raft_set_role(struct raft *raft, enum raft_role role, uint64_t leader)
     raft->role = role;
     raft->leader = leader;
     raft->output.role_changed = true;
-    if (leader != 0)
+    if (leader != 0) {
         raft->leaderless_terms = 0;
+        raft->doubts_log = false;
+    }
 }
 
 void raft_become_follower(struct raft *raft, uint64_t term, uint64_t leader)
@@ -168,6 +170,7 @@ void raft_tick(struct raft *raft)
     if (raft->leader_silent_ticks < RAFT_ELECTION_TICKS)
         raft->leader_silent_ticks++;
     raft->election_elapsed++;
+    raft_doubt_tick(raft);
     if (raft_membership_sole(&raft_log_membership(&raft->log)->membership, raft->id)) {
         /* Nobody else can lead; a campaign that waits for its fsync is not begun again. */
         if (raft->role != RAFT_CANDIDATE)
@@ -284,6 +287,12 @@ static enum err append_from(struct raft *raft, const struct raft_message *messag
     return OK;
 }
 
+static enum err report_conflict(const struct raft_message *message, uint64_t index)
+{
+    return FAIL(ERR_CORRUPT, "leader=%" PRIu64 " contradicts committed index=%" PRIu64,
+                message->from, index);
+}
+
 static enum err receive_append(struct raft *raft, const struct raft_message *message)
 {
     TRY(entries_check(raft, message));
@@ -291,10 +300,14 @@ static enum err receive_append(struct raft *raft, const struct raft_message *mes
         raft->leader_commit = message->commit;
     struct raft_log *log = &raft->log;
     if (message->index < log->compacted_index) {
+        if (message->log_term > log->compacted_term)
+            return report_conflict(message, message->index);
         acknowledge(raft, raft->commit);
         return OK;
     }
     if (!raft_log_matches(log, message->index, message->log_term)) {
+        if (message->index <= raft->commit)
+            return report_conflict(message, message->index);
         refuse(raft, message->index, message->log_term);
         return OK;
     }
@@ -306,8 +319,7 @@ static enum err receive_append(struct raft *raft, const struct raft_message *mes
     uint64_t last = message->index + message->entry_count;
     if (matching < message->entry_count) {
         if (message->index + 1 + matching <= raft->commit)
-            return FAIL(ERR_CORRUPT, "leader=%" PRIu64 " contradicts committed index=%" PRIu64,
-                        message->from, message->index + 1 + matching);
+            return report_conflict(message, message->index + 1 + matching);
         TRY(append_from(raft, message, matching));
     }
     raft_set_commit(raft, message->commit < last ? message->commit : last);
@@ -319,7 +331,7 @@ static enum err receive_heartbeat(struct raft *raft, const struct raft_message *
 {
     /* I433: the leader sends no more than what this replica acknowledged in this term. */
     if (message->commit > raft->log.last_index)
-        return FAIL(ERR_CORRUPT, "log was rolled back last=%" PRIu64 " acknowledged=%" PRIu64,
+        return FAIL(ERR_STALE, "log was rolled back last=%" PRIu64 " acknowledged=%" PRIu64,
                     raft->log.last_index, message->commit);
     raft_set_commit(raft, message->commit);
     uint64_t settled = raft->commit < raft->durable_index ? raft->commit : raft->durable_index;

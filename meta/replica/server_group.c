@@ -81,6 +81,8 @@ void server_receive_messages(struct meta_server *server)
         server->has_conflict |= err == ERR_CORRUPT;
         if (err == ERR_CORRUPT)
             server_fail(server, err, "a message that conflicts with committed entries");
+        else if (err == ERR_STALE)
+            server_fail(server, err, "a heartbeat that shows its log to be rolled back");
         else if (err != OK)
             log_debug("meta: message dropped cause=%s", err_text(err));
     }

@@ -190,7 +190,12 @@ DEFINE_AUTO(raft, raft_free)
 /* 50 ms passed. A sole voter elects itself at its first tick. */
 void raft_tick(struct raft *raft);
 
+/* The log may be a restored copy, and so may those of a majority. Until it has known a leader, the
+ * replica gives every voter a bounded time to show a longer log before it begins a term. */
+void raft_doubt_log(struct raft *raft);
+
 /* A message of a peer; borrowed.
+ * ERR_STALE: the log has lost entries that it acknowledged: stop the replica with a report.
  * ERR_MISMATCH: for another group or replica.
  * ERR_CORRUPT: contradicts what is committed here or is malformed: stop the replica with a report.
  * ERR_BUSY: dropped, memory for unapplied entries is used up; the leader sends it again. */

@@ -154,7 +154,74 @@ static void a_heartbeat_beyond_the_log_exposes_a_rollback(void **state)
         .type = RAFT_HEARTBEAT, .group = config.group, .from = 2, .to = 1, .term = 1, .commit = 5};
     assert_int_equal(raft_receive(raft, &heartbeat), OK);
     heartbeat.commit++;
-    assert_int_equal(raft_receive(raft, &heartbeat), ERR_CORRUPT);
+    assert_int_equal(raft_receive(raft, &heartbeat), ERR_STALE);
+}
+
+/* Replica 1 of three, with entries 3 to 5 of term 1, all committed. */
+static struct raft *new_restarted_follower(void)
+{
+    static const struct raft_membership_at three = {
+        .membership = {.voters = {1, 2, 3}, .voter_count = 3}};
+    static const struct raft_term_run runs[] = {{3, 1}};
+    struct raft_config config = sole_config();
+    config.memberships = &three;
+    config.hard_state.term = 1;
+    config.applied_index = 5;
+    config.log = (struct raft_log_view){
+        .compacted_index = 2, .compacted_term = 1, .last_index = 5, .runs = runs, .run_count = 1};
+    struct raft *raft = NULL;
+    assert_int_equal(raft_new(&config, &raft), OK);
+    raft_doubt_log(raft);
+    return raft;
+}
+
+static void a_leader_with_another_history_is_a_conflict(void **state)
+{
+    (void)state;
+    for (uint64_t index = 1; index <= 6; index++) {
+        AUTO(raft) raft = new_restarted_follower();
+        struct raft_message append = {.type = RAFT_APPEND,
+                                      .group = 7,
+                                      .from = 2,
+                                      .to = 1,
+                                      .term = 2,
+                                      .index = index,
+                                      .log_term = 2};
+        assert_int_equal(raft_receive(raft, &append), index <= 5 ? ERR_CORRUPT : OK);
+    }
+}
+
+enum third_voter { GRANTS, IS_SILENT, REFUSES };
+
+/* From the first pre-vote, which the second voter always grants, until a term begins. */
+static uint32_t ticks_of_doubt(enum third_voter third)
+{
+    AUTO(raft) raft = new_restarted_follower();
+    struct raft_message grant = {
+        .type = RAFT_PREVOTE_REPLY, .group = 7, .from = 2, .to = 1, .term = 2};
+    struct raft_message other = grant;
+    other.from = 3;
+    other.reject = third == REFUSES;
+    other.term -= other.reject;
+    uint32_t ticks = 0;
+    for (struct raft_status status = {.term = 1}; status.term == 1 && ticks < 1000;) {
+        raft_tick(raft);
+        run_owner(raft);
+        assert_int_equal(raft_receive(raft, &grant), OK);
+        if (third != IS_SILENT)
+            assert_int_equal(raft_receive(raft, &other), OK);
+        raft_status_get(raft, &status);
+        ticks += status.role == RAFT_PRE_CANDIDATE;
+    }
+    return ticks;
+}
+
+static void a_restarted_replica_lets_a_longer_log_win_first(void **state)
+{
+    (void)state;
+    assert_int_equal(ticks_of_doubt(GRANTS), 0);
+    assert_in_range(ticks_of_doubt(IS_SILENT), 1, RAFT_ELECTION_TICKS - 1);
+    assert_in_range(ticks_of_doubt(REFUSES), 4 * RAFT_ELECTION_TICKS, 10 * RAFT_ELECTION_TICKS);
 }
 
 static void contradictions_on_disk_are_refused(void **state)
@@ -452,6 +519,8 @@ int main(void)
         cmocka_unit_test(unapplied_bytes_have_a_limit),
         cmocka_unit_test(payloads_are_joined_and_limited),
         cmocka_unit_test(a_heartbeat_beyond_the_log_exposes_a_rollback),
+        cmocka_unit_test(a_leader_with_another_history_is_a_conflict),
+        cmocka_unit_test(a_restarted_replica_lets_a_longer_log_win_first),
         cmocka_unit_test(contradictions_on_disk_are_refused),
         cmocka_unit_test(terms_are_known_inside_the_log_only),
         cmocka_unit_test(log_finds_the_last_place_of_a_term),

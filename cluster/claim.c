@@ -10,6 +10,9 @@
 
 enum {
     CLAIM_VERSION = 1,
+    QUORUM_POLL_MS = 1000,
+    QUORUM_POLLS_MIN = 5, /* in a row: a leader notices within that time that it has no majority */
+    QUORUM_POLLS_MAX = 20,
     WITNESSES_MAX = 3 * CLUSTER_HOSTS_MAX + 1, /* listed, stored, endpoints, and its own */
 };
 #define CLAIM_NS ((INQUIRY_ROUNDS_MAX + 1) * PROBE_NS)
@@ -24,6 +27,7 @@ struct claim {
 struct verdict {
     uint64_t starts, life;              /* the last start known of this node id; zeros: none */
     char rival[HOST_ADDRESS_BYTES_MAX]; /* of the running incumbent; empty: there is none */
+    bool has_quorum;
 };
 
 static void walk_claim(struct codec *codec, struct claim *claim)
@@ -40,6 +44,7 @@ static void walk_verdict(struct codec *codec, struct verdict *verdict)
     codec_u64(codec, &verdict->starts);
     codec_u64(codec, &verdict->life);
     codec_text(codec, verdict->rival, sizeof verdict->rival);
+    CODEC_NUMBER(codec, verdict->has_quorum, 1);
 }
 
 /* --- the witness --- */
@@ -66,6 +71,7 @@ enum err cluster_judge_claim(struct io *io, struct cluster *cluster, struct slic
             incumbent_await(io, cluster, incumbent, claim.life) != ERR_EXISTS)
             verdict.rival[0] = '\0';
     }
+    verdict.has_quorum = cluster->has_quorum != NULL && cluster->has_quorum(cluster->context);
     codec = codec_writer(out_response);
     walk_verdict(&codec, &verdict);
     return OK;
@@ -83,6 +89,7 @@ struct poll {
     struct claim claim;
     char rival[HOST_ADDRESS_BYTES_MAX];
     uint64_t missed_start; /* the latest that the drives do not know of; 0: none */
+    bool has_quorum;       /* according to any witness */
     uint32_t count;
     struct witness witnesses[WITNESSES_MAX];
 };
@@ -90,10 +97,10 @@ struct poll {
 /* Comparing the previous start also exposes a copy that has caught up by starting in isolation. */
 static bool has_missed(const struct cluster *cluster, const struct verdict *verdict)
 {
-    uint64_t previous = cluster->hello.starts - 1;
-    return verdict->starts > previous ||
-           (verdict->starts == previous && cluster->previous_life != 0 &&
-            verdict->life != cluster->previous_life);
+    const struct member *previous = &cluster->previous;
+    return verdict->starts >= cluster->hello.starts ||
+           (previous->life != 0 && verdict->life != previous->life &&
+            verdict->starts >= previous->starts);
 }
 
 static void ask_verdict(struct io *io, struct poll *poll, struct rpc_peer *peer)
@@ -112,6 +119,7 @@ static void ask_verdict(struct io *io, struct poll *poll, struct rpc_peer *peer)
         return;
     if (verdict.rival[0] != '\0')
         memcpy(poll->rival, verdict.rival, sizeof poll->rival);
+    poll->has_quorum |= verdict.has_quorum;
     if (has_missed(poll->cluster, &verdict) && verdict.starts > poll->missed_start)
         poll->missed_start = verdict.starts;
 }
@@ -170,10 +178,9 @@ static enum err ask_witnesses(struct io *io, struct poll *poll)
     return io_canceled(io) ? ERR_CANCELED : err;
 }
 
-static enum err conclude(struct io *io, const struct poll *poll)
+static enum err check_objections(const struct poll *poll)
 {
-    struct cluster *cluster = poll->cluster;
-    if (cluster->was_removed)
+    if (poll->cluster->was_removed)
         return ERR_FENCED;
     if (poll->rival[0] != '\0') {
         log_error("cluster: cannot join: this host is already running at %s; stop that server "
@@ -182,17 +189,43 @@ static enum err conclude(struct io *io, const struct poll *poll)
                   poll->rival);
         return ERR_MISMATCH;
     }
+    return OK;
+}
+
+/* I432: the votes are given up only if the metadata works without them. */
+static enum err await_quorum(struct io *io, struct poll *poll)
+{
+    for (uint32_t i = 0, in_a_row = 0; i < QUORUM_POLLS_MAX; i++) {
+        in_a_row = poll->has_quorum ? in_a_row + 1 : 0;
+        if (in_a_row == QUORUM_POLLS_MIN)
+            return OK;
+        poll->has_quorum = false;
+        TRY(io_sleep_ms(io, QUORUM_POLL_MS));
+        TRY(ask_witnesses(io, poll));
+        TRY(check_objections(poll));
+    }
+    log_error("cluster: cannot join: this host's drives are outdated copies, and the other hosts "
+              "lack a majority of the voters, so --accept-loss has changed nothing; start the "
+              "offline hosts, or run `shale recover`");
+    return ERR_STALE;
+}
+
+static enum err conclude(struct io *io, struct poll *poll)
+{
+    struct cluster *cluster = poll->cluster;
+    TRY(check_objections(poll));
     if (poll->missed_start == 0)
         return OK;
     if (cluster->discard_votes == NULL) {
         log_error("cluster: cannot join: this host's drives are outdated copies; start it with its "
-                  "current drives. If those are lost, start it with empty ones, or once with "
-                  "--accept-loss to keep the shards starts=%" PRIu64 " recorded=%" PRIu64,
-                  cluster->hello.starts - 1, poll->missed_start);
+                  "current drives, those that it last ran on. To use these instead, start it once "
+                  "with --accept-loss, which keeps their shards");
         return ERR_STALE;
     }
+    TRY(await_quorum(io, poll));
     TRY(cluster->discard_votes(io, cluster->context));
-    cluster->hello.starts = poll->missed_start + 1;
+    if (cluster->hello.starts <= poll->missed_start)
+        cluster->hello.starts = poll->missed_start + 1;
     return OK;
 }
 

@@ -40,7 +40,7 @@ static void write_hellos(const struct cluster *cluster, struct hello hello, stru
     hello_walk(&codec, &hello);
 }
 
-static void show_hello(struct cluster *cluster)
+void cluster_show_hello(struct cluster *cluster)
 {
     AUTO_VALUE(bytes) text = {.max = RPC_HELLO_BYTES_MAX};
     AUTO_VALUE(bytes) plain = {.max = RPC_HELLO_BYTES_MAX};
@@ -415,41 +415,46 @@ static void exchange_with_all(struct io *io, struct cluster *cluster)
 }
 
 /* The list of replaced hosts has the format of the host file, without a key. */
-static enum err keep_file(struct io *io, struct cluster *cluster, bool is_replaced)
+static enum err keep_file(struct io *io, struct cluster *cluster, bool is_replaced,
+                          cluster_keep_fn *write)
 {
     struct kept *kept = OPENSSL_secure_zalloc(sizeof *kept);
     AUTO_VALUE(bytes) text = {.max = CLUSTER_KEPT_BYTES_MAX};
     assert(kept != NULL); /* its size is reckoned with */
     if (!is_replaced)
         memcpy(kept->key, cluster->secrets->key, sizeof kept->key);
-    kept->starts = cluster->hello.starts;
+    kept->starts = cluster->stored_starts;
     kept->members = is_replaced ? cluster->replaced : cluster->members;
     enum err err = kept_encode(kept, &text);
     OPENSSL_secure_clear_free(kept, sizeof *kept);
     if (err == OK)
-        err = (is_replaced ? cluster->keep_replaced : cluster->keep)(io, cluster->context,
-                                                                     bytes_slice(&text));
+        err = write(io, cluster->context, bytes_slice(&text));
     OPENSSL_cleanse(text.data, text.bytes);
     return err;
 }
 
 /* I432: an entry is in the list of replaced hosts before it leaves the host file. */
-static enum err keep(struct io *io, struct cluster *cluster)
+static enum err keep(struct io *io, struct cluster *cluster, cluster_keep_fn *write)
 {
     if (cluster->is_gateway)
         return OK;
     for (uint64_t saved = 0; saved != members_hash(&cluster->replaced);) {
         saved = members_hash(&cluster->replaced); /* it can change during the write */
-        TRY(keep_file(io, cluster, true));
+        TRY(keep_file(io, cluster, true, cluster->keep_replaced));
     }
-    return keep_file(io, cluster, false);
+    return keep_file(io, cluster, false, write);
+}
+
+enum err cluster_keep_everywhere(struct io *io, struct cluster *cluster)
+{
+    return keep(io, cluster, cluster->keep_everywhere);
 }
 
 static void follow_table(struct io *io, struct cluster *cluster)
 {
     while (cluster->table_changed && !cluster->stopping) {
         cluster->table_changed = false;
-        enum err err = keep(io, cluster);
+        enum err err = keep(io, cluster, cluster->keep);
         if (err != OK && err != ERR_CANCELED)
             log_warn("cluster: cannot persist the member list on any drive: %s", err_text(err));
         connections_follow(io, cluster->connections, &cluster->members, cluster->hello.node_id);
@@ -460,6 +465,7 @@ static enum err exchange_step(struct io *io, struct task *task)
 {
     struct cluster *cluster = task->owner;
     uint64_t asked = cluster->refreshes_asked;
+    start_count_step(io, cluster);
     follow_table(io, cluster);
     exchange_with_all(io, cluster);
     task->pause_ms = cluster->table_changed ? 0 : EXCHANGE_MS;
@@ -549,13 +555,14 @@ enum err cluster_join(struct io *io, struct cluster *cluster,
     memcpy(cluster->hello.cluster_id, cluster_id, CLUSTER_ID_BYTES);
     memcpy(cluster->founding.own.cluster_id, cluster_id, CLUSTER_ID_BYTES);
     cluster->hello.node_id = node_id;
-    show_hello(cluster);
+    cluster->stored_starts = cluster->durable_starts = cluster->hello.starts;
+    cluster_show_hello(cluster);
     make_seeds(io, cluster);
     TRY(learn_members(io, cluster));
     cluster->is_entry_pending = true;
     if (!cluster->is_gateway)
         TRY(add_own(io, cluster));
-    TRY(keep(io, cluster));
+    TRY(keep(io, cluster, cluster->keep));
     cluster->is_entry_pending = false;
     connections_follow(io, cluster->connections, &cluster->members, node_id);
     return task_start(io, &EXCHANGE_TASK, cluster, NULL);
@@ -714,8 +721,8 @@ static enum err start(struct io *io, struct cluster *cluster, const struct clust
     if (cluster->hello.starts < options->starts_min)
         cluster->hello.starts = options->starts_min;
     const struct member *own = members_find(&cluster->members, options->node_id);
-    if (own != NULL && own->starts == cluster->hello.starts)
-        cluster->previous_life = own->life;
+    if (own != NULL && !member_has_restarted(own->starts, cluster->hello.starts))
+        cluster->previous = *own;
     cluster->hello.starts++;
     assert(options->incarnation.bytes <= sizeof cluster->incarnation);
     if (options->incarnation.bytes > 0)
@@ -750,6 +757,8 @@ enum err cluster_open(struct io *io, const struct cluster_options *options,
                                 .is_gateway = options->gateway,
                                 .is_plain = options->plain,
                                 .keep = options->keep,
+                                .keep_everywhere = options->keep_everywhere,
+                                .has_quorum = options->has_quorum,
                                 .keep_replaced = options->keep_replaced,
                                 .discard_votes = options->discard_votes,
                                 .saved_endpoints.max = ENDPOINTS_SAVED_BYTES_MAX,
@@ -783,6 +792,7 @@ void cluster_rest(struct io *io, struct cluster *cluster)
     signal_wake_all(io, &cluster->changed);
     task_stop(io, NULL, cluster);
     fiber_group_wait(io, &cluster->fibers);
+    start_count_finish(io, cluster);
 }
 
 void cluster_stop(struct io *io, struct cluster *cluster)

@@ -31,10 +31,12 @@ struct seed {
 struct cluster {
     struct io *home;
     struct host_list list;
-    enum err (*keep)(struct io *io, void *context, struct slice text);
+    cluster_keep_fn *keep;
     enum err (*check_growth)(struct io *io, void *context);
-    enum err (*keep_replaced)(struct io *io, void *context, struct slice text);
+    cluster_keep_fn *keep_replaced;
     enum err (*discard_votes)(struct io *io, void *context);
+    cluster_keep_fn *keep_everywhere;
+    bool (*has_quorum)(void *context);
     void *context;
     cluster_admit_fn *admit;
     void *admit_context;
@@ -46,7 +48,10 @@ struct cluster {
     struct hello hello;
     struct members members;  /* with this one, once it joined */
     struct members replaced; /* the last entries of hosts that have lost their seats */
-    uint64_t previous_life;  /* of the start before this one; 0: unknown */
+    struct member previous;  /* its own entry before this start; zeros: unknown */
+    uint64_t stored_starts;  /* written to the host file; not below durable_starts */
+    uint64_t durable_starts; /* may be announced; not below hello.starts */
+    uint64_t advanced_ns;    /* when the count was last due; 0: it does not advance */
     struct tombstones tombstones;
     bool was_member;       /* before this start: a host keeps no table until it has joined */
     bool is_entry_pending; /* its own entry is in the table, but not yet durable */
@@ -90,6 +95,17 @@ static inline struct slice cluster_secret(const struct cluster *cluster)
 
 /* Sets `was_removed`. Without a response, as from an earlier release, nothing is learned. */
 void cluster_ask_if_removed(struct io *io, struct cluster *cluster, struct rpc_peer *peer);
+/* New connections get `cluster->hello` as it is now. */
+void cluster_show_hello(struct cluster *cluster);
+/* Write the host file with cluster_options.keep_everywhere. */
+enum err cluster_keep_everywhere(struct io *io, struct cluster *cluster);
+
+/* --- start_count.c; only from the fiber that writes the host file --- */
+
+/* Advance the count if that is due. */
+void start_count_step(struct io *io, struct cluster *cluster);
+/* Advance it a last time, and tell other members. Takes six seconds at most. */
+void start_count_finish(struct io *io, struct cluster *cluster);
 
 /* --- claim.c --- */
 

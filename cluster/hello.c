@@ -77,10 +77,10 @@ static bool key_fits(const struct member *known, const struct hello *hello,
 enum err hello_judge_start(const struct member *known, const struct hello *hello,
                            struct bytes *out_reason)
 {
-    if (hello->starts < known->starts)
+    if (hello->starts < known->starts && hello->life != known->life)
         return refuse(out_reason, "the host's drives are outdated copies");
     if (hello->starts == known->starts && hello->life != known->life)
-        return refuse(out_reason, "two hosts are running on copies of the same drives");
+        return refuse(out_reason, "two hosts have started from copies of the same drives");
     return OK;
 }
 

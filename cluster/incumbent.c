@@ -65,6 +65,7 @@ static void search_fiber(struct io *io, void *argument)
         search_at(io, search, search->incumbent.address);
         fiber_group_wait(io, &second);
     }
+    assert(search->inquiry->expires_ns == UINT64_MAX); /* a running inquiry is never reused */
     uint64_t valid_ns = search->inquiry->is_running ? RUNNING_NS : ABSENT_NS;
     search->inquiry->expires_ns = io_canceled(io) ? 0 : io_now_ns(io) + valid_ns;
     signal_wake_all(io, &cluster->inquired);

@@ -19,6 +19,7 @@ void cluster_allow_growth(struct cluster *cluster)
 
 void cluster_leave_seat(struct cluster *cluster, struct member *own)
 {
+    assert(own->node_id == cluster->hello.node_id);
     log_warn("cluster: this host was replaced while it was away; rejoining as an additional host");
     member_leave_seat(own);
     memcpy(own->address, cluster->list.own_address, sizeof own->address);
@@ -162,6 +163,7 @@ static enum err merge(struct io *io, struct cluster *cluster, struct members *me
 enum err cluster_take_members(struct io *io, struct cluster *cluster, struct slice text,
                               uint64_t sender)
 {
+    assert(io == cluster->home);
     struct members *members = mem_new(struct members);
     struct codec codec = codec_reader(text);
     members_walk(&codec, members);

@@ -121,7 +121,14 @@ static bool is_newer(const struct member *known, const struct member *member)
 
 bool member_supersedes(const struct member *known, uint64_t starts, uint64_t life)
 {
-    return starts < known->starts || (starts == known->starts && life != known->life);
+    return starts <= known->starts && life != known->life;
+}
+
+bool member_has_restarted(uint64_t former_starts, uint64_t starts)
+{
+    bool was_recovered = starts >> 32 != former_starts >> 32;
+    return starts > former_starts &&
+           (was_recovered || (starts - former_starts) % MEMBER_STARTS_STEP != 0);
 }
 
 /* A host is not compared with itself: in a crash, it can forget that it took its seat back. */

@@ -25,29 +25,38 @@ enum { KIND_SEAL_KEY = 0x010 };
 
 /* --- what stands on the drives --- */
 
+enum coverage { ON_ANY_DRIVE, ON_ALL_DRIVES };
+
 static enum err write_to_drives(struct io *io, const struct node_cluster *cluster, const char *name,
-                                struct slice text)
+                                struct slice text, enum coverage coverage)
 {
     struct drive_status drives[STORAGE_DRIVES_MAX];
     enum err result = ERR_FENCED;
     uint32_t count = storage_drives(io, cluster->storage, drives, STORAGE_DRIVES_MAX);
     for (uint32_t i = 0; i < count && !io_canceled(io); i++) {
-        if (!storage_drive_is_here(io, cluster->storage, &drives[i].id))
-            continue;
-        enum err err = drive_file_write(io, drives[i].directory, name, text);
-        result = result == OK ? OK : err; /* a drive that fails does not hold up the others */
+        bool is_here = storage_drive_is_here(io, cluster->storage, &drives[i].id);
+        enum err err = is_here ? drive_file_write(io, drives[i].directory, name, text) : ERR_FENCED;
+        if (coverage == ON_ALL_DRIVES)
+            TRY(err);
+        if (is_here && result != OK) /* a drive that fails does not hold up the others */
+            result = err;
     }
     return io_canceled(io) ? ERR_CANCELED : result;
 }
 
 static enum err keep(struct io *io, void *context, struct slice text)
 {
-    return write_to_drives(io, context, FILE_NAME, text);
+    return write_to_drives(io, context, FILE_NAME, text, ON_ANY_DRIVE);
+}
+
+static enum err keep_everywhere(struct io *io, void *context, struct slice text)
+{
+    return write_to_drives(io, context, FILE_NAME, text, ON_ALL_DRIVES);
 }
 
 static enum err keep_replaced(struct io *io, void *context, struct slice text)
 {
-    return write_to_drives(io, context, REPLACED_FILE_NAME, text);
+    return write_to_drives(io, context, REPLACED_FILE_NAME, text, ON_ANY_DRIVE);
 }
 
 static enum err discard_votes(struct io *io, void *context)
@@ -58,7 +67,7 @@ static enum err discard_votes(struct io *io, void *context)
 
 static enum err save_endpoints(struct io *io, void *context, struct slice text)
 {
-    return write_to_drives(io, context, ENDPOINTS_FILE_NAME, text);
+    return write_to_drives(io, context, ENDPOINTS_FILE_NAME, text, ON_ANY_DRIVE);
 }
 
 static void load_endpoints(struct io *io, const struct node_options *options, struct bytes *out)
@@ -251,6 +260,11 @@ static enum clock_quorum find_quorum(void *context)
     return meta_group_may_wait(group) ? CLOCK_QUORUM_LOCAL : CLOCK_QUORUM_REMOTE;
 }
 
+static bool has_quorum(void *context)
+{
+    return find_quorum(context) != CLOCK_QUORUM_NONE;
+}
+
 /* For a gateway, to which every voter is remote. */
 static enum clock_quorum find_members_quorum(void *context)
 {
@@ -313,6 +327,8 @@ static enum err open_cluster(struct io *io, const struct node_options *options,
         .admit_context = cluster->fence,
         .tombstones = tombstones,
         .keep = keep,
+        .keep_everywhere = keep_everywhere,
+        .has_quorum = has_quorum,
         .discard_votes = options->accepts_loss ? discard_votes : NULL,
         .keep_replaced = keep_replaced,
         .check_growth = node_roles_check_growth,

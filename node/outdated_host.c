@@ -18,6 +18,16 @@ static enum err set_replica_aside(struct io *io, const struct node_options *opti
         io, &(struct meta_recover_options){.directories = paths, .count = 1, .kv = options->kv});
 }
 
+static enum err set_acceptor_aside(struct io *io, const char *drive)
+{
+    AUTO(buf) text = buf_new(DRIVE_FILE_BYTES_MAX);
+    size_t bytes = 0;
+    enum err err = drive_file_read(io, drive, "acceptor", text->data, DRIVE_FILE_BYTES_MAX, &bytes);
+    if (err == OK)
+        err = drive_file_write(io, drive, "acceptor.old", slice_of(text->data, bytes));
+    return err == OK || err == ERR_NOT_FOUND ? drive_file_remove(io, drive, "acceptor") : err;
+}
+
 static enum err discard_votes(struct io *io, const struct node_options *options, const char *drive)
 {
     AUTO_STRING ranges = mem_format("%s/ranges", drive);
@@ -31,7 +41,7 @@ static enum err discard_votes(struct io *io, const struct node_options *options,
         if (strchr(name, '.') == NULL) /* the others are set aside already */
             TRY(set_replica_aside(io, options, range));
     }
-    return drive_file_remove(io, drive, "acceptor");
+    return set_acceptor_aside(io, drive);
 }
 
 /* A drive that is left out keeps its counter, so the tables of the others expose it as outdated. */

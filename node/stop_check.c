@@ -309,7 +309,7 @@ enum err stop_check_begin(struct io *io, struct node *node, struct stop_check **
     const struct members *members = cluster_members(node_cluster(node));
     for (uint32_t i = 0; i < members->count; i++) {
         struct planned_stop stop = planned_stops_find(&check->stored, members->of[i].node_id);
-        if (members->of[i].starts > stop.starts)
+        if (member_has_restarted(stop.starts, members->of[i].starts))
             stop = (struct planned_stop){.host = stop.host};
         if (!planned_stop_is_announced(stop, io_wall_ms(io))) {
             stop.until_ms = 0;

@@ -182,6 +182,8 @@ static void note_level(struct upgrade *upgrade, uint32_t level)
     meta_group_note_feature_level(upgrade->root, level);
     if (upgrade->cluster != NULL && level_has(level, FEATURE_LARGE_CLUSTERS))
         cluster_allow_growth(upgrade->cluster);
+    if (upgrade->cluster != NULL && level_has(level, FEATURE_ADVANCING_STARTS))
+        cluster_advance_starts(upgrade->cluster);
 }
 
 /* ERR_UNSUPPORTED: a gateway runs an older release. */

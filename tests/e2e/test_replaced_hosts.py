@@ -1,9 +1,11 @@
 """Hosts that turn up with intact drives after they were replaced; see docs/operate/clusters.md."""
 
 import json
+import signal
 import subprocess
 
 import pytest
+from problems import gauges
 from server import NotStarted
 from test_backup import admin
 from test_range_recovery import BODIES, check
@@ -35,6 +37,19 @@ def start_three(new_cluster, spare_count):
 def swap_drives(host, spare):
     host.kill9()
     host.directories, spare.directories = spare.directories, host.directories
+
+
+def copy_drives(host, spare):
+    spare.directories[0].parent.mkdir(exist_ok=True)
+    for pair in zip(host.directories, spare.directories, strict=True):
+        subprocess.run(["cp", "-aT", "--sparse=always", *pair], check=True)
+
+
+def snapshot(hosts, spares):
+    for host, spare in zip(hosts, spares, strict=True):
+        host.process.send_signal(signal.SIGSTOP)
+        copy_drives(host, spare)
+        host.process.send_signal(signal.SIGCONT)
 
 
 def count_hosts(host):
@@ -111,9 +126,7 @@ def test_a_copy_is_refused_beside_its_original_and_needs_consent_once_it_is_outd
     cluster, (spare,) = start_three(new_cluster, 1)
     first, second, host = cluster.hosts
     host.stop()
-    spare.directories[0].parent.mkdir(exist_ok=True)
-    for pair in zip(host.directories, spare.directories, strict=True):
-        subprocess.run(["cp", "-aT", "--sparse=always", *pair], check=True)
+    copy_drives(host, spare)
     host.start()
     cluster.wait_until_whole()
     with pytest.raises(NotStarted, match=f"already running at {address(host)}"):
@@ -129,6 +142,51 @@ def test_a_copy_is_refused_beside_its_original_and_needs_consent_once_it_is_outd
     assert list(host.directories[0].parent.glob("*/meta.old-*"))
     second.kill9()
     check(first, BODIES)
+
+
+@pytest.mark.parametrize("has_originals", [True, False])
+def test_snapshots_of_a_majority_are_refused_after_a_clean_stop(new_cluster, has_originals):
+    cluster, spares = start_three(new_cluster, 2)
+    witness, *restored = cluster.hosts
+    snapshot(restored, spares)
+    cluster.wait_until_whole()
+    witness.client().put_object(Bucket="data", Key="later", Body=b"later")
+    for host, spare in zip(restored, spares, strict=True):
+        host.stop()
+        swap_drives(host, spare)
+        with pytest.raises(NotStarted, match="outdated copies"):
+            host.start()
+    if has_originals:
+        for host, spare in zip(restored, spares, strict=True):
+            swap_drives(host, spare)
+    else:
+        for host in restored:
+            host.flags.append("--accept-loss")
+        with pytest.raises(NotStarted, match="--accept-loss has changed nothing"):
+            restored[0].start()
+        said = launch("--cluster", cluster.list, "--accept-loss").communicate()[0]
+        assert "done" in said, said
+    for host in restored:
+        host.start()
+    cluster.wait_until_whole()
+    check(restored[0], {**BODIES, "later": b"later"})
+
+
+def test_a_witness_that_returns_late_reports_the_lost_writes_and_keeps_them(new_cluster):
+    cluster, spares = start_three(new_cluster, 2)
+    witness, *restored = cluster.hosts
+    snapshot(restored, spares)
+    cluster.wait_until_whole()
+    for number in range(5):
+        witness.client().put_object(Bucket="data", Key=f"later{number}", Body=b"later")
+    witness.stop()
+    for host, spare in zip(restored, spares, strict=True):
+        swap_drives(host, spare)
+    with starting(*restored):
+        pass
+    witness.start()
+    assert eventually(lambda: gauges(restored[0])["metadata_diverged"] == 1, 60)
+    assert eventually(lambda: list(witness.directories[0].parent.glob("*/meta.old-*")), 60)
 
 
 def test_hosts_that_0_12_locked_out_return_after_the_upgrade(new_cluster, tmp_path):

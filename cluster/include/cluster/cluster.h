@@ -37,6 +37,8 @@ struct cluster_visitor {
 typedef enum err cluster_admit_fn(struct io *io, void *context,
                                   const struct cluster_visitor *visitor, struct bytes *out_reason);
 
+typedef enum err cluster_keep_fn(struct io *io, void *context, struct slice text);
+
 struct cluster_options {
     const struct host_list *list; /* copied, as are the next ones */
     struct slice secret;
@@ -53,12 +55,16 @@ struct cluster_options {
     struct metrics *metrics;
     size_t buffer_bytes; /* for what other hosts send; 0: 64 MiB */
     /* Write it to the drives, durably. Secret. */
-    enum err (*keep)(struct io *io, void *context, struct slice text);
-    /* The same for the list of replaced hosts, which is another file of the same format. */
-    enum err (*keep_replaced)(struct io *io, void *context, struct slice text);
+    cluster_keep_fn *keep;
+    /* As `keep`, but an error unless every drive has it. */
+    cluster_keep_fn *keep_everywhere;
+    /* As `keep`, for the list of replaced hosts, which is another file of the same format. */
+    cluster_keep_fn *keep_replaced;
     /* The drives are outdated copies: durably set aside every replica and acceptor, so that the
      * host can join. NULL: it is refused. */
     enum err (*discard_votes)(struct io *io, void *context);
+    /* Whether the metadata has a leader, as far as this host knows. NULL: it has none. */
+    bool (*has_quorum)(void *context);
     /* Called before this host joins as one of more than CLUSTER_HOSTS_FORMAT_8_MAX. OK: every
      * member has format version 9. ERR_LIMIT: not yet. NULL: the same as ERR_LIMIT. */
     enum err (*check_growth)(struct io *io, void *context);
@@ -99,6 +105,9 @@ void cluster_settle(struct cluster *cluster);
 enum err cluster_refresh(struct io *io, struct cluster *cluster, uint64_t until_ns);
 /* Every member has format version 9: accept more than CLUSTER_HOSTS_FORMAT_8_MAX of them. */
 void cluster_allow_growth(struct cluster *cluster);
+/* Every member has format version 13: from now on, and in cluster_rest, advance the count of starts
+ * so that earlier copies of the drives become outdated. */
+void cluster_advance_starts(struct cluster *cluster);
 /* Nothing is kept any more (cluster_options.keep); hosts are called and answered as before. */
 void cluster_rest(struct io *io, struct cluster *cluster);
 /* No host is called or answered any more. The rpc and the connections live until the end. */

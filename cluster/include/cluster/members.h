@@ -10,6 +10,7 @@
 enum {
     HOST_KEY_BYTES = 32, /* Ed25519 */
     CLUSTER_ID_BYTES = 16,
+    MEMBER_STARTS_STEP = 256, /* by which a running host advances its count; a start adds 1 */
 };
 
 /* Zeros: of no cluster yet. */
@@ -55,6 +56,8 @@ struct member *members_find_seat(struct members *members, uint64_t seat);
 bool member_precedes(const struct member *a, const struct member *b);
 /* Whether a process with this count of starts and this life has missed the start in `known`. */
 bool member_supersedes(const struct member *known, uint64_t starts, uint64_t life);
+/* Whether a host has started again between these two counts of its starts. */
+bool member_has_restarted(uint64_t former_starts, uint64_t starts);
 /* True if the entry could be that of a replaced host that has taken its seat back unchecked. */
 bool member_is_doubtful(const struct member *member);
 /* False if a doubtful entry would evict another host, unless `sender` is a third host that was a

@@ -168,6 +168,17 @@ static void restore_beside(struct run *run)
     run_heal(run);
 }
 
+/* The first attempt is interrupted, often just as it sets its votes aside. */
+static void start_accepting_loss(struct run *run, struct machine *machine)
+{
+    machine->accepts_loss = true;
+    machine_start(machine);
+    run_pass(run, 4000 + run_draw(run, 200));
+    restart(run, machine);
+    wait_until(&run->world, is_ready, machine->host);
+    machine->accepts_loss = false;
+}
+
 /* The others have seen a later start of the host, which may have been replaced since. */
 static void start_an_outdated_copy(struct run *run)
 {
@@ -205,15 +216,79 @@ static void start_an_outdated_copy(struct run *run)
         return;
     }
     run->members[0] = copy; /* the current volumes are lost */
-    copy->accepts_loss = true;
-    machine_start(copy);
-    run_pass(run, run_draw(run, 100));
-    restart(run, copy);
-    wait_until(&run->world, is_ready, copy->host);
-    copy->accepts_loss = false;
+    start_accepting_loss(run, copy);
 }
 
-/* A snapshot from the host's latest start looks like a crash, so its votes are exempt. The cluster
+/* Snapshots of running hosts, whose originals then ran for long or were stopped. */
+static void restore_old_snapshots(struct run *run)
+{
+    struct machine *copies[MEMBERS_MAX];
+    uint32_t count = 1 + run_draw(run, run->member_count - 1);
+    bool is_aged = run->member_count == 3 && chance(run, 2);
+    for (uint32_t i = 0; i < count; i++)
+        copies[i] = machine_copy(run, run->members[i], run->members[i]->name);
+    oracle_use(run, last_member(run), false);
+    run_pass(run, is_aged ? 610000 : 0);
+    for (uint32_t i = 0; i < count; i++) {
+        if (is_aged)
+            machine_crash(run->members[i]);
+        else
+            machine_stop(run, run->members[i]);
+    }
+    run_pass(run, 3000);
+    if (chance(run, 2))
+        restart(run, last_member(run));
+    cut_from_members(run, copies[0]);
+    for (uint32_t i = run_draw(run, 4); i > 0;
+         i--) { /* starts in isolation do not make it current */
+        machine_start(copies[0]);
+        run_pass(run, 3000);
+        machine_end(run, copies[0]);
+    }
+    run_heal(run);
+    run_pass(run, 1000);
+    for (uint32_t i = 0; i < count; i++) {
+        copies[i]->accepts_loss = count == run->member_count - 1 && chance(run, 2); /* no quorum */
+        oracle_expect_refusal(run, copies[i]);
+        machine_end(run, copies[i]);
+    }
+    for (uint32_t i = 0; i < count; i++)
+        machine_start(run->members[i]);
+}
+
+/* Snapshots from just before a crash are admitted, even as a majority, but the remaining voter must
+ * prevail. The originals then return with the shards that were written in between. */
+static void restore_recent_snapshots(struct run *run)
+{
+    enum { COUNT = 2 };
+    struct machine *originals[COUNT] = {run->members[0], run->members[1]};
+    for (uint32_t i = 0; i < COUNT; i++) {
+        run->members[i] = machine_copy(run, originals[i], originals[i]->name);
+        run->members[i]->is_exempt = true;
+    }
+    for (uint32_t i = 0; i < KEYS; i++)
+        oracle_use(run, last_member(run), chance(run, 2));
+    run_pass(run, 1000);
+    for (uint32_t i = 0; i < COUNT; i++)
+        machine_crash(originals[i]);
+    if (chance(run, 2))
+        restart(run, last_member(run));
+    run_pass(run, 3000);
+    for (uint32_t i = 0; i < COUNT; i++) {
+        machine_start(run->members[i]);
+        run_pass(run, run_draw(run, 300));
+    }
+    for (uint32_t i = 0; i < COUNT; i++) {
+        run_pass(run, 30000); /* the metadata regains its voters */
+        oracle_use(run, last_member(run), true);
+        machine_end(run, run->members[i]);
+        run->members[i] = originals[i];
+        oracle_expect_refusal(run, originals[i]);
+        start_accepting_loss(run, originals[i]);
+    }
+}
+
+/* A snapshot from just before a crash looks like that crash, so its votes are exempt. The cluster
  * must still return to health. */
 static void roll_back_unwitnessed(struct run *run)
 {
@@ -221,7 +296,7 @@ static void roll_back_unwitnessed(struct run *run)
     struct machine *copy = machine_copy(run, member, member->name);
     oracle_use(run, member, true);
     run_pass(run, 1000); /* the write reaches every replica */
-    machine_end(run, member);
+    machine_crash(member);
     run_pass(run, run_draw(run, 2) * 3000);
     memcpy(copy->responses, member->responses, sizeof copy->responses);
     run->members[0] = copy;
@@ -298,4 +373,6 @@ const struct mistake mistakes[MISTAKE_COUNT] = {
     {"rollback", roll_back_unwitnessed},
     {"move", move_hosts},
     {"removed-host", start_a_removed_host},
+    {"old-snapshots", restore_old_snapshots},
+    {"recent-snapshots", restore_recent_snapshots},
 };

@@ -9,6 +9,7 @@
 #include <stdlib.h>
 
 enum { REFUSAL_MS_MAX = 15000, HEALTH_MS_MAX = 300000, HEALTHY_MS = 3000, POLL_MS = 250 };
+enum { QUORUM_WAIT_MS_MAX = 60000 };
 
 /* --- votes --- */
 
@@ -105,7 +106,7 @@ void oracle_expect_refusal(struct run *run, struct machine *machine)
     sim_describe_disk(machine->host->machine, &before);
     machine_start(machine);
     for (uint32_t ms = 0; machine->host->running; ms += POLL_MS) {
-        if (ms >= REFUSAL_MS_MAX)
+        if (ms >= (machine->accepts_loss ? QUORUM_WAIT_MS_MAX : REFUSAL_MS_MAX))
             run_fail(run, "a start is not refused", machine);
         run_pass(run, POLL_MS);
     }

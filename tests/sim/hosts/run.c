@@ -91,16 +91,27 @@ void machine_start(struct machine *machine)
     start(machine->host);
 }
 
+void machine_stop(struct run *run, struct machine *machine)
+{
+    log_info("operator: stop %s", machine->host->name);
+    machine->host->stopping = true;
+    wait_until(&run->world, has_ended, machine->host);
+    machine_set_resolvable(machine, false);
+}
+
+void machine_crash(struct machine *machine)
+{
+    log_info("operator: crash %s", machine->host->name);
+    cut_power(machine->host);
+    machine_set_resolvable(machine, false);
+}
+
 void machine_end(struct run *run, struct machine *machine)
 {
-    log_info("operator: end %s", machine->host->name);
-    if (machine->host->node != NULL && run_draw(run, 2) == 0) {
-        machine->host->stopping = true;
-        wait_until(&run->world, has_ended, machine->host);
-    } else {
-        cut_power(machine->host);
-    }
-    machine_set_resolvable(machine, false);
+    if (machine->host->node != NULL && run_draw(run, 2) == 0)
+        machine_stop(run, machine);
+    else
+        machine_crash(machine);
 }
 
 static void list_machine(struct run *run, struct host_list *list, const struct machine *machine)

@@ -68,5 +68,7 @@ struct machine *machine_copy(struct run *run, const struct machine *original, co
 void machine_set_resolvable(struct machine *machine, bool is_resolvable);
 /* Take the name and start the server. */
 void machine_start(struct machine *machine);
-/* Stop the server or cut its power, and release the name. */
+/* Stop the server, cut its power, or draw one of the two. Each releases the name. */
+void machine_stop(struct run *run, struct machine *machine);
+void machine_crash(struct machine *machine);
 void machine_end(struct run *run, struct machine *machine);

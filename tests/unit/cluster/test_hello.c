@@ -95,6 +95,8 @@ static void others_hear_why_not(void **state)
     judge(hello, key, secret, false, "different clusters");
     hello = known;
     hello.starts = 2;
+    judge(hello, key, secret, true, ""); /* the same process, before it advanced its count */
+    hello.life = 201;
     judge(hello, key, secret, false, "outdated copies");
     hello = known;
     hello.life = 201;

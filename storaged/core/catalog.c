@@ -254,6 +254,8 @@ static void write_to_drive(struct io *io, void *argument)
     } else {
         write->err = err;
     }
+    if (err == ERR_NOT_FOUND && storage->options.checks_mounts) /* before a writer retries */
+        drive_check_mount(io, storage->drives[drive]);
     storage->catalog.writing_since_ns[drive] = 0;
     catalog_write_unref(write);
     signal_wake_all(io, &storage->catalog.caught_up);

@@ -275,7 +275,8 @@ static enum err create_segment(struct io *io, struct drive *drive, enum segment_
     if (err == OK)
         err = io_sync(io, drive->segments_directory);
     if (err != OK) {
-        if (err == ERR_IO)
+        /* A pulled drive has no folder, and retries would choose it again. */
+        if (err == ERR_IO || err == ERR_NOT_FOUND)
             drive_fence(drive, "segment creation", err);
         if (err == ERR_NO_SPACE && file != NULL)
             (void)io_unlink(io, path); /* else each try leaves an empty file */

@@ -95,6 +95,58 @@ static void a_drive_stays_locked_while_a_write_can_still_arrive(void **state)
     run(4, 2, fail_while_hanging);
 }
 
+/* The block needs a new segment file before the periodic check has noticed anything. */
+static void write_just_after_pull(struct io *io, struct node *node)
+{
+    assert_int_equal(node_start(io, node), OK);
+    assert_int_equal(io_sleep_ms(io, 2300), OK);
+    assert_int_equal(sim_move_directory(node->machine, "/d1", "/away"), OK);
+    require_profile(io, node, 1, 1);
+    node_stop(io, node);
+}
+
+static void a_write_just_after_a_drive_is_pulled_uses_the_others(void **state)
+{
+    (void)state;
+    run(3, 3, write_just_after_pull);
+}
+
+static void stop_while_hanging(struct io *io, struct node *node)
+{
+    enum { HANG_S = 120 };
+    assert_int_equal(node_start(io, node), OK);
+    write_blocks(io, node);
+    pass_seconds(io, 5);
+    sim_set_fault(node->machine,
+                  &(struct sim_fault){.prefix = "/d1/", .latency_ns = HANG_S * IO_NS_PER_S});
+    pass_seconds(io, many_of(node)->count);
+    uint64_t begun_ns = io_now_ns(io);
+    node_stop(io, node);
+    if (many_of(node)->count == 0) /* a stop waits for I/O that was already in flight */
+        assert_in_range((io_now_ns(io) - begun_ns) / IO_NS_PER_S, 0, 45);
+    sim_clear_faults(node->machine);
+    pass_seconds(io, HANG_S);
+
+    /* The counters that it has missed do not make it an outdated copy. */
+    assert_int_equal(sim_move_directory(node->machine, "/d0", "/away"), OK);
+    assert_int_equal(node_start(io, node), OK);
+    assert_int_equal(status_at(io, node, "/d1").state, DRIVE_STATE_OK);
+    read_blocks(io, node);
+    node_stop(io, node);
+}
+
+static void a_drive_that_hangs_at_a_stop_serves_again(void **state)
+{
+    (void)state;
+    static const uint64_t hung_s[] = {0, 15}; /* before the stop */
+    for (unsigned i = 0; i < sizeof hung_s / sizeof hung_s[0]; i++) {
+        struct many *many = many_new(1 + i, 3);
+        many->count = hung_s[i];
+        node_run(&many->node, stop_while_hanging);
+        many_free(many);
+    }
+}
+
 /* --- reopening and adding --- */
 
 static void reopen_after_failed_sync(struct io *io, struct node *node)
@@ -301,6 +353,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_stalled_upload_does_not_keep_a_failed_drive_open),
         cmocka_unit_test(a_drive_stays_locked_while_a_write_can_still_arrive),
+        cmocka_unit_test(a_write_just_after_a_drive_is_pulled_uses_the_others),
+        cmocka_unit_test(a_drive_that_hangs_at_a_stop_serves_again),
         cmocka_unit_test(what_a_failed_sync_lost_is_written_again),
         cmocka_unit_test(a_drive_that_keeps_disappearing_needs_the_command),
         cmocka_unit_test(a_drive_that_was_replaced_by_mistake_returns_without_a_restart),

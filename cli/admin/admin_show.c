@@ -15,7 +15,9 @@
 #include <string.h>
 
 enum { UNCHECKED_BYTES_MAX = 4096 };
-#define REATTACH "reattach the missing drives (a replaced host needs a new address)"
+#define REATTACH                                                                                   \
+    "if drives are missing, replaced or restored from copies, attach the originals "               \
+    "(a replaced host needs a new address)"
 
 void admin_print_text(FILE *out, const char *text)
 {

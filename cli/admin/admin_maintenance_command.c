@@ -3,6 +3,8 @@
 
 #include "admin_show_health.h"
 #include "base/mem.h"
+#include "base/text_list.h"
+#include "expand.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -109,7 +111,7 @@ int admin_run_drives(struct admin_run *run)
     return status != 0 ? status : look_after(run, admin_run_drives);
 }
 
-int admin_print_added_drive(const json_t *answer, FILE *out)
+static int print_added_drive(const json_t *answer, FILE *out)
 {
     const char *directory = json_string_value(json_object_get(answer, "directory"));
     const char *outcome = json_string_value(json_object_get(answer, "outcome"));
@@ -123,5 +125,32 @@ int admin_print_added_drive(const json_t *answer, FILE *out)
     if (json_is_true(json_object_get(answer, "new_directory")))
         fputs("add it to the server's command line, or it will be missing at the next start\n",
               out);
+    return 0;
+}
+
+static enum err take_directory(void *directories, const char *text)
+{
+    text_list_append(directories, text);
+    return OK;
+}
+
+/* Stops at the first refusal. The command can be repeated, because a drive in use is left alone. */
+int admin_run_add_drives(struct admin_run *run)
+{
+    enum { FIRST_OPERAND = 2, RANGE_MAX = 64 };
+    AUTO_VALUE(bytes) directories = {.max = ADMIN_WORDS_MAX * RANGE_MAX * (EXPAND_BYTES_MAX + 1)};
+    for (unsigned i = FIRST_OPERAND; i < run->word_count; i++) {
+        if (expand_ranges(run->words[i], RANGE_MAX, take_directory, &directories) != OK) {
+            run->usage_error =
+                "expected a directory, or a range of at most 64 such as /srv/d{7...9}";
+            return ADMIN_USAGE;
+        }
+    }
+    TEXT_LIST_EACH (directory, &directories) {
+        AUTO_STRING url = ADMIN_URL("/drives/add", "directory", directory);
+        int status = admin_post(run, url, print_added_drive);
+        if (status != 0)
+            return status;
+    }
     return 0;
 }

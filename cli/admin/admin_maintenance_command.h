@@ -6,8 +6,9 @@
 int admin_run_log_level(struct admin_run *run);
 int admin_run_scrub(struct admin_run *run);
 int admin_run_drives(struct admin_run *run);
+int admin_run_add_drives(struct admin_run *run);
 
-admin_show_fn admin_print_restart, admin_print_added_drive;
+admin_show_fn admin_print_restart;
 
 /* Whether `name` is the ID or the directory of an entry of GET /drives. */
 bool admin_drive_is_called(const json_t *drive, const char *name);

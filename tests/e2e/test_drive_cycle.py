@@ -114,6 +114,29 @@ def test_an_added_drive_takes_data_and_stays(new_server, tmp_path, folder):
     assert request(server.start(), "GET", "bucket", "second").body == BODY
 
 
+def test_a_range_of_drives_is_added_up_to_the_first_refusal(new_server, tmp_path):
+    first, second, third, fourth = (tmp_path / f"d{number}" for number in range(1, 5))
+    server = begin(new_server([first]))
+    second.mkdir()
+    fourth.mkdir()
+    assert "range" in admin(server, "drives", "add", second, tmp_path / "d{4...3}", status=2)
+    assert set(drives_of(server)) == {first}
+    assert f"cannot add {third}" in admin(server, "drives", "add", tmp_path / "d{2...4}", status=1)
+    assert set(drives_of(server)) == {first, second}
+    third.mkdir()
+    admin(server, "drives", "add", tmp_path / "d{2...3}", fourth)
+    assert set(drives_of(server)) == {first, second, third, fourth}
+
+
+def test_a_put_just_after_a_drive_is_pulled_succeeds(new_server, tmp_path):
+    server = new_server(directories_of(tmp_path, 3)).start()
+    assert request(server, "PUT", "bucket").status == 200
+    assert eventually(lambda: all((one / "meta/identity").exists() for one in server.directories), 60)
+    wait_until_whole(server)
+    server.directories[1].rename(tmp_path / "pulled")
+    assert put(server, "first") == 200
+
+
 def test_unfit_directories_are_refused_and_left_unchanged(new_server, tmp_path):
     other = new_server().start()
     other.stop()

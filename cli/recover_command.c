@@ -10,6 +10,7 @@
 #include "node/recover.h"
 #include "options.h"
 #include "stopped_drives.h"
+#include "storaged/superblock_rebuild.h"
 
 #include <signal.h>
 #include <stdio.h>
@@ -35,6 +36,30 @@ static bool find_backup_access(void *context, const char *location, struct backu
 {
     (void)context;
     return backup_secrets_load_relative(location, out);
+}
+
+/* The metadata is probably intact then, so nothing else is done before a start has been tried. */
+static enum err rebuild_superblocks(struct io *io, void *context, bool *out_is_done)
+{
+    const struct recover_run *run = context;
+    struct superblock_rebuild rebuild = {.directories =
+                                             (const char *const *)run->drives.directories,
+                                         .directory_count = run->drives.count,
+                                         .dry_run = run->options.dry_run,
+                                         .accepts_loss = run->options.accepts_loss};
+    enum err err = superblock_rebuild_run(io, &rebuild);
+    for (uint32_t i = 0; i < rebuild.directory_count; i++) {
+        if ((rebuild.rebuilt >> i & 1) != 0)
+            printf("%s the superblock of %s\n", rebuild.dry_run ? "would rebuild" : "rebuilt",
+                   rebuild.directories[i]);
+    }
+    *out_is_done = rebuild.rebuilt != 0;
+    if (err != OK)
+        fprintf(stderr, "shale: cannot rebuild the superblock of %s: %s\n", rebuild.directory,
+                rebuild.refusal != NULL ? rebuild.refusal : err_text(err));
+    else if (*out_is_done && !rebuild.dry_run)
+        puts("start the server as before");
+    return err;
 }
 
 static enum err run_on_reactor(struct io *io, void *context)
@@ -73,7 +98,8 @@ static enum err check_settings(struct recover_run *run, const struct command_lin
 static int recover_main(int argc, char **argv)
 {
     struct recover_run run = {
-        .options = {.report = print, .find_backup_access = find_backup_access}};
+        .options = {.report = print, .find_backup_access = find_backup_access},
+        .drives.prepare = rebuild_superblocks};
     struct command_line line;
     if (!command_parse(&disaster_recovery_command, argc, argv, &run, &line))
         return line.status;
@@ -185,7 +211,9 @@ const struct command disaster_recovery_command = {
         "machine that can reach them. It fences the old metadata, recovers the ranges, checks "
         "every object, and offers the objects that only the drives know in a lost-and-found "
         "bucket.\n"
-        "For a single host, stop the server and give the directories of all remaining drives.",
+        "For a single host, stop the server and give the directories of all remaining drives.\n"
+        "If none of the directories has an intact superblock, the command only rebuilds the "
+        "superblocks. That also works on a stopped host of a cluster.",
     .flags = flags,
     .statuses = statuses,
     .usage_status = 2,

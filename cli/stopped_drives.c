@@ -136,6 +136,11 @@ static void run_fiber(struct io *io, void *argument)
 {
     struct locked_run *run = argument;
     struct stopped_drives *drives = run->drives;
+    bool is_done = false;
+    if (drives->count > 0 && drives->prepare != NULL)
+        run->err = drives->prepare(io, run->context, &is_done);
+    if (run->err != OK || is_done)
+        return;
     if (drives->count > 0) {
         drop_without_superblock(io, drives);
         drives->count = vacant_drop(io, drives->directories, drives->count);

@@ -8,6 +8,9 @@ struct stopped_drives {
     char *directories[META_DRIVES_MAX];
     struct file *locks[META_DRIVES_MAX];
     uint32_t count;
+    /* May be NULL. Sees all directories before any is dropped or locked. *out_is_done: it has
+     * done all that was needed, and the run ends. */
+    enum err (*prepare)(struct io *io, void *context, bool *out_is_done);
 };
 /* Frees the names. */
 void stopped_drives_deinit(struct stopped_drives *drives);

@@ -41,6 +41,23 @@ bool meta_catalog_next_bucket(struct slice *rows, struct bucket *out_bucket)
     return true;
 }
 
+bool meta_catalog_next_drive(struct slice *rows, struct drive_record *out_drive)
+{
+    struct row_key prefix = row_key_table(TABLE_DRIVE);
+    struct catalog_row row;
+    struct drive_row decoded;
+    if (!catalog_next_row(rows, &prefix, &row) || row.key.bytes != 1 + sizeof out_drive->id.bytes ||
+        drive_row_decode(row.value, &decoded) != OK)
+        return false;
+    *out_drive = (struct drive_record){.node_id = decoded.node_id,
+                                       .capacity_bytes = decoded.capacity_bytes,
+                                       .mount_counter = decoded.mount_counter,
+                                       .boot = decoded.boot,
+                                       .standing = decoded.standing};
+    memcpy(out_drive->id.bytes, row.key.data + 1, sizeof out_drive->id.bytes);
+    return true;
+}
+
 uint32_t meta_catalog_level(const struct meta_catalog *catalog)
 {
     struct slice rows = bytes_slice(&catalog->rows);

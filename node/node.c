@@ -41,6 +41,7 @@
 #include "stop_check.h"
 #include "storaged/catalog.h"
 #include "storaged/locate.h"
+#include "storaged/superblock_rebuild.h"
 #include "upgrade.h"
 
 #include <openssl/crypto.h>
@@ -530,6 +531,8 @@ static enum err start(struct io *io, const struct node_options *options, struct 
         TRY(node_register_take_over(io, &node->reg, options, &node->cluster, node->readiness));
         readiness_begin_step(node->readiness, "waiting for the other hosts of --cluster");
         TRY(node_cluster_open(io, options, &node->cluster, &storage.identity));
+        if (storage.identity.node_id == 0 && node->cluster.had_seal_key) /* not a new host */
+            TRY(superblock_rebuild_check(io, options->directories, options->directory_count));
         stop_check_serve(node);
         if (options->roles != HOST_ROLE_GATEWAY)
             node->agent = recover_agent_new(node, &node->cluster);
@@ -538,7 +541,10 @@ static enum err start(struct io *io, const struct node_options *options, struct 
         storage.peers = &peers;
     }
     readiness_begin_step(node->readiness, "opening the drives");
-    TRY(storage_open(io, &storage, &node->storage));
+    enum err open_err = storage_open(io, &storage, &node->storage);
+    if (open_err == ERR_CORRUPT)
+        TRY(superblock_rebuild_check(io, options->directories, options->directory_count));
+    TRY(open_err);
     node->fence.storage = node->storage;
     if (node_must_restart(node))
         return ERR_FENCED;

@@ -3,7 +3,7 @@ shale_headers(storaged_headers
             storaged/drive_file.h storaged/estimate.h storaged/format.h storaged/locate.h
             storaged/add_drive.h storaged/write_state.h
             storaged/peers.h storaged/profiles.h storaged/rebalance.h storaged/removal.h
-            storaged/space.h
+            storaged/space.h storaged/superblock_rebuild.h
             storaged/server.h storaged/survey.h storaged/tolerance.h storaged/topology.h
             storaged/drive_records.h storaged/writes.h
             storaged/stray_records.h storaged/impact.h

@@ -85,7 +85,9 @@ enum err catalog_load_before(struct io *io, const char *const *directories, uint
             log_warn("catalog: cannot read the catalog path=%s cause=%s", path, err_text(err));
             result = result == OK ? OK : ERR_CORRUPT;
         }
-        if (err != OK || memcmp(found.cluster_id, cluster_id, sizeof found.cluster_id) != 0 ||
+        if (err != OK ||
+            (cluster_id != NULL &&
+             memcmp(found.cluster_id, cluster_id, sizeof found.cluster_id) != 0) ||
             found.position.term >= term_end ||
             !meta_position_before(newest.position, found.position))
             continue;

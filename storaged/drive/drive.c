@@ -219,6 +219,17 @@ static enum err remove_notes(struct io *io, const char *directory)
     return removed ? io_sync_directory(io, directory) : OK;
 }
 
+enum err drive_install_superblock(struct io *io, const char *directory,
+                                  const struct superblock *superblock)
+{
+    AUTO_STRING path_new = path_of(directory, "superblock.new");
+    AUTO_STRING path = path_of(directory, "superblock");
+    AUTO(file) file = NULL;
+    TRY(io_open(io, path_new, FILE_WRITE | FILE_CREATE | FILE_IN_PLACE, &file));
+    TRY(write_superblock(io, file, superblock)); /* durable when it returns */
+    return io_rename(io, path_new, path);
+}
+
 enum err drive_format(struct io *io, const char *directory, const struct superblock *superblock)
 {
     bool empty = false;
@@ -228,13 +239,8 @@ enum err drive_format(struct io *io, const char *directory, const struct superbl
     TRY(remove_notes(io, directory));
     /* Before the superblock: whoever finds one, after a kill here too, may rely on the name. */
     TRY(sync_parent(io, directory));
-    AUTO_STRING path_new = path_of(directory, "superblock.new");
-    AUTO_STRING path = path_of(directory, "superblock");
-    AUTO(file) file = NULL;
-    TRY(io_open(io, path_new, FILE_WRITE | FILE_CREATE | FILE_IN_PLACE, &file));
-    TRY(write_superblock(io, file, superblock)); /* durable when it returns */
     /* drive_open makes the name durable; before that nothing rests on the drive. */
-    return io_rename(io, path_new, path);
+    return drive_install_superblock(io, directory, superblock);
 }
 
 static enum err update_superblock(struct io *io, struct drive *drive,

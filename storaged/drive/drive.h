@@ -218,6 +218,9 @@ enum err drive_probe(struct io *io, const char *directory, enum drive_kind *out_
 /* Write the superblock of an empty directory; the last step is one rename. The directory is not
  * made: one that is gone by now was pulled or unmounted. */
 enum err drive_format(struct io *io, const char *directory, const struct superblock *superblock);
+/* Create or replace the file atomically. Its name is not durable yet. */
+enum err drive_install_superblock(struct io *io, const char *directory,
+                                  const struct superblock *superblock);
 /* Lock, superblock with a higher mount counter, index, recovery. */
 enum err drive_open(struct io *io, const struct drive_options *options, struct drive **out_drive);
 /* Scan all segments of a drive that is indexing, which can take hours. An error fences the drive.

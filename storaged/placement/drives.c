@@ -299,6 +299,13 @@ static enum err check_size(struct io *io, const struct storage_options *options,
     return OK;
 }
 
+void drives_set_segment_bytes(struct superblock *superblock, uint64_t bytes)
+{
+    superblock->segment_bytes = bytes;
+    superblock->block_bytes_max =
+        bytes / 2 < BLOCK_BYTES_MAX ? (uint32_t)(bytes / 2) : BLOCK_BYTES_MAX;
+}
+
 enum err drives_format_one(struct io *io, struct storage *storage, const struct known_drive *known)
 {
     uint64_t bytes = 0;
@@ -309,12 +316,9 @@ enum err drives_format_one(struct io *io, struct storage *storage, const struct 
     superblock->drive = known->entry.id;
     superblock->incarnation = storage->incarnation;
     superblock->formatted_ms = io_wall_ms(io);
-    superblock->segment_bytes = storage->options.segment_bytes > 0
-                                    ? storage->options.segment_bytes
-                                    : superblock_segment_bytes(bytes);
-    superblock->block_bytes_max = superblock->segment_bytes / 2 < BLOCK_BYTES_MAX
-                                      ? (uint32_t)(superblock->segment_bytes / 2)
-                                      : BLOCK_BYTES_MAX;
+    drives_set_segment_bytes(superblock, storage->options.segment_bytes > 0
+                                             ? storage->options.segment_bytes
+                                             : superblock_segment_bytes(bytes));
     enum err err = drive_format(io, known->entry.path, superblock);
     mem_free(superblock);
     return err;

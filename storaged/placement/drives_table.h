@@ -16,6 +16,8 @@ struct known_drive *drives_add_known(struct io *io, struct storage *storage, con
                                      bool for_metadata);
 void drives_remove_known(struct storage *storage, struct known_drive *known);
 uint64_t drives_bytes_min(const struct storage_options *options);
+/* Also sets the largest block, which depends on it. */
+void drives_set_segment_bytes(struct superblock *superblock, uint64_t bytes);
 enum err drives_format_one(struct io *io, struct storage *storage, const struct known_drive *known);
 /* In its place of the table; used by nobody before the tables are written. */
 enum err drives_open_one(struct io *io, struct storage *storage, struct known_drive *known,

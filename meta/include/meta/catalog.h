@@ -29,6 +29,8 @@ bool meta_catalog_next_setting(struct slice *rows, enum setting_kind kind, uint6
                                struct slice *out_value);
 /* The same for buckets. */
 bool meta_catalog_next_bucket(struct slice *rows, struct bucket *out_bucket);
+/* And for drives. */
+bool meta_catalog_next_drive(struct slice *rows, struct drive_record *out_drive);
 
 /* Merge the volumes, their drives and the storage classes. Needs only the root. Sets *conflict if a
  * move was left out because the root has written to the former place since. */

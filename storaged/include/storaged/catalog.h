@@ -11,7 +11,8 @@
 #include "meta/backup.h"
 
 /* The newest intact catalog of this cluster on the drives of a host. ERR_NOT_FOUND: there is none.
- * ERR_CORRUPT: there are only damaged or unreadable ones. ERR_UNSUPPORTED. */
+ * ERR_CORRUPT: there are only damaged or unreadable ones. ERR_UNSUPPORTED.
+ * `cluster_id` NULL: of any cluster. */
 enum err catalog_load(struct io *io, const char *const *directories, uint32_t count,
                       const uint8_t cluster_id[16], struct meta_catalog *out_catalog);
 /* The same among the catalogs of terms below `term_end`. */

@@ -6,6 +6,7 @@
 #include "shard_probe.h"
 #include "unmapped.h"
 #include "volumes.h"
+#include <assert.h>
 
 enum {
     SEARCHES_MAX = 8, /* of one host at a time; another waits for so many polls, then gives up */
@@ -23,6 +24,8 @@ struct found_layout {
     struct volume_entry entry;
     struct target stand_ins[];
 };
+static_assert(offsetof(struct found_layout, entry) == 0);
+static_assert(META_SHARDS_MAX < 32, "a set of slots has 32 bits");
 
 static bool take_turn(struct io *io, struct storage *storage)
 {
@@ -37,7 +40,8 @@ static bool take_turn(struct io *io, struct storage *storage)
 
 static void end_turn(struct storage *storage)
 {
-    atomic_fetch_sub(&storage->search.running, 1);
+    uint32_t former = atomic_fetch_sub(&storage->search.running, 1);
+    assert(former > 0);
 }
 
 /* This host first, as 0. */
@@ -60,6 +64,7 @@ static struct holders find_holders(struct io *io, struct storage *storage,
 {
     uint64_t hosts[META_HOSTS_MAX + 1];
     unsigned width = volume_slots(entry);
+    assert(width <= META_SHARDS_MAX);
     uint32_t count = list_online_hosts(storage, hosts) * width;
     struct target *stand_ins = mem_alloc_array(count, sizeof *stand_ins);
     struct shard_probe *probes = mem_alloc_array(count, sizeof *probes);
@@ -97,6 +102,8 @@ uint32_t block_search_slots(struct io *io, struct storage *storage,
 static struct volume_entry *layout_new(struct storage *storage, const struct volume_entry *entry,
                                        const struct holders *holders)
 {
+    assert(holders->slots != 0);
+    assert(holders->slots >> volume_slots(entry) == 0);
     struct found_layout *layout =
         mem_alloc(sizeof *layout + volume_slots(entry) * sizeof(struct target));
     layout->entry =
@@ -117,6 +124,7 @@ static struct volume_entry *layout_new(struct storage *storage, const struct vol
 static enum err verify(struct io *io, struct storage *storage, struct volume_entry *layout,
                        const struct block_ref *ref, uint32_t slots)
 {
+    assert(!hash128_equal(&ref->hash, &(struct hash128){0})); /* I442 */
     uint64_t name[] = {hash64_of(slice_of(&ref->hash, sizeof ref->hash)), ref->id.volume,
                        ref->id.sequence, slots};
     uint64_t mark = hash64_of(slice_of(name, sizeof name));

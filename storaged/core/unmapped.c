@@ -3,6 +3,7 @@
 
 #include "read_only_drives.h"
 #include "runtime/visit.h"
+#include <assert.h>
 
 void unmapped_stand_in_init(struct target *stand_in, struct storage *storage, uint64_t host,
                             const struct drive_id *mapped)
@@ -47,6 +48,7 @@ static enum err ask_read_only_drives(struct io *io, void *argument)
         struct target *target = read_only_drives_acquire(storage, i);
         if (target == NULL)
             continue;
+        assert(target->drive->is_read_only); /* I443 */
         enum err err = ask_drive(io, query, target, false);
         read_only_drives_release(io, storage, i, err == OK && query->out_piece != NULL);
         if (ends_the_search(err))
@@ -57,6 +59,9 @@ static enum err ask_read_only_drives(struct io *io, void *argument)
 
 enum err unmapped_query_run(struct io *io, struct unmapped_query query)
 {
+    assert(query.stand_in->is_stand_in);
+    assert(query.stand_in->host == 0);
+    assert((query.out_state != NULL) + (query.out_origin != NULL) + (query.out_piece != NULL) == 1);
     struct storage *storage = query.stand_in->storage;
     for (uint32_t i = 0; i < atomic_load(&storage->drive_count); i++) {
         const struct drive_id *id = &storage->drives[i]->superblock->drive;

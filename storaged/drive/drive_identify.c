@@ -4,6 +4,7 @@
 #include "base/mem.h"
 #include "base/text_list.h"
 #include "segment.h"
+#include <assert.h>
 
 enum { NAMES_BYTES_MAX = 64 << 20, SEGMENTS_TRIED_MAX = 8 };
 
@@ -16,6 +17,7 @@ static enum err read_header(struct io *io, const char *folder, const char *name,
     size_t bytes = 0;
     TRY(io_open(io, path, 0, &file));
     TRY(io_read(io, file, buf, 0, SEGMENT_HEADER_BYTES, 0, &bytes));
+    assert(bytes <= SEGMENT_HEADER_BYTES);
     return segment_header_decode(slice_of(buf->data, bytes), out_header);
 }
 
@@ -34,6 +36,7 @@ enum err drive_identify(struct io *io, const char *directory, struct superblock 
             continue;
         memset(out_identity, 0, sizeof *out_identity);
         out_identity->drive = header.identity.drive;
+        static_assert(sizeof out_identity->node.cluster_id == sizeof header.identity.cluster_id);
         memcpy(out_identity->node.cluster_id, header.identity.cluster_id,
                sizeof header.identity.cluster_id);
         return OK;

@@ -3,6 +3,7 @@
 
 #include "drives.h"
 #include "runtime/task.h"
+#include <assert.h>
 
 enum { POLL_MS = 20, START_GRACE_S = 3 };
 
@@ -32,6 +33,7 @@ static struct census count_drives(const struct storage *storage)
         else if (known->drive != NULL)
             census.indexing += atomic_load(&known->drive->health.is_indexing);
     }
+    assert(census.indexing <= census.unavailable); /* I452 */
     return census;
 }
 
@@ -60,6 +62,8 @@ static enum err rebuild(struct io *io, struct task *task)
     if (io_now_ns(io) < indexing->due_ns && is_enough(storage, count_drives(storage)))
         return task_idle(task);
     indexing->drive->indexing_err = drive_rebuild_index(io, indexing->drive);
+    assert(indexing->drive->indexing_err != OK ||
+           !atomic_load(&indexing->drive->health.is_indexing));
     storage->has_drive_news = true;
     return task_done(task);
 }
@@ -68,6 +72,7 @@ enum err indexing_start(struct io *io, struct storage *storage, struct drive *dr
 {
     static const struct task_type type = TASK("index-rebuild", rebuild, POLL_MS);
     struct indexing indexing = {.drive = drive};
+    assert(io == storage->home);
     if (!atomic_load(&drive->health.is_indexing))
         return OK;
     return task_start(io, &type, storage, mem_copy(&indexing, sizeof indexing));

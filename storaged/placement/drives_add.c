@@ -204,29 +204,18 @@ static enum err reopen(struct io *io, const struct adding *adding)
     const struct superblock *superblock = adding->found.superblock;
     struct known_drive *known = drives_find_known(storage, &superblock->drive);
     const struct target *target = targets_find(storage, &superblock->drive);
-    if (superblock->node.node_id != storage->identity.node_id)
+    if (!drives_is_own(storage, &adding->found))
         return refuse(adding, "it holds a drive of another host; choose an empty directory");
-    if (!drives_is_current(storage, &adding->found))
-        return refuse(adding, "it holds an outdated copy of a drive; attach the original");
+    enum return_verdict verdict = drives_decide_return(storage, &adding->found, adding->occupant);
+    if (drive_return_refusal(verdict) != NULL)
+        return refuse(adding, drive_return_refusal(verdict));
     if (target != NULL && target->drive != NULL)
         TRY(await_release(io, adding, target->drive));
-    bool is_lost = known == NULL || known->state == ROSTER_LOST;
-    bool for_metadata = adding->occupant != NULL && adding->occupant->entry.for_metadata;
-    if (roster_own_entry(superblock).for_metadata != for_metadata)
-        return refuse(adding, "a metadata drive has another path than at the start; restart the "
-                              "server with its present path");
-    if (adding->occupant != NULL && known != adding->occupant) {
-        if (roster_is_unmounted(&adding->occupant->entry, &adding->found))
-            return refuse(adding, "it is no longer a mount point; mount its file system");
-        if (!is_lost)
-            return refuse(adding, "it is the path of another drive; mount each drive where it was, "
-                                  "or restart the server");
-    } else if (is_lost) {
+    if (verdict == RETURN_JOINS && (known == NULL || known->state == ROSTER_LOST))
         TRY(check_table_room(adding));
-    }
     adding->result->outcome = DRIVE_REOPENED;
     adopt_path(adding);
-    if (is_lost && adding->occupant != NULL)
+    if (verdict == RETURN_DISPLACES)
         return drives_take_back(io, storage, occupant_index(adding), superblock);
     if (known == NULL) {
         known = drives_add_known(io, storage, path, false);

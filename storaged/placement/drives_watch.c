@@ -7,6 +7,7 @@
 #include "drives_table.h"
 #include "drives_watch.h"
 #include "runtime/deadline.h"
+#include <assert.h>
 #include <inttypes.h>
 
 enum {
@@ -66,6 +67,8 @@ static enum err check_replacement_size(struct io *io, const struct storage *stor
 /* The drive at `index` is lost. Returns a new entry at its path, which is not open yet. */
 static struct known_drive *supersede(struct io *io, struct storage *storage, uint32_t index)
 {
+    assert(index < storage->known_count);
+    assert(storage->known[index].state != ROSTER_LOST);
     struct superblock_drive old = storage->known[index].entry; /* a full table may drop it */
     storage->known[index].state = ROSTER_LOST;
     storage->table_version++;
@@ -76,6 +79,7 @@ static struct known_drive *supersede(struct io *io, struct storage *storage, uin
 
 enum err drives_open_new(struct io *io, struct storage *storage, struct known_drive *new)
 {
+    assert(new->drive == NULL);
     struct drive *drive = NULL;
     enum err err = drives_open_one(io, storage, new, &drive);
     if (err == OK) {
@@ -109,16 +113,11 @@ enum err drives_take_back(struct io *io, struct storage *storage, uint32_t index
 {
     struct known_drive *absent = &storage->known[index];
     struct superblock_drive own = roster_own_entry(superblock);
-    if (own.for_metadata != absent->entry.for_metadata) {
-        if (!absent->complained)
-            log_error("storage: a lost drive is back; restart the server to use it directory=%s",
-                      absent->entry.path);
-        absent->complained = true;
-        return ERR_LOCKED;
-    }
+    assert(own.for_metadata == absent->entry.for_metadata);
     absent->entry.vacated |= own.mount_counter > 0; /* as at a start */
     struct known_drive *new = supersede(io, storage, index);
     struct known_drive *former = drives_find_known(storage, &own.id);
+    assert(former == NULL || former->state == ROSTER_LOST);
     new->entry.id = own.id;
     new->entry.mount_counter = superblock->mount_counter;
     new->fresh = own.mount_counter == 0;
@@ -130,6 +129,7 @@ enum err drives_take_back(struct io *io, struct storage *storage, uint32_t index
 
 enum err drives_rejoin(struct io *io, struct storage *storage, struct known_drive *known)
 {
+    assert(known->drive == NULL || known->drive->is_released); /* I451 */
     struct drive *drive = NULL;
     TRY(drives_open_one(io, storage, known, &drive));
     log_info("storage: a missing drive is back directory=%s", known->entry.path);
@@ -139,15 +139,27 @@ enum err drives_rejoin(struct io *io, struct storage *storage, struct known_driv
     return drives_write_tables(io, storage);
 }
 
-bool drives_is_current(struct storage *storage, const struct roster_found *found)
+bool drives_is_own(const struct storage *storage, const struct roster_found *found)
 {
-    const struct superblock *superblock = found->superblock;
-    if (found->err != OK || found->kind != DRIVE_SHALE)
-        return false;
-    const struct known_drive *known = drives_find_known(storage, &superblock->drive);
-    return memcmp(superblock->node.cluster_id, storage->identity.cluster_id, 16) == 0 &&
-           superblock->node.node_id == storage->identity.node_id &&
-           (known == NULL || superblock->mount_counter >= known->entry.mount_counter);
+    const struct storage_identity *node = &found->superblock->node;
+    return found->err == OK && found->kind == DRIVE_SHALE &&
+           node->node_id == storage->identity.node_id &&
+           memcmp(node->cluster_id, storage->identity.cluster_id, sizeof node->cluster_id) == 0;
+}
+
+enum return_verdict drives_decide_return(struct storage *storage, const struct roster_found *found,
+                                         const struct known_drive *occupant)
+{
+    assert(drives_is_own(storage, found));
+    const struct known_drive *listed = drives_find_known(storage, &found->superblock->drive);
+    return drive_return_decide((struct return_case){
+        .found = found,
+        .occupant = occupant != NULL ? &occupant->entry : NULL,
+        .is_member = listed != NULL && listed->state != ROSTER_LOST,
+        .is_outdated =
+            listed != NULL && found->superblock->mount_counter < listed->entry.mount_counter,
+        .for_metadata = occupant != NULL && occupant->entry.for_metadata,
+    });
 }
 
 /* I451: a drive that has failed in place would fail again, so a fenced one is reopened only after
@@ -186,24 +198,26 @@ static bool look_again(struct io *io, struct storage *storage, uint32_t index)
     if (!known->entry.was_mount_point)
         drives_check_mount(io, storage, &found);
     bool empty = found.err == OK && found.kind == DRIVE_EMPTY && found.exists;
-    bool current = drives_is_current(storage, &found);
-    const struct known_drive *listed =
-        current ? drives_find_known(storage, &found.superblock->drive) : NULL;
-    bool returns = current && (listed == NULL || listed->state == ROSTER_LOST);
+    enum return_verdict verdict =
+        drives_is_own(storage, &found) ? drives_decide_return(storage, &found, known) : 0;
     bool changed = false;
-    if (known->drive != NULL && found.err == OK && listed != known)
+    if (known->drive != NULL && found.err == OK && verdict != RETURN_JOINS)
         known->drive->was_away = true;
-    if ((empty || returns) && roster_is_unmounted(&known->entry, &found)) {
+    if (verdict == RETURN_NOT_MOUNTED || (empty && roster_is_unmounted(&known->entry, &found))) {
         if (known->state != ROSTER_NOT_MOUNTED)
             log_error("storage: the file system of a drive is not mounted directory=%s",
                       known->entry.path);
         known->state = ROSTER_NOT_MOUNTED;
     } else if (empty) {
         changed = drives_replace(io, storage, index) == OK;
-    } else if (returns && claim_opening(io, storage, &found)) {
+    } else if (verdict == RETURN_DISPLACES && claim_opening(io, storage, &found)) {
         changed = drives_take_back(io, storage, index, found.superblock) == OK;
-    } else if (listed == known && claim_opening(io, storage, &found)) {
+    } else if (verdict == RETURN_JOINS && claim_opening(io, storage, &found)) {
         changed = drives_rejoin(io, storage, known) == OK;
+    } else if (verdict == RETURN_OTHER_PURPOSE && !known->complained) {
+        log_error("storage: a lost drive is back; restart the server to use it directory=%s",
+                  known->entry.path);
+        known->complained = true;
     }
     drives_free_found(&found);
     return changed;

@@ -4,9 +4,11 @@
 
 #include "admin.h"
 #include "admin_report.h"
+#include "base/drive_path.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "console_listener.h"
+#include "data_directory.h"
 #include "extra_listeners.h"
 #include "gateway/cluster_dialect.h"
 #include "gateway/http.h"
@@ -361,10 +363,18 @@ static enum err choose_dialect(struct io *io, const struct server *server, struc
     return startup->is_due ? err : OK;
 }
 
-static char *examine_directory(const char *directory)
+/* A directory with other files gets no new hidden folder, so that the storage refuses it. */
+static char *examine_directory(struct admin_drives *drives, char **path)
 {
+    const struct server_options *options = CONTAINER_OF(drives, struct server, drives)->options;
     char *unfit = NULL;
-    places_examine(&directory, 1, &unfit);
+    places_examine((const char *const *)path, 1, &unfit);
+    bool follows_hidden = options->directory_count > 0 &&
+                          drive_path_is_hidden(options->directories[0]) &&
+                          data_directory_looks_empty(*path);
+    data_directories_find_drives(path, 1, follows_hidden ? DRIVES_HIDDEN : DRIVES_FLAT);
+    if (unfit == NULL && data_directory_has_minio(*path) && access(*path, F_OK) != 0)
+        return mem_format("it holds data of MinIO; choose an empty directory");
     return unfit;
 }
 

@@ -9,8 +9,9 @@
 
 /* For POST /drives/add. It outlasts the node, whose owner restarts it with these drives too. */
 struct admin_drives {
-    /* Why no drive can be in `directory`, for mem_free; or NULL. May block. */
-    char *(*examine)(const char *directory);
+    /* Replace the directory in *path by the path of its drive. Returns why no drive can be there,
+     * or NULL. All are for mem_free. May block. */
+    char *(*examine)(struct admin_drives *drives, char **path);
     char *added[STORAGE_DRIVES_MAX];
     uint32_t added_count;
 };

@@ -102,8 +102,8 @@ static char *parse_directory(struct slice text)
 }
 
 struct examination {
-    const struct admin_drives *drives;
-    const char *directory;
+    struct admin_drives *drives;
+    char **path;
     char *unfit;
 };
 
@@ -111,7 +111,7 @@ static void examine_job(struct lane *lane, void *argument)
 {
     (void)lane;
     struct examination *examination = argument;
-    examination->unfit = examination->drives->examine(examination->directory);
+    examination->unfit = examination->drives->examine(examination->drives, examination->path);
 }
 
 static enum err examine(struct io *io, struct examination *examination)
@@ -119,7 +119,7 @@ static enum err examine(struct io *io, struct examination *examination)
     struct file_info info;
     AUTO(lane) lane = NULL;
     /* First, because a job on a file system that hangs could not be abandoned. */
-    if (io_stat(io, examination->directory, &info) == ERR_TIMEOUT)
+    if (io_stat(io, *examination->path, &info) == ERR_TIMEOUT)
         return ERR_TIMEOUT;
     TRY(lane_new(io, "examine", 1, &lane));
     return lane_run(io, lane, examine_job, examination);
@@ -136,12 +136,13 @@ struct admin_result admin_add_drive(struct io *io, const struct admin_call *call
                                 "path on the server, without `.`, `..` or `//`");
     AUTO_STRING action = mem_format("add %s", directory);
     struct admin_drives *drives = call->admin->drives;
-    struct examination examination = {.drives = drives, .directory = directory};
+    AUTO_STRING path = mem_format("%s", directory);
+    struct examination examination = {.drives = drives, .path = &path};
     enum err err = drives != NULL ? examine(io, &examination) : OK;
     AUTO_STRING unfit = examination.unfit;
     struct drive_addition addition = {.refusal = unfit};
     if (err == OK && unfit == NULL)
-        err = storage_add_drive(io, node_storage(call->node), directory, &addition);
+        err = storage_add_drive(io, node_storage(call->node), path, &addition);
     if (addition.is_new_path && drives != NULL) {
         assert(drives->added_count < STORAGE_DRIVES_MAX);
         drives->added[drives->added_count++] = mem_format("%s", addition.path);

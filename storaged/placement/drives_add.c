@@ -36,17 +36,16 @@ static enum err refuse(const struct adding *adding, const char *refusal)
 
 /* --- the directory --- */
 
-/* As the next start will decide (cli/terminal/data_directory.h). */
-static bool is_hidden(struct io *io, const struct storage *storage, const char *directory)
+/* The drive of a directory that the host has already stays where it was, even if it is empty now. */
+static const char *path_in_use(const struct storage *storage, const char *drive)
 {
-    AUTO_STRING hidden = mem_format("%s" DRIVE_HIDDEN_SUFFIX, directory);
-    AUTO_VALUE(bytes) names = {.max = IO_PATH_BYTES_MAX};
-    struct file_info info;
-    if (drives_is_given(storage, directory) || drive_path_is_hidden(directory))
-        return false;
-    return drives_is_given(storage, hidden) || io_stat(io, hidden, &info) == OK ||
-           (drive_path_is_hidden(storage->directories[0]) &&
-            io_list_directory(io, directory, &names) == OK && names.bytes == 0);
+    AUTO_STRING directory = drive_path_data_directory(drive);
+    for (uint32_t i = 0; i < storage->options.directory_count; i++) {
+        AUTO_STRING given = drive_path_data_directory(storage->directories[i]);
+        if (roster_same_path(given, directory))
+            return storage->directories[i];
+    }
+    return drive;
 }
 
 /* By inode, so that symbolic links hide nothing. */
@@ -293,8 +292,7 @@ enum err storage_add_drive(struct io *io, struct storage *storage, const char *d
     if (strlen(directory) + sizeof DRIVE_HIDDEN_SUFFIX > sizeof out->path)
         return refuse(&adding, "the path is too long");
     fiber_group_enter(&storage->background); /* a stop waits for it */
-    snprintf(out->path, sizeof out->path, "%s%s", directory,
-             is_hidden(io, storage, directory) ? DRIVE_HIDDEN_SUFFIX : "");
+    snprintf(out->path, sizeof out->path, "%s", path_in_use(storage, directory));
     enum err err = fiber_mutex_lock(io, &storage->membership);
     if (err == OK) {
         err = add(io, &adding);

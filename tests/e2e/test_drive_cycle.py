@@ -144,6 +144,7 @@ def test_unfit_directories_are_refused_and_left_unchanged(new_server, tmp_path):
     own = server.directories[0]
     (tmp_path / "home").mkdir()
     (tmp_path / "home/letter").touch()
+    (tmp_path / "minio/.minio.sys").mkdir(parents=True)
     (tmp_path / "link").symlink_to(own)
     (own / "a/b").mkdir(parents=True)
     for path, cause in {
@@ -151,6 +152,7 @@ def test_unfit_directories_are_refused_and_left_unchanged(new_server, tmp_path):
         f"{tmp_path}/home/..": "absolute path",
         tmp_path / "typo": "does not exist",
         tmp_path / "home": "not empty",
+        tmp_path / "minio": "data of MinIO",
         tmp_path / "home/letter": "not a directory",
         tmp_path / "link": "another drive's directory",
         tmp_path / "link/a/b": "inside one",

@@ -36,7 +36,7 @@ static enum err refuse(const struct adding *adding, const char *refusal)
 
 /* --- the directory --- */
 
-/* The drive of a directory that the host has already stays where it was, even if it is empty now. */
+/* In a directory that the host already has, the drive keeps its path even if it is gone. */
 static const char *path_in_use(const struct storage *storage, const char *drive)
 {
     AUTO_STRING directory = drive_path_data_directory(drive);
@@ -230,15 +230,21 @@ static enum err reopen(struct io *io, const struct adding *adding)
 
 /* --- either --- */
 
+static struct known_drive *find_occupant(struct storage *storage, const char *path)
+{
+    for (uint32_t i = storage->known_count; i-- > 0;) {
+        struct known_drive *known = &storage->known[i];
+        if (known->state != ROSTER_LOST && roster_same_path(known->entry.path, path))
+            return known;
+    }
+    return NULL;
+}
+
 static enum err add(struct io *io, struct adding *adding)
 {
     struct storage *storage = adding->storage;
     const char *path = adding->result->path;
-    for (struct known_drive *known = storage->known; known < storage->known + storage->known_count;
-         known++) {
-        if (known->state != ROSTER_LOST && roster_same_path(known->entry.path, path))
-            adding->occupant = known;
-    }
+    adding->occupant = find_occupant(storage, path);
     struct drive *open = adding->occupant != NULL ? adding->occupant->drive : NULL;
     if (drive_is_ok(open))
         drive_check_mount(io, open);
@@ -278,6 +284,15 @@ static void announce(struct io *io, struct storage *storage)
     (void)placement_reconcile(io, storage); /* the watch tries again */
 }
 
+/* The registration fences a drive that is outdated, or for which the cluster has no room. */
+static enum err check_accepted(const struct adding *adding)
+{
+    const struct known_drive *known = find_occupant(adding->storage, adding->result->path);
+    if (known != NULL && known->drive != NULL && atomic_load(&known->drive->health.fenced))
+        return refuse(adding, "its drive was opened, but fenced at once; see the server's log");
+    return OK;
+}
+
 enum err storage_add_drive(struct io *io, struct storage *storage, const char *directory,
                            struct drive_addition *out)
 {
@@ -301,6 +316,8 @@ enum err storage_add_drive(struct io *io, struct storage *storage, const char *d
     drives_free_found(&adding.found);
     if (out->outcome != DRIVE_UNCHANGED && !atomic_load(&storage->stopping))
         announce(io, storage);
+    if (err == OK)
+        err = check_accepted(&adding);
     fiber_group_leave(io, &storage->background);
     return err;
 }

@@ -306,11 +306,14 @@ static enum err check_cluster_size(struct io *io, struct storage *storage)
          record++)
         count += record->standing != DRIVE_LOST && record->node_id != storage->identity.node_id &&
                  storage->peers.find(io, storage->peers.context, record->node_id) != NULL;
+    for (uint32_t i = 0; i < storage->known_count; i++)
+        count +=
+            storage->known[i].state != ROSTER_LOST && is_listed(page, &storage->known[i].entry.id);
     for (uint32_t i = 0; i < storage->known_count; i++) {
         struct target *target = storage->known[i].target;
-        count += storage->known[i].state != ROSTER_LOST;
-        if (count > STORAGE_CLUSTER_DRIVES_MAX && awaits_registration(target) &&
-            !is_listed(page, &target->id))
+        if (!awaits_registration(target) || is_listed(page, &target->id))
+            continue;
+        if (++count > STORAGE_CLUSTER_DRIVES_MAX)
             drive_fence(target->drive, "registration: the cluster has its maximum number of drives",
                         ERR_LIMIT);
     }

@@ -12,6 +12,6 @@ struct drive_addition {
 };
 
 /* Format `directory` if it is empty, or open the drive of this host that it holds. The path is
- * absolute and normalized, and includes any hidden folder. *out is set in any case. From reactor 0. */
+ * absolute and normalized, with any hidden folder. *out is set in any case. From reactor 0. */
 enum err storage_add_drive(struct io *io, struct storage *storage, const char *directory,
                            struct drive_addition *out);

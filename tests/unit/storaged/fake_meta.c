@@ -15,7 +15,7 @@
 #include <assert.h>
 #include <pthread.h>
 
-enum { FAKE_MAX = 65536, FAKE_VOLUMES_MAX = 1024, FAKE_DRIVES_MAX = 64, FAKE_CALL_NS = 200000 };
+enum { FAKE_MAX = 65536, FAKE_VOLUMES_MAX = 1024, FAKE_DRIVES_MAX = 4096, FAKE_CALL_NS = 200000 };
 
 struct fake_lease {
     struct lease lease;

@@ -2,7 +2,10 @@
  * with the metadata, and regains its shards without any read. */
 #include "drive.h"
 #include "drives_test.h"
+#include "inventory.h"
 #include "mount_counters.h"
+#include "peer_inventory.h"
+#include "runtime/sim_hardware.h"
 #include "storage.h"
 #include "storaged/format.h"
 
@@ -124,11 +127,61 @@ static void a_live_copy_is_outdated_after_a_stop_or_two_periods(void **state)
     }
 }
 
+static uint64_t read_bytes(const struct node *node)
+{
+    return sim_disk_totals(node->machine, NULL).read_bytes;
+}
+
+/* A live copy stands for the crash. The simulated indexes are not on the disks. */
+static void count_reads_after_crash(struct io *io, struct node *node)
+{
+    struct known_block block;
+    struct lease lease;
+    assert_int_equal(node_start(io, node), OK);
+    for (unsigned i = 0; i < 64; i++)
+        assert_int_equal(write_one(io, node, i, 1 << 20, &block, &lease), OK);
+    assert_int_equal(io_sleep_ms(io, 40000), OK);
+    for (unsigned i = 0; i < 3; i++)
+        copy(io, node, drives[i][0], drives[i][1]);
+    node_stop(io, node);
+    for (unsigned i = 0; i < 3; i++)
+        copy(io, node, drives[i][1], drives[i][0]);
+    struct storage_options options = node_options(node);
+    uint64_t before = read_bytes(node);
+    assert_int_equal(storage_open(io, &options, &node->storage), OK);
+    assert_in_range(read_bytes(node) - before, 0, 3 << 19); /* superblocks and ends of segments */
+
+    /* Without the other tasks, because the scrub reads at its own times. */
+    node->meta = meta_client_new(node->server);
+    node->client = storage_client_new(node->storage);
+    node->storage->meta = node->meta;
+    assert_false(is_trusted(node));
+    before = read_bytes(node);
+    for (unsigned i = 0; i < 3; i++)
+        assert_int_equal(inventory_start(io, node->storage, node->storage->drives[i]), OK);
+    for (unsigned ms = 0; inventory_find_unverified(node->storage) != NULL; ms++) {
+        assert_true(ms < 120000);
+        assert_int_equal(io_sleep_ms(io, 1), OK);
+    }
+    assert_true(is_trusted(node));
+    assert_int_equal(read_bytes(node), before);
+    node_stop(io, node);
+}
+
+static void the_comparison_after_a_crash_reads_no_segment(void **state)
+{
+    (void)state;
+    struct many *many = many_new(1, 3);
+    node_run(&many->node, count_reads_after_crash);
+    many_free(many);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_live_copy_is_trusted_only_when_it_has_every_shard),
         cmocka_unit_test(a_live_copy_is_outdated_after_a_stop_or_two_periods),
+        cmocka_unit_test(the_comparison_after_a_crash_reads_no_segment),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

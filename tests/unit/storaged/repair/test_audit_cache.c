@@ -123,6 +123,30 @@ static void without_the_coordinator_nothing_is_known(void **state)
     peers_free(peers);
 }
 
+/* I421. The comparison cannot end while a key range is down. */
+static void other_hosts_know_that_a_crashed_drive_is_unverified(void **state)
+{
+    (void)state;
+    struct peers *peers = published_cluster();
+    fake_meta_set_range_down(peers->meta, true);
+    peer_crash(&peers->hosts[2], false);
+    peer_await(&peers->hosts[2], peer_has_ended);
+    peer_start(&peers->hosts[2]);
+    peers_pass(peers, 10000);
+    for (uint32_t i = 0; i < 2; i++) {
+        node_run(&peers->hosts[i].node, audit);
+        assert_false(seen.known);
+        assert_int_equal(seen.shortfalls, SHORTFALL_UNVERIFIED);
+    }
+    fake_meta_set_range_down(peers->meta, false);
+    peers_pass(peers, 30000);
+    for (uint32_t i = 0; i < 2; i++) {
+        node_run(&peers->hosts[i].node, audit);
+        assert_int_equal(assessment_state(&seen), REDUNDANCY_OK);
+    }
+    peers_free(peers);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -130,6 +154,7 @@ int main(void)
         cmocka_unit_test(a_drive_that_only_this_host_misses_counts),
         cmocka_unit_test(damage_that_this_host_has_found_counts),
         cmocka_unit_test(without_the_coordinator_nothing_is_known),
+        cmocka_unit_test(other_hosts_know_that_a_crashed_drive_is_unverified),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

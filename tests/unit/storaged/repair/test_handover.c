@@ -1,0 +1,66 @@
+/* A record whose slot is on an offline drive is reclaimed only if the block can do without it. */
+#include "drives_test.h"
+#include "handover.h"
+#include "meta/features.h"
+#include "volumes.h"
+
+static struct fiber *tester;
+
+/* The fake metadata service lacks what the background tasks would use at the latest level. */
+enum err __wrap_meta_feature_level(struct io *io, struct meta_client *client, uint32_t *out_level)
+{
+    (void)client;
+    *out_level = io_self(io) == tester ? FEATURE_LEVEL_LATEST : FEATURE_LEVEL_4;
+    return OK;
+}
+
+/* Of the record of slot 0, while the map has that slot on an unreachable drive. A record that a
+ * cancelled job wrote has a later epoch than the slot. */
+static bool is_reclaimed(struct io *io, struct node *node, struct block_id block, bool is_of_job)
+{
+    AUTO(volume_entry) entry = volumes_peek(node->storage, block.volume);
+    struct index_record record = {.key = {.block = block}};
+    uint64_t epoch = entry->volume.slot_epochs[0];
+    struct target *holder = TAKE(entry->targets[0]);
+    uint32_t redundant = 0;
+    entry->volume.slot_epochs[0] = is_of_job ? 0 : entry->volume.epoch + 1;
+    tester = io_self(io);
+    assert_int_equal(handover_run(io, node->storage, holder->drive, &record, 1, &redundant), OK);
+    tester = NULL;
+    entry->targets[0] = holder;
+    entry->volume.slot_epochs[0] = epoch;
+    return redundant == 1;
+}
+
+static void lose_other_shards(struct io *io, struct node *node)
+{
+    struct known_block block;
+    struct lease lease;
+    assert_int_equal(node_start(io, node), OK);
+    assert_int_equal(write_one(io, node, 1, 100000, &block, &lease), OK);
+    assert_int_equal(lease.data_shards, 2);
+    struct volume_entry *entry = volumes_peek(node->storage, block.ref.id.volume);
+    for (unsigned others = 3; others > 0; others--) {
+        assert_false(is_reclaimed(io, node, block.ref.id, false));
+        assert_int_equal(is_reclaimed(io, node, block.ref.id, true), others >= 2);
+        drive_fence(entry->targets[others]->drive, "test", ERR_IO);
+    }
+    volume_unref(entry);
+    node_stop(io, node);
+}
+
+static void a_record_that_the_block_needs_is_kept(void **state)
+{
+    (void)state;
+    struct many *many = many_new(1, 4);
+    node_run(&many->node, lose_other_shards);
+    many_free(many);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_record_that_the_block_needs_is_kept),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,5 +1,6 @@
 /* Texts of errors, and the place where each is raised. */
 #include "base/err.h"
+#include "base/cause.h"
 #include "base/log.h"
 #include <assert.h>
 #include <errno.h>
@@ -79,6 +80,7 @@ static const char *short_path(const char *path)
 enum err err_raise(enum err err, const char *file, int line, const char *format, ...)
 {
     assert(err != OK);
+    cause_record(err, file, line, format);
     if (!log_enabled(LOG_DEBUG))
         return err;
     char cause[1024];

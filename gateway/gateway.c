@@ -229,8 +229,9 @@ void protocol_serve(struct io *io, struct gateway *gateway, struct exchange *exc
     io_set_request(io, exchange->request_id);
     request_metrics_begin(gateway->requests);
     reactor->active++;
-    uint64_t until_ns = io_now_ns(io) + QUEUE_NS_MAX;
-    enum err taken = semaphore_take(io, &reactor->slots, 1, until_ns);
+    uint64_t begun_ns = io_now_ns(io);
+    enum err taken = semaphore_take(io, &reactor->slots, 1, begun_ns + QUEUE_NS_MAX);
+    request_note_wait(io_now_ns(io) - begun_ns, "a request slot", NULL);
     enum s3_error error =
         taken == OK ? handle(io, &context, protocol, state) : s3_error_from(taken, "request slot");
     context_guard_end(io, &context); /* before an error is sent to a client that may be slow */

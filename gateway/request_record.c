@@ -13,10 +13,19 @@ static const char *user_of(const struct context *context)
     return context->access_key[0] != '\0' ? REQUEST_USER_ROOT : REQUEST_USER_ANONYMOUS;
 }
 
+/* As in struct gateway_request. */
+struct explanation {
+    const char *cause, *waited_for;
+    uint64_t waited_ns;
+};
+
 static void tell(struct io *io, const struct context *context,
-                 const struct request_outcome *outcome, unsigned status)
+                 const struct request_outcome *outcome, unsigned status,
+                 struct explanation explanation)
 {
     const struct gateway_options *options = &context->gateway->options;
+    if (options->finished == NULL)
+        return;
     const struct exchange *exchange = context->exchange;
     const struct s3_header *agent = s3_head_find(&exchange->head, "User-Agent");
     /* The key inside a bearer token is random, and nothing would tie it to a user. */
@@ -40,6 +49,9 @@ static void tell(struct io *io, const struct context *context,
         .received_bytes = outcome->received_bytes,
         .sent_bytes = outcome->sent_bytes,
         .ns = outcome->ns,
+        .cause = explanation.cause,
+        .waited_for = explanation.waited_for,
+        .waited_ns = explanation.waited_ns,
     };
     if (context->request != NULL) {
         told.bucket = s3_request_bucket(context->request);
@@ -63,8 +75,20 @@ void request_record_inner(struct io *io, const struct context *context)
         .ns = io_now_ns(io) - inner->started_ns,
     };
     request_metrics_count(context->gateway->requests, &outcome);
-    if (context->gateway->options.finished != NULL)
-        tell(io, context, &outcome, inner->error == S3_OK ? 200 : s3_error_status(inner->error));
+    tell(io, context, &outcome, inner->error == S3_OK ? 200 : s3_error_status(inner->error),
+         (struct explanation){0});
+}
+
+static void tell_with_notes(struct io *io, const struct context *context,
+                            const struct request_outcome *outcome)
+{
+    struct request_notes notes = request_notes_get();
+    struct failure_text cause = failure_explain(&notes, outcome->error);
+    request_notes_drop();
+    failure_log_add(&context->gateway->reactors[io_reactor_index(io)].failures, io_now_ns(io),
+                    &notes, outcome->error);
+    tell(io, context, outcome, context->exchange->status,
+         (struct explanation){cause.text, notes.waited_for.text, notes.waited_ns});
 }
 
 void request_record_exchange(struct io *io, const struct context *context, enum s3_error error)
@@ -84,6 +108,8 @@ void request_record_exchange(struct io *io, const struct context *context, enum 
         outcome.operation = S3_OP_NONE; /* no such change has had this outcome */
     }
     request_metrics_end(context->gateway->requests, &outcome);
-    if (context->gateway->options.finished != NULL)
-        tell(io, context, &outcome, exchange->status);
+    if (outcome.ns >= REQUEST_WAIT_NS_MIN || (error != S3_OK && s3_error_status(error) >= 500))
+        tell_with_notes(io, context, &outcome);
+    else
+        tell(io, context, &outcome, exchange->status, (struct explanation){0});
 }

@@ -1,8 +1,12 @@
 /* See activity.h. */
 #include "activity.h"
 
+#include "meta/features.h"
 #include "node_core.h"
+#include "runtime/deadline.h"
 #include "trace_queues.h"
+
+#define LEVEL_NS (100 * IO_NS_PER_MS) /* a trace must work while the metadata is down */
 
 static_assert((int)LOAD_TICK_S == (int)HISTORY_SAMPLE_S, "one task serves both");
 static_assert((int)LOAD_NAME_BYTES_MAX >= (int)META_ACCESS_NAME_BYTES_MAX, "every user is ranked");
@@ -29,6 +33,13 @@ void activity_free(struct activity *activity)
     mem_free(activity);
 }
 
+static void trace(struct io *io, struct activity *activity, struct gateway_request request)
+{
+    if (!activity->traces_causes)
+        request.cause = request.waited_for = NULL;
+    trace_queues_add(activity->traces, &request, io_wall_ms(io));
+}
+
 void activity_record(struct io *io, void *context, const struct gateway_request *request)
 {
     struct activity *activity = context;
@@ -44,7 +55,7 @@ void activity_record(struct io *io, void *context, const struct gateway_request 
     load_table_add(activity->loads[LOAD_OF_BUCKETS], reactor, request->bucket,
                    request->bucket_exists, &load);
     if (trace_queues_are_open(activity->traces))
-        trace_queues_add(activity->traces, request, io_wall_ms(io));
+        trace(io, activity, *request);
     if (activity->log != NULL)
         activity->log(activity->log_context, request);
 }
@@ -63,13 +74,18 @@ static enum err tick(struct io *io, struct task *task)
 
 const struct task_type ACTIVITY_TASK = TASK("traffic", tick, LOAD_TICK_S * 1000);
 
-static enum err handle_trace(struct io *io, void *queues, struct codec *in, struct codec *out)
+static enum err handle_trace(struct io *io, void *context, struct codec *in, struct codec *out)
 {
+    const struct node *node = context;
+    uint32_t level = 0;
+    if (!node->activity->traces_causes &&
+        WITH_TIMEOUT(io, LEVEL_NS, meta_feature_level(io, node->meta_client, &level)) == OK)
+        node->activity->traces_causes = level_has(level, FEATURE_TRACE_CAUSES);
     struct trace_poll poll = {0};
     struct trace_page page;
     trace_poll_code(in, &poll);
     TRY(codec_finish(in, "poll of a trace"));
-    TRY(trace_queues_poll(queues, &poll, io_now_ns(io), &page));
+    TRY(trace_queues_poll(node->activity->traces, &poll, io_now_ns(io), &page));
     trace_page_code(out, &page);
     return OK;
 }
@@ -78,7 +94,6 @@ enum err activity_start(struct io *io, struct node *node)
 {
     assert(node->gateway != NULL);
     node_traffic_serve(node);
-    host_calls_handle(node, HOST_CALL_TRACE,
-                      (struct host_handler){handle_trace, node->activity->traces});
+    host_calls_handle(node, HOST_CALL_TRACE, (struct host_handler){handle_trace, node});
     return task_start(io, &ACTIVITY_TASK, node, NULL);
 }

@@ -2,6 +2,7 @@
  * again after each. */
 #include "calls.h"
 #include <assert.h>
+#include <stdio.h>
 
 void calls_init(struct calls *calls)
 {
@@ -111,5 +112,17 @@ enum err calls_read_answer(struct io *io, struct calls *calls, struct receiver *
         answer = (struct rpc_answer){0};
     }
     end(io, calls, call, trouble != OK ? trouble : (enum err)frame->result);
+    return OK;
+}
+
+enum err calls_read_cause(struct io *io, struct calls *calls, struct receiver *receiver,
+                          const struct frame *frame)
+{
+    AUTO_VALUE(rpc_answer) payload = {.head.max = RPC_HEAD_BYTES_MAX};
+    TRY(read_payload(io, receiver, frame, &payload));
+    struct call *call = find(calls, frame->call_id);
+    if (call != NULL && payload.head.bytes > 0)
+        (void)snprintf(call->cause.text, CAUSE_BYTES, "%.*s",
+                       SLICE_PRINT(bytes_slice(&payload.head))); /* a long one is cut */
     return OK;
 }

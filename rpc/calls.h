@@ -1,5 +1,6 @@
 /* The calls that wait for answers of one connection. */
 #pragma once
+#include "base/cause.h"
 #include "base/list.h"
 #include "receiver.h"
 
@@ -15,6 +16,7 @@ struct call {
     bool awaits_send;          /* the fiber waits only until the request has left */
     bool done;                 /* no longer in the table */
     enum err result;
+    struct cause_text cause; /* as the other host has sent it, or empty */
 };
 
 struct calls {
@@ -34,5 +36,8 @@ void calls_note_sent(struct io *io, struct calls *calls, uint64_t id);
  * bodies without a place, NULL for the heap. After an error the connection is over. */
 enum err calls_read_answer(struct io *io, struct calls *calls, struct receiver *receiver,
                            const struct frame *frame, struct buf_pool *pool);
+/* Likewise, of a FRAME_CAUSE. */
+enum err calls_read_cause(struct io *io, struct calls *calls, struct receiver *receiver,
+                          const struct frame *frame);
 /* All that wait get `result`. */
 void calls_end(struct io *io, struct calls *calls, enum err result);

@@ -1,6 +1,7 @@
 /* A connection to another host, its life and its calls. */
 #include "channel.h"
 #include "base/mem.h"
+#include "base/request_notes.h"
 #include "greeting.h"
 #include "peer.h"
 #include "rpc/hint.h"
@@ -152,6 +153,8 @@ static enum err read_frame(struct io *io, struct connection *connection)
     case FRAME_ANSWER:
     case FRAME_REJECTION:
         return calls_read_answer(io, &channel->calls, &connection->receiver, &frame, pool);
+    case FRAME_CAUSE:
+        return calls_read_cause(io, &channel->calls, &connection->receiver, &frame);
     case FRAME_PONG:
         note_pong(channel, &frame, io_now_ns(io));
         return OK;
@@ -345,6 +348,16 @@ static enum err await_up(struct io *io, struct channel *channel)
     return be_up(io, channel);
 }
 
+static enum err note_outcome(const char *address, const struct call *call, uint64_t waited_ns,
+                             enum err err)
+{
+    request_note_wait(waited_ns, "host", address);
+    if (!err_is_fault(err))
+        return err;
+    return cause_blame(err, "host %s: %s", address,
+                       call->cause.text[0] != '\0' ? call->cause.text : err_text(err));
+}
+
 static enum err make_call(struct io *io, struct channel *channel, const struct rpc_request *request,
                           struct call *call)
 {
@@ -353,11 +366,18 @@ static enum err make_call(struct io *io, struct channel *channel, const struct r
     if (channel->calls.count >= CALLS_MAX)
         return FAIL(ERR_BUSY, "too many calls to a host count=%u", channel->calls.count);
     fiber_group_enter(&channel->users);
+    uint64_t begun_ns = io_now_ns(io);
     enum err result = await_up(io, channel);
     if (result == OK) {
         calls_add(&channel->calls, call);
         put(io, channel, call, request);
         result = await_call(io, channel, call);
+    }
+    uint64_t waited_ns = io_now_ns(io) - begun_ns;
+    if (result != OK || waited_ns >= REQUEST_WAIT_NS_MIN) {
+        char address[STREAM_ADDRESS_BYTES_MAX];
+        peer_copy_address(channel->peer, address);
+        result = note_outcome(address, call, waited_ns, result);
     }
     fiber_group_leave(io, &channel->users);
     return result;
@@ -383,6 +403,7 @@ bool channel_send(struct io *io, struct channel *channel, const struct rpc_reque
 
 struct rpc_pending {
     struct channel *channel; /* valid until the call is done, because closing it ends all calls */
+    char address[STREAM_ADDRESS_BYTES_MAX];
     struct call call;
     struct rpc_answer answer;
 };
@@ -393,6 +414,7 @@ struct rpc_pending *channel_begin(struct io *io, struct channel *channel,
     struct rpc_pending *pending = mem_new(struct rpc_pending);
     struct call *call = &pending->call;
     pending->channel = channel;
+    peer_copy_address(channel->peer, pending->address);
     *call = (struct call){.fiber = io_self(io), .answer = &pending->answer, .awaits_send = true};
     call->result = make_call(io, channel, request, call);
     call->done = call->done || call->result != OK;
@@ -407,12 +429,13 @@ bool rpc_pending_is_done(const struct rpc_pending *pending)
 
 enum err rpc_pending_wait(struct io *io, struct rpc_pending *pending, struct rpc_answer *out_answer)
 {
+    uint64_t begun_ns = io_now_ns(io);
     pending->call.fiber = io_self(io);
     enum err result = await_call(io, pending->channel, &pending->call);
     pending->call.done = true;
     *out_answer = pending->answer;
     pending->answer = (struct rpc_answer){0};
-    return result;
+    return note_outcome(pending->address, &pending->call, io_now_ns(io) - begun_ns, result);
 }
 
 void rpc_pending_free(struct rpc_pending *pending)

@@ -25,11 +25,12 @@ static const uint8_t fields_of[] = {
     [FRAME_PING] = MAY_HAVE_ID,
     [FRAME_PONG] = MAY_HAVE_ID,
     [FRAME_REJECTION] = ANSWERS | HAS_ID,
+    [FRAME_CAUSE] = HAS_ID | HAS_HEAD,
 };
 
 static bool fields_belong(const struct frame *frame)
 {
-    if (frame->type < FRAME_HELLO || frame->type > FRAME_REJECTION)
+    if (frame->type < FRAME_HELLO || frame->type > FRAME_CAUSE)
         return false;
     unsigned fields = fields_of[frame->type];
     bool kind_fits = (fields & ASKS) != 0 ? frame->kind > 0 && frame->kind < RPC_KIND_COUNT

@@ -14,6 +14,7 @@ enum {
      * other side the format version of this release. 1 stands for 4, 2 for 5, and so on. */
     FRAME_VERSION_MIN = 1,
     FRAME_VERSION_MAX = 10,
+    FRAME_VERSION_CAUSES = 10, /* earlier releases close the connection at a FRAME_CAUSE */
 };
 
 enum frame_type {
@@ -25,6 +26,7 @@ enum frame_type {
     FRAME_PING,
     FRAME_PONG,      /* call id 0: no answer to a ping, the sender is just there */
     FRAME_REJECTION, /* in the place of an answer: no handler ran, and `result` says why */
+    FRAME_CAUSE,     /* before an answer with an error; the head is its cause as text */
 };
 
 struct frame {

@@ -4,6 +4,7 @@
  * peer can make grow is bounded by not reading it. The consensus class is always read, since what a
  * handler waits for may come behind its request; there the bounds refuse requests, calls apart from
  * messages. */
+#include "base/cause.h"
 #include "base/crc.h"
 #include "base/log.h"
 #include "base/mem.h"
@@ -72,11 +73,23 @@ static struct load *load_of(struct served *served, const struct frame *frame)
 
 /* --- handlers --- */
 
+static void send_cause(struct io *io, struct served *served, uint64_t call_id, enum err result)
+{
+    struct cause_text cause = cause_of(result);
+    struct frame frame = {.type = FRAME_CAUSE, .call_id = call_id};
+    if (served->greeting.identity.version_max >= FRAME_VERSION_CAUSES &&
+        strcmp(cause.text, err_text(result)) != 0)
+        sender_put(io, &served->sender,
+                   outgoing_new(&frame, slice_of_text(cause.text), (struct io_part){0}));
+}
+
 static void answer(struct io *io, struct served *served, const struct frame *request,
                    enum frame_type type, enum err result, const struct rpc_answer *answer)
 {
     if (request->type != FRAME_REQUEST)
         return;
+    if (type == FRAME_ANSWER && err_is_fault(result))
+        send_cause(io, served, request->call_id, result);
     struct frame frame = {.type = type, .call_id = request->call_id, .result = (uint16_t)result};
     struct outgoing *outgoing = outgoing_new(&frame, bytes_slice(&answer->head), answer->body);
     outgoing->has_body_crc = answer->has_body_crc;
@@ -266,6 +279,7 @@ static enum err read_frame(struct io *io, struct served *served)
     case FRAME_ANSWER:
     case FRAME_PONG:
     case FRAME_REJECTION:
+    case FRAME_CAUSE:
         break;
     }
     return FAIL(ERR_CORRUPT, "unexpected frame from a client type=%d", (int)frame.type);

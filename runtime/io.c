@@ -4,6 +4,7 @@
 #include "base/housekeeping.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/request_notes.h"
 #include "base/text_list.h"
 #include "runtime/revoke.h"
 #include "scheduler.h"
@@ -122,6 +123,8 @@ static void call_body(struct io *io, void *argument)
 {
     struct call *call = argument;
     call->fn(io, call->argument);
+    if (io_self(io)->cause.code != OK)
+        call->waiter->cause = io_self(io)->cause;
     call->post.message = (struct io_message){.arrive = call_return};
     call->from->backend->deliver(call->from, &call->post.message);
 }
@@ -286,11 +289,21 @@ static enum err operation_new_path(struct io *io, enum io_kind kind, const char 
     return OK;
 }
 
+static enum err note_outcome(const struct io_operation *operation, uint64_t waited_ns, enum err err)
+{
+    const char *kind = operation->kind == IO_RESOLVE ? "DNS name" : "file";
+    const char *name = operation->file != NULL ? operation->file->path : operation->path;
+    request_note_wait(waited_ns, kind, name);
+    return err != OK && err_is_fault(err) ? cause_blame(err, "%s %s: %s", kind, name, err_text(err))
+                                          : err;
+}
+
 /* Submit and wait. When the wait ends early *operation becomes NULL: the back end has it alone. */
 static enum err operation_try(struct io *io, struct io_operation **operation)
 {
     struct io_operation *running = *operation;
     uint64_t deadline_ns = scheduler_deadline(io, 0);
+    uint64_t begun_ns = io->now_ns;
     running->waiter = io_self(io);
     running->complete = false;
     io->backend->submit(io, running);
@@ -300,9 +313,9 @@ static enum err operation_try(struct io *io, struct io_operation **operation)
             continue;
         running->waiter = NULL;
         *operation = NULL;
-        return result;
+        return note_outcome(running, io->now_ns - begun_ns, result);
     }
-    return running->result;
+    return note_outcome(running, io->now_ns - begun_ns, running->result);
 }
 
 /* A shortage of descriptors, memory or threads mostly passes soon, and what it refused had no

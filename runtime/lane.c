@@ -31,12 +31,19 @@ static void lane_job_arrive(struct io *io, struct io_message *message)
     io_wake(io, job->waiter);
 }
 
+static void run_for_waiter(struct lane_job *job)
+{
+    struct cause *outer_cause = cause_bind(&job->waiter->cause);
+    job->fn(job->lane, job->argument);
+    (void)cause_bind(outer_cause);
+}
+
 void lane_job_run(struct lane_job *job)
 {
     struct lane *lane = job->lane;
     assert(!lane->running);
     lane->running = true;
-    job->fn(lane, job->argument);
+    run_for_waiter(job);
     lane->running = false;
     atomic_fetch_sub_explicit(&lane->depth, 1, memory_order_relaxed);
     lane_job_arrive(job->io, &job->message);
@@ -79,7 +86,7 @@ static void *lane_thread(void *argument)
     struct lane_job *job = NULL;
     while ((job = next_job(lane->threads)) != NULL) {
         log_set_request(job->request_id);
-        job->fn(lane, job->argument);
+        run_for_waiter(job);
         log_set_request(0);
         atomic_fetch_sub_explicit(&lane->depth, 1, memory_order_relaxed);
         /* The waiter's stack holds the job: it is gone as soon as the message arrived. */

@@ -153,7 +153,9 @@ static void fiber_resume(struct io *io, struct fiber *fiber)
     fiber->state = FIBER_RUNNING;
     io->current = fiber;
     log_set_request(fiber->request_id);
+    struct cause *outer_cause = cause_bind(&fiber->cause);
     fiber_context_switch(fiber->resumer, &fiber->context, false);
+    (void)cause_bind(outer_cause);
     io->current = outer;
     log_set_request(outer_request);
     if (fiber->state == FIBER_ENDED)
@@ -195,6 +197,7 @@ enum err io_spawn(struct io *io, fiber_fn *fn, void *argument)
     fiber->wake_pending = false;
     fiber->request_id = log_request();
     fiber->deadline_ns = 0;
+    fiber->cause.code = OK;
     fiber->timer_index = TIMER_NONE;
     fiber_context_start(&fiber->context, fiber->stack, fiber_body, fiber);
     list_push_back(&io->fibers, &fiber->alive_node);
@@ -245,6 +248,8 @@ enum err scheduler_park(struct io *io, uint64_t deadline_ns, bool cancelable)
 {
     struct fiber *fiber = io_self(io);
     assert(fiber->state == FIBER_RUNNING);
+    if (cancelable) /* it has gone on to other work, so its last error was handled */
+        fiber->cause.code = OK;
     if (cancelable && fiber->canceled)
         return ERR_CANCELED;
     if (fiber->wake_pending) {

@@ -30,10 +30,11 @@
  * Power cut in the simulator: scheduler_cancel_all, then turns until fiber_count is 0. New fibers
  * of that reactor are born canceled until scheduler_revive.
  *
- * No state outside these structs but the log's request id, which is switched with the fiber; so
- * many reactors may share a thread, as long as no reactor's scheduler_turn runs inside another turn
- * of the same reactor. */
+ * No state outside these structs but the log's request id and the bound cause, which are switched
+ * with the fiber; so many reactors may share a thread, as long as no reactor's scheduler_turn runs
+ * inside another turn of the same reactor. */
 #pragma once
+#include "base/cause.h"
 #include "fiber.h"
 #include "runtime/io.h"
 #include "runtime/lane.h"
@@ -79,6 +80,7 @@ struct fiber {
     uint64_t timer_ns;       /* of the present wait; valid while timer_index != TIMER_NONE */
     uint64_t timer_sequence; /* equal times fire in the order they were set */
     uint32_t timer_index;
+    struct cause cause; /* a lane or callee writes it while the fiber waits for them */
 };
 
 struct io_message {

@@ -19,7 +19,7 @@ static void record(struct io *io, struct task *task, enum err err)
         task->keeps_failing = false;
         return;
     }
-    task->error = err;
+    task->error = cause_save(err);
     task->error_ns = now_ns;
     if (task->failures++ == 0)
         task->first_failure_ns = now_ns;
@@ -29,7 +29,7 @@ static void record(struct io *io, struct task *task, enum err err)
     log_write(begins ? LOG_WARN : LOG_DEBUG,
               "task: %s; retrying name=%s subject=%s failures=%" PRIu64 " cause=%s",
               begins ? "keeps failing" : "failed", task->type->name, subject, task->failures,
-              err_text(err));
+              cause_describe(&task->error).text);
 }
 
 static bool goes_on(struct io *io, const struct task *task)
@@ -49,6 +49,7 @@ static uint64_t run_step(struct io *io, struct task *task)
     (void)io_set_deadline(io,
                           type->timeout_ms ? task->run_ns + type->timeout_ms * IO_NS_PER_MS : 0);
     task->is_running = true;
+    task->fiber->cause.code = OK;
     enum err err = type->step(io, task);
     task->is_running = false;
     (void)io_set_deadline(io, 0);

@@ -43,6 +43,10 @@ static void print_request(const json_t *line)
     printf("  %.1f ms  in %s  out %s", (double)number_of(line, "duration_ns") / 1e6,
            table_size(number_of(line, "received_bytes"), received),
            table_size(number_of(line, "sent_bytes"), sent));
+    if (number_of(line, "waited_ns") > 0)
+        printf("  waited %.1f ms", (double)number_of(line, "waited_ns") / 1e6);
+    print_field(line, " for ", "waited_for");
+    print_field(line, "  cause: ", "cause");
     print_field(line, "  ", "protocol");
     print_field(line, ".", "operation");
     print_field(line, " ", "bucket");

@@ -4,6 +4,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/text.h"
+#include "failure_log.h"
 #include "meta/bucket_snapshots.h"
 #include "meta/unchanged.h"
 #include "s3/name.h"
@@ -26,14 +27,13 @@ enum s3_error s3_error_from(enum err err, const char *what)
     case ERR_STALE_EPOCH:
     case ERR_STALE:
     case ERR_CANCELED:
-        return S3_FAIL(S3_SLOW_DOWN, "%s: %s", what, err_text(err));
+        return failure_raise(S3_SLOW_DOWN, what, err);
     case ERR_NO_SPACE:
-        return S3_FAIL(S3_INSUFFICIENT_STORAGE, "%s: %s", what, err_text(err));
+        return failure_raise(S3_INSUFFICIENT_STORAGE, what, err);
     case ERR_QUOTA:
         return S3_FAIL(S3_QUOTA_EXCEEDED, "%s", what);
     case ERR_FENCED:
-        log_error("gateway: %s: %s", what, err_text(err));
-        return S3_FAIL(S3_SERVICE_UNAVAILABLE, "%s: %s", what, err_text(err));
+        return failure_raise(S3_SERVICE_UNAVAILABLE, what, err);
     case ERR_PRECONDITION:
         return S3_FAIL(S3_PRECONDITION_FAILED, "%s", what);
     case ERR_LOCKED:
@@ -57,8 +57,7 @@ enum s3_error s3_error_from(enum err err, const char *what)
     case ERR_MISMATCH:
         break;
     }
-    log_error("gateway: %s: %s", what, err_text(err));
-    return S3_FAIL(S3_INTERNAL_ERROR, "%s: %s", what, err_text(err));
+    return failure_raise(S3_INTERNAL_ERROR, what, err);
 }
 
 void context_clear_request(struct context *context)

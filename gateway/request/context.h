@@ -5,6 +5,7 @@
  * closes, the answer stays short. */
 #pragma once
 #include "body_source.h"
+#include "failure_log.h"
 #include "gateway/gateway.h"
 #include "memory_queue.h"
 #include "meta/bucket_lookup.h"
@@ -33,6 +34,7 @@ struct gateway_reactor {
     _Atomic uint32_t active; /* those that wait for a slot, too */
     struct semaphore slots;
     struct list replica_bodies; /* replica_body.h */
+    struct failure_log failures;
 };
 
 /* A CREATE of WebHDFS that the metadata does not show yet (webhdfs_open_file.c). */

@@ -3,6 +3,7 @@
 
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/request_notes.h"
 #include "runtime/sync.h"
 
 #include <pthread.h>
@@ -188,10 +189,15 @@ enum err memory_reserve(struct io *io, struct memory_reservation *reservation, s
         enqueue(queue, flow, &waiter);
     pthread_mutex_unlock(&queue->mutex);
     enum err err = OK;
-    if (waits)
+    if (waits) {
+        uint64_t begun_ns = io_now_ns(io);
         err = is_refused ? ERR_BUSY : await_grant(io, queue, flow, &waiter, deadline_ns);
-    if (err == ERR_BUSY || err == ERR_TIMEOUT)
+        request_note_wait(io_now_ns(io) - begun_ns, "memory", NULL);
+    }
+    if (err == ERR_BUSY || err == ERR_TIMEOUT) {
         warn_of_refusal(io, queue);
+        return FAIL(err, "the memory for transfers is used up");
+    }
     TRY(err);
     reservation->bytes = bytes;
     return OK;

@@ -1,6 +1,7 @@
 /* The table of S3 errors, and the failures that answers are made from. */
 #include "s3/error.h"
 #include "base/log.h"
+#include "base/request_notes.h"
 #include <assert.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -82,10 +83,20 @@ static void log_cause(enum s3_error error, const char *file, int line, const cha
               line);
 }
 
+/* Without the arguments, which can be a client's text. */
+static void note_failure(enum s3_error error, const char *file, int line, const char *format)
+{
+    if (s3_error_status(error) < 500)
+        return;
+    struct cause_text cause = cause_locate(format, s3_error_code(error), file, line);
+    request_note_failure(error, &cause, false);
+}
+
 enum s3_error s3_error_raise(enum s3_error error, const char *file, int line, const char *format,
                              ...)
 {
     assert(error != S3_OK);
+    note_failure(error, file, line, format);
     if (!log_enabled(LOG_DEBUG))
         return error;
     char cause[S3_FAILURE_MESSAGE_BYTES_MAX];
@@ -107,6 +118,7 @@ enum s3_error s3_failure_raise(struct s3_failure *failure, enum s3_error error, 
     vsnprintf(cause, sizeof cause, format, args);
     va_end(args);
     log_cause(error, file, line, cause);
+    note_failure(error, file, line, format);
     if (failure != NULL) {
         s3_failure_deinit(failure);
         failure->message.max = S3_FAILURE_MESSAGE_BYTES_MAX;

@@ -4,6 +4,7 @@
  * to its fiber: it is answered at its deadline or at the end of the group. */
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/request_notes.h"
 #include "group_core.h"
 #include "group_load.h"
 #include "group_query.h"
@@ -174,11 +175,19 @@ static void flusher_fiber(struct io *io, void *argument)
     send_parcel(argument);
 }
 
+static const char *explain_failure(const struct meta_group *group, enum err err)
+{
+    if (!meta_group_ready(group) || err == ERR_NOT_LEADER)
+        return "no leader; a majority of the voters must be online";
+    return err == ERR_FENCED ? "its replica has stopped or is read-only" : err_text(err);
+}
+
 static enum err submit(struct io *io, struct group_port *port, struct call *call)
 {
     uint64_t deadline_ns = io_deadline(io);
+    uint64_t begun_ns = io_now_ns(io);
     call->port = port;
-    call->deadline_ns = deadline_ns != 0 ? deadline_ns : io_now_ns(io) + IO_DEFAULT_TIMEOUT_NS;
+    call->deadline_ns = deadline_ns != 0 ? deadline_ns : begun_ns + IO_DEFAULT_TIMEOUT_NS;
     fiber_group_init(&call->answered);
     fiber_group_enter(&call->answered);
     if (io == port->group->home) {
@@ -193,7 +202,11 @@ static enum err submit(struct io *io, struct group_port *port, struct call *call
         }
     }
     fiber_group_wait(io, &call->answered);
-    return call->err;
+    const char *label = port->group->label;
+    request_note_wait(io_now_ns(io) - begun_ns, "metadata", label[0] != '\0' ? label + 1 : NULL);
+    if (!err_is_fault(call->err))
+        return call->err;
+    return cause_blame(call->err, "metadata%s: %s", label, explain_failure(port->group, call->err));
 }
 
 /* --- the calls --- */

@@ -5,7 +5,7 @@
 
 #include <ctype.h>
 
-enum { QUERY_BYTES_MAX = 512 };
+enum { QUERY_BYTES_MAX = 512, STATUS_IS_EXPLAINED = 1 << 10 };
 
 static const uint16_t TEXT_BYTES_MAX[TRACE_TEXTS] = {
     [TRACE_PROTOCOL] = 16,
@@ -20,6 +20,8 @@ static const uint16_t TEXT_BYTES_MAX[TRACE_TEXTS] = {
     [TRACE_ACCESS_KEY] = 128,
     [TRACE_SOURCE] = 64,
     [TRACE_AGENT] = 256,
+    [TRACE_CAUSE] = 400,
+    [TRACE_WAITED_FOR] = 160,
 };
 
 /* --- filters --- */
@@ -117,17 +119,39 @@ void trace_filter_code(struct codec *codec, struct trace_filter *filter)
 
 /* --- records --- */
 
-struct slice trace_cut_credentials(struct slice text)
+static bool ends_with(struct slice text, const char *ending)
+{
+    size_t bytes = strlen(ending);
+    return text.bytes >= bytes &&
+           slice_equal_nocase(slice_skip(text, text.bytes - bytes), slice_of_text(ending));
+}
+
+/* Whether the text ends with a whole name in a path, like the partition in `trades/token=ETH`. */
+static bool ends_with_path_name(struct slice text)
+{
+    while (text.bytes > 0 && !ends_with(text, "%2F") &&
+           (isalnum(text.data[text.bytes - 1]) || ends_with(text, "_")))
+        text.bytes--;
+    return text.bytes == 0 || ends_with(text, "/") || ends_with(text, "%2F") ||
+           ends_with(text, "prefix=");
+}
+
+enum text_kind { ANY_TEXT, PATH_TEXT };
+
+/* A client that encodes a signed URL once too often sends its query as part of a key. This returns
+ * the text up to the value of the first such parameter. */
+static struct slice cut_credentials(struct slice text, enum text_kind kind)
 {
     static const char *const endings[] = {"signature",  "credential", "token",
                                           "delegation", "upload_id",  "ticket"};
     for (size_t at = 0; at < text.bytes; at++) {
+        struct slice before = slice_first(text, at);
+        if (ends_with(before, "?") || ends_with(before, "%3F"))
+            kind = ANY_TEXT;
         if (text.data[at] != '=' && text.data[at] != '%')
             continue;
         for (size_t i = 0; i < sizeof endings / sizeof *endings; i++) {
-            struct slice ending = slice_of_text(endings[i]);
-            if (at >= ending.bytes &&
-                slice_equal_nocase(slice_of(text.data + at - ending.bytes, ending.bytes), ending))
+            if (ends_with(before, endings[i]) && (kind == ANY_TEXT || !ends_with_path_name(before)))
                 return slice_first(text, at + (text.data[at] == '='));
         }
     }
@@ -159,11 +183,18 @@ static void code_record(struct codec *codec, struct trace_record *record)
     codec_u64(codec, &record->id);
     codec_number(codec, &record->ended_ms, UINT64_MAX);
     codec_number(codec, &record->duration_ns, UINT64_MAX);
-    codec_number(codec, &record->status, UINT64_MAX);
+    bool is_explained =
+        record->texts[TRACE_CAUSE].bytes + record->texts[TRACE_WAITED_FOR].bytes > 0;
+    uint64_t status = record->status | (is_explained ? STATUS_IS_EXPLAINED : 0);
+    codec_number(codec, &status, UINT64_MAX);
+    is_explained = (status & STATUS_IS_EXPLAINED) != 0;
+    record->status = status % STATUS_IS_EXPLAINED;
     codec_number(codec, &record->received_bytes, UINT64_MAX);
     codec_number(codec, &record->sent_bytes, UINT64_MAX);
-    for (unsigned i = 0; i < TRACE_TEXTS; i++)
+    for (unsigned i = 0; i < (is_explained ? TRACE_TEXTS : TRACE_CAUSE); i++)
         codec_slice(codec, &record->texts[i], TEXT_BYTES_MAX[i]);
+    if (is_explained)
+        codec_number(codec, &record->waited_ns, UINT64_MAX);
 }
 
 void trace_record_write(const struct gateway_request *request, uint64_t now_ms, struct bytes *out)
@@ -178,21 +209,24 @@ void trace_record_write(const struct gateway_request *request, uint64_t now_ms, 
         .status = request->status,
         .received_bytes = request->received_bytes,
         .sent_bytes = request->sent_bytes,
+        .waited_ns = request->waited_ns,
         .texts =
             {
                 [TRACE_PROTOCOL] =
                     slice_of_text(request->protocol != NULL ? request->protocol : "s3"),
                 [TRACE_METHOD] = request->head->method,
                 [TRACE_OPERATION] = slice_of_text(request->operation),
-                [TRACE_BUCKET] = trace_cut_credentials(request->bucket),
-                [TRACE_KEY] = trace_cut_credentials(request->key),
-                [TRACE_SOURCE_KEY] = trace_cut_credentials(request->source_key),
-                [TRACE_QUERY] = trace_cut_credentials(bytes_slice(&query)),
+                [TRACE_BUCKET] = cut_credentials(request->bucket, ANY_TEXT),
+                [TRACE_KEY] = cut_credentials(request->key, PATH_TEXT),
+                [TRACE_SOURCE_KEY] = cut_credentials(request->source_key, PATH_TEXT),
+                [TRACE_QUERY] = cut_credentials(bytes_slice(&query), PATH_TEXT),
                 [TRACE_ERROR] = slice_of_text(request->error),
                 [TRACE_USER] = slice_of_text(request->user),
                 [TRACE_ACCESS_KEY] = slice_of_text(request->access_key),
                 [TRACE_SOURCE] = request->source,
-                [TRACE_AGENT] = trace_cut_credentials(request->agent),
+                [TRACE_AGENT] = cut_credentials(request->agent, ANY_TEXT),
+                [TRACE_CAUSE] = slice_of_text(request->cause),
+                [TRACE_WAITED_FOR] = slice_of_text(request->waited_for),
             },
     };
     for (unsigned i = 0; i < TRACE_TEXTS; i++)
@@ -204,6 +238,7 @@ void trace_record_write(const struct gateway_request *request, uint64_t now_ms, 
 bool trace_record_take(struct slice *records, struct trace_record *out_record)
 {
     struct codec codec = codec_reader(*records);
+    *out_record = (struct trace_record){0};
     code_record(&codec, out_record);
     *records = codec.in.rest;
     return !codec.in.failed;

@@ -36,11 +36,13 @@ enum trace_text {
     TRACE_ACCESS_KEY,
     TRACE_SOURCE,
     TRACE_AGENT,
+    TRACE_CAUSE, /* earlier releases cannot decode a record that has this or the next */
+    TRACE_WAITED_FOR,
     TRACE_TEXTS,
 };
 
 struct trace_record {
-    uint64_t id, ended_ms, duration_ns, status, received_bytes, sent_bytes;
+    uint64_t id, ended_ms, duration_ns, status, received_bytes, sent_bytes, waited_ns;
     struct slice texts[TRACE_TEXTS]; /* any bytes */
 };
 
@@ -48,6 +50,3 @@ struct trace_record {
 void trace_record_write(const struct gateway_request *request, uint64_t now_ms, struct bytes *out);
 /* Decode and remove the first of `records`. False: there is no valid one. */
 bool trace_record_take(struct slice *records, struct trace_record *out_record);
-/* A client that encodes a signed URL once too often sends its query as part of a key. This returns
- * the text up to the value of the first such parameter. */
-struct slice trace_cut_credentials(struct slice text);

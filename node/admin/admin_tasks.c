@@ -26,11 +26,13 @@ struct admin_result admin_list_tasks(struct io *io, const struct admin_call *cal
                                                       : "ok";
         (void)json_array_append_new(
             list,
-            json_pack("{s:s, s:o?, s:s, s:o, s:o, s:o, s:s?, s:o}", "name", task->type->name,
+            json_pack("{s:s, s:o?, s:s, s:o, s:o, s:o, s:o?, s:o}", "name", task->type->name,
                       "subject", task->subject != NULL ? admin_json_text(task->subject) : NULL,
                       "state", state, "last_run", time_of(io, task->run_ns), "last_success",
                       time_of(io, task->success_ns), "last_failure", time_of(io, task->error_ns),
-                      "last_error", task->error != OK ? err_text(task->error) : NULL,
+                      "last_error",
+                      task->error.code != OK ? admin_json_text(cause_describe(&task->error).text)
+                                             : NULL,
                       "consecutive_failures", admin_json_number(task->failures)));
     }
     return admin_ok(json_pack("{s:o}", "tasks", list));

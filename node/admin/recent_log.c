@@ -34,7 +34,7 @@ static size_t safe_bytes(const char *line)
         "meta:",           "node:",    "pack:",      "ranges:",     "register:",
         "repair:",         "runtime:", "scrub:",     "server:",     "state:",
         "storage:",        "task:",    "tls:",       "upgrade:",    "host is ",
-        "refused a host ",
+        "refused a host ", "request:",
     };
     static const char words[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ ,;-";
     size_t bytes = strspn(line, words);

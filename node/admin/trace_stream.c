@@ -82,6 +82,8 @@ static json_t *describe_request(const char *host, const struct trace_record *rec
         [TRACE_ACCESS_KEY] = "access_key",
         [TRACE_SOURCE] = "source",
         [TRACE_AGENT] = "agent",
+        [TRACE_CAUSE] = "cause",
+        [TRACE_WAITED_FOR] = "waited_for",
     };
     json_t *line = json_pack(
         "{s:s, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o}", "type", "request", "host",
@@ -93,6 +95,7 @@ static json_t *describe_request(const char *host, const struct trace_record *rec
         admin_json_number(record->sent_bytes));
     for (unsigned i = 0; i < TRACE_TEXTS; i++)
         (void)json_object_set_new(line, names[i], describe_text(record->texts[i]));
+    (void)json_object_set_new(line, "waited_ns", admin_json_number(record->waited_ns));
     return line;
 }
 

@@ -142,7 +142,7 @@ static enum err delete_surplus(struct io *io, struct visit *visit,
     return has_changed ? reload(io, visit) : OK;
 }
 
-static const char *cause_of(enum err err)
+static const char *explain_failure(enum err err)
 {
     return err == ERR_LIMIT      ? "the bucket has too many snapshots"
            : err == ERR_EXISTS   ? "its name is taken"
@@ -169,7 +169,8 @@ static void follow_schedule(struct io *io, struct visit *visit,
     pass->err = err;
     log_warn("snapshots: cannot %s a scheduled snapshot, will retry bucket=%s schedule=%s "
              "cause=\"%s\"",
-             taken != OK ? "take" : "delete", visit->bucket->name, schedule->name, cause_of(err));
+             taken != OK ? "take" : "delete", visit->bucket->name, schedule->name,
+             explain_failure(err));
 }
 
 static enum err visit_bucket(struct io *io, struct scheduler *scheduler,

@@ -789,5 +789,7 @@ enum err attempt_client_error(const struct block_writer *writer, enum err err)
     if (err == OK)
         return OK;
     bool of_drives = writer->stripes != NULL && err == writer->stripes->slot_err;
-    return of_drives && err != ERR_NO_SPACE && !is_of_the_block(err) ? ERR_FENCED : err;
+    return of_drives && err != ERR_NO_SPACE && !is_of_the_block(err)
+               ? FAIL(ERR_FENCED, "too few drives have stored their shards")
+               : err;
 }

@@ -6,6 +6,7 @@
  * is of the storage's pool, unless the caller takes the buffers themselves (block_parts.h). */
 #include "block_reader.h"
 
+#include "base/cause.h"
 #include "base/hash.h"
 #include "base/log.h"
 #include "base/mem.h"
@@ -214,12 +215,22 @@ static bool is_good(const struct ask *ask)
     return ask != NULL && ask->state == ASK_GOOD;
 }
 
+static enum err blame_absent(const struct block_reading *reading)
+{
+    for (unsigned slot = 0; slot < slots_of(reading); slot++) {
+        const struct target *target = reading->entry->targets[slot];
+        if (target != NULL && !target_is_ok(target))
+            return cause_blame(ERR_FENCED, "too few shards are reachable: %s %s is offline",
+                               target->host == 0 ? "drive" : "a drive of host", target->name);
+    }
+    return FAIL(ERR_FENCED, "too few shards are reachable");
+}
+
 /* The error of the whole when fewer than k are good: 503 as long as drives that are only absent
  * could have been enough, damage when they could not. */
 static enum err verdict(const struct block_reading *reading)
 {
     unsigned good = 0, absent = 0, none = 0;
-    enum err err = ERR_FENCED;
     for (unsigned slot = 0; slot < slots_of(reading); slot++) {
         const struct ask *ask = reading->asks[slot];
         bool missing = (reading->ref->missing >> slot & 1) != 0;
@@ -233,8 +244,9 @@ static enum err verdict(const struct block_reading *reading)
             none++;
     }
     if (good + absent >= reading->entry->volume.data_shards)
-        return err;
-    return none == slots_of(reading) ? ERR_NOT_FOUND : ERR_CORRUPT;
+        return blame_absent(reading);
+    return none == slots_of(reading) ? FAIL(ERR_NOT_FOUND, "no drive has a shard of the block")
+                                     : FAIL(ERR_CORRUPT, "too few shards of the block are intact");
 }
 
 /* The earliest time at which a running slot counts as late; 0: none runs that has not been hedged.

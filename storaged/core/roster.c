@@ -57,7 +57,7 @@ bool roster_same_path(const char *a, const char *b)
 static const char *error_of(const struct roster_found *found)
 {
     if (found->lacks_superblock)
-        return "its superblock is missing or damaged; `shale extract` can copy its objects";
+        return "its superblock is missing or damaged";
     return found->unfit != NULL ? found->unfit : err_text(found->err);
 }
 

@@ -1,6 +1,7 @@
 /* Cells of one shard, checked. */
 #include "shard_reader.h"
 
+#include "base/cause.h"
 #include "base/crc.h"
 #include "base/log.h"
 #include "base/mem.h"
@@ -262,7 +263,7 @@ static enum err read_cell_again(struct io *io, struct shard_reader *reader, uint
         log_error(
             "read: checksum mismatch directory=%s segment=%" PRIu64 " offset=%" PRIu64 " cell=%u",
             reader->drive->directory, place->segment, place->offset, offset / RECORD_CELL_BYTES);
-        return FAIL(ERR_CORRUPT, "cell checksum mismatch");
+        return cause_blame(ERR_CORRUPT, "drive %s: checksum mismatch", reader->drive->directory);
     }
     memcpy(out, buf->data, bytes);
     return OK;

@@ -152,6 +152,17 @@ def test_the_number_of_traces_is_limited(hosts):
     await_traces(0, hosts[0], hosts[2])
 
 
+def test_partitions_are_not_taken_for_credentials(hosts, bucket):
+    keys = ["trades/token=ETH/1", "ticket=7/part-0", "a/base_token=ETH/signature=v2/last"]
+    with trace(hosts[0], "--json") as follower:
+        send(hosts[0].port, "GET", f"/{bucket}?list-type=2&prefix=trades%2Ftoken%3DETH")
+        for key in ["k?next=/token=planted", *keys]:
+            request(hosts[0], "GET", bucket, key)
+        lines = follower.requests("prefix=", "next=", *keys)
+    assert {line["key"] for line in lines} == {None, "k?next=/token=", *keys}
+    assert "list-type=2&prefix=trades%2Ftoken%3DETH" in {line["query"] for line in lines}
+
+
 def test_text_stays_text(hosts, bucket):
     with trace(hosts[0]) as text, trace(hosts[0], "--json") as lines:
         request(hosts[1], "PUT", bucket, HOSTILE)

@@ -40,7 +40,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes)
     assert(rest.bytes == 0);
     for (unsigned i = 0; i < TRACE_TEXTS; i++) {
         AUTO_STRING text = slice_to_text(record.texts[i]);
-        const char *signature = strcasestr(text, "signature=");
+        bool is_path = i == TRACE_KEY || i == TRACE_SOURCE_KEY || i == TRACE_QUERY;
+        const char *signature = strcasestr(is_path ? strchrnul(text, '?') : text, "signature=");
+        const char *prefixed = strcasestr(text, "-signature=");
+        assert(prefixed == NULL || strlen(prefixed) == strlen("-signature="));
         assert(signature == NULL || strlen(signature) == strlen("signature="));
     }
     return 0;

@@ -38,7 +38,10 @@ struct gateway_request {
     unsigned status;
     const char *error; /* S3's code; NULL: answered as asked */
     uint64_t received_bytes, sent_bytes;
-    uint64_t ns; /* from the head to the end of the answer */
+    uint64_t ns;            /* from the head to the end of the answer */
+    const char *cause;      /* of a 5xx; otherwise NULL or empty */
+    const char *waited_for; /* in its longest wait, if that was long; likewise */
+    uint64_t waited_ns;
 };
 
 struct directory;

@@ -112,6 +112,7 @@ enum feature {
     FEATURE_ORDERED_MARKERS = FEATURE_LEVEL_13,
     FEATURE_REJOIN_SNAPSHOTS = FEATURE_LEVEL_13,
     FEATURE_SLASH_RULE = FEATURE_LEVEL_13,
+    FEATURE_TRACE_CAUSES = FEATURE_LEVEL_13,
 };
 
 /* `level` is a feature level or a format version. */

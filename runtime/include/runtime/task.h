@@ -5,6 +5,7 @@
  * A task is identified by its type and its owner, and belongs to the reactor that started it. The
  * steps of a task never overlap, and none begins after task_cancel or task_stop. */
 #pragma once
+#include "base/cause.h"
 #include "base/mem.h"
 #include "runtime/sync.h"
 
@@ -51,8 +52,8 @@ struct task {
 
     /* The record. Times are on the io_now_ns clock, and 0 means never. */
     uint64_t run_ns, success_ns, error_ns;
-    enum err error;    /* of the last failure */
-    uint64_t failures; /* in a row */
+    struct cause error; /* of the last failure */
+    uint64_t failures;  /* in a row */
     bool was_idle, is_running;
 
     /* The runner's own. */

@@ -29,6 +29,7 @@ static void every_type_is_read_as_written(void **state)
         {.type = FRAME_ANSWER, .call_id = 1, .result = 0xffff, .body_bytes = 1},
         {.type = FRAME_PING, .call_id = 3},
         {.type = FRAME_PONG},
+        {.type = FRAME_CAUSE, .call_id = 1, .head_bytes = 20},
         {.type = FRAME_REJECTION, .call_id = 1, .result = ERR_BUSY},
     };
     for (size_t i = 0; i < sizeof frames / sizeof frames[0]; i++) {
@@ -78,7 +79,7 @@ static void impossible_fields_are_refused(void **state)
     } cases[] = {
         {0, 'X', ERR_CORRUPT},   {4, 3, ERR_UNSUPPORTED},
         {4, 0, ERR_UNSUPPORTED}, {5, 0, ERR_CORRUPT}, /* no type */
-        {5, 9, ERR_CORRUPT},                          /* a type of nobody */
+        {5, 10, ERR_CORRUPT},                         /* a type of nobody */
         {5, 5, ERR_CORRUPT},                          /* an answer with a kind and a deadline */
         {7, 4, ERR_CORRUPT},                          /* kind out of range */
         {22, 2, ERR_CORRUPT},                         /* head too long */

@@ -1,4 +1,5 @@
-foreach(name fiber scheduler sync task lane metrics sim_file sim_disk sim sim_net sim_hardware)
+foreach(name cause fiber scheduler sync task lane metrics sim_file sim_disk sim sim_net
+        sim_hardware)
     shale_unit_test(${name} USES base Threads::Threads PRIVATE runtime runtime_sim)
 endforeach()
 shale_unit_test(budget USES base runtime runtime_sim)

@@ -147,7 +147,7 @@ static void only_lasting_failures_count_and_warn_once(struct io *io)
     pass_ms(io, UINT64_C(1000) * TASK_PROGRESS_S);
     assert_false(task_is_failing(io, task));
     assert_int_equal(task->failures, 0);
-    assert_int_equal(task->error, ERR_IO);
+    assert_int_equal(task->error.code, ERR_IO);
     assert_int_equal(warnings, 1);
     log_set_sink(NULL, NULL);
     task_stop(io, NULL, &script);

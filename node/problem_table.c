@@ -46,6 +46,16 @@ const struct problem PROBLEMS[] = {
     {"drive_full", SEVERITY_ERROR, check_full_drives, "has a full drive",
      "add drives, or delete objects or snapshots; `shale admin usage` shows what takes the space",
      BIT(9), PER_HOST},
+    {"drive_failing", SEVERITY_ERROR, check_metric,
+     "has a drive with 100 or more new damaged shards or I/O errors",
+     "replace the drive that `shale admin drives` marks; if the cause was elsewhere, run `shale "
+     "admin drives acknowledge`",
+     .metric = "shale_drives_failing", BIT(24), PER_HOST},
+    {"drive_errors", SEVERITY_WARNING, check_metric,
+     "has a drive with new damaged shards or I/O errors",
+     "check the drive that `shale admin drives` marks, then replace it or run `shale admin drives "
+     "acknowledge`",
+     .metric = "shale_drives_with_errors", BIT(23), PER_HOST},
     {"drive_slow", SEVERITY_WARNING, check_metric,
      "has a drive that writes much more slowly than the others",
      "check or replace the drive that `shale admin drives` marks as slow",

@@ -6,6 +6,7 @@
 #include "catalog_writer.h"
 #include "collector.h"
 #include "damage.h"
+#include "error_reports.h"
 #include "gone.h"
 #include "health.h"
 #include "host_load.h"
@@ -691,6 +692,17 @@ static enum err serve_prefetch(const struct request *request)
     return at_home(request, prefetch_shards);
 }
 
+static enum err tell_errors(struct io *io, const struct request *request)
+{
+    return error_reports_serve(io, request->storage, request->arrival->head,
+                               &request->answer->head);
+}
+
+static enum err serve_errors(const struct request *request)
+{
+    return at_home(request, tell_errors);
+}
+
 /* --- the service --- */
 
 #define HANDLER(name)                                                                              \
@@ -723,6 +735,7 @@ HANDLER(job_news)
 HANDLER(drive_gone)
 HANDLER(progress)
 HANDLER(prefetch)
+HANDLER(errors)
 
 struct storage_service *storage_service_new(struct io *io, struct rpc *rpc)
 {
@@ -760,6 +773,7 @@ struct storage_service *storage_service_new(struct io *io, struct rpc *rpc)
     rpc_handle(rpc, WIRE_DRIVE_GONE, handle_drive_gone, service);
     rpc_handle(rpc, WIRE_REBALANCE_STATUS, handle_progress, service);
     rpc_handle(rpc, WIRE_PREFETCH, handle_prefetch, service);
+    rpc_handle(rpc, WIRE_DRIVE_ERRORS, handle_errors, service);
     return service;
 }
 

@@ -7,6 +7,7 @@
 #include "compaction.h"
 #include "coordinator.h"
 #include "drives.h"
+#include "error_reports.h"
 #include "free_lists.h"
 #include "host_load.h"
 #include "hosts.h"
@@ -57,7 +58,10 @@ static void make_counters(struct storage *storage)
                                           "Object bytes read from blocks.");
     storage->corrupt_cells =
         metrics_counter(metrics, "shale_storage_corrupt_cells_total", NULL,
-                        "Cells (64 KiB) that failed checksum verification on the device.");
+                        "Confirmed checksum failures on the device, one for each shard.");
+    storage->suspect_reads =
+        metrics_counter(metrics, "shale_storage_suspect_reads_total", NULL,
+                        "Shard reads that failed verification, including races with deletions.");
     storage->blocks_punched = metrics_counter(metrics, "shale_storage_shards_punched_total", NULL,
                                               "Shards whose space was reclaimed.");
     storage->blocks_degraded =
@@ -229,9 +233,10 @@ static const struct drive_task {
     enum err (*start)(struct io *io, struct storage *storage, struct drive *drive);
     bool needs_start, needs_index;
 } DRIVE_TASKS[] = {
-    {indexing_start, false, false},      {tick_start, true, false}, {write_check_start, true, true},
-    {inventory_start, true, true},       {scrub_start, true, true}, {compaction_start, true, true},
-    {metadata_drives_start, true, true},
+    {indexing_start, false, false},      {tick_start, true, false},
+    {write_check_start, true, true},     {inventory_start, true, true},
+    {scrub_start, true, true},           {compaction_start, true, true},
+    {metadata_drives_start, true, true}, {error_reports_start, true, true},
 };
 
 /* Those that each drive can have by now. After an error, the next call continues. */

@@ -256,6 +256,24 @@ struct drives_sum {
     uint64_t count, ok, total_bytes, free_bytes;
 };
 
+enum { DRIVE_COLUMNS = 10 };
+
+static void add_count(struct table *table, const json_t *drive, const char *name)
+{
+    if (json_object_get(drive, name) != NULL)
+        table_add(table, "%" PRIu64, number_of(drive, name));
+    else
+        table_add(table, "-");
+}
+
+static void add_latency(struct table *table, uint64_t microseconds)
+{
+    if (microseconds > 0)
+        table_add(table, "%.2f ms", (double)microseconds / 1000);
+    else
+        table_add(table, "-");
+}
+
 static void add_drives(const json_t *list, const char *host, struct table *table,
                        struct drives_sum *sum)
 {
@@ -274,23 +292,30 @@ static void add_drives(const json_t *list, const char *host, struct table *table
         sum->free_bytes += metadata_only ? 0 : left;
         table_add(table, "%s", host != NULL ? host : text_of(drive, "host"));
         table_add(table, "%s", text_of(drive, "directory"));
-        table_add(table, "%s%s%s%s%s%s", state, is_set(drive, "slow") ? ", slow" : "",
-                  is_set(drive, "saturated") ? ", saturated" : "",
-                  metadata_only ? ", metadata only" : "",
-                  is_set(drive, "removable") ? ", removable" : "",
-                  is_set(drive, "index_copied") ? ", index copied" : "");
+        table_add(
+            table, "%s%s%s%s%s%s%s", state,
+            number_of(drive, "unacknowledged_errors") > 0 ? ", new errors" : "",
+            is_set(drive, "slow") ? ", slow" : "", is_set(drive, "saturated") ? ", saturated" : "",
+            metadata_only ? ", metadata only" : "", is_set(drive, "removable") ? ", removable" : "",
+            is_set(drive, "index_copied") ? ", index copied" : "");
         table_add(table, "%s", total > 0 ? table_size(total, size) : "");
         if (total > 0)
             table_add(table, "%.0f %%", 100 - 100 * (double)left / (double)total);
         else
             table_add(table, "%s", "");
+        add_count(table, drive, "damaged_shards");
+        add_count(table, drive, "io_errors");
+        add_latency(table, number_of(drive, "read_microseconds"));
+        add_latency(table, number_of(drive, "flush_microseconds"));
         table_add(table, "%s", text_of(drive, "id"));
     }
 }
 
 static void fill_drives(const json_t *answer, struct table *table, struct drives_sum *sum)
 {
-    static const char *const titles[] = {"HOST", "DIRECTORY", "STATE", "SIZE", "USED", "ID"};
+    static const char *const titles[DRIVE_COLUMNS] = {"HOST",  "DIRECTORY", "STATE",     "SIZE",
+                                                      "USED",  "DAMAGED",   "IO-ERRORS", "READ",
+                                                      "FLUSH", "ID"};
     for (unsigned i = 0; i < table->columns; i++)
         table_add(table, "%s", titles[i]);
     add_drives(json_object_get(answer, "drives"), "this host", table, sum);
@@ -309,7 +334,7 @@ static int show_unknown_drives(const json_t *answer, FILE *out)
 
 int admin_show_drives(const json_t *answer, FILE *out)
 {
-    AUTO_VALUE(table) table = {.columns = 6};
+    AUTO_VALUE(table) table = {.columns = DRIVE_COLUMNS};
     struct drives_sum sum = {0};
     fill_drives(answer, &table, &sum);
     table_print(&table, out);
@@ -443,7 +468,7 @@ int admin_show_status(const json_t *answer, FILE *out)
     const json_t *drives = json_object_get(answer, "drives");
     const json_t *rebalance = json_object_get(answer, "rebalance");
     struct drives_sum sum = {0};
-    AUTO_VALUE(table) table = {.columns = 6};
+    AUTO_VALUE(table) table = {.columns = DRIVE_COLUMNS};
     char size[TABLE_SIZE_BYTES];
     show_hosts_in_short(cluster, out);
     fill_drives(drives, &table, &sum);

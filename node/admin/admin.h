@@ -69,8 +69,8 @@ admin_route_fn admin_show_cluster;
 
 /* --- admin_storage.c --- */
 
-admin_handler_fn admin_list_drives, admin_add_drive, admin_drain, admin_undrain, admin_show_scrub,
-    admin_begin_scrub;
+admin_handler_fn admin_list_drives, admin_add_drive, admin_drain, admin_undrain,
+    admin_acknowledge_drive, admin_show_scrub, admin_begin_scrub;
 
 /* --- admin_tasks.c --- */
 

@@ -115,6 +115,8 @@ const struct admin_route ADMIN_ROUTES[] = {
      TAKES({TEXT("id"), REQUIRED})},
     {POST("/drives/undrain", admin_undrain), .needs = NEEDS(DECOMMISSION), .timeout_s = 10,
      TAKES({TEXT("id"), REQUIRED})},
+    {POST("/drives/acknowledge", admin_acknowledge_drive), .needs = NEEDS(HEAL), .timeout_s = 10,
+     TAKES({TEXT("id"), REQUIRED})},
     {GET("/scrub", admin_show_scrub), STATUS},
     {POST("/scrub", admin_begin_scrub), .needs = NEEDS(HEAL)},
     {GET("/tasks", admin_list_tasks), STATUS},

@@ -6,6 +6,7 @@
 #include "base/text.h"
 #include "rpc/gateway_id.h"
 #include "storaged/add_drive.h"
+#include "storaged/drive_errors.h"
 #include "storaged/locate.h"
 #include <assert.h>
 #include <stdio.h>
@@ -69,6 +70,38 @@ static void add_others(struct io *io, const struct storage *storage, json_t *ans
     (void)json_object_set_new(answer, "unknown_hosts", admin_json_number(unknown));
 }
 
+static json_t *describe_errors(const struct drive_errors *drive)
+{
+    return json_pack("{s:o, s:o, s:o, s:o, s:o}", "damaged_shards",
+                     admin_json_number(drive->damaged_shards), "io_errors",
+                     admin_json_number(drive->io_errors), "unacknowledged_errors",
+                     admin_json_number(drive->unacknowledged), "read_microseconds",
+                     admin_json_number(drive->read_ns / 1000), "flush_microseconds",
+                     admin_json_number(drive->flush_ns / 1000));
+}
+
+static void add_errors(struct io *io, struct storage *storage, json_t *answer)
+{
+    struct drive_errors *drives = mem_alloc_array(STORAGE_CLUSTER_DRIVES_MAX, sizeof *drives);
+    uint32_t count = storage_drive_errors(io, storage, drives, STORAGE_CLUSTER_DRIVES_MAX);
+    json_t *by_id = json_object();
+    for (uint32_t i = 0; i < count; i++) {
+        char id[2 * sizeof drives[i].id.bytes + 1];
+        text_hex(slice_of(drives[i].id.bytes, sizeof drives[i].id.bytes), id);
+        (void)json_object_set_new(by_id, id, describe_errors(&drives[i]));
+    }
+    mem_free(drives);
+    for (unsigned i = 0; i < 2; i++) {
+        const json_t *list = json_object_get(answer, i == 0 ? "drives" : "others");
+        for (size_t at = 0; at < json_array_size(list); at++) {
+            json_t *drive = json_array_get(list, at);
+            const char *id = json_string_value(json_object_get(drive, "id"));
+            (void)json_object_update(drive, json_object_get(by_id, id)); /* if it is known */
+        }
+    }
+    json_decref(by_id);
+}
+
 struct admin_result admin_list_drives(struct io *io, const struct admin_call *call)
 {
     struct storage *storage = node_storage(call->node);
@@ -80,6 +113,7 @@ struct admin_result admin_list_drives(struct io *io, const struct admin_call *ca
     json_t *answer = json_pack("{s:o}", "drives", list);
     if (node_cluster(call->node) != NULL)
         add_others(io, storage, answer);
+    add_errors(io, storage, answer);
     return admin_ok(answer);
 }
 
@@ -201,6 +235,24 @@ struct admin_result admin_drain(struct io *io, const struct admin_call *call)
 struct admin_result admin_undrain(struct io *io, const struct admin_call *call)
 {
     return set_drain(io, call, false);
+}
+
+struct admin_result admin_acknowledge_drive(struct io *io, const struct admin_call *call)
+{
+    static const char action[] = "acknowledge the errors";
+    struct drive_id id;
+    if (text_parse_hex(admin_query_text(call->query, "id"), id.bytes, sizeof id.bytes) != OK)
+        return admin_error(400, "specify the drive as ?id= with its 32-digit ID from GET /drives");
+    enum err err = storage_acknowledge_errors(io, node_storage(call->node), &id);
+    if (err == ERR_NOT_FOUND)
+        return admin_error(404, "no attached drive has this ID");
+    if (err == ERR_FENCED)
+        return admin_failure(409, action, "the drive is offline; bring it back or replace it");
+    if (err == ERR_UNSUPPORTED)
+        return admin_failure(409, action, "the drive's host does not count errors; upgrade it");
+    if (err != OK)
+        return admin_failure(503, action, "%s; try again", err_text(err));
+    return admin_ok(json_pack("{s:b}", "acknowledged", 1));
 }
 
 /* --- scrub --- */

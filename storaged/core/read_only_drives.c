@@ -87,7 +87,6 @@ static enum err open_drive(struct io *io, struct storage *storage, struct keeper
     struct drive_options options = {.directory = keeper->directory,
                                     .kv = storage->options.kv,
                                     .budgets = &keeper->budgets,
-                                    .corrupt_cells = storage->corrupt_cells,
                                     .read_only_as = &keeper->identity};
     struct drive *drive = NULL;
     enum err err = drive_open(io, &options, &drive);

@@ -206,6 +206,7 @@ struct storage {
     struct orphan_search *orphans;   /* orphan_search.h; home reactor */
     struct catalog_progress catalog;
 
+    struct counter *suspect_reads;
     struct counter *written_bytes, *read_bytes, *corrupt_cells, *blocks_punched;
     struct counter *blocks_degraded, *reads_hedged, *reads_decoded;
 };

@@ -2,7 +2,9 @@
 #include "target.h"
 
 #include "base/encode.h"
+#include "base/log.h"
 #include "base/mem.h"
+#include "error_log.h"
 #include "peer.h"
 #include "record_check.h"
 #include "storage.h"
@@ -34,12 +36,29 @@ static bool stands_in_here(const struct target *target)
     return target->is_stand_in && target->host == 0;
 }
 
-/* Compaction moves records under their readers. */
+/* After a failed read. Compaction moves records under their readers, which then try again. A record
+ * that is still in its place becomes a suspect. */
 static bool tries_again(struct io *io, struct target *target, const struct shard_wanted *wanted,
                         const struct place *place, enum err err, unsigned *tries)
 {
-    return (err == ERR_CORRUPT || err == ERR_NOT_FOUND) && ++*tries < READ_TRIES &&
-           shard_has_moved(io, target->drive, &wanted->key, place);
+    if ((err != ERR_CORRUPT && err != ERR_NOT_FOUND && err != ERR_IO) || place->epoch == 0)
+        return false;
+    struct suspect suspect = {record_of(wanted, place), place->epoch};
+    struct place now;
+    if (shard_find(io, target->drive, wanted, &now) != OK)
+        return false;
+    if (!place_is_at(&now, &suspect.record))
+        return ++*tries < READ_TRIES;
+    if (err == ERR_IO && target->errors != NULL &&
+        error_log_count(target->errors, &suspect.record, err))
+        log_error("drive: cannot read a stored record directory=%s segment=%" PRIu64
+                  " offset=%" PRIu64,
+                  target->name, place->segment, place->offset);
+    if (err == ERR_CORRUPT && target->errors != NULL) {
+        counter_add(target->storage->suspect_reads, 1);
+        error_log_add_suspect(target->errors, &suspect);
+    }
+    return false;
 }
 
 enum err target_find(struct io *io, struct target *target, const struct shard_wanted *wanted,
@@ -148,6 +167,7 @@ enum err target_read(struct io *io, struct target *target, const struct shard_wa
         return peer_read(io, target, wanted, offset, bytes, pool, out_piece);
     enum err err = OK;
     unsigned tries = 0;
+    uint64_t begun_ns = io_now_ns(io);
     do {
         err = shard_reader_open(io, target->drive, wanted, &reader);
         reader.given_up = given_up;
@@ -155,6 +175,8 @@ enum err target_read(struct io *io, struct target *target, const struct shard_wa
             err = read_piece(io, &reader, offset, bytes, pool, out_piece);
         shard_reader_deinit(&reader);
     } while (tries_again(io, target, wanted, &reader.place, err, &tries));
+    if (err == OK && target->errors != NULL)
+        error_log_time_read(target->errors, io_now_ns(io) - begun_ns);
     return err;
 }
 
@@ -298,6 +320,7 @@ struct target *targets_add_drive(struct storage *storage, struct drive *drive)
     target = mem_new(struct target);
     target->storage = storage;
     target->id = superblock->drive;
+    target->errors = error_log_new(storage->metrics, &target->id);
     target->name = drive->directory;
     target->drive = drive;
     target->health = &drive->health;
@@ -344,6 +367,7 @@ void targets_deinit(struct storage *storage)
             mem_free(storage->targets[i]->name);
         mem_free(storage->targets[i]->id_name);
         mem_free(storage->targets[i]->write_speed);
+        error_log_free(storage->targets[i]->errors);
         mem_free(storage->targets[i]);
     }
 }

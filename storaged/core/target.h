@@ -41,6 +41,7 @@ struct target {
     _Atomic uint32_t prompt_shards, lagging_shards;
     _Atomic uint8_t penalty;
     struct latency read_latency;
+    struct error_log *errors;        /* of a member drive here; owned */
     struct write_speed *write_speed; /* of a drive here; owned; home reactor */
     _Atomic bool writes_slowly;      /* as its host judges; implies `slow` within a second */
     _Atomic bool slow;               /* reads go around it */

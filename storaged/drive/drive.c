@@ -453,7 +453,6 @@ enum err drive_open(struct io *io, const struct drive_options *options, struct d
     drive->superblock = mem_new(struct superblock);
     drive->home = io;
     drive->budgets = options->budgets;
-    drive->corrupt_cells = options->corrupt_cells;
     drive->segment_next = 1;
     drive->health.is_unverified = true; /* also for the close after a failed open */
     pthread_mutex_init(&drive->mutex, NULL);

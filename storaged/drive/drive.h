@@ -153,6 +153,7 @@ struct drive {
     _Atomic uint64_t busy_ns, flush_count, written_bytes;
     _Atomic uint64_t rewrites; /* shards begun that may be here already */
     _Atomic bool rolled_back;  /* fenced because it is an older copy of itself */
+    _Atomic bool had_io_error; /* or because of ERR_IO */
 
     struct lane *index_lane; /* one thread: all writes */
     struct lane *read_lane;  /* of its own, so that a drive that hangs stops no other's lookups */
@@ -174,7 +175,6 @@ struct drive {
     struct footer_entry footers[DRIVE_FOOTERS_MAX];
     uint64_t footer_clock;
     struct shard_opening *openings; /* shard_reader.c */
-    struct counter *corrupt_cells;
 
     uint64_t *absent; /* segments without a usable file, rising */
     _Atomic uint32_t absent_count;
@@ -202,9 +202,8 @@ struct drive_options {
     struct kv_provider *kv;
     uint64_t segment_bytes; /* 0 = what the superblock says */
     uint64_t drive_bytes_min;
-    struct list *budgets;          /* for budget_open */
-    struct counter *corrupt_cells; /* that failed their checksum on the device */
-    bool copies_index;             /* index_copy.h */
+    struct list *budgets; /* for budget_open */
+    bool copies_index;    /* index_copy.h */
     /* If set, this identity replaces the superblock, and nothing but the index is written. Such a
      * drive is only read and closed. */
     const struct superblock *read_only_as;

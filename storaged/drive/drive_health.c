@@ -85,6 +85,8 @@ void drive_check_writes(struct io *io, struct drive *drive)
 
 void drive_fence(struct drive *drive, const char *why, enum err cause)
 {
+    if (cause == ERR_IO)
+        atomic_store(&drive->had_io_error, true);
     if (atomic_exchange(&drive->health.fenced, true))
         return;
     log_error("drive: fenced, no reads or writes until it is replaced, or repaired and "

@@ -184,9 +184,10 @@ static void report(struct io *io, const struct recovery *recovery)
         uint64_t offset = recovery->bad_offsets[i];
         if (scan->sealed || offset < scan->durable_offset) {
             inventory_note_loss(io, recovery->drive);
-            log_error("recovery: a stored record is damaged directory=%s segment=%" PRIu64
-                      " offset=%" PRIu64,
-                      directory, segment, offset);
+            /* An earlier start may have sealed a torn write. The inventory gives the verdict. */
+            log_info("recovery: found an invalid record directory=%s segment=%" PRIu64
+                     " offset=%" PRIu64,
+                     directory, segment, offset);
         } else {
             log_info("recovery: found a write torn by a crash directory=%s segment=%" PRIu64
                      " offset=%" PRIu64,

@@ -3,7 +3,6 @@
 
 #include "base/cause.h"
 #include "base/crc.h"
-#include "base/log.h"
 #include "base/mem.h"
 #include "drive_inventory.h"
 #include "erasure/geometry.h"
@@ -123,14 +122,6 @@ enum err shard_find(struct io *io, struct drive *drive, const struct shard_wante
         return FAIL(ERR_CORRUPT, "the shard's segment is missing segment=%" PRIu64,
                     out_place->segment);
     return OK;
-}
-
-bool shard_has_moved(struct io *io, struct drive *drive, const struct shard_key *key,
-                     const struct place *place)
-{
-    struct place now;
-    return place->epoch != 0 && drive_index_find(io, drive, key, &now) == OK &&
-           (now.segment != place->segment || now.offset != place->offset);
 }
 
 /* A reader that is loading a shard's footer or opening its file. Other readers of that shard on the
@@ -256,15 +247,8 @@ static enum err read_cell_again(struct io *io, struct shard_reader *reader, uint
     bool good = got >= bytes && cell_is_good(reader, offset, buf->data);
     if (!good && reader->given_up != NULL && *reader->given_up)
         return ERR_CANCELED;
-    if (!good && shard_has_moved(io, reader->drive, &reader->key, place))
-        return ERR_NOT_FOUND;
-    if (!good) {
-        counter_add(reader->drive->corrupt_cells, 1);
-        log_error(
-            "read: checksum mismatch directory=%s segment=%" PRIu64 " offset=%" PRIu64 " cell=%u",
-            reader->drive->directory, place->segment, place->offset, offset / RECORD_CELL_BYTES);
+    if (!good)
         return cause_blame(ERR_CORRUPT, "drive %s: checksum mismatch", reader->drive->directory);
-    }
     memcpy(out, buf->data, bytes);
     return OK;
 }

@@ -18,11 +18,6 @@ struct shard_wanted {
 enum err shard_find(struct io *io, struct drive *drive, const struct shard_wanted *wanted,
                     struct place *out_place);
 
-/* After a failed read of the record at `place`: true if another record has superseded it, which may
- * have been punched since. The shard is then to be looked up again, and nothing is damaged. */
-bool shard_has_moved(struct io *io, struct drive *drive, const struct shard_key *key,
-                     const struct place *place);
-
 struct shard_reader {
     struct drive *drive;
     struct segment_file *segment; /* in use */

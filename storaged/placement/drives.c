@@ -343,7 +343,6 @@ enum err drives_open_one(struct io *io, struct storage *storage, struct known_dr
         .copies_index = storage->options.metadata_drive_count > 0 && !known->entry.for_metadata,
         .defers_rebuild = true,
         .budgets = &storage->budgets,
-        .corrupt_cells = storage->corrupt_cells,
     };
     enum err err = drive_open(io, &options, out_drive);
     if (err == known->open_err)

@@ -5,7 +5,9 @@
 #include "base/text.h"
 #include "drive.h"
 #include "drives.h"
+#include "error_log.h"
 #include "peer.h"
+#include "storaged/drive_errors.h"
 #include "storaged/write_state.h"
 #include "volumes.h"
 #include "write_speed.h"
@@ -222,6 +224,26 @@ static void show_volumes(struct storage *storage)
     }
 }
 
+/* A drive that is out of service has a graver problem, and cannot be acknowledged. */
+static void show_errors(struct storage *storage)
+{
+    int64_t with_errors = 0, failing = 0;
+    for (uint32_t i = 0; i < storage->known_count; i++) {
+        const struct target *target = storage->known[i].target;
+        if (!target_is_ok(target))
+            continue;
+        uint64_t count = error_counts_unacknowledged(error_log_counts(target->errors));
+        with_errors += count > 0 && count < DRIVE_FAILING_ERRORS;
+        failing += count >= DRIVE_FAILING_ERRORS;
+    }
+    gauge_set(metrics_gauge(storage->metrics, "shale_drives_with_errors", NULL,
+                            "Drives of this host with 1 to 99 unacknowledged errors."),
+              with_errors);
+    gauge_set(metrics_gauge(storage->metrics, "shale_drives_failing", NULL,
+                            "Drives of this host with 100 or more unacknowledged errors."),
+              failing);
+}
+
 void drives_show(struct storage *storage)
 {
     for (uint32_t i = 0; i < storage->known_count; i++) {
@@ -237,5 +259,6 @@ void drives_show(struct storage *storage)
         gauge_set(known->reserve_gauge,
                   drive == NULL ? 0 : (int64_t)atomic_load(&drive->health.space->reserve_bytes));
     }
+    show_errors(storage);
     show_volumes(storage);
 }

@@ -11,6 +11,7 @@
 #include "placement.h"
 #include "runtime/task.h"
 #include "storaged/impact.h"
+#include "verdict.h"
 #include <inttypes.h>
 
 enum {
@@ -52,7 +53,7 @@ static enum err check_shard(struct io *io, struct inventory *inventory, const st
     if ((ref->missing >> slot & 1) != 0)
         return OK; /* the metadata lists it for repair already */
     struct shard_wanted wanted = volume_wants(volume, ref, slot);
-    struct place place;
+    struct place place = {0};
     enum err err = shard_find(io, inventory->drive, &wanted, &place);
     if (err != ERR_NOT_FOUND && err != ERR_CORRUPT)
         return err;
@@ -68,6 +69,11 @@ static enum err check_shard(struct io *io, struct inventory *inventory, const st
         return err == ERR_NOT_FOUND ? OK : err;
     inventory->missing++;
     atomic_store(&inventory->drive->health.lacks_shards, true);
+    if (place.bad && !inventory->has_logged) { /* recovery has found it invalid */
+        struct index_record record = {wanted.key, place.segment, place.offset, place.bytes};
+        TRY(verdict_on_record(io, targets_find(storage, &volume->slots[slot]), &record, ERR_CORRUPT,
+                              &(struct judgement){0}));
+    }
     return report(io, storage, &now, slot);
 }
 

@@ -8,12 +8,12 @@
 #include "drives.h"
 #include "needed.h"
 #include "orphan_search.h"
-#include "orphans.h"
 #include "placement.h"
 #include "record_check.h"
 #include "repair.h"
 #include "runtime/task.h"
 #include "runtime/visit.h"
+#include "verdict.h"
 #include <assert.h>
 #include <inttypes.h>
 
@@ -166,45 +166,15 @@ static void report(struct io *io, const struct scrubbing *scrubbing, const struc
     }
 }
 
-/* The collector punches the record of a slot that has moved away before it removes its index row.
- * Until then, and after a crash in between, the record reads as damaged. */
-static enum err has_moved_away(struct io *io, const struct scrubbing *scrubbing,
-                               const struct shard_key *key, uint64_t epoch, bool *out_moved)
-{
-    TRY(volumes_refresh(io, scrubbing->storage));
-    AUTO(volume_entry) entry = volumes_peek(scrubbing->storage, key->block.volume);
-    *out_moved =
-        entry != NULL && orphans_unwanted(&entry->volume, key->slot, scrubbing->drive, epoch);
-    return OK;
-}
-
-/* It does not matter when the record does not count any more, or its block is not needed. */
 static enum err report_record(struct io *io, const struct scrubbing *scrubbing,
-                              const struct index_record *record)
+                              const struct index_record *record, enum err cause)
 {
-    struct place place;
-    enum err err = drive_index_find(io, scrubbing->drive, &record->key, &place);
-    if (err == ERR_NOT_FOUND)
-        return OK;
-    TRY(err);
-    if (place.segment != record->segment || place.offset != record->offset)
-        return OK;
-    struct block_ref ref;
-    err = needed_find(io, scrubbing->storage, record->key.block, &ref);
-    if (err != OK || ref.bytes == 0)
-        return err == ERR_NOT_FOUND ? OK : err;
-    bool has_moved = false;
-    TRY(has_moved_away(io, scrubbing, &record->key, place.epoch, &has_moved));
-    if (has_moved)
-        return OK;
-    /* A block that is only presumed to be live may have been punched just before a crash. */
-    if (!block_is_presumed(&ref)) {
-        log_error("scrub: a stored record is damaged directory=%s segment=%" PRIu64
-                  " offset=%" PRIu64,
-                  scrubbing->drive->directory, record->segment, record->offset);
+    struct judgement judgement;
+    TRY(verdict_on_record(io, scrubbing->target, record, cause, &judgement));
+    if (judgement.verdict == VERDICT_DAMAGED)
         count_error(scrubbing);
-    }
-    report(io, scrubbing, &ref, record->key.slot);
+    if (judgement.verdict == VERDICT_DAMAGED || judgement.verdict == VERDICT_UNPROVEN)
+        report(io, scrubbing, &judgement.ref, record->key.slot);
     return OK;
 }
 
@@ -223,7 +193,7 @@ static enum err scrub_record(struct io *io, const struct scrubbing *scrubbing,
     bool damaged = err == ERR_CORRUPT || err == ERR_NOT_FOUND ||
                    (err == ERR_IO && drive_is_ok(scrubbing->drive));
     if (damaged)
-        err = report_record(io, scrubbing, record);
+        err = report_record(io, scrubbing, record, err);
     if (damaged && meta_err_passes(err))
         return err; /* it is read again, until the metadata can say whether it matters */
     advance(scrubbing, record);

@@ -33,6 +33,7 @@ PROTECTED = [
     ("POST", "/access/remove?user=mallory"),
     ("POST", "/drives/add?directory=relative"),
     ("POST", "/drives/drain?id=" + 32 * "0"),
+    ("POST", "/drives/acknowledge?id=" + 32 * "0"),
     ("POST", "/drives/undrain?id=" + 32 * "0"),
     ("POST", "/scrub"),
     ("POST", "/log?level=error"),

@@ -30,6 +30,7 @@ ROUTES = {
     "GET drives": "ServerInfo",
     "POST drives/add": "*",
     "POST drives/drain": "Decommission",
+    "POST drives/acknowledge": "Heal",
     "POST drives/undrain": "Decommission",
     "GET hosts/versions": "ServerInfo",
     "GET imports": "ServerInfo",

@@ -279,7 +279,10 @@ def test_bash_completion():
         (["server", "/mn"], ""),
         (["admin", "rea"], "ready"),
         (["admin", "s"], "status scrub snapshot site session"),
-        (["admin", "--address", "127.0.0.1", ":", "9001", "drives", ""], "list show add drain remove undrain"),
+        (
+            ["admin", "--address", "127.0.0.1", ":", "9001", "drives", ""],
+            "list show add drain remove undrain acknowledge",
+        ),
         (["meta", "s"], "set-aside"),
         (["meta", "/d", "--ra"], "--rack --raft-segment-size"),
         (["storaged", "--ra"], "--rack"),

@@ -699,6 +699,12 @@ static void free_world(struct world *world)
     for (unsigned i = 0; i < world->host_count; i++)
         world->hosts[i].stopping = true;
     run_until(world, hosts_ended, 100, "the hosts do not stop");
+    for (unsigned i = 0; i < world->host_count; i++) { /* I454: no fault here alters stored bytes */
+        struct metrics *metrics = world->hosts[i].metrics;
+        if (counter_value(metrics_counter(metrics, "shale_storage_corrupt_cells_total", NULL, "")) >
+            0)
+            die(world, "a host has counted damage that nothing caused", "");
+    }
     sim_free(world->sim);
     for (unsigned i = 0; i < world->host_count; i++) {
         kv_memory_world_free(world->hosts[i].stores);

@@ -37,6 +37,12 @@ export interface Drive {
   free_bytes: number;
   /** The volumes that use it; known only for the drives of the host that responded. */
   slots?: number;
+  /** These five are absent if the drive's host did not report them. */
+  damaged_shards?: number;
+  io_errors?: number;
+  unacknowledged_errors?: number;
+  read_microseconds?: number;
+  flush_microseconds?: number;
 }
 
 export interface Host {
@@ -132,6 +138,7 @@ export async function getCluster(signal: AbortSignal): Promise<Cluster> {
 
 export const getScrub = (signal: AbortSignal) => getJson<Scrub>("admin/scrub", { signal });
 export const startScrub = () => postJson("admin/scrub");
+export const acknowledgeErrors = (id: string) => postJson("admin/drives/acknowledge", undefined, { query: { id } });
 export const setDraining = (id: string, on: boolean) =>
   postJson(`admin/drives/${on ? "drain" : "undrain"}`, undefined, { query: { id } });
 export const removeHost =

@@ -1,8 +1,16 @@
 // Zones, their hosts, and the drives of each.
-import { mdiHarddisk, mdiPower, mdiServerMinus, mdiServerOutline, mdiTrayArrowUp, mdiUndo } from "@mdi/js";
-import { cancelRemoval, type Drive, type Host, hostName, removeHost, setDraining } from "../../api/cluster";
+import { mdiCheck, mdiHarddisk, mdiPower, mdiServerMinus, mdiServerOutline, mdiTrayArrowUp, mdiUndo } from "@mdi/js";
+import {
+  acknowledgeErrors,
+  cancelRemoval,
+  type Drive,
+  type Host,
+  hostName,
+  removeHost,
+  setDraining,
+} from "../../api/cluster";
 import { cancelStop, getStops, type PlannedStop } from "../../api/stops";
-import { formatBytes, formatDuration, formatTime, sentence } from "../../lib/format";
+import { formatBytes, formatCount, formatDuration, formatTime, sentence } from "../../lib/format";
 import { useLoad } from "../../lib/use-load";
 import { useGlobalRights } from "../../shell/global-rights";
 import { confirmAction, openDialog } from "../../ui/dialog";
@@ -30,6 +38,24 @@ const DRIVE_STATES: Record<Drive["state"], [string, Tone]> = {
 
 const byText = (left: string, right: string) => left.localeCompare(right, "en", { numeric: true });
 
+const formatLatency = (microseconds: number) => `${(microseconds / 1000).toFixed(microseconds < 10_000 ? 2 : 0)} ms`;
+
+function DriveMeasures({ drive }: { drive: Drive }) {
+  const facts = [
+    drive.damaged_shards && formatCount(drive.damaged_shards, "damaged shard"),
+    drive.io_errors && formatCount(drive.io_errors, "I/O error"),
+    drive.read_microseconds && `read ${formatLatency(drive.read_microseconds)}`,
+    drive.flush_microseconds && `flush ${formatLatency(drive.flush_microseconds)}`,
+  ].filter(Boolean);
+  return facts.length > 0 ? (
+    <p class="hint">
+      {facts.map((fact) => (
+        <span key={fact}>{fact}</span>
+      ))}
+    </p>
+  ) : null;
+}
+
 function DriveRow({ host, drive, reload }: { host: Host; drive: Drive; reload: () => void }) {
   const may = useGlobalRights();
   const online = isOnline(host, drive);
@@ -46,8 +72,10 @@ function DriveRow({ host, drive, reload }: { host: Host; drive: Drive; reload: (
     drive.state === "draining"
       ? { label: "Cancel the drain", icon: mdiUndo, run: () => setDraining(drive.id, false).then(reload, toastError) }
       : { label: "Drain", icon: mdiTrayArrowUp, run: drain };
+  const hasNewErrors = online && Boolean(drive.unacknowledged_errors);
+  const acknowledge = () => acknowledgeErrors(drive.id).then(reload, toastError);
   return (
-    <li class={`drive ${tone}`}>
+    <li class={`drive ${hasNewErrors ? "warn" : tone}`}>
       <Icon path={mdiHarddisk} />
       <div class="grow">
         <div class="drive-name" title={drive.directory}>
@@ -62,15 +90,20 @@ function DriveRow({ host, drive, reload }: { host: Host; drive: Drive; reload: (
         <p class="hint">
           <span class="status">
             {online && drive.state === "draining" && drive.slots === 0 ? "Drained" : state}
+            {hasNewErrors && ", new errors"}
             {online && drive.slow && ", slow"}
             {online && drive.saturated && ", saturated"}
           </span>
           {online && `${formatBytes(usedBytes)} of ${formatBytes(drive.total_bytes)}`}
         </p>
+        <DriveMeasures drive={drive} />
       </div>
       <Menu
         label={`Actions for ${drive.directory}`}
-        items={[may.drain && !host.removal && !drive.metadata_only && command]}
+        items={[
+          may.drain && !host.removal && !drive.metadata_only && command,
+          may.scrub && hasNewErrors && { label: "Acknowledge the errors", icon: mdiCheck, run: acknowledge },
+        ]}
       />
     </li>
   );

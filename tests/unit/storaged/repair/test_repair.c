@@ -451,10 +451,10 @@ static void read_damaged(struct io *io, struct node *node)
     require_whole(io, node);
     assert_true(counter_value(node->storage->repair->blocks) > 0);
     /* A read that is late may be decoded also when all is whole; none meets damage. */
-    uint64_t corrupt = counter_value(node->storage->corrupt_cells);
+    uint64_t corrupt = counter_value(node->storage->suspect_reads);
     assert_true(corrupt > 0);
     read_blocks(io, node);
-    assert_int_equal(counter_value(node->storage->corrupt_cells), corrupt);
+    assert_int_equal(counter_value(node->storage->suspect_reads), corrupt);
     require_nothing_else(io, node, many_of(node)->blocks, BLOCKS);
     node_stop(io, node);
     /* As the segments tell it. */
@@ -462,7 +462,7 @@ static void read_damaged(struct io *io, struct node *node)
     node->world = kv_memory_world_new();
     assert_int_equal(node_start(io, node), OK);
     read_blocks(io, node);
-    assert_int_equal(counter_value(node->storage->corrupt_cells), corrupt);
+    assert_int_equal(counter_value(node->storage->suspect_reads), corrupt);
     node_stop(io, node);
 }
 

@@ -68,11 +68,11 @@ static uint64_t errors_of(struct io *io, struct node *node)
 static void read_without_damage(struct io *io, struct node *node)
 {
     struct storage *storage = node->storage;
-    uint64_t corrupt = counter_value(storage->corrupt_cells);
+    uint64_t corrupt = counter_value(storage->suspect_reads);
     uint64_t decoded = counter_value(storage->reads_decoded);
     uint64_t hedged = counter_value(storage->reads_hedged);
     read_blocks(io, node);
-    assert_int_equal(counter_value(storage->corrupt_cells), corrupt);
+    assert_int_equal(counter_value(storage->suspect_reads), corrupt);
     assert_int_equal(storage_bad_count(storage), 0);
     assert_true(counter_value(storage->reads_decoded) - decoded <=
                 counter_value(storage->reads_hedged) - hedged);

@@ -89,22 +89,15 @@ struct poll {
     struct claim claim;
     char rival[HOST_ADDRESS_BYTES_MAX];
     uint64_t missed_start; /* the latest that the drives do not know of; 0: none */
+    const char *objector;  /* has recorded it */
     bool has_quorum;       /* according to any witness */
     uint32_t count;
     struct witness witnesses[WITNESSES_MAX];
 };
 
-/* Comparing the previous start also exposes a copy that has caught up by starting in isolation. */
-static bool has_missed(const struct cluster *cluster, const struct verdict *verdict)
+static void ask_verdict(struct io *io, const struct witness *witness, struct rpc_peer *peer)
 {
-    const struct member *previous = &cluster->previous;
-    return verdict->starts >= cluster->hello.starts ||
-           (previous->life != 0 && verdict->life != previous->life &&
-            verdict->starts >= previous->starts);
-}
-
-static void ask_verdict(struct io *io, struct poll *poll, struct rpc_peer *peer)
-{
+    struct poll *poll = witness->poll;
     AUTO_VALUE(bytes) head = {.max = RPC_HEAD_BYTES_MAX};
     AUTO_VALUE(rpc_answer) answer = {0};
     struct verdict verdict = {0};
@@ -120,8 +113,11 @@ static void ask_verdict(struct io *io, struct poll *poll, struct rpc_peer *peer)
     if (verdict.rival[0] != '\0')
         memcpy(poll->rival, verdict.rival, sizeof poll->rival);
     poll->has_quorum |= verdict.has_quorum;
-    if (has_missed(poll->cluster, &verdict) && verdict.starts > poll->missed_start)
+    if (start_count_lacks(poll->cluster, verdict.starts, verdict.life) &&
+        verdict.starts > poll->missed_start) {
         poll->missed_start = verdict.starts;
+        poll->objector = witness->address;
+    }
 }
 
 static void ask_fiber(struct io *io, void *argument)
@@ -138,7 +134,7 @@ static void ask_fiber(struct io *io, void *argument)
     if (err == OK && probe.hello.life != poll->claim.life) {
         if (poll->claim.node_id != 0 && probe.hello.node_id == poll->claim.node_id)
             memcpy(poll->rival, witness->address, sizeof poll->rival);
-        ask_verdict(io, poll, probe.peer);
+        ask_verdict(io, witness, probe.peer);
         cluster_ask_if_removed(io, cluster, probe.peer);
     }
     probe_close(io, cluster, &probe);
@@ -210,20 +206,35 @@ static enum err await_quorum(struct io *io, struct poll *poll)
     return ERR_STALE;
 }
 
+static enum err refuse_start(const struct poll *poll)
+{
+    if (poll->cluster->has_conflict)
+        log_error("cluster: cannot join: this host has changes that the other hosts lack, so those "
+                  "were restored from older copies. To keep the changes, stop those hosts, give "
+                  "them their original drives, and delete the file " CLUSTER_CONFLICT_FILE
+                  " from this host's drives. To erase the changes, start this host once with "
+                  "--accept-loss");
+    else
+        log_error("cluster: cannot join: this host's drives are outdated copies; start it with its "
+                  "current drives, on which %s has seen it run. To use these instead, start it "
+                  "once with --accept-loss, which erases the objects that the other hosts do not "
+                  "know. If those hosts are the restored ones, stop them instead",
+                  poll->objector);
+    return ERR_STALE;
+}
+
 static enum err conclude(struct io *io, struct poll *poll)
 {
     struct cluster *cluster = poll->cluster;
     TRY(check_objections(poll));
-    if (poll->missed_start == 0)
+    if (poll->missed_start == 0 && !cluster->has_conflict)
         return OK;
-    if (cluster->discard_votes == NULL) {
-        log_error("cluster: cannot join: this host's drives are outdated copies; start it with its "
-                  "current drives, those that it last ran on. To use these instead, start it once "
-                  "with --accept-loss, which keeps their shards");
-        return ERR_STALE;
-    }
+    if (cluster->discard_votes == NULL)
+        return refuse_start(poll);
     TRY(await_quorum(io, poll));
     TRY(cluster->discard_votes(io, cluster->context));
+    cluster->lineage.count = 0;
+    start_count_forget_others(cluster);
     if (cluster->hello.starts <= poll->missed_start)
         cluster->hello.starts = poll->missed_start + 1;
     return OK;

@@ -414,17 +414,17 @@ static void exchange_with_all(struct io *io, struct cluster *cluster)
     }
 }
 
-/* The list of replaced hosts has the format of the host file, without a key. */
-static enum err keep_file(struct io *io, struct cluster *cluster, bool is_replaced,
+/* The other lists have the format of the host file, without a key. */
+static enum err keep_file(struct io *io, struct cluster *cluster, const struct members *list,
                           cluster_keep_fn *write)
 {
     struct kept *kept = OPENSSL_secure_zalloc(sizeof *kept);
     AUTO_VALUE(bytes) text = {.max = CLUSTER_KEPT_BYTES_MAX};
     assert(kept != NULL); /* its size is reckoned with */
-    if (!is_replaced)
+    if (list == &cluster->members)
         memcpy(kept->key, cluster->secrets->key, sizeof kept->key);
     kept->starts = cluster->stored_starts;
-    kept->members = is_replaced ? cluster->replaced : cluster->members;
+    kept->members = *list;
     enum err err = kept_encode(kept, &text);
     OPENSSL_secure_clear_free(kept, sizeof *kept);
     if (err == OK)
@@ -440,9 +440,9 @@ static enum err keep(struct io *io, struct cluster *cluster, cluster_keep_fn *wr
         return OK;
     for (uint64_t saved = 0; saved != members_hash(&cluster->replaced);) {
         saved = members_hash(&cluster->replaced); /* it can change during the write */
-        TRY(keep_file(io, cluster, true, cluster->keep_replaced));
+        TRY(keep_file(io, cluster, &cluster->replaced, cluster->keep_replaced));
     }
-    return keep_file(io, cluster, false, write);
+    return keep_file(io, cluster, &cluster->members, write);
 }
 
 enum err cluster_keep_everywhere(struct io *io, struct cluster *cluster)
@@ -545,7 +545,11 @@ static enum err add_own(struct io *io, struct cluster *cluster)
         log_error("cluster: cannot add a host: the cluster already has the maximum of %d",
                   CLUSTER_HOSTS_MAX);
     cluster->table_changed = true;
-    return err;
+    TRY(err);
+    start_count_add(cluster, &own);
+    if (cluster->keep_starts != NULL) /* a failure only shortens the lineage */
+        (void)keep_file(io, cluster, &cluster->lineage, cluster->keep_starts);
+    return OK;
 }
 
 enum err cluster_join(struct io *io, struct cluster *cluster,
@@ -564,6 +568,7 @@ enum err cluster_join(struct io *io, struct cluster *cluster,
         TRY(add_own(io, cluster));
     TRY(keep(io, cluster, cluster->keep));
     cluster->is_entry_pending = false;
+    cluster->joined_ns = io_now_ns(io);
     connections_follow(io, cluster->connections, &cluster->members, node_id);
     return task_start(io, &EXCHANGE_TASK, cluster, NULL);
 }
@@ -720,9 +725,7 @@ static enum err start(struct io *io, struct cluster *cluster, const struct clust
         cluster_set_tombstones(cluster, options->tombstones);
     if (cluster->hello.starts < options->starts_min)
         cluster->hello.starts = options->starts_min;
-    const struct member *own = members_find(&cluster->members, options->node_id);
-    if (own != NULL && !member_has_restarted(own->starts, cluster->hello.starts))
-        cluster->previous = *own;
+    TRY(start_count_load(cluster, options->starts));
     cluster->hello.starts++;
     assert(options->incarnation.bytes <= sizeof cluster->incarnation);
     if (options->incarnation.bytes > 0)
@@ -757,6 +760,8 @@ enum err cluster_open(struct io *io, const struct cluster_options *options,
                                 .is_gateway = options->gateway,
                                 .is_plain = options->plain,
                                 .keep = options->keep,
+                                .keep_starts = options->keep_starts,
+                                .has_conflict = options->has_conflict,
                                 .keep_everywhere = options->keep_everywhere,
                                 .has_quorum = options->has_quorum,
                                 .keep_replaced = options->keep_replaced,
@@ -793,6 +798,15 @@ void cluster_rest(struct io *io, struct cluster *cluster)
     task_stop(io, NULL, cluster);
     fiber_group_wait(io, &cluster->fibers);
     start_count_finish(io, cluster);
+}
+
+void cluster_withdraw(struct io *io, struct cluster *cluster)
+{
+    cluster->is_displaced = true;
+    cluster_rest(io, cluster);
+    cluster->is_entry_pending = true; /* no table is merged any more */
+    start_count_forget_others(cluster);
+    (void)keep(io, cluster, cluster->keep); /* or the originals need a recovery */
 }
 
 void cluster_stop(struct io *io, struct cluster *cluster)

@@ -34,6 +34,7 @@ struct cluster {
     cluster_keep_fn *keep;
     enum err (*check_growth)(struct io *io, void *context);
     cluster_keep_fn *keep_replaced;
+    cluster_keep_fn *keep_starts;
     enum err (*discard_votes)(struct io *io, void *context);
     cluster_keep_fn *keep_everywhere;
     bool (*has_quorum)(void *context);
@@ -48,7 +49,9 @@ struct cluster {
     struct hello hello;
     struct members members;  /* with this one, once it joined */
     struct members replaced; /* the last entries of hosts that have lost their seats */
-    struct member previous;  /* its own entry before this start; zeros: unknown */
+    struct members lineage;  /* its own entries at its latest starts, oldest first, without a gap */
+    uint64_t joined_ns;
+    bool has_conflict;
     uint64_t stored_starts;  /* written to the host file; not below durable_starts */
     uint64_t durable_starts; /* may be announced; not below hello.starts */
     uint64_t advanced_ns;    /* when the count was last due; 0: it does not advance */
@@ -102,6 +105,13 @@ enum err cluster_keep_everywhere(struct io *io, struct cluster *cluster);
 
 /* --- start_count.c; only from the fiber that writes the host file --- */
 
+/* Load the lineage, which must lead to the start that `cluster->hello.starts` still counts. */
+enum err start_count_load(struct cluster *cluster, struct slice text);
+void start_count_add(struct cluster *cluster, const struct member *own);
+/* Whether a start that another host has recorded ran on other drives than these. */
+bool start_count_lacks(const struct cluster *cluster, uint64_t starts, uint64_t life);
+/* What this host has recorded of the others belongs to another history than theirs. */
+void start_count_forget_others(struct cluster *cluster);
 /* Advance the count if that is due. */
 void start_count_step(struct io *io, struct cluster *cluster);
 /* Advance it a last time, and tell other members. Takes six seconds at most. */

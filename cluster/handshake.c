@@ -67,6 +67,21 @@ bool cluster_is_refused_as_copy(const struct cluster *cluster, struct rpc_peer *
     return strstr(state.trouble, refusal) != NULL;
 }
 
+uint64_t cluster_find_objector(struct io *io, const struct cluster *cluster)
+{
+    AUTO_STRING refusal = mem_format(HELLO_OUTDATED_REFUSAL, cluster->hello.life);
+    for (uint32_t i = 0; i < cluster->members.count; i++) {
+        uint64_t id = cluster->members.of[i].node_id;
+        struct rpc_peer *peer = connections_find(io, cluster->connections, id);
+        struct rpc_peer_state state = {0};
+        if (peer != NULL)
+            rpc_peer_get_state(peer, &state);
+        if (strstr(state.trouble, refusal) != NULL)
+            return id;
+    }
+    return 0;
+}
+
 /* I431, I432. A starting host is judged too: its incarnation could fence this one, and
  * a connection to it outlasts its start. */
 static enum err judge_process(struct io *io, const struct judgement *judgement,

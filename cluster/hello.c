@@ -1,5 +1,6 @@
 /* See hello.h. */
 #include "hello.h"
+#include <inttypes.h>
 #include <openssl/crypto.h>
 #include <openssl/evp.h>
 #include <openssl/hmac.h>
@@ -77,11 +78,11 @@ static bool key_fits(const struct member *known, const struct hello *hello,
 enum err hello_judge_start(const struct member *known, const struct hello *hello,
                            struct bytes *out_reason)
 {
-    if (hello->starts < known->starts && hello->life != known->life)
-        return refuse(out_reason, "the host's drives are outdated copies");
-    if (hello->starts == known->starts && hello->life != known->life)
-        return refuse(out_reason, "two hosts have started from copies of the same drives");
-    return OK;
+    if (!member_supersedes(known, hello->starts, hello->life))
+        return OK;
+    bytes_append_format(out_reason, HELLO_OUTDATED_REFUSAL " of the drives of %.80s", hello->life,
+                        known->address);
+    return ERR_MISMATCH;
 }
 
 static enum err judge_member(const struct hello *own, const struct members *members,

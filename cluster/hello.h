@@ -27,3 +27,6 @@ enum err hello_judge(const struct hello *own, const struct members *members, str
 /* The part of it that refuses drives that have missed the start recorded in `known`. */
 enum err hello_judge_start(const struct member *known, const struct hello *hello,
                            struct bytes *out_reason);
+
+/* The beginning of that refusal. Part of the protocol: the refused process recognizes its life. */
+#define HELLO_OUTDATED_REFUSAL "process %016" PRIx64 " runs on outdated copies"

@@ -1,8 +1,10 @@
-/* Advances the count of starts while the host runs and when it stops (I424). Otherwise a snapshot
- * of a running host would pass for it until its next start, however old the snapshot is.
+/* The count of starts, by which copies of a host's drives are recognized. It also advances while
+ * the host runs and when it stops (I424). Otherwise a snapshot of a running host would pass for it
+ * until its next start, however old the snapshot is.
  *
  * A count is stored one period before it is announced, so that snapshots of all hosts from nearly
  * the same time still accept each other. */
+#include "cluster/host_file.h"
 #include "cluster_core.h"
 #include "runtime/deadline.h"
 
@@ -11,7 +13,54 @@
 #define PERIOD_NS_PER_HOST (30 * IO_NS_PER_S)
 #define STORE_NS (5 * IO_NS_PER_S)
 #define TELL_NS IO_NS_PER_S
+#define PROBATION_NS (60 * IO_NS_PER_S)
 enum { WITNESSES_MAX = 8 };
+
+/* --- the lineage, which exposes a copy whose count has caught up in isolation --- */
+
+enum err start_count_load(struct cluster *cluster, struct slice text)
+{
+    struct members *lineage = &cluster->lineage;
+    const struct member *own = members_find(&cluster->members, cluster->hello.node_id);
+    if (own == NULL || member_has_restarted(own->starts, cluster->hello.starts))
+        return OK; /* as after a recovery */
+    if (text.bytes > 0)
+        TRY(host_file_members(text, lineage));
+    /* Nobody has recorded a start that the host file lacks. An earlier release leaves a gap. */
+    while (lineage->count > 0 && lineage->of[lineage->count - 1].life != own->life)
+        lineage->count--;
+    if (lineage->count == 0)
+        start_count_add(cluster, own);
+    return OK;
+}
+
+void start_count_add(struct cluster *cluster, const struct member *own)
+{
+    struct members *lineage = &cluster->lineage;
+    assert(own->node_id == cluster->hello.node_id);
+    if (lineage->count == CLUSTER_HOSTS_MAX)
+        memmove(lineage->of, lineage->of + 1, --lineage->count * sizeof *own);
+    lineage->of[lineage->count++] = *own;
+}
+
+bool start_count_lacks(const struct cluster *cluster, uint64_t starts, uint64_t life)
+{
+    uint32_t count = cluster->lineage.count;
+    while (count > 0 && cluster->lineage.of[count - 1].starts > starts)
+        count--;
+    return starts >= cluster->hello.starts ||
+           (count > 0 && cluster->lineage.of[count - 1].life != life);
+}
+
+void start_count_forget_others(struct cluster *cluster)
+{
+    for (uint32_t i = 0; i < cluster->members.count; i++) {
+        if (cluster->members.of[i].node_id != cluster->hello.node_id)
+            cluster->members.of[i].starts = 0;
+    }
+}
+
+/* --- advancing --- */
 
 void cluster_advance_starts(struct cluster *cluster)
 {
@@ -25,7 +74,8 @@ static uint32_t find_witnesses(struct io *io, struct cluster *cluster,
                                uint64_t out_ids[WITNESSES_MAX])
 {
     uint32_t count = 0;
-    if (cluster->has_reported_copy || cluster->is_displaced || cluster->was_removed)
+    if (cluster->has_reported_copy || cluster->is_displaced || cluster->was_removed ||
+        cluster_find_objector(io, cluster) != 0)
         return 0;
     for (uint32_t i = 0; i < cluster->members.count && count < WITNESSES_MAX; i++) {
         if (incumbent_is_connected(io, cluster, &cluster->members.of[i]))
@@ -57,6 +107,11 @@ static void announce(struct cluster *cluster)
 void start_count_step(struct io *io, struct cluster *cluster)
 {
     uint64_t ids[WITNESSES_MAX];
+    /* Hosts that are started together must not depend on who was first. Later, clients do depend on
+     * this one, and the objection is reported instead. */
+    if (io_now_ns(io) - cluster->joined_ns < PROBATION_NS &&
+        cluster_find_objector(io, cluster) != 0)
+        cluster->is_displaced = true;
     uint64_t elapsed_ns = io_now_ns(io) - cluster->advanced_ns;
     if (cluster->advanced_ns == 0 || elapsed_ns < PERIOD_NS_MIN ||
         elapsed_ns < cluster->members.count * PERIOD_NS_PER_HOST)

@@ -67,7 +67,8 @@ static void depart(struct io *io, struct decommission *d, uint64_t delay_ns)
 static void give_way(struct io *io, const struct decommission *d)
 {
     if (!atomic_exchange(&d->cluster->is_displaced, true))
-        log_warn("node: another process runs as this host; restarting to find out which may stay");
+        log_warn("node: another process runs or has run as this host; restarting to find out which "
+                 "may stay");
     if (d->cluster->fence->starter != NULL)
         io_cancel(io, d->cluster->fence->starter);
 }

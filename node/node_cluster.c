@@ -21,6 +21,7 @@ enum { KIND_SEAL_KEY = 0x010 };
 #define ASK_NS (2 * IO_NS_PER_S)
 #define FILE_NAME "host"
 #define REPLACED_FILE_NAME "replaced-hosts"
+#define STARTS_FILE_NAME "host-starts"
 #define ENDPOINTS_FILE_NAME "endpoints"
 
 /* --- what stands on the drives --- */
@@ -57,6 +58,24 @@ static enum err keep_everywhere(struct io *io, void *context, struct slice text)
 static enum err keep_replaced(struct io *io, void *context, struct slice text)
 {
     return write_to_drives(io, context, REPLACED_FILE_NAME, text, ON_ANY_DRIVE);
+}
+
+static enum err keep_starts(struct io *io, void *context, struct slice text)
+{
+    return write_to_drives(io, context, STARTS_FILE_NAME, text, ON_ANY_DRIVE);
+}
+
+void node_cluster_withdraw(struct io *io, struct node_cluster *cluster)
+{
+    log_error("node: this host has committed changes that the metadata leader lacks; leaving the "
+              "cluster to protect them");
+    atomic_store(&cluster->is_displaced, true);
+    if (cluster->fence->starter != NULL)
+        io_cancel(io, cluster->fence->starter);
+    /* Without the file, the next start finds the conflict again. */
+    (void)write_to_drives(io, cluster, CLUSTER_CONFLICT_FILE,
+                          SLICE_LITERAL("See the server's log.\n"), ON_ANY_DRIVE);
+    cluster_withdraw(io, cluster->cluster);
 }
 
 static enum err discard_votes(struct io *io, void *context)
@@ -118,10 +137,10 @@ static void find_kept(struct io *io, const struct node_options *options, const c
     OPENSSL_secure_clear_free(text, DRIVE_FILE_BYTES_MAX);
 }
 
-static bool has_marker(struct io *io, const struct node_options *options)
+static bool has_marker(struct io *io, const struct node_options *options, const char *name)
 {
     for (uint32_t i = 0; i < options->directory_count; i++) {
-        AUTO_STRING path = mem_format("%s/metadata-made", options->directories[i]);
+        AUTO_STRING path = mem_format("%s/%s", options->directories[i], name);
         struct file_info info;
         if (io_stat(io, path, &info) == OK)
             return true;
@@ -289,10 +308,13 @@ static enum err open_from_drives(struct io *io, const struct node_options *optio
     AUTO_VALUE(bytes) kept = {.max = DRIVE_FILE_BYTES_MAX};
     AUTO_VALUE(bytes) replaced = {.max = DRIVE_FILE_BYTES_MAX};
     AUTO_VALUE(bytes) endpoints = {.max = ENDPOINTS_SAVED_BYTES_MAX};
+    AUTO_VALUE(bytes) starts = {.max = DRIVE_FILE_BYTES_MAX};
     find_kept(io, options, FILE_NAME, &kept);
+    find_kept(io, options, STARTS_FILE_NAME, &starts);
     find_kept(io, options, REPLACED_FILE_NAME, &replaced);
     load_endpoints(io, options, &endpoints);
     with.kept = bytes_slice(&kept);
+    with.starts = bytes_slice(&starts);
     with.replaced = bytes_slice(&replaced);
     with.endpoints = bytes_slice(&endpoints);
     /* Drives that were recovered from a backup must not be refused as older copies. */
@@ -308,7 +330,7 @@ static enum err open_cluster(struct io *io, const struct node_options *options,
     AUTO_VALUE(bytes) incarnation = {.max = META_INCARNATION_BYTES_MAX};
     TRY(node_fence_load(io, cluster->fence, options, identity->cluster_id));
     meta_incarnation_encode(&cluster->fence->own, &incarnation);
-    cluster->had_metadata = has_marker(io, options);
+    cluster->had_metadata = has_marker(io, options, "metadata-made");
     cluster->had_seal_key = seal_key_is_there(io, options->directories, options->directory_count);
     struct tombstones *tombstones = mem_new(struct tombstones);
     removal_tombstones_load(io, options, tombstones);
@@ -326,7 +348,9 @@ static enum err open_cluster(struct io *io, const struct node_options *options,
         .admit = node_fence_admit,
         .admit_context = cluster->fence,
         .tombstones = tombstones,
+        .has_conflict = has_marker(io, options, CLUSTER_CONFLICT_FILE),
         .keep = keep,
+        .keep_starts = keep_starts,
         .keep_everywhere = keep_everywhere,
         .has_quorum = has_quorum,
         .discard_votes = options->accepts_loss ? discard_votes : NULL,

@@ -35,6 +35,10 @@ struct node_cluster {
     const uint8_t *seal_key;
 };
 
+/* This host has committed changes that the cluster lacks. Note that on its drives and restart it,
+ * so that it is refused until the operator has decided (I426). */
+void node_cluster_withdraw(struct io *io, struct node_cluster *cluster);
+
 /* Of a node that runs in a cluster. */
 struct rpc_relay *node_relay(const struct node *node);
 

@@ -136,6 +136,20 @@ static void superseded(struct io *io, void *context, const struct meta_incarnati
     node_fence_give_way(io, metadata->fence, newer);
 }
 
+static void withdraw_fiber(struct io *io, void *cluster)
+{
+    node_cluster_withdraw(io, cluster);
+}
+
+/* On a fiber of its own, because the fenced group may cancel the caller. */
+static void conflicts(struct io *io, void *context)
+{
+    struct node_metadata *metadata = context;
+    if (!metadata->left &&
+        fiber_group_spawn(io, &metadata->asking, withdraw_fiber, metadata->cluster) != OK)
+        atomic_store(&metadata->cluster->is_displaced, true); /* the next start finds it again */
+}
+
 void node_metadata_leave_storage(struct io *io, struct node_metadata *metadata)
 {
     metadata->left = true;
@@ -248,6 +262,7 @@ static enum err start(struct io *io, const struct node_options *options,
         .drive_is_here = drive_is_here,
         .incarnation = metadata->fence->own,
         .superseded = superseded,
+        .conflicts = conflicts,
         .host_domains = host_domains,
         .host_is_replicaless = host_is_replicaless,
         .context = metadata,

@@ -4,6 +4,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/text_list.h"
+#include "cluster/cluster.h"
 #include "storaged/drive_file.h"
 #include "storaged/format.h"
 
@@ -64,6 +65,10 @@ static enum err discard_on_drives(struct io *io, const struct node_options *opti
         TRY(discard_votes(io, options, options->directories[i]));
         TRY(storage_raise_mount_counters(io, options->directories[i], counter));
         result = OK;
+    }
+    for (uint32_t i = 0; i < options->directory_count; i++) { /* last, in case of a crash */
+        if (is_drive[i])
+            TRY(drive_file_remove(io, options->directories[i], CLUSTER_CONFLICT_FILE));
     }
     return result;
 }

@@ -210,6 +210,12 @@ void check_recovery_conflict(struct io *io, struct check *check)
     check_report_if(check, node_has_recovery_conflict(io, check->node));
 }
 
+void check_objector(struct io *io, struct check *check)
+{
+    const struct cluster *cluster = node_cluster(check->node);
+    check_report_if(check, cluster != NULL && cluster_find_objector(io, cluster) != 0);
+}
+
 void check_recovery_hold(struct io *io, struct check *check)
 {
     (void)io;

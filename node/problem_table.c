@@ -22,13 +22,17 @@ const struct problem PROBLEMS[] = {
      BIT(5), ACTION},
     {"recovery_conflict", SEVERITY_CRITICAL, check_recovery_conflict,
      "another host was recovered independently", "see `shale admin recovery`", BIT(6), ACTION},
+    {"host_outdated", SEVERITY_CRITICAL, check_objector,
+     "serves from outdated copies of its drives",
+     "do not empty the hosts that refuse it, which have later changes; go back to the current "
+     "drives",
+     BIT(25), PER_HOST},
     {"metadata_below_target", SEVERITY_ERROR, check_metadata_target,
      "the metadata tolerates fewer failures than it should",
      .remedy = "bring back or replace the offline hosts or drives, and free space on full ones"},
     {"metadata_diverged", SEVERITY_WARNING, check_metric,
      "has replaced a metadata replica that diverged",
-     "unless other hosts were restored from copies, check its memory and its drives; then restart "
-     "it",
+     "check its memory and its drives, then restart it",
      .metric = "shale_meta_hash_mismatches_total", BIT(7), PER_HOST},
 
     /* --- hosts and drives --- */

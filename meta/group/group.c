@@ -310,11 +310,25 @@ enum err group_open(struct io *io, struct reconciler *r)
     return err;
 }
 
+/* I425. Entries and block ids are told apart by their terms. A crash loop must not use those up. */
+static void doubt_logs(struct io *io, struct meta_group *group)
+{
+    enum { SKIPPED_MIN = 32, SKIPPED_SPREAD = 96 };
+    for (uint32_t i = 0; i < group->replica_count; i++) {
+        struct meta_server *server = group->replicas[i];
+        uint32_t random = 0;
+        io_random(io, &random, sizeof random);
+        struct raft_status status;
+        raft_status_get(server->raft, &status);
+        bool has_terms = status.term % RECOVERY_TERMS < RECOVERY_TERMS / 4;
+        raft_doubt_log(server->raft, has_terms ? SKIPPED_MIN + random % SKIPPED_SPREAD : 0);
+    }
+}
+
 enum err group_run(struct io *io, struct reconciler *r)
 {
-    /* A single host has compared all logs instead (I423). */
-    for (uint32_t i = 0; r->group->hosts != NULL && i < r->group->replica_count; i++)
-        raft_doubt_log(r->group->replicas[i]->raft);
+    if (r->group->hosts != NULL) /* a single host has compared all logs instead (I423) */
+        doubt_logs(io, r->group);
     group_hurry(r->group);
     TRY(fiber_group_spawn(io, &r->fibers, group_reconcile_fiber, r));
     if (r->group->hosts == NULL)

@@ -213,7 +213,9 @@ static enum hash_verdict judge_replicas(const struct round *round)
     for (uint32_t i = 0; i < group->replica_count; i++) {
         struct meta_server *server = group->replicas[i];
         struct hash_vote own;
-        if (!cast_vote(server, round->index, &own))
+        /* Raft first: a different log is no faulty memory, and must not be replaced (I426). */
+        if (!cast_vote(server, round->index, &own) || raft_leader(server->raft) == 0 ||
+            server->applied_term != server->term)
             continue;
         enum hash_verdict verdict = hash_judge(round->votes, round->count, &own, round->all_voted);
         if (verdict == HASH_OUTVOTED)

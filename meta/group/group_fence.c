@@ -60,6 +60,28 @@ static enum err give_way(struct io *io, struct reconciler *r, const struct meta_
     return FAIL(ERR_FENCED, "superseded by incarnation=%" PRIu64, newer->number);
 }
 
+static void withdraw(struct io *io, void *argument)
+{
+    struct meta_group *root = argument;
+    const struct reconciler *r = root->reconciler;
+    if (r->stopping)
+        return;
+    meta_group_fence(io, root);
+    r->options.conflicts(io, r->options.context);
+}
+
+bool group_fence_conflict(struct io *io, struct reconciler *r)
+{
+    struct meta_group *root = group_root(r->group);
+    bool has_conflict = false;
+    for (uint32_t i = 0; i < r->drive_count; i++)
+        has_conflict |= r->drives[i]->server != NULL && r->drives[i]->server->has_conflict;
+    if (!has_conflict || r->group->hosts == NULL || root->reconciler->options.conflicts == NULL)
+        return false;
+    io_call(io, root->home, withdraw, root);
+    return true;
+}
+
 static enum err set_aside(struct io *io, struct reconciler *r, const struct survey_replica *replica)
 {
     const struct meta_offline_log *log = &replica->log.found;

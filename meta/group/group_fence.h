@@ -12,3 +12,7 @@ enum err group_fence_survey(struct io *io, struct reconciler *reconciler,
  * opened. ERR_FENCED: the drive supersedes the running group, which is fenced now. Any other error
  * is the drive's. */
 enum err group_fence_drive(struct io *io, struct reconciler *reconciler, struct group_drive *drive);
+
+/* Fence all groups of this host if one of these replicas conflicts with its leader (I426). False:
+ * none does, or nobody would act on it. */
+bool group_fence_conflict(struct io *io, struct reconciler *reconciler);

@@ -1,5 +1,4 @@
 /* The group as the owner of its replicas: what it does on each event of server_owner.h. */
-#include "base/log.h"
 #include "group_core.h"
 #include "group_hosts.h"
 #include "group_query.h"
@@ -28,14 +27,6 @@ static void on_changed(struct meta_server *server)
 
 static void on_failed(struct meta_server *server)
 {
-    if (server->has_conflict) {
-        log_error(
-            "meta: the leader lacks changes that this replica has committed. If a majority of "
-            "the hosts was restored from copies, the writes since then are lost; the replica "
-            "is kept directory=%s",
-            server->directory);
-        counter_add(server->group->hash_mismatches_total, 1);
-    }
     server->group->returning |= server->passing && server->group->reconciler != NULL;
     group_update(server->group);
     if (server->role == RAFT_LEADER && server->group->reconciler != NULL)

@@ -3,6 +3,7 @@
 #include "group_reconcile.h"
 #include "base/log.h"
 #include "group_core.h"
+#include "group_fence.h"
 #include "group_hosts.h"
 #include "group_leaving.h"
 #include "group_lend.h"
@@ -489,6 +490,8 @@ static void look_around(struct io *io, struct reconciler *r)
 /* True: look again soon. */
 static bool reconcile(struct io *io, struct reconciler *r)
 {
+    if (group_fence_conflict(io, r))
+        return false;
     fail_lost(r);
     look_around(io, r);
     r->settled = r->complete = false;

@@ -140,7 +140,8 @@ struct raft {
     uint64_t random;
     bool transfer_campaign;
     struct raft_votes votes;
-    bool doubts_log;      /* see raft_doubt_log */
+    bool doubts_log; /* see raft_doubt_log */
+    uint32_t skipped_terms;
     uint32_t doubt_ticks; /* since a quorum first granted its pre-vote; 0: none has yet */
 
     /* Leader only. */

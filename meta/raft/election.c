@@ -60,7 +60,9 @@ static void ask_for_votes(struct raft *raft, enum raft_message_type type, uint64
 static void start_vote(struct raft *raft)
 {
     raft_set_role(raft, RAFT_CANDIDATE, 0);
-    raft_set_hard_state(raft, raft->term + 1, raft->id);
+    raft_set_hard_state(raft, raft->term + 1 + (raft->doubts_log ? raft->skipped_terms : 0),
+                        raft->id);
+    raft->skipped_terms = 0;
     raft_reset_election_timer(raft);
     raft->votes = (struct raft_votes){0};
     ask_for_votes(raft, RAFT_VOTE, raft->term);
@@ -100,8 +102,9 @@ static void count_votes(struct raft *raft)
     }
 }
 
-void raft_doubt_log(struct raft *raft)
+void raft_doubt_log(struct raft *raft, uint32_t skipped_terms)
 {
+    raft->skipped_terms = skipped_terms;
     raft->doubts_log = raft->leader == 0;
 }
 

@@ -75,10 +75,11 @@ void server_receive_messages(struct meta_server *server)
         struct held_message *received = CONTAINER_OF(node, struct held_message, node);
         struct raft_message message;
         enum err err = raft_message_decode(bytes_slice(&received->bytes), &storage, &message);
-        if (err == OK)
+        if (err == OK) {
             err = raft_receive(server->raft, &message);
+            server->has_conflict |= err == ERR_CORRUPT;
+        }
         message_free(received);
-        server->has_conflict |= err == ERR_CORRUPT;
         if (err == ERR_CORRUPT)
             server_fail(server, err, "a message that conflicts with committed entries");
         else if (err == ERR_STALE)

@@ -1,11 +1,13 @@
 """Hosts that turn up with intact drives after they were replaced; see docs/operate/clusters.md."""
 
+import contextlib
 import json
 import signal
 import subprocess
+import time
 
 import pytest
-from problems import gauges
+from problems import assert_problems
 from server import NotStarted
 from test_backup import admin
 from test_range_recovery import BODIES, check
@@ -22,13 +24,13 @@ def address(host):
     return host.flags[host.flags.index("--cluster-address") + 1]
 
 
-def start_three(new_cluster, spare_count):
+def start_hosts(new_cluster, spare_count, count=3):
     """The spare hosts have addresses, but are in no list."""
-    cluster = new_cluster(3 + spare_count)
-    cluster.list = ",".join(map(address, cluster.hosts[:3]))
+    cluster = new_cluster(count + spare_count)
+    cluster.list = ",".join(map(address, cluster.hosts[:count]))
     for host in cluster.hosts:
         host.flags[host.flags.index("--cluster") + 1] = cluster.list
-    cluster.hosts, spares = cluster.hosts[:3], cluster.hosts[3:]
+    cluster.hosts, spares = cluster.hosts[:count], cluster.hosts[count:]
     cluster.start().wait_until_whole()
     fill(cluster.hosts[0])
     return cluster, spares
@@ -58,7 +60,7 @@ def count_hosts(host):
 
 @pytest.mark.parametrize("accepts_first", [False, True])
 def test_originals_bring_their_objects_back_at_new_addresses(new_cluster, accepts_first):
-    cluster, originals = start_three(new_cluster, 2)
+    cluster, originals = start_hosts(new_cluster, 2)
     survivor, *replacements = cluster.hosts
     for host, original in zip(replacements, originals, strict=True):
         swap_drives(host, original)
@@ -89,7 +91,7 @@ def test_originals_bring_their_objects_back_at_new_addresses(new_cluster, accept
 
 
 def test_an_original_returns_at_its_address_also_after_its_replacement_is_removed(new_cluster):
-    cluster, (spare,) = start_three(new_cluster, 1)
+    cluster, (spare,) = start_hosts(new_cluster, 1)
     first, _, host = cluster.hosts
     swap_drives(host, spare)
     host.start()
@@ -112,7 +114,7 @@ def test_an_original_returns_at_its_address_also_after_its_replacement_is_remove
 
 
 def test_a_rolling_start_without_volumes_is_undone_in_the_same_order(new_cluster):
-    cluster, spares = start_three(new_cluster, 3)
+    cluster, spares = start_hosts(new_cluster, 3)
     for host, spare in 2 * list(zip(cluster.hosts, spares, strict=True)):
         swap_drives(host, spare)
         host.start()
@@ -123,7 +125,7 @@ def test_a_rolling_start_without_volumes_is_undone_in_the_same_order(new_cluster
 
 
 def test_a_copy_is_refused_beside_its_original_and_needs_consent_once_it_is_outdated(new_cluster):
-    cluster, (spare,) = start_three(new_cluster, 1)
+    cluster, (spare,) = start_hosts(new_cluster, 1)
     first, second, host = cluster.hosts
     host.stop()
     copy_drives(host, spare)
@@ -146,7 +148,7 @@ def test_a_copy_is_refused_beside_its_original_and_needs_consent_once_it_is_outd
 
 @pytest.mark.parametrize("has_originals", [True, False])
 def test_snapshots_of_a_majority_are_refused_after_a_clean_stop(new_cluster, has_originals):
-    cluster, spares = start_three(new_cluster, 2)
+    cluster, spares = start_hosts(new_cluster, 2)
     witness, *restored = cluster.hosts
     snapshot(restored, spares)
     cluster.wait_until_whole()
@@ -172,21 +174,62 @@ def test_snapshots_of_a_majority_are_refused_after_a_clean_stop(new_cluster, has
     check(restored[0], {**BODIES, "later": b"later"})
 
 
-def test_a_witness_that_returns_late_reports_the_lost_writes_and_keeps_them(new_cluster):
-    cluster, spares = start_three(new_cluster, 2)
-    witness, *restored = cluster.hosts
+@pytest.mark.parametrize(("count", "goes_back"), [(2, True), (3, True), (3, False)])
+def test_a_host_with_later_changes_stays_out_of_a_restored_majority(new_cluster, count, goes_back):
+    cluster, spares = start_hosts(new_cluster, count - 1, count)
+    *restored, witness = cluster.hosts
     snapshot(restored, spares)
     cluster.wait_until_whole()
-    for number in range(5):
-        witness.client().put_object(Bucket="data", Key=f"later{number}", Body=b"later")
+    later = {f"later{number}": bytes([number]) * 150_000 for number in range(5)}
+    for key, body in later.items():
+        witness.client().put_object(Bucket="data", Key=key, Body=body)
     witness.stop()
     for host, spare in zip(restored, spares, strict=True):
         swap_drives(host, spare)
+    for _ in range(2):
+        with starting(*restored):
+            assert count == 2 or eventually(restored[0].is_ready, 60)
+            with contextlib.suppress(NotStarted):
+                witness.start().process.wait(60)
+        assert "this host has changes that the other hosts lack" in witness.log()
+        cluster.kill9()
+    if goes_back:
+        for host, spare in zip(restored, spares, strict=True):
+            swap_drives(host, spare)
+        for directory in witness.directories:
+            (directory / "history-conflict").unlink()
+    else:
+        witness.flags.append("--accept-loss")
+    cluster.start().wait_until_whole()
+    assert "unreferenced shards" not in witness.log() or not goes_back
+    check(witness, BODIES | later if goes_back else BODIES)
+
+
+@pytest.mark.parametrize("is_late", [False, True])
+def test_outdated_copies_that_start_first_give_way_or_are_reported(new_cluster, is_late):
+    cluster, spares = start_hosts(new_cluster, 2)
+    witness, *restored = cluster.hosts
+    snapshot(restored, spares)
+    cluster.wait_until_whole()
+    witness.client().put_object(Bucket="data", Key="later", Body=b"later")
+    for host, spare in zip(restored, spares, strict=True):
+        host.stop()
+        swap_drives(host, spare)
+    witness.stop()
     with starting(*restored):
         pass
-    witness.start()
-    assert eventually(lambda: gauges(restored[0])["metadata_diverged"] == 1, 60)
-    assert eventually(lambda: list(witness.directories[0].parent.glob("*/meta.old-*")), 60)
+    time.sleep(61 if is_late else 0)
+    with starting(witness):
+        if is_late:
+            assert_problems(restored[0], "host_outdated")
+        else:
+            assert [host.process.wait(60) for host in restored] == [1, 1]
+        for host, spare in zip(restored, spares, strict=True):
+            swap_drives(host, spare)
+        for host in restored:
+            host.start()
+    cluster.wait_until_whole()
+    check(restored[0], {**BODIES, "later": b"later"})
 
 
 def test_hosts_that_0_12_locked_out_return_after_the_upgrade(new_cluster, tmp_path):

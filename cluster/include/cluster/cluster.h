@@ -23,6 +23,8 @@ enum {
     CLUSTER_KEPT_BYTES_MAX = 48 << 10,
 };
 
+#define CLUSTER_CONFLICT_FILE "history-conflict"
+
 /* What another host of the same cluster says about its metadata and its release. */
 struct cluster_visitor {
     uint64_t member; /* its node id if it is in the member table, otherwise 0 */
@@ -50,6 +52,8 @@ struct cluster_options {
     uint64_t node_id;
     struct slice kept;      /* what `keep` was given last */
     struct slice replaced;  /* likewise, `keep_replaced` */
+    struct slice starts;    /* likewise, `keep_starts` */
+    bool has_conflict;      /* the host has withdrawn; see CLUSTER_CONFLICT_FILE */
     struct slice endpoints; /* as endpoints_options.saved */
     bool settled;           /* they have had metadata */
     struct metrics *metrics;
@@ -60,6 +64,7 @@ struct cluster_options {
     cluster_keep_fn *keep_everywhere;
     /* As `keep`, for the list of replaced hosts, which is another file of the same format. */
     cluster_keep_fn *keep_replaced;
+    cluster_keep_fn *keep_starts; /* likewise, for the list of its own starts; may be NULL */
     /* The drives are outdated copies: durably set aside every replica and acceptor, so that the
      * host can join. NULL: it is refused. */
     enum err (*discard_votes)(struct io *io, void *context);
@@ -108,6 +113,9 @@ void cluster_allow_growth(struct cluster *cluster);
 /* Every member has format version 13: from now on, and in cluster_rest, advance the count of starts
  * so that earlier copies of the drives become outdated. */
 void cluster_advance_starts(struct cluster *cluster);
+/* The others run on restored copies. As cluster_rest, but forget their starts, so that their
+ * originals are admitted. */
+void cluster_withdraw(struct io *io, struct cluster *cluster);
 /* Nothing is kept any more (cluster_options.keep); hosts are called and answered as before. */
 void cluster_rest(struct io *io, struct cluster *cluster);
 /* No host is called or answered any more. The rpc and the connections live until the end. */
@@ -132,6 +140,9 @@ void cluster_set_tombstones(struct cluster *cluster, const struct tombstones *to
 bool cluster_was_removed(const struct cluster *cluster);
 /* Another process has this host's id or seat. It must restart, so that cluster_claim decides. */
 bool cluster_is_displaced(const struct cluster *cluster);
+
+/* A member that refuses this process as an outdated copy, or 0. */
+uint64_t cluster_find_objector(struct io *io, const struct cluster *cluster);
 
 /* What a host sends to ask for a sealed key: it names the formats that the host can read. */
 struct slice cluster_seal_request(void);

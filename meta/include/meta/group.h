@@ -97,6 +97,9 @@ struct meta_group_options {
     /* A drive has a newer one: the group is fenced, and must be started again with it. May wait,
      * and may be NULL. */
     void (*superseded)(struct io *io, void *context, const struct meta_incarnation *newer);
+    /* With `peers`: a leader lacks entries that a replica here has committed. The group is fenced,
+     * and the host must stay out of the cluster (I426). May wait. NULL: the replica is replaced. */
+    void (*conflicts)(struct io *io, void *context);
     /* Set numbers that are equal for hosts in the same zone or rack, the more important level
      * first; voters are spread over them. 0: unknown. Any reactor; no wait. May be NULL. */
     void (*host_domains)(void *context, uint64_t host, uint8_t out_domains[2]);

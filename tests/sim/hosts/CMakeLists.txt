@@ -4,4 +4,4 @@ set_target_properties(sim_hosts PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BI
 target_link_libraries(sim_hosts PRIVATE sim_support meta_register raft)
 target_link_options(sim_hosts PRIVATE LINKER:--wrap=raft_message_encode,--wrap=acceptor_store_serve)
 
-shale_sim_test(hosts_0 check sim_hosts --seeds 11 --base 1)
+shale_sim_test(hosts_0 check sim_hosts --seeds 12 --base 1)

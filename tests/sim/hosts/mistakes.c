@@ -5,6 +5,7 @@
 #include "cluster/cluster.h"
 #include "node/removal.h"
 #include "oracle.h"
+#include "storaged/drive_file.h"
 
 static bool chance(struct run *run, uint32_t one_in)
 {
@@ -168,6 +169,19 @@ static void restore_beside(struct run *run)
     run_heal(run);
 }
 
+/* Up to three times. That must not make a copy current. */
+static void start_in_isolation(struct run *run, struct machine *copy)
+{
+    cut_from_members(run, copy);
+    for (uint32_t i = run_draw(run, 4); i > 0; i--) {
+        machine_start(copy);
+        run_pass(run, 3000);
+        machine_end(run, copy);
+    }
+    run_heal(run);
+    run_pass(run, 1000);
+}
+
 /* The first attempt is interrupted, often just as it sets its votes aside. */
 static void start_accepting_loss(struct run *run, struct machine *machine)
 {
@@ -208,6 +222,7 @@ static void start_an_outdated_copy(struct run *run)
         run_pass(run, 5000);
         machine_end(run, copy);
     }
+    start_in_isolation(run, copy);
     for (uint32_t i = 0; i < 2; i++)
         oracle_expect_refusal(run, copy);
     machine_end(run, copy);
@@ -238,15 +253,7 @@ static void restore_old_snapshots(struct run *run)
     run_pass(run, 3000);
     if (chance(run, 2))
         restart(run, last_member(run));
-    cut_from_members(run, copies[0]);
-    for (uint32_t i = run_draw(run, 4); i > 0;
-         i--) { /* starts in isolation do not make it current */
-        machine_start(copies[0]);
-        run_pass(run, 3000);
-        machine_end(run, copies[0]);
-    }
-    run_heal(run);
-    run_pass(run, 1000);
+    start_in_isolation(run, copies[0]);
     for (uint32_t i = 0; i < count; i++) {
         copies[i]->accepts_loss = count == run->member_count - 1 && chance(run, 2); /* no quorum */
         oracle_expect_refusal(run, copies[i]);
@@ -285,6 +292,52 @@ static void restore_recent_snapshots(struct run *run)
         run->members[i] = originals[i];
         oracle_expect_refusal(run, originals[i]);
         start_accepting_loss(run, originals[i]);
+    }
+}
+
+static enum err delete_conflict_files(struct io *io, struct host *host, void *unused)
+{
+    (void)unused;
+    for (uint32_t i = 0; i < host->world->drive_count; i++)
+        TRY(drive_file_remove(io, drives[i], "history-conflict"));
+    return OK;
+}
+
+/* Recent snapshots of all hosts but one elect a leader before that one starts. Going back to the
+ * originals must bring back every write. */
+static void restore_a_majority(struct run *run)
+{
+    struct machine *copies[MEMBERS_MAX];
+    struct machine *witness = last_member(run);
+    uint32_t count = run->member_count - 1;
+    for (uint32_t i = 0; i < count; i++) {
+        copies[i] = machine_copy(run, run->members[i], run->members[i]->name);
+        copies[i]->is_exempt = true;
+    }
+    for (uint32_t i = 0; i < KEYS; i++)
+        oracle_use(run, witness, false);
+    run_pass(run, 1000);
+    machine_stop(run, witness);
+    for (uint32_t i = 0; i < count; i++)
+        machine_crash(run->members[i]);
+    for (uint32_t i = 0; i < count; i++)
+        machine_start(copies[i]);
+    wait_until(&run->world, is_ready, copies[0]->host);
+    run_pass(run, 5000);
+    machine_start(witness);
+    run_pass(run, 30000);
+    bool has_joined = witness->host->running;
+    if (has_joined && run->member_count == 3)
+        run_fail(run, "a voter with later changes has joined restored copies", witness);
+    machine_end(run, witness);
+    for (uint32_t i = 0; i < count; i++)
+        machine_end(run, copies[i]);
+    CHECK(&run->world, on(witness->host, delete_conflict_files, NULL) == OK);
+    for (uint32_t i = 0; i < count + !has_joined; i++)
+        machine_start(run->members[i]);
+    if (has_joined) { /* it has recorded the copies, and can only be replaced */
+        run->members[count] = machine_new(run, witness->name);
+        machine_start(last_member(run));
     }
 }
 
@@ -375,4 +428,5 @@ const struct mistake mistakes[MISTAKE_COUNT] = {
     {"removed-host", start_a_removed_host},
     {"old-snapshots", restore_old_snapshots},
     {"recent-snapshots", restore_recent_snapshots},
+    {"restored-majority", restore_a_majority},
 };

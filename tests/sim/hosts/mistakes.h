@@ -8,5 +8,5 @@ struct mistake {
     void (*make_and_reverse)(struct run *run);
 };
 
-enum { MISTAKE_COUNT = 11 };
+enum { MISTAKE_COUNT = 12 };
 extern const struct mistake mistakes[MISTAKE_COUNT];

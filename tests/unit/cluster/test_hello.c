@@ -100,7 +100,7 @@ static void others_hear_why_not(void **state)
     judge(hello, key, secret, false, "outdated copies");
     hello = known;
     hello.life = 201;
-    judge(hello, key, secret, false, "copies of the same drives");
+    judge(hello, key, secret, false, "outdated copies");
     hello = known;
     hello.node_id = own.node_id;
     judge(hello, key, secret, false, "copies of the other's");

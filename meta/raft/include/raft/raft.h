@@ -191,8 +191,9 @@ DEFINE_AUTO(raft, raft_free)
 void raft_tick(struct raft *raft);
 
 /* The log may be a restored copy, and so may those of a majority. Until it has known a leader, the
- * replica gives every voter a bounded time to show a longer log before it begins a term. */
-void raft_doubt_log(struct raft *raft);
+ * replica gives every voter a bounded time to show a longer log before it begins a term. Its first
+ * campaign skips so many terms, which the originals may have used. */
+void raft_doubt_log(struct raft *raft, uint32_t skipped_terms);
 
 /* A message of a peer; borrowed.
  * ERR_STALE: the log has lost entries that it acknowledged: stop the replica with a report.

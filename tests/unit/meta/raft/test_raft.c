@@ -171,7 +171,7 @@ static struct raft *new_restarted_follower(void)
         .compacted_index = 2, .compacted_term = 1, .last_index = 5, .runs = runs, .run_count = 1};
     struct raft *raft = NULL;
     assert_int_equal(raft_new(&config, &raft), OK);
-    raft_doubt_log(raft);
+    raft_doubt_log(raft, 40);
     return raft;
 }
 
@@ -211,6 +211,7 @@ static uint32_t ticks_of_doubt(enum third_voter third)
         if (third != IS_SILENT)
             assert_int_equal(raft_receive(raft, &other), OK);
         raft_status_get(raft, &status);
+        assert_true(status.term == 1 || status.term == 42);
         ticks += status.role == RAFT_PRE_CANDIDATE;
     }
     return ticks;

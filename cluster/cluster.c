@@ -568,7 +568,6 @@ enum err cluster_join(struct io *io, struct cluster *cluster,
         TRY(add_own(io, cluster));
     TRY(keep(io, cluster, cluster->keep));
     cluster->is_entry_pending = false;
-    cluster->joined_ns = io_now_ns(io);
     connections_follow(io, cluster->connections, &cluster->members, node_id);
     return task_start(io, &EXCHANGE_TASK, cluster, NULL);
 }

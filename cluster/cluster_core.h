@@ -50,7 +50,6 @@ struct cluster {
     struct members members;  /* with this one, once it joined */
     struct members replaced; /* the last entries of hosts that have lost their seats */
     struct members lineage;  /* its own entries at its latest starts, oldest first, without a gap */
-    uint64_t joined_ns;
     bool has_conflict;
     uint64_t stored_starts;  /* written to the host file; not below durable_starts */
     uint64_t durable_starts; /* may be announced; not below hello.starts */

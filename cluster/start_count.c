@@ -13,7 +13,6 @@
 #define PERIOD_NS_PER_HOST (30 * IO_NS_PER_S)
 #define STORE_NS (5 * IO_NS_PER_S)
 #define TELL_NS IO_NS_PER_S
-#define PROBATION_NS (60 * IO_NS_PER_S)
 enum { WITNESSES_MAX = 8 };
 
 /* --- the lineage, which exposes a copy whose count has caught up in isolation --- */
@@ -107,11 +106,6 @@ static void announce(struct cluster *cluster)
 void start_count_step(struct io *io, struct cluster *cluster)
 {
     uint64_t ids[WITNESSES_MAX];
-    /* Hosts that are started together must not depend on who was first. Later, clients do depend on
-     * this one, and the objection is reported instead. */
-    if (io_now_ns(io) - cluster->joined_ns < PROBATION_NS &&
-        cluster_find_objector(io, cluster) != 0)
-        cluster->is_displaced = true;
     uint64_t elapsed_ns = io_now_ns(io) - cluster->advanced_ns;
     if (cluster->advanced_ns == 0 || elapsed_ns < PERIOD_NS_MIN ||
         elapsed_ns < cluster->members.count * PERIOD_NS_PER_HOST)

@@ -4,7 +4,6 @@ import contextlib
 import json
 import signal
 import subprocess
-import time
 
 import pytest
 from problems import assert_problems
@@ -205,8 +204,7 @@ def test_a_host_with_later_changes_stays_out_of_a_restored_majority(new_cluster,
     check(witness, BODIES | later if goes_back else BODIES)
 
 
-@pytest.mark.parametrize("is_late", [False, True])
-def test_outdated_copies_that_start_first_give_way_or_are_reported(new_cluster, is_late):
+def test_outdated_copies_that_start_first_are_reported(new_cluster):
     cluster, spares = start_hosts(new_cluster, 2)
     witness, *restored = cluster.hosts
     snapshot(restored, spares)
@@ -218,12 +216,8 @@ def test_outdated_copies_that_start_first_give_way_or_are_reported(new_cluster, 
     witness.stop()
     with starting(*restored):
         pass
-    time.sleep(61 if is_late else 0)
     with starting(witness):
-        if is_late:
-            assert_problems(restored[0], "host_outdated")
-        else:
-            assert [host.process.wait(60) for host in restored] == [1, 1]
+        assert_problems(restored[0], "host_outdated")
         for host, spare in zip(restored, spares, strict=True):
             swap_drives(host, spare)
         for host in restored:

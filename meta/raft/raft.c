@@ -306,7 +306,7 @@ static enum err receive_append(struct raft *raft, const struct raft_message *mes
         return OK;
     }
     if (!raft_log_matches(log, message->index, message->log_term)) {
-        if (message->index <= raft->commit)
+        if (message->index <= raft->commit && message->log_term != 0) /* no entry has term 0 */
             return report_conflict(message, message->index);
         refuse(raft, message->index, message->log_term);
         return OK;

@@ -388,7 +388,6 @@ struct meta_group *group_new(struct io *io, const struct meta_group_options *opt
     struct reconciler *r = mem_new(struct reconciler);
     group_init(io, group, options->metrics);
     group->reconciler = r;
-    group->label = "";
     group->command_bytes_max = LOG_ENTRY_BYTES_MAX; /* until a log here says otherwise */
     r->group = group;
     r->options = *options;

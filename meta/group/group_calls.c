@@ -477,6 +477,7 @@ static void register_metrics(struct meta_group *group, struct metrics *metrics)
 void group_init(struct io *io, struct meta_group *group, struct metrics *metrics)
 {
     group->home = io;
+    group->label = "";
     pthread_mutex_init(&group->summary_mutex, NULL);
     group->retain_from = UINT64_MAX;
     list_init(&group->inbox);

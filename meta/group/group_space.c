@@ -93,8 +93,7 @@ void group_assess_quorum_space(const struct meta_server *leader)
         space = quorum_lacks(leader, SPACE_FOR_DELETIONS) ? SPACE_FOR_NOTHING : SPACE_FOR_DELETIONS;
     if (space > group->quorum_space)
         log_warn("meta: too many followers have full drives; accepting %s%s",
-                 space == SPACE_FOR_DELETIONS ? "only deletions" : "no changes",
-                 group->label != NULL ? group->label : "");
+                 space == SPACE_FOR_DELETIONS ? "only deletions" : "no changes", group->label);
     group->quorum_space = space;
 }
 

@@ -5,11 +5,12 @@ add_subdirectory(register)
 add_subdirectory(recover)
 add_subdirectory(snapshots)
 add_subdirectory(site)
+add_subdirectory(health)
 
 # All roles of one host, assembled.
 shale_library(node
     SOURCES catalog_merger.c credentials.c decommission.c gateway_registry.c gateway_start.c
-            health.c health_advice.c node.c node_cluster.c node_fence.c node_metadata.c
+            node_health.c node.c node_cluster.c node_fence.c node_metadata.c
             outdated_host.c
             node_recovery.c readiness.c removal.c removal_files.c restore.c root_sync.c seal_key.c
             traffic.c node_kms.c node_register.c node_roles.c node_state.c upgrade.c
@@ -20,15 +21,14 @@ shale_library(node
             abandoned_key.c audit.c seal_key_search.c eviction_gate.c planned_stop.c stop_check.c
             import_search.c check_record.c checker.c recovery_accept.c version_audit.c
             recover.c recover_agent.c recover_drives.c
-            problems.c problem_table.c problem_checks_cluster.c problem_checks_services.c
     HEADERS node/recover.h node/host_calls.h node/trace.h
             node/audit.h node/upgrade_control.h node/maintenance.h
             node/credentials.h node/health.h node/node.h node/readiness_report.h node/removal.h
             node/restore.h node/generated_key.h node/pack_options.h node/traffic.h node/fencing.h
-            node/health_advice.h node/catalog_merge.h node/lost_found.h node/problems.h
+            node/catalog_merge.h node/lost_found.h
             node/recovery_check.h node/version_audit.h
     USES chunk_cipher node_register cluster cluster_metadata PkgConfig::CRYPTO
-    EXPORTS node_activity node_backup node_recover node_ranges node_site node_snapshots
+    EXPORTS node_activity node_backup node_health node_recover node_ranges node_site node_snapshots
             gateway kv meta storaged runtime)
 
 add_subdirectory(provision)

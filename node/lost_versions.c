@@ -10,7 +10,7 @@ enum { STEP_MS = 500, TIMEOUT_MS = 20000, REPEAT_MS = 3000, REPEAT_FACTOR = 10 }
 
 bool node_may_have_lost_data(void *context)
 {
-    return !atomic_load(&((struct node *)context)->data_is_readable);
+    return !health_data_is_readable(node_health_of(context));
 }
 
 /* Drives that are only offline, and a master key that this host lacks, can return. */

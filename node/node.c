@@ -22,7 +22,6 @@
 #include "meta/rename.h"
 #include "meta/replacement.h"
 #include "node/health.h"
-#include "node/problems.h"
 #include "node/removal.h"
 #include "node_core.h"
 #include "node_kms.h"
@@ -434,6 +433,7 @@ static enum err services_start(struct io *io, const struct node_options *options
 {
     struct node_metadata *metadata = &node->metadata;
     node->meta_client = meta_client_new(metadata->group);
+    node->health = node_health_new(io, node);
     meta_client_enable_caches(io, node->meta_client);
     TRY(node_register_start(io, &node->reg, &node->cluster, node->meta_client, node->readiness));
     if (options->roles == HOST_ROLE_GATEWAY)
@@ -489,8 +489,7 @@ static enum err services_start(struct io *io, const struct node_options *options
     TRY(start_site(io, options, node));
     if (node->cluster.cluster != NULL)
         TRY(node_ranges_start(io, node, node->metrics, is_steward, &node->ranges));
-    TRY(node_health_start(io, node, node->metrics));
-    TRY(task_start(io, &PROBLEMS_TASK, node, NULL));
+    TRY(health_start(io, node->health));
     node->serves_since_ns = io_now_ns(io);
     recover_agent_note_serving(node->agent, node->upgrade);
     return OK;
@@ -664,8 +663,7 @@ void node_stop(struct io *io, struct node *node)
     recover_agent_stop(io, node->agent);
     maintenance_stop(io, node->maintenance);
     decommission_stop(io, TAKE(node->decommission));
-    task_stop(io, &PROBLEMS_TASK, node);
-    task_stop(io, &HEALTH_TASK, node);
+    health_stop(io, node->health);
     task_stop(io, &LOST_VERSIONS_TASK, node);
     site_stop(io, TAKE(node->site));
     backup_runner_stop(io, TAKE(node->backup));
@@ -709,6 +707,7 @@ void node_stop(struct io *io, struct node *node)
     gateway_free(node->gateway);
     activity_free(node->activity);
     directory_free(node->directory);
+    health_free(node->health);
     checker_free(node->checker);
     packer_free(node->packer);
     kms_free(node->kms);

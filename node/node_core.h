@@ -56,12 +56,10 @@ struct node {
     struct replicator *replicator;
     struct site *site;
     struct snapshot_problems snapshot_problems;
-    _Atomic bool data_is_readable;     /* by the last assessment of HEALTH_TASK */
-    struct node_health recent_health;  /* that assessment */
-    uint64_t assessed_ns;              /* when it was made */
-    uint32_t outages;                  /* at the last step of PROBLEMS_TASK */
-    uint64_t outage_ended_ns;          /* when their number last fell */
-    _Atomic uint32_t stopped_services; /* for problems_stop */
+    struct host_health *health;
     bool has_seal_key, spreads_again;
     char credentials_path[CREDENTIALS_PATH_BYTES_MAX];
 };
+
+/* node_health.c. The storage and the metadata client exist. */
+struct host_health *node_health_new(struct io *io, struct node *node);

@@ -77,7 +77,7 @@ static enum err read_facts(struct io *io, struct packer *packer)
     TRY(rebalance_settings_read(io, packer->meta, &rebalance));
     TRY(audit_open(io, node_storage(node), &audit));
     meta_group_voters(node_meta(node), &voters);
-    struct metadata_parts parts = node_metadata_parts(io, node);
+    struct metadata_parts parts = health_metadata_parts(io, node_health_of(node));
     if (!parts.ranges.known) /* one has no replica online; the others have the root's target */
         parts.ranges = parts.root;
     packer->facts = (struct pack_facts){.mode = packer->agreement.agreed.mode,

@@ -161,7 +161,7 @@ void admin_show_cluster(struct io *io, const struct admin *admin, struct exchang
     char writes[STORAGE_WRITES_TEXT_BYTES];
     struct storage *storage = node_storage(admin->node);
     struct audit_counts counts;
-    struct node_health health = node_health_counted(io, admin->node, &counts);
+    struct node_health health = health_assess(io, node_health_of(admin->node), &counts);
     char warning[STORAGE_POLICY_WARNING_BYTES];
     if (storage_writes(io, storage, writes) != STORAGE_WRITES_NO_SPACE &&
         health.parts.full_groups > 0)
@@ -172,7 +172,8 @@ void admin_show_cluster(struct io *io, const struct admin *admin, struct exchang
     (void)storage_policy_warning(storage, warning); /* empty if there is none */
     json_t *data = describe_health(io, storage, counts);
     uint64_t degraded = (uint64_t)json_integer_value(json_object_get(data, "degraded_blocks"));
-    AUTO_VALUE(problem_report) report = problems_find(io, admin->node, &health, degraded);
+    AUTO_VALUE(problem_report)
+    report = problems_find(io, node_health_of(admin->node), &health, degraded);
     json_t *response = json_pack(
         "{s:o, s:o, s:o, s:o, s:o, s:o}", "actions", admin_describe_actions(&report), "hosts",
         list_hosts(io, admin->node), "data", data, "writes", text_or_null(writes), "warning",

@@ -72,7 +72,8 @@ static enum err look(struct io *io, struct node *node, struct slice bucket_name,
         json_decref(looked.shown);
         return err;
     }
-    struct node_health health = {.data = data, .parts = node_metadata_parts(io, node)};
+    struct node_health health = {.data = data,
+                                 .parts = health_metadata_parts(io, node_health_of(node))};
     health.metadata = metadata_assess(&health.parts);
     *out_answer = json_pack(
         "{s:o, s:s, s:i, s:i, s:i, s:i, s:i, s:o, s:o}", "bytes", admin_json_number(object->bytes),

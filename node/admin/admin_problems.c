@@ -64,7 +64,7 @@ static void add_absent(const struct problem_report *report, json_t *list)
 
 struct admin_result admin_list_problems(struct io *io, const struct admin_call *call)
 {
-    AUTO_VALUE(problem_report) report = problems_find_recent(io, call->node);
+    AUTO_VALUE(problem_report) report = problems_find_recent(io, node_health_of(call->node));
     json_t *response = admin_describe_problems(&report);
     if (admin_query_switch(call->query, "all"))
         add_absent(&report, json_object_get(response, "problems"));
@@ -75,7 +75,7 @@ void admin_render_problem_metrics(struct io *io, struct node *node, struct bytes
 {
     AUTO_VALUE(problem_report) report = {0};
     if (node != NULL)
-        report = problems_find_recent(io, node);
+        report = problems_find_recent(io, node_health_of(node));
     bytes_append_text(out, "# HELP shale_problem 1 if the problem is present, 0 if it is absent, "
                            "-1 if its check cannot run.\n# TYPE shale_problem gauge\n");
     for (const struct problem *problem = PROBLEMS; problem->code != NULL; problem++)

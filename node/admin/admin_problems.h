@@ -1,7 +1,7 @@
-/* The problems of node/problems.h in JSON and as a gauge. */
+/* The problems of node/health/problems.h in JSON and as a gauge. */
 #pragma once
 #include "admin.h"
-#include "node/problems.h"
+#include "node/health.h"
 
 #include <jansson.h>
 

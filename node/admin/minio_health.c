@@ -2,8 +2,8 @@
 #include "minio_health.h"
 
 #include "meta/voters.h"
+#include "node/health.h"
 #include "node/maintenance.h"
-#include "node/problems.h"
 
 enum probe { PROBE_NONE, PROBE_LIVE, PROBE_READY, PROBE_WRITE, PROBE_READ };
 
@@ -73,7 +73,7 @@ static unsigned judge(struct io *io, struct node *node, struct exchange *exchang
     exchange_header_format(exchange, name, "%u", status.voters / 2 + 1);
     if (maintenance)
         return node_can_stop_self(io, node) ? 200 : 412;
-    if (problems_stop(node, probe == PROBE_WRITE ? SERVICE_WRITES : SERVICE_READS))
+    if (problems_stop(node_health_of(node), probe == PROBE_WRITE ? SERVICE_WRITES : SERVICE_READS))
         return 503;
     return node_ready(node) || (probe == PROBE_READ && status.read_only) ? 200 : 503;
 }

@@ -3,7 +3,7 @@
 
 #include "admin_traffic.h"
 #include "meta/quota.h"
-#include "node/problems.h"
+#include "node/health.h"
 #include "node/traffic.h"
 #include "rpc/gateway_id.h"
 #include "runtime/deadline.h"
@@ -161,10 +161,10 @@ static void add_members(const struct callees *callees, const struct drive_totals
  * chosen to make that the number of further failures that are tolerated, or -1 during an outage. */
 static void add_health(struct io *io, struct node *node, uint32_t online, const struct page *page)
 {
-    struct node_health health = node_health_recent(io, node);
+    struct node_health health = health_recent(io, node_health_of(node));
     int32_t data = health.data.tolerates.drives, metadata = health.metadata.tolerates.drives;
     int32_t tolerated = data < metadata ? data : metadata;
-    bool writes = node_ready(node) && !problems_stop(node, SERVICE_WRITES);
+    bool writes = node_ready(node) && !problems_stop(node_health_of(node), SERVICE_WRITES);
     uint64_t read_quorum = tolerated < 0 ? online + 1 : excess(online, (uint64_t)tolerated);
     uint64_t write_quorum =
         writes ? storage_policy(node_storage(node)).parity_floor + 1u : online + 1;

@@ -3,7 +3,7 @@
 #include "stories.h"
 
 #include "base/mem.h"
-#include "node/problems.h"
+#include "node/health.h"
 #include "storaged/locate.h"
 
 enum { MIB = 1 << 20, SHORT_BYTES = 20 << 10, WIDTH = 6, CONNECTIONS = 8, REACTION_S = 30 };
@@ -143,7 +143,7 @@ static enum err read_view(struct io *io, struct host *host, void *argument)
     count = storage_other_drives(io, node_storage(host->node), others, 8, &unknown);
     for (uint32_t i = 0; i < count; i++)
         view->other_slow += others[i].slow;
-    AUTO_VALUE(problem_report) report = problems_find_recent(io, host->node);
+    AUTO_VALUE(problem_report) report = problems_find_recent(io, node_health_of(host->node));
     for (uint32_t i = 0; i < report.count; i++)
         view->problems += strcmp(report.findings[i].problem->code, "drive_slow") == 0;
     return OK;

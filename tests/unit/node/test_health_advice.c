@@ -1,5 +1,5 @@
 /* Status names the part of the metadata that is at fault, and that part's remedy. */
-#include "node/health_advice.h"
+#include "health_advice.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

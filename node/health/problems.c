@@ -1,9 +1,8 @@
-/* Runs the checks of the table; see node/problems.h. */
-#include "node/problems.h"
+/* Runs the checks of the table; see problems.h. */
+#include "problems.h"
 
 #include "cluster/cluster.h"
 #include "kms/manage.h"
-#include "node_core.h"
 #include "problem_check.h"
 #include "rpc/gateway_id.h"
 #include "runtime/deadline.h"
@@ -16,7 +15,6 @@
 enum { MESSAGE_BYTES_MAX = 2048, ANNOUNCE_MS = 1000 };
 /* Short, because monitoring must keep responding while the quorum is being lost. */
 #define READ_NS (2 * IO_NS_PER_S)
-/* Longer than a step of HEALTH_TASK in which every wait times out. */
 
 const char *severity_name(enum severity severity)
 {
@@ -75,9 +73,9 @@ void check_report_unknown(struct check *check)
     add_finding(check, true, message);
 }
 
-static uint64_t own_id(struct node *node)
+static uint64_t own_id(struct host_health *self)
 {
-    return storage_identity_of(node_storage(node))->node_id;
+    return storage_identity_of(self->of.storage)->node_id;
 }
 
 const char *check_address_of(const struct check *check, uint64_t node_id)
@@ -86,8 +84,8 @@ const char *check_address_of(const struct check *check, uint64_t node_id)
         if (check->facts->hosts[i].node_id == node_id)
             return check->facts->hosts[i].address;
     }
-    const struct cluster *cluster = node_cluster(check->node);
-    return cluster != NULL && node_id == own_id(check->node) ? cluster_own_address(cluster) : NULL;
+    const struct cluster *cluster = check->self->of.cluster;
+    return cluster != NULL && node_id == own_id(check->self) ? cluster_own_address(cluster) : NULL;
 }
 
 void check_report_host(struct check *check, uint64_t node_id)
@@ -97,7 +95,7 @@ void check_report_host(struct check *check, uint64_t node_id)
     if (!check->problem->is_per_host) {
         if (check->count == 0)
             check_report(check, "%s", summary);
-    } else if (node_id == own_id(check->node)) {
+    } else if (node_id == own_id(check->self)) {
         check_report(check, "this host %s", summary);
     } else if (address != NULL) {
         check_report(check, "host %s %s", address, summary);
@@ -110,7 +108,7 @@ void check_report_host(struct check *check, uint64_t node_id)
 void check_report_if(struct check *check, bool is_present)
 {
     if (is_present)
-        check_report_host(check, own_id(check->node));
+        check_report_host(check, own_id(check->self));
 }
 
 /* --- facts --- */
@@ -126,37 +124,38 @@ static void problem_facts_deinit(struct problem_facts *facts)
     mem_free(facts->hosts);
 }
 
-static struct problem_facts facts_of(struct node *node, const struct node_health *health)
+static struct problem_facts facts_of(struct host_health *self, const struct node_health *health)
 {
-    struct problem_facts facts = {.health = *health};
-    const struct cluster *cluster = node_cluster(node);
+    struct problem_facts facts = {.health = *health,
+                                  .process = self->of.process_state(self->home, self->of.context)};
+    const struct cluster *cluster = self->of.cluster;
     facts.hosts = mem_alloc_array(cluster != NULL ? CLUSTER_HOSTS_MAX : 1, sizeof *facts.hosts);
     if (cluster != NULL)
         facts.host_count = connections_show(cluster_connections(cluster), facts.hosts);
     return facts;
 }
 
-static struct problem_facts recent_facts(struct io *io, struct node *node)
+static struct problem_facts recent_facts(struct io *io, struct host_health *self)
 {
-    struct node_health health = node_health_recent(io, node);
-    struct problem_facts facts = facts_of(node, &health);
+    struct node_health health = health_recent(io, self);
+    struct problem_facts facts = facts_of(self, &health);
     struct storage_health repair;
-    if (storage_health(io, node_storage(node), &repair))
+    if (storage_health(io, self->of.storage, &repair))
         facts.degraded_blocks = repair.degraded_blocks;
     return facts;
 }
 
 /* False: the root does not respond. What cannot be read stays NULL. */
-static bool read_metadata(struct io *io, struct node *node, struct problem_facts *facts)
+static bool read_metadata(struct io *io, struct host_health *self, struct problem_facts *facts)
 {
     AUTO_VALUE(kms_inventory) keys = {0};
-    if (!node_ready(node) || kms_inventory_read(io, node_kms(node), &keys) != OK)
+    if (!facts->process.is_ready || kms_inventory_read(io, health_services(self).kms, &keys) != OK)
         return false;
     facts->keys = mem_new(struct kms_inventory);
     *facts->keys = keys;
     keys = (struct kms_inventory){0};
     /* Last, because a key range that is down can use up the time. */
-    (void)meta_event_target_list(io, node_meta_client(node), &facts->targets);
+    (void)meta_event_target_list(io, self->of.meta, &facts->targets);
     return true;
 }
 
@@ -172,28 +171,28 @@ static struct problem_report empty_report(void)
 
 static void add_announced(struct io *io, struct check *check)
 {
-    const struct cluster *cluster = node_cluster(check->node);
+    const struct cluster *cluster = check->self->of.cluster;
     if (cluster == NULL || check->problem->bit == 0)
         return;
     struct process_ids ids = connections_list_with(io, cluster_connections(cluster),
                                                    (enum host_problem)check->problem->bit);
     for (uint32_t i = 0; i < ids.count; i++) {
-        if (ids.of[i] != own_id(check->node) &&
+        if (ids.of[i] != own_id(check->self) &&
             (!check->covers_members || node_id_is_gateway(ids.of[i])))
             check_report_host(check, ids.of[i]);
     }
 }
 
-static struct problem_report run_checks(struct io *io, struct node *node,
+static struct problem_report run_checks(struct io *io, struct host_health *self,
                                         struct problem_facts *facts, bool reads_key_reports)
 {
     struct problem_report report = empty_report();
-    bool has_metadata = WITH_TIMEOUT(io, READ_NS, read_metadata(io, node, facts));
+    bool has_metadata = WITH_TIMEOUT(io, READ_NS, read_metadata(io, self, facts));
     SCOPED_TIMEOUT(io, READ_NS);
     if (has_metadata && reads_key_reports) /* on failure, the heartbeats stand in */
-        (void)kms_reports_read(io, node_kms(node), &facts->key_reports);
+        (void)kms_reports_read(io, health_services(self).kms, &facts->key_reports);
     for (const struct problem *problem = PROBLEMS; problem->code != NULL; problem++) {
-        struct check check = {node, problem, facts, &report, .stops = problem->stops};
+        struct check check = {self, problem, facts, &report, .stops = problem->stops};
         if (problem->reads_metadata && !has_metadata)
             check_report_unknown(&check);
         else
@@ -204,44 +203,45 @@ static struct problem_report run_checks(struct io *io, struct node *node,
     return report;
 }
 
-struct problem_report problems_find(struct io *io, struct node *node,
+struct problem_report problems_find(struct io *io, struct host_health *self,
                                     const struct node_health *health, uint64_t degraded_blocks)
 {
-    AUTO_VALUE(problem_facts) facts = facts_of(node, health);
+    AUTO_VALUE(problem_facts) facts = facts_of(self, health);
     facts.degraded_blocks = degraded_blocks;
     if (facts.host_count > 0) {
         uint32_t max = facts.host_count * STORAGE_DRIVES_MAX;
         facts.drives = mem_alloc_array(max, sizeof *facts.drives);
         facts.drive_count =
-            storage_other_drives(io, node_storage(node), facts.drives, max, &facts.silent_hosts);
+            storage_other_drives(io, self->of.storage, facts.drives, max, &facts.silent_hosts);
     }
-    return run_checks(io, node, &facts, true);
+    return run_checks(io, self, &facts, true);
 }
 
-struct problem_report problems_find_recent(struct io *io, struct node *node)
+struct problem_report problems_find_recent(struct io *io, struct host_health *self)
 {
-    AUTO_VALUE(problem_facts) facts = recent_facts(io, node);
-    return run_checks(io, node, &facts, false);
+    AUTO_VALUE(problem_facts) facts = recent_facts(io, self);
+    return run_checks(io, self, &facts, false);
 }
 
 /* --- the task, which sends no request and reads no metadata --- */
 
-static void count_outages(struct io *io, struct node *node, const struct problem_facts *facts)
+static void count_outages(struct io *io, struct host_health *self,
+                          const struct problem_facts *facts)
 {
-    uint32_t count = !node_ready(node);
-    count += problems_stop(node, SERVICE_READS);
-    count += problems_stop(node, SERVICE_WRITES);
+    uint32_t count = !facts->process.is_ready;
+    count += problems_stop(self, SERVICE_READS);
+    count += problems_stop(self, SERVICE_WRITES);
     for (uint32_t i = 0; i < facts->host_count; i++)
         count += !facts->hosts[i].here;
-    if (count < node->outages)
-        node->outage_ended_ns = io_now_ns(io);
-    node->outages = count;
+    if (count < self->outages)
+        self->outage_ended_ns = io_now_ns(io);
+    self->outages = count;
 }
 
 static enum err announce(struct io *io, struct task *task)
 {
-    struct node *node = task->owner;
-    AUTO_VALUE(problem_facts) facts = recent_facts(io, node);
+    struct host_health *self = task->owner;
+    AUTO_VALUE(problem_facts) facts = recent_facts(io, self);
     AUTO_VALUE(problem_report) report = empty_report();
     uint32_t found = 0, assigned = 0;
     for (const struct problem *problem = PROBLEMS; problem->code != NULL; problem++) {
@@ -250,20 +250,20 @@ static enum err announce(struct io *io, struct task *task)
         assert(!problem->reads_metadata);
         assert((assigned & problem->bit) == 0);
         assigned |= problem->bit;
-        struct check check = {node, problem, &facts, &report, .stops = problem->stops};
+        struct check check = {self, problem, &facts, &report, .stops = problem->stops};
         problem->check(io, &check);
         found |= check.count > 0 ? problem->bit : 0;
     }
-    atomic_store(&node->stopped_services, report.stopped);
-    count_outages(io, node, &facts);
-    if (node_cluster(node) != NULL)
-        connections_announce_problems(cluster_connections(node_cluster(node)), found);
+    atomic_store(&self->stopped_services, report.stopped);
+    count_outages(io, self, &facts);
+    if (self->of.cluster != NULL)
+        connections_announce_problems(cluster_connections(self->of.cluster), found);
     return OK;
 }
 
 const struct task_type PROBLEMS_TASK = TASK("problems", announce, ANNOUNCE_MS);
 
-bool problems_stop(const struct node *node, enum service service)
+bool problems_stop(const struct host_health *self, enum client_service service)
 {
-    return (atomic_load(&node->stopped_services) & service) != 0;
+    return (atomic_load(&self->stopped_services) & service) != 0;
 }

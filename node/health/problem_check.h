@@ -1,12 +1,14 @@
-/* What the checks of node/problems.h are given, and how they report. */
+/* What the checks of problems.h are given, and how they report. */
 #pragma once
+#include "health_core.h"
 #include "meta/events.h"
-#include "node/problems.h"
+#include "problems.h"
 #include "storaged/locate.h"
 
 /* Read once for several checks. A pointer is NULL if it was not wanted or could not be read. */
 struct problem_facts {
     struct node_health health;
+    struct process_state process;
     uint64_t degraded_blocks;
     struct host_state *hosts; /* the other members; never NULL */
     uint32_t host_count;
@@ -21,7 +23,7 @@ struct problem_facts {
 
 /* One run of one check. A check that reports nothing has found its problem absent. */
 struct check {
-    struct node *node;
+    struct host_health *self;
     const struct problem *problem;
     const struct problem_facts *facts;
     struct problem_report *report;
@@ -64,6 +66,6 @@ check_fn check_certificate_validity, check_certificate_expiry, check_tasks, chec
     check_replication_lag, check_site, check_site_lag, check_imports, check_notifications,
     check_notification_queues;
 
-/* health.c, which also reads this problem's bit in the reports of the other host. */
+/* host_health.c, which also reads this problem's bit in the reports of the other host. */
 enum { SHARED_METADATA_DRIVES_BIT = 22 };
 void check_metadata_drives_apart(struct io *io, struct check *check);

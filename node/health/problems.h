@@ -4,7 +4,7 @@
  * A check that cannot run reports its problem as unknown, never as absent (I300). Findings need no
  * credentials, so they name no bucket and no object. From reactor 0, except problems_stop. */
 #pragma once
-#include "node/health.h"
+#include "host_health.h"
 
 /* In ascending order. */
 enum severity {
@@ -17,7 +17,7 @@ enum severity {
 /* "ok", "warning", "unknown", "error" or "critical". */
 const char *severity_name(enum severity severity);
 
-enum service { SERVICE_READS = 1, SERVICE_WRITES = 2 };
+enum client_service { SERVICE_READS = 1, SERVICE_WRITES = 2 };
 
 struct check;
 
@@ -29,7 +29,7 @@ struct problem {
 
     const char *metric;  /* for checks that read one */
     uint32_t bit;        /* in heartbeats, if only one process can know of the problem */
-    uint32_t stops;      /* enum service: the cluster probes that it can fail */
+    uint32_t stops;      /* enum client_service: the cluster probes that it can fail */
     bool is_per_host;    /* the summary lacks its subject, which is a host or gateway */
     bool reads_metadata; /* so it is checked only on request, and is unknown without a quorum */
     bool is_action;      /* also listed in the older field "actions" of GET /cluster */
@@ -51,19 +51,16 @@ struct problem_report {
     struct finding *findings; /* in the order of the table */
     uint32_t count;
     enum severity severity; /* the worst */
-    uint32_t stopped;       /* enum service */
+    uint32_t stopped;       /* enum client_service */
 };
 void problem_report_deinit(struct problem_report *report);
 
 /* With an assessment that the caller has just made. Asks every member for its drives and reads its
  * key report, which also covers hosts of earlier releases. Takes at most a few seconds. */
-struct problem_report problems_find(struct io *io, struct node *node,
+struct problem_report problems_find(struct io *io, struct host_health *self,
                                     const struct node_health *health, uint64_t degraded_blocks);
 /* For periodic callers: relies on the last audit and on heartbeats, which are a few seconds old. */
-struct problem_report problems_find_recent(struct io *io, struct node *node);
+struct problem_report problems_find_recent(struct io *io, struct host_health *self);
 
 /* Whether a problem stopped the service about a second ago. One atomic load; from any reactor. */
-bool problems_stop(const struct node *node, enum service service);
-
-/* Announces this process's problems, and keeps problems_stop current. Its owner is the node. */
-extern const struct task_type PROBLEMS_TASK;
+bool problems_stop(const struct host_health *self, enum client_service service);

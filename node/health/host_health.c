@@ -1,13 +1,9 @@
-/* See node/health.h. */
-#include "node/health.h"
+/* See host_health.h. */
+#include "host_health.h"
 
 #include "base/mem.h"
-#include "checker.h"
 #include "cluster/cluster.h"
 #include "meta/voters.h"
-#include "node/fencing.h"
-#include "node_core.h"
-#include "node_register.h"
 #include "problem_check.h"
 #include "runtime/budget.h"
 #include "runtime/task.h"
@@ -29,11 +25,11 @@ static uint64_t zone_of(const struct storage *storage, uint64_t host)
 }
 
 /* Those that may keep a replica. */
-static void list_hosts(struct io *io, struct node *node, struct tolerance_layout *out)
+static void list_hosts(struct io *io, struct host_health *self, struct tolerance_layout *out)
 {
     uint64_t ids[1 + CLUSTER_HOSTS_MAX] = {0}; /* the first is this host */
-    const struct cluster *cluster = node_cluster(node);
-    const struct storage *storage = node_storage(node);
+    const struct cluster *cluster = self->of.cluster;
+    const struct storage *storage = self->of.storage;
     uint32_t count = 1;
     if (cluster != NULL)
         count += connections_list(io, cluster_connections(cluster), ids + 1);
@@ -62,7 +58,8 @@ static bool only_reads(const struct meta_voter_set *voters)
     return running > voters->count / 2 && running - count_full(voters) <= voters->count / 2;
 }
 
-static struct assessment assess_voters(struct node *node, const struct meta_voter_set *voters,
+static struct assessment assess_voters(struct host_health *self,
+                                       const struct meta_voter_set *voters,
                                        const struct tolerance_layout *layout,
                                        struct tolerance target)
 {
@@ -70,7 +67,7 @@ static struct assessment assess_voters(struct node *node, const struct meta_vote
     for (uint32_t i = 0; i < voters->count; i++) {
         const struct meta_voter *voter = &voters->of[i];
         fragments[i] = (struct fragment){.host = voter->host,
-                                         .zone = zone_of(node_storage(node), voter->host),
+                                         .zone = zone_of(self->of.storage, voter->host),
                                          .state = voter->runs ? FRAGMENT_GOOD : FRAGMENT_OFFLINE};
         if (voter->is_full)
             fragments[i].state = FRAGMENT_MISSING;
@@ -83,40 +80,30 @@ static struct assessment assess_voters(struct node *node, const struct meta_vote
 }
 
 /* Nothing is served without a majority of the register's acceptors either (I89). */
-static struct assessment assess_acceptors(struct io *io, struct node *node,
+static struct assessment assess_acceptors(struct host_health *self,
+                                          const struct meta_voter_set *acceptors,
                                           const struct tolerance_layout *layout,
                                           struct tolerance target)
 {
-    struct node_fencing fencing = node_fencing(io, node);
-    struct meta_voter_set set = {.count = fencing.acceptor_count};
-    if (set.count == 0)
-        return assessment_empty(target);
-    for (uint32_t i = 0; i < set.count; i++)
-        set.of[i] = (struct meta_voter){.host = fencing.acceptors[i].host,
-                                        .runs = fencing.acceptors[i].is_online};
-    return assess_voters(node, &set, layout, target);
-}
-
-static bool is_lease_refused(struct io *io, const struct node_register *reg)
-{
-    return node_register_obstacle(reg) != NULL && !host_lease_is_held(io, reg->lease);
+    return acceptors->count == 0 ? assessment_empty(target)
+                                 : assess_voters(self, acceptors, layout, target);
 }
 
 /* A host without a replica has `wanted` from the leader's last heartbeat, which may be older than
  * its own knowledge of the hosts. */
-static struct tolerance target_of(struct node *node, const struct meta_voters *voters,
+static struct tolerance target_of(struct host_health *self, const struct meta_voters *voters,
                                   const struct tolerance_layout *layout)
 {
-    bool is_outdated = voters->wanted < 3 && meta_group_eligible_hosts(node_meta(node)) >= 3;
+    bool is_outdated = voters->wanted < 3 && meta_group_eligible_hosts(self->of.root) >= 3;
     return tolerance_metadata_target(layout, is_outdated ? 3 : voters->wanted);
 }
 
 /* Metadata drives that fail together with another drive, because they share its file system. If
  * all drives share one, as in a trial, each directory counts as a drive, as for the data. */
-static int32_t count_shared(struct node *node)
+static int32_t count_shared(struct host_health *self)
 {
     struct drive_status drives[STORAGE_DRIVES_MAX];
-    uint32_t count = storage_drives(node->home, node_storage(node), drives, STORAGE_DRIVES_MAX);
+    uint32_t count = storage_drives(self->home, self->of.storage, drives, STORAGE_DRIVES_MAX);
     int32_t shared = 0;
     bool has_several = false;
     for (uint32_t i = 0; i < count; i++) {
@@ -136,18 +123,18 @@ static int32_t count_shared(struct node *node)
 void check_metadata_drives_apart(struct io *io, struct check *check)
 {
     (void)io;
-    check_report_if(check, count_shared(check->node) > 0);
+    check_report_if(check, count_shared(check->self) > 0);
 }
 
 /* The other host reports only that it has such drives, so assume the worst. */
-static int32_t count_shared_anywhere(struct node *node)
+static int32_t count_shared_anywhere(struct host_health *self)
 {
-    const struct cluster *cluster = node_cluster(node);
+    const struct cluster *cluster = self->of.cluster;
     enum host_problem problem = (enum host_problem)(1u << SHARED_METADATA_DRIVES_BIT);
     if (cluster != NULL &&
-        connections_list_with(node->home, cluster_connections(cluster), problem).count > 0)
+        connections_list_with(self->home, cluster_connections(cluster), problem).count > 0)
         return STORAGE_DRIVES_MAX;
-    return count_shared(node);
+    return count_shared(self);
 }
 
 static void deduct_drives(struct tolerance *tolerance, int32_t drives)
@@ -156,19 +143,19 @@ static void deduct_drives(struct tolerance *tolerance, int32_t drives)
         tolerance->drives = tolerance->drives > drives ? tolerance->drives - drives : 0;
 }
 
-static struct assessment assess_group(struct node *node, const struct meta_voters *voters,
+static struct assessment assess_group(struct host_health *self, const struct meta_voters *voters,
                                       const struct tolerance_layout *layout)
 {
-    struct tolerance target = target_of(node, voters, layout);
+    struct tolerance target = target_of(self, voters, layout);
     struct assessment own = {.target = target};
     if (voters->current.count > 0)
-        own = assess_voters(node, &voters->current, layout, target);
+        own = assess_voters(self, &voters->current, layout, target);
     if (voters->former.count > 0) {
-        struct assessment former = assess_voters(node, &voters->former, layout, target);
+        struct assessment former = assess_voters(self, &voters->former, layout, target);
         assessment_merge(&own, &former);
     }
     if (layout->host_count < 3) { /* the voters are on the drives of one host */
-        int32_t shared = count_shared_anywhere(node);
+        int32_t shared = count_shared_anywhere(self);
         deduct_drives(&own.tolerates, shared);
         deduct_drives(&own.target, shared);
     }
@@ -177,7 +164,7 @@ static struct assessment assess_group(struct node *node, const struct meta_voter
 
 /* The weakest of the ranges so far. */
 struct ranges_health {
-    struct node *node;
+    struct host_health *self;
     struct tolerance_layout layout;
     struct assessment worst;
     uint32_t full_voters, full_groups;
@@ -187,83 +174,79 @@ static void merge_range(void *context, uint64_t group, const struct meta_voters 
 {
     (void)group;
     struct ranges_health *health = context;
-    struct assessment own = assess_group(health->node, voters, &health->layout);
+    struct assessment own = assess_group(health->self, voters, &health->layout);
     metadata_merge(&health->worst, &own);
     health->full_voters += count_full(&voters->current);
     health->full_groups += only_reads(&voters->current);
 }
 
-struct metadata_parts node_metadata_parts(struct io *io, struct node *node)
+struct metadata_parts health_metadata_parts(struct io *io, struct host_health *self)
 {
     struct meta_voters voters;
-    struct ranges_health ranges = {.node = node};
-    meta_group_voters(node_meta(node), &voters);
-    list_hosts(io, node, &ranges.layout);
-    struct tolerance target = target_of(node, &voters, &ranges.layout);
+    struct ranges_health ranges = {.self = self};
+    meta_group_voters(self->of.root, &voters);
+    list_hosts(io, self, &ranges.layout);
+    struct tolerance target = target_of(self, &voters, &ranges.layout);
     ranges.worst = assessment_empty(target);
-    meta_group_visit_range_voters(node_meta(node), merge_range, &ranges);
-    return (struct metadata_parts){.root = assess_group(node, &voters, &ranges.layout),
-                                   .acceptors = assess_acceptors(io, node, &ranges.layout, target),
-                                   .ranges = ranges.worst,
-                                   .full_voters = ranges.full_voters + count_full(&voters.current),
-                                   .full_groups = ranges.full_groups + only_reads(&voters.current),
-                                   .is_lease_refused =
-                                       is_lease_refused(io, node_register_of(node))};
+    meta_group_visit_range_voters(self->of.root, merge_range, &ranges);
+    struct register_health reg = self->of.register_health(io, self->of.context);
+    return (struct metadata_parts){
+        .root = assess_group(self, &voters, &ranges.layout),
+        .acceptors = assess_acceptors(self, &reg.acceptors, &ranges.layout, target),
+        .ranges = ranges.worst,
+        .full_voters = ranges.full_voters + count_full(&voters.current),
+        .full_groups = ranges.full_groups + only_reads(&voters.current),
+        .is_lease_refused = reg.is_lease_refused};
 }
 
-struct assessment node_metadata_health(struct io *io, struct node *node)
+struct assessment health_of_metadata(struct io *io, struct host_health *self)
 {
-    struct metadata_parts parts = node_metadata_parts(io, node);
+    struct metadata_parts parts = health_metadata_parts(io, self);
     return metadata_assess(&parts);
 }
 
 /* --- both --- */
 
-static struct assessment audit_now(struct io *io, struct node *node,
+static struct assessment audit_now(struct io *io, struct host_health *self,
                                    struct audit_counts *out_counts)
 {
     AUTO(audit) audit = NULL;
     struct assessment data = {0};
-    if (audit_open(io, node_storage(node), &audit) == OK && audit_all(io, audit, &data) == OK &&
+    if (audit_open(io, self->of.storage, &audit) == OK && audit_all(io, audit, &data) == OK &&
         out_counts != NULL)
         *out_counts = audit_count(io, audit);
     return data;
 }
 
-static struct node_health complete(struct io *io, struct node *node, struct assessment data)
+static struct node_health complete(struct io *io, struct host_health *self, struct assessment data)
 {
     struct node_health health = {.data = data};
     uint64_t former_ns = io_set_deadline(io, io_now_ns(io) + CHECK_TIMEOUT_S * IO_NS_PER_S);
-    checker_assess(io, node, &health);
+    self->of.assess_versions(io, self->of.context, &health);
     (void)io_set_deadline(io, former_ns);
-    health.parts = node_metadata_parts(io, node);
+    health.parts = health_metadata_parts(io, self);
     health.metadata = metadata_assess(&health.parts);
     return health;
 }
 
-struct node_health node_health(struct io *io, struct node *node)
-{
-    return node_health_counted(io, node, NULL);
-}
-
-struct node_health node_health_counted(struct io *io, struct node *node,
-                                       struct audit_counts *out_counts)
+struct node_health health_assess(struct io *io, struct host_health *self,
+                                 struct audit_counts *out_counts)
 {
     if (out_counts != NULL)
         *out_counts = (struct audit_counts){0};
     uint64_t former_ns = io_set_deadline(io, io_now_ns(io) + AUDIT_TIMEOUT_S * IO_NS_PER_S);
-    struct assessment data = audit_now(io, node, out_counts);
+    struct assessment data = audit_now(io, self, out_counts);
     (void)io_set_deadline(io, former_ns);
-    return complete(io, node, data);
+    return complete(io, self, data);
 }
 
 /* An outage delays the audit, so the metadata is assessed anew. */
-struct node_health node_health_recent(struct io *io, struct node *node)
+struct node_health health_recent(struct io *io, struct host_health *self)
 {
-    struct node_health health = node->recent_health;
-    if (io_now_ns(io) - node->assessed_ns > ASSESSMENT_AGE_NS_MAX)
+    struct node_health health = self->recent_health;
+    if (io_now_ns(io) - self->assessed_ns > ASSESSMENT_AGE_NS_MAX)
         health = (struct node_health){.data_advice = NULL}; /* unknown */
-    health.parts = node_metadata_parts(io, node);
+    health.parts = health_metadata_parts(io, self);
     health.metadata = metadata_assess(&health.parts);
     return health;
 }
@@ -316,11 +299,11 @@ static void set_gauges(struct metrics *metrics, const char *subject,
                  assessment->target);
 }
 
-static void set_fencing_gauge(struct io *io, struct node *node, struct metrics *metrics)
+static void set_fencing_gauge(struct io *io, struct host_health *self, struct metrics *metrics)
 {
     gauge_set(metrics_gauge(metrics, "shale_recovery_fenced", NULL,
                             "1 while a forced recovery must go through the register."),
-              node_fencing(io, node).is_fenced);
+              self->of.register_health(io, self->of.context).is_fenced);
 }
 
 struct gauge *node_provision_gauge(struct metrics *metrics)
@@ -329,45 +312,64 @@ struct gauge *node_provision_gauge(struct metrics *metrics)
                          "Items of the provisioning file that this process skipped at its start.");
 }
 
-struct publisher {
-    struct metrics *metrics;
-    struct tolerance target; /* of the data, when it was last known */
-};
-
 static enum err publish(struct io *io, struct task *task)
 {
-    struct node *node = task->owner;
-    struct publisher *publisher = task->state;
-    struct metrics *metrics = publisher->metrics;
+    struct host_health *self = task->owner;
+    struct metrics *metrics = self->of.metrics;
     if (task->steps == 1) { /* the audit of the data may take long */
-        struct assessment metadata = node_metadata_health(io, node);
+        struct assessment metadata = health_of_metadata(io, self);
         set_gauges(metrics, "data", &(struct assessment){0});
         set_gauges(metrics, "metadata", &metadata);
     }
     (void)io_set_deadline(io, io_now_ns(io) + AUDIT_TIMEOUT_S * IO_NS_PER_S);
-    struct node_health health = complete(io, node, audit_recent(io, node_storage(node)));
-    publisher->target = health.data.target =
-        health.data.known ? health.data.target : publisher->target;
-    node->recent_health = health;
-    node->assessed_ns = io_now_ns(io);
+    struct node_health health = complete(io, self, audit_recent(io, self->of.storage));
+    self->data_target = health.data.target =
+        health.data.known ? health.data.target : self->data_target;
+    self->recent_health = health;
+    self->assessed_ns = io_now_ns(io);
     enum redundancy_state state = assessment_state(&health.data);
-    atomic_store(&node->data_is_readable,
+    atomic_store(&self->data_is_readable,
                  state == REDUNDANCY_OK || state == REDUNDANCY_BELOW_TARGET);
     set_gauges(metrics, "data", &health.data);
     set_gauges(metrics, "metadata", &health.metadata);
-    set_fencing_gauge(io, node, metrics);
+    set_fencing_gauge(io, self, metrics);
     gauge_set(metrics_gauge(metrics, "shale_voters_full", NULL,
                             "Metadata voters, of all key ranges, that lack space for writes."),
               health.parts.full_voters);
     (void)io_set_deadline(io, io_now_ns(io) + AUDIT_TIMEOUT_S * IO_NS_PER_S);
-    return audit_record_losses(io, node_storage(node));
+    return audit_record_losses(io, self->of.storage);
 }
 
-const struct task_type HEALTH_TASK = TASK("health", publish, PUBLISH_MS);
+static const struct task_type HEALTH_TASK = TASK("health", publish, PUBLISH_MS);
 
-enum err node_health_start(struct io *io, struct node *node, struct metrics *metrics)
+/* --- life cycle --- */
+
+struct host_health *health_new(struct io *io, const struct health_sources *sources)
 {
-    struct publisher *publisher = mem_new(struct publisher);
-    publisher->metrics = metrics;
-    return task_start(io, &HEALTH_TASK, node, publisher);
+    struct host_health *self = mem_new(struct host_health);
+    self->home = io;
+    self->of = *sources;
+    return self;
+}
+
+enum err health_start(struct io *io, struct host_health *self)
+{
+    TRY(task_start(io, &HEALTH_TASK, self, NULL));
+    return task_start(io, &PROBLEMS_TASK, self, NULL);
+}
+
+void health_stop(struct io *io, struct host_health *self)
+{
+    task_stop(io, &PROBLEMS_TASK, self);
+    task_stop(io, &HEALTH_TASK, self);
+}
+
+void health_free(struct host_health *self)
+{
+    mem_free(self);
+}
+
+bool health_data_is_readable(const struct host_health *self)
+{
+    return atomic_load(&self->data_is_readable);
 }

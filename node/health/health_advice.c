@@ -1,5 +1,5 @@
-/* See node/health_advice.h. */
-#include "node/health_advice.h"
+/* See health_advice.h. */
+#include "health_advice.h"
 
 #include <stddef.h>
 

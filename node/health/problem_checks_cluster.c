@@ -14,7 +14,7 @@
 void check_readiness(struct io *io, struct check *check)
 {
     (void)io;
-    check_report_if(check, !node_ready(check->node));
+    check_report_if(check, !check->facts->process.is_ready);
 }
 
 /* --- redundancy --- */
@@ -36,7 +36,7 @@ void check_metadata_available(struct io *io, struct check *check)
 {
     const struct node_health *health = &check->facts->health;
     struct meta_group_status status;
-    meta_group_status(io, node_meta(check->node), &status);
+    meta_group_status(io, check->self->of.root, &status);
     if (status.read_only)
         check->stops = SERVICE_WRITES;
     report_state(check, &health->metadata, REDUNDANCY_UNAVAILABLE, metadata_advice(&health->parts));
@@ -72,7 +72,7 @@ void check_data_target(struct io *io, struct check *check)
 
 void check_writes_accepted(struct io *io, struct check *check)
 {
-    struct write_state writes = storage_write_state(io, node_storage(check->node));
+    struct write_state writes = storage_write_state(io, check->self->of.storage);
     if (writes.state == STORAGE_WRITES_NO_SPACE || check->facts->health.parts.full_groups > 0) {
         check->remedy = "delete objects or snapshots, free space or add drives";
         check_report(check, "new objects are refused because too many drives are full");
@@ -85,7 +85,7 @@ void check_writes_accepted(struct io *io, struct check *check)
 
 void check_writes_profile(struct io *io, struct check *check)
 {
-    struct write_state writes = storage_write_state(io, node_storage(check->node));
+    struct write_state writes = storage_write_state(io, check->self->of.storage);
     check_report_if(check, writes.state != STORAGE_WRITES_WHOLE && !writes.is_refused);
 }
 
@@ -93,7 +93,7 @@ void check_layout(struct io *io, struct check *check)
 {
     (void)io;
     char warning[STORAGE_POLICY_WARNING_BYTES];
-    if (storage_policy_warning(node_storage(check->node), warning))
+    if (storage_policy_warning(check->self->of.storage, warning))
         check_report(check, "%s", warning);
 }
 
@@ -123,7 +123,7 @@ static void report_drives(struct io *io, struct check *check, uint32_t states)
 {
     const struct problem_facts *facts = check->facts;
     struct drive_status own[STORAGE_DRIVES_MAX];
-    uint32_t count = storage_drives(io, node_storage(check->node), own, STORAGE_DRIVES_MAX);
+    uint32_t count = storage_drives(io, check->self->of.storage, own, STORAGE_DRIVES_MAX);
     for (uint32_t i = 0; i < count; i++) {
         if ((states & 1u << own[i].state) != 0)
             check_report(check, "drive %s of this host is %s", own[i].directory,
@@ -153,7 +153,7 @@ void check_full_drives(struct io *io, struct check *check)
 
 void check_gateways(struct io *io, struct check *check)
 {
-    const struct storage *storage = node_storage(check->node);
+    const struct storage *storage = check->self->of.storage;
     bool serves = host_roles_include(storage_host_roles(storage, 0), HOST_ROLE_GATEWAY);
     for (uint32_t i = 0; !serves && i < check->facts->host_count; i++) {
         const struct host_state *host = &check->facts->hosts[i];
@@ -161,7 +161,7 @@ void check_gateways(struct io *io, struct check *check)
                  host_roles_include(storage_host_roles(storage, host->node_id), HOST_ROLE_GATEWAY);
     }
     AUTO(gateway_list) gateways = NULL;
-    if (!serves && meta_gateways_list(io, node_meta_client(check->node), &gateways) != OK) {
+    if (!serves && meta_gateways_list(io, check->self->of.meta, &gateways) != OK) {
         check_report_unknown(check);
         return;
     }
@@ -173,16 +173,16 @@ void check_gateways(struct io *io, struct check *check)
 void check_clocks(struct io *io, struct check *check)
 {
     (void)io;
-    check_report_if(check, node_sees_wrong_clock(check->node));
+    check_report_if(check, check->facts->process.sees_wrong_clock);
 }
 
 /* Hosts that differ work together, but some of their traffic is not encrypted. */
 void check_transports(struct io *io, struct check *check)
 {
     (void)io;
-    if (node_cluster(check->node) == NULL)
+    if (check->self->of.cluster == NULL)
         return;
-    const struct members *members = cluster_members(node_cluster(check->node));
+    const struct members *members = cluster_members(check->self->of.cluster);
     const char *plain = NULL, *secure = NULL;
     uint32_t plain_count = 0;
     for (uint32_t i = 0; i < members->count; i++) {
@@ -202,30 +202,31 @@ void check_transports(struct io *io, struct check *check)
 void check_dispute(struct io *io, struct check *check)
 {
     (void)io;
-    check_report_if(check, meta_group_is_disputed(node_meta(check->node)));
+    check_report_if(check, meta_group_is_disputed(check->self->of.root));
 }
 
 void check_recovery_conflict(struct io *io, struct check *check)
 {
-    check_report_if(check, node_has_recovery_conflict(io, check->node));
+    (void)io;
+    check_report_if(check, check->facts->process.has_recovery_conflict);
 }
 
 void check_objector(struct io *io, struct check *check)
 {
-    const struct cluster *cluster = node_cluster(check->node);
+    const struct cluster *cluster = check->self->of.cluster;
     check_report_if(check, cluster != NULL && cluster_find_objector(io, cluster) != 0);
 }
 
 void check_recovery_hold(struct io *io, struct check *check)
 {
     (void)io;
-    check_report_if(check, node_has_recovery_hold(check->node));
+    check_report_if(check, check->facts->process.has_recovery_hold);
 }
 
 void check_held_space(struct io *io, struct check *check)
 {
     (void)io;
-    struct backup_runner *runner = node_backup(check->node);
+    struct backup_runner *runner = health_services(check->self).backup;
     struct replica_holds holds = backup_runner_replica_holds(runner);
     const char *address = check_address_of(check, holds.host);
     if (holds.bytes > 0)

@@ -1,6 +1,6 @@
-/* The table of node/problems.h. After a change, run tests/e2e/problems.py to update the manual.
+/* The table of problems.h. After a change, run tests/e2e/problems.py to update the manual.
  * Codes and bits are released: never reuse one. */
-#include "node/problems.h"
+#include "problems.h"
 
 #include "cluster/connections.h"
 #include "problem_check.h"

@@ -5,7 +5,6 @@
 #include "gateway/import_notices.h"
 #include "gateway/replicator.h"
 #include "kms/manage.h"
-#include "node_core.h"
 #include "runtime/metric_range.h"
 #include "runtime/task.h"
 #include "site.h"
@@ -20,7 +19,7 @@ void check_metric(struct io *io, struct check *check)
 {
     (void)io;
     assert(check->problem->metric != NULL);
-    check_report_if(check, metrics_range(check->node->metrics, check->problem->metric).max > 0);
+    check_report_if(check, metrics_range(check->self->of.metrics, check->problem->metric).max > 0);
 }
 
 /* Some tasks retry only after minutes. If an outage has ended since, they must fail once more. */
@@ -30,7 +29,7 @@ void check_tasks(struct io *io, struct check *check)
     LIST_EACH(struct task, task, task_all(io), node)
     {
         if (task->type == reported || !task_is_failing(io, task) ||
-            task->error_ns < check->node->outage_ended_ns)
+            task->error_ns < check->self->outage_ended_ns)
             continue;
         check_report(check, "the task %s of this host keeps failing", task->type->name);
         reported = task->type;
@@ -42,14 +41,14 @@ void check_tasks(struct io *io, struct check *check)
 /* Whether the earliest time in the metric has come. */
 static bool has_passed(struct io *io, const struct check *check, const char *metric)
 {
-    int64_t time_s = metrics_range(check->node->metrics, metric).min;
+    int64_t time_s = metrics_range(check->self->of.metrics, metric).min;
     return time_s != 0 && time_s <= (int64_t)(io_wall_ms(io) / 1000);
 }
 
 void check_certificate_validity(struct io *io, struct check *check)
 {
     int64_t start_s =
-        metrics_range(check->node->metrics, "shale_tls_certificate_start_seconds").max;
+        metrics_range(check->self->of.metrics, "shale_tls_certificate_start_seconds").max;
     if (has_passed(io, check, "shale_tls_certificate_expiry_seconds"))
         check_report(check, "a TLS certificate of this host has expired");
     else if (start_s > (int64_t)(io_wall_ms(io) / 1000))
@@ -69,7 +68,7 @@ typedef bool key_fault_fn(const struct kms_report *report, const struct kms_mast
 static void report_keys(struct io *io, struct check *check, key_fault_fn *has_fault)
 {
     const struct kms_reports *reports = check->facts->key_reports;
-    uint64_t own = storage_identity_of(node_storage(check->node))->node_id;
+    uint64_t own = storage_identity_of(check->self->of.storage)->node_id;
     check_metric(io, check);
     check->covers_members = reports != NULL;
     for (uint32_t i = 0; reports != NULL && i < reports->count; i++) {
@@ -116,7 +115,7 @@ void check_rewrap(struct io *io, struct check *check)
     struct kms_pass pass;
     if (kms_rewraps_pending(check->facts->keys) == 0)
         return;
-    if (kms_pass_read(io, node_kms(check->node), &pass) != OK)
+    if (kms_pass_read(io, health_services(check->self).kms, &pass) != OK)
         check_report_unknown(check);
     else
         check_report_if(check, pass.failed > 0);
@@ -124,7 +123,7 @@ void check_rewrap(struct io *io, struct check *check)
 
 void check_seal_key(struct io *io, struct check *check)
 {
-    AUTO_STRING text = node_seal_key_problem(io, check->node);
+    AUTO_STRING text = check->self->of.seal_key_problem(io, check->self->of.context);
     if (text != NULL)
         check_report(check, "%s", text);
 }
@@ -134,7 +133,7 @@ void check_seal_key(struct io *io, struct check *check)
 void check_backup(struct io *io, struct check *check)
 {
     (void)io;
-    const char *text = backup_runner_problem(node_backup(check->node));
+    const char *text = backup_runner_problem(health_services(check->self).backup);
     if (text != NULL) /* the remedy follows its colon */
         check_report(check, "%.*s", (int)strcspn(text, ":"), text);
 }
@@ -142,13 +141,13 @@ void check_backup(struct io *io, struct check *check)
 void check_snapshots(struct io *io, struct check *check)
 {
     (void)io;
-    check_report_if(check, check->node->snapshot_problems.has_damaged);
+    check_report_if(check, check->facts->process.snapshots.has_damaged);
 }
 
 void check_schedules(struct io *io, struct check *check)
 {
     (void)io;
-    check_report_if(check, check->node->snapshot_problems.has_failing_schedule);
+    check_report_if(check, check->facts->process.snapshots.has_failing_schedule);
 }
 
 /* --- replication and sites --- */
@@ -156,18 +155,19 @@ void check_schedules(struct io *io, struct check *check)
 void check_replication_credentials(struct io *io, struct check *check)
 {
     (void)io;
-    check_report_if(check, replicator_problems(node_replicator(check->node)).has_lost_credentials);
+    check_report_if(
+        check, replicator_problems(health_services(check->self).replicator).has_lost_credentials);
 }
 
 void check_replication(struct io *io, struct check *check)
 {
     (void)io;
-    check_report_if(check, replicator_problems(node_replicator(check->node)).is_failing);
+    check_report_if(check, replicator_problems(health_services(check->self).replicator).is_failing);
 }
 
 void check_replication_lag(struct io *io, struct check *check)
 {
-    uint64_t lag_s = replicator_totals(io, node_replicator(check->node)).lag_s;
+    uint64_t lag_s = replicator_totals(io, health_services(check->self).replicator).lag_s;
     check_report_if(check, lag_s > REPLICATION_LAG_S_MAX);
 }
 
@@ -175,7 +175,8 @@ void check_replication_lag(struct io *io, struct check *check)
 void check_site(struct io *io, struct check *check)
 {
     json_auto_t *status = NULL;
-    if (node_site(check->node) != NULL && site_status(io, node_site(check->node), &status) != OK)
+    struct site *site = health_services(check->self).site;
+    if (site != NULL && site_status(io, site, &status) != OK)
         check_report_unknown(check);
     check_report_if(check, json_integer_value(json_object_get(status, "problem_count")) > 0);
 }
@@ -183,7 +184,7 @@ void check_site(struct io *io, struct check *check)
 void check_site_lag(struct io *io, struct check *check)
 {
     (void)io;
-    int64_t lag_s = metrics_range(check->node->metrics, "shale_site_lag_seconds").max;
+    int64_t lag_s = metrics_range(check->self->of.metrics, "shale_site_lag_seconds").max;
     check_report_if(check, lag_s > SITE_LAG_S_MAX);
 }
 
@@ -221,7 +222,7 @@ void check_imports(struct io *io, struct check *check)
              "keep MinIO's files, and run `shale import --repair DIR...`"},
     };
     AUTO(setting_page) page = NULL;
-    enum err err = import_notices_list(io, node_meta_client(check->node), &page);
+    enum err err = import_notices_list(io, check->self->of.meta, &page);
     if (err != OK) {
         check_report_unknown(check);
         return;

@@ -1,0 +1,25 @@
+/* The state that the files of this folder share. */
+#pragma once
+#include "health_sources.h"
+
+struct host_health {
+    struct health_sources of;
+    struct io *home;
+
+    struct node_health recent_health; /* the last assessment of the task "health" */
+    uint64_t assessed_ns;             /* when it was made */
+    _Atomic bool data_is_readable;    /* according to it */
+    struct tolerance data_target;     /* when it was last known */
+
+    uint32_t outages;                  /* at the last step of PROBLEMS_TASK */
+    uint64_t outage_ended_ns;          /* when their number last fell */
+    _Atomic uint32_t stopped_services; /* for problems_stop */
+};
+
+static inline struct health_services health_services(const struct host_health *self)
+{
+    return self->of.services(self->of.context);
+}
+
+/* Announces this process's problems, and keeps problems_stop current. */
+extern const struct task_type PROBLEMS_TASK;

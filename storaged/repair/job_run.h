@@ -45,6 +45,6 @@ bool job_run_may_defer(struct io *io, const struct job_run *run);
 void job_run_count(struct job_run *run, uint64_t bytes);
 
 /* Call this before committing the end of the job. It makes sure that the coordinator has heard of
- * the unreadable blocks, which nothing else would remember if this host failed afterwards.
+ * the unreadable blocks, so that repair retries them.
  * ERR_FENCED with target_failed: a destination drive no longer serves. */
 enum err job_run_before_commit(struct io *io, struct job_run *run);

@@ -113,6 +113,13 @@ static enum err set_overflow(struct io *io, const struct storage *storage, struc
                             NULL, bytes_slice(&value));
 }
 
+enum err losses_store_block(struct io *io, const struct storage *storage, struct block_id block)
+{
+    uint32_t level = 0;
+    TRY(meta_feature_level(io, storage->meta, &level));
+    return level_has(level, FEATURE_LOSS_OVERFLOW) ? set_overflow(io, storage, block, true) : OK;
+}
+
 /* --- keeping it true --- */
 
 static bool contains(const struct block_id *blocks, uint32_t count, struct block_id block)
@@ -125,7 +132,7 @@ static bool contains(const struct block_id *blocks, uint32_t count, struct block
 }
 
 /* False only on evidence: the block was deleted, or enough of its shards were read just now. Its
- * other shards then go to repair, because a move may have committed without them. */
+ * other shards are rebuilt first, because a move may have committed without them. */
 static bool is_still_lost(struct io *io, struct storage *storage, struct block_id block)
 {
     struct block_ref ref;
@@ -144,9 +151,10 @@ static bool is_still_lost(struct io *io, struct storage *storage, struct block_i
     }
     if (__builtin_popcount(bad) > entry->volume.parity_shards)
         return true;
-    for (; bad != 0; bad &= bad - 1)
+    enum err err = bad != 0 ? mend_block(io, storage, block, bad) : OK;
+    for (; bad != 0; bad &= bad - 1) /* a drive may be offline or full */
         storage_report_bad(storage, &ref, (unsigned)__builtin_ctz(bad));
-    return false;
+    return err == ERR_CANCELED;
 }
 
 /* A stored block that repair does not list was healed, deleted, or forgotten in a restart. True:
@@ -181,8 +189,18 @@ static bool add_new(const struct repair *repair, struct losses *losses)
     return losses->count != before;
 }
 
-/* Repair does not retry these blocks, so each call examines some of them. */
-static enum err update_overflow(struct io *io, struct storage *storage, struct losses *page)
+/* A move that has passed the block commits without it, even if it is readable by then. */
+static bool may_be_moving(struct io *io, struct storage *storage, struct block_id block)
+{
+    AUTO(volume_entry) entry = NULL;
+    enum err err = volumes_find(io, storage, block.volume, &entry);
+    return err == OK ? entry->volume.repair.id != 0 : err != ERR_NOT_FOUND;
+}
+
+/* Repair retries only the blocks of the list, so each call examines some of the others, and moves
+ * them to the list while it has room. */
+static enum err update_overflow(struct io *io, struct storage *storage, const struct losses *list,
+                                struct losses *page)
 {
     struct repair *repair = storage->repair;
     uint32_t level = 0;
@@ -196,10 +214,17 @@ static enum err update_overflow(struct io *io, struct storage *storage, struct l
     }
     TRY(losses_load_overflow(io, storage, repair->overflow_cursor, page, &truncated));
     for (uint32_t i = 0, checks = 0; i < page->count; i++) {
-        repair->overflow_cursor = overflow_id(page->blocks[i]) + 1;
-        if (!is_still_lost(io, storage, page->blocks[i]))
-            TRY(set_overflow(io, storage, page->blocks[i], false));
-        else if (++checks == CHECKS_MAX)
+        struct block_id block = page->blocks[i];
+        repair->overflow_cursor = overflow_id(block) + 1;
+        if (may_be_moving(io, storage, block))
+            continue;
+        if (contains(list->blocks, list->count, block) || !is_still_lost(io, storage, block)) {
+            TRY(set_overflow(io, storage, block, false));
+            continue;
+        }
+        if (!audit_may_miss_losses(storage))
+            repair_note_unreadable(storage, block, true);
+        if (++checks == CHECKS_MAX)
             return OK;
     }
     if (!truncated)
@@ -222,8 +247,10 @@ enum err audit_record_losses(struct io *io, struct storage *storage)
     bool added = err == OK && add_new(storage->repair, losses);
     if (pruned || added)
         err = save(io, storage, losses);
+    struct losses *page = mem_new(struct losses);
     if (err == OK)
-        err = update_overflow(io, storage, losses);
+        err = update_overflow(io, storage, losses, page);
+    mem_free(page);
     mem_free(losses);
     return err;
 }

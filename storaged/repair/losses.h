@@ -15,6 +15,9 @@ struct losses {
 /* Errors as in meta/client.h, and ERR_CORRUPT. */
 enum err losses_load(struct io *io, const struct storage *storage, struct losses *out_losses);
 
+/* I427: give the block an overflow row, before a job commits without it. Any host may call this. */
+enum err losses_store_block(struct io *io, const struct storage *storage, struct block_id block);
+
 /* One page of the overflow rows, from the id `from` on. */
 enum err losses_load_overflow(struct io *io, const struct storage *storage, uint64_t from,
                               struct losses *out_losses, bool *out_truncated);

@@ -151,6 +151,14 @@ static enum err mend(struct io *io, struct mending *mending, struct block_id id,
     return err;
 }
 
+enum err mend_block(struct io *io, struct storage *storage, struct block_id id, uint32_t slots)
+{
+    struct mending mending = {.storage = storage};
+    enum err err = mend(io, &mending, id, slots);
+    volume_unref(mending.entry);
+    return err;
+}
+
 /* --- reports --- */
 
 static int spare_of(const struct mending *mending)

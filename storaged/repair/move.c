@@ -6,6 +6,7 @@
 #include "drain.h"
 #include "gone.h"
 #include "job_pass.h"
+#include "losses.h"
 #include "meta/collection.h"
 #include "placement.h"
 #include "rebuild.h"
@@ -175,6 +176,8 @@ static enum err note_unreadable(struct io *io, struct pass *pass, const struct r
         TRY(needs_old_records(io, pass, rebuild->ref, &waits));
     if (waits && !can_defer(io, pass, rebuild))
         pass->incomplete = true;
+    else if (may_be_live)
+        TRY(losses_store_block(io, pass->storage, rebuild->ref->id));
     return OK;
 }
 

@@ -5,6 +5,7 @@
 #include "base/mem.h"
 #include "gone.h"
 #include "job_pass.h"
+#include "losses.h"
 #include "meta/collection.h"
 #include "meta/reencode.h"
 #include "recode.h"
@@ -148,9 +149,10 @@ static enum err leave_block(struct io *io, struct job *job, const struct recode 
         return OK;
     }
     repair_note_unreadable(recode->storage, recode->ref->id, true);
-    if (!job->is_retry)
-        strand(job, recode->ref->id.sequence);
-    return OK;
+    if (job->is_retry)
+        return OK;
+    strand(job, recode->ref->id.sequence);
+    return losses_store_block(io, recode->storage, recode->ref->id);
 }
 
 /* False: it was deleted or never acknowledged. A hold keeps its records in the source. */

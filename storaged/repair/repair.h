@@ -114,3 +114,5 @@ bool repair_drive_is_gone(const struct storage *storage, const struct drive_id *
 
 /* Repairs single shards. Its owner is the storage. */
 extern const struct task_type MEND_TASK;
+/* Rebuild these slots of the block now, as far as their drives are online. */
+enum err mend_block(struct io *io, struct storage *storage, struct block_id id, uint32_t slots);

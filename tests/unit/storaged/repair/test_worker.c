@@ -4,6 +4,7 @@
 #include "drive_index.h"
 #include "gone.h"
 #include "jobs.h"
+#include "losses.h"
 #include "meta/features.h"
 #include "peers_test.h"
 #include "placement.h"
@@ -546,6 +547,14 @@ static void record_losses(struct io *io, struct node *node)
     assert_int_equal(audit_record_losses(io, node->storage), OK);
 }
 
+static void require_stored_losses(struct io *io, struct node *node)
+{
+    static struct losses list, overflow;
+    assert_int_equal(losses_load(io, node->storage, &list), OK);
+    assert_int_equal(losses_load_overflow(io, node->storage, 0, &overflow, &(bool){false}), OK);
+    assert_int_equal(list.count + overflow.count, number);
+}
+
 static void require_all_shards(struct io *io, struct node *node)
 {
     AUTO(volume_entry) entry = volumes_peek_block(node->storage, blocks[0].ref.id);
@@ -570,7 +579,6 @@ static void an_unreadable_block_delays_no_rebuild_and_returns_with_its_drive(voi
     act(1, read_objects, 0);
     assert_int_equal(number, 1);
 
-    act(0, record_losses, 0);
     peer_stop(&peers->hosts[0]); /* the collector comes first, and the coordinator forgets */
     peer_start(&peers->hosts[3]);
     peers_pass(peers, 20000);
@@ -578,8 +586,9 @@ static void an_unreadable_block_delays_no_rebuild_and_returns_with_its_drive(voi
     peer_start(&peers->hosts[0]);
     peers_pass(peers, 10000);
     require_readable(1);
+    act(0, require_stored_losses, 1); /* although the coordinator never stored its list */
     act(0, record_losses, 0);
-    peers_pass(peers, 5000);
+    act(0, require_stored_losses, 0);
     act(1, require_all_shards, 0);
 }
 

@@ -140,6 +140,8 @@ struct raft {
     uint64_t random;
     bool transfer_campaign;
     struct raft_votes votes;
+    /* I433: the leader that has shown this log to be rolled back, and its term; zeros: none. */
+    uint64_t rollback_witness, rollback_term;
     bool doubts_log; /* see raft_doubt_log */
     uint32_t skipped_terms;
     uint32_t doubt_ticks; /* since a quorum first granted its pre-vote; 0: none has yet */

@@ -17,9 +17,17 @@ static bool may_be_voter(const struct raft *raft)
     return false;
 }
 
+/* I433: whether this log has all that the replica acknowledged before a rollback. An entry of a
+ * later term follows every entry that was committed until then. */
+static bool covers_rollback(const struct raft *raft, uint64_t id, uint64_t last_term)
+{
+    return raft->rollback_witness == 0 || id == raft->rollback_witness ||
+           last_term > raft->rollback_term;
+}
+
 bool raft_promotable(const struct raft *raft)
 {
-    if (!may_be_voter(raft))
+    if (!may_be_voter(raft) || !covers_rollback(raft, raft->id, raft_log_last_term(&raft->log)))
         return false;
     /* A committed membership that the state machine has not seen yet. */
     uint64_t settled = raft->log.memberships[0].index;
@@ -162,7 +170,8 @@ void raft_receive_vote(struct raft *raft, const struct raft_message *message)
     bool prevote = message->type == RAFT_PREVOTE;
     bool open = prevote ? message->term > raft->term
                         : raft->vote == message->from || (raft->vote == 0 && raft->leader == 0);
-    bool grant = open && log_is_current(raft, message);
+    bool grant = open && log_is_current(raft, message) &&
+                 covers_rollback(raft, message->from, message->log_term);
     if (grant && !prevote) {
         if (raft->vote == 0) {
             raft_set_role(raft, RAFT_FOLLOWER, 0);

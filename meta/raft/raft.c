@@ -327,12 +327,22 @@ static enum err receive_append(struct raft *raft, const struct raft_message *mes
     return OK;
 }
 
+/* I433. Only this leader is known to have all that the replica has forgotten. It sends those
+ * entries again only in a new term. */
+static enum err note_rollback(struct raft *raft, const struct raft_message *message)
+{
+    raft->rollback_witness = message->from;
+    raft->rollback_term = message->term;
+    raft_become_follower(raft, raft->term + 1, 0);
+    return FAIL(ERR_STALE, "log was rolled back last=%" PRIu64 " acknowledged=%" PRIu64,
+                raft->log.last_index, message->commit);
+}
+
 static enum err receive_heartbeat(struct raft *raft, const struct raft_message *message)
 {
-    /* I433: the leader sends no more than what this replica acknowledged in this term. */
+    /* The leader sends no more than what this replica acknowledged in this term. */
     if (message->commit > raft->log.last_index)
-        return FAIL(ERR_STALE, "log was rolled back last=%" PRIu64 " acknowledged=%" PRIu64,
-                    raft->log.last_index, message->commit);
+        return note_rollback(raft, message);
     raft_set_commit(raft, message->commit);
     uint64_t settled = raft->commit < raft->durable_index ? raft->commit : raft->durable_index;
     raft_send(raft, (struct raft_message){

@@ -83,7 +83,9 @@ void server_receive_messages(struct meta_server *server)
         if (err == ERR_CORRUPT)
             server_fail(server, err, "a message that conflicts with committed entries");
         else if (err == ERR_STALE)
-            server_fail(server, err, "a heartbeat that shows its log to be rolled back");
+            log_warn("meta: a replica has lost acknowledged entries, so its drive was restored "
+                     "from a copy or ignores flushes; fetching them again directory=%s",
+                     server->directory);
         else if (err != OK)
             log_debug("meta: message dropped cause=%s", err_text(err));
     }

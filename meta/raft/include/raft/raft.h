@@ -196,7 +196,7 @@ void raft_tick(struct raft *raft);
 void raft_doubt_log(struct raft *raft, uint32_t skipped_terms);
 
 /* A message of a peer; borrowed.
- * ERR_STALE: the log has lost entries that it acknowledged: stop the replica with a report.
+ * ERR_STALE: the log has lost entries that it acknowledged. The replica catches up (I433).
  * ERR_MISMATCH: for another group or replica.
  * ERR_CORRUPT: contradicts what is committed here or is malformed: stop the replica with a report.
  * ERR_BUSY: dropped, memory for unapplied entries is used up; the leader sends it again. */

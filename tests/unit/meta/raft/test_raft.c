@@ -138,6 +138,15 @@ static void payloads_are_joined_and_limited(void **state)
 
 /* ---- start ---- */
 
+static uint64_t vote_after(struct raft *raft, const struct raft_message *request)
+{
+    struct raft_status status;
+    assert_int_equal(raft_receive(raft, request), OK);
+    run_owner(raft);
+    raft_status_get(raft, &status);
+    return status.vote;
+}
+
 static void a_heartbeat_beyond_the_log_exposes_a_rollback(void **state)
 {
     (void)state;
@@ -155,6 +164,29 @@ static void a_heartbeat_beyond_the_log_exposes_a_rollback(void **state)
     assert_int_equal(raft_receive(raft, &heartbeat), OK);
     heartbeat.commit++;
     assert_int_equal(raft_receive(raft, &heartbeat), ERR_STALE);
+
+    struct raft_status status;
+    for (uint32_t i = 0; i < 10 * RAFT_ELECTION_TICKS; i++) {
+        raft_tick(raft);
+        run_owner(raft);
+        raft_status_get(raft, &status);
+        assert_int_equal(status.role, RAFT_FOLLOWER);
+        assert_int_equal(status.term, 2);
+    }
+    /* Replica 3 has entry 6, but this one may have acknowledged entry 7 as well. */
+    struct raft_message vote = {.type = RAFT_VOTE,
+                                .group = config.group,
+                                .from = 3,
+                                .to = 1,
+                                .term = 3,
+                                .index = 6,
+                                .log_term = 1};
+    assert_int_equal(vote_after(raft, &vote), 0);
+    vote.from = 2;
+    assert_int_equal(vote_after(raft, &vote), 2);
+    vote.from = 3;
+    vote.log_term = vote.term++;
+    assert_int_equal(vote_after(raft, &vote), 3);
 }
 
 /* Replica 1 of three, with entries 3 to 5 of term 1, all committed. */

@@ -22,6 +22,7 @@ struct claim {
     uint64_t node_id; /* 0: its drives are empty */
     uint64_t life;
     char address[HOST_ADDRESS_BYTES_MAX];
+    bool stays_out; /* to protect changes that the witnesses lack (I426) */
 };
 
 struct verdict {
@@ -37,6 +38,7 @@ static void walk_claim(struct codec *codec, struct claim *claim)
     codec_u64(codec, &claim->node_id);
     codec_u64(codec, &claim->life);
     codec_text(codec, claim->address, sizeof claim->address);
+    CODEC_NUMBER(codec, claim->stays_out, 1);
 }
 
 static void walk_verdict(struct codec *codec, struct verdict *verdict)
@@ -71,6 +73,8 @@ enum err cluster_judge_claim(struct io *io, struct cluster *cluster, struct slic
             incumbent_await(io, cluster, incumbent, claim.life) != ERR_EXISTS)
             verdict.rival[0] = '\0';
     }
+    if (claim.stays_out && verdict.rival[0] == '\0')
+        cluster->withdrawn_life = verdict.life;
     verdict.has_quorum = cluster->has_quorum != NULL && cluster->has_quorum(cluster->context);
     codec = codec_writer(out_response);
     walk_verdict(&codec, &verdict);
@@ -244,7 +248,10 @@ enum err cluster_claim(struct io *io, struct cluster *cluster, uint64_t node_id)
 {
     struct poll *poll = mem_new(struct poll);
     poll->cluster = cluster;
-    poll->claim = (struct claim){.node_id = node_id, .life = cluster->hello.life};
+    poll->claim =
+        (struct claim){.node_id = node_id,
+                       .life = cluster->hello.life,
+                       .stays_out = cluster->has_conflict && cluster->discard_votes == NULL};
     memcpy(poll->claim.cluster_id,
            node_id != 0 ? cluster->hello.cluster_id : cluster_id_of(cluster), CLUSTER_ID_BYTES);
     memcpy(poll->claim.address, cluster->list.own_address, sizeof poll->claim.address);

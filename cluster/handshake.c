@@ -76,7 +76,9 @@ uint64_t cluster_find_objector(struct io *io, const struct cluster *cluster)
         struct rpc_peer_state state = {0};
         if (peer != NULL)
             rpc_peer_get_state(peer, &state);
-        if (strstr(state.trouble, refusal) != NULL)
+        bool stays_out =
+            cluster->withdrawn_life != 0 && cluster->withdrawn_life == cluster->members.of[i].life;
+        if (stays_out || strstr(state.trouble, refusal) != NULL)
             return id;
     }
     return 0;

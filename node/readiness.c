@@ -168,7 +168,7 @@ static bool check_cluster(struct readiness *readiness, const struct peers *peers
         return false;
     }
     if (cluster_is_displaced(readiness->cluster->cluster)) {
-        bytes_append_text(out, "stopping: another process runs as this host");
+        bytes_append_text(out, "stopping: this host conflicts with the cluster; see its log");
         return false;
     }
     if (unread_ns >= NOT_READY_NS) {

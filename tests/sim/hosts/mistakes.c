@@ -280,7 +280,7 @@ static void restore_recent_snapshots(struct run *run)
         machine_crash(originals[i]);
     if (chance(run, 2))
         restart(run, last_member(run));
-    run_pass(run, 3000);
+    run_pass(run, run_draw(run, 2) * 3000); /* or the remaining voter may still lead */
     for (uint32_t i = 0; i < COUNT; i++) {
         machine_start(run->members[i]);
         run_pass(run, run_draw(run, 300));
@@ -301,6 +301,12 @@ static enum err delete_conflict_files(struct io *io, struct host *host, void *un
     for (uint32_t i = 0; i < host->world->drive_count; i++)
         TRY(drive_file_remove(io, drives[i], "history-conflict"));
     return OK;
+}
+
+static enum err find_objector(struct io *io, struct host *host, void *unused)
+{
+    (void)unused;
+    return cluster_find_objector(io, node_cluster(host->node)) != 0 ? OK : ERR_NOT_FOUND;
 }
 
 /* Recent snapshots of all hosts but one elect a leader before that one starts. Going back to the
@@ -329,6 +335,8 @@ static void restore_a_majority(struct run *run)
     bool has_joined = witness->host->running;
     if (has_joined && run->member_count == 3)
         run_fail(run, "a voter with later changes has joined restored copies", witness);
+    if (!has_joined && on(copies[0]->host, find_objector, NULL) != OK)
+        run_fail(run, "the copies do not report the host that stays out", witness);
     machine_end(run, witness);
     for (uint32_t i = 0; i < count; i++)
         machine_end(run, copies[i]);

@@ -82,13 +82,21 @@ static struct cost cost_of_deletion(struct world *world, uint32_t first, uint32_
     return cost_of_each(cost_since(world, start), idle, count);
 }
 
+/* A new log segment is filled with zeros, which outweighs a short run. Two runs fit one segment. */
+static struct cost cost_within_a_segment(struct world *world, uint32_t count)
+{
+    struct cost first = cost_of_deletion(world, 0, count);
+    struct cost second = cost_of_deletion(world, 0, count);
+    return first.bytes_written < second.bytes_written ? first : second;
+}
+
 void deletions_cost_the_same_with_more_objects(struct world *world)
 {
     enum { COUNT = 300 };
-    struct cost small = cost_of_deletion(world, 0, COUNT);
+    struct cost small = cost_within_a_segment(world, COUNT);
     put_blocks(&world->hosts[0], COUNT, 9 * COUNT);
     settle(world);
-    expect_cost_within(world, "DELETE", small, cost_of_deletion(world, 0, COUNT), 1.5);
+    expect_cost_within(world, "DELETE", small, cost_within_a_segment(world, COUNT), 1.5);
 }
 
 static void compare_deletions(struct world *world, uint32_t range_count, uint32_t count)

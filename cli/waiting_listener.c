@@ -35,16 +35,16 @@ static void serve(struct io *io, void *context, struct exchange *exchange)
 }
 
 /* Before its hosts have met, a node has no members that could be unreachable. */
-static bool waits_for_absent_hosts(const char *reason)
+static bool waits_for_absent_hosts(const struct readiness_report *report)
 {
-    return strstr(reason, "waiting for the other hosts") != NULL ||
-           (strstr(reason, "waiting for") != NULL && strstr(reason, "; unreachable: ") != NULL);
+    return report->state == READINESS_MEETING ||
+           (report->state == READINESS_WAITING && report->unreachable_hosts > 0);
 }
 
 static enum err check(struct io *io, struct task *task)
 {
     struct waiting_listener *listener = task->owner;
-    bool waits = waits_for_absent_hosts(listener->readiness->reason);
+    bool waits = waits_for_absent_hosts(listener->readiness);
     listener->absence_count = waits ? listener->absence_count + 1 : 0;
     if (listener->http != NULL || task->steps < DELAY_CHECKS)
         return OK;

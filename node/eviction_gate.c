@@ -12,6 +12,7 @@
 #include "runtime/task.h"
 #include "stop_check.h"
 #include "storaged/audit.h"
+#include "storaged/write_state.h"
 
 enum {
     /* A check asks every host, so open gates check less often in a larger cluster. */
@@ -27,8 +28,7 @@ enum gate_finding { NONE_IS_NEEDED, IS_CHOSEN, IS_NOT_CHOSEN };
 static bool tolerates_any_host(struct io *io, struct node *node)
 {
     SCOPED_TIMEOUT(io, AUDIT_NS);
-    char text[STORAGE_WRITES_TEXT_BYTES];
-    return storage_writes(io, node->storage, text) == STORAGE_WRITES_WHOLE &&
+    return storage_write_state_now(io, node->storage).state == STORAGE_WRITES_WHOLE &&
            node_metadata_health(io, node).tolerates.hosts > 0 &&
            audit_recent(io, node->storage).tolerates.hosts > 0;
 }

@@ -13,7 +13,7 @@ enum err gateway_start_register(struct io *io, struct readiness *readiness,
                                 struct gateway_lease *lease)
 {
     static const char usual[] = "registering the gateway with the metadata service";
-    readiness_begin_step(readiness, usual);
+    readiness_begin_step(readiness, READINESS_STARTING, usual);
     for (;;) {
         enum err err = gateway_lease_acquire(io, lease);
         if (err == OK || err == ERR_CANCELED || err == ERR_CORRUPT || err == ERR_MISMATCH)
@@ -24,7 +24,8 @@ enum err gateway_start_register(struct io *io, struct readiness *readiness,
         else if (err == ERR_LIMIT)
             step = "waiting for another gateway to stop: the cluster has the maximum of 256";
         static_assert(META_GATEWAYS_MAX == 256, "the message names it");
-        readiness_begin_step(readiness, step);
+        readiness_begin_step(readiness, step == usual ? READINESS_STARTING : READINESS_WAITING,
+                             step);
         TRY(io_sleep_ms(io, step == usual ? RETRY_MS : BLOCKED_MS));
     }
 }
@@ -57,7 +58,8 @@ enum err gateway_start_borrow_secrets(struct io *io, struct readiness *readiness
                                       struct identity *out_root)
 {
     uint64_t members[CLUSTER_HOSTS_MAX];
-    readiness_begin_step(readiness, "waiting for a host that has the key of the credentials");
+    readiness_begin_step(readiness, READINESS_WAITING,
+                         "waiting for a host that has the key of the credentials");
     meta_client_seal(meta, out_key);
     for (;;) {
         uint32_t count = connections_list(io, cluster_connections(cluster->cluster), members);

@@ -362,12 +362,13 @@ static enum err join_as_gateway(struct io *io, const struct node_options *option
     readiness_require_lease(node->readiness, node->lease);
     TRY(rpc_relay_listen(io, node->cluster.relay));
     TRY(gateway_start_register(io, node->readiness, node->lease));
-    readiness_begin_step(node->readiness, "loading the placement groups");
+    readiness_begin_step(node->readiness, READINESS_STARTING, "loading the placement groups");
     TRY(upgrade_start(io, node->upgrade, node->metadata.group, node->meta_client));
     TRY(node_recovery_start(io, &node->fence, node->meta_client, options->metrics,
                             &node->recovery));
     TRY(storage_start(io, node->storage, node->meta_client));
-    readiness_begin_step(node->readiness, "waiting for the hosts to join the cluster");
+    readiness_begin_step(node->readiness, READINESS_WAITING,
+                         "waiting for the hosts to join the cluster");
     TRY(gateway_start_refresh_members(io, &node->cluster, node->metadata.group));
     decommission_follow(io, node->decommission);
     node->storage_client = storage_client_new(node->storage);
@@ -384,7 +385,8 @@ static enum err join_as_member(struct io *io, const struct node_options *options
 {
     struct node_metadata *metadata = &node->metadata;
     node->reads_only = node_metadata_reads_only(io, metadata);
-    readiness_begin_step(node->readiness, "registering the drives with the metadata service");
+    readiness_begin_step(node->readiness, READINESS_STARTING,
+                         "registering the drives with the metadata service");
     if (node->reads_only) {
         TRY(storage_start_reading(io, node->storage, node->meta_client));
     } else {
@@ -412,7 +414,8 @@ static enum err join_as_member(struct io *io, const struct node_options *options
         credentials_report_initial(options->initial_root, &node->secrets->root,
                                    options->root_user != NULL);
     if (node->cluster.cluster != NULL) {
-        readiness_begin_step(node->readiness, "waiting for the hosts' metadata replicas");
+        readiness_begin_step(node->readiness, READINESS_WAITING,
+                             "waiting for the hosts' metadata replicas");
         cluster_settle(node->cluster.cluster); /* others may join, and are waited for */
         TRY(node_metadata_settle(io, metadata));
         TRY(node_register_settle(io, &node->reg, !node->cluster.had_metadata));
@@ -528,7 +531,8 @@ static enum err start(struct io *io, const struct node_options *options, struct 
     struct storage_peers peers;
     if (options->cluster != NULL) {
         TRY(node_register_take_over(io, &node->reg, options, &node->cluster, node->readiness));
-        readiness_begin_step(node->readiness, "waiting for the other hosts of --cluster");
+        readiness_begin_step(node->readiness, READINESS_MEETING,
+                             "waiting for the other hosts of --cluster");
         TRY(node_cluster_open(io, options, &node->cluster, &storage.identity));
         if (storage.identity.node_id == 0 && node->cluster.had_seal_key) /* not a new host */
             TRY(superblock_rebuild_check(io, options->directories, options->directory_count));
@@ -539,7 +543,7 @@ static enum err start(struct io *io, const struct node_options *options, struct 
         peers = node_cluster_storage_peers(&node->cluster);
         storage.peers = &peers;
     }
-    readiness_begin_step(node->readiness, "opening the drives");
+    readiness_begin_step(node->readiness, READINESS_STARTING, "opening the drives");
     enum err open_err = storage_open(io, &storage, &node->storage);
     if (open_err == ERR_CORRUPT)
         TRY(superblock_rebuild_check(io, options->directories, options->directory_count));
@@ -552,7 +556,8 @@ static enum err start(struct io *io, const struct node_options *options, struct 
     if (options->cluster != NULL) {
         node_register_open(io, &node->reg, &node->cluster, node->storage);
         node->metadata.lease = node_register_hook(&node->reg);
-        readiness_begin_step(node->readiness, "waiting for a member of the cluster to join");
+        readiness_begin_step(node->readiness, READINESS_WAITING,
+                             "waiting for a member of the cluster to join");
         TRY(node_cluster_join(io, &node->cluster, node->storage));
         node->metadata.cluster = &node->cluster;
         TRY(decommission_start(io, node, &node->cluster, &node->decommission));
@@ -561,7 +566,7 @@ static enum err start(struct io *io, const struct node_options *options, struct 
                                 node->fence.stored_format_version > 0);
     node->metadata.home = io;
     node->metadata.storage = node->storage;
-    readiness_begin_step(node->readiness,
+    readiness_begin_step(node->readiness, READINESS_WAITING,
                          "waiting for a metadata leader, which needs a majority of the voters");
     readiness_require_register(node->readiness, &node->reg);
     TRY(readiness_watch(io, node->readiness));

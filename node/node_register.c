@@ -76,7 +76,7 @@ static enum err lock_drives(struct io *io, const struct node_options *options,
 
 static void begin_step(void *readiness, const char *step)
 {
-    readiness_begin_step(readiness, step);
+    readiness_begin_step(readiness, READINESS_WAITING, step);
 }
 
 enum err node_register_take_over(struct io *io, struct node_register *reg,
@@ -139,8 +139,9 @@ enum err node_register_start(struct io *io, struct node_register *reg,
     for (uint64_t pause_ms = 1; !host_lease_is_held(io, reg->lease);
          pause_ms += pause_ms < POLL_MS_MAX) {
         const char *obstacle = node_register_obstacle(reg);
-        readiness_begin_step(
-            readiness, obstacle != NULL ? obstacle : "waiting for the metadata leader's lease");
+        readiness_begin_step(readiness, READINESS_WAITING,
+                             obstacle != NULL ? obstacle
+                                              : "waiting for the metadata leader's lease");
         TRY(io_sleep_ms(io, pause_ms));
     }
     return OK;

@@ -205,7 +205,9 @@ static void find_reason(struct readiness *readiness, uint64_t now_ns, struct byt
             bytes_append_text(out, obstacle_text(meta_group_obstacle(readiness->group)));
         else if (passes && !storage_ready(readiness->storage))
             bytes_append_text(out, "waiting for a usable drive on this host");
+        readiness->report->state = out->bytes > 0 ? READINESS_FAILING : READINESS_READY;
     }
+    readiness->report->unreachable_hosts = peers.unreachable;
     if (out->bytes > 0)
         append_unreachable(&peers, out);
 }
@@ -215,7 +217,7 @@ static void find_reason(struct readiness *readiness, uint64_t now_ns, struct byt
 static void log_reason(struct readiness *readiness, uint64_t now_ns)
 {
     const char *reason = readiness->report->reason;
-    if (reason[0] == '\0') {
+    if (readiness->report->state == READINESS_READY) {
         if (readiness->is_logged)
             log_info("server: ready");
         readiness->is_logged = false;
@@ -278,8 +280,10 @@ struct readiness *readiness_new(const struct node_cluster *cluster, struct readi
     return readiness;
 }
 
-void readiness_begin_step(struct readiness *readiness, const char *step)
+void readiness_begin_step(struct readiness *readiness, enum readiness_state state, const char *step)
 {
+    readiness->report->state = state;
+    readiness->report->unreachable_hosts = 0; /* until the next check */
     readiness->step = step;
     (void)snprintf(readiness->report->reason, READINESS_REASON_BYTES, "starting: %s",
                    step); /* it fits */
@@ -316,6 +320,7 @@ void readiness_end_start(struct io *io, struct readiness *readiness, struct stor
 void readiness_stop(struct io *io, struct readiness *readiness)
 {
     task_stop(io, NULL, readiness);
+    readiness->report->state = READINESS_STOPPING;
     (void)snprintf(readiness->report->reason, READINESS_REASON_BYTES, "stopping"); /* it fits */
 }
 

@@ -18,7 +18,8 @@ struct readiness *readiness_new(const struct node_cluster *cluster,
                                 struct readiness_report *report);
 
 /* The start has reached a step that may take long. `step` is a string constant. */
-void readiness_begin_step(struct readiness *readiness, const char *step);
+void readiness_begin_step(struct readiness *readiness, enum readiness_state state,
+                          const char *step);
 
 /* On a gateway: be ready, and admit requests, only while it holds this lease. Borrowed. */
 void readiness_require_lease(struct readiness *readiness, const struct gateway_lease *lease);

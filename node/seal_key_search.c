@@ -90,8 +90,9 @@ static enum err await_key(struct io *io, const struct seal_key_search *search, b
     if (search->cluster->cluster == NULL)
         return ERR_MISMATCH;
     search->cluster->awaits_seal_key = is_lost;
-    readiness_begin_step(search->readiness, is_lost ? "waiting for the seal key: " LOST_TEXT
-                                                    : "waiting for a host that has the seal key");
+    readiness_begin_step(search->readiness, READINESS_WAITING,
+                         is_lost ? "waiting for the seal key: " LOST_TEXT
+                                 : "waiting for a host that has the seal key");
     TRY(io_sleep_ms(io, is_lost ? LOST_POLL_MS : LENDER_POLL_MS));
     return ERR_WOULD_BLOCK;
 }

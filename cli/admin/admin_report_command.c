@@ -2,6 +2,7 @@
  * wanted when something is broken, so a part that fails is noted and the rest is still written. */
 #include "admin_diagnosis.h"
 
+#include "admin_upgrade_command.h"
 #include "base/mem.h"
 #include "s3/json_fields.h"
 
@@ -26,6 +27,7 @@ static const struct report_part {
 } PARTS[] = {
     {"ready.txt", "/health/ready", PART_TEXT},
     {"metrics.txt", "/metrics", PART_TEXT},
+    {"problems.json", "/problems", PART_JSON},
     {"cluster.json", "/cluster", PART_JSON},
     {"drives.json", "/drives", PART_JSON},
     {"versions.json", "/hosts/versions", PART_JSON},
@@ -52,6 +54,7 @@ struct report {
     struct admin_run *run;
     zip_t *zip;
     struct bytes missing; /* a line for each part */
+    json_t *responses;    /* of the kind PART_JSON, by their names without the suffix */
     bool has_failed;      /* to add a file */
 };
 
@@ -124,6 +127,37 @@ static void add_part(struct report *report, const struct report_part *part)
         omit_strings(value, "");
     if (value != NULL)
         add_json(report, part->name, value);
+    if (value != NULL && part->kind == PART_JSON)
+        (void)json_object_setn(report->responses, part->name, strcspn(part->name, "."), value);
+}
+
+/* The output of a command. It is made from parts of the report, so it reveals nothing else. */
+static void add_output(struct report *report, const char *name, admin_show_fn *show,
+                       const json_t *response)
+{
+    AUTO_STRING text = NULL;
+    size_t bytes = 0;
+    FILE *out = response != NULL ? open_memstream(&text, &bytes) : NULL;
+    if (out == NULL)
+        return;
+    (void)show(response, out); /* the text has the verdict */
+    if (fclose(out) == 0)
+        add_file(report, name, slice_of(text, bytes));
+}
+
+static void add_outputs(struct report *report)
+{
+    const json_t *cluster = json_object_get(report->responses, "cluster");
+    const json_t *drives = json_object_get(report->responses, "drives");
+    if (cluster != NULL && drives != NULL)
+        add_output(report, "status.txt", admin_show_status, report->responses);
+    else
+        add_output(report, "status.txt", admin_show_problems,
+                   json_object_get(report->responses, "problems"));
+    if (cluster != NULL)
+        admin_add_versions(report->run, json_object_get(cluster, "hosts"));
+    add_output(report, "hosts.txt", admin_show_hosts, cluster);
+    add_output(report, "drives.txt", admin_show_drives, drives);
 }
 
 static void add_host(struct report *report, const json_t *host)
@@ -153,6 +187,7 @@ static void add_all(struct report *report)
         add_host(report, json_array_get(hosts, i));
     for (size_t i = 0; i < sizeof PARTS / sizeof *PARTS; i++)
         add_part(report, &PARTS[i]);
+    add_outputs(report);
     if (report->missing.bytes > 0)
         add_file(report, "missing.txt", bytes_slice(&report->missing));
 }
@@ -170,8 +205,11 @@ static int write_archive(struct admin_run *run, const char *path)
     if (fd < 0)
         return complain(path, strerrordesc_np(errno));
     (void)close(fd); /* nothing was written */
-    struct report report = {
-        .run = run, .zip = zip_open(path, ZIP_TRUNCATE, NULL), .missing = {.max = NOTES_BYTES_MAX}};
+    json_auto_t *responses = json_object();
+    struct report report = {.responses = responses,
+                            .run = run,
+                            .zip = zip_open(path, ZIP_TRUNCATE, NULL),
+                            .missing = {.max = NOTES_BYTES_MAX}};
     if (report.zip != NULL)
         add_all(&report);
     int status = report.missing.bytes > 0 ? ADMIN_CARE : 0;

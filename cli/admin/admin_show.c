@@ -34,6 +34,11 @@ static const char *text_of(const json_t *object, const char *name)
     return text != NULL ? text : "";
 }
 
+static bool has_text(const json_t *object, const char *name, const char *text)
+{
+    return strcmp(text_of(object, name), text) == 0;
+}
+
 static uint64_t number_of(const json_t *object, const char *name)
 {
     return (uint64_t)json_integer_value(json_object_get(object, name));
@@ -404,36 +409,76 @@ static void show_line(const char *label, const char *text, FILE *out)
     fputc('\n', out);
 }
 
+static void show_problem(const char *label, const json_t *problem, FILE *out)
+{
+    bool is_critical =
+        has_text(problem, "severity", "critical") && has_text(problem, "state", "present");
+    AUTO_STRING line = mem_format("%s [%s%s]", text_of(problem, "message"),
+                                  text_of(problem, "code"), is_critical ? ", critical" : "");
+    show_line(has_text(problem, "state", "unknown") ? "unknown" : label, line, out);
+}
+
+/* They end with their cause. A critical one has its own remedy, in case the cause is permanent. */
+static void show_consequences(const json_t *cluster, const json_t *rebalance, const char *code,
+                              FILE *out)
+{
+    const json_t *problems = json_object_get(cluster, "problems");
+    for (size_t i = 0; i < json_array_size(problems); i++) {
+        const json_t *problem = json_array_get(problems, i);
+        if (!has_text(problem, "caused_by", code) || has_text(problem, "remedy", ""))
+            continue;
+        show_problem("causes", problem, out);
+        if (has_text(problem, "code", "data_below_target") &&
+            has_text(rebalance, "state", "paused"))
+            show_rebalance_step(cluster, rebalance, out);
+        if (has_text(problem, "severity", "critical"))
+            show_line("next", text_of(problem, "remedy"), out);
+    }
+}
+
 /* Checks that could not run share one line, unless they have a remedy of their own. */
+static void show_unchecked(const json_t *problems, FILE *out)
+{
+    AUTO_VALUE(bytes) codes = {.max = UNCHECKED_BYTES_MAX};
+    for (size_t i = 0; i < json_array_size(problems); i++) {
+        const json_t *problem = json_array_get(problems, i);
+        if (has_text(problem, "remedy", ""))
+            bytes_append_format(&codes, "%s%s", codes.bytes > 0 ? ", " : "cannot check for ",
+                                text_of(problem, "code"));
+    }
+    AUTO_STRING line = slice_to_text(bytes_slice(&codes));
+    show_line("unknown", line, out);
+}
+
+static bool is_root(const json_t *problem)
+{
+    return has_text(problem, "caused_by", "") && !has_text(problem, "remedy", "");
+}
+
+/* The cases of one problem are adjacent, and share the lines that follow them. */
 static int show_problems(const json_t *cluster, const json_t *rebalance, FILE *out)
 {
     const json_t *problems = json_object_get(cluster, "problems");
-    AUTO_VALUE(bytes) unchecked = {.max = UNCHECKED_BYTES_MAX};
     for (size_t i = 0; i < json_array_size(problems); i++) {
         const json_t *problem = json_array_get(problems, i);
+        const json_t *next = json_array_get(problems, i + 1);
         const char *code = text_of(problem, "code");
-        const char *remedy = text_of(problem, "remedy");
-        const char *severity = text_of(problem, "severity");
-        if (remedy[0] == '\0') {
-            bytes_append_format(&unchecked, "%s%s",
-                                unchecked.bytes > 0 ? ", " : "cannot check for ", code);
+        if (!is_root(problem))
             continue;
-        }
-        AUTO_STRING line = mem_format("%s [%s%s]", text_of(problem, "message"), code,
-                                      strcmp(severity, "critical") == 0 ? ", critical" : "");
-        show_line(strcmp(text_of(problem, "state"), "unknown") == 0 ? "unknown"
-                  : strcmp(severity, "warning") == 0                ? "warning"
-                                                                    : "action",
-                  line, out);
+        show_problem(has_text(problem, "severity", "warning") ? "warning" : "action", problem, out);
+        bool is_last = !is_root(next) || !has_text(next, "code", code);
+        if (!is_last && has_text(next, "remedy", text_of(problem, "remedy")))
+            continue;
+        show_line("effect", text_of(problem, "effect"), out);
         if (strcmp(code, "data_below_target") == 0)
             show_rebalance_step(cluster, rebalance, out);
-        if (strcmp(remedy, text_of(json_array_get(problems, i + 1), "remedy")) != 0)
-            show_line("next", remedy, out);
+        show_line("next", text_of(problem, "remedy"), out);
+        if (is_last)
+            show_consequences(cluster, rebalance, code, out);
     }
-    AUTO_STRING line = slice_to_text(bytes_slice(&unchecked));
-    show_line("unknown", line, out);
-    const char *health = text_of(cluster, "health");
-    return strcmp(health, "ok") == 0 || strcmp(health, "warning") == 0 ? 0 : ADMIN_CARE;
+    show_unchecked(problems, out);
+    return has_text(cluster, "health", "ok") || has_text(cluster, "health", "warning") ? 0
+                                                                                       : ADMIN_CARE;
 }
 
 int admin_show_problems(const json_t *answer, FILE *out)
@@ -462,7 +507,37 @@ static bool show_legacy_problems(const json_t *answer, FILE *out)
            number_of(json_object_get(cluster, "data"), "degraded_blocks") > 0;
 }
 
-int admin_show_status(const json_t *answer, FILE *out)
+static void show_capacity(const json_t *capacity, FILE *out)
+{
+    char used[TABLE_SIZE_BYTES], usable[TABLE_SIZE_BYTES];
+    if (has_text(capacity, "profile", ""))
+        return;
+    AUTO_STRING line = mem_format("%s used of %s usable with the profile %s",
+                                  table_size(number_of(capacity, "used_bytes"), used),
+                                  table_size(number_of(capacity, "usable_bytes"), usable),
+                                  text_of(capacity, "profile"));
+    show_line("space", line, out);
+}
+
+static bool is_repair_idle(const json_t *cluster)
+{
+    const json_t *data = json_object_get(cluster, "data");
+    return json_is_object(data) && has_text(assessment_in(cluster, "data"), "state", "ok") &&
+           number_of(data, "degraded_blocks") == 0 && number_of(data, "unreadable_blocks") == 0 &&
+           number_of(data, "repairing_volumes") == 0;
+}
+
+static void show_writes(const json_t *cluster, FILE *out)
+{
+    const json_t *writes = json_object_get(cluster, "write_state");
+    if (writes == NULL) /* 0.12 or earlier */
+        show_line("writes", text_of(cluster, "writes"), out);
+    else if (!has_text(writes, "state", "ok"))
+        show_line("writes", text_of(writes, "message"), out);
+}
+
+/* Returns the exit status for a server that has no list of problems. */
+static int show_summary(const json_t *answer, FILE *out)
 {
     const json_t *cluster = json_object_get(answer, "cluster");
     const json_t *drives = json_object_get(answer, "drives");
@@ -470,18 +545,24 @@ int admin_show_status(const json_t *answer, FILE *out)
     struct drives_sum sum = {0};
     AUTO_VALUE(table) table = {.columns = DRIVE_COLUMNS};
     char size[TABLE_SIZE_BYTES];
-    show_hosts_in_short(cluster, out);
+    if (!has_text(json_array_get(json_object_get(cluster, "hosts"), 0), "address", ""))
+        show_hosts_in_short(cluster, out);
     fill_drives(drives, &table, &sum);
     fprintf(out, "drives  %" PRIu64 " of %" PRIu64 " ok, %.0f %% of %s used\n", sum.ok, sum.count,
             sum.total_bytes == 0 ? 0 : 100 - 100 * (double)sum.free_bytes / (double)sum.total_bytes,
             table_size(sum.total_bytes, size));
-    int legacy_status = show_unknown_drives(drives, out);
+    int legacy_status = sum.ok != sum.count;
+    if (json_object_get(cluster, "health") == NULL)
+        legacy_status |= show_unknown_drives(drives, out);
+    show_capacity(json_object_get(answer, "capacity"), out);
     legacy_status |= show_assessments(cluster, true, out);
-    fprintf(out, "repair  ");
     const char *moves = text_of(rebalance, "state");
-    int repair =
-        show_repair(cluster, strcmp(moves, "paused") == 0 || strcmp(moves, "blocked") == 0, out);
-    legacy_status |= assessment_in(cluster, "data") == NULL ? repair : 0;
+    if (!is_repair_idle(cluster)) {
+        fputs("repair  ", out);
+        int repair = show_repair(
+            cluster, strcmp(moves, "paused") == 0 || strcmp(moves, "blocked") == 0, out);
+        legacy_status |= assessment_in(cluster, "data") == NULL ? repair : 0;
+    }
     if (strcmp(moves, "blocked") != 0 || !may_lack_metadata(cluster)) /* it names a remedy too */
         admin_rebalance_summarize(rebalance, out);
     admin_targets_summarize(cluster, out);
@@ -489,11 +570,21 @@ int admin_show_status(const json_t *answer, FILE *out)
     legacy_status |= admin_kms_summarize(json_object_get(answer, "kms"), out);
     show_saturated(json_object_get(drives, "drives"), "this host", out);
     show_saturated(json_object_get(drives, "others"), NULL, out);
-    show_line("writes", text_of(cluster, "writes"), out);
-    if (json_object_get(cluster, "health") == NULL)
-        return show_legacy_problems(answer, out) || sum.ok != sum.count ? ADMIN_CARE
-                                                                        : legacy_status;
-    return show_problems(cluster, rebalance, out);
+    show_writes(cluster, out);
+    return legacy_status;
+}
+
+int admin_show_status(const json_t *answer, FILE *out)
+{
+    const json_t *cluster = json_object_get(answer, "cluster");
+    if (json_object_get(cluster, "health") == NULL) {
+        int status = show_summary(answer, out);
+        return show_legacy_problems(answer, out) ? ADMIN_CARE : status;
+    }
+    int status = show_problems(cluster, json_object_get(answer, "rebalance"), out);
+    fputs(has_text(cluster, "health", "ok") ? "status  healthy\n" : "\n", out);
+    (void)show_summary(answer, out); /* the problems decide */
+    return status;
 }
 
 /* --- objects --- */

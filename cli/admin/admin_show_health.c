@@ -17,15 +17,16 @@ static int count_of(const json_t *assessment, const char *field, const char *dom
     return (int)json_integer_value(json_object_get(json_object_get(assessment, field), domain));
 }
 
-/* "2 drives or 1 host"; zones are left out where they play no part. */
+/* "2 drives or 1 host"; what cannot fail is left out. */
 static void print_failures(const json_t *assessment, const char *field, FILE *out)
 {
     int drives = count_of(assessment, field, "drives");
     int hosts = count_of(assessment, field, "hosts");
     int zones = count_of(assessment, field, "zones");
-    fprintf(out, "%d drive%s or %d host%s", drives, drives == 1 ? "" : "s", hosts,
-            hosts == 1 ? "" : "s");
-    if (count_of(assessment, "target", "zones") > 0)
+    fprintf(out, "%d drive%s", drives, drives == 1 ? "" : "s");
+    if (hosts > 0)
+        fprintf(out, " or %d host%s", hosts, hosts == 1 ? "" : "s");
+    if (zones > 0 && count_of(assessment, "target", "zones") > 0)
         fprintf(out, " or %d zone%s", zones, zones == 1 ? "" : "s");
 }
 
@@ -33,14 +34,19 @@ int admin_show_assessment(const json_t *assessment, FILE *out)
 {
     const char *state = text_of(assessment, "state");
     bool ok = strcmp(state, "ok") == 0;
-    if (ok || strcmp(state, "below_target") == 0) {
+    bool serves = ok || strcmp(state, "below_target") == 0;
+    if (serves && count_of(assessment, "tolerates", "drives") == 0) {
+        fputs(ok ? "no redundancy: tolerates no drive failure"
+                 : "BELOW TARGET: tolerates no further failure",
+              out);
+    } else if (serves) {
         fputs(ok ? "tolerates the loss of " : "BELOW TARGET: tolerates the loss of ", out);
         print_failures(assessment, "tolerates", out);
     } else {
         fputs(strcmp(state, "unavailable") == 0 ? "UNAVAILABLE: too many failures" : "UNKNOWN",
               out);
     }
-    if (!ok && json_is_object(json_object_get(assessment, "target"))) {
+    if (!ok && count_of(assessment, "target", "drives") > 0) {
         fputs("; the target is ", out);
         print_failures(assessment, "target", out);
     }

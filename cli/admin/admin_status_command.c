@@ -29,9 +29,11 @@ int admin_run_status(struct admin_run *run)
     bool is_ready = http_status == 200;
     json_t *kms = is_ready ? admin_try_get(run, "/kms", &http_status) : NULL;
     json_t *upgrade = is_ready ? admin_try_get(run, "/upgrade", &http_status) : NULL;
+    json_t *capacity = is_ready ? admin_try_get(run, "/capacity", &http_status) : NULL;
     return admin_show(run,
-                      json_pack("{s:o, s:o, s:o*, s:o*, s:o*}", "cluster", cluster, "drives",
-                                drives, "rebalance", rebalance, "kms", kms, "upgrade", upgrade),
+                      json_pack("{s:o, s:o, s:o*, s:o*, s:o*, s:o*}", "cluster", cluster, "drives",
+                                drives, "rebalance", rebalance, "kms", kms, "upgrade", upgrade,
+                                "capacity", capacity),
                       admin_show_status);
 }
 

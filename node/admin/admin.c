@@ -51,7 +51,7 @@ void admin_show_ready(struct io *io, const struct admin *admin, struct exchange 
     if (admin->node == NULL || !node_ready(admin->node) ||
         (admin->s3 == NULL && !admin->serves_without_s3)) {
         const char *reason = admin->readiness.reason;
-        if (reason[0] == '\0' && admin->provisioning != NULL)
+        if (admin->readiness.state == READINESS_READY && admin->provisioning != NULL)
             reason = admin->provisioning;
         AUTO_STRING text = mem_format("not ready\n%s%s", reason, reason[0] != '\0' ? "\n" : "");
         respond_text(io, exchange, 503, text);

@@ -66,6 +66,7 @@ admin_handler_fn admin_show_log_level, admin_set_log_level, admin_restart;
 /* --- admin_cluster.c --- */
 
 admin_route_fn admin_show_cluster;
+admin_handler_fn admin_show_capacity;
 
 /* --- admin_storage.c --- */
 

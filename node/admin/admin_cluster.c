@@ -1,5 +1,6 @@
 /* Which hosts there are and how they are, who leads, how far the data is from its redundancy. */
 #include "admin.h"
+#include "admin_call.h"
 #include "admin_health.h"
 #include "admin_holds.h"
 #include "admin_ids.h"
@@ -7,11 +8,13 @@
 #include "admin_problems.h"
 #include "admin_recovery.h"
 #include "admin_removal.h"
+#include "capacity.h"
 #include "cluster/cluster.h"
 #include "meta/gateways.h"
 #include "meta/voters.h"
 #include "rpc/gateway_id.h"
 #include "storaged/topology.h"
+#include "storaged/write_state.h"
 #include "target_status.h"
 #include <inttypes.h>
 #include <stdio.h>
@@ -156,31 +159,69 @@ static json_t *describe_health(struct io *io, const struct storage *storage,
         health.seconds_left == 0 ? json_null() : admin_json_number(health.seconds_left));
 }
 
+static json_t *describe_profile(struct redundancy profile)
+{
+    return profile.data_shards == 0
+               ? json_null()
+               : json_sprintf("%u+%u", profile.data_shards, profile.parity_shards);
+}
+
+/* The field "write_state", and "writes", which has the same as a log line. */
+static json_t *describe_writes(struct io *io, const struct storage *storage, uint32_t full_groups)
+{
+    char line[STORAGE_WRITES_TEXT_BYTES];
+    (void)storage_writes(io, storage, line); /* the state follows */
+    struct write_state writes = storage_write_state(io, storage);
+    if (writes.state != STORAGE_WRITES_NO_SPACE && full_groups > 0) {
+        (void)snprintf(line, sizeof line, /* it fits */
+                       "refused in %" PRIu32
+                       " key range%s: too many metadata voters have full drives",
+                       full_groups, full_groups == 1 ? "" : "s");
+        writes.is_refused = true;
+        writes.text = line;
+    }
+    const char *state = writes.is_refused                      ? "refused"
+                        : writes.state == STORAGE_WRITES_WHOLE ? "ok"
+                                                               : "degraded";
+    return json_pack("{s:o, s:{s:s, s:s, s:o, s:o, s:i, s:i, s:i}}", "writes",
+                     admin_json_text(line), "write_state", "state", state, "message", writes.text,
+                     "profile", describe_profile(writes.profile), "usual_profile",
+                     describe_profile(writes.usual), "drives", (int)writes.drives, "offline_drives",
+                     (int)writes.offline_drives, "full_drives", (int)writes.full_drives);
+}
+
+struct admin_result admin_show_capacity(struct io *io, const struct admin_call *call)
+{
+    struct capacity capacity;
+    enum err err = node_ready(call->node) && !node_reads_only(call->node)
+                       ? health_capacity(io, node_health_of(call->node), &capacity)
+                       : FAIL(ERR_NOT_LEADER, "this host is not ready");
+    if (err != OK)
+        return admin_failure_of("compute the capacity", err);
+    return admin_ok(json_pack(
+        "{s:o, s:o, s:o}", "usable_bytes", admin_json_number(capacity.usable_bytes), "used_bytes",
+        admin_json_number(capacity.used_bytes), "profile", describe_profile(capacity.profile)));
+}
+
 void admin_show_cluster(struct io *io, const struct admin *admin, struct exchange *exchange)
 {
-    char writes[STORAGE_WRITES_TEXT_BYTES];
     struct storage *storage = node_storage(admin->node);
     struct audit_counts counts;
     struct node_health health = health_assess(io, node_health_of(admin->node), &counts);
     char warning[STORAGE_POLICY_WARNING_BYTES];
-    if (storage_writes(io, storage, writes) != STORAGE_WRITES_NO_SPACE &&
-        health.parts.full_groups > 0)
-        (void)snprintf(writes, sizeof writes, /* it fits */
-                       "refused in %" PRIu32
-                       " key range%s: too many metadata voters have full drives",
-                       health.parts.full_groups, health.parts.full_groups == 1 ? "" : "s");
     (void)storage_policy_warning(storage, warning); /* empty if there is none */
     json_t *data = describe_health(io, storage, counts);
     uint64_t degraded = (uint64_t)json_integer_value(json_object_get(data, "degraded_blocks"));
     AUTO_VALUE(problem_report)
     report = problems_find(io, node_health_of(admin->node), &health, degraded);
-    json_t *response = json_pack(
-        "{s:o, s:o, s:o, s:o, s:o, s:o}", "actions", admin_describe_actions(&report), "hosts",
-        list_hosts(io, admin->node), "data", data, "writes", text_or_null(writes), "warning",
-        text_or_null(warning), "redundancy", admin_describe_health(&health, false));
+    json_t *response =
+        json_pack("{s:o, s:o, s:o, s:o, s:o}", "actions", admin_describe_actions(&report), "hosts",
+                  list_hosts(io, admin->node), "data", data, "warning", text_or_null(warning),
+                  "redundancy", admin_describe_health(&health, false));
     (void)json_object_set_new(response, "gateways", list_gateways(io, admin->node));
     (void)json_object_set_new(response, "fencing", admin_describe_fencing(io, admin->node));
     (void)json_object_update_new(response, admin_describe_problems(&report));
+    (void)json_object_update_new(response, describe_writes(io, storage, health.parts.full_groups));
     admin_describe_holds(admin->node, response);
     target_status_describe(io, admin->node, response);
     admin_respond_json(io, exchange, 200, response);

@@ -21,9 +21,12 @@ json_t *admin_describe_problems(const struct problem_report *report)
     json_t *list = json_array();
     for (uint32_t i = 0; i < report->count; i++) {
         const struct finding *found = &report->findings[i];
-        (void)json_array_append_new(list, describe(found->problem,
-                                                   found->is_unknown ? "unknown" : "present",
-                                                   found->message, found->remedy));
+        json_t *entry = describe(found->problem, found->is_unknown ? "unknown" : "present",
+                                 found->message, found->remedy);
+        (void)json_object_update_new(entry,
+                                     json_pack("{s:s?, s:s?}", "effect", found->effect, "caused_by",
+                                               found->cause != NULL ? found->cause->code : NULL));
+        (void)json_array_append_new(list, entry);
     }
     return json_pack("{s:s, s:o}", "health", severity_name(report->severity), "problems", list);
 }

@@ -86,6 +86,7 @@ const struct admin_route ADMIN_ROUTES[] = {
 
     {GET("/problems", admin_list_problems), STATUS, TAKES({SWITCH("all")})},
     {GET("/cluster", admin_show_cluster), STATUS},
+    {GET("/capacity", admin_show_capacity), STATUS},
     {GET("/hosts/removals", admin_list_removals), STATUS, .timeout_s = 15},
     {POST("/hosts/remove", admin_remove_hosts), .needs = NEEDS(DECOMMISSION), .timeout_s = 15,
      TAKES({TEXT("hosts"), REQUIRED}, ESTIMATE)},

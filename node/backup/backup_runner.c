@@ -11,6 +11,7 @@
 #include "rpc/gateway_id.h"
 #include "runtime/task.h"
 #include "storaged/space.h"
+#include "storaged/write_state.h"
 
 #include <inttypes.h>
 #include <openssl/crypto.h>
@@ -389,9 +390,8 @@ static void work(struct io *io, void *argument)
 
 static enum backup_space find_space(struct io *io, const struct backup_runner *runner)
 {
-    char text[STORAGE_WRITES_TEXT_BYTES];
     struct drive_status drives[STORAGE_DRIVES_MAX];
-    if (storage_writes(io, runner->options.storage, text) == STORAGE_WRITES_NO_SPACE)
+    if (storage_write_state_now(io, runner->options.storage).state == STORAGE_WRITES_NO_SPACE)
         return BACKUP_SPACE_NONE;
     uint32_t count = storage_drives(io, runner->options.storage, drives, STORAGE_DRIVES_MAX);
     for (uint32_t i = 0; i < count && i < STORAGE_DRIVES_MAX; i++) {

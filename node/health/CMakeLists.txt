@@ -1,6 +1,6 @@
 # What the cluster tolerates, and the problems that need an operator.
 shale_module(node_health
-    SOURCES health_advice.c host_health.c
+    SOURCES capacity.c health_advice.c host_health.c problem_causes.c
             problems.c problem_table.c problem_checks_cluster.c problem_checks_services.c
     USES cluster gateway kms node_backup node_site
     EXPORTS node_snapshots meta storaged runtime)

@@ -1,10 +1,19 @@
 /* The state that the files of this folder share. */
 #pragma once
+#include "capacity.h"
 #include "health_sources.h"
+
+struct capacity_cache {
+    struct capacity value;
+    enum err err;
+    uint64_t expires_ns;
+    bool is_updating;
+};
 
 struct host_health {
     struct health_sources of;
     struct io *home;
+    struct capacity_cache capacity;
 
     struct node_health recent_health; /* the last assessment of the task "health" */
     uint64_t assessed_ns;             /* when it was made */

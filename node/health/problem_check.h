@@ -32,6 +32,7 @@ struct check {
     /* The check may change these before it reports. */
     const char *remedy;  /* NULL: that of the table */
     uint32_t stops;      /* initially that of the table */
+    uint32_t follows;    /* likewise */
     bool covers_members; /* it has newer information than their heartbeats */
 };
 
@@ -47,6 +48,12 @@ void check_report_unknown(struct check *check);
 const char *check_address_of(const struct check *check, uint64_t node_id);
 
 typedef void check_fn(struct io *io, struct check *check);
+
+/* --- problem_causes.c; pure --- */
+
+enum severity finding_severity(const struct finding *finding);
+/* Set the cause and the effect of each finding, and sort them. They come in the table's order. */
+void problem_report_explain(struct problem_report *report);
 
 /* --- problem_checks_cluster.c --- */
 

@@ -26,6 +26,12 @@ static void report_state(struct check *check, const struct assessment *assessmen
     enum redundancy_state state = assessment_state(assessment);
     if (state == wanted || wanted == REDUNDANCY_UNAVAILABLE)
         check->remedy = advice;
+    /* Too little parity or a bad placement is not the result of a failure. */
+    if (state == REDUNDANCY_BELOW_TARGET &&
+        (assessment->shortfalls & (SHORTFALL_OFFLINE | SHORTFALL_MISSING)) == 0)
+        check->follows = 0;
+    if ((assessment->shortfalls & SHORTFALL_OFFLINE) != 0)
+        check->follows &= ~(uint32_t)FAULT_KEYS;
     if (state == REDUNDANCY_UNKNOWN)
         check_report_unknown(check);
     else
@@ -74,9 +80,15 @@ void check_writes_accepted(struct io *io, struct check *check)
 {
     struct write_state writes = storage_write_state(io, check->self->of.storage);
     if (writes.state == STORAGE_WRITES_NO_SPACE || check->facts->health.parts.full_groups > 0) {
-        check->remedy = "delete objects or snapshots, free space or add drives";
+        check->remedy =
+            writes.is_at_quota
+                ? "a write found no space, so check the drive's quota; otherwise delete objects or "
+                  "snapshots, or add drives"
+                : "delete objects or snapshots, free space on the full drives or add drives";
+        check->follows = FAULT_SPACE;
         check_report(check, "new objects are refused because too many drives are full");
     } else if (writes.is_refused) {
+        check->follows = FAULT_OUTAGE;
         check->remedy =
             writes.remedy != NULL ? writes.remedy : "bring back, replace or add drives or hosts";
         check_report(check, "new objects are refused because too few drives are online");

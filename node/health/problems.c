@@ -38,9 +38,13 @@ static void add_finding(struct check *check, bool is_unknown, const char *messag
 {
     const struct problem *problem = check->problem;
     struct problem_report *report = check->report;
-    assert((check->stops & ~problem->stops) == 0); /* or the task would not run this check */
-    enum severity severity =
-        is_unknown && problem->severity > SEVERITY_UNKNOWN ? SEVERITY_UNKNOWN : problem->severity;
+    assert((check->stops & ~problem->stops) == 0);     /* or the task would not run this check */
+    assert((check->follows & ~problem->follows) == 0); /* or causes could form a cycle */
+    struct finding finding = {.problem = problem,
+                              .is_unknown = is_unknown,
+                              .follows = is_unknown ? FAULT_METADATA | FAULT_OUTAGE | FAULT_SLOW
+                                                    : check->follows};
+    enum severity severity = finding_severity(&finding);
     report->severity = severity > report->severity ? severity : report->severity;
     report->stopped |= check->stops;
     if (check->count > PROBLEM_FINDINGS_MAX)
@@ -48,11 +52,9 @@ static void add_finding(struct check *check, bool is_unknown, const char *messag
     if (check->count++ == PROBLEM_FINDINGS_MAX)
         message = "further cases are not listed";
     const char *remedy = check->remedy != NULL || is_unknown ? check->remedy : problem->remedy;
-    report->findings[report->count++] =
-        (struct finding){.problem = problem,
-                         .is_unknown = is_unknown,
-                         .message = mem_format("%s", message),
-                         .remedy = remedy != NULL ? mem_format("%s", remedy) : NULL};
+    finding.message = mem_format("%s", message);
+    finding.remedy = remedy != NULL ? mem_format("%s", remedy) : NULL;
+    report->findings[report->count++] = finding;
 }
 
 void check_report(struct check *check, const char *format, ...)
@@ -192,7 +194,8 @@ static struct problem_report run_checks(struct io *io, struct host_health *self,
     if (has_metadata && reads_key_reports) /* on failure, the heartbeats stand in */
         (void)kms_reports_read(io, health_services(self).kms, &facts->key_reports);
     for (const struct problem *problem = PROBLEMS; problem->code != NULL; problem++) {
-        struct check check = {self, problem, facts, &report, .stops = problem->stops};
+        struct check check = {
+            self, problem, facts, &report, .stops = problem->stops, .follows = problem->follows};
         if (problem->reads_metadata && !has_metadata)
             check_report_unknown(&check);
         else
@@ -200,6 +203,7 @@ static struct problem_report run_checks(struct io *io, struct host_health *self,
         add_announced(io, &check);
     }
     assert((report.count == 0) == (report.severity == SEVERITY_NONE));
+    problem_report_explain(&report);
     return report;
 }
 
@@ -250,7 +254,8 @@ static enum err announce(struct io *io, struct task *task)
         assert(!problem->reads_metadata);
         assert((assigned & problem->bit) == 0);
         assigned |= problem->bit;
-        struct check check = {self, problem, &facts, &report, .stops = problem->stops};
+        struct check check = {
+            self, problem, &facts, &report, .stops = problem->stops, .follows = problem->follows};
         problem->check(io, &check);
         found |= check.count > 0 ? problem->bit : 0;
     }

@@ -19,6 +19,20 @@ const char *severity_name(enum severity severity);
 
 enum client_service { SERVICE_READS = 1, SERVICE_WRITES = 2 };
 
+/* The ways in which one problem leads to another, the most specific first. */
+enum fault {
+    FAULT_CLOCK = 1 << 0,
+    FAULT_KEYS = 1 << 1,
+    FAULT_CREDENTIALS = 1 << 2, /* of a replication target */
+    FAULT_REPLICATION = 1 << 3,
+    FAULT_DELIVERY = 1 << 4, /* of events */
+    FAULT_METADATA = 1 << 5, /* it does not serve */
+    FAULT_OUTAGE = 1 << 6,   /* of a host, link or drive */
+    FAULT_SPACE = 1 << 7,
+    FAULT_DAMAGE = 1 << 8,
+    FAULT_SLOW = 1 << 9,
+};
+
 struct check;
 
 struct problem {
@@ -26,6 +40,8 @@ struct problem {
     enum severity severity;
     void (*check)(struct io *io, struct check *check);
     const char *summary, *remedy; /* unless the check has more specific ones */
+    const char *effect;           /* on clients, or NULL; no other problem can make it false */
+    uint32_t explains, follows; /* enum fault: what it is, and what can cause it; without cycles */
 
     const char *metric;  /* for checks that read one */
     uint32_t bit;        /* in heartbeats, if only one process can know of the problem */
@@ -35,20 +51,23 @@ struct problem {
     bool is_action;      /* also listed in the older field "actions" of GET /cluster */
 };
 
-/* Causes come before their effects. The last row has no code. */
+/* The last row has no code. */
 extern const struct problem PROBLEMS[];
 
 struct finding {
     const struct problem *problem;
     bool is_unknown;
     char *message;
-    char *remedy; /* NULL for an unknown one that other findings explain */
+    char *remedy;                /* NULL for an unknown one that other findings explain */
+    uint32_t follows;            /* what can have caused this case */
+    const struct problem *cause; /* the root of its chain of causes; NULL: it is a root itself */
+    const char *effect;          /* for a root, that of a critical consequence if it has one */
 };
 
 enum { PROBLEM_FINDINGS_MAX = 16 }; /* of one problem; a further one says that there are more */
 
 struct problem_report {
-    struct finding *findings; /* in the order of the table */
+    struct finding *findings; /* roots first, by their worst consequence (I505) */
     uint32_t count;
     enum severity severity; /* the worst */
     uint32_t stopped;       /* enum client_service */

@@ -9,6 +9,7 @@
 #include "runtime/deadline.h"
 #include "storaged/locate.h"
 #include "storaged/topology.h"
+#include "storaged/write_state.h"
 
 #include <ctype.h>
 #include <inttypes.h>
@@ -96,10 +97,9 @@ static uint64_t without_parity(uint64_t bytes, struct redundancy profile)
 static void add_capacity(struct io *io, struct storage *storage, const struct drive_totals *drives,
                          const struct page *page)
 {
-    char cause[STORAGE_WRITES_TEXT_BYTES];
     struct redundancy profile = storage_policy(storage).profile;
     /* With unequal drives, some still have space when new objects are refused. */
-    bool is_full = storage_writes(io, storage, cause) == STORAGE_WRITES_NO_SPACE;
+    bool is_full = storage_write_state_now(io, storage).state == STORAGE_WRITES_NO_SPACE;
     add_gauge(page, "minio_cluster_capacity_raw_total_bytes", "", drives->total_bytes);
     add_gauge(page, "minio_cluster_capacity_raw_free_bytes", "", drives->free_bytes);
     add_gauge(page, "minio_cluster_capacity_usable_total_bytes", "",

@@ -317,34 +317,42 @@ struct write_state storage_write_state(struct io *io, const struct storage *stor
     room_look(storage, room);
     struct redundancy usual = usual_profile(storage, room);
     enum storage_writes state = judge(storage, room, usual);
-    bool is_refused = state == STORAGE_WRITES_NO_SPACE || room->choice.rung.data_shards == 0;
+    struct explanation why = explain_writes(storage, state, usual);
+    const struct drive *fullest = fullest_of(storage);
+    struct write_state writes = {
+        .state = state,
+        .is_refused = state == STORAGE_WRITES_NO_SPACE || room->choice.rung.data_shards == 0,
+        .profile = room->choice.rung,
+        .usual = usual,
+        .drives = count_members(room),
+        .offline_drives = room->counts[LADDER_AWAY],
+        .full_drives = room->counts[LADDER_FULL],
+        .is_at_quota = fullest != NULL && budget_is_at_quota(fullest->health.space),
+        .text = why.text,
+        .remedy = why.remedy};
     mem_free(room);
-    return (struct write_state){.state = state,
-                                .is_refused = is_refused,
-                                .remedy = explain_writes(storage, state, usual).remedy};
+    return writes;
+}
+
+struct write_state storage_write_state_now(struct io *io, const struct storage *storage)
+{
+    /* A replica may have refused a write since the last poll, and the status must explain that. */
+    for (uint32_t i = 0; i < atomic_load(&storage->drive_count); i++)
+        budget_update_claims(io, storage->drives[i]->health.space);
+    return storage_write_state(io, storage);
 }
 
 enum storage_writes storage_writes(struct io *io, const struct storage *storage,
                                    char out_text[STORAGE_WRITES_TEXT_BYTES])
 {
-    assert(io == storage->home);
-    /* A replica may have refused a write since the last poll, and the status must explain that. */
-    for (uint32_t i = 0; i < atomic_load(&storage->drive_count); i++)
-        budget_update_claims(io, storage->drives[i]->health.space);
-    struct room *room = mem_new(struct room);
-    room_look(storage, room);
-    struct redundancy rung = room->choice.rung;
-    struct redundancy usual = usual_profile(storage, room);
-    enum storage_writes writes = judge(storage, room, usual);
+    struct write_state writes = storage_write_state_now(io, storage);
     const struct drive *fullest = fullest_of(storage);
-    struct explanation why = explain_writes(storage, writes, usual);
-    int bytes =
-        snprintf(out_text, STORAGE_WRITES_TEXT_BYTES,
-                 "%s%s%s profile=%u+%u usual=%u+%u drives=%u away=%u full=%u", why.text,
-                 why.remedy != NULL ? "; " : "", why.remedy != NULL ? why.remedy : "",
-                 rung.data_shards, rung.parity_shards, usual.data_shards, usual.parity_shards,
-                 count_members(room), room->counts[LADDER_AWAY], room->counts[LADDER_FULL]);
-    mem_free(room);
+    int bytes = snprintf(
+        out_text, STORAGE_WRITES_TEXT_BYTES,
+        "%s%s%s profile=%u+%u usual=%u+%u drives=%u away=%u full=%u", writes.text,
+        writes.remedy != NULL ? "; " : "", writes.remedy != NULL ? writes.remedy : "",
+        writes.profile.data_shards, writes.profile.parity_shards, writes.usual.data_shards,
+        writes.usual.parity_shards, writes.drives, writes.offline_drives, writes.full_drives);
     assert(bytes > 0 && bytes < STORAGE_WRITES_TEXT_BYTES);
     if (fullest != NULL)
         (void)snprintf(out_text + bytes, STORAGE_WRITES_TEXT_BYTES - (size_t)bytes,
@@ -355,7 +363,7 @@ enum storage_writes storage_writes(struct io *io, const struct storage *storage,
                        atomic_load(&fullest->health.space->reserve_bytes),
                        atomic_load(&fullest->health.space->claimed_bytes), quota_hint(fullest),
                        fullest->directory);
-    return writes;
+    return writes.state;
 }
 
 bool storage_space_is_scarce(const struct storage *storage)

@@ -48,7 +48,7 @@ def test_any_host_tells_of_all(cluster):
         assert "hosts   3 of 3 online" in says
         assert admin(host, "ready") == "ready\n"
         assert "drives  6 of 6 ok" in says
-        assert "all blocks are fully redundant" in says
+        assert "data    tolerates the loss of 2 drives or 1 host\n" in says and "=" not in says
         assert len(re.findall(r"^\S+:9100 +online ", admin(host, "hosts"), re.M)) == 3
         assert len(re.findall(r" ok +\d", admin(host, "drives"))) == 6
         assert admin(host, "repair") == "all blocks are fully redundant\n"
@@ -145,6 +145,7 @@ def test_there_is_a_command_for_each_route(cluster, tmp_path, monkeypatch):
         "/scrub": "scrub",
         "/tasks": "tasks",
         "/problems": "problems",
+        "/capacity": "status",
         "/trace": "trace --timeout 1",
         "/top": "top",
         "/traffic/history": f"report {tmp_path}/history.zip",
@@ -246,6 +247,9 @@ def test_a_lost_host_needs_care(cluster):
     try:
         assert eventually(lambda: '"missing"' in ask(host, "GET", "/drives")[1], 20)
         assert eventually(lambda: "hosts   2 of 3 online" in admin(host, "status", status=1))
+        says = admin(host, "status", status=1)
+        assert re.match(r"action  host \S+ is offline .*\neffect  .*\nnext    start it.*\ncauses  ", says), says
+        assert says.count("action  ") == 1, says
         says = admin(host, "where", f"photos/{KEY}", status=1)
         assert ", 1 degraded\n" in says
         assert "tolerates the loss of 0 more drives or 0 more hosts" in says
@@ -332,6 +336,7 @@ def test_the_description_has_every_route(cluster):
         ("post", "/scrub", 202),
         ("get", "/tasks", 200),
         ("get", "/problems", 200),
+        ("get", "/capacity", 200),
         ("get", "/trace?status=none", 400),
         ("get", "/top?period=hour", 200),
         ("get", "/top?host=none", 404),
@@ -451,7 +456,8 @@ def check_answer(cluster, method, target, status):
 
 def test_one_drive_is_not_called_redundant(server):
     says = admin(server, "status")
-    assert "the data has no redundancy" in says and "stored without redundancy" in says
+    assert [line.split()[0] for line in says.splitlines()] == ["status", "drives", "space", "data", "meta"]
+    assert "data    no redundancy" in says and "the data has no redundancy" in admin(server, "repair")
     assert "fully redundant" not in says and "full redundancy" not in says
 
 

@@ -42,6 +42,7 @@ ROUTES = {
     "POST scrub": "Heal",
     "GET tasks": "ServerInfo",
     "GET problems": "ServerInfo",
+    "GET capacity": "ServerInfo",
     "GET trace?seconds=1": "ServerTrace",
     "GET top": "ServerTrace",
     "GET traffic/history": "ServerInfo",

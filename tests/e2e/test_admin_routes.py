@@ -152,7 +152,8 @@ def test_only_status_is_public_and_it_names_nothing(site, unchanged):
                 assert call(site, route, f"{parameter['name']}=true", headers=STRANGER).status == 401
     # A route must not join these without a review of what it reveals.
     assert " ".join(public) == (
-        "/health/live /health/ready /metrics /log /problems /cluster /hosts/removals /hosts/stops /hosts/versions "
+        "/health/live /health/ready /metrics /log /problems /cluster /capacity "
+        "/hosts/removals /hosts/stops /hosts/versions "
         "/upgrade /drives /scrub /tasks /redundancy /classes /rebalance /recovery /kms"
     )
 

@@ -59,7 +59,7 @@ def begin(new_server, disks, ssds):
 def test_a_wrong_flag_is_refused_and_changes_nothing(new_server, tmp_path):
     *disks, one, two, unused = directories_of(tmp_path, 6)
     server = begin(new_server, disks, [one, two])
-    assert "usual=2+1 drives=3" in status(server).stdout
+    assert "usual=2+1 drives=3" in status(server, "--json").stdout
     server.stop()
     other = new_server(flags=FLAGS).start()
     other.stop()
@@ -120,7 +120,7 @@ def test_the_loss_of_all_ssds_is_recovered_from_a_data_drive(new_server, tmp_pat
 def test_two_directories_on_one_ssd_count_as_one_failure(new_server, loop_disk, tmp_path):
     server = begin(new_server, directories_of(tmp_path, 3), directories_of(loop_disk(2000).mount_point, 2))
     assert eventually(lambda: (tolerated(server, "data"), tolerated(server, "metadata")) == (1, 0), SECONDS)
-    assert "meta    tolerates the loss of 0 drives" in status(server).stdout
+    assert "meta    no redundancy" in status(server).stdout
     server.stop()
 
 
@@ -174,7 +174,7 @@ def test_a_cluster_reports_a_lost_ssd_and_rebuilds_its_replica(new_cluster, tmp_
     for host, ssd in zip(cluster.hosts, ssds, strict=True):
         wait_until_moved(host, [ssd], 0)
     first, second, _ = cluster.hosts
-    assert "usual=2+1 drives=3" in status(first).stdout
+    assert "usual=2+1 drives=3" in status(first, "--json").stdout
     assert eventually(lambda: tolerated(first, "data") == 1, SECONDS)  # the gauge lags behind a new cluster
     ssds[1].rename(tmp_path / "away")
     # Other hosts know only the end of a long path.

@@ -68,7 +68,7 @@ def grown(tmp_path_factory):
         s3.copy_object(Bucket="old", Key="copy of ü &=?", CopySource="old/original")
         s3.delete_object(Bucket="old", Key="original")
         s3.put_object(Bucket="old", Key="inline", Body=b"small")
-        assert "data    tolerates the loss of 0 drives or 0 hosts" in admin(first, "status")
+        assert "data    no redundancy" in admin(first, "status")
         admin(first, "rebalance", "pause")  # otherwise the data would get its parity at once
         first.stop()
         first.flags, first.environment = flags, environment
@@ -84,9 +84,7 @@ def test_data_from_before_the_cluster_is_below_target(grown):
     for host in grown.hosts:
         assert eventually(lambda host=host: gauges(host, "data") == (2, 0, 0), SECONDS)
         says = admin(host, "status", status=1)
-        assert (
-            "data    BELOW TARGET: tolerates the loss of 0 drives or 0 hosts; the target is 1 drive or 1 host" in says
-        )
+        assert "data    BELOW TARGET: tolerates no further failure; the target is 1 drive or 1 host" in says
         assert "meta    tolerates the loss of 1 drive or 1 host" in says
         assert "next    wait for objects to be re-encoded (shale admin rebalance)" in says
         assert "all blocks are fully redundant" not in says + admin(host, "repair", status=1)

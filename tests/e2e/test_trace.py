@@ -418,6 +418,8 @@ def test_a_report_has_every_host(hosts, tmp_path):
     assert str(path) in admin(hosts[1], "report", path)
     files = unzip(path)
     assert len(json.loads(files["cluster.json"])["hosts"]) == 2 and "missing.txt" not in files
+    assert "hosts   2 of 2 online" in files["status.txt"] and "DAMAGED" in files["drives.txt"]
+    assert files["hosts.txt"].count(" online ") == 2
     for part, words in (("settings", "kernel: "), ("log", " info "), ("metrics", "shale_traces_active 0")):
         assert [words in text for name, text in files.items() if name.endswith(f"/{part}.txt")] == [True] * 3
     assert SECRET not in str(files) and path.stat().st_mode & 0o777 == 0o600

@@ -4,10 +4,16 @@
 
 struct write_state {
     enum storage_writes state;
-    bool is_refused;    /* STORAGE_WRITES_NO_DRIVES alone can also mean less parity */
+    bool is_refused;                  /* STORAGE_WRITES_NO_DRIVES alone can also mean less parity */
+    struct redundancy profile, usual; /* of new blocks now, and with all drives */
+    uint32_t drives, offline_drives, full_drives;
+    bool is_at_quota;   /* the fullest drive of this host */
+    const char *text;   /* static; the state in words */
     const char *remedy; /* static; NULL unless the layout needs more than its drives back */
 };
-/* As storage_writes, by the last poll of the drives. Does not wait. From reactor 0. */
+/* By the last poll of the drives. Does not wait. From reactor 0. */
 struct write_state storage_write_state(struct io *io, const struct storage *storage);
+/* The same, including what the metadata replicas have claimed since that poll. */
+struct write_state storage_write_state_now(struct io *io, const struct storage *storage);
 /* Whether new blocks avoid the drive for its speed. A change calls `drives_changed`. */
 bool storage_drive_writes_slowly(const struct storage *storage, const struct drive_id *drive);

@@ -1,0 +1,44 @@
+/* See capacity.h. */
+#include "capacity.h"
+
+#include "health_core.h"
+#include "runtime/deadline.h"
+#include "storaged/estimate.h"
+
+/* An estimate reads the size of every volume, and anybody can ask for it. So one runs at a time,
+ * and the pause after it grows with its cost. */
+enum { PAUSE_FACTOR = 10, POLL_MS = 20 };
+#define PAUSE_NS_MIN IO_NS_PER_S
+#define TIMEOUT_NS (2 * IO_NS_PER_S)
+
+static enum err estimate(struct io *io, struct storage *storage, struct capacity *out_capacity)
+{
+    static const struct storage_change none;
+    struct storage_estimate result;
+    TRY(storage_estimate(io, storage, &none, &result));
+    const struct storage_outlook *now = &result.before;
+    unsigned width = (unsigned)now->profile.data_shards + now->profile.parity_shards;
+    *out_capacity = (struct capacity){
+        .profile = now->profile,
+        .usable_bytes = now->usable_bytes,
+        .used_bytes = width > 0 ? now->stored_bytes / width * now->profile.data_shards : 0};
+    return OK;
+}
+
+enum err health_capacity(struct io *io, struct host_health *self, struct capacity *out_capacity)
+{
+    struct capacity_cache *cache = &self->capacity;
+    SCOPED_TIMEOUT(io, TIMEOUT_NS);
+    while (cache->is_updating)
+        TRY(io_sleep_ms(io, POLL_MS));
+    uint64_t begun_ns = io_now_ns(io);
+    if (begun_ns >= cache->expires_ns) {
+        cache->is_updating = true;
+        cache->err = estimate(io, self->of.storage, &cache->value);
+        cache->is_updating = false;
+        cache->expires_ns = begun_ns + PAUSE_NS_MIN + PAUSE_FACTOR * (io_now_ns(io) - begun_ns);
+    }
+    TRY(cache->err);
+    *out_capacity = cache->value;
+    return OK;
+}

@@ -10,12 +10,14 @@
 #include <inttypes.h>
 #include <string.h>
 
-enum { COLUMNS_MIN = 7, HOLDERS = 2 };
+enum { COLUMNS_MIN = 7, HOLDERS = 3 };
 
-/* What keeps deleted data. Each has a column if it applies to any bucket. */
+/* What takes space unnoticed. Each has a column if it applies to any bucket. */
 static const struct {
     const char *field, *heading;
-} HELD[HOLDERS] = {{"snapshots", "SNAPSHOTS"}, {"recovery_points", "RECOVERY POINTS"}};
+} HELD[HOLDERS] = {{"snapshots", "SNAPSHOTS"},
+                   {"recovery_points", "RECOVERY POINTS"},
+                   {"abandoned_uploads", "ABANDONED UPLOADS"}};
 
 /* --- output --- */
 
@@ -90,9 +92,11 @@ static void add_bucket(struct table *table, const json_t *bucket, const bool sho
     table_add(table, "%s", table_size(number_of(bucket, "usage", "total_bytes"), size));
     add_quota(table, bucket);
     for (unsigned i = 0; i < HOLDERS; i++) {
-        const json_t *bytes = json_object_get(json_object_get(bucket, HELD[i].field), "bytes");
+        const json_t *held = json_object_get(bucket, HELD[i].field);
+        const json_t *bytes = json_object_get(held, "bytes");
         if (shows[i])
-            table_add(table, "%s",
+            table_add(table, "%s%s",
+                      json_is_false(json_object_get(held, "exact")) ? "at least " : "",
                       bytes != NULL ? table_size((uint64_t)json_integer_value(bytes), size) : "-");
     }
 }
@@ -104,8 +108,9 @@ static int show(const json_t *answer, FILE *out)
                                                       "MARKERS", "TOTAL",   "QUOTA"};
     const json_t *buckets = json_object_get(answer, "buckets");
     const bool shows[HOLDERS] = {any_bucket_has(answer, HELD[0].field),
-                                 any_bucket_has(answer, HELD[1].field)};
-    AUTO_VALUE(table) table = {.columns = COLUMNS_MIN + shows[0] + shows[1]};
+                                 any_bucket_has(answer, HELD[1].field),
+                                 any_bucket_has(answer, HELD[2].field)};
+    AUTO_VALUE(table) table = {.columns = COLUMNS_MIN + shows[0] + shows[1] + shows[2]};
     if (buckets != NULL && json_array_size(buckets) == 0) {
         fputs("there are no buckets\n", out);
         return 0;

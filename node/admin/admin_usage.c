@@ -1,6 +1,7 @@
 /* See admin_usage.h. */
 #include "admin_usage.h"
 
+#include "abandoned_uploads.h"
 #include "admin_json.h"
 #include "admin_snapshots.h"
 #include "base/mem.h"
@@ -59,16 +60,26 @@ static json_t *describe_held(bool is_known, struct bucket_quota held)
                                  admin_json_number(held.bytes));
 }
 
-static json_t *describe(const struct bucket_report *report, const struct snapshot_space *space)
+static json_t *describe_abandoned(struct abandoned_uploads found)
+{
+    if (found.count == 0 && found.is_exact)
+        return NULL;
+    return json_pack("{s:o, s:o, s:b}", "uploads", admin_json_number(found.count), "bytes",
+                     admin_json_number(found.bytes), "exact", (int)found.is_exact);
+}
+
+static json_t *describe(const struct bucket_report *report, const struct snapshot_space *space,
+                        struct abandoned_uploads abandoned)
 {
     bool is_ready = report->state == BUCKET_USAGE_READY;
     return json_pack(
-        "{s:o, s:s, s:o, s:{s:o, s:o}, s:o*, s:o*}", "bucket", admin_json_text(report->name),
+        "{s:o, s:s, s:o, s:{s:o, s:o}, s:o*, s:o*, s:o*}", "bucket", admin_json_text(report->name),
         "state", state_text(report->state), "usage",
         is_ready ? describe_usage(&report->usage) : json_null(), "quota", "bytes",
         describe_limit(report->quota.bytes), "objects", describe_limit(report->quota.objects),
         "snapshots", describe_held(space->is_known, space->held), "recovery_points",
-        describe_held(space->are_points_known && space->points.objects > 0, space->points));
+        describe_held(space->are_points_known && space->points.objects > 0, space->points),
+        "abandoned_uploads", describe_abandoned(abandoned));
 }
 
 static struct admin_result refuse_failed(const char *action, enum err err)
@@ -93,8 +104,12 @@ struct admin_result admin_list_usage(struct io *io, const struct admin_call *cal
     struct snapshot_space *spaces = mem_alloc_array(page->count, sizeof *spaces);
     admin_find_snapshot_space(io, call->meta, after, page->reports, page->count, spaces);
     json_t *buckets = json_array();
-    for (uint32_t i = 0; i < page->count; i++)
-        (void)json_array_append_new(buckets, describe(&page->reports[i], &spaces[i]));
+    struct upload_search search = upload_search_begin(io);
+    for (uint32_t i = 0; i < page->count; i++) {
+        const struct bucket_report *report = &page->reports[i];
+        struct abandoned_uploads abandoned = upload_search_run(io, &search, call->meta, report);
+        (void)json_array_append_new(buckets, describe(report, &spaces[i], abandoned));
+    }
     mem_free(spaces);
     json_t *next = page->next[0] == '\0' ? json_null() : admin_json_text(page->next);
     return admin_ok(json_pack("{s:o, s:o}", "buckets", buckets, "next", next));
@@ -125,8 +140,11 @@ static struct admin_result respond_bucket(struct io *io, struct node *node, stru
     uint64_t former_ns = io_set_deadline(io, io_now_ns(io) + METADATA_TIMEOUT_NS);
     enum err err = access_bucket(io, node_meta_client(node), name, change, &report, &space);
     (void)io_set_deadline(io, former_ns); /* a value, not a result */
-    if (err == OK)
-        return admin_ok(describe(&report, &space));
+    if (err == OK) {
+        struct upload_search search = upload_search_begin(io);
+        return admin_ok(describe(&report, &space,
+                                 upload_search_run(io, &search, node_meta_client(node), &report)));
+    }
     if (change != NULL && err == ERR_UNSUPPORTED)
         return admin_failure(
             409, action, "quotas need format version 6; upgrade all hosts and bring them online");

@@ -427,7 +427,7 @@ static void show_consequences(const json_t *cluster, const json_t *rebalance, co
         const json_t *problem = json_array_get(problems, i);
         if (!has_text(problem, "caused_by", code) || has_text(problem, "remedy", ""))
             continue;
-        show_problem("causes", problem, out);
+        show_problem("result", problem, out);
         if (has_text(problem, "code", "data_below_target") &&
             has_text(rebalance, "state", "paused"))
             show_rebalance_step(cluster, rebalance, out);

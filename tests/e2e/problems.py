@@ -61,7 +61,7 @@ def assert_problems(host, *codes, signed_in=None):
     def status_has_all():
         nonlocal done, labels
         done = status(host)
-        lines = re.findall(r"^(action|warning|causes) .* \[(\w+).*\]$", done.stdout, re.M)
+        lines = re.findall(r"^(action|warning|result) .* \[(\w+).*\]$", done.stdout, re.M)
         labels = {code: label for label, code in lines}
         return set(codes) <= set(labels)
 
@@ -69,7 +69,7 @@ def assert_problems(host, *codes, signed_in=None):
     warnings = set(re.findall(r"^\| `(\w+)` \| warning ", GUIDE.read_text(), re.M))
     assert done.returncode == bool(set(labels) - warnings or re.search(r"^unknown ", done.stdout, re.M)), done
     for code in codes:
-        assert labels[code] in ("causes", "warning" if code in warnings else "action")
+        assert labels[code] in ("result", "warning" if code in warnings else "action")
     if codes == ("gateway_missing",):
         return  # only gateways serve the console
     with contextlib.nullcontext(signed_in) if signed_in else console(host) as page:

@@ -545,7 +545,7 @@ def test_the_cluster_page_opens_with_earlier_traffic_and_ranks_it(page, s3, buck
     page.devtools("Network.enable")
     page.devtools("Network.setBlockedURLs", urls=["*/api/traffic"])  # so that only the history can fill the charts
     try:
-        page.go("cluster")
+        page.go("cluster", "traffic")
         page.until("/[0-9]/.test(document.querySelector('[aria-label=Throughput] .legend strong')?.innerText)")
     finally:
         page.devtools("Network.setBlockedURLs", urls=[])
@@ -556,8 +556,36 @@ def test_the_cluster_page_opens_with_earlier_traffic_and_ranks_it(page, s3, buck
 
 def test_the_cluster_page_shows_drives_and_traffic(page, server, s3):
     page.go("cluster")
-    page.shows("Healthy", "1 of 1 drive online", str(server.directories[0]), "Nothing needs repair")
+    page.shows("Healthy", "1 of 1 drive online", "Usable space free")
     rate = "parseFloat(document.querySelector('[aria-label=Requests] .legend strong').innerText)"
     assert eventually(lambda: s3.list_buckets() and page.run(f"return {rate} > 0"), 60)
-    page.click("Scrub now")
-    page.shows("Scrub started")
+    page.click("Drives")
+    page.shows(str(server.directories[0]), "I/O errors")
+    page.click("Maintenance", "Scrub now")
+    page.shows("Scrub started", "Nothing needs repair")
+
+
+def test_the_live_trace_shows_requests_and_ends_with_its_page(page, server, s3, bucket):
+    page.go("cluster", "traffic")
+    page.fill({"Bucket": bucket})
+    page.click("Start")
+    page.shows("Waiting for requests")
+    put(s3, bucket, MARKUP)
+    page.shows(f"PutObject {bucket}/{MARKUP}")
+    for shown in ("Slower than 1 s", "Errors"):
+        page.click("Stop")
+        page.pick("Show", shown)
+        page.click("Start")
+        page.until("control('button', 'Stop')")
+        page.shows("Waiting for requests")
+
+    def shows_error():
+        put(s3, bucket, "stored")
+        with pytest.raises(s3.exceptions.NoSuchKey):
+            read(s3, bucket, "absent")
+        return "NoSuchKey" in page.run("return document.body.innerText")
+
+    assert eventually(shows_error, 60)
+    assert "PutObject" not in page.run("return document.body.innerText")
+    page.click("Overview")
+    assert eventually(lambda: server.metrics()["shale_traces_active"] == 0, 60)

@@ -17,6 +17,7 @@ from console_page import ConsolePage
 from faulty_link import FaultyLink
 from server import ROOT
 from test_console import MARKUP, MIB, ODD_NAMES, fetch, keys, png, put, read
+from test_console_objects import AMEND_RESPONSES
 from wire import eventually
 
 from cluster import Cluster
@@ -307,28 +308,79 @@ def test_a_killed_host_is_shown_offline_and_recovers(page, cluster, s3, noise):
     tolerated = "document.querySelectorAll('.stat > strong')[1].innerText"
     page.go("cluster")
     page.sign_in()
-    tour.check("cluster", "Healthy", "3 of 3", "6 of 6 drives online", "Zone c")
+    tour.check("cluster", "Healthy", "3 of 3", "6 of 6 drives online")
     page.until(f"{tolerated}.includes('1 zone')")
     rate = "return parseFloat(document.querySelector('[aria-label=Requests] .legend strong').innerText)"
     assert eventually(lambda: s3.list_buckets() and page.run(rate), 60), "requests to another host are charted"
 
     victim.kill9()
     try:
-        page.until("document.querySelector('.host.offline h3')?.innerText === arguments[0]", address)
+        page.until(
+            "document.querySelector('.problems summary')?.innerText === arguments[0]", f"Host {address} is offline"
+        )
         page.until(f"{tolerated} === 'None'")
         tour.check("cluster-degraded", "Degraded", "2 of 3", "4 of 6 drives online")
-        page.until("[...document.querySelectorAll('.notice code')].some(one => one.innerText === 'shale admin drives')")
-        page.click("Affected objects")
+        page.until("[...document.querySelectorAll('.notice code')].some(one => one.innerText === 'shale admin hosts')")
+        page.click("Hosts")
+        page.until("document.querySelector('.host.offline h3')?.innerText === arguments[0]", address)
+        tour.check("hosts", "Zone c")
+        page.click("Maintenance", "Affected objects")
         tour.check("affected", f"{bucket}/k")
         page.click("Close")
     finally:
         victim.start()
+    page.click("Overview")
     page.shows("Healthy", "3 of 3", "6 of 6 drives online")
     page.until(f"{tolerated}.includes('1 zone')")
 
     # Hosts tell each other only the last 63 bytes of a path.
-    page.click(f"Actions for {str(victim.directories[0])[-63:]}", "Drain", "Drain")
+    page.click("Hosts", f"Actions for {str(victim.directories[0])[-63:]}", "Drain", "Drain")
     page.shows("Cannot drain the drive")
+    assert tour.findings == {}
+
+
+def hundred_hosts():
+    """The fields of /cluster and /drives: host 7 has a wrong MTU, one link loses packets, and a drive is damaged."""
+    names = [f"s{number}.lan:9100" for number in range(100)]
+    host = {"state": "here", "leads": False, "seconds": 86400, "trouble": None}
+    drive = {"state": "ok", "total_bytes": 16 << 40, "free_bytes": 9 << 40, "damaged_shards": 0, "io_errors": 0}
+    drive |= {"read_microseconds": 4200, "flush_microseconds": 8100}
+    drives = [drive | {"id": f"{name}{i}", "host": name, "directory": f"/mnt/d{i}"} for name in names for i in range(4)]
+    drives[321] |= {"damaged_shards": 120, "unacknowledged_errors": 120}
+    links = [{"a": names[7], "b": name, "state": "mtu", "blamed": names[7]} for name in names if name != names[7]]
+    links.append({"a": names[20], "b": names[41], "state": "lossy", "blamed": None})
+    problem = {"code": "link_mtu", "severity": "error", "state": "present", "remedy": "compare the MTUs"}
+    return {
+        "hosts": [host | {"id": name, "address": name, "zone": "abc"[i % 3]} for i, name in enumerate(names)],
+        "network": {"links": links, "hosts": [{"host": names[7], "state": "network"}]},
+        "health": "error",
+        "problems": [problem | {"message": f"the link to {name} drops large packets"} for name in names[:17]],
+    }, {"drives": [], "others": drives}
+
+
+def test_a_hundred_hosts_fit_one_screen_and_the_sick_ones_come_first(page, s3):
+    tour = Tour(page)
+    page.sign_in()
+    amend = "amendments.cluster = body => ({...body, ...arguments[0]}); amendments.drives = () => arguments[1]"
+    page.run(AMEND_RESPONSES + amend, *hundred_hosts())
+    page.go("cluster")
+    tour.check("large-overview", "100 bad links", "96 of 100 without problems")
+    assert page.run("return document.documentElement.scrollHeight") <= 800
+    labels = page.run("return [...document.querySelectorAll('.link-graph text')].map(one => one.textContent)")
+    assert sorted(labels) == ["97 hosts", "s20.lan:9100", "s41.lan:9100", "s7.lan:9100"]
+    page.click("s80.lan:9100")
+    page.shows("120 damaged shards", "1 host")
+    page.click("Hosts")
+    tour.check("large-hosts", "12 of 100 hosts", "s80.lan:9100", "Bad network")
+    page.click("Drives")
+    tour.check("large-drives", "15 of 400 drives")
+    page.until("/s80.*new errors.*120/s.test(document.querySelector('tbody tr').innerText)")
+    page.click("Next")
+    page.shows("30 of 400 drives")
+    page.click("Traffic", "Start")
+    page.shows("Waiting for requests")
+    s3.list_buckets()
+    tour.check("traffic", "ListBuckets")
     assert tour.findings == {}
 
 

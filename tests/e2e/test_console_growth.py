@@ -31,7 +31,7 @@ def cluster(tmp_path_factory, noise):
 
 @pytest.fixture
 def page(browser, cluster):
-    browser.load(cluster.hosts[0].admin_port, "cluster")
+    browser.load(cluster.hosts[0].admin_port, "cluster/maintenance")
     yield browser
     assert browser.faults() == []
 
@@ -51,6 +51,9 @@ def test_a_viewer_sees_the_state_and_no_controls(page, cluster):
     viewer = Console(cluster.hosts[0].admin_port).login().add_user(allow("admin:ServerInfo"))
     page.sign_in(*viewer.key)
     page.shows("Nothing needs to be moved.", "tolerates 2 drives or 1 host")
+    assert page.controls("main button") == []
+    page.click("Hosts")
+    page.shows("Online for")
     menus = sorted(f"Actions for {host.flags[host.flags.index('--cluster-address') + 1]}" for host in cluster.hosts)
     assert sorted(page.controls("main button")) == menus
     page.click(menus[0])
@@ -102,15 +105,17 @@ def test_a_removal_is_previewed_begun_and_cancelled(page, cluster):
     page.sign_in()
     page.click("Pause")
     page.shows("Data movement is paused")
-    page.click(f"Actions for {address}", "Remove host")
+    page.click("Hosts", f"Actions for {address}", "Remove host")
     tour.check("remove-host", "Usable capacity", "re-encoded in the background")
     assert get(cluster, "/hosts/removals")["hosts"] == []
     page.submit("Remove host")
-    tour.check("host-leaving", "Leaving", "To move off drives")
+    tour.check("host-leaving", "Leaving")
+    page.click("Maintenance")
+    page.shows("To move off drives")
     assert [one["address"] for one in get(cluster, "/hosts/removals")["hosts"]] == [address]
-    page.click(f"Actions for {address}", "Cancel the removal")
+    page.click("Hosts", f"Actions for {address}", "Cancel the removal")
     assert eventually(lambda: get(cluster, "/hosts/removals")["hosts"] == [], 60)
-    page.click("Resume")
+    page.click("Maintenance", "Resume")
     page.shows("Nothing needs to be moved.")
     assert tour.findings == {}
 
@@ -119,7 +124,7 @@ def test_a_stop_is_checked_announced_and_cancelled(page, cluster):
     tour = Tour(page)
     first, second = (host.flags[host.flags.index("--cluster-address") + 1] for host in cluster.hosts[1:3])
     page.sign_in()
-    page.click(f"Actions for {first}", "Plan a stop")
+    page.click("Hosts", f"Actions for {first}", "Plan a stop")
     tour.check("plan-stop", "Safe to stop: all data")
     page.submit("Announce the stop")
     page.shows("stop announced until")

@@ -257,7 +257,7 @@ def test_the_cluster_page_says_when_drives_or_affected_objects_are_unknown(signe
     page, drives, objects = signed_out, "Cannot check for drive_failed", "this list is incomplete"
     page.load(server.admin_port, "cluster")
     page.sign_in()
-    page.shows("Nothing needs repair")
+    page.shows("Healthy")
     assert drives not in page.run("return document.body.innerText")
     problem = "{code: 'drive_failed', severity: 'error', state: 'unknown', message: 'cannot check', remedy: null}"
     page.run(AMEND_RESPONSES + f"amendments.cluster = body => ({{...body, health: 'unknown', problems: [{problem}]}})")
@@ -265,7 +265,7 @@ def test_the_cluster_page_says_when_drives_or_affected_objects_are_unknown(signe
     assert "Healthy" not in page.run("return document.body.innerText")
 
     page.run("amendments.cluster = body => (body.redundancy.data.state = 'below_target', body)")
-    page.click("Affected objects")
+    page.click("Maintenance", "Affected objects")
     page.shows("0 versions")
     assert objects not in page.run("return document.body.innerText")
     page.run("amendments.affected = body => ({...body, incomplete: true})")

@@ -35,7 +35,7 @@ def test_an_emptied_bucket_shows_what_keeps_its_data(new_server):
         with console(host) as page:
             page.shows(f"Held by {holder}", "300 KiB")
             page.go("cluster")
-            page.shows("Raw space free", f"300 KiB held by {holder}")
+            page.shows("Usable space free", f"300 KiB held by {holder}")
             page.go("buckets", "data", "settings")
             page.shows(f"300 KiB held by {holder}", f"Held by {holder}", "1 object, 300 KiB")
 

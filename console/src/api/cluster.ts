@@ -61,6 +61,27 @@ export interface Host {
   drives: Drive[];
 }
 
+/** A bad link between two hosts, which are named by address. */
+export interface Link {
+  a: string;
+  b: string;
+  state: "down" | "mtu" | "lossy" | "slow";
+  /** The host that several bad links share. */
+  blamed: string | null;
+}
+
+/** Lists only what is bad. */
+export interface Network {
+  links: Link[];
+  hosts: { host: string; state: "slow" | "network" | "metadata_slow" }[];
+}
+
+/** For object data, after parity and reserves. */
+export interface Capacity {
+  usable_bytes: number;
+  used_bytes: number;
+}
+
 /** During an upgrade, a host of 0.11 may respond, which lists no problems. */
 export interface Cluster extends Partial<Problems> {
   /** The first is the one that responded, unless a gateway did. */
@@ -73,6 +94,7 @@ export interface Cluster extends Partial<Problems> {
     seconds_left: number | null;
   } | null;
   writes: string | null;
+  network?: Network;
   redundancy: Redundancy;
 }
 
@@ -136,6 +158,7 @@ export async function getCluster(signal: AbortSignal): Promise<Cluster> {
   };
 }
 
+export const getCapacity = (signal: AbortSignal) => getJson<Capacity>("admin/capacity", { signal });
 export const getScrub = (signal: AbortSignal) => getJson<Scrub>("admin/scrub", { signal });
 export const startScrub = () => postJson("admin/scrub");
 export const acknowledgeErrors = (id: string) => postJson("admin/drives/acknowledge", undefined, { query: { id } });

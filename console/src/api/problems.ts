@@ -10,6 +10,10 @@ export interface Problem {
   message: string;
   /** null for a check that could not run because of the other problems. */
   remedy: string | null;
+  /** What clients notice. A host of 0.12 sends neither this nor the cause. */
+  effect?: string | null;
+  /** The code of the problem at its root. Roots come first. */
+  caused_by?: string | null;
 }
 
 export interface Problems {

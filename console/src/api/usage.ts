@@ -21,6 +21,8 @@ export interface BucketUsage {
   /** Deleted and replaced objects that still take space, but do not count toward the quota. */
   snapshots?: { objects: number; bytes: number };
   recovery_points?: { objects: number; bytes: number };
+  /** The incomplete uploads that have received no part for a day. */
+  abandoned_uploads?: { uploads: number; bytes: number; exact: boolean };
 }
 
 /** null: no limit. */

@@ -7,26 +7,31 @@ import { Badge, Notice } from "../ui/notice";
 
 const POLL_MS = 5000;
 
-function Item({ of: { code, severity, state, message, remedy } }: { of: Problem }) {
+function Item({ of: { code, severity, state, message, effect, remedy, caused_by } }: { of: Problem }) {
   const label = state === "unknown" ? state : severity;
+  // A consequence ends with its cause. A critical one has its own remedy, in case the cause is permanent.
+  const clauses = caused_by ? [message, severity === "critical" && remedy] : [message, effect, remedy];
   return (
-    <li data-code={code} data-state={state}>
-      <Badge tone={label === "critical" ? "bad" : "warn"}>{label}</Badge>
+    <li data-code={code} data-state={state} class={caused_by ? "consequence" : undefined}>
+      <Badge tone={label === "critical" ? "bad" : "warn"}>{caused_by ? "result" : label}</Badge>
       <div>
-        <Advice text={`${message}; ${remedy}`} />
+        <Advice text={clauses.filter(Boolean).join("; ")} />
       </div>
       <code>{code}</code>
     </li>
   );
 }
 
-/** Shows the worst problem, and all of them when it is opened. */
+/** Shows the first root. When it is opened, each root is followed by its consequences. */
 export function ProblemList({ of: { health, problems }, open = false }: { of: Problems; open?: boolean }) {
   if (problems.length === 0) return null;
-  const listed = problems.filter(({ remedy }) => remedy !== null);
+  const checked = problems.filter(({ remedy }) => remedy !== null);
   const unchecked = problems.filter(({ remedy }) => remedy === null).map(({ code }) => code);
-  const worst = problems.find(({ state, severity }) => (state === "unknown" ? state : severity) === health);
-  const others = listed.filter((one) => one !== worst).length;
+  const roots = checked.filter(({ caused_by }) => !caused_by);
+  const listed = [...new Set(roots.map(({ code }) => code))].flatMap((code) =>
+    checked.filter((one) => (one.caused_by ?? one.code) === code),
+  );
+  const [worst, others] = [roots[0], roots.length - 1];
   return (
     <section class="problems" aria-label="Problems">
       <Notice tone={health === "critical" ? "bad" : "warn"}>
@@ -35,7 +40,8 @@ export function ProblemList({ of: { health, problems }, open = false }: { of: Pr
             <strong>{worst ? sentence(worst.message) : "Some checks could not run"}</strong>
             {others > 0 && ` (and ${others} more)`}
           </summary>
-          <ul>
+          {/* biome-ignore lint/a11y/noNoninteractiveTabindex: a long list scrolls, also by keyboard */}
+          <ul tabIndex={0}>
             {listed.map((one) => (
               <Item key={one.code + one.message} of={one} />
             ))}

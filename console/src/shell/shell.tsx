@@ -60,7 +60,7 @@ export function Shell({ session }: { session: Session }) {
         </button>
         <Sidebar session={session} sections={sections} current={path} onSignOut={leave} />
         <main ref={main} tabIndex={-1}>
-          {/* The cluster page has the same list, opened. */}
+          {/* The cluster pages have the same list below their tabs. */}
           {may?.serverInfo && path !== "cluster" && <ProblemBanner />}
           {may?.readOnly && <StandbyBanner cause={may.readOnly} />}
           <ErrorBoundary>

@@ -13,7 +13,7 @@ export const HOLDERS = [
 
 /** Such as ["2 GiB held by snapshots"]. */
 export function heldSpace(buckets: BucketUsage[]): string[] {
-  return HOLDERS.flatMap(([field, name]) => {
+  return [...HOLDERS, ["abandoned_uploads", "abandoned uploads"] as const].flatMap(([field, name]) => {
     const bytes = buckets.reduce((sum, one) => sum + (one[field]?.bytes ?? 0), 0);
     return bytes > 0 ? [`${formatBytes(bytes)} held by ${name}`] : [];
   });

@@ -1,20 +1,21 @@
-// The headline numbers of the cluster, and what needs the operator.
+// The headline numbers of the cluster.
 
-import type { Cluster, Drive, Host } from "../../api/cluster";
+import { type Cluster, type Drive, getCapacity } from "../../api/cluster";
 import type { Health } from "../../api/problems";
 import { listUsage } from "../../api/usage";
 import { formatBytes, formatCount } from "../../lib/format";
 import { useLoad } from "../../lib/use-load";
 import { useGlobalRights } from "../../shell/global-rights";
-import { ProblemList } from "../../shell/problem-banner";
 import { Icon } from "../../ui/icon";
 import { Stat } from "../../ui/layout";
 import { TONE_ICONS, type Tone } from "../../ui/notice";
 import { Meter } from "../../ui/values";
 import { heldSpace } from "../buckets/usage";
+import { isOnline } from "./conditions";
 import { STATES, ToleranceStat } from "./redundancy";
 
 const USAGE_POLL_MS = 60_000;
+const CAPACITY_POLL_MS = 15_000;
 const HEADLINES: Record<Health, { text: string; tone: Tone }> = {
   ok: { text: "Healthy", tone: "good" },
   warning: { text: "Warning", tone: "warn" },
@@ -23,57 +24,61 @@ const HEADLINES: Record<Health, { text: string; tone: Tone }> = {
   critical: { text: "Critical", tone: "bad" },
 };
 
-export const isOnline = (host: Host, drive: Drive): boolean =>
-  host.state === "here" && ["ok", "full", "draining"].includes(drive.state);
-
 function HeldSpace() {
   const held = heldSpace(useLoad(listUsage, [], USAGE_POLL_MS).data ?? []);
-  return held.length > 0 ? <span class="hint">{held.join(", ")}, before redundancy</span> : null;
+  return held.length > 0 ? <span class="hint">{held.join(", ")}</span> : null;
 }
 
-export function Summary({ cluster: { hosts, redundancy, health = "unknown", problems = [] } }: { cluster: Cluster }) {
+/** The usable capacity needs the metadata. Without it, the raw space of the online drives stands in. */
+function SpaceStat({ drives }: { drives: Drive[] }) {
   const { dataUsage } = useGlobalRights();
+  const { data, error } = useLoad(getCapacity, [], CAPACITY_POLL_MS);
+  const capacity = error === undefined ? data : undefined;
+  const kind = capacity ? "Usable" : "Raw";
+  const total = capacity?.usable_bytes ?? drives.reduce((sum, drive) => sum + drive.total_bytes, 0);
+  const used = capacity?.used_bytes ?? total - drives.reduce((sum, drive) => sum + drive.free_bytes, 0);
+  if (!data && error === undefined) return <Stat label="Usable space free" value="…" />;
+  return (
+    <Stat label={`${kind} space free`} value={formatBytes(Math.max(0, total - used))}>
+      <Meter label={`${kind} space used`} value={used} max={total} />
+      <span class="hint">
+        {formatBytes(used)} of {formatBytes(total)} used
+      </span>
+      {dataUsage && <HeldSpace />}
+    </Stat>
+  );
+}
+
+export function Summary({ cluster: { hosts, redundancy, health = "unknown" } }: { cluster: Cluster }) {
   const drives = hosts.flatMap((host) => host.drives);
   const online = hosts.flatMap((host) => host.drives.filter((drive) => isOnline(host, drive)));
   const hostsOnline = hosts.filter((host) => host.state === "here").length;
-  const storing = online.filter((drive) => !drive.metadata_only);
-  const totalBytes = storing.reduce((sum, drive) => sum + drive.total_bytes, 0);
-  const freeBytes = storing.reduce((sum, drive) => sum + drive.free_bytes, 0);
   const { text, tone } = HEADLINES[health];
   const stateOf = (part: "data" | "metadata") => STATES[redundancy[part].state].text.toLowerCase();
   return (
-    <>
-      <div class="stats">
-        <Stat
-          label="Status"
-          value={
-            <span class={`status ${tone}`} role="status">
-              <Icon path={TONE_ICONS[tone]} />
-              {text}
-            </span>
-          }
-        >
-          <span class="hint">
-            {redundancy.state === "ok"
-              ? "All data is available"
-              : `Data: ${stateOf("data")}, metadata: ${stateOf("metadata")}`}
+    <div class="stats">
+      <Stat
+        label="Status"
+        value={
+          <span class={`status ${tone}`} role="status">
+            <Icon path={TONE_ICONS[tone]} />
+            {text}
           </span>
-        </Stat>
-        <ToleranceStat redundancy={redundancy} />
-        <Stat label="Hosts online" value={`${hostsOnline} of ${hosts.length}`}>
-          <span class="hint">
-            {online.length} of {formatCount(drives.length, "drive")} online
-          </span>
-        </Stat>
-        <Stat label="Raw space free" value={formatBytes(freeBytes)}>
-          <Meter label="Raw space used" value={totalBytes - freeBytes} max={totalBytes} />
-          <span class="hint">
-            {formatBytes(totalBytes - freeBytes)} of {formatBytes(totalBytes)} used
-          </span>
-          {dataUsage && <HeldSpace />}
-        </Stat>
-      </div>
-      <ProblemList of={{ health, problems }} open />
-    </>
+        }
+      >
+        <span class="hint">
+          {redundancy.state === "ok"
+            ? "All data is available"
+            : `Data: ${stateOf("data")}, metadata: ${stateOf("metadata")}`}
+        </span>
+      </Stat>
+      <ToleranceStat redundancy={redundancy} />
+      <Stat label="Hosts online" value={`${hostsOnline} of ${hosts.length}`}>
+        <span class="hint">
+          {online.length} of {formatCount(drives.length, "drive")} online
+        </span>
+      </Stat>
+      <SpaceStat drives={online.filter((drive) => !drive.metadata_only)} />
+    </div>
   );
 }

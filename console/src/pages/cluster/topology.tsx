@@ -1,7 +1,9 @@
 // Zones, their hosts, and the drives of each.
 import { mdiCheck, mdiHarddisk, mdiPower, mdiServerMinus, mdiServerOutline, mdiTrayArrowUp, mdiUndo } from "@mdi/js";
+import { useState } from "preact/hooks";
 import {
   acknowledgeErrors,
+  type Cluster,
   cancelRemoval,
   type Drive,
   type Host,
@@ -16,29 +18,19 @@ import { useGlobalRights } from "../../shell/global-rights";
 import { confirmAction, openDialog } from "../../ui/dialog";
 import { Icon } from "../../ui/icon";
 import { Menu } from "../../ui/menu";
-import { Badge, type Tone } from "../../ui/notice";
+import { Badge } from "../../ui/notice";
+import { SearchBox } from "../../ui/search-box";
 import { toastError } from "../../ui/toast";
 import { Meter } from "../../ui/values";
 import { ChangeDialog } from "./change-dialog";
+import { byText, type Condition, driveCondition, formatLatency, isOnline, sortHosts } from "./conditions";
+import { useRowPages } from "./row-pages";
 import { StopDialog } from "./stop-dialog";
-import { isOnline } from "./summary";
 
 const STOPS_POLL_MS = 5000;
 const FILL_WARNING = 0.85;
-const DRIVE_STATES: Record<Drive["state"], [string, Tone]> = {
-  ok: ["Online", "good"],
-  full: ["Full", "warn"],
-  draining: ["Draining", "info"],
-  hanging: ["Not responding", "bad"],
-  indexing: ["Rebuilding its index", "warn"],
-  fenced: ["Fenced", "bad"],
-  missing: ["Offline", "bad"],
-  quarantined: ["Quarantined", "bad"],
-};
-
-const byText = (left: string, right: string) => left.localeCompare(right, "en", { numeric: true });
-
-const formatLatency = (microseconds: number) => `${(microseconds / 1000).toFixed(microseconds < 10_000 ? 2 : 0)} ms`;
+const PAGE_HOSTS = 12;
+const DETAILED_HOSTS_MAX = 8;
 
 function DriveMeasures({ drive }: { drive: Drive }) {
   const facts = [
@@ -56,11 +48,14 @@ function DriveMeasures({ drive }: { drive: Drive }) {
   ) : null;
 }
 
-function DriveRow({ host, drive, reload }: { host: Host; drive: Drive; reload: () => void }) {
+interface DriveProps {
+  host: Host;
+  drive: Drive;
+  reload: () => void;
+}
+
+export function DriveMenu({ host, drive, reload }: DriveProps) {
   const may = useGlobalRights();
-  const online = isOnline(host, drive);
-  const [state, tone] = DRIVE_STATES[host.state === "here" ? drive.state : "missing"];
-  const usedBytes = drive.total_bytes - drive.free_bytes;
   const drain = () =>
     confirmAction(
       "Drain this drive?",
@@ -72,10 +67,25 @@ function DriveRow({ host, drive, reload }: { host: Host; drive: Drive; reload: (
     drive.state === "draining"
       ? { label: "Cancel the drain", icon: mdiUndo, run: () => setDraining(drive.id, false).then(reload, toastError) }
       : { label: "Drain", icon: mdiTrayArrowUp, run: drain };
-  const hasNewErrors = online && Boolean(drive.unacknowledged_errors);
+  const hasNewErrors = isOnline(host, drive) && Boolean(drive.unacknowledged_errors);
   const acknowledge = () => acknowledgeErrors(drive.id).then(reload, toastError);
   return (
-    <li class={`drive ${hasNewErrors ? "warn" : tone}`}>
+    <Menu
+      label={`Actions for ${drive.directory}`}
+      items={[
+        may.drain && !host.removal && !drive.metadata_only && command,
+        may.scrub && hasNewErrors && { label: "Acknowledge the errors", icon: mdiCheck, run: acknowledge },
+      ]}
+    />
+  );
+}
+
+function DriveRow({ host, drive, reload }: DriveProps) {
+  const online = isOnline(host, drive);
+  const { text, tone } = driveCondition(host, drive);
+  const usedBytes = drive.total_bytes - drive.free_bytes;
+  return (
+    <li class={`drive ${tone}`}>
       <Icon path={mdiHarddisk} />
       <div class="grow">
         <div class="drive-name" title={drive.directory}>
@@ -88,23 +98,12 @@ function DriveRow({ host, drive, reload }: { host: Host; drive: Drive; reload: (
           tone={drive.state === "full" || usedBytes > FILL_WARNING * drive.total_bytes ? "warn" : undefined}
         />
         <p class="hint">
-          <span class="status">
-            {online && drive.state === "draining" && drive.slots === 0 ? "Drained" : state}
-            {hasNewErrors && ", new errors"}
-            {online && drive.slow && ", slow"}
-            {online && drive.saturated && ", saturated"}
-          </span>
+          <span class="status">{text}</span>
           {online && `${formatBytes(usedBytes)} of ${formatBytes(drive.total_bytes)}`}
         </p>
         <DriveMeasures drive={drive} />
       </div>
-      <Menu
-        label={`Actions for ${drive.directory}`}
-        items={[
-          may.drain && !host.removal && !drive.metadata_only && command,
-          may.scrub && hasNewErrors && { label: "Acknowledge the errors", icon: mdiCheck, run: acknowledge },
-        ]}
-      />
+      <DriveMenu host={host} drive={drive} reload={reload} />
     </li>
   );
 }
@@ -151,11 +150,17 @@ function HostMenu({ host: { address, removal }, stop, reload }: HostProps) {
   );
 }
 
-function HostCard({ host, stop, reload }: HostProps) {
+/** A brief card names its zone, and lists only the drives that need attention. */
+function HostCard({ host, condition, brief, stop, reload }: HostProps & { condition: Condition; brief: boolean }) {
+  const drives = host.drives.filter(
+    (drive) => !brief || (host.state === "here" && driveCondition(host, drive).tone !== "good"),
+  );
   const online = host.state === "here";
   const facts = [
     `${online ? "Online" : "Offline"} for ${formatDuration(host.seconds)}`,
     host.roles?.length === 1 && `${host.roles[0]} role`,
+    brief && formatCount(host.drives.length, "drive"),
+    brief && host.zone && `zone ${host.zone}`,
     host.rack && `rack ${host.rack}`,
     host.leads && host.address && "leader",
     stop && (stop.until ? `stop announced until ${formatTime(new Date(stop.until))}` : "waiting to stop"),
@@ -167,9 +172,7 @@ function HostCard({ host, stop, reload }: HostProps) {
         <div class="grow">
           <div class="row">
             <h3 class="verbatim">{hostName(host)}</h3>
-            <Badge tone={!online ? "bad" : host.removal ? "info" : "good"}>
-              {host.removal ? "Leaving" : online ? "Online" : "Offline"}
-            </Badge>
+            <Badge tone={condition.tone}>{condition.text}</Badge>
           </div>
           <p class="hint">{facts.filter(Boolean).join(" · ")}</p>
           {host.trouble && <p class="hint">{sentence(host.trouble)}</p>}
@@ -177,7 +180,7 @@ function HostCard({ host, stop, reload }: HostProps) {
         <HostMenu host={host} stop={stop} reload={reload} />
       </div>
       <ul>
-        {host.drives.map((drive) => (
+        {drives.map((drive) => (
           <DriveRow key={drive.id + drive.directory} host={host} drive={drive} reload={reload} />
         ))}
       </ul>
@@ -185,33 +188,65 @@ function HostCard({ host, stop, reload }: HostProps) {
   );
 }
 
-export function Topology({ hosts, reload }: { hosts: Host[]; reload: () => void }) {
+export function Topology({
+  cluster: { hosts, network },
+  search,
+  reload,
+}: {
+  cluster: Cluster;
+  search: string;
+  reload: () => void;
+}) {
+  const [filter, setFilter] = useState(search);
   const stops = useLoad(getStops, [], STOPS_POLL_MS);
   const stopOf = (host: Host) => stops.data?.stops.find((stop) => stop.address === host.address);
   const reloadAll = () => {
     reload();
     stops.reload();
   };
-  const sorted = [...hosts].sort((left, right) => byText(hostName(left), hostName(right)));
-  const zones = [...new Set(hosts.map((host) => host.zone ?? ""))].sort(byText);
+  const matching = sortHosts(hosts, network).filter(({ host, text }) =>
+    [hostName(host), host.zone, host.rack, text].join(" ").toLowerCase().includes(filter.toLowerCase()),
+  );
+  const { rows, pager } = useRowPages(matching, PAGE_HOSTS, "host", filter);
+  const brief = matching.length > DETAILED_HOSTS_MAX;
+  const zoneOf = (host: Host) => (brief ? "" : (host.zone ?? ""));
+  const zones = [...new Set(rows.map(({ host }) => zoneOf(host)))].sort(byText);
   const cards = (zone: string) => (
     <div class="hosts">
-      {sorted
-        .filter((host) => (host.zone ?? "") === zone)
-        .map((host) => (
-          <HostCard key={host.address} host={host} stop={stopOf(host)} reload={reloadAll} />
+      {rows
+        .filter(({ host }) => zoneOf(host) === zone)
+        .map(({ host, ...condition }) => (
+          <HostCard
+            key={host.address}
+            host={host}
+            condition={condition}
+            brief={brief}
+            stop={stopOf(host)}
+            reload={reloadAll}
+          />
         ))}
     </div>
   );
-  if (!zones.some(Boolean)) return cards("");
   return (
-    <div class="zones">
-      {zones.map((zone) => (
-        <div key={zone} class="zone">
-          <p class="muted verbatim">{zone ? `Zone ${zone}` : "No zone"}</p>
-          {cards(zone)}
+    <>
+      {(hosts.length > DETAILED_HOSTS_MAX || search !== "") && (
+        <div class="row host-filter">
+          <SearchBox label="Filter hosts" value={filter} onChange={setFilter} />
+          {pager}
         </div>
-      ))}
-    </div>
+      )}
+      {zones.some(Boolean) ? (
+        <div class="zones">
+          {zones.map((zone) => (
+            <div key={zone} class="zone">
+              <p class="muted verbatim">{zone ? `Zone ${zone}` : "No zone"}</p>
+              {cards(zone)}
+            </div>
+          ))}
+        </div>
+      ) : (
+        cards("")
+      )}
+    </>
   );
 }

@@ -10,6 +10,7 @@ import { ErrorNotice } from "../../ui/notice";
 import { Chart, type ChartSpec } from "./chart";
 import { Ranking } from "./ranking";
 import { pointsOf, withHistory, withSample } from "./rates";
+import { LiveTrace } from "./trace";
 
 const POLL_MS = 2000;
 const HISTORY_POLL_MS = 60_000;
@@ -17,8 +18,14 @@ const HISTORY_POLL_MS = 60_000;
 const decimal = (value: number) => value.toLocaleString(undefined, { maximumFractionDigits: value < 10 ? 2 : 0 });
 const perSecond = (value: number) => `${decimal(value)}/s`;
 
+const REQUESTS: ChartSpec = {
+  title: "Requests",
+  format: perSecond,
+  floor: 2,
+  series: [{ label: "All", field: "requests", color: "accent" }],
+};
 const CHARTS: ChartSpec[] = [
-  { title: "Requests", format: perSecond, floor: 2, series: [{ label: "All", field: "requests", color: "accent" }] },
+  REQUESTS,
   {
     title: "Throughput",
     format: (value) => `${formatBytes(value)}/s`,
@@ -49,9 +56,9 @@ const CHARTS: ChartSpec[] = [
   },
 ];
 
-export function TrafficCharts({ cluster }: { cluster: Cluster }) {
+/** Of one host, or with "" of all. */
+function usePoints(host: string) {
   const [samples, setSamples] = useState<Traffic[][]>([]);
-  const [host, setHost] = useState("");
   const poll = async (signal: AbortSignal) => {
     const sample = await getTraffic(signal);
     setSamples((old) => withSample(old, sample));
@@ -62,6 +69,16 @@ export function TrafficCharts({ cluster }: { cluster: Cluster }) {
     () => withHistory(history.data, pointsOf(samples, host || undefined)),
     [history.data, samples, host],
   );
+  return { points, error: error ?? history.error };
+}
+
+export function RequestChart() {
+  return <Chart spec={REQUESTS} points={usePoints("").points} />;
+}
+
+export function TrafficCharts({ cluster }: { cluster: Cluster }) {
+  const [host, setHost] = useState("");
+  const { points, error } = usePoints(host);
   const may = useGlobalRights();
   const options = [
     ...cluster.hosts.map((one) => [one.id, hostName(one)] as const),
@@ -75,13 +92,14 @@ export function TrafficCharts({ cluster }: { cluster: Cluster }) {
           <SelectField label="Host" options={[["", "All hosts"], ...options]} value={host} onChange={setHost} />
         )}
       </div>
-      <ErrorNotice error={error ?? history.error} />
+      <ErrorNotice error={error} />
       <div class="halves">
         {CHARTS.map((spec) => (
           <Chart key={`${host} ${spec.title}`} spec={spec} points={points} />
         ))}
       </div>
       {may.trace && <Ranking host={host || undefined} />}
+      {may.trace && <LiveTrace />}
     </>
   );
 }

@@ -9,7 +9,7 @@
 #include "gateway/gateway.h"
 #include "gateway/sign_in_options.h"
 #include "node/credentials.h"
-#include "node/pack_options.h"
+#include "pack_options.h"
 #include "resource_plan.h"
 #include "runtime/runtime.h"
 #include "storaged/server.h"

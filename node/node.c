@@ -216,7 +216,7 @@ static bool runs_expiry(void *context)
     return readiness_admits_requests(node->readiness) && time_is_confirmed(context);
 }
 
-static bool defers_transitions(void *context)
+static bool defers_rewrites(void *context)
 {
     return backup_runner_defers_rewrites(node_backup(context));
 }
@@ -228,7 +228,7 @@ static void start_expiry(const struct node_options *options, struct node *node)
         .day_ms = options->day_ms == 0 ? EXPIRY_DAY_MS : options->day_ms,
         .gateway = node->gateway,
         .may_run = runs_expiry,
-        .defers_transitions = defers_transitions,
+        .defers_transitions = defers_rewrites,
         .context = node,
     };
     node->expiry = expiry_start(node->range_tasks, &expiry);
@@ -253,11 +253,16 @@ static bool runs_packer(void *context)
 static enum err start_packer(struct io *io, const struct node_options *options, struct node *node)
 {
     struct packer_options packer = {.pack = options->pack,
-                                    .node = node,
-                                    .storage = node->storage_client,
+                                    .cluster = node->cluster.cluster,
+                                    .root = node->metadata.group,
+                                    .meta = node->meta_client,
+                                    .health = node->health,
+                                    .storage = node->storage,
+                                    .blocks = node->storage_client,
                                     .metrics = node->metrics,
                                     .tasks = node->range_tasks,
                                     .may_run = runs_packer,
+                                    .defers_rewrites = defers_rewrites,
                                     .is_coordinator = is_steward,
                                     .context = node};
     return packer_start(io, &packer, &node->packer);
@@ -498,6 +503,21 @@ static enum err services_start(struct io *io, const struct node_options *options
     return OK;
 }
 
+static struct upgrade *new_upgrade(struct io *io, const struct node_options *options,
+                                   const struct node *node)
+{
+    struct upgrade_options upgrade = {.storage = node->storage,
+                                      .metrics = options->metrics,
+                                      .cluster = node->cluster.cluster,
+                                      .hosts =
+                                          options->cluster != NULL ? options->cluster->hosts : NULL,
+                                      .version = options->version,
+                                      .commit = options->commit,
+                                      .holds_upgrade = options->holds_upgrade,
+                                      .had_drives = node->fence.stored_format_version > 0};
+    return upgrade_new(io, &upgrade);
+}
+
 static enum err start(struct io *io, const struct node_options *options, struct node *node)
 {
     struct storage_options storage = {
@@ -562,8 +582,7 @@ static enum err start(struct io *io, const struct node_options *options, struct 
         node->metadata.cluster = &node->cluster;
         TRY(decommission_start(io, node, &node->cluster, &node->decommission));
     }
-    node->upgrade = upgrade_new(io, options, node->storage, node->cluster.cluster,
-                                node->fence.stored_format_version > 0);
+    node->upgrade = new_upgrade(io, options, node);
     node->metadata.home = io;
     node->metadata.storage = node->storage;
     readiness_begin_step(node->readiness, READINESS_WAITING,

@@ -5,7 +5,7 @@
 #include "admin_json.h"
 #include "base/log.h"
 #include "meta/features.h"
-#include "node/upgrade_control.h"
+#include "upgrade_control.h"
 
 static json_t *known_text(const char *text)
 {

@@ -6,8 +6,8 @@
 #include "gateway/gateway.h"
 #include "kv/kv.h"
 #include "meta/group.h"
-#include "node/pack_options.h"
 #include "node/readiness_report.h"
+#include "pack_options.h"
 #include "runtime/metrics.h"
 #include "storaged/server.h"
 
@@ -88,6 +88,7 @@ struct kms *node_kms(struct node *node);
 struct replicator *node_replicator(struct node *node);
 /* node/site/site.h. NULL while the metadata can only be read, or without `remote_transport`. */
 struct site *node_site(struct node *node);
+struct upgrade *node_upgrade(struct node *node);
 struct storage *node_storage(struct node *node);
 struct meta_group *node_meta(struct node *node);
 struct meta_client *node_meta_client(struct node *node);

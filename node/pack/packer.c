@@ -1,15 +1,14 @@
 /* See packer.h. */
 #include "packer.h"
 
-#include "backup_runner.h"
 #include "base/host_role.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "host_health.h"
 #include "meta/chunks.h"
 #include "meta/features.h"
 #include "meta/range_tasks.h"
 #include "meta/voters.h"
-#include "node/health.h"
 #include "pack_agreement.h"
 #include "pack_draft.h"
 #include "pack_policy.h"
@@ -69,20 +68,20 @@ static void report_state(struct packer *packer)
 
 static enum err read_facts(struct io *io, struct packer *packer)
 {
-    struct node *node = packer->options.node;
+    const struct packer_options *options = &packer->options;
     AUTO(audit) audit = NULL;
     struct rebalance_settings rebalance = {0};
     struct meta_voters voters;
     TRY(pack_agreement_refresh(io, &packer->agreement));
     TRY(rebalance_settings_read(io, packer->meta, &rebalance));
-    TRY(audit_open(io, node_storage(node), &audit));
-    meta_group_voters(node_meta(node), &voters);
-    struct metadata_parts parts = health_metadata_parts(io, node_health_of(node));
+    TRY(audit_open(io, options->storage, &audit));
+    meta_group_voters(options->root, &voters);
+    struct metadata_parts parts = health_metadata_parts(io, options->health);
     if (!parts.ranges.known) /* one has no replica online; the others have the root's target */
         parts.ranges = parts.root;
     packer->facts = (struct pack_facts){.mode = packer->agreement.agreed.mode,
                                         .paused = rebalance.paused,
-                                        .profile = storage_policy(node_storage(node)).profile,
+                                        .profile = storage_policy(options->storage).profile,
                                         .data_target = audit_target(audit),
                                         .voters = voters.wanted,
                                         .metadata = metadata_assess(&parts)};
@@ -110,7 +109,7 @@ static enum err check_safety(struct io *io, struct pack_task *task, const struct
     if (!range_task_is_ours(&task->range))
         return ERR_NOT_LEADER;
     TRY(decide(io, packer));
-    TRY(audit_open(io, node_storage(packer->options.node), &audit));
+    TRY(audit_open(io, packer->options.storage, &audit));
     TRY(audit_blocks(io, audit, &draft->block, 1, &block));
     if (!pack_policy_accepts(&packer->facts, &block.assessment, draft->has_inline))
         return FAIL(ERR_FENCED, "the pack would be less safe than its members are");
@@ -294,7 +293,7 @@ static enum err scan_queue(struct io *io, struct pack_task *task, struct pack_dr
         .repack = repack, .bucket_id = draft->bucket->id, .key = from};
     for (;;) {
         AUTO(pack_queue_page) page = NULL;
-        if (repack ? backup_runner_defers_rewrites(node_backup(packer->options.node))
+        if (repack ? packer->options.defers_rewrites(packer->options.context)
                    : packer->state != PACKING_ACTIVE) {
             task->queued_ms = 0; /* the obstacle can end without a change in the range */
             return OK;
@@ -332,7 +331,7 @@ static enum err visit_bucket(struct io *io, struct pack_task *task, const struct
     struct key_position start = key_bound_position(&range->start);
     struct bucket bucket = {.id = bucket_id};
     struct pack_draft draft = {.meta = packer->meta,
-                               .storage = packer->options.storage,
+                               .storage = packer->options.blocks,
                                .pool = packer->pool,
                                .bucket = &bucket};
     enum err err = meta_bucket_of_id(io, packer->meta, packer->names, bucket_id, &bucket);
@@ -488,7 +487,7 @@ enum err packer_start(struct io *io, const struct packer_options *options,
     struct packer *packer = mem_new(struct packer);
     *packer = (struct packer){
         .options = *options,
-        .meta = node_meta_client(options->node),
+        .meta = options->meta,
         .pool = buf_pool_new(POOL_BYTES),
         .since_ns = io_now_ns(io),
         .names = bucket_names_new(),
@@ -507,11 +506,15 @@ enum err packer_start(struct io *io, const struct packer_options *options,
     pack->delay_s = pack->delay_s != 0 ? pack->delay_s : PACK_DELAY_S_DEFAULT;
     pack->bytes_min = pack->bytes_min != 0 ? pack->bytes_min : PACK_BYTES_MIN_DEFAULT;
     struct pack_flags own = {.mode = pack->mode, .delay_s = pack->delay_s};
-    packer->agreement = (struct pack_agreement){.node = options->node, .own = own, .agreed = own};
+    packer->agreement = (struct pack_agreement){.cluster = options->cluster,
+                                                .storage = options->storage,
+                                                .meta = options->meta,
+                                                .own = own,
+                                                .agreed = own};
     fiber_mutex_init(&packer->turn);
     gauge_set(packer->state_gauge, PACKING_INACTIVE);
     *out_packer = packer;
-    if (!host_roles_include(storage_host_roles(node_storage(options->node), 0), HOST_ROLE_META))
+    if (!host_roles_include(storage_host_roles(options->storage, 0), HOST_ROLE_META))
         return OK;
     range_tasks_add(options->tasks, &(struct range_job){.work = RANGE_WORK_PACKING,
                                                         .type = &PACK_TASK,

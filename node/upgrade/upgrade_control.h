@@ -1,12 +1,9 @@
-/* What an operator sees of an upgrade, and how they hold and finalize it (node/upgrade.h).
+/* What an operator sees of an upgrade, and how they hold and finalize it (node/upgrade/upgrade.h).
  * Call these on reactor 0. Other errors are those of meta/client.h. */
 #pragma once
 #include "runtime/io.h"
 
-struct node;
 struct upgrade;
-
-struct upgrade *node_upgrade(struct node *node);
 
 struct upgrade_status {
     uint32_t feature_level;

@@ -5,8 +5,9 @@
  * that overlap during a change of leader only waste work. The coordinator builds the queues and
  * reports the policy's decision. All from reactor 0. */
 #pragma once
-#include "node/node.h"
-#include "node/pack_options.h"
+#include "meta/group.h"
+#include "pack_options.h"
+#include "storaged/server.h"
 
 struct packer;
 struct range_tasks;
@@ -14,12 +15,17 @@ struct storage_client;
 
 struct packer_options {
     struct pack_options pack;
-    struct node *node;
-    struct storage_client *storage;
+    struct cluster *cluster; /* NULL on a single host */
+    struct meta_group *root;
+    struct meta_client *meta;
+    struct host_health *health;
+    struct storage *storage;
+    struct storage_client *blocks;
     struct metrics *metrics;
     struct range_tasks *tasks;
     bool (*may_run)(void *context); /* this host is fit to pack */
     bool (*is_coordinator)(void *context);
+    bool (*defers_rewrites)(void *context); /* a repack would free no space now */
     void *context;
 };
 

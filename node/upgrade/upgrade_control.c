@@ -1,5 +1,5 @@
-/* See node/upgrade_control.h. */
-#include "node/upgrade_control.h"
+/* See upgrade_control.h. */
+#include "upgrade_control.h"
 
 #include "rpc/gateway_id.h"
 #include "runtime/fan_out.h"

@@ -1,5 +1,6 @@
 /* What upgrade.c shares with the operator's commands in upgrade_control.c. */
 #pragma once
+#include "cluster/cluster.h"
 #include "meta/features.h"
 #include "runtime/sync.h"
 #include "upgrade.h"

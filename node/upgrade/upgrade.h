@@ -12,14 +12,22 @@
  * An offline member blocks the upgrade, unless it has been removed from the --cluster list.
  * All functions are called on reactor 0. */
 #pragma once
-#include "cluster/cluster.h"
-#include "node/node.h"
-#include "node/upgrade_control.h"
+#include "meta/group.h"
+#include "storaged/server.h"
+#include "upgrade_control.h"
 
-/* Respond to other hosts from now on. `cluster` is NULL on a single host. `had_drives`: the drives
- * of a cluster's host were formatted before this start. */
-struct upgrade *upgrade_new(struct io *io, const struct node_options *options,
-                            struct storage *storage, struct cluster *cluster, bool had_drives);
+struct upgrade_options {
+    struct storage *storage;
+    struct metrics *metrics;
+    struct cluster *cluster;       /* this and `hosts` are NULL on a single host */
+    const struct host_list *hosts; /* of --cluster; copied */
+    const char *version, *commit;  /* of the program; may be NULL */
+    bool holds_upgrade;
+    bool had_drives; /* the drives of a cluster's host were formatted before this start */
+};
+
+/* Respond to other hosts from now on. */
+struct upgrade *upgrade_new(struct io *io, const struct upgrade_options *options);
 
 /* Work in the background until the level is the latest and the buckets are counted. A single host
  * and the host that bootstraps a cluster need nobody's consent and make the first attempt, with one

@@ -331,10 +331,11 @@ static void copy_release_text(char out[RELEASE_TEXT_BYTES], const char *text)
     (void)snprintf(out, RELEASE_TEXT_BYTES, "%s", text != NULL ? text : ""); /* may be cut */
 }
 
-struct upgrade *upgrade_new(struct io *io, const struct node_options *options,
-                            struct storage *storage, struct cluster *cluster, bool had_drives)
+struct upgrade *upgrade_new(struct io *io, const struct upgrade_options *options)
 {
-    assert((cluster == NULL) == (options->cluster == NULL));
+    struct storage *storage = options->storage;
+    struct cluster *cluster = options->cluster;
+    assert((cluster == NULL) == (options->hosts == NULL));
     struct upgrade *upgrade = mem_new(struct upgrade);
     upgrade->home = io;
     upgrade->storage = storage;
@@ -346,11 +347,11 @@ struct upgrade *upgrade_new(struct io *io, const struct node_options *options,
     copy_release_text(upgrade->release.version, options->version);
     copy_release_text(upgrade->release.commit, options->commit);
     /* A new cluster begins at level 4, but has no earlier release to return to. */
-    bool is_new = cluster != NULL && cluster_founds(cluster) && !had_drives;
+    bool is_new = cluster != NULL && cluster_founds(cluster) && !options->had_drives;
     atomic_init(&upgrade->wants_hold, options->holds_upgrade && !is_new);
     fiber_group_init(&upgrade->users);
     if (cluster != NULL) {
-        upgrade->hosts = *options->cluster->hosts;
+        upgrade->hosts = *options->hosts;
         rpc_handle(cluster_rpc(cluster), KIND_FEATURE_LEVEL, handle_level, upgrade);
     }
     return upgrade;

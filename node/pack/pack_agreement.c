@@ -38,20 +38,21 @@ static struct pack_flags decode_flags(struct slice value)
 }
 
 /* The members with the meta role, also those that are offline. Rows of other hosts are obsolete. */
-static enum err read_roster(struct io *io, struct node *node, struct roster *out_roster)
+static enum err read_roster(struct io *io, const struct pack_agreement *agreement,
+                            struct roster *out_roster)
 {
-    const struct members *members = cluster_members(node_cluster(node));
+    const struct members *members = cluster_members(agreement->cluster);
     out_roster->count = 0;
     for (uint32_t i = 0; i < members->count; i++) {
         uint64_t id = members->of[i].node_id;
-        if (!host_roles_include(storage_host_roles(node_storage(node), id), HOST_ROLE_META))
+        if (!host_roles_include(storage_host_roles(agreement->storage, id), HOST_ROLE_META))
             continue;
         out_roster->hosts[out_roster->count].id = id;
         out_roster->hosts[out_roster->count++].flags = defaults;
     }
     for (uint64_t from = 0;;) {
         AUTO(setting_page) page = NULL;
-        TRY(meta_setting_list(io, node_meta_client(node), SETTING_PACK_FLAGS, from, &page));
+        TRY(meta_setting_list(io, agreement->meta, SETTING_PACK_FLAGS, from, &page));
         for (uint32_t i = 0; i < page->count; i++) {
             for (uint32_t host = 0; host < out_roster->count; host++) {
                 if (out_roster->hosts[host].id == page->settings[i].id)
@@ -65,19 +66,19 @@ static enum err read_roster(struct io *io, struct node *node, struct roster *out
     }
 }
 
-static enum err publish(struct io *io, struct node *node, uint64_t id, struct pack_flags flags)
+static enum err publish(struct io *io, const struct pack_agreement *agreement, uint64_t id,
+                        struct pack_flags flags)
 {
     AUTO_VALUE(bytes) value = {.max = META_SETTING_BYTES_MAX};
     struct codec codec = codec_writer(&value);
     if (!is_same(flags, defaults))
         pack_flags_walk(&codec, &flags);
-    return meta_setting_put(io, node_meta_client(node), SETTING_PACK_FLAGS, id, NULL,
-                            bytes_slice(&value));
+    return meta_setting_put(io, agreement->meta, SETTING_PACK_FLAGS, id, NULL, bytes_slice(&value));
 }
 
-static const char *address_of(const struct node *node, uint64_t id)
+static const char *address_of(const struct pack_agreement *agreement, uint64_t id)
 {
-    const struct members *members = cluster_members(node_cluster(node));
+    const struct members *members = cluster_members(agreement->cluster);
     for (uint32_t i = 0; i < members->count; i++) {
         if (members->of[i].node_id == id)
             return members->of[i].address;
@@ -104,30 +105,29 @@ static void log_difference(struct io *io, struct pack_agreement *agreement, uint
     log_warn("pack: the cluster follows --pack %s --pack-delay %u instead of this host's flags, "
              "because another host is more cautious; use the same flags on all hosts host=%s",
              pack_mode_text(agreement->agreed.mode), agreement->agreed.delay_s,
-             address_of(agreement->node, overriding));
+             address_of(agreement, overriding));
 }
 
 enum err pack_agreement_refresh(struct io *io, struct pack_agreement *agreement)
 {
-    struct node *node = agreement->node;
-    if (node_cluster(node) == NULL) {
+    if (agreement->cluster == NULL) {
         agreement->agreed = agreement->own;
         return OK;
     }
     uint32_t level = 0;
-    TRY(meta_feature_level(io, node_meta_client(node), &level));
+    TRY(meta_feature_level(io, agreement->meta, &level));
     if (!level_has(level, FEATURE_PACKS))
         return ERR_UNSUPPORTED;
     struct roster roster;
-    TRY(read_roster(io, node, &roster));
-    uint64_t own_id = storage_identity_of(node_storage(node))->node_id;
+    TRY(read_roster(io, agreement, &roster));
+    uint64_t own_id = storage_identity_of(agreement->storage)->node_id;
     uint64_t overriding = 0;
     struct pack_flags agreed = agreement->own;
     for (uint32_t i = 0; i < roster.count; i++) {
         struct pack_flags flags = roster.hosts[i].flags;
         if (roster.hosts[i].id == own_id) {
             if (!is_same(flags, agreement->own))
-                TRY(publish(io, node, own_id, agreement->own));
+                TRY(publish(io, agreement, own_id, agreement->own));
         } else if (!is_same(pack_flags_merge(agreed, flags), agreed)) {
             agreed = pack_flags_merge(agreed, flags);
             overriding = roster.hosts[i].id;

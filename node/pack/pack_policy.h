@@ -1,7 +1,7 @@
 /* Whether small objects may leave the metadata, which holds their only other copy (I86). Pure. */
 #pragma once
 #include "base/codec.h"
-#include "node/pack_options.h"
+#include "pack_options.h"
 #include "storaged/server.h"
 #include "storaged/tolerance.h"
 

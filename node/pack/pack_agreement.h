@@ -4,11 +4,13 @@
  * (SETTING_PACK_FLAGS), and all of them follow the most cautious. A host without a row has the
  * defaults. All from reactor 0. */
 #pragma once
-#include "node/node.h"
+#include "meta/client.h"
 #include "pack_policy.h"
 
 struct pack_agreement {
-    struct node *node;
+    const struct cluster *cluster; /* NULL on a single host */
+    const struct storage *storage;
+    struct meta_client *meta;
     struct pack_flags own;
     struct pack_flags agreed; /* as of the last successful refresh */
 

@@ -5,111 +5,14 @@
 #include "admin_call.h"
 #include "admin_delegation.h"
 #include "admin_json.h"
-#include "admin_problems.h"
 #include "admin_request.h"
 #include "admin_rights.h"
-#include "base/log.h"
 #include "base/mem.h"
-#include "node/maintenance.h"
-#include "replication_status.h"
 #include "runtime/deadline.h"
-#include "target_status.h"
 
 #include <string.h>
 
-enum { METRICS_TEXT_BYTES_MAX = 4 << 20 };
 #define HEALTH_METHODS "GET, HEAD, OPTIONS"
-
-static void respond(struct io *io, struct exchange *exchange, unsigned status, struct slice body)
-{
-    exchange_header_text(exchange, "Content-Type", "text/plain; version=0.0.4; charset=utf-8");
-    (void)exchange_respond(io, exchange, status, body); /* the client left: nobody to tell */
-}
-
-static void respond_text(struct io *io, struct exchange *exchange, unsigned status,
-                         const char *text)
-{
-    respond(io, exchange, status, slice_of_text(text));
-}
-
-/* --- probes --- */
-
-void admin_show_live(struct io *io, const struct admin *admin, struct exchange *exchange)
-{
-    (void)admin; /* that it answers is the answer */
-    respond_text(io, exchange, 200, "live\n");
-}
-
-/* A node that refuses new objects still serves reads and deletes: it is ready, and says so. */
-void admin_show_ready(struct io *io, const struct admin *admin, struct exchange *exchange)
-{
-    char writes[STORAGE_WRITES_TEXT_BYTES];
-    AUTO_VALUE(admin_query) query = admin_query_of(exchange);
-    const char *obstacle = admin->node != NULL && admin_query_switch(&query, "budget")
-                               ? node_eviction_obstacle(io, admin->node)
-                               : NULL;
-    if (admin->node == NULL || !node_ready(admin->node) ||
-        (admin->s3 == NULL && !admin->serves_without_s3)) {
-        const char *reason = admin->readiness.reason;
-        if (admin->readiness.state == READINESS_READY && admin->provisioning != NULL)
-            reason = admin->provisioning;
-        AUTO_STRING text = mem_format("not ready\n%s%s", reason, reason[0] != '\0' ? "\n" : "");
-        respond_text(io, exchange, 503, text);
-    } else if (admin->s3 != NULL && !http_server_accepts(admin->s3)) {
-        respond_text(io, exchange, 503,
-                     "not ready\nconnection limit reached: new clients are queued\n");
-    } else if (obstacle != NULL) {
-        AUTO_STRING text = mem_format("not ready\n%s\n", obstacle);
-        respond_text(io, exchange, 503, text);
-    } else if (storage_writes(io, node_storage(admin->node), writes) == STORAGE_WRITES_WHOLE) {
-        respond_text(io, exchange, 200, "ready\n");
-    } else {
-        AUTO_STRING text = mem_format("ready\n%s\n", writes);
-        respond_text(io, exchange, 200, text);
-    }
-}
-
-/* --- metrics and log --- */
-
-void admin_show_metrics(struct io *io, const struct admin *admin, struct exchange *exchange)
-{
-    AUTO_VALUE(bytes) text = {.max = METRICS_TEXT_BYTES_MAX};
-    metrics_render(admin->metrics, &text);
-    admin_render_task_metrics(io, &text);
-    admin_render_problem_metrics(io, admin->node, &text);
-    target_status_render_metrics(io, admin->node, &text);
-    replication_status_render_metrics(io, admin->node, &text);
-    respond(io, exchange, 200, bytes_slice(&text));
-}
-
-struct admin_result admin_show_log_level(struct io *io, const struct admin_call *call)
-{
-    (void)io;
-    (void)call; /* the level is the process's */
-    unsigned level = LOG_DEBUG;
-    while (level > LOG_ERROR && !log_enabled((enum log_level)level))
-        level--;
-    return admin_ok(json_pack("{s:s}", "level", log_level_text((enum log_level)level)));
-}
-
-struct admin_result admin_set_log_level(struct io *io, const struct admin_call *call)
-{
-    AUTO_STRING name = slice_to_text(admin_query_text(call->query, "level"));
-    enum log_level level = LOG_INFO;
-    bool is_level = log_level_parse(name, &level);
-    assert(is_level);
-    log_set_level(level);
-    return admin_show_log_level(io, call);
-}
-
-struct admin_result admin_restart(struct io *io, const struct admin_call *call)
-{
-    (void)io;
-    bool is_dry_run = admin_query_switch(call->query, "dry-run");
-    if (!is_dry_run)
-        *call->admin->restart_requested = true;
-    return admin_ok(json_pack("{s:b}", "dry_run", is_dry_run));
-}
 
 /* --- dispatching --- */
 
@@ -134,20 +37,22 @@ static void refuse_route(struct io *io, struct exchange *exchange, bool lists_pa
         exchange_header(exchange, "Allow", bytes_slice(&methods));
         admin_respond_error(io, exchange, 405, "method not allowed");
     } else if (lists_paths) {
-        respond(io, exchange, 404, bytes_slice(&paths));
+        admin_respond_plain(io, exchange, 404, bytes_slice(&paths));
     } else {
         admin_respond_error(io, exchange, 404, "the admin API has no such route");
     }
 }
 
 static void call_handler(struct io *io, const struct admin *admin, struct exchange *exchange,
-                         admin_handler_fn *handler, const struct admin_caller *caller)
+                         const struct admin_route *route, admin_handler_fn *handler,
+                         const struct admin_caller *caller)
 {
     AUTO_VALUE(admin_query) query = admin_query_of(exchange);
     struct admin_call call = {
         .admin = admin,
         .node = admin->node,
         .meta = admin->node != NULL ? node_meta_client(admin->node) : NULL,
+        .route = route,
         .query = &query,
         .caller = caller,
         .exchange = exchange,
@@ -167,7 +72,7 @@ static void run_handler(struct io *io, struct admin *admin, struct exchange *exc
     if (route->needs_primary && !admin_check_site_open(io, admin, exchange))
         return;
     if (handler != NULL)
-        call_handler(io, admin, exchange, handler, caller);
+        call_handler(io, admin, exchange, route, handler, caller);
     else
         route->run(io, admin, exchange);
 }
@@ -226,7 +131,7 @@ static void serve(struct io *io, void *context, struct exchange *exchange)
         exchange_header_text(exchange, "Allow", HEALTH_METHODS);
     if (refusal != NULL) {
         AUTO_STRING text = mem_format("%s\n", refusal);
-        respond_text(io, exchange, 403, text);
+        admin_respond_text(io, exchange, 403, text);
     } else if (route == NULL) {
         refuse_route(io, exchange, true);
     } else {
@@ -247,7 +152,7 @@ void admin_track(struct io *io, struct admin *admin, struct exchange *exchange,
     struct running_request request = {.fiber = io_self(io)};
     if (admin->releases_node && admin->node != NULL &&
         !slice_equal_text(exchange->head.target, "/health/live")) {
-        respond_text(io, exchange, 503, "stopping\n");
+        admin_respond_text(io, exchange, 503, "stopping\n");
         return;
     }
     list_push_back(&admin->running, &request.node);

@@ -58,7 +58,7 @@ void admin_release_node(struct io *io, struct admin *admin);
 /* After the listener has stopped. */
 void admin_deinit(struct admin *admin);
 
-/* --- admin.c --- */
+/* --- admin_process.c --- */
 
 admin_route_fn admin_show_live, admin_show_ready, admin_show_metrics;
 admin_handler_fn admin_show_log_level, admin_set_log_level, admin_restart;

@@ -184,11 +184,11 @@ struct admin_result admin_remove_access(struct io *io, const struct admin_call *
 /* --- keys --- */
 
 /* `request->key` has a generated pair, which stays if the body has only options. */
-static enum err parse_key_request(struct access_editor *editor, const struct exchange *exchange,
+static enum err parse_key_request(struct access_editor *editor, const struct admin_route *route,
                                   struct slice body, struct key_request *request)
 {
     AUTO_STRING cause = NULL;
-    json_t *given = admin_parse_fields(exchange, body, &cause);
+    json_t *given = admin_parse_fields(route, body, &cause);
     if (given == NULL)
         return access_refuse(editor, ERR_INVALID, "cannot store the key: %s", cause);
     const json_t *access_value = json_object_get(given, "access_key");
@@ -279,7 +279,7 @@ static enum err make_key(struct access_editor *editor, const struct admin_call *
     request->must_exist = admin_query_switch(call->query, "existing");
     credentials_make(editor->io, key);
     if (state.body.bytes > 0)
-        TRY(parse_key_request(editor, call->exchange, bytes_slice(&state.body), request));
+        TRY(parse_key_request(editor, call->route, bytes_slice(&state.body), request));
     TRY(set_owner(editor, call, key));
     TRY(access_key_store(editor, request));
     audit_key(key->user, key->access_key, call->exchange->request_id);

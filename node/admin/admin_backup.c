@@ -81,6 +81,7 @@ struct call {
     struct node *node;
     struct backup_runner *runner;
     struct exchange *exchange;
+    const struct admin_route *route;
     char cause[BACKUP_CAUSE_BYTES]; /* of ERR_INVALID */
     json_t *response;               /* NULL: the status */
 };
@@ -89,8 +90,10 @@ typedef enum err call_fn(struct io *io, struct call *call);
 static struct admin_result serve(struct io *io, const struct admin_call *outer, const char *what,
                                  call_fn *fn)
 {
-    struct call call = {
-        .node = outer->node, .runner = node_backup(outer->node), .exchange = outer->exchange};
+    struct call call = {.node = outer->node,
+                        .runner = node_backup(outer->node),
+                        .exchange = outer->exchange,
+                        .route = outer->route};
     struct backup_view view;
     enum err err = call.runner == NULL ? ERR_NOT_LEADER : OK; /* the metadata is read-only */
     if (err == OK && fn != NULL)
@@ -225,7 +228,7 @@ static enum err submit(struct io *io, struct call *call, struct submission *subm
             return refuse_field(call, "the request body", "is incomplete");
     }
     AUTO_STRING cause = NULL;
-    json_t *body = admin_parse_fields(call->exchange, slice_of(submission->text, bytes), &cause);
+    json_t *body = admin_parse_fields(call->route, slice_of(submission->text, bytes), &cause);
     if (body == NULL) {
         (void)snprintf(call->cause, sizeof call->cause, "%s", cause); /* a long one is cut */
         return ERR_INVALID;

@@ -49,3 +49,15 @@ void admin_respond(struct io *io, struct exchange *exchange, struct admin_result
     assert(result.status >= 200);
     admin_respond_json(io, exchange, result.status, result.body);
 }
+
+void admin_respond_plain(struct io *io, struct exchange *exchange, unsigned status,
+                         struct slice body)
+{
+    exchange_header_text(exchange, "Content-Type", "text/plain; version=0.0.4; charset=utf-8");
+    (void)exchange_respond(io, exchange, status, body); /* the client left: nobody to tell */
+}
+
+void admin_respond_text(struct io *io, struct exchange *exchange, unsigned status, const char *text)
+{
+    admin_respond_plain(io, exchange, status, slice_of_text(text));
+}

@@ -7,6 +7,7 @@ struct admin_call {
     const struct admin *admin;
     struct node *node; /* this and `meta` can be NULL only with `serves_while_starting` */
     struct meta_client *meta;
+    const struct admin_route *route;
     const struct admin_query *query;
     const struct admin_caller *caller;
     struct exchange *exchange; /* to read the request; a handler does not respond */
@@ -32,3 +33,8 @@ struct admin_result admin_failure_of(const char *action, enum err err)
     __attribute__((warn_unused_result));
 /* For the dispatcher and for streams. Takes `result`. */
 void admin_respond(struct io *io, struct exchange *exchange, struct admin_result result);
+/* For the dispatcher and for routes with plain text. */
+void admin_respond_plain(struct io *io, struct exchange *exchange, unsigned status,
+                         struct slice body);
+void admin_respond_text(struct io *io, struct exchange *exchange, unsigned status,
+                        const char *text);

@@ -52,7 +52,7 @@ struct admin_result admin_provision(struct io *io, const struct admin_call *call
     AUTO_STRING cause = NULL;
     if (exchange_read_all(io, call->exchange, &body) != OK)
         return refuse(400, "the request body is incomplete or exceeds 8 MiB");
-    json_auto_t *request = admin_parse_fields(call->exchange, bytes_slice(&body), &cause);
+    json_auto_t *request = admin_parse_fields(call->route, bytes_slice(&body), &cause);
     if (request == NULL)
         return refuse(400, cause);
     return serve(io, call, request);

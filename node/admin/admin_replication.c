@@ -19,6 +19,7 @@ struct call {
     struct gateway *gateway;
     struct meta_client *meta;
     struct exchange *exchange;
+    const struct admin_route *route;
     const struct admin_query *query;
     struct slice bucket;
     char *target; /* or NULL */
@@ -92,7 +93,7 @@ static enum err read_fields(struct io *io, struct call *call)
     if (text.bytes == 0)
         return OK;
     AUTO_STRING cause = NULL;
-    call->fields = admin_parse_fields(call->exchange, bytes_slice(&text), &cause);
+    call->fields = admin_parse_fields(call->route, bytes_slice(&text), &cause);
     explicit_bzero(text.data, text.bytes);
     if (call->fields == NULL)
         return refuse(call, cause);
@@ -220,6 +221,7 @@ static struct admin_result serve(struct io *io, const struct admin_call *outer, 
     call = {.gateway = node_gateway(outer->node),
             .meta = outer->meta,
             .exchange = outer->exchange,
+            .route = outer->route,
             .query = outer->query,
             .error = {.max = REPLICATION_ERROR_BYTES_MAX}};
     struct slice target = admin_query_text(call.query, "target");

@@ -215,6 +215,14 @@ static bool check_no_body(struct io *io, const struct admin_route *route, struct
     return cause->bytes == 0;
 }
 
+bool admin_route_changes(const struct admin_route *route)
+{
+    bool changes = strcmp(route->method, "GET") != 0;
+    assert(!changes || route->access == ROUTE_PRIVATE);
+    assert(!changes || !route->ignores_query);
+    return changes;
+}
+
 bool admin_request_check(struct io *io, const struct admin_route *route, struct exchange *exchange)
 {
     AUTO_VALUE(bytes) cause = {.max = CAUSE_BYTES_MAX};
@@ -229,11 +237,9 @@ bool admin_request_check(struct io *io, const struct admin_route *route, struct 
     return false;
 }
 
-json_t *admin_parse_fields(const struct exchange *exchange, struct slice body, char **out_cause)
+json_t *admin_parse_fields(const struct admin_route *route, struct slice body, char **out_cause)
 {
     AUTO_VALUE(bytes) cause = {.max = CAUSE_BYTES_MAX};
-    const struct admin_route *route = admin_route_find(exchange);
-    assert(route != NULL);
     json_t *fields = check_fields(route, body, &cause);
     if (fields == NULL)
         *out_cause = slice_to_text(bytes_slice(&cause));

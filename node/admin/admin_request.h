@@ -26,10 +26,12 @@ uint64_t admin_query_number(const struct admin_query *query, const char *name);
 /* The actions that the parameters add to those of the route. */
 uint64_t admin_query_needs(const struct admin_query *query, const struct admin_route *route);
 
+/* Whether the route changes something, and is therefore audited. */
+bool admin_route_changes(const struct admin_route *route);
 /* Whether the query fits the route, and a change has no body unless the route takes one. Otherwise
  * it has responded with 400, naming the parameter. */
 bool admin_request_check(struct io *io, const struct admin_route *route, struct exchange *exchange);
 /* Parse the body of a request as a JSON object that has only fields of its route, each once. The
  * caller releases it. NULL: the request is to be refused with 400, and the caller frees *out_cause.
  */
-json_t *admin_parse_fields(const struct exchange *exchange, struct slice body, char **out_cause);
+json_t *admin_parse_fields(const struct admin_route *route, struct slice body, char **out_cause);

@@ -375,14 +375,6 @@ const struct admin_route *admin_route_find(const struct exchange *exchange)
     return NULL;
 }
 
-bool admin_route_changes(const struct admin_route *route)
-{
-    bool changes = strcmp(route->method, "GET") != 0;
-    assert(!changes || route->access == ROUTE_PRIVATE);
-    assert(!changes || !route->ignores_query);
-    return changes;
-}
-
 static uint64_t named_actions(const struct admin_route *route)
 {
     uint64_t actions = route->needs == NEEDS_ALL ? 0 : route->needs;

@@ -68,8 +68,6 @@ extern const struct admin_route ADMIN_ROUTES[];
 
 /* The row for the method and path of the request, or NULL. */
 const struct admin_route *admin_route_find(const struct exchange *exchange);
-/* Whether the route changes something, and is therefore audited. */
-bool admin_route_changes(const struct admin_route *route);
 /* The set of actions that only routes with `needs_primary` name, and that are therefore of no use
  * on a read-only site. NEEDS_ALL names none. */
 uint64_t admin_routes_primary_actions(void);

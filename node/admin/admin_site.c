@@ -174,14 +174,14 @@ struct admin_result admin_discard_site_bucket(struct io *io, const struct admin_
     return respond(io, site, "discard the bucket", err, cause);
 }
 
-static json_t *read_fields(struct io *io, struct exchange *exchange, char **out_cause)
+static json_t *read_fields(struct io *io, const struct admin_call *call, char **out_cause)
 {
     AUTO_VALUE(bytes) body = {.max = BODY_BYTES_MAX};
-    if (exchange_read_all(io, exchange, &body) != OK) {
+    if (exchange_read_all(io, call->exchange, &body) != OK) {
         *out_cause = mem_format("the body is incomplete, or exceeds %d bytes", BODY_BYTES_MAX);
         return NULL;
     }
-    json_auto_t *fields = admin_parse_fields(exchange, bytes_slice(&body), out_cause);
+    json_auto_t *fields = admin_parse_fields(call->route, bytes_slice(&body), out_cause);
     if (body.bytes > 0)
         explicit_bzero(body.data, body.bytes);
     const char *name = NULL;
@@ -202,7 +202,7 @@ struct admin_result admin_add_site(struct io *io, const struct admin_call *call)
     struct site *site = node_site(call->node);
     if (site == NULL)
         return refuse_read_only();
-    json_auto_t *fields = read_fields(io, call->exchange, &cause);
+    json_auto_t *fields = read_fields(io, call, &cause);
     if (fields == NULL)
         return admin_failure(400, "pair the sites", "%s", cause);
     struct site_pairing pairing = {

@@ -4,90 +4,10 @@
 #include "admin_json.h"
 #include "base/duration.h"
 #include "base/mem.h"
-#include "meta/features.h"
-#include "meta/lost_found_bucket.h"
 #include "s3/date.h"
 #include "snapshot_status.h"
 
 enum { DAY_MS = 86400000, ATTEMPTS_MAX = 5 };
-
-/* Evaluates to false. */
-#define REFUSE(request, status, ...)                                                               \
-    ((request)->result = admin_failure(status, (request)->action, __VA_ARGS__), false)
-
-/* --- requests --- */
-
-struct snapshot_request snapshot_request_of(struct io *io, const struct admin_call *call,
-                                            const char *action)
-{
-    return (struct snapshot_request){.io = io,
-                                     .exchange = call->exchange,
-                                     .meta = call->meta,
-                                     .action = action,
-                                     .query = call->query};
-}
-
-void snapshot_request_deinit(struct snapshot_request *request)
-{
-
-    snapshot_list_free(request->list);
-}
-
-void snapshot_request_fail(struct snapshot_request *request, enum err err)
-{
-    const char *conflict =
-        err == ERR_EXISTS ? "the bucket has a snapshot of this name"
-        : err == ERR_MISMATCH
-            ? "a snapshot of another bucket has the same alias; choose another name"
-        : err == ERR_LIMIT     ? "the bucket has 1000 snapshots; delete one"
-        : err == ERR_COMPACTED ? "the snapshot has been deleted, or a recovery has damaged it"
-                               : NULL;
-    if (conflict != NULL)
-        (void)REFUSE(request, 409, "%s", conflict); /* always false */
-    else if (err == ERR_NOT_FOUND)
-        (void)REFUSE(request, 404, "no such %s",
-                     request->list == NULL ? "bucket" : "snapshot"); /* likewise */
-    else
-        request->result = admin_failure_of(request->action, err);
-}
-
-static enum err load(struct io *io, struct snapshot_request *request)
-{
-    uint32_t level = 0;
-    TRY(meta_feature_level(io, request->meta, &level));
-    if (!level_has(level, FEATURE_SNAPSHOTS))
-        return ERR_UNSUPPORTED;
-    TRY(meta_bucket_find(io, request->meta, admin_query_text(request->query, "bucket"),
-                         &request->bucket));
-    return meta_snapshot_list(io, request->meta, request->bucket.id, &request->list);
-}
-
-static bool succeeds(struct snapshot_request *request, enum err err)
-{
-    if (err != OK)
-        snapshot_request_fail(request, err);
-    return err == OK;
-}
-
-bool snapshot_request_open(struct snapshot_request *request)
-{
-    if (!succeeds(request, load(request->io, request)))
-        return false;
-    /* A snapshot would keep `recovery discard` from deleting it. */
-    return !bucket_is_lost_found(&request->bucket) ||
-           REFUSE(request, 409, "the lost-and-found bucket has no snapshots");
-}
-
-const struct bucket_snapshot *snapshot_request_find(struct snapshot_request *request,
-                                                    const char *parameter)
-{
-    const struct bucket_snapshot *snapshot =
-        snapshot_list_find(request->list, admin_query_text(request->query, parameter));
-    bool is_usable = snapshot == NULL ? succeeds(request, ERR_NOT_FOUND)
-                                      : snapshot->is_complete ||
-                                            REFUSE(request, 409, "the snapshot is not complete");
-    return is_usable ? snapshot : NULL;
-}
 
 /* --- snapshots --- */
 
@@ -103,16 +23,18 @@ static bool read_lock(struct snapshot_request *request, uint64_t *out_until_ms)
     if (duration_parse(text, &seconds) == OK)
         *out_until_ms = now_ms + seconds * 1000;
     else if (!s3_date_parse_extended(given, out_until_ms))
-        return REFUSE(request, 400,
-                      "specify the end of the lock as a duration such as 30d, or a date such as "
-                      "2030-01-31 or 2030-01-31T12:00:00Z");
+        return SNAPSHOT_REFUSE(
+            request, 400,
+            "specify the end of the lock as a duration such as 30d, or a date such as "
+            "2030-01-31 or 2030-01-31T12:00:00Z");
     if (*out_until_ms <= now_ms)
-        return REFUSE(request, 400, "the end of the lock is in the past");
+        return SNAPSHOT_REFUSE(request, 400, "the end of the lock is in the past");
     return *out_until_ms - now_ms <= (uint64_t)SNAPSHOT_LOCK_DAYS_MAX * DAY_MS ||
-           REFUSE(request, 400,
-                  "the lock would last more than %d days, and not even root could end it; choose "
-                  "an earlier end and extend it later",
-                  SNAPSHOT_LOCK_DAYS_MAX);
+           SNAPSHOT_REFUSE(
+               request, 400,
+               "the lock would last more than %d days, and not even root could end it; choose "
+               "an earlier end and extend it later",
+               SNAPSHOT_LOCK_DAYS_MAX);
 }
 
 static void respond_snapshot(struct snapshot_request *request,
@@ -129,7 +51,8 @@ static void refuse_locked(struct snapshot_request *request, const struct bucket_
     char until[S3_DATE_EXTENDED_CHARS + 1] = "a later time";
     if (snapshot->locked_until_ms != 0)
         s3_date_format_extended(snapshot->locked_until_ms, until);
-    (void)REFUSE(request, 409, "it is locked until %s, and %s", until, rule); /* always false */
+    (void)SNAPSHOT_REFUSE(request, 409, "it is locked until %s, and %s", until,
+                          rule); /* always false */
 }
 
 struct admin_result admin_create_snapshot(struct io *io, const struct admin_call *call)
@@ -145,7 +68,8 @@ struct admin_result admin_create_snapshot(struct io *io, const struct admin_call
             SNAPSHOT_NAME_BYTES_MAX);
     memcpy(snapshot.name, name.data, name.bytes);
     if (read_lock(&request, &snapshot.locked_until_ms) && snapshot_request_open(&request) &&
-        succeeds(&request, meta_snapshot_create(io, request.meta, &request.bucket, &snapshot)))
+        snapshot_request_check(&request,
+                               meta_snapshot_create(io, request.meta, &request.bucket, &snapshot)))
         respond_snapshot(&request, &snapshot);
     return request.result;
 }
@@ -166,7 +90,7 @@ struct admin_result admin_lock_snapshot(struct io *io, const struct admin_call *
         meta_snapshot_lock(io, request.meta, request.bucket.id, found->generation, until_ms);
     if (err == ERR_LOCKED)
         refuse_locked(&request, found, "a lock cannot be shortened");
-    else if (succeeds(&request, err))
+    else if (snapshot_request_check(&request, err))
         respond_snapshot(&request, &locked);
     return request.result;
 }
@@ -187,7 +111,7 @@ struct admin_result admin_delete_snapshot(struct io *io, const struct admin_call
                       : ERR_NOT_FOUND;
     if (err == ERR_LOCKED)
         refuse_locked(&request, found, "that binds root too");
-    else if (succeeds(&request, err))
+    else if (snapshot_request_check(&request, err))
         respond_snapshot(&request, found);
     return request.result;
 }
@@ -228,8 +152,9 @@ static void serve_schedule(struct snapshot_request *request,
     for (unsigned i = 0; i < ATTEMPTS_MAX && err == ERR_PRECONDITION; i++)
         err = change_schedules(request->io, request, settings, &cause);
     if (cause != NULL)
-        (void)REFUSE(request, settings != NULL ? 400 : 404, "%s", cause); /* always false */
-    else if (succeeds(request, err))
+        (void)SNAPSHOT_REFUSE(request, settings != NULL ? 400 : 404, "%s",
+                              cause); /* always false */
+    else if (snapshot_request_check(request, err))
         admin_respond_snapshots(request);
 }
 

@@ -8,6 +8,8 @@
 admin_handler_fn admin_create_snapshot, admin_delete_snapshot, admin_lock_snapshot,
     admin_set_snapshot_schedule, admin_remove_snapshot_schedule;
 
+/* --- admin_snapshot_request.c --- */
+
 /* A request about one bucket. Each function that returns false or NULL has set `result`. */
 struct snapshot_request {
     struct io *io;
@@ -29,6 +31,11 @@ const struct bucket_snapshot *snapshot_request_find(struct snapshot_request *req
                                                     const char *parameter);
 /* Set the result to an error of meta/bucket_snapshots.h. */
 void snapshot_request_fail(struct snapshot_request *request, enum err err);
+/* The same unless `err` is OK, which it returns as true. */
+bool snapshot_request_check(struct snapshot_request *request, enum err err);
+/* Evaluates to false. */
+#define SNAPSHOT_REFUSE(request, status, ...)                                                      \
+    ((request)->result = admin_failure(status, (request)->action, __VA_ARGS__), false)
 
 /* --- admin_snapshot_list.c --- */
 

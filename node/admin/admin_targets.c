@@ -13,6 +13,7 @@ enum { BODY_BYTES_MAX = 64 << 10, BUCKETS_SHOWN_MAX = 100, BUCKETS_IN_ERROR_MAX 
 struct call {
     struct meta_client *meta;
     struct exchange *exchange;
+    const struct admin_route *route;
     struct slice name;
     bool force;
     struct bytes error; /* empty after a failure: target_append_cause explains it */
@@ -115,7 +116,7 @@ static enum err store(struct io *io, struct call *call, enum target_store_mode m
     if (exchange_read_all(io, call->exchange, &text) != OK)
         return refuse(call, ERR_INVALID, "the request body is too long or incomplete");
     AUTO_STRING cause = NULL;
-    json_auto_t *definition = admin_parse_fields(call->exchange, bytes_slice(&text), &cause);
+    json_auto_t *definition = admin_parse_fields(call->route, bytes_slice(&text), &cause);
     if (text.bytes > 0)
         explicit_bzero(text.data, text.bytes);
     if (definition == NULL)
@@ -219,6 +220,7 @@ static struct admin_result serve(struct io *io, const struct admin_call *outer, 
     call = {
         .meta = outer->meta,
         .exchange = outer->exchange,
+        .route = outer->route,
         .name = admin_query_text(outer->query, "name"),
         .force = admin_query_switch(outer->query, "force"),
         .error = {.max = TARGET_ERROR_BYTES_MAX},

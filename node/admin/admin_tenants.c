@@ -115,7 +115,7 @@ struct admin_result admin_declare_tenant_bucket(struct io *io, const struct admi
     AUTO_STRING cause = NULL;
     if (exchange_read_all(io, call->exchange, &text) != OK)
         return admin_failure(400, action, "the request body is incomplete or exceeds 128 KiB");
-    json_auto_t *body = admin_parse_fields(call->exchange, bytes_slice(&text), &cause);
+    json_auto_t *body = admin_parse_fields(call->route, bytes_slice(&text), &cause);
     if (body == NULL)
         return admin_failure(400, action, "%s", cause);
     return serve(io, call, action, tenancy_declare, body);

@@ -1,4 +1,4 @@
-/* The hosts' versions and the upgrade hold (node/upgrade/upgrade_control.h), on the admin listener. */
+/* The hosts' versions and the upgrade hold (upgrade_control.h), on the admin listener. */
 #pragma once
 #include "admin_call.h"
 

@@ -1,0 +1,77 @@
+/* What the routes of snapshots share; see admin_snapshots.h. */
+#include "admin_snapshots.h"
+
+#include "meta/features.h"
+#include "meta/lost_found_bucket.h"
+
+struct snapshot_request snapshot_request_of(struct io *io, const struct admin_call *call,
+                                            const char *action)
+{
+    return (struct snapshot_request){.io = io,
+                                     .exchange = call->exchange,
+                                     .meta = call->meta,
+                                     .action = action,
+                                     .query = call->query};
+}
+
+void snapshot_request_deinit(struct snapshot_request *request)
+{
+    snapshot_list_free(request->list);
+}
+
+void snapshot_request_fail(struct snapshot_request *request, enum err err)
+{
+    const char *conflict =
+        err == ERR_EXISTS ? "the bucket has a snapshot of this name"
+        : err == ERR_MISMATCH
+            ? "a snapshot of another bucket has the same alias; choose another name"
+        : err == ERR_LIMIT     ? "the bucket has 1000 snapshots; delete one"
+        : err == ERR_COMPACTED ? "the snapshot has been deleted, or a recovery has damaged it"
+                               : NULL;
+    if (conflict != NULL)
+        (void)SNAPSHOT_REFUSE(request, 409, "%s", conflict); /* always false */
+    else if (err == ERR_NOT_FOUND)
+        (void)SNAPSHOT_REFUSE(request, 404, "no such %s",
+                              request->list == NULL ? "bucket" : "snapshot"); /* likewise */
+    else
+        request->result = admin_failure_of(request->action, err);
+}
+
+static enum err load(struct io *io, struct snapshot_request *request)
+{
+    uint32_t level = 0;
+    TRY(meta_feature_level(io, request->meta, &level));
+    if (!level_has(level, FEATURE_SNAPSHOTS))
+        return ERR_UNSUPPORTED;
+    TRY(meta_bucket_find(io, request->meta, admin_query_text(request->query, "bucket"),
+                         &request->bucket));
+    return meta_snapshot_list(io, request->meta, request->bucket.id, &request->list);
+}
+
+bool snapshot_request_check(struct snapshot_request *request, enum err err)
+{
+    if (err != OK)
+        snapshot_request_fail(request, err);
+    return err == OK;
+}
+
+bool snapshot_request_open(struct snapshot_request *request)
+{
+    if (!snapshot_request_check(request, load(request->io, request)))
+        return false;
+    /* A snapshot would keep `recovery discard` from deleting it. */
+    return !bucket_is_lost_found(&request->bucket) ||
+           SNAPSHOT_REFUSE(request, 409, "the lost-and-found bucket has no snapshots");
+}
+
+const struct bucket_snapshot *snapshot_request_find(struct snapshot_request *request,
+                                                    const char *parameter)
+{
+    const struct bucket_snapshot *snapshot =
+        snapshot_list_find(request->list, admin_query_text(request->query, parameter));
+    bool is_usable = snapshot == NULL
+                         ? snapshot_request_check(request, ERR_NOT_FOUND)
+                         : snapshot->is_complete ||
+                               SNAPSHOT_REFUSE(request, 409, "the snapshot is not complete");
+    return is_usable ? snapshot : NULL;
+}

@@ -1,6 +1,7 @@
 /* See gateway/remote.h. */
 #include "gateway/remote.h"
 
+#include "base/cause.h"
 #include "base/mem.h"
 #include "s3/uri.h"
 
@@ -71,6 +72,7 @@ enum err remote_fail(struct remote *remote, enum err err, const char *format, ..
     va_start(arguments, format);
     (void)vsnprintf(remote->cause, sizeof remote->cause, format, arguments); /* can be cut */
     va_end(arguments);
+    cause_record(err, __FILE__, __LINE__, format);
     return err;
 }
 

@@ -1,6 +1,7 @@
 /* See kms/kms.h. */
 #include "kms/kms.h"
 
+#include "base/cause.h"
 #include "base/mem.h"
 #include "key_cache.h"
 #include "kms/master_keys.h"
@@ -68,7 +69,9 @@ enum err kms_fail(struct kms_failure *failure, enum err err, const char *format,
     (void)vsnprintf(failure->message, sizeof failure->message, format, arguments);
     va_end(arguments);
     failure->detail[0] = '\0';
-    return FAIL(err, "%s", failure->message);
+    (void)FAIL(err, "%s", failure->message); /* for the debug log */
+    cause_record(err, __FILE__, __LINE__, format);
+    return err;
 }
 
 enum err kms_require_level(struct io *io, struct kms *kms, struct kms_failure *failure)

@@ -1,6 +1,7 @@
 /* See backup_store.h. */
 #include "backup_store.h"
 
+#include "base/cause.h"
 #include "base/mem.h"
 #include "base/text.h"
 #include "base/text_list.h"
@@ -86,7 +87,9 @@ enum err backup_store_fail(struct backup_store *store, enum err err, const char 
     for (size_t i = 0; i < length; i++)
         store->cause[i] = (char)(text[i] >= ' ' && text[i] <= '~' ? text[i] : '?');
     store->cause[length] = '\0';
-    return FAIL(err, "%s", store->cause);
+    (void)FAIL(err, "%s", store->cause); /* for the debug log */
+    cause_record(err, __FILE__, __LINE__, format);
+    return err;
 }
 
 static void name_prefix(const uint8_t *cluster_id, char out[PREFIX_BYTES])

@@ -15,3 +15,4 @@ shale_bench(volumes USES storaged meta kv runtime base)
 shale_bench(crowd USES base) # against a server that runs: crowd.py
 add_custom_target(benches DEPENDS bench_crowd bench_runtime bench_rpc bench_http bench_meta
         bench_storage bench_volumes)
+add_library(slow_clock MODULE EXCLUDE_FROM_ALL slow_clock.c) # for request_counts.py

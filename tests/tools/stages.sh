@@ -18,6 +18,7 @@ simulation_stages=(
 # In the order in which they run: cheap stages first.
 full_stages=(
     "test             everything in ./dev test --all"
+    "request-counts   instructions, allocations and system calls per request, against 0.12.0"
     "foreign          the third-party S3 conformance suite (needs Go)"
     "google           Google's clients, Spark and others through its APIs (needs Go, Maven, Node)"
     "seeds            the seeded tests with fresh seeds; the long simulated scenarios"
@@ -171,6 +172,15 @@ stage_analyzer() {
     xargs -P "$(nproc)" -n 4 clang-tidy -p build/clang --quiet --checks='-bugprone-*,-misc-*' \
         <<<"$sources" || status=1
     return $status
+}
+
+stage_request_counts() {
+    local released
+    need valgrind
+    build shale slow_clock
+    venv e2e
+    released=$(tests/tools/build_revision.sh 9dc5d49)
+    build/venv/bin/python -B tests/bench/request_counts.py "$released"
 }
 
 stage_mutants_raft() {

@@ -1,0 +1,116 @@
+#!/usr/bin/env python3
+"""Instructions, allocations and system calls per small request, compared with another build.
+
+The server runs under callgrind with its periodic work suspended, so the counts hardly depend on the load of the
+machine. Exits with 1 if one has grown by more than its limit. `./dev full request-counts` builds what it needs.
+"""
+
+import argparse
+import collections
+import pathlib
+import re
+import subprocess
+import sys
+import tempfile
+
+from cost import CURRENT, ROOT, harness
+
+# isort: split
+from wire import Connection  # on the path that cost adds
+
+BODY = bytes(range(256)) * 16
+WARM_UP, REQUESTS, BATCHES = 50, 200, 3
+GROWTH_MAX = {"instructions": 0.03, "allocations": 0.10, "system calls": 0.10}
+ALLOCATORS = {"malloc", "calloc", "realloc", "posix_memalign", "aligned_alloc", "memalign"}
+CALLGRIND = "--tool=callgrind --instr-atstart=no --max-stackframe=200000 --collect-systime=yes --compress-strings=no"
+# How often a thread waits, wakes another or reads the clock depends on the load. slow_clock.c uses syscall().
+TIMING = re.compile(r"poll|futex|lll_lock|pthread_|sched_yield|time|^syscall$")
+# Callgrind counts an instruction for each byte of `rep stosb` and `rep movsb`, which would hide all other changes.
+TUNABLES = "glibc.cpu.x86_rep_stosb_threshold=0x10000000:glibc.cpu.x86_rep_movsb_threshold=0x10000000"
+
+
+def read_profile(path: pathlib.Path) -> dict[str, float]:
+    """Per request. See "Callgrind Format Specification" in the manual of Valgrind."""
+    totals: collections.Counter[str] = collections.Counter()
+    names = {}
+    lines = iter(path.read_text().splitlines())
+    for line in lines:
+        kind, _, value = line.partition("=")
+        if kind in ("fn", "cfn"):
+            names[kind] = value.split("'")[0]  # without the depth of recursion
+        elif kind == "calls":
+            next(lines)  # the cost of the callee, which has its own lines
+            if names["cfn"] in ALLOCATORS and names["fn"] not in ALLOCATORS:
+                totals["allocations"] += int(value.split()[0])
+        elif costs := re.match(r"[-+*\d]+ (\d+) ?(\d*)", line):
+            totals["instructions"] += int(costs[1])
+            if costs[2] and not TIMING.search(names["fn"]):
+                totals["system calls"] += int(costs[2])
+    return {name: totals[name] / REQUESTS for name in GROWTH_MAX}
+
+
+def send(connection: Connection, method: str, first: int, count: int) -> None:
+    """PUTs create objects, and GETs read the first few in turn."""
+    for number in range(first, first + count):
+        key, body = (number, BODY) if method == "PUT" else (number % WARM_UP, b"")
+        response = connection.request(method, f"/counts/key-{key:06}", (), None, body, payload="UNSIGNED-PAYLOAD")
+        assert response.status == 200, response.body
+
+
+def measure(binary: pathlib.Path, method: str, folder: pathlib.Path) -> dict[str, float]:
+    """In a process of its own, because the deferred work of writes would count toward reads."""
+    folder.mkdir(parents=True)
+    switch = folder / "switch"
+    switch.write_text("0")
+    harness.BINARY = binary
+    server = harness.Server(folder / "drive", folder / "log", ["--io", "threads", "--reactors", "1"])
+    pipes = f"--vgdb-prefix={folder}/vgdb"
+    server.wrapper = ["valgrind", *CALLGRIND.split(), pipes, f"--callgrind-out-file={folder}/profile"]
+    server.environment = {"SLOW_CLOCK": str(switch), "LD_PRELOAD": f"{ROOT}/build/release/tests/bench/libslow_clock.so"}
+    server.environment["GLIBC_TUNABLES"] = TUNABLES
+
+    def control(*words: str) -> None:
+        subprocess.run(["vgdb", pipes, f"--pid={server.pid}", *words], check=True, capture_output=True, timeout=120)
+
+    try:
+        with Connection(server.start()) as connection:
+            assert connection.request("PUT", "/counts").status == 200
+            send(connection, "PUT", 0, WARM_UP)
+            with switch.open("r+") as file:
+                file.write("1")
+            control("instrumentation", "on")
+            send(connection, method, WARM_UP, WARM_UP)
+            control("zero")
+            for batch in range(BATCHES):
+                send(connection, method, 2 * WARM_UP + batch * REQUESTS, REQUESTS)
+                control("dump")
+    finally:
+        server.kill9()
+    batches = [read_profile(folder / f"profile.{batch + 1}") for batch in range(BATCHES)]
+    return {name: min(one[name] for one in batches) for name in GROWTH_MAX}  # stray work only adds
+
+
+def compare(other: pathlib.Path, folder: pathlib.Path) -> bool:
+    passes = True
+    print(f"{'per request':24} {'other':>10} {'this':>10}  change")
+    for method in ("GET", "PUT"):
+        before = measure(other, method, folder / f"other-{method}")
+        after = measure(CURRENT, method, folder / f"this-{method}")
+        for name, limit in GROWTH_MAX.items():
+            assert min(before[name], after[name]) > 0, f"cannot count {name}"
+            growth = after[name] / before[name] - 1
+            verdict = "" if growth <= limit else f"  FAILED: the limit is {limit:.0%}"
+            print(f"{method} 4 KiB, {name:13} {before[name]:10,.1f} {after[name]:10,.1f} {growth:+7.1%}{verdict}")
+            passes &= growth <= limit
+    return passes
+
+
+if __name__ == "__main__":
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("other", type=pathlib.Path, help="the program to compare the release build with")
+    parser.add_argument("--keep", type=pathlib.Path, help="a new directory for the profiles, for callgrind_annotate")
+    arguments = parser.parse_args()
+    harness.Server.small_segments = True
+    harness.START_SECONDS_MAX = 300
+    with tempfile.TemporaryDirectory(dir=ROOT / "build") as scratch:
+        sys.exit(0 if compare(arguments.other, arguments.keep or pathlib.Path(scratch)) else 1)

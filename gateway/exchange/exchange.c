@@ -164,6 +164,16 @@ enum err exchange_send(struct io *io, struct exchange *exchange, struct slice by
     return exchange->transport->send(io, exchange, bytes);
 }
 
+bool exchange_withdraw(struct exchange *exchange, struct exchange_withdrawal *out_withdrawal)
+{
+    if (exchange->transport->withdraw == NULL ||
+        !exchange->transport->withdraw(exchange, out_withdrawal))
+        return false;
+    assert(out_withdrawal->unsent_bytes <= exchange->body_bytes_sent);
+    exchange->body_bytes_sent -= out_withdrawal->unsent_bytes;
+    return true;
+}
+
 bool exchange_allows_unknown_length(const struct exchange *exchange)
 {
     return exchange->transport->end != NULL;

@@ -110,12 +110,14 @@ static size_t stream_block_bytes(const struct request *request)
 static enum err create_response(struct request *request, struct slice body)
 {
     const struct exchange *exchange = &request->exchange;
+    if (request->sending.bytes > 0)
+        request->block_bytes = stream_block_bytes(request);
     if (!exchange_has_content(exchange)) /* only the length is used */
         request->response = MHD_create_response_from_callback(exchange->content_bytes, 1,
                                                               on_content, request, NULL);
     else if (request->sending.bytes > 0)
         request->response = MHD_create_response_from_callback(
-            exchange->content_bytes, stream_block_bytes(request), on_content, request, NULL);
+            exchange->content_bytes, request->block_bytes, on_content, request, NULL);
     else /* not copied: the library runs only while the caller waits for it */
         request->response = MHD_create_response_from_buffer(
             body.bytes, (void *)(uintptr_t)body.data, MHD_RESPMEM_PERSISTENT);
@@ -281,6 +283,16 @@ enum err http_send(struct io *io, struct exchange *exchange, struct slice bytes)
     request->sending = slice_of(NULL, 0);
     request->send_failed = err != OK;
     return err;
+}
+
+bool http_withdraw(struct exchange *exchange, struct exchange_withdrawal *out_withdrawal)
+{
+    struct request *request = http_request_of(exchange);
+    if (request->block_bytes == 0 || !request->connection->waits)
+        return false;
+    *out_withdrawal = (struct exchange_withdrawal){request->sending.bytes, request->block_bytes};
+    request->sending = slice_of(NULL, 0);
+    return true;
 }
 
 enum err http_end(struct io *io, struct exchange *exchange)

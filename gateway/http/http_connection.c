@@ -63,6 +63,10 @@ static enum err watch(struct connection *connection)
     int on = 1;
     if (setsockopt(connection->fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on) != 0)
         return FAIL(ERR_CLOSED, "setsockopt failed cause=\"%s\"", strerrordesc_np(errno));
+    /* Otherwise the socket of a paused client takes megabytes. Bytes in flight do not count. */
+    int unsent_bytes_max = 128 << 10;
+    (void)setsockopt(connection->fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &unsent_bytes_max,
+                     sizeof unsent_bytes_max); /* some sandboxes lack it */
     struct epoll_event event = {.events = EPOLLIN | EPOLLOUT | EPOLLRDHUP | EPOLLET,
                                 .data.ptr = connection};
     if (epoll_ctl(reactor->epoll_fd, EPOLL_CTL_ADD, connection->fd, &event) != 0)

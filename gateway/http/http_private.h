@@ -179,6 +179,7 @@ struct request {
     bool deferred;                 /* until the handler has returned and the body is dropped */
     struct bytes deferred_body;
     struct slice sending; /* what the library has yet to take of a streamed piece */
+    size_t block_bytes;   /* the library's buffer for a streamed response; 0: there is none */
     bool starved;         /* the library has sent all that it was given */
     bool stream_ended;    /* by exchange_end */
     bool send_failed;
@@ -245,9 +246,10 @@ void http_serve(struct io *io, void *connection);
 
 /* --- http_answer.c --- */
 
-/* exchange_transport's respond, send and end. */
+/* exchange_transport's respond, send, withdraw and end. */
 enum err http_respond(struct io *io, struct exchange *exchange, struct slice body, bool streamed);
 enum err http_send(struct io *io, struct exchange *exchange, struct slice bytes);
+bool http_withdraw(struct exchange *exchange, struct exchange_withdrawal *out_withdrawal);
 enum err http_end(struct io *io, struct exchange *exchange);
 /* As http_respond, but never deferred until the request body has ended. */
 enum err http_send_response(struct io *io, struct request *request, struct slice body,

@@ -187,6 +187,7 @@ static const struct exchange_transport http_transport = {
     .read = http_read,
     .respond = http_respond,
     .send = http_send,
+    .withdraw = http_withdraw,
     .endpoints = http_endpoints,
     .end = http_end,
     .should_end = http_should_end,

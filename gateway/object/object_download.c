@@ -45,6 +45,7 @@ static enum s3_error send_range(struct io *io, struct context *context,
     if (bytes == 0)
         return from_transport(exchange_respond(io, exchange, status, slice_of(NULL, 0)));
     struct sending sending = {.context = context, .status = status, .bytes = bytes};
+    object_reader_set_response(reader, exchange);
     return object_reader_run(io, reader, send_piece, &sending);
 }
 

@@ -26,6 +26,8 @@ enum {
 #define BUSY_WAIT_NS_MAX (5 * IO_NS_PER_S)
 /* A consumer that spends this long on one piece loses what was read ahead. */
 #define CONSUME_NS_MAX IO_NS_PER_S
+/* On average, for a small piece: at this pace it would not lose a large one. */
+#define BRISK_NS_MAX (CONSUME_NS_MAX / 32)
 static_assert((int)TRANSFER_PIECE_BYTES_MAX <= (int)BLOCK_READ_BYTES_MAX);
 static_assert(BLOCK_PART_ALIGN_BYTES % CHUNK_BYTES == 0, "a part is decrypted by itself");
 
@@ -34,7 +36,7 @@ struct object_reader {
     const struct object *object;
     struct object *reloaded; /* NULL, or `object`: the same version, looked up again */
     uint64_t offset;         /* of the next byte to fetch */
-    uint64_t end;
+    uint64_t end, range_bytes;
     bool has_chunks;                   /* the object is encrypted */
     struct chunk_decryptor *decryptor; /* NULL: pieces are the stored bytes */
     struct read_guard *guard;          /* NULL until it is open */
@@ -48,10 +50,12 @@ struct object_reader {
     struct list fetches;       /* in order, without the one that the consumer has */
     struct fiber_group fibers; /* of the fetches and the reclaimer */
     struct signal fetched;
-    uint32_t streaming_count; /* of streamed fetches that are running */
-    struct io *worker;        /* runs all of those, because they share the decryptor */
-    struct fiber *reclaimer;  /* NULL: none runs */
-    uint64_t consuming_ns;    /* since when the consumer has a piece; 0: it has none */
+    uint32_t streaming_count;  /* of streamed fetches that are running */
+    struct io *worker;         /* runs all of those, because they share the decryptor */
+    struct fiber *reclaimer;   /* NULL: none runs */
+    struct fetch *consumed;    /* the one that the consumer has, or NULL */
+    uint64_t consuming_ns;     /* since when */
+    struct exchange *response; /* whose body the range is, or NULL */
 };
 
 /* One piece of the range. */
@@ -194,6 +198,7 @@ enum err object_reader_open(struct io *io, struct context *context, const struct
         reader->decryptor = chunk_decryptor_new(encryption->data_key.bytes);
     }
     reader->offset = range.offset;
+    reader->range_bytes = range.bytes;
     reader->end = range.offset + range.bytes;
     /* Now, so that a version that is gone shows before anything was answered. */
     if (range.bytes > 0 && object->layout != LAYOUT_INLINE)
@@ -208,6 +213,12 @@ uint32_t object_reader_part_number(const struct object_reader *reader)
 {
     assert(reader->extent_count > 0);
     return reader->extents[0].part_number;
+}
+
+void object_reader_set_response(struct object_reader *reader, struct exchange *exchange)
+{
+    assert(!reader->begun && (!reader->has_chunks || reader->decryptor != NULL));
+    reader->response = exchange;
 }
 
 /* --- one piece --- */
@@ -477,20 +488,52 @@ static void rewind_window(struct object_reader *reader, uint32_t kept_count)
     }
 }
 
+/* Free even the piece that is being sent. Its rest is read again when the client resumes. */
+static void release_pieces(struct object_reader *reader)
+{
+    struct fetch *fetch = reader->consumed;
+    struct exchange *response = reader->response;
+    struct exchange_withdrawal withdrawal;
+    rewind_window(reader, 0);
+    if (!list_empty(&reader->fetches) || !exchange_withdraw(response, &withdrawal))
+        return;
+    uint64_t offset = reader->end - (response->content_bytes - response->body_bytes_sent);
+    assert(fetch->offset <= offset && offset <= reader->offset);
+    if (offset < reader->offset)
+        reader->extent_index = fetch->extent_index;
+    reader->offset = offset;
+    block_parts_deinit(&fetch->parts);
+    download_memory_pause(&reader->memory, withdrawal.buffer_bytes);
+}
+
 /* A client may take the first pieces quickly, if only into its socket, and then stop for hours. */
 static void reclaim(struct io *io, void *argument)
 {
     struct object_reader *reader = argument;
     reader->reclaimer = io_self(io);
-    while (reader->fetches.count >= READ_WINDOW_PIECES_MIN &&
-           io_sleep_until(io, io_now_ns(io) + CONSUME_NS_MAX / 2) == OK) {
-        if (reader->consuming_ns == 0 || io_now_ns(io) - reader->consuming_ns < CONSUME_NS_MAX)
+    while (io_sleep_until(io, io_now_ns(io) + CONSUME_NS_MAX / 2) == OK) {
+        if (reader->consumed == NULL || io_now_ns(io) - reader->consuming_ns < CONSUME_NS_MAX)
             continue;
         reader->window.piece_count = READ_WINDOW_PIECES_MIN;
         rewind_window(reader, READ_WINDOW_PIECES_MIN - 1);
         download_memory_hold(&reader->memory, reader->fetches.count + 1);
+        if (reader->response != NULL && download_memory_is_wanted(&reader->memory))
+            release_pieces(reader);
     }
     reader->reclaimer = NULL;
+}
+
+/* Video players and Hadoop request the rest of a file and close early. A response that is longer
+ * than the window can afford to earn it first. */
+static uint32_t wanted_pieces(const struct object_reader *reader)
+{
+    const struct exchange *response = reader->response;
+    uint32_t count = reads_in_lockstep(reader) ? 1 : reader->window.piece_count;
+    if (response == NULL ||
+        reader->range_bytes <= (uint64_t)READ_WINDOW_PIECES_MAX * TRANSFER_PIECE_BYTES_MAX)
+        return count;
+    uint64_t earned = 1 + 2 * (response->body_bytes_sent / TRANSFER_PIECE_BYTES_MAX);
+    return earned < count ? (uint32_t)earned : count;
 }
 
 /* Half a window at a time, so that each drive gets a run of adjacent reads and seeks once. */
@@ -500,8 +543,7 @@ static enum err refill_window(struct io *io, struct object_reader *reader)
     /* Fetches refer to the loaded extents, and rely on the guard that loading replaces. */
     if (list_empty(fetches) && lacks_extent(reader))
         TRY(load_more_extents(io, reader));
-    uint32_t wanted = reads_in_lockstep(reader) ? 1 : reader->window.piece_count;
-    uint32_t count = download_memory_adapt(&reader->memory, fetches->count, wanted,
+    uint32_t count = download_memory_adapt(&reader->memory, fetches->count, wanted_pieces(reader),
                                            atomic_load(&reader->context->gateway->streams));
     bool refills = fetches->count <= count / 2;
     while (refills && fetches->count < count && reader->offset < reader->end &&
@@ -509,8 +551,6 @@ static enum err refill_window(struct io *io, struct object_reader *reader)
         start_fetch(io, reader);
     if (count > READ_WINDOW_PIECES_MIN)
         download_memory_hold(&reader->memory, fetches->count);
-    if (fetches->count > READ_WINDOW_PIECES_MIN && reader->reclaimer == NULL)
-        (void)fiber_group_spawn(io, &reader->fibers, reclaim, reader); /* after the next piece */
     return OK;
 }
 
@@ -562,15 +602,18 @@ static enum s3_error hand_over(struct io *io, struct object_reader *reader, obje
 {
     AUTO(fetch) fetch = NULL;
     TRY(take_fetch(io, reader, &fetch));
+    reader->consumed = fetch;
     reader->consuming_ns = io_now_ns(io);
-    for (unsigned i = 0; i < fetch->parts.count; i++) {
+    enum s3_error error = S3_OK;
+    for (unsigned i = 0; error == S3_OK && i < fetch->parts.count; i++) { /* see release_pieces */
         const struct io_part *part = &fetch->parts.of[i];
-        TRY(piece(io, argument, part->buf, part->offset, part->bytes));
+        error = piece(io, argument, part->buf, part->offset, part->bytes);
     }
     fetch->times.consume_ns = io_now_ns(io) - reader->consuming_ns;
-    reader->consuming_ns = 0;
+    reader->consumed = NULL;
     read_window_update(&reader->window, fetch->times);
-    return S3_OK;
+    reader->memory.is_slow &= reader->window.consume_ns > BRISK_NS_MAX;
+    return error;
 }
 
 static enum s3_error run_pieces(struct io *io, struct object_reader *reader, object_piece_fn *piece,
@@ -608,6 +651,8 @@ enum s3_error object_reader_run(struct io *io, struct object_reader *reader, obj
         start_fetch(io, reader);
     bool more = reader->offset < reader->end;
     atomic_fetch_add(&reader->context->gateway->streams, more);
+    if (more)
+        (void)fiber_group_spawn(io, &reader->fibers, reclaim, reader); /* or it keeps its memory */
     enum s3_error error = run_pieces(io, reader, piece, argument);
     close_window(io, reader);
     atomic_fetch_sub(&reader->context->gateway->streams, more);

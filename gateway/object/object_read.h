@@ -29,6 +29,9 @@ void object_reader_free(struct object_reader *reader);
 DEFINE_AUTO(object_reader, object_reader_free)
 /* Before it runs, of a reader of blocks: the part number that its first byte is encrypted for. */
 uint32_t object_reader_part_number(const struct object_reader *reader);
+/* Before it runs: the pieces go straight to exchange_send, as the whole body of this response. The
+ * reader then follows the client's progress, and may withdraw a piece while the client pauses. */
+void object_reader_set_response(struct object_reader *reader, struct exchange *exchange);
 /* Give every piece of the range to `piece`; once. When it returns nothing is being read any more.
  * S3_SLOW_DOWN: no memory for bodies, or the version was replaced while there was no memory to
  * hold all of its extents;

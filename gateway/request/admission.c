@@ -207,6 +207,9 @@ uint32_t download_memory_adapt(struct download_memory *memory, uint32_t held_cou
                                uint32_t wanted_count, uint32_t stream_count)
 {
     memory->piece_bytes = download_piece_bytes(memory->reservation.queue);
+    if (memory->is_slow)
+        memory->piece_bytes =
+            memory->piece_bytes > PIECE_BYTES_FRUGAL ? PIECE_BYTES_FRUGAL : PIECE_BYTES_MIN;
     /* Nobody reads ahead while memory is scarce: slow clients would keep all of it. */
     bool is_scarce = memory->piece_bytes < TRANSFER_PIECE_BYTES_MAX;
     size_t count_max = is_scarce ? 1 : window_count_max(memory, stream_count);
@@ -222,4 +225,18 @@ void download_memory_hold(struct download_memory *memory, uint32_t count)
 {
     if (window_bytes(memory, count) < memory->reservation.bytes)
         memory_reservation_resize(&memory->reservation, window_bytes(memory, count));
+}
+
+bool download_memory_is_wanted(const struct download_memory *memory)
+{
+    return download_piece_bytes(memory->reservation.queue) < TRANSFER_PIECE_BYTES_MAX &&
+           memory->reservation.bytes > (size_t)PIECES_HELD * PIECE_BYTES_FRUGAL;
+}
+
+void download_memory_pause(struct download_memory *memory, size_t send_bytes)
+{
+    memory->is_slow = true;
+    memory->send_bytes = send_bytes;
+    memory_reservation_resize(&memory->reservation,
+                              send_bytes + (size_t)PIECES_HELD * PIECE_BYTES_MIN);
 }

@@ -21,6 +21,7 @@ struct download_memory {
     struct memory_reservation reservation;
     size_t piece_bytes; /* to read at once; only pieces of the maximum size are read ahead */
     size_t send_bytes;  /* the HTTP library's buffer, whose size follows from the first piece */
+    bool is_slow;       /* the consumer does not get pieces of the maximum size */
 };
 /* Reserve what reading `bytes` of an object needs. The caller ends the reservation. */
 enum s3_error admit_download(struct io *io, struct context *context, uint64_t bytes,
@@ -32,6 +33,11 @@ uint32_t download_memory_adapt(struct download_memory *memory, uint32_t held_cou
                                uint32_t wanted_count, uint32_t stream_count);
 /* Reduce the reservation to a window of so many pieces. */
 void download_memory_hold(struct download_memory *memory, uint32_t count);
+
+/* Whether others need the memory that a paused download could release. */
+bool download_memory_is_wanted(const struct download_memory *memory);
+/* The download holds no piece any more. It keeps enough to resume with the smallest ones. */
+void download_memory_pause(struct download_memory *memory, size_t send_bytes);
 
 /* Before a page is read: raise the request's memory for documents to `bytes`. */
 enum s3_error admit_listing(struct io *io, struct context *context, size_t bytes);

@@ -227,3 +227,23 @@ void a_client_that_stalls_or_leaves_loses_its_window(struct world *world)
         CHECK(world, leaves || slice_equal(bytes_slice(&call.memory.answer), sample.content));
     }
 }
+
+void a_long_download_earns_its_window(struct world *world)
+{
+    begin_with_full_sizes(world);
+    struct host *host = voting_follower(world);
+    char target[OBJECT_TARGET_BYTES];
+    object_target(target, 0);
+    send_requests(host, (struct requests){"PUT", 0, 1, 40 * MIB, 1});
+    sim_set_network_model(world->sim, (struct sim_network_model){.round_trip_ns = SECOND_NS / 50});
+    AUTO_VALUE(call) call = {.request = {.method = "GET", .target = target}};
+    struct task task = {.host = host, .run = perform, .argument = &call};
+    struct cost before = cost_so_far(world);
+    task_begin(&task);
+    pass_time(world, SECOND_NS / 200);
+    call.memory.client_gone = true;
+    wait_until(world, is_done, &task);
+    double mib = cost_since(world, before).bytes_sent / (double)MIB;
+    expect_at_most(world, "MiB fetched for an abandoned download", mib, 3);
+    CHECK(world, mib > 0.25);
+}

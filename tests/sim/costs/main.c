@@ -69,6 +69,7 @@ int main(int argc, char **argv)
         STORY(a_download_soon_avoids_a_bad_drive, 1, 6),
         STORY(cold_downloads_read_long_runs, 1, 6),
         STORY(a_client_that_stalls_or_leaves_loses_its_window, 4, 1),
+        STORY(a_long_download_earns_its_window, 4, 1),
         STORY(a_queue_on_one_link_makes_no_drive_slow, 4, 1),
         STORY(links_of_100_mbit_are_only_slow, 4, 2),
         STORY(links_of_10_mbit_are_only_slow, 4, 2),

@@ -34,6 +34,7 @@ void a_large_copy_waits_little_longer_than_an_upload(struct world *world);
 void a_download_soon_avoids_a_bad_drive(struct world *world);
 void cold_downloads_read_long_runs(struct world *world);
 void a_client_that_stalls_or_leaves_loses_its_window(struct world *world);
+void a_long_download_earns_its_window(struct world *world);
 
 /* drives.c */
 void a_start_touches_no_sealed_segment(struct world *world);

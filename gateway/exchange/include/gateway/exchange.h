@@ -31,6 +31,11 @@ struct exchange_endpoints {
     struct sockaddr_storage client, server;
 };
 
+struct exchange_withdrawal {
+    size_t unsent_bytes; /* the end of the slice, which has to be sent again */
+    size_t buffer_bytes; /* the size of the transport's own buffer */
+};
+
 struct exchange_transport {
     /* Body bytes into dst: at least one, 0 when the body has ended. Waits at most for the slow-
      * client rule. ERR_CLOSED: the client left; ERR_TIMEOUT: too slow; ERR_INVALID: the framing
@@ -43,6 +48,8 @@ struct exchange_transport {
     /* Next bytes of a streamed body: waits until the transport took them all. ERR_CLOSED,
      * ERR_TIMEOUT. */
     enum err (*send)(struct io *io, struct exchange *exchange, struct slice bytes);
+    /* See exchange_withdraw. NULL if the transport cannot. */
+    bool (*withdraw)(struct exchange *exchange, struct exchange_withdrawal *out_withdrawal);
     /* See exchange_endpoints. NULL if the transport has no socket. */
     bool (*endpoints)(struct exchange *exchange, struct exchange_endpoints *out_endpoints);
     /* See exchange_end and exchange_should_end. Both NULL if every response needs a length. */
@@ -96,6 +103,9 @@ enum err exchange_respond(struct io *io, struct exchange *exchange, unsigned sta
 enum err exchange_begin(struct io *io, struct exchange *exchange, unsigned status,
                         uint64_t content_bytes);
 enum err exchange_send(struct io *io, struct exchange *exchange, struct slice bytes);
+/* From another fiber, while exchange_send waits for the client: take its slice back, so that the
+ * memory can be freed. The send returns when the client is ready for more. False: none waits. */
+bool exchange_withdraw(struct exchange *exchange, struct exchange_withdrawal *out_withdrawal);
 /* Whether exchange_begin accepts EXCHANGE_LENGTH_UNKNOWN. */
 bool exchange_allows_unknown_length(const struct exchange *exchange);
 /* Whether a response of unknown length should end now: the server is stopping, or the client has

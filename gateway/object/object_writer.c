@@ -101,6 +101,8 @@ static enum s3_error block_finish(struct io *io, struct object_writer *writer)
 {
     struct block_ref *ref = &writer->blocks[writer->block_count];
     struct lease *lease = &writer->leases[writer->block_count];
+    AUTO_VALUE(memory_reservation) loan = {0};
+    TRY(s3_error_from(upload_borrow(io, writer->context, writer->storage_class, &loan), "memory"));
     TRY(s3_error_from(block_writer_finish(io, writer->block, ref, lease), "block finish"));
     assert(writer->finished == NULL);
     assert(ref->bytes == writer->block_bytes);
@@ -172,6 +174,9 @@ static enum s3_error append_to_blocks(struct io *io, struct object_writer *write
         TRY(s3_error_from(intent_keeper_check(writer->keeper), "intent renewal"));
         size_t room = BLOCK_BYTES_MAX - writer->block_bytes;
         size_t count = bytes < room ? bytes : room;
+        AUTO_VALUE(memory_reservation) loan = {0};
+        TRY(s3_error_from(upload_borrow(io, writer->context, writer->storage_class, &loan),
+                          "memory"));
         TRY(s3_error_from(block_writer_append(io, writer->block, buf, offset, count),
                           "block append"));
         writer->block_bytes += (uint32_t)count;

@@ -120,11 +120,24 @@ static size_t upload_bytes(const struct context *context, uint8_t storage_class,
 {
     if (bytes <= META_INLINE_BYTES_MAX)
         return BUF_ALIGN_BYTES + INLINE_COPIES * bytes;
-    /* The block writer counts the only piece of a short body. */
-    size_t pieces = bytes > upload_piece_bytes(context) ? PIECES_HELD : 1;
+    /* The block writer counts the only piece of a short body, and the next one of a stripe. */
+    size_t pieces = bytes > upload_piece_bytes(context) && !context->is_frugal ? PIECES_HELD : 1;
     return pieces * buffer_bytes(upload_piece_bytes(context), bytes) +
-           block_writer_memory_bytes(context->gateway->options.storage, storage_class, bytes,
-                                     context->is_frugal);
+           block_writer_memory(context->gateway->options.storage, storage_class, bytes,
+                               context->is_frugal)
+               .kept_bytes;
+}
+
+enum err upload_borrow(struct io *io, const struct context *context, uint8_t storage_class,
+                       struct memory_reservation *out_loan)
+{
+    if (!context->is_frugal)
+        return OK;
+    const struct gateway *gateway = context->gateway;
+    size_t bytes = block_writer_memory(gateway->options.storage, storage_class, UINT64_MAX, true)
+                       .borrowed_bytes;
+    *out_loan = (struct memory_reservation){.queue = gateway->transfer_memory, .is_loan = true};
+    return memory_reserve(io, out_loan, bytes, UINT64_MAX);
 }
 
 enum s3_error admit_upload(struct io *io, struct context *context, uint8_t storage_class,

@@ -1,6 +1,6 @@
 /* Admission of requests to the gateway's body memory.
  *
- * A transfer waits once, before its first byte, for all the memory that it will need, and never
+ * A transfer waits once, before its first byte, for the memory that it will keep, and never
  * fails for memory afterwards (I330). Documents and small objects have a budget of their own, so
  * that they do not wait for long transfers. context_buf and context_charge use that one.
  *
@@ -14,6 +14,10 @@ enum { TRANSFER_PIECE_BYTES_MAX = 1 << 20, SMALL_FLOWS_PER_USER = 4, TRANSFER_FL
  * Sets context->is_frugal. */
 enum s3_error admit_upload(struct io *io, struct context *context, uint8_t storage_class,
                            uint64_t bytes);
+/* Borrow what a frugal upload needs during one call of its block writer. Waits only for the writes
+ * of other uploads. ERR_CANCELED. */
+enum err upload_borrow(struct io *io, const struct context *context, uint8_t storage_class,
+                       struct memory_reservation *out_loan);
 /* How much of its body an admitted upload reads at once. */
 size_t upload_piece_bytes(const struct context *context);
 

@@ -8,7 +8,7 @@
 
 #include <pthread.h>
 
-enum { HELD_TO_FREE_RATIO = 4 };
+enum { HELD_TO_FREE_RATIO = 4, LOAN_SHARE = 8 };
 #define WARNING_INTERVAL_NS (60 * IO_NS_PER_S)
 
 struct flow {
@@ -35,6 +35,7 @@ struct memory_queue {
     uint32_t holding_count; /* of flows */
     struct list turns;      /* none of these flows is eligible while the mutex is free */
     struct flow flows[MEMORY_FLOW_COUNT];
+    struct flow loans;
 };
 
 struct memory_queue *memory_queue_new(size_t budget_bytes, uint32_t waiters_max, uint32_t flows_min)
@@ -47,6 +48,7 @@ struct memory_queue *memory_queue_new(size_t budget_bytes, uint32_t waiters_max,
     int result = pthread_mutex_init(&queue->mutex, NULL);
     assert(result == 0);
     list_init(&queue->turns);
+    list_init(&queue->loans.waiters);
     for (unsigned i = 0; i < MEMORY_FLOW_COUNT; i++)
         list_init(&queue->flows[i].waiters);
     return queue;
@@ -64,6 +66,8 @@ void memory_queue_free(struct memory_queue *queue)
 
 static struct flow *flow_of(const struct memory_reservation *reservation)
 {
+    if (reservation->is_loan)
+        return &reservation->queue->loans;
     return &reservation->queue->flows[reservation->flow % MEMORY_FLOW_COUNT];
 }
 
@@ -76,6 +80,8 @@ static size_t free_bytes(const struct memory_queue *queue)
 static bool is_eligible(const struct memory_queue *queue, const struct flow *flow, size_t bytes)
 {
     size_t left = free_bytes(queue);
+    if (flow == &queue->loans && flow->held_bytes <= queue->budget_bytes / LOAN_SHARE)
+        return true;
     if (flow->held_bytes == 0)
         return left > 0 || queue->holding_count < queue->flows_min;
     return bytes < left && flow->held_bytes + bytes <= HELD_TO_FREE_RATIO * (left - bytes);
@@ -90,9 +96,9 @@ static struct waiter *first_waiter(const struct flow *flow)
 static void account(struct memory_queue *queue, struct flow *flow, size_t released, size_t taken)
 {
     assert(flow->held_bytes >= released);
-    queue->holding_count -= flow->held_bytes > 0;
+    queue->holding_count -= flow != &queue->loans && flow->held_bytes > 0;
     flow->held_bytes = flow->held_bytes - released + taken;
-    queue->holding_count += flow->held_bytes > 0;
+    queue->holding_count += flow != &queue->loans && flow->held_bytes > 0;
     queue->reserved_bytes = queue->reserved_bytes - released + taken;
 }
 
@@ -182,7 +188,7 @@ enum err memory_reserve(struct io *io, struct memory_reservation *reservation, s
     struct waiter waiter = {.io = io, .bytes = bytes};
     pthread_mutex_lock(&queue->mutex);
     bool waits = !list_empty(&flow->waiters) || !is_eligible(queue, flow, bytes);
-    bool is_refused = waits && flow->waiters.count >= queue->waiters_max;
+    bool is_refused = waits && !reservation->is_loan && flow->waiters.count >= queue->waiters_max;
     if (!waits)
         account(queue, flow, 0, bytes);
     else if (!is_refused)

@@ -7,7 +7,11 @@
  * fifths of the budget, and a newcomer is served at once from the rest.
  *
  * A flow that holds nothing gets its turn whatever the size of its request, so that small requests
- * cannot starve a large one. Such a grant can exceed the budget. */
+ * cannot starve a large one. Such a grant can exceed the budget.
+ *
+ * A request that holds memory may borrow more for a step that waits for neither a client nor
+ * memory. Loans are one flow, which can always have an eighth of the budget, so they cannot
+ * deadlock. */
 #pragma once
 #include "runtime/io.h"
 
@@ -22,15 +26,15 @@ struct memory_queue *memory_queue_new(size_t budget_bytes, uint32_t waiters_max,
 /* Every reservation has ended. */
 void memory_queue_free(struct memory_queue *queue);
 
-/* Set `queue` and `flow` while `bytes` is 0. */
+/* Set the other fields while `bytes` is 0. */
 struct memory_reservation {
     struct memory_queue *queue;
     uint64_t flow;
+    bool is_loan; /* never refused with ERR_BUSY */
     size_t bytes;
 };
 
-/* Wait for the turn of an empty reservation, and give it `bytes`. The caller should hold no other,
- * because requests that each hold a part of what they need would wait for each other.
+/* Wait for the turn of an empty reservation, and give it `bytes`. Unless it is a loan, the caller should hold no other, because requests that each hold a part of what they need would wait for each other.
  * ERR_BUSY (too many wait), ERR_TIMEOUT, ERR_CANCELED: it stays empty. */
 enum err memory_reserve(struct io *io, struct memory_reservation *reservation, size_t bytes,
                         uint64_t deadline_ns);

@@ -16,7 +16,8 @@ enum {
     QUEUE_PARTS_MAX = 32,
     OPEN_TRIES = 3,
     LAG_FACTOR = 8,
-    SLOT_STATE_BYTES = 32 << 10, /* its record, and the stack of its fiber */
+    SLOT_RECORD_BYTES = 8 << 10,
+    SLOT_STACK_BYTES = 24 << 10, /* while its fiber runs */
     ASSUMED_DATA_SHARDS = 4,
     ASSUMED_PARITY_SHARDS = 2,
 };
@@ -559,23 +560,29 @@ enum err attempt_begin(struct io *io, struct block_writer *writer)
     return err;
 }
 
-size_t block_writer_memory_bytes(const struct storage_client *client, uint8_t storage_class,
-                                 uint64_t bytes, bool is_frugal)
+struct writer_memory block_writer_memory(const struct storage_client *client, uint8_t storage_class,
+                                         uint64_t bytes, bool is_frugal)
 {
     assert(storage_class < STORAGE_CLASS_COUNT);
     /* The profile of a class is known only once it has been written to. */
     uint32_t rung = atomic_load(&client->storage->classes[storage_class].rung);
     size_t data_shards = rung != 0 ? rung >> 8 : ASSUMED_DATA_SHARDS;
     size_t shards = data_shards + (rung != 0 ? rung & UINT8_MAX : ASSUMED_PARITY_SHARDS);
-    if (data_shards == 1) { /* the copies share their buffers */
-        size_t held = is_frugal ? KEPT_BYTES_MAX : BLOCK_WINDOW_BYTES + 3 * SHARD_CHUNK_BYTES;
-        return bytes < held ? (size_t)bytes : held;
+    size_t stripe_bytes = data_shards * GEOMETRY_UNIT_BYTES_MAX;
+    if (is_frugal) {
+        size_t parity_shards = data_shards == 1 ? 0 : shards - data_shards;
+        return (struct writer_memory){stripe_bytes + shards * SLOT_RECORD_BYTES,
+                                      parity_shards * GEOMETRY_UNIT_BYTES_MAX +
+                                          shards * SLOT_STACK_BYTES};
     }
-    size_t slot_bytes =
-        is_frugal ? GEOMETRY_UNIT_BYTES_MAX : BLOCK_WINDOW_BYTES + SHARD_CHUNK_BYTES;
-    size_t held = data_shards * GEOMETRY_UNIT_BYTES_MAX + shards * slot_bytes;
+    if (data_shards == 1) { /* the copies share their buffers */
+        size_t held = BLOCK_WINDOW_BYTES + 3 * SHARD_CHUNK_BYTES;
+        return (struct writer_memory){.kept_bytes = bytes < held ? (size_t)bytes : held};
+    }
+    size_t held = stripe_bytes + shards * (BLOCK_WINDOW_BYTES + SHARD_CHUNK_BYTES);
     size_t whole = bytes < held ? shards * ((size_t)bytes / data_shards) : held;
-    return (whole < held ? whole : held) + shards * SLOT_STATE_BYTES;
+    return (struct writer_memory){.kept_bytes = (whole < held ? whole : held) +
+                                                shards * (SLOT_RECORD_BYTES + SLOT_STACK_BYTES)};
 }
 
 /* --- stripes --- */
@@ -696,6 +703,16 @@ enum err attempt_append(struct io *io, struct block_writer *writer, struct buf *
     writer->bytes += (uint32_t)bytes;
     writer->stripes->pushed_bytes = writer->bytes;
     return OK;
+}
+
+enum err attempt_drain(struct io *io, struct block_writer *writer)
+{
+    assert(writer->stripes->is_frugal);
+    /* The shards would keep the last stripe, with its parity, until they are finished. */
+    bool is_last = writer->bytes == writer->bytes_expected || writer->bytes == BLOCK_BYTES_MAX;
+    if (!is_last && writer->stripe.bytes == geometry_stripe_bytes(writer->stripes->geometry))
+        TRY(flush_stripe(io, writer));
+    return wait_for_room(io, writer->stripes);
 }
 
 /* --- ending --- */

@@ -38,6 +38,8 @@ enum err attempt_begin(struct io *io, struct block_writer *writer);
 /* After an error, writer->bytes says how much was taken. */
 enum err attempt_append(struct io *io, struct block_writer *writer, struct buf *buf, size_t offset,
                         size_t bytes);
+/* Of a frugal writer: wait until it holds nothing but an incomplete or last stripe. */
+enum err attempt_drain(struct io *io, struct block_writer *writer);
 /* Wait until enough shards are durable. */
 enum err attempt_finish(struct io *io, struct block_writer *writer);
 bool attempt_is_durable(const struct block_writer *writer);

@@ -25,6 +25,8 @@ enum err block_writer_open(struct io *io, struct storage_client *client,
     AUTO(block_writer) writer = mem_new(struct block_writer);
     writer->storage = client->storage;
     writer->bytes_expected = bytes_expected;
+    if (hint->is_frugal) /* it relies on salvage from the first byte */
+        writer->kept_bytes = KEPT_BYTES_MAX + 1;
     writer->hint_memory = record_copy_hint(hint, &writer->hint);
     TRY(attempt_begin(io, writer));
     *out_writer = TAKE(writer);
@@ -138,6 +140,18 @@ static enum err append_or_move(struct io *io, struct block_writer *writer, struc
     return err;
 }
 
+typedef enum err attempt_step_fn(struct io *io, struct block_writer *writer);
+
+static enum err run_or_move(struct io *io, struct block_writer *writer, attempt_step_fn *step)
+{
+    enum err err = step(io, writer);
+    for (unsigned moves = 0; may_move(writer, err, moves); moves++) {
+        TRY(move(io, writer));
+        err = step(io, writer);
+    }
+    return err;
+}
+
 enum err block_writer_append(struct io *io, struct block_writer *writer, struct buf *buf,
                              size_t offset, size_t bytes)
 {
@@ -158,19 +172,11 @@ enum err block_writer_append(struct io *io, struct block_writer *writer, struct 
     enum err err = append_or_move(io, writer, buf, offset, bytes);
     for (unsigned again = 0; err != OK && may_write_again(writer, err, again); again++)
         err = write_again(io, writer);
+    if (err == OK && writer->hint.is_frugal)
+        err = run_or_move(io, writer, attempt_drain);
     pace_meter_end(&storage->clients, io_now_ns(io));
     writer->err = attempt_client_error(writer, err);
     return writer->err;
-}
-
-static enum err finish_or_move(struct io *io, struct block_writer *writer)
-{
-    enum err err = attempt_finish(io, writer);
-    for (unsigned moves = 0; may_move(writer, err, moves); moves++) {
-        TRY(move(io, writer));
-        err = attempt_finish(io, writer);
-    }
-    return err;
 }
 
 enum err block_writer_finish(struct io *io, struct block_writer *writer, struct block_ref *out_ref,
@@ -181,7 +187,7 @@ enum err block_writer_finish(struct io *io, struct block_writer *writer, struct 
     TRY(writer->err);
     writer->finished = true;
     pace_meter_begin(&writer->storage->clients, io_now_ns(io));
-    enum err err = finish_or_move(io, writer);
+    enum err err = run_or_move(io, writer, attempt_finish);
     for (unsigned again = 0; err != OK && may_write_again(writer, err, again); again++) {
         err = write_again(io, writer);
         if (err == OK)

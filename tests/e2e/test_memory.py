@@ -59,7 +59,7 @@ def test_a_heavy_client_holds_up_only_its_own_uploads(new_server, tmp_path, nois
     root.create_bucket(Bucket="bucket")
     body = noise[: 2 * MIB + 1]
     with contextlib.ExitStack() as stack:
-        uploads = [start_upload(stack, server, f"heavy-{number}", body) for number in range(40)]
+        uploads = [start_upload(stack, server, f"heavy-{number}", body) for number in range(60)]
         assert eventually(lambda: server.metrics()["shale_pool_waiting_requests"] >= 20)
         assert reserved_bytes(server) <= 32 * MIB
         other.put_object(Bucket="bucket", Key="other", Body=body, ServerSideEncryption="AES256")
@@ -73,7 +73,7 @@ def test_a_heavy_client_holds_up_only_its_own_uploads(new_server, tmp_path, nois
     assert eventually(lambda: reserved_bytes(server) == 0)
     server.kill9()
     server.start()
-    assert all(request(server, "GET", "bucket", f"heavy-{number}").body == body for number in range(0, 40, 2))
+    assert all(request(server, "GET", "bucket", f"heavy-{number}").body == body for number in range(0, 60, 2))
 
 
 @pytest.mark.parametrize("drives", [1, 6])
@@ -83,7 +83,7 @@ def test_short_streams_of_unknown_length_survive_a_crash(new_server, tmp_path, n
     assert request(server, "PUT", "bucket").status == 200
     bodies = {str(size): noise[:size] for size in (1, MIB // 4, MIB // 4 + 1, MIB, MIB + 1, 2 * MIB)}
     with contextlib.ExitStack() as stack:
-        for number in range(3):
+        for number in range(7):
             start_upload(stack, server, f"stalled-{number}", bytes(8 * MIB))
         assert eventually(lambda: reserved_bytes(server) >= 8 * MIB)
         for key, body in bodies.items():

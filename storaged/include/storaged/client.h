@@ -47,10 +47,14 @@ struct block_hint {
     bool is_frugal;        /* write one stripe at a time, to save memory; not stored either */
 };
 
+struct writer_memory {
+    size_t kept_bytes;     /* also between calls */
+    size_t borrowed_bytes; /* in addition during a call; only by a frugal writer */
+};
 /* How much memory a writer holds while it writes `bytes` in blocks of this class, including the
  * caller's buffers. Callers bound the sum: a writer never fails for memory. */
-size_t block_writer_memory_bytes(const struct storage_client *client, uint8_t storage_class,
-                                 uint64_t bytes, bool is_frugal);
+struct writer_memory block_writer_memory(const struct storage_client *client, uint8_t storage_class,
+                                         uint64_t bytes, bool is_frugal);
 
 /* Choose a volume (two random leased ones, the less loaded), take a block id, reserve space.
  *

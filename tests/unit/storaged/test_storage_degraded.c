@@ -56,14 +56,17 @@ static void write_within_the_estimate(struct io *io, struct node *node, bool is_
     struct known_block block = {.seed = 9};
     struct lease lease;
     assert_int_equal(block_writer_open(io, node->client, &hint, BYTES, &writer), OK);
-    size_t estimate = block_writer_memory_bytes(node->client, 0, BYTES, is_frugal);
+    size_t estimate = block_writer_memory(node->client, 0, BYTES, is_frugal).kept_bytes;
     sim_set_fault(node->machine, &(struct sim_fault){.prefix = "/", .latency_ns = 2100000000});
     for (uint32_t at = 0; at < BYTES; at += PIECE_BYTES) {
         AUTO(buf) buf = NULL;
         assert_int_equal(buf_pool_get(pieces, PIECE_BYTES, &buf), OK);
         fill_content(block.seed, at, buf->data, PIECE_BYTES);
         assert_int_equal(block_writer_append(io, writer, buf, 0, PIECE_BYTES), OK);
-        assert_true(buf_pool_used_bytes(pieces) + buf_pool_used_bytes(node->storage->pool) <=
+        buf_unref(TAKE(buf));
+        size_t next_piece = is_frugal && at + PIECE_BYTES < BYTES ? PIECE_BYTES : 0;
+        assert_true(next_piece + buf_pool_used_bytes(pieces) +
+                        buf_pool_used_bytes(node->storage->pool) <=
                     estimate);
     }
     assert_int_equal(block_writer_finish(io, writer, &block.ref, &lease), OK);

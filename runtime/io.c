@@ -186,6 +186,11 @@ void file_close(struct file *file)
         file->backend->file_release(file);
 }
 
+bool file_is_uncached(struct file *file, uint64_t offset, size_t bytes)
+{
+    return file->backend->is_uncached != NULL && file->backend->is_uncached(file, offset, bytes);
+}
+
 bool file_is_direct(const struct file *file)
 {
     return atomic_load_explicit(&file->direct, memory_order_relaxed);

@@ -282,6 +282,8 @@ struct io_backend {
     /* The last reference to a file is gone: close it without waiting, then file_deinit. On any
      * thread. */
     void (*file_release)(struct file *file);
+    /* NULL: the backend cannot tell. */
+    bool (*is_uncached)(struct file *file, uint64_t offset, size_t bytes);
     void (*deliver)(struct io *target, struct io_message *message);
     /* NULL: lanes are threads. Else called on a fiber of job->io, must not wait. */
     void (*lane_submit)(struct io *io, struct lane_job *job);

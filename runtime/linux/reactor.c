@@ -1,6 +1,7 @@
 /* A reactor's loop: complete, deliver messages, run fibers, sleep. */
 #include "reactor.h"
 #include "base/mem.h"
+#include "page_cache.h"
 #include <assert.h>
 #include <errno.h>
 #include <string.h>
@@ -215,6 +216,7 @@ const struct io_backend kernel_backend = {
     .isolate = kernel_isolate,
     .submit = kernel_submit,
     .file_release = offload_close,
+    .is_uncached = page_cache_lacks,
     .deliver = reactor_deliver,
     .streams = &tcp_streams,
 };

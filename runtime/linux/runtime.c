@@ -2,6 +2,7 @@
 #include "runtime/runtime.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "page_cache.h"
 #include "reactor.h"
 #include <assert.h>
 #include <signal.h>
@@ -187,6 +188,7 @@ enum err runtime_new(const struct runtime_options *options, struct runtime **out
     AUTO(runtime)
     runtime = mem_alloc(sizeof(struct runtime) + count * sizeof(struct reactor));
     runtime->reactor_count = count;
+    page_cache_init();
     TRY(offload_init(&runtime->offload));
     TRY(make_reactors_by(runtime, way_of(options)));
     for (unsigned i = 1; i < count; i++)

@@ -23,8 +23,9 @@
 #include <stdatomic.h>
 
 enum {
-    DRIVE_PENDING_MAX = 65536, /* rows not yet in the index; appends wait beyond */
-    DRIVE_HANDLES_MAX = 512,   /* files open for reading */
+    DRIVE_PENDING_MAX = 65536,     /* rows not yet in the index; appends wait beyond */
+    DRIVE_HANDLES_MAX = 512,       /* files open for reading */
+    DRIVE_RECENT_READS_MAX = 4096, /* of 256 KiB */
     DRIVE_FOOTERS_MAX = 64,
     DRIVE_PATH_BYTES_MAX = IO_PATH_BYTES_MAX,
     PLACE_CELLS_MAX = 64, /* CRCs kept in the index row; beyond the footer has them */
@@ -174,7 +175,8 @@ struct drive {
     struct block_spans written;            /* since drive_index_take_written */
     struct footer_entry footers[DRIVE_FOOTERS_MAX];
     uint64_t footer_clock;
-    struct shard_opening *openings; /* shard_reader.c */
+    struct shard_opening *openings;                        /* shard_reader.c */
+    _Atomic uint32_t recent_reads[DRIVE_RECENT_READS_MAX]; /* likewise; without the mutex */
 
     uint64_t *absent; /* segments without a usable file, rising */
     _Atomic uint32_t absent_count;

@@ -3,6 +3,7 @@
 
 #include "base/cause.h"
 #include "base/crc.h"
+#include "base/hash.h"
 #include "base/mem.h"
 #include "drive_inventory.h"
 #include "erasure/geometry.h"
@@ -253,6 +254,25 @@ static enum err read_cell_again(struct io *io, struct shard_reader *reader, uint
     return OK;
 }
 
+/* Filling the page cache doubles the processor time of a long read, and most are never repeated. So
+ * a piece is cached only when it is missed again soon. */
+static bool bypasses_cache(const struct shard_reader *reader, struct file *file, uint64_t offset,
+                           size_t bytes)
+{
+    if (bytes < GEOMETRY_UNIT_BYTES_MAX || !file_is_uncached(file, offset, bytes))
+        return false;
+    bool is_repeated = false;
+    /* Each unit is noted, because the next reader may ask for other sizes. */
+    for (size_t i = 0; i < bytes / GEOMETRY_UNIT_BYTES_MAX; i++) {
+        uint64_t unit[] = {reader->place.segment, offset / GEOMETRY_UNIT_BYTES_MAX + i};
+        uint64_t hash = hash64_of(slice_of(unit, sizeof unit));
+        uint32_t tag = (uint32_t)(hash >> 32);
+        is_repeated |= atomic_exchange(&reader->drive->recent_reads[hash % DRIVE_RECENT_READS_MAX],
+                                       tag) == tag;
+    }
+    return !is_repeated;
+}
+
 enum err shard_reader_read(struct io *io, struct shard_reader *reader, struct cell_range range,
                            struct buf *buf)
 {
@@ -263,8 +283,15 @@ enum err shard_reader_read(struct io *io, struct shard_reader *reader, struct ce
     struct file *file = NULL;
     TRY(drive_segment_file(io, reader->drive, reader->segment, false, &file));
     size_t got = 0;
-    enum err err = io_read(io, file, buf, 0, range.to - range.from,
-                           reader->place.offset + RECORD_HEADER_BYTES + range.from, &got);
+    size_t wanted = range.to - range.from;
+    uint64_t offset = reader->place.offset + RECORD_HEADER_BYTES + range.from;
+    struct file *direct = NULL;
+    if (bypasses_cache(reader, file, offset, wanted) &&
+        drive_segment_file(io, reader->drive, reader->segment, true, &direct) == OK) {
+        file = direct;
+        wanted = (size_t)record_align(wanted);
+    }
+    enum err err = io_read(io, file, buf, 0, wanted, offset, &got);
     if (err != OK && err != ERR_IO)
         return err;
     if (err == ERR_IO)

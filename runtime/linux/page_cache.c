@@ -1,0 +1,53 @@
+/* See page_cache.h. */
+#include "page_cache.h"
+
+#include "reactor.h"
+#include <errno.h>
+#include <pthread.h>
+#include <sys/prctl.h>
+#include <sys/syscall.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+/* Headers before Linux 6.5 lack it. The distance is the same on every architecture. */
+enum { CACHESTAT = SYS_io_uring_setup + 26 };
+
+static bool is_available;
+
+static bool has_cachestat(void)
+{
+    return syscall(CACHESTAT, -1, NULL, NULL, 0) != 0 && errno == EBADF;
+}
+
+/* A seccomp filter may kill the caller, as the systemd unit of earlier releases does. */
+static void probe(void)
+{
+    if (prctl(PR_GET_SECCOMP) == 0) {
+        is_available = has_cachestat();
+        return;
+    }
+    pid_t child = fork();
+    if (child == 0)
+        _exit(prctl(PR_SET_DUMPABLE, 0) == 0 && has_cachestat() ? 0 : 1);
+    int status = -1;
+    is_available =
+        child > 0 && TEMP_FAILURE_RETRY(waitpid(child, &status, 0)) == child && status == 0;
+}
+
+void page_cache_init(void)
+{
+    static pthread_once_t once = PTHREAD_ONCE_INIT;
+    pthread_once(&once, probe);
+}
+
+bool page_cache_lacks(struct file *file, uint64_t offset, size_t bytes)
+{
+    struct {
+        uint64_t offset, bytes;
+    } range = {offset, bytes};
+    struct {
+        uint64_t cached, others[4];
+    } pages = {0};
+    return is_available && syscall(CACHESTAT, open_file_of(file)->fd, &range, &pages, 0) == 0 &&
+           pages.cached * (uint64_t)getpagesize() < bytes;
+}

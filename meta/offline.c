@@ -10,6 +10,7 @@
 #include "raft/raft.h"
 #include "read.h"
 #include "replica_path.h"
+#include "server_split.h"
 #include "state_range.h"
 #include "state_snapshot.h"
 #include "state_split.h"
@@ -32,6 +33,7 @@ struct meta_offline {
     struct kv *kv;
     struct state *state;
     struct meta_offline *root; /* has the volume map; may be this one */
+    bool is_splitting;
 };
 
 /* One job of the lane: fn(lane, offline, argument). */
@@ -166,6 +168,18 @@ static enum err replay_log(struct io *io, struct meta_offline *offline,
 
 /* --- open and close --- */
 
+static bool has_pending_child(struct io *io, const char *directory)
+{
+    AUTO_VALUE(bytes) names = {.max = 1 << 20};
+    if (io_list_directory(io, directory, &names) != OK)
+        return false;
+    TEXT_LIST_EACH (name, &names) {
+        if (strncmp(name, PENDING_PREFIX, strlen(PENDING_PREFIX)) == 0)
+            return true;
+    }
+    return false;
+}
+
 static enum err open_all(struct io *io, const struct meta_offline_options *options,
                          const struct offline_log *log, struct meta_offline *offline)
 {
@@ -175,7 +189,11 @@ static enum err open_all(struct io *io, const struct meta_offline_options *optio
     TRY(copy_store(io, options, log->found.replica_id, offline));
     struct meta_offline_options copy = *options;
     TRY(on_lane(io, offline, open_copy, &copy));
-    return replay_log(io, offline, log);
+    uint64_t stored_next = meta_offline_range(offline)->next_group;
+    TRY(replay_log(io, offline, log));
+    offline->is_splitting = meta_offline_range(offline)->next_group != stored_next ||
+                            has_pending_child(io, options->directory);
+    return OK;
 }
 
 enum err meta_offline_open(struct io *io, const struct meta_offline_options *options,
@@ -206,6 +224,11 @@ void meta_offline_close(struct io *io, struct meta_offline *offline)
         (void)io_remove_tree(io, offline->scratch); /* nobody relies on its absence */
     mem_free(offline->scratch);
     mem_free(offline);
+}
+
+bool meta_offline_is_splitting(const struct meta_offline *offline)
+{
+    return offline->is_splitting;
 }
 
 uint64_t meta_offline_index(const struct meta_offline *offline)

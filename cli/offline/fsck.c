@@ -30,6 +30,8 @@ struct fsck {
     struct offline_node node;
     struct meta_offline *meta; /* of the key range that is being checked */
     uint32_t ranges_missing;   /* without a usable replica on these drives */
+    uint32_t ranges_pending;   /* of those, the ones that an interrupted split has yet to create */
+    bool is_splitting;         /* the last replica that was read */
     bool is_cut, is_outdated;  /* some replica that was used is, or may be */
     bool is_preserved;         /* only snapshots have the version that is being checked */
     uint64_t damage_count, replaced_count;
@@ -498,9 +500,11 @@ static void tell_range(const struct fsck *fsck, const struct offline_ranges *ran
 static enum err check_range(struct fsck *fsck, const struct offline_group *group)
 {
     fsck->ranges_missing += group->meta == NULL;
+    fsck->ranges_pending += group->meta == NULL && fsck->is_splitting;
     if (group->meta == NULL)
         return OK;
     fsck->meta = group->meta;
+    fsck->is_splitting = meta_offline_is_splitting(group->meta);
     fsck->is_cut |= group->is_cut;
     fsck->is_outdated |= !group->is_current;
     enum err err = meta_offline_has_foreign_blocks(group->meta) ? OK : check_blocks(fsck);
@@ -606,13 +610,14 @@ static enum offline_status status_of(const struct fsck *fsck)
     struct layout_scope scope = offline_layout_scope(node->layout);
     bool needs_meta = !fsck->options->offline.no_metadata && !(node->is_spared && scope.partial);
     bool meta_failed = fsck->is_cut || (node->root.meta == NULL && needs_meta) ||
-                       (fsck->ranges_missing > 0 && !scope.remote_hosts);
+                       (fsck->ranges_missing > fsck->ranges_pending && !scope.remote_hosts);
     if (fsck->lost_count > 0 || fsck->objects_lost > 0 || (meta_failed && !scope.partial))
         return OFFLINE_LOST;
     bool voters_missing = scope.cluster && !scope.remote_hosts && fsck->is_outdated;
     bool sound = fsck->damage_count == 0 && fsck->degraded_count == 0 &&
                  fsck->undetermined_count == 0 && fsck->objects_undetermined == 0 &&
-                 node->replicas_damaged == 0 && !meta_failed && !voters_missing;
+                 node->replicas_damaged == 0 && !meta_failed && !voters_missing &&
+                 (fsck->ranges_pending == 0 || scope.remote_hosts);
     return sound ? OFFLINE_WHOLE : OFFLINE_DAMAGED;
 }
 
@@ -631,6 +636,9 @@ static const char *result_text(const struct fsck *fsck, enum offline_status stat
         return scope.remote_hosts ? "no damage on these drives; other hosts were not checked"
                                   : "no damage found";
     case OFFLINE_DAMAGED:
+        if (fsck->ranges_pending > 0)
+            return "the split of a key range was interrupted; start the server once and check "
+                   "again";
         if (fsck->objects_unknown > 0)
             return "damaged, and unknown whether all objects can be decrypted";
         return !scope.cluster || (knows_all_blocks && fsck->unreadable_count == 0 &&

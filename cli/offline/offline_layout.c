@@ -428,7 +428,8 @@ enum block_state offline_layout_assess_map(const struct offline_layout *layout,
 {
     const struct volume *volume = volume_of(layout, block);
     if (volume != NULL && volume->state != VOLUME_RETIRED) {
-        uint32_t slots = verdict->verified | verdict->unchecked |
+        /* The server searches all drives for the shards of a volume that is in use (I442). */
+        uint32_t slots = block->good | verdict->unchecked |
                          absent_slots_of(layout, volume, 0).omitted |
                          survey_empty_slots(volume->data_shards, block->bytes);
         if (count_of(slots) >= volume->data_shards)

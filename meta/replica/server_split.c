@@ -21,8 +21,6 @@ enum {
 };
 static_assert(RANGE_SEGMENT_BYTES / 2 > ENTRY_BYTES_MAX);
 
-#define PENDING_PREFIX "split-"
-
 uint64_t range_log_segment_bytes(uint64_t configured_bytes)
 {
     return configured_bytes != 0 && configured_bytes < RANGE_SEGMENT_BYTES ? configured_bytes

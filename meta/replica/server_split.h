@@ -9,6 +9,8 @@
 #pragma once
 #include "server_core.h"
 
+#define PENDING_PREFIX "split-"
+
 /* The log segments of a range, given the size that is configured (0: the default). */
 uint64_t range_log_segment_bytes(uint64_t configured_bytes);
 

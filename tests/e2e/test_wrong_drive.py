@@ -24,7 +24,7 @@ def fill(server):
     assert request(server, "PUT", "data").status == 200
     for key, body in OBJECTS.items():
         assert request(server, "PUT", "data", key, body=body).status == 200
-    assert eventually(lambda: sum(map(has_voter, server.directories)) == 5, SECONDS)
+    assert eventually(lambda: sum(map(has_voter, server.directories)) == min(5, len(server.directories)), SECONDS)
     wait_until_whole(server)
     server.stop()
     return sorted(server.directories, key=has_voter)[:3]
@@ -64,6 +64,19 @@ def test_a_healthy_drive_is_swapped_and_put_back(new_server, tmp_path, version):
     wait_until_whole(server)
     server.stop()
     assert "no damage found" in run(BINARY, "fsck", *server.directories)
+
+
+def test_fsck_counts_the_shards_on_replaced_drives(new_server, tmp_path):
+    server = new_server(directories_of(tmp_path, 3))
+    first, second, kept = fill(server)
+    pulled = []
+    for drive in (first, second):
+        pulled.append(drive.rename(drive.with_suffix(".pulled")))
+        drive.mkdir()
+        wait_until_whole(server.start())
+        server.stop()
+    report = subprocess.run([BINARY, "fsck", *pulled, kept], capture_output=True, text=True)
+    assert "all data can be reconstructed" in report.stdout
 
 
 def files_of(drive):

@@ -91,6 +91,8 @@ enum err meta_offline_superseded_paths(struct io *io, const char *root_directory
 enum err meta_offline_set_aside_paths(struct io *io, const char *const *root_directories,
                                       uint32_t count, const struct range_directory *directory,
                                       struct bytes *out_paths, bool *out_partial);
+/* Whether its next start completes a split, and so creates a replica of the next range. */
+bool meta_offline_is_splitting(const struct meta_offline *offline);
 /* Whether a split has left it with blocks of another range, which may have freed them since. */
 bool meta_offline_has_foreign_blocks(const struct meta_offline *offline);
 /* Read every block of the store and compare checksums; ERR_CORRUPT names the file in the log. */

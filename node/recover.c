@@ -136,6 +136,25 @@ static enum err check_single_host(struct io *io, struct local_session *local)
                               err_text(err));
 }
 
+/* The server runs no replica of an outdated drive (I443), so the plan must not count on one. */
+static struct recover_drives current_drives(struct io *io, const struct recover_options *options,
+                                            const struct recover_drives *given,
+                                            const char **out_directories)
+{
+    uint64_t outdated = storage_outdated_drives(io, given->directories, given->count);
+    struct recover_drives current = *given;
+    current.directories = out_directories;
+    current.count = 0;
+    for (uint32_t i = 0; i < given->count; i++) {
+        if ((outdated >> i & 1) == 0)
+            out_directories[current.count++] = given->directories[i];
+        else
+            (void)REPORT(options, OK, "%s: ignored, because it is an outdated copy",
+                         given->directories[i]);
+    }
+    return current;
+}
+
 enum err recover_run_on_drives(struct io *io, const struct recover_options *options,
                                const struct recover_drives *drives,
                                struct recover_outcome *out_outcome)
@@ -144,9 +163,11 @@ enum err recover_run_on_drives(struct io *io, const struct recover_options *opti
     local->session.options = options;
     local->session.call = call_drives;
     local->session.is_offline = true;
-    local->drives = drives;
+    const char *directories[STORAGE_DRIVES_MAX];
+    struct recover_drives current = current_drives(io, options, drives, directories);
+    local->drives = &current;
     (void)recover_add_host(&local->session, "this host"); /* it is the first */
-    meta_replacement_finish_drives(io, drives->directories, drives->count);
+    meta_replacement_finish_drives(io, current.directories, current.count);
     enum err err = check_single_host(io, local);
     if (err == OK)
         err = recover_session_run(io, &local->session);

@@ -307,6 +307,7 @@ enum err storage_start(struct io *io, struct storage *storage, struct meta_clien
     assert(io == storage->home);
     assert(storage->meta == NULL);
     storage->meta = meta;
+    TRY(mount_counters_start(io, storage));
     TRY(place(io, storage));
     /* The drives were last polled before the metadata started and took its log segments. */
     for (uint32_t i = 0; i < atomic_load(&storage->drive_count); i++)
@@ -322,7 +323,6 @@ enum err storage_start(struct io *io, struct storage *storage, struct meta_clien
         TRY(task_start(io, &ANNOUNCE_TASK, storage, NULL));
     TRY(start_drive_tasks(io, storage));
     TRY(task_start(io, &WATCH_TASK, storage, NULL));
-    TRY(task_start(io, &MOUNT_COUNTERS_TASK, storage, NULL));
     TRY(task_start(io, &PLACEMENT_TASK, storage, NULL));
     if (!is_gateway(storage))
         TRY(task_start(io, &CATALOG_TASK, storage, NULL));

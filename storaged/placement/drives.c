@@ -492,8 +492,12 @@ static void open_together(struct io *io, struct storage *storage)
     }
     fiber_group_wait(io, &group);
     for (uint32_t i = 0; i < storage->known_count; i++) {
+        struct known_drive *known = &storage->known[i];
+        uint64_t recorded = known->entry.mount_counter;
         if (openings[i].drive != NULL)
-            drives_publish(storage, &storage->known[i], openings[i].drive);
+            drives_publish(storage, known, openings[i].drive);
+        if (recorded > 0) /* until mount_counters_start */
+            known->entry.mount_counter = recorded;
     }
 }
 

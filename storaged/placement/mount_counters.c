@@ -57,9 +57,20 @@ static enum err step(struct io *io, struct task *task)
     return run_round(io, task->owner);
 }
 
-const struct task_type MOUNT_COUNTERS_TASK =
+static const struct task_type MOUNT_COUNTERS_TASK =
     TASK("mount-counters", step, MOUNT_COUNTERS_PERIOD_MS, .delay_ms = MOUNT_COUNTERS_PERIOD_MS,
          .completes_step = true);
+
+enum err mount_counters_start(struct io *io, struct storage *storage)
+{
+    for (uint32_t i = 0; i < storage->known_count; i++) {
+        struct known_drive *known = &storage->known[i];
+        if (takes_part(known))
+            known->entry.mount_counter = known->drive->superblock->mount_counter;
+    }
+    TRY(run_round(io, storage));
+    return task_start(io, &MOUNT_COUNTERS_TASK, storage, NULL);
+}
 
 void mount_counters_finish(struct io *io, struct storage *storage)
 {

@@ -10,8 +10,9 @@
 
 enum { MOUNT_COUNTERS_PERIOD_MS = 5 * 60 * 1000 };
 
-/* Its owner is the storage. */
-extern const struct task_type MOUNT_COUNTERS_TASK;
+/* Record this start, and begin the rounds. Only once the metadata accepts writes: a start that it
+ * refuses may be on copies, and must not make their originals outdated. */
+enum err mount_counters_start(struct io *io, struct storage *storage);
 
 /* At a clean stop: make all earlier copies outdated. A hung or failing drive is left as it is. */
 void mount_counters_finish(struct io *io, struct storage *storage);

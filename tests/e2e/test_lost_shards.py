@@ -7,9 +7,10 @@ import signal
 import subprocess
 
 import pytest
-from server import NotStarted
+from server import BINARY, NotStarted
 from test_admin_command import admin
 from test_backup import shale
+from test_snapshots import split
 from test_status import BODY, SECONDS, redundancy, status_of
 from wire import eventually
 
@@ -202,6 +203,43 @@ def test_rolled_back_voters_do_not_erase_what_another_drive_has(new_server, tmp_
     assert_readable(server.start())
 
 
+def swap_with_copies(drives):
+    for drive in drives:
+        spare = drive.rename(drive.with_suffix(".spare"))
+        drive.with_suffix(".old").rename(drive)
+        spare.rename(drive.with_suffix(".old"))
+
+
+def test_a_refused_start_on_copies_leaves_the_originals_current(new_server, tmp_path):
+    drives = [tmp_path / f"d{number}" for number in range(3)]
+    server = new_server(drives).start()
+    assert eventually(lambda: status_of(server) == 0, SECONDS)
+    for drive in drives[:2]:
+        copy_while_running(server, drive, drive.with_suffix(".old"))
+    store(server)
+    server.kill9()
+    swap_with_copies(drives[:2])
+    for _ in range(2):
+        with pytest.raises(NotStarted, match="lacks committed changes"):
+            server.start()
+    swap_with_copies(drives[:2])
+    assert_readable(server.start())
+    assert eventually(lambda: status_of(server) == 0, SECONDS)
+
+
+def test_a_recovery_does_not_count_the_votes_of_outdated_drives(new_server, tmp_path):
+    drives = [tmp_path / f"d{number}" for number in range(3)]
+    server = new_server(drives).start()
+    store(server)
+    assert eventually(lambda: status_of(server) == 0, SECONDS)
+    for drive in drives[:2]:
+        copy_while_running(server, drive, drive.with_suffix(".old"))
+    server.stop()
+    swap_with_copies(drives[:2])
+    shale("recover", "--accept-loss", *drives)
+    assert_readable(server.start(False))
+
+
 def test_a_recovery_skips_drives_that_have_lost_their_superblock(new_server, tmp_path):
     drives = [tmp_path / f"d{number}" for number in range(3)]
     server = new_server(drives).start()
@@ -212,3 +250,18 @@ def test_a_recovery_skips_drives_that_have_lost_their_superblock(new_server, tmp
         (drive / "superblock").unlink()
     assert "has lost its superblock" in shale("recover", "--accept-loss", *drives)
     assert_readable(server.start(False))
+
+
+def test_fsck_does_not_take_an_interrupted_split_for_a_loss(new_server, tmp_path):
+    drive = tmp_path / "drive"
+    server = new_server(drive, ["--reactors", "8"]).start()
+    store(server)
+    split(server, "data", KEYS[2])
+    assert_readable(server)
+    server.stop()
+    (child,) = drive.glob("ranges/*/meta")
+    pending = child.rename(drive / "meta" / f"split-{2:016x}-{1:016x}-{1:016x}")
+    report = subprocess.run([BINARY, "fsck", drive], capture_output=True, text=True)
+    assert report.returncode == 1 and "start the server once" in report.stdout
+    shutil.rmtree(pending)
+    assert subprocess.run([BINARY, "fsck", drive], capture_output=True).returncode == 2

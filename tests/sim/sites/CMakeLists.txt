@@ -1,10 +1,10 @@
 # Replication between two simulated clusters. Longer runs: ./dev full sim-sites.
 add_library(sim_two_sites STATIC EXCLUDE_FROM_ALL clients.c contents.c faults.c history.c
             inventory.c network.c operator.c oracle.c pair.c rename_round.c renames.c run.c
-            s3_calls.c sim_site.c snapshots.c)
+            drill.c readers.c s3_calls.c sim_site.c snapshots.c)
 target_link_libraries(sim_two_sites PUBLIC sim_support node_admin s3_remote)
 add_executable(sim_sites main.c)
-add_executable(sim_site_loss readers.c site_loss.c)
+add_executable(sim_site_loss site_loss.c)
 foreach(program sim_sites sim_site_loss)
     set_target_properties(${program} PROPERTIES
                           RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/tests/sim)

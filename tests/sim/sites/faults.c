@@ -220,14 +220,26 @@ static void insist(struct io *io, struct host *host, host_fn *step, const char *
     }
 }
 
+void faults_complete_splits(struct io *io, struct host *host)
+{
+    insist(io, host, advance_splits, "complete its splits");
+    run_sleep(io, CATCH_UP_MS);
+}
+
+void faults_start_recovered(struct io *io, struct host *survivor)
+{
+    host_start(survivor);
+    insist(io, survivor, recover_ranges, "recover its key ranges");
+    site_start_hosts(survivor->site);
+}
+
 /* All groups are recovered from a host that has missed the last seconds. */
 static void force_recovery(struct io *io, struct sim_site *site)
 {
     struct run *run = site->run;
     struct host *survivor = &site->hosts[run_choose(run, site->host_count)];
     settle(io, run);
-    insist(io, survivor, advance_splits, "complete its splits");
-    run_sleep(io, CATCH_UP_MS);
+    faults_complete_splits(io, survivor);
     uint64_t since_ms = run_now_ms(run) - CATCH_UP_MS / 2;
     for (unsigned i = 0; i < SITES; i++)
         network_set_route(&run->sites[i], ROUTE_LOSSY);
@@ -240,9 +252,7 @@ static void force_recovery(struct io *io, struct sim_site *site)
     run_sleep(io, STEP_MS); /* the clients record their last responses */
     history_doubt(site, since_ms);
     renames_doubt(site, since_ms);
-    host_start(survivor);
-    insist(io, survivor, recover_ranges, "recover its key ranges");
-    site_start_hosts(site);
+    faults_start_recovered(io, survivor);
     calm_down(io, run);
     if (run->plan.is_pair)
         pair_after_recovery(io, site);

@@ -5,8 +5,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "contents.h"
-#include "meta/bucket_snapshots.h"
-#include "readers.h"
+#include "drill.h"
 #include "run.h"
 #include "s3/date.h"
 #include "sim_split_steps.h"
@@ -21,115 +20,13 @@ enum {
     NOTICE_MS = 10000, /* until the status reflects a fault */
 };
 
-struct drill {
-    struct run *run;
-    struct sim_site *primary;
-    struct contents contents;
-    struct readers readers;
-    uint64_t replaced; /* settings of the standby's status that the operator has dealt with */
-    unsigned serial;   /* for the names of directories */
-};
-
-/* --- the operator --- */
-
-/* Those of a step-down would keep buckets from being removed. */
-static enum err delete_snapshots(struct io *io, struct host *host, void *argument)
-{
-    (void)argument;
-    struct meta_client *meta = node_meta_client(host->node);
-    AUTO(bucket_page) page = NULL;
-    TRY(meta_snapshot_buckets(io, meta, slice_of(NULL, 0), CONTENT_BUCKETS_MAX, &page));
-    for (uint32_t i = 0; i < page->count; i++) {
-        AUTO(snapshot_list) list = NULL;
-        TRY(meta_snapshot_list(io, meta, page->buckets[i].id, &list));
-        for (uint32_t j = 0; j < list->count; j++)
-            TRY(meta_snapshot_delete(io, meta, page->buckets[i].id, list->of[j].generation));
-    }
-    return OK;
-}
-
-static void promote(struct io *io, struct drill *drill)
-{
-    drill->primary = site_peer(drill->primary);
-    if (pair_post(io, drill->primary, "/site/promote?accept_loss=true", NULL) != 200)
-        run_fail(drill->run, "%s cannot be promoted", drill->primary->name);
-    drill->replaced = 0;
-    drill->run->totals[TOTAL_PROMOTIONS]++;
-}
-
-/* The next status shows what has failed. */
-static void follow_advice(struct io *io, struct drill *drill, const char *problem)
-{
-    struct sim_site *standby = site_peer(drill->primary);
-    const char *discard = strstr(problem, "site discard ");
-    if (strstr(problem, "run `shale admin site promote` here") != NULL) {
-        promote(io, drill);
-    } else if (strstr(problem, "site resume") != NULL) {
-        readers_repeat_removals(io, drill->primary, &drill->readers);
-        (void)pair_post(io, standby, "/site/resume", NULL);
-        drill->run->totals[TOTAL_REVIEWS]++;
-    } else if (strstr(problem, "replication set shared --resume") != NULL) {
-        readers_put_policy(io, drill->primary, &drill->readers);
-        (void)pair_post(io, standby, "/replication/set?bucket=shared&paused=false", NULL);
-        drill->run->totals[TOTAL_REVIEWS]++;
-    } else if (discard != NULL) {
-        const char *name = discard + strlen("site discard ");
-        AUTO_STRING target = mem_format("/site/discard?accept_loss=true&bucket=%.*s",
-                                        (int)strcspn(name, " `"), name);
-        (void)pair_post(io, standby, target, NULL);
-    } else if (strstr(problem, "snapshots") != NULL) {
-        (void)host_call(io, site_ready_host(standby), delete_snapshots, NULL);
-    }
-}
-
-/* Returns whether the standby's status lists settings that it has lost since the last call. */
-static bool repeat_replaced(struct io *io, struct drill *drill, const struct pair_status *standby)
-{
-    if (standby->replaced <= drill->replaced)
-        return false;
-    drill->replaced = standby->replaced;
-    readers_repeat_removals(io, drill->primary, &drill->readers);
-    readers_put_policy(io, drill->primary, &drill->readers);
-    return true;
-}
-
 /* Once both sites claim to have everything, they must. */
-static void settle(struct io *io, struct drill *drill, const char *violation)
+static void settle(struct io *io, struct drill *drill, const struct contents *contents,
+                   const char *violation)
 {
-    struct run *run = drill->run;
-    uint64_t begun_ms = io_wall_ms(io);
-    run->network.bytes_per_ms = 0;
-    network_set_routes(run, ROUTE_OPEN);
-    for (;; run_sleep(io, POLL_MS)) {
-        struct pair_status first = pair_status_of(io, drill->primary);
-        struct pair_status second = pair_status_of(io, site_peer(drill->primary));
-        for (unsigned i = 0; i < SITES; i++)
-            readers_check(io, &run->sites[i], &drill->readers);
-        if (second.unsent > 0 || !second.is_standby)
-            second.is_quiet = false;
-        if (first.is_primary && first.is_quiet && first.backlog == 0 && second.is_quiet &&
-            first.up_to_ms > begun_ms) {
-            if (!repeat_replaced(io, drill, &second))
-                break;
-            begun_ms = io_wall_ms(io);
-        }
-        if (io_wall_ms(io) > begun_ms + 4 * (uint64_t)PATIENCE_MS)
-            run_fail(run, "%s; the pair does not settle: %s; %s", violation, first.problem,
-                     second.problem);
-        follow_advice(io, drill, second.problem);
-    }
-    for (unsigned i = 0; i < SITES; i++) {
-        readers_check(io, &run->sites[i], &drill->readers);
-        contents_expect(io, &run->sites[i], &drill->contents, UINT64_MAX, violation);
-        if (host_call(io, site_ready_host(&run->sites[i]), delete_snapshots, NULL) != OK)
-            run_fail(run, "the snapshots of %s cannot be deleted", run->sites[i].name);
-    }
-}
-
-static void restart(struct io *io, struct sim_site *site)
-{
-    site_start_hosts(site);
-    site_wait_until_united(io, site);
+    drill_settle(io, drill, violation);
+    for (unsigned i = 0; i < SITES; i++)
+        contents_expect(io, &drill->run->sites[i], contents, UINT64_MAX, violation);
 }
 
 /* --- episodes; each begins and ends with a settled pair --- */
@@ -142,14 +39,14 @@ static void set_clocks(struct sim_site *site, int64_t offset_ms)
 }
 
 /* The sites keep their contact during an error of ten minutes, but not during one of a month. */
-static void jump_clock(struct io *io, struct drill *drill)
+static void jump_clock(struct io *io, struct drill *drill, struct contents *contents)
 {
     static const int64_t errors_s[] = {600, 600, -600, INT64_C(30) * 86400};
     struct run *run = drill->run;
     struct sim_site *site = &run->sites[run_choose(run, SITES)];
     set_clocks(site, errors_s[run_choose(run, 4)] * 1000);
     run_sleep(io, NOTICE_MS);
-    contents_change(io, drill->primary, &drill->contents, STEPS / 2);
+    contents_change(io, drill->primary, contents, STEPS / 2);
     readers_change(io, drill->primary, &drill->readers);
     set_clocks(site, 0);
     run_sleep(io, NOTICE_MS);
@@ -157,28 +54,28 @@ static void jump_clock(struct io *io, struct drill *drill)
         if (pair_status_of(io, &run->sites[i]).up_to_ms > io_wall_ms(io))
             run_fail(run, "%s reports a time in the future", run->sites[i].name);
     }
-    contents_change(io, drill->primary, &drill->contents, STEPS / 2);
-    settle(io, drill, "a corrected clock keeps a write from the standby");
+    contents_change(io, drill->primary, contents, STEPS / 2);
+    settle(io, drill, contents, "a corrected clock keeps a write from the standby");
     run->totals[TOTAL_CLOCKS]++;
 }
 
 /* What only the former primary has is its clients' to delete. */
-static void wipe_former_primary(struct io *io, struct drill *drill)
+static void wipe_former_primary(struct io *io, struct drill *drill, struct contents *contents)
 {
-    AUTO(holdings) promoted = contents_survey(io, drill->primary, &drill->contents);
-    for (unsigned i = 0; i < drill->contents.count; i++)
-        drill->contents.of[i].is_given_up = !promoted->has_content[i];
-    contents_wipe(io, site_peer(drill->primary), &drill->contents);
+    AUTO(holdings) promoted = contents_survey(io, drill->primary, contents);
+    for (unsigned i = 0; i < contents->count; i++)
+        contents->of[i].is_given_up = !promoted->has_content[i];
+    contents_wipe(io, site_peer(drill->primary), contents);
     run_sleep(io, NOTICE_MS);
 }
 
-static void lose_primary(struct io *io, struct drill *drill)
+static void lose_primary(struct io *io, struct drill *drill, struct contents *contents)
 {
     struct run *run = drill->run;
     struct sim_site *lost = drill->primary;
     run->network.bytes_per_ms = SLOW_BYTES_PER_MS;
     network_set_route(lost, run_choose(run, 3) == 0 ? ROUTE_LOSSY : ROUTE_OPEN);
-    contents_change(io, lost, &drill->contents, 1 + run_choose(run, 2 * STEPS));
+    contents_change(io, lost, contents, 1 + run_choose(run, 2 * STEPS));
     if (readers_choose(&drill->readers, 3) == 0) /* the standby fetches no more settings */
         network_set_route(site_peer(lost), ROUTE_DOWN);
     readers_change(io, lost, &drill->readers);
@@ -186,19 +83,19 @@ static void lose_primary(struct io *io, struct drill *drill)
     site_crash(lost);
     network_set_routes(run, ROUTE_DOWN);
     uint64_t up_to_ms = pair_status_of(io, site_peer(lost)).up_to_ms;
-    promote(io, drill);
-    contents_expect(io, drill->primary, &drill->contents, up_to_ms,
+    drill_promote(io, drill);
+    contents_expect(io, drill->primary, contents, up_to_ms,
                     "a body from before the reported time is lost with the primary");
-    restart(io, lost);
+    drill_restart(io, lost);
     if (readers_choose(&drill->readers, 2) == 0)
         readers_change(io, lost, &drill->readers);
     readers_check(io, drill->primary, &drill->readers);
     if (run_choose(run, 2) == 0)
-        wipe_former_primary(io, drill);
-    settle(io, drill, "the return of the former primary has lost a body");
+        wipe_former_primary(io, drill, contents);
+    settle(io, drill, contents, "the return of the former primary has lost a body");
 }
 
-static void undo_mistake(struct io *io, struct drill *drill)
+static void undo_mistake(struct io *io, struct drill *drill, struct contents *contents)
 {
     struct run *run = drill->run;
     struct sim_site *former = drill->primary;
@@ -206,7 +103,7 @@ static void undo_mistake(struct io *io, struct drill *drill)
     s3_date_format_extended(io_wall_ms(io), point);
     AUTO_STRING target = mem_format("/site/promote?accept_loss=true&to=%s", point);
     network_set_route(former, run_choose(run, 4) == 0 ? ROUTE_DOWN : ROUTE_OPEN);
-    contents_destroy(io, former, &drill->contents);
+    contents_destroy(io, former, contents);
     run_sleep(io, run_choose(run, 4 * NOTICE_MS));
     network_set_routes(run, run_choose(run, 2) == 0 ? ROUTE_DOWN : ROUTE_OPEN);
     drill->primary = site_peer(former);
@@ -215,83 +112,58 @@ static void undo_mistake(struct io *io, struct drill *drill)
     if (run_choose(run, 3) == 0) {
         run_sleep(io, run_choose(run, POLL_MS));
         site_crash(drill->primary);
-        restart(io, drill->primary);
+        drill_restart(io, drill->primary);
     }
     run_sleep(io, NOTICE_MS);
-    settle(io, drill, "a recovery point lacks a body");
+    settle(io, drill, contents, "a recovery point lacks a body");
     run->totals[TOTAL_PROMOTIONS]++;
 }
 
-static void set_aside(struct drill *drill, struct host *host, const char *path)
-{
-    AUTO_STRING aside = mem_format("/lost%u", drill->serial++);
-    enum err err = sim_move_directory(host->machine, path, aside);
-    assert(err == OK);
-}
-
-static void copy_drive(struct host *host, const char *from, const char *to)
-{
-    struct kv_provider *kv = kv_memory_provider(host->stores);
-    if (sim_copy_directory(host->machine, from, host->machine, to) != OK ||
-        kv->copy(kv, from, to) != OK)
-        run_fail(host->site->run, "%s of %s cannot be copied", from, host->name);
-}
-
-static void roll_back(struct io *io, struct drill *drill)
+static void roll_back(struct io *io, struct drill *drill, struct contents *contents)
 {
     struct sim_site *site = &drill->run->sites[run_choose(drill->run, SITES)];
-    AUTO_STRING image = mem_format("/image%u", drill->serial++);
-    site_crash(site);
-    for (unsigned i = 0; i < site->host_count; i++)
-        copy_drive(&site->hosts[i], "/d1", image);
-    restart(io, site);
-    contents_change(io, drill->primary, &drill->contents, STEPS);
+    AUTO_STRING image = drill_take_image(io, drill, site);
+    contents_change(io, drill->primary, contents, STEPS);
     readers_change(io, drill->primary, &drill->readers);
-    settle(io, drill, "a restart has lost a body");
-    site_crash(site);
-    log_info("fault: %s returns to its disk images", site->name);
-    for (unsigned i = 0; i < site->host_count; i++) {
-        set_aside(drill, &site->hosts[i], "/d1");
-        copy_drive(&site->hosts[i], image, "/d1");
-    }
-    restart(io, site);
-    settle(io, drill, "a site that went back in time has lost a body");
+    settle(io, drill, contents, "a restart has lost a body");
+    drill_restore_image(io, drill, site, image);
+    settle(io, drill, contents, "a site that went back in time has lost a body");
     drill->run->totals[TOTAL_ROLLBACKS]++;
 }
 
 /* The reads stand for the scrub, which would find the loss later. */
-static void lose_shards(struct io *io, struct drill *drill)
+static void lose_shards(struct io *io, struct drill *drill, struct contents *contents)
 {
     struct sim_site *site = &drill->run->sites[run_choose(drill->run, SITES)];
     site_crash(site);
     log_info("fault: %s loses its shards", site->name);
     for (unsigned i = 0; i < site->host_count; i++)
-        set_aside(drill, &site->hosts[i], "/d1/segments");
-    restart(io, site);
-    AUTO(holdings) holdings = contents_survey(io, site, &drill->contents);
+        drill_set_aside(drill, &site->hosts[i], "/d1/segments");
+    drill_restart(io, site);
+    AUTO(holdings) holdings = contents_survey(io, site, contents);
     drill->run->totals[TOTAL_UNREADABLE] += holdings->unreadable_count;
     run_sleep(io, NOTICE_MS);
-    settle(io, drill, "an unreadable copy counts as replicated");
+    settle(io, drill, contents, "an unreadable copy counts as replicated");
 }
 
-static void switch_sites(struct io *io, struct drill *drill)
+static void switch_sites(struct io *io, struct drill *drill, struct contents *contents)
 {
     struct run *run = drill->run;
     network_set_route(drill->primary, ROUTE_DOWN); /* so the settings overtake the objects */
-    contents_change(io, drill->primary, &drill->contents, STEPS);
+    contents_change(io, drill->primary, contents, STEPS);
     readers_change(io, drill->primary, &drill->readers);
     uint32_t allowed = readers_survey(io, drill->primary, &drill->readers);
     network_set_route(drill->primary, ROUTE_OPEN);
-    AUTO(holdings) before = contents_survey(io, drill->primary, &drill->contents);
+    AUTO(holdings) before = contents_survey(io, drill->primary, contents);
     for (unsigned tries = 0; pair_post(io, drill->primary, "/site/switch", NULL) != 200; tries++) {
         if (tries == STEPS)
             run_fail(run, "the switch is refused");
     }
     drill->primary = site_peer(drill->primary);
-    settle(io, drill, "a switch has lost a body");
+    settle(io, drill, contents, "a switch has lost a body");
     if (readers_survey(io, drill->primary, &drill->readers) != allowed)
         run_fail(run, "the switch has changed who can read");
-    AUTO(holdings) after = contents_survey(io, drill->primary, &drill->contents);
+    AUTO(holdings) after = contents_survey(io, drill->primary, contents);
     for (unsigned i = 0; i < before->count || i < after->count; i++) {
         const struct holding *a = &before->of[i], *b = &after->of[i];
         if (a->key != b->key || a->is_encrypted != b->is_encrypted || strcmp(a->id, b->id) != 0)
@@ -315,25 +187,27 @@ static enum err split(struct io *io, struct host *host, void *argument)
 
 static void script_fiber(struct io *io, void *argument)
 {
-    static void (*const episodes[])(struct io * io, struct drill * drill) = {
+    static void (*const episodes[])(struct io * io, struct drill * drill,
+                                    struct contents * contents) = {
         lose_primary, lose_primary, jump_clock, roll_back, lose_shards, switch_sites, undo_mistake};
     struct run *run = argument;
     struct drill drill = {.run = run, .primary = &run->sites[0]};
+    struct contents contents = {0};
     (void)io_set_deadline(io, UINT64_MAX);
     for (unsigned i = 0; i < SITES; i++)
-        restart(io, &run->sites[i]);
+        drill_restart(io, &run->sites[i]);
     run_sleep(io, 3000); /* a new cluster raises its feature level */
-    contents_change(io, drill.primary, &drill.contents, STEPS);
+    contents_change(io, drill.primary, &contents, STEPS);
     readers_begin(io, drill.primary, &drill.readers);
     pair_add(io, run);
-    settle(io, &drill, "the first copy lacks a body");
+    settle(io, &drill, &contents, "the first copy lacks a body");
     for (unsigned i = 0; i < SITES; i++) {
         if (run->sites[i].host_count > 1)
             run->totals[TOTAL_SPLITS] +=
                 host_call(io, site_ready_host(&run->sites[i]), split, NULL) == OK;
     }
     for (unsigned i = 0; i < EPISODES; i++)
-        episodes[run_choose(run, sizeof episodes / sizeof episodes[0])](io, &drill);
+        episodes[run_choose(run, sizeof episodes / sizeof episodes[0])](io, &drill, &contents);
     for (unsigned i = 0; i < SITES; i++)
         site_stop_hosts(io, &run->sites[i]);
     network_drain(io, run);

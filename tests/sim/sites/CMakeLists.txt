@@ -5,7 +5,8 @@ add_library(sim_two_sites STATIC EXCLUDE_FROM_ALL clients.c contents.c faults.c 
 target_link_libraries(sim_two_sites PUBLIC sim_support node_admin s3_remote)
 add_executable(sim_sites main.c)
 add_executable(sim_site_loss site_loss.c)
-foreach(program sim_sites sim_site_loss)
+add_executable(sim_site_points ledger.c points.c site_points.c survey.c writers.c)
+foreach(program sim_sites sim_site_loss sim_site_points)
     set_target_properties(${program} PROPERTIES
                           RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/tests/sim)
     target_link_libraries(${program} PRIVATE sim_two_sites)

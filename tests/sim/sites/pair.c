@@ -43,6 +43,17 @@ json_t *pair_get(struct io *io, struct sim_site *site, const char *target)
     return response.status == 200 ? json_incref(response.body) : NULL;
 }
 
+json_t *pair_insist_get(struct io *io, struct sim_site *site, const char *target)
+{
+    for (uint64_t until_ms = run_now_ms(site->run) + PATIENCE_MS;; run_sleep(io, POLL_MS)) {
+        AUTO_VALUE(admin_response) response = ask(io, site, "GET", target, NULL);
+        if (response.status == 200 || response.status == 409)
+            return response.status == 200 ? json_incref(response.body) : NULL;
+        if (run_now_ms(site->run) > until_ms)
+            run_fail(site->run, "GET %s keeps failing at %s", target, site->name);
+    }
+}
+
 unsigned pair_post(struct io *io, struct sim_site *site, const char *target, const char *body)
 {
     log_info("operator: POST %s at %s", target, site->name);
@@ -79,7 +90,8 @@ struct pair_status pair_status_of(struct io *io, struct sim_site *site)
     status.replaced = (uint64_t)json_integer_value(json_object_get(body, "replaced_count"));
     status.is_primary = slice_equal_text(role, "primary");
     status.is_standby = slice_equal_text(role, "standby");
-    status.is_quiet = json_is_true(json_object_get(body, "settled")) && time != NULL &&
+    status.is_settled = json_is_true(json_object_get(body, "settled"));
+    status.is_quiet = status.is_settled && time != NULL &&
                       json_integer_value(json_object_get(body, "problem_count")) == 0 &&
                       !json_is_true(json_object_get(body, "handing_over"));
     return status;

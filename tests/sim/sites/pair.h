@@ -13,7 +13,8 @@ struct pair {
 
 struct pair_status {
     bool is_primary, is_standby; /* neither during a switch */
-    bool is_quiet;               /* it is settled, and has a time and no problem */
+    bool is_settled;
+    bool is_quiet; /* it is settled, and has a time and no problem */
     uint64_t up_to_ms, backlog, unsent, replaced;
     char problem[400];
 };
@@ -24,7 +25,9 @@ struct pair_status pair_status_of(struct io *io, struct sim_site *site);
 unsigned pair_post(struct io *io, struct sim_site *site, const char *target, const char *body);
 /* The body of a successful GET, or NULL. The caller owns it. */
 struct json_t *pair_get(struct io *io, struct sim_site *site, const char *target);
-/* Repeat it until it succeeds. */
+/* The same, repeated until it succeeds or is refused with 409. */
+struct json_t *pair_insist_get(struct io *io, struct sim_site *site, const char *target);
+/* Repeat a POST until it succeeds. */
 void pair_insist(struct io *io, struct sim_site *site, const char *target, const char *body);
 
 /* Make the second site the standby of the first. */

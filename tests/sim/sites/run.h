@@ -44,6 +44,9 @@
     X(WITHDRAWALS, "withdrawals of access")                                                        \
     X(DENIED, "reads denied after them")                                                           \
     X(REVIEWS, "reviews of access")                                                                \
+    X(FULL, "full disks")                                                                          \
+    X(STATES, "states judged")                                                                     \
+    X(POINTS, "of them recovery points")                                                           \
     X(SWITCHES, "planned switches")                                                                \
     X(PROMOTIONS, "forced promotions")                                                             \
     X(UNLINKS, "links removed with the peer dead")

@@ -4,6 +4,7 @@
 #include "install_calls.h"
 #include "meta/catalog.h"
 #include "meta/features.h"
+#include "meta/recovery_points.h"
 #include "query_bucket.h"
 #include "query_snapshot.h"
 
@@ -128,19 +129,38 @@ enum err meta_snapshot_list(struct io *io, struct meta_client *client, uint64_t 
     return snapshot_list_decode(bytes_slice(&value), out_list);
 }
 
-/* ERR_NOT_FOUND unless it names a recovery point that this site has. */
-static enum err find_point(struct io *io, struct meta_client *client, struct slice name,
-                           struct bucket_snapshot *out_point)
+/* The generation in which to read the bucket as of this time. ERR_NOT_FOUND. */
+static enum err find_generation(struct io *io, struct meta_client *client, uint64_t bucket_id,
+                                uint64_t time_ms, uint64_t *out_generation)
 {
+    AUTO_VALUE(point_list) points = {0};
     struct point_settings settings;
-    uint64_t time_ms = 0;
+    struct site_cuts cuts;
+    TRY(meta_point_list(io, client, &points));
+    const struct recovery_point *point = point_list_at(&points, time_ms);
+    *out_generation = point_generation(point != NULL ? point->generation + 1 : time_ms);
+    if (point != NULL) {
+        struct discarded_bucket discarded;
+        TRY(meta_discarded_find(io, client, bucket_id, &discarded));
+        return point_has_bucket(point, bucket_id, &discarded) ? OK : ERR_NOT_FOUND;
+    }
+    TRY(meta_site_cuts_find(io, client, &cuts));
+    TRY(meta_point_settings_find(io, client, &settings));
+    bool has_copies = points.count > 0 ? points.of[0].ends_copies : cuts.pair_id == 0;
+    return has_copies && settings.oldest_ms != 0 && time_ms >= settings.oldest_ms ? OK
+                                                                                  : ERR_NOT_FOUND;
+}
+
+/* ERR_NOT_FOUND unless it names a recovery point that this site has. */
+static enum err find_point(struct io *io, struct meta_client *client, uint64_t bucket_id,
+                           struct slice name, struct bucket_snapshot *out_point)
+{
+    uint64_t time_ms = 0, generation = 0;
     if (!point_name_parse(name, &time_ms))
         return ERR_NOT_FOUND;
-    TRY(meta_point_settings_find(io, client, &settings));
-    if (settings.oldest_ms == 0 || time_ms < settings.oldest_ms)
-        return ERR_NOT_FOUND;
+    TRY(find_generation(io, client, bucket_id, time_ms, &generation));
     *out_point = (struct bucket_snapshot){
-        .generation = point_generation(time_ms), .created_ms = time_ms, .is_complete = true};
+        .generation = generation, .created_ms = time_ms, .is_complete = true};
     memcpy(out_point->name, name.data, name.bytes);
     return OK;
 }
@@ -160,7 +180,7 @@ static enum err try_bucket(struct io *io, struct meta_client *client, struct sli
     if (snapshot != NULL && snapshot->is_complete)
         *out_snapshot = *snapshot;
     else
-        TRY(find_point(io, client, name, out_snapshot));
+        TRY(find_point(io, client, bucket.id, name, out_snapshot));
     *out_bucket = bucket;
     out_bucket->snapshot = out_snapshot->generation;
     return OK;

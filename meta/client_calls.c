@@ -4,6 +4,7 @@
 #include "meta/bucket_snapshots.h"
 #include "meta/features.h"
 #include "query_bounded.h"
+#include "query_cut.h"
 
 #include <assert.h>
 
@@ -100,10 +101,11 @@ static enum err note_response(struct meta_client *client, enum err err, bool che
 /* The level is not read for this: a host learns of an upgrade within moments, and until then an
  * event only lacks its origin. */
 static enum err encode_command(struct bytes *out, struct meta_client *client, uint64_t group,
-                               const struct command *command)
+                               const struct command *command, uint64_t site_generation)
 {
     struct command wrapped = *command;
     struct key_position position;
+    wrapped.site_generation = site_generation;
     if (client->has_origin && level_has(atomic_load(client_known_level(client)), FEATURE_EVENTS)) {
         wrapped.has_origin = true;
         wrapped.origin = client->origin;
@@ -126,14 +128,15 @@ static enum err check_level(struct io *io, struct meta_client *client, uint64_t 
     return required <= proven ? OK : client_require_level(io, client, required);
 }
 
-enum err client_propose_to(struct io *io, struct meta_client *client, uint64_t group,
-                           const struct command *command, struct result *out_result)
+static enum err propose_once(struct io *io, struct meta_client *client, uint64_t group,
+                             const struct command *command, uint64_t site_generation,
+                             struct result *out_result)
 {
     AUTO_VALUE(bytes) encoded = {.max = ENTRY_BYTES_MAX};
     AUTO_VALUE(bytes) answer = {.max = RESULT_BYTES_MAX};
     struct meta_group *handle = NULL;
     TRY(check_level(io, client, group, command));
-    TRY(encode_command(&encoded, client, group, command));
+    TRY(encode_command(&encoded, client, group, command, site_generation));
     TRY(client_reach(io, client, group, &handle));
     TRY(client_note_call(io, client, group,
                          meta_group_propose(io, handle, bytes_slice(&encoded), &answer)));
@@ -149,6 +152,20 @@ enum err client_propose_to(struct io *io, struct meta_client *client, uint64_t g
     }
     /* This proposal changed nothing, but an earlier one of the same sequence may have. */
     return FAIL(ERR_OUTCOME_UNKNOWN, "unexpected proposal result outcome=%d", out_result->outcome);
+}
+
+/* The generation is read after everything that the command can depend on (I465). */
+enum err client_propose_to(struct io *io, struct meta_client *client, uint64_t group,
+                           const struct command *command, struct result *out_result)
+{
+    out_result->kind = RESULT_NOTHING;
+    enum err err = propose_once(io, client, group, command, 0, out_result);
+    if (err != ERR_BUSY || out_result->kind != RESULT_CUT_ANNOUNCED)
+        return err;
+    struct range_cuts_query root = {0};
+    TRY(client_query_at(io, client, META_ROOT_GROUP, &range_cuts_query, &root));
+    return propose_once(io, client, group, command,
+                        root.generation != 0 ? root.generation : CUT_FIRST, out_result);
 }
 
 static enum err query_group(struct io *io, struct meta_client *client, uint64_t group,

@@ -47,6 +47,8 @@ static enum err act_in(struct io *io, struct transaction *transaction, uint64_t 
         transaction->status = result.prefix;
         if (result.prefix.generation > transaction->command.generation)
             transaction->command.generation = result.prefix.generation;
+        if (result.prefix.site_generation > transaction->command.site_generation)
+            transaction->command.site_generation = result.prefix.site_generation;
         if (!has_more_steps(action, result.prefix.phase))
             return OK;
     }

@@ -48,6 +48,7 @@ enum err client_settle_rename(struct io *io, struct meta_client *client, struct 
         .intent = lock.intent,
         .is_committed = asked.outcome == RENAME_COMMITTED,
         .generation = asked.generation,
+        .site_generation = asked.site_generation,
     };
     TRY(end_lock(io, client, &lock, &across));
     if (across.is_committed)

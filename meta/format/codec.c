@@ -1,5 +1,6 @@
 /* Fields of stored values, for both directions. */
 #include "codec.h"
+#include "meta/cut_stage.h"
 #include "meta/storage_class.h"
 #include <assert.h>
 
@@ -169,9 +170,19 @@ void codec_last_number(struct codec *codec, uint64_t *value)
         codec_fail(codec);
 }
 
-void codec_last_generation(struct codec *codec, uint64_t *generation)
+void codec_last_pair(struct codec *codec, uint64_t *value, uint64_t *site_generation)
 {
-    codec_last_number(codec, generation);
+    if (!codec_continues(codec, *value != 0 || *site_generation != 0))
+        return;
+    codec_number(codec, value, UINT64_MAX);
+    codec_last_number(codec, site_generation);
+    if ((*value == 0 && *site_generation == 0) || *site_generation > SITE_GENERATION_MAX)
+        codec_fail(codec);
+}
+
+void codec_last_generations(struct codec *codec, uint64_t *generation, uint64_t *site_generation)
+{
+    codec_last_pair(codec, generation, site_generation);
     if (*generation >= STAMP_PRESERVED)
         codec_fail(codec);
 }

@@ -13,8 +13,10 @@ static inline bool codec_continues(const struct codec *codec, bool has_more_to_w
 /* The last field of an encoding, which is left out if it is 0. A reader starts with 0. */
 void codec_last_number(struct codec *codec, uint64_t *value);
 
-/* The same for a generation of a bucket (meta/bucket_snapshots.h). */
-void codec_last_generation(struct codec *codec, uint64_t *generation);
+/* The same for a number and a site generation (meta/cut_stage.h). */
+void codec_last_pair(struct codec *codec, uint64_t *value, uint64_t *site_generation);
+/* The same where the number is a generation of a bucket (meta/bucket_snapshots.h). */
+void codec_last_generations(struct codec *codec, uint64_t *generation, uint64_t *site_generation);
 
 void codec_block_ref(struct codec *codec, struct block_ref *ref);
 void codec_pack_slot(struct codec *codec, struct pack_slot *slot);

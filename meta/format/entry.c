@@ -250,6 +250,18 @@ static void walk_fields(struct codec *codec, struct command *command)
     }
 }
 
+static void walk_site_generation(struct codec *codec, struct command *command)
+{
+    struct slice rest = codec->in.rest;
+    if (codec_reading(codec) ? rest.bytes == 0 || rest.data[0] != COMMAND_WITH_SITE_GENERATION
+                             : command->site_generation == 0)
+        return;
+    codec_number(codec, &(uint64_t){COMMAND_WITH_SITE_GENERATION}, UINT8_MAX);
+    codec_u64(codec, &command->site_generation);
+    if (command->site_generation == 0 || command->site_generation > SITE_GENERATION_MAX)
+        codec_fail(codec);
+}
+
 static void walk_generation(struct codec *codec, struct command *command)
 {
     struct slice rest = codec->in.rest;
@@ -303,6 +315,7 @@ static void walk_guard(struct codec *codec, struct path_guard *guard)
 
 static void walk_head(struct codec *codec, struct command *command)
 {
+    walk_site_generation(codec, command);
     walk_generation(codec, command);
     walk_token(codec, command);
     struct slice rest = codec->in.rest;
@@ -319,6 +332,8 @@ static void walk_head(struct codec *codec, struct command *command)
 unsigned command_peek_type(struct slice bytes)
 {
     size_t at = 1;
+    if (at < bytes.bytes && bytes.data[at] == COMMAND_WITH_SITE_GENERATION)
+        at += 1 + sizeof(uint64_t);
     if (at < bytes.bytes &&
         (bytes.data[at] == COMMAND_WITH_GENERATION || bytes.data[at] == COMMAND_WITH_TOKEN))
         at += 1 + sizeof(uint64_t);

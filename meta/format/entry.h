@@ -9,6 +9,7 @@
 #pragma once
 #include "base/bytes.h"
 #include "base/err.h"
+#include "cut_rows.h"
 #include "event_rows.h"
 #include "install_rows.h"
 #include "meta/backup.h"
@@ -204,7 +205,9 @@ enum err entry_decode(struct slice entry, struct entry_header *out_header,
     X(BUCKET_CREATE, 240, new_bucket, ROOT, 12, METADATA)                                          \
     X(BUCKET_RENAME, 234, bucket_rename, ROOT, 12, DELETE)                                         \
     X(BUCKET_CONFIG_REPLACE, 223, config_replace, ROOT, 11, DELETE_IF(may_restrict_bucket))        \
-    X(REPLICATION_RECEIVE, 224, receive, KEY(receive), 11, DATA)                                   \
+    X(CUT, 235, cut, GROUP, 13, DELETE) \
+ X(UNDO, 236, undo, GROUP, 13, DELETE) \
+ X(REPLICATION_RECEIVE, 224, receive, KEY(receive), 11, DATA)                                   \
     X(REPLICATION_UPDATE, 225, receive, KEY(receive), 11, DELETE_IF(receives_deletion))            \
     X(REPLICATION_REPORT, 226, report, GROUP, 11, DELETE)                                          \
     X(REPLICATION_STEP, 227, bucket_id, GROUP, 11, METADATA)
@@ -251,6 +254,10 @@ enum { COMMAND_WITH_TOKEN = 108 };
  *
  *     ... | 106 | 111 or type ... | guard | fields ... | */
 enum { COMMAND_WITH_GUARD = 106 };
+/* Feature level 13: a command with the root's site generation (I465), before all of these:
+ *
+ *     | version u8 | 107 | generation u64 | ... */
+enum { COMMAND_WITH_SITE_GENERATION = 107 };
 
 struct command_session {
     uint64_t holder, boot;
@@ -373,8 +380,8 @@ struct command_across {
     struct rename_request
         request; /* COMMAND_RENAME_END and _FORGET: only the bucket and the keys */
     uint64_t intent;
-    bool is_committed;   /* COMMAND_RENAME_END */
-    uint64_t generation; /* likewise: of the commit */
+    bool is_committed;                    /* COMMAND_RENAME_END */
+    uint64_t generation, site_generation; /* likewise: of the commit */
     /* COMMAND_RENAME_COMMIT, as in struct rename_copy: */
     uint64_t modified_ms;
     bool has_parts;
@@ -409,7 +416,8 @@ struct command_prefix_across {
     struct prefix_rename request;
     uint64_t lock;
     enum prefix_action action;
-    uint64_t generation; /* the highest that any lock of the rename has reported (I252) */
+    uint64_t generation;      /* the highest that any lock of the rename has reported (I252) */
+    uint64_t site_generation; /* likewise */
     /* PREFIX_COMMIT: */
     uint64_t staged;                       /* the copies that no other range has reported */
     struct bucket_quota objects, with_ids; /* all sources, and those that have a version id */
@@ -534,9 +542,10 @@ struct command {
     enum command_type type;
     bool has_origin;
     struct event_origin origin;
-    uint64_t generation;     /* 0: none */
-    uint64_t site_token;     /* likewise; never together with a generation */
-    struct path_guard guard; /* count 0: none */
+    uint64_t generation;      /* 0: none */
+    uint64_t site_generation; /* likewise */
+    uint64_t site_token;      /* likewise; never together with a generation */
+    struct path_guard guard;  /* count 0: none */
     union {
         struct command_session session;
         struct command_tick tick;
@@ -601,6 +610,8 @@ struct command {
         struct command_snapshot snapshot;
         struct command_restore restore;
         struct command_expire_retained expire_retained;
+        struct command_cut cut;
+        struct command_undo undo;
         struct command_receive receive;
         struct replication_report report; /* owns its results after decoding */
     };
@@ -651,12 +662,13 @@ enum result_kind {
     RESULT_RENAMING = 12,       /* with ERR_BUSY: a rename has locked the key */
     RESULT_PREFIX_LOCKED = 13,  /* with ERR_BUSY: the same, by the rename of a prefix */
     RESULT_PREFIX_PHASE = 14,
-    RESULT_GUARD = 15, /* see guard_apply */
+    RESULT_GUARD = 15,         /* see guard_apply */
+    RESULT_CUT_ANNOUNCED = 16, /* with ERR_BUSY: the command must carry a site generation */
 };
 struct prefix_status {
     enum prefix_phase phase;
     uint64_t staged;
-    uint64_t generation; /* of the lock */
+    uint64_t generation, site_generation; /* of the lock */
 };
 struct result {
     enum result_outcome outcome;

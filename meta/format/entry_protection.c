@@ -53,7 +53,10 @@ void walk_receive(struct codec *codec, struct command *command)
     CODEC_NUMBER(codec, change->site, UINT16_MAX);
     CODEC_NUMBER(codec, change->may_unlock, 1);
     bool repairs = !codec_reading(codec) && change->lost_serial != 0;
-    CODEC_FLAGS(codec, &change->is_from_site, &change->is_void, &repairs);
+    bool has_cut = !codec_reading(codec) && change->cut != CUT_NONE;
+    CODEC_FLAGS(codec, &change->is_from_site, &change->is_void, &repairs, &has_cut,
+                &change->records);
+    codec_nonzero_if(codec, has_cut, &change->cut);
     codec_nonzero_if(codec, repairs, &change->lost_serial);
     CODEC_NUMBER(codec, receive->has_contents, 1);
     if (!receive->has_contents)
@@ -88,4 +91,19 @@ void walk_report(struct codec *codec, struct command *command)
         codec_number(codec, &result->read_ms, UINT64_MAX);
         codec_slice(codec, &result->reason, REPLICATION_REASON_BYTES_MAX);
     }
+}
+
+void walk_cut(struct codec *codec, struct command *command)
+{
+    struct command_cut *cut = &command->cut;
+    codec_number(codec, &cut->entry.generation, SITE_GENERATION_MAX);
+    CODEC_NUMBER(codec, cut->entry.stage, CUT_OPEN);
+    CODEC_FLAGS(codec, &cut->entry.records, &cut->announces);
+}
+
+void walk_undo(struct codec *codec, struct command *command)
+{
+    codec_undo_request(codec, &command->undo.request);
+    codec_number(codec, &command->undo.after[0], UINT64_MAX);
+    codec_number(codec, &command->undo.after[1], UINT64_MAX);
 }

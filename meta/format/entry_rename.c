@@ -63,7 +63,7 @@ void walk_rename_end(struct codec *codec, struct command *command)
     walk_key(codec, &across->request.key);
     codec_number(codec, &across->intent, UINT64_MAX);
     CODEC_NUMBER(codec, across->is_committed, 1);
-    codec_last_generation(codec, &across->generation);
+    codec_last_generations(codec, &across->generation, &across->site_generation);
 }
 
 void walk_prefix_abort(struct codec *codec, struct command *command)
@@ -99,7 +99,7 @@ void walk_prefix_across(struct codec *codec, struct command *command)
         codec_number(codec, &across->with_ids.bytes, UINT64_MAX);
         codec_number(codec, &across->with_ids.objects, UINT64_MAX);
     }
-    codec_last_generation(codec, &across->generation);
+    codec_last_generations(codec, &across->generation, &across->site_generation);
 }
 
 void walk_prefix_stage(struct codec *codec, struct command *command)

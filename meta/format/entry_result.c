@@ -16,9 +16,10 @@ static void walk_result(struct codec *codec, struct result *result)
     codec_version(codec, ENTRY_VERSION);
     CODEC_NUMBER(codec, result->outcome, RESULT_SESSION_CLOSED);
     CODEC_NUMBER(codec, result->err, UINT8_MAX);
-    CODEC_NUMBER(codec, result->kind, RESULT_GUARD);
+    CODEC_NUMBER(codec, result->kind, RESULT_CUT_ANNOUNCED);
     switch (result->kind) {
     case RESULT_NOTHING:
+    case RESULT_CUT_ANNOUNCED:
         return;
     case RESULT_STAMP:
         codec_number(codec, &result->written.stamp, UINT64_MAX);
@@ -61,7 +62,7 @@ static void walk_result(struct codec *codec, struct result *result)
     case RESULT_PREFIX_PHASE:
         CODEC_NUMBER(codec, result->prefix.phase, PHASE_ABORTED);
         codec_number(codec, &result->prefix.staged, UINT64_MAX);
-        codec_last_number(codec, &result->prefix.generation);
+        codec_last_pair(codec, &result->prefix.generation, &result->prefix.site_generation);
         return;
     case RESULT_GUARD:
         CODEC_NUMBER(codec, result->unmet, PATH_CLOSED);

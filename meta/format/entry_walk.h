@@ -48,5 +48,5 @@ walk_fn walk_prefix_across, walk_prefix_stage;
 
 /* --- entry_protection.c --- */
 
-walk_fn walk_expire_retained, walk_bucket_rename, walk_new_bucket;
+walk_fn walk_expire_retained, walk_cut, walk_undo, walk_bucket_rename, walk_new_bucket;
 walk_fn walk_snapshot, walk_restore, walk_bucket_id, walk_receive, walk_report;

@@ -59,6 +59,7 @@ static void codec_rename_lock_row(struct codec *codec, struct rename_lock_row *r
     codec_number(codec, &row->intent, UINT64_MAX);
     codec_number(codec, &row->locked_ms, UINT64_MAX);
     codec_event_origin(codec, &row->origin);
+    codec_last_number(codec, &row->site_generation);
 }
 
 static bool is_directory(struct slice prefix)
@@ -139,7 +140,7 @@ static void codec_prefix_lock_row(struct codec *codec, struct prefix_lock_row *r
     codec_number(codec, &row->growth.bytes, UINT64_MAX);
     codec_number(codec, &row->growth.objects, UINT64_MAX);
     codec_event_origin(codec, &row->origin);
-    codec_last_generation(codec, &row->generation);
+    codec_last_generations(codec, &row->generation, &row->site_generation);
 }
 
 static void codec_rename_receipt_row(struct codec *codec, struct rename_receipt_row *row)
@@ -150,10 +151,10 @@ static void codec_rename_receipt_row(struct codec *codec, struct rename_receipt_
         encode_raw(codec->out, row->source_key);
     if (row->source_key.bytes > META_KEY_BYTES_MAX)
         codec_fail(codec);
-    if (!codec_continues(codec, row->generation != 0))
+    if (!codec_continues(codec, row->generation != 0 || row->site_generation != 0))
         return;
     codec_number(codec, &(uint64_t){0}, 0); /* ends the key */
-    codec_last_generation(codec, &row->generation);
+    codec_last_generations(codec, &row->generation, &row->site_generation);
 }
 
 #define DEFINE_ROW(type) DEFINE_ROW_CODEC(type, codec_##type)

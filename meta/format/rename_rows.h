@@ -40,12 +40,13 @@ struct rename_lock_row {
     uint64_t intent;
     uint64_t locked_ms;
     struct event_origin origin;
+    uint64_t site_generation; /* the commit has no lower one */
 };
 
 /* At the destination key. */
 struct rename_receipt_row {
     struct slice source_key;
-    uint64_t generation; /* of the commit */
+    uint64_t generation, site_generation; /* of the commit */
 };
 static inline struct row_key row_key_rename_receipt(uint64_t bucket_id, struct slice key,
                                                     uint64_t intent)
@@ -78,7 +79,8 @@ struct prefix_lock_row {
      * includes although those objects have not moved yet. */
     struct bucket_quota growth;
     struct event_origin origin;
-    uint64_t generation; /* of the commit; before that, of the range when it was prepared */
+    uint64_t generation;      /* of the commit; before that, of the range when it was prepared */
+    uint64_t site_generation; /* likewise */
 };
 
 /* The lower prefix, whose owner is the primary. */

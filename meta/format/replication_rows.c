@@ -140,7 +140,11 @@ void codec_replication_item(struct codec *codec, struct replication_item *item)
     CODEC_NUMBER(codec, item->may_exist, 1);
     codec_slice(codec, &item->reason, REPLICATION_REASON_BYTES_MAX);
     bool has_bases = !codec_reading(codec) && item->bases.count > 0;
-    CODEC_FLAGS(codec, &item->is_deletion, &item->is_received, &has_bases);
+    bool has_cut = !codec_reading(codec) && item->cut != CUT_NONE;
+    bool is_held = !codec_reading(codec) && item->held_stamp != 0;
+    CODEC_FLAGS(codec, &item->is_deletion, &item->is_received, &has_bases, &has_cut, &is_held);
+    codec_nonzero_if(codec, has_cut, &item->cut);
+    codec_nonzero_if(codec, is_held, &item->held_stamp);
     walk_bases_if(codec, has_bases, &item->bases);
     if (item->is_deletion)
         codec_replicated_version(codec, &item->deleted);
@@ -198,9 +202,19 @@ static void walk_pending_version_row(struct codec *codec, struct pending_version
         codec_number(codec, &mark->bytes, UINT64_MAX);
         CODEC_NUMBER(codec, mark->may_exist, 1);
         codec_slice(codec, &mark->reason, REPLICATION_REASON_BYTES_MAX);
+        if (position_has_generation(mark->position))
+            codec_number(codec, &mark->time_ms, UINT64_MAX);
     }
     bool has_bases = !codec_reading(codec) && row->bases.count > 0;
-    CODEC_FLAGS(codec, &row->has_tombstone, &row->is_received, &has_bases);
+    bool is_held = row->held.cut != 0;
+    CODEC_FLAGS(codec, &row->has_tombstone, &row->is_received, &has_bases, &row->is_gone, &is_held);
+    codec_nonzero_if(codec, is_held, &row->held.cut);
+    if (is_held) {
+        codec_u64(codec, &row->held.link_id);
+        codec_number(codec, &row->held.counter, UINT64_MAX);
+        codec_number(codec, &row->held.stamp, INT64_MAX);
+        codec_version_bases(codec, &row->held.bases);
+    }
     walk_bases_if(codec, has_bases, &row->bases);
     if (row->has_tombstone) {
         codec_replicated_version(codec, &row->tombstone);
@@ -212,6 +226,7 @@ static void walk_queued_row(struct codec *codec, struct queued_row *row)
 {
     codec_slice(codec, &row->key, META_KEY_BYTES_MAX);
     codec_number(codec, &row->id, UINT64_MAX);
+    codec_last_number(codec, &row->time_ms);
 }
 
 #define DEFINE_ROW(type) DEFINE_ROW_CODEC(type, walk_##type)

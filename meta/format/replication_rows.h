@@ -50,6 +50,16 @@ struct pending_mark {
     uint64_t counter, bytes;
     bool may_exist;
     struct slice reason;
+    uint64_t time_ms; /* if the position has a generation instead */
+};
+
+/* The state of a version at a cut that has yet to send it, after a later change (I466). */
+struct held_version {
+    uint64_t cut; /* 0: there is none */
+    uint64_t link_id;
+    uint64_t counter; /* of the mark, before that change */
+    uint64_t stamp;   /* of a preserved row; 0: the version did not exist */
+    struct version_bases bases;
 };
 struct pending_version_row {
     uint32_t count;
@@ -59,10 +69,13 @@ struct pending_version_row {
     struct replicated_version tombstone;
     struct queue_position tombstone_position;
     struct version_bases bases; /* none below FEATURE_REPLICA_REPAIR */
+    bool is_gone;               /* the version has been deleted; cuts need no tombstone */
+    struct held_version held;
 };
 struct queued_row {
     struct slice key;
     uint64_t id;
+    uint64_t time_ms; /* as in struct pending_mark */
 };
 
 #define REPLICATION_ROW_TYPES(X) X(links_row) X(pending_version_row) X(queued_row)

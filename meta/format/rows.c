@@ -183,7 +183,15 @@ static void walk_applied_row(struct codec *codec, struct applied_row *row)
     codec_u64(codec, &row->volume_id);
     codec_u64(codec, &row->free_position);
     codec_u64(codec, &row->intent_count);
-    codec_last_number(codec, &row->clock_stamp);
+    struct range_cuts *cuts = &row->cuts;
+    codec_last_pair(codec, &row->clock_stamp, &cuts->generation);
+    if (cuts->generation == 0)
+        return;
+    CODEC_NUMBER(codec, cuts->stage, CUT_OPEN);
+    codec_number(codec, &cuts->announced, SITE_GENERATION_MAX);
+    codec_number(codec, &cuts->sealed_ms, UINT64_MAX);
+    CODEC_FLAGS(codec, &cuts->is_broken);
+    codec_number(codec, &cuts->recording, SITE_GENERATION_MAX);
 }
 
 static void walk_session_row(struct codec *codec, struct session_row *row)

@@ -13,6 +13,7 @@
  * rows borrow from the encoded value. */
 #pragma once
 #include "codec.h"
+#include "meta/cut_stage.h"
 #include "meta/types.h"
 
 enum row_table {
@@ -86,7 +87,8 @@ enum row_table {
     TABLE_PRESERVED_INDEX = 0x82,
     TABLE_PRESERVED_SIZE = 0x83,
     TABLE_SWEEP = 0x84,
-    TABLE_PENDING = 0x88, /* replication_rows.h, as are the next two */
+    TABLE_RECORDED = 0x85, /* cut_rows.h */
+    TABLE_PENDING = 0x88,  /* replication_rows.h, as are the next two */
     TABLE_PENDING_QUEUE = 0x89,
     TABLE_LINKS = 0x8a,
 };
@@ -186,6 +188,7 @@ struct applied_row {
     uint64_t free_position; /* last one given, free list and jobs */
     uint64_t intent_count;
     uint64_t clock_stamp; /* the last one given or received; 0: the group gives none */
+    struct range_cuts cuts;
 };
 
 struct session_row {

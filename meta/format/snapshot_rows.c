@@ -133,7 +133,7 @@ void snapshot_list_encode(struct bytes *out, const struct snapshot_list *list)
         struct bucket_snapshot copy = list->of[i];
         codec_bucket_snapshot(&codec, &copy);
     }
-    codec_last_generation(&codec, &(uint64_t){list->uncertain_from});
+    codec_last_number(&codec, &(uint64_t){list->uncertain_from});
 }
 
 enum err snapshot_list_decode(struct slice value, struct snapshot_list **out_list)
@@ -152,7 +152,9 @@ enum err snapshot_list_decode(struct slice value, struct snapshot_list **out_lis
             !snapshot_name_is_valid(slice_of_text(snapshot->name)))
             codec_fail(&codec);
     }
-    codec_last_generation(&codec, &list->uncertain_from);
+    codec_last_number(&codec, &list->uncertain_from);
+    if (list->uncertain_from >= STAMP_PRESERVED)
+        codec_fail(&codec);
     TRY(codec_finish(&codec, "list of snapshots"));
     *out_list = TAKE(list);
     return OK;
@@ -230,8 +232,16 @@ static void walk_preserved_index_row(struct codec *codec, struct preserved_index
 {
     codec_number(codec, &row->born, STAMP_PRESERVED - 1);
     codec_slice(codec, &row->key, META_KEY_BYTES_MAX);
-    if (row->born >= GENERATION_RETAINED)
-        codec_u64(codec, &row->source_stamp);
+    if (row->born < GENERATION_RETAINED)
+        return;
+    codec_u64(codec, &row->source_stamp);
+    if (!codec_continues(codec, row->kind != PRESERVED_COPY))
+        return;
+    CODEC_NUMBER(codec, row->kind, PRESERVED_HELD);
+    codec_number(codec, &row->id, UINT64_MAX);
+    codec_number(codec, &row->previous, SITE_GENERATION_MAX);
+    if (row->kind == PRESERVED_COPY)
+        codec_fail(codec);
 }
 
 static void walk_sweep_row(struct codec *codec, struct sweep_row *row)

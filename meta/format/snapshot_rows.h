@@ -77,10 +77,21 @@ static inline struct row_key row_key_preserved_index(uint64_t bucket_id, uint64_
     return row_key_3(TABLE_PRESERVED_INDEX, bucket_id, died, serial);
 }
 
+/* The numbers are stored. */
+enum preserved_kind {
+    PRESERVED_COPY = 0, /* for a snapshot, or retained without cuts */
+    PRESERVED_UNDO = 1,
+    PRESERVED_ABSENCE = 2, /* an undo record of a version that did not exist */
+    PRESERVED_HELD = 3,
+};
+
 struct preserved_index_row {
     uint64_t born; /* of a retained copy: the rest of its stamp */
     struct slice key;
     uint64_t source_stamp; /* only of a retained copy */
+    enum preserved_kind kind;
+    /* Of an undo record: its id in TABLE_RECORDED, and the generation of the one before it, or 0. */
+    uint64_t id, previous;
 };
 struct preserved_size_row {
     uint64_t objects, bytes;

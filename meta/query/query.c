@@ -6,6 +6,7 @@
 #include "query_bounded.h"
 #include "query_bucket.h"
 #include "query_cluster.h"
+#include "query_cut.h"
 #include "query_event.h"
 #include "query_install.h"
 #include "query_object.h"
@@ -141,6 +142,9 @@ static const struct query_type *const types[] = {
     [223] = &own_queue_query,
     [224] = &swept_queue_query,
     [228] = &retained_usage_query,
+    [229] = &range_cuts_query,
+    [230] = &cut_survey_query,
+    [231] = &undo_count_query,
 };
 enum { KIND_END = sizeof types / sizeof types[0] };
 static_assert(KIND_END <= UINT8_MAX + 1);

@@ -156,6 +156,7 @@ static enum err outcome_run(struct lane *lane, struct state *state, void *argume
     struct rename_receipt_row receipt;
     TRY(rename_receipt_row_decode(bytes_slice(&value), &receipt));
     query->generation = receipt.generation;
+    query->site_generation = receipt.site_generation;
     return OK;
 }
 
@@ -170,7 +171,7 @@ static void outcome_results(struct codec *codec, void *argument)
 {
     struct rename_outcome_query *query = argument;
     CODEC_NUMBER(codec, query->outcome, RENAME_ABORTED);
-    codec_last_generation(codec, &query->generation);
+    codec_last_generations(codec, &query->generation, &query->site_generation);
 }
 
 const struct query_type rename_outcome_query = {

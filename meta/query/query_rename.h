@@ -34,7 +34,7 @@ struct rename_outcome_query {
     struct key_position destination;
     uint64_t intent;
     enum rename_outcome outcome;
-    uint64_t generation; /* of the commit */
+    uint64_t generation, site_generation; /* of the commit */
 };
 extern const struct query_type rename_outcome_query;
 

@@ -37,6 +37,7 @@ struct open_buckets {
     } noted[OPEN_BUCKETS_MAX];
     _Atomic uint64_t work_indexes[RANGE_WORK_KINDS];         /* state_range_work.h */
     _Atomic uint64_t bucket_work_indexes[BUCKET_WORK_SLOTS]; /* likewise */
+    uint64_t cut_index; /* of the entry that has opened the last cut */
 };
 
 /* Neighbouring block ids that the store has as unwritten: nothing refers to them, and their lease
@@ -73,7 +74,7 @@ enum drop_mode {
 
 /* A rename that takes several entries happens, for snapshots and replication, at its commit. */
 struct rename_commit_point {
-    uint64_t generation;
+    uint64_t generation, site_generation;
     uint64_t wall_ms; /* not later than the commit */
 };
 
@@ -113,6 +114,7 @@ struct change {
     struct rename_commit_point rename_commit;
     bool mutes_events; /* they are not queued for notification targets */
     bool retains;      /* what it removes or replaces (meta/retained.h) */
+    bool follows_site; /* the other site has decided its changes, so they are not sent there */
 };
 
 /* False: no bucket has this kind of configuration, nor the rows that go with it. */

@@ -2,6 +2,7 @@
 #include "links.h"
 
 #include "state_bucket.h"
+#include "state_cut.h"
 #include "state_range_work.h"
 
 /* --- links --- */
@@ -79,9 +80,9 @@ static struct row_key queued_key(const struct pending *pending, const struct pen
                           mark->position);
 }
 
-static void write_queued(struct pending *pending, const struct row_key *key)
+static void write_queued(struct pending *pending, const struct row_key *key, uint64_t time_ms)
 {
-    struct queued_row row = {.key = pending->key, .id = pending->id};
+    struct queued_row row = {.key = pending->key, .id = pending->id, .time_ms = time_ms};
     CHANGE_WRITE(pending->links->change, key, queued_row, &row);
     pending->links->is_changed = true;
 }
@@ -95,7 +96,7 @@ static void enqueue(struct pending *pending, const struct pending_mark *mark)
 {
     struct replication_backlog *backlog = &links_find(pending->links, mark->link_id)->backlog;
     struct row_key key = queued_key(pending, mark);
-    write_queued(pending, &key);
+    write_queued(pending, &key, mark->time_ms);
     backlog->versions++;
     backlog->bytes += mark->bytes;
     backlog->deletions += is_waiting_deletion(mark);
@@ -173,26 +174,32 @@ struct pending_mark *pending_find(struct pending *pending, uint64_t link_id)
     return NULL;
 }
 
+void pending_put_mark(struct pending *pending, struct pending_mark mark)
+{
+    struct pending_mark *place = pending_find(pending, mark.link_id);
+    if (place != NULL) {
+        dequeue(pending, place);
+    } else {
+        assert(pending->row.count < REPLICATION_LINKS_MAX);
+        place = &pending->row.marks[pending->row.count++];
+    }
+    *place = mark;
+    enqueue(pending, place);
+    range_work_note_replication(pending->links->change, pending->links->bucket_id);
+}
+
 static void pending_mark(struct pending *pending, struct link_state *link, uint64_t queued_ms,
                          uint64_t bytes, bool may_exist)
 {
-    struct pending_mark *mark = pending_find(pending, link->id);
-    if (mark != NULL) {
-        dequeue(pending, mark);
-        if (mark_time_ms(mark) < (queued_ms & ~QUEUE_BACK))
-            queued_ms = mark_time_ms(mark) | (queued_ms & QUEUE_BACK);
-    } else {
-        assert(pending->row.count < REPLICATION_LINKS_MAX);
-        mark = &pending->row.marks[pending->row.count++];
-    }
+    const struct pending_mark *mark = pending_find(pending, link->id);
+    if (mark != NULL && mark_time_ms(mark) < (queued_ms & ~QUEUE_BACK))
+        queued_ms = mark_time_ms(mark) | (queued_ms & QUEUE_BACK);
     uint64_t counter = ++pending->links->row.sequence;
-    *mark = (struct pending_mark){.link_id = link->id,
-                                  .position = {queued_ms, counter},
-                                  .counter = counter,
-                                  .bytes = bytes,
-                                  .may_exist = may_exist};
-    enqueue(pending, mark);
-    range_work_note_replication(pending->links->change, pending->links->bucket_id);
+    pending_put_mark(pending, (struct pending_mark){.link_id = link->id,
+                                                    .position = {queued_ms, counter},
+                                                    .counter = counter,
+                                                    .bytes = bytes,
+                                                    .may_exist = may_exist});
 }
 
 void pending_mark_deletion(struct pending *pending, struct link_state *link, uint64_t queued_ms)
@@ -238,6 +245,8 @@ void pending_requeue(struct pending *pending, struct pending_mark *mark, uint64_
 
 void pending_unmark(struct pending *pending, struct pending_mark *mark)
 {
+    if (pending->row.held.link_id == mark->link_id)
+        cut_drop_held(pending);
     dequeue(pending, mark);
     *mark = pending->row.marks[--pending->row.count];
 }
@@ -265,7 +274,7 @@ void pending_set_tombstone(struct pending *pending, const struct replicated_vers
     row->tombstone_position =
         (struct queue_position){links->change->wall_ms, ++links->row.sequence};
     struct row_key key = tombstone_key(pending);
-    write_queued(pending, &key);
+    write_queued(pending, &key, 0);
     if (!links->has_row)
         range_work_note_replication(links->change, 0);
 }

@@ -41,13 +41,16 @@ enum replication_status pending_status(const struct pending *pending);
 
 /* NULL: the link has none. */
 struct pending_mark *pending_find(struct pending *pending, uint64_t link_id);
+/* Add the mark, or replace that of its link. */
+void pending_put_mark(struct pending *pending, struct pending_mark mark);
 /* Record a change. A mark that exists keeps its time, unless `queued_ms` is earlier. */
 void pending_mark_version(struct pending *pending, struct link_state *link, uint64_t queued_ms,
                           const struct version_row *row, bool may_exist);
 void pending_mark_deletion(struct pending *pending, struct link_state *link, uint64_t queued_ms);
 static inline uint64_t mark_time_ms(const struct pending_mark *mark)
 {
-    return mark->position.queued_ms & ~QUEUE_BACK;
+    return position_has_generation(mark->position) ? mark->time_ms
+                                                   : mark->position.queued_ms & ~QUEUE_BACK;
 }
 /* Give a mark another time, or move it between the link's two queues. `reason` is borrowed. */
 void pending_requeue(struct pending *pending, struct pending_mark *mark, uint64_t queued_ms,

@@ -45,6 +45,7 @@ enum table_fate table_fate(enum row_table table)
     case TABLE_SHARED_MANIFEST:
     case TABLE_PRESERVED_INDEX:
     case TABLE_PRESERVED_SIZE:
+    case TABLE_RECORDED:
     case TABLE_PENDING_QUEUE:
         return FATE_DERIVED;
     case TABLE_BUCKET:

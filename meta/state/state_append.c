@@ -4,6 +4,7 @@
  * manifest of its own, whose id is the serial that it gives up. */
 #include "apply.h"
 #include "meta/features.h"
+#include "state_cut.h"
 #include "state_replication.h"
 #include "state_snapshot.h"
 
@@ -162,6 +163,7 @@ static enum err apply_append(struct change *change, const struct command_append 
     TRY(version_read(change, put->bucket_id, put->key, &old));
     TRY(check_version(change, command, &old));
     snapshots_preserve(change, put->bucket_id, put->key, &old.row); /* before its manifest grows */
+    TRY(version_prepare_change(change, put->bucket_id, put->key, 0));
 
     struct version_row row = old.row;
     AUTO_VALUE(bytes) blocks = {.max = META_OBJECT_BLOCKS_MAX * BLOCK_REF_BYTES};

@@ -6,6 +6,7 @@
 #include "base/log.h"
 #include "state_backup.h"
 #include "state_catalog.h"
+#include "state_cut.h"
 #include "state_events.h"
 #include "state_install.h"
 #include "state_key_copies.h"
@@ -106,6 +107,7 @@ static enum err apply_verdict(struct change *change, const struct command *comma
     TRY(bounds_check_command(change, command));
     TRY(removal_check_command(change, command));
     TRY(site_check_command(change, command));
+    TRY(cut_check_command(change, command, result));
     TRY(key_copies_check_command(change, command, result));
     struct key_position position;
     if (command->generation != 0 && command_position(command, &position))

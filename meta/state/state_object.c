@@ -4,6 +4,7 @@
 #include "meta/unchanged.h"
 #include "prefix_locks.h"
 #include "sharing.h"
+#include "state_cut.h"
 #include "state_events.h"
 #include "state_pack.h"
 #include "state_replication.h"
@@ -373,6 +374,8 @@ static enum err delete_version(struct change *change, const struct command_delet
     const struct import_request *import = &command->conditions.import;
     if (command->conditions.kind == CONDITION_IMPORT)
         TRY(import_admit(change, command->bucket_id, command->key, old, import, &versioning));
+    if (versioning == VERSIONING_SUSPENDED || (versioning == VERSIONING_NEVER && old->exists))
+        TRY(version_prepare_change(change, command->bucket_id, command->key, 0));
     if (old->exists)
         version_store(change, command->bucket_id, command->key, &key, &old->row, NULL);
     if (versioning == VERSIONING_NEVER) {

@@ -205,6 +205,7 @@ static enum err prepare(struct step *step)
     uint64_t bucket_id = step->lock.request.bucket_id;
     TRY(bucket_check_writable(step->change, bucket_id));
     TRY(generation_read(step->change, bucket_id, &step->lock.generation));
+    step->lock.site_generation = step->change->applied.cuts.generation;
     TRY(visit_next(step, TABLE_CURRENT, check_deletion, &is_done));
     step->lock.cursor = slice_of(NULL, 0);
     step->lock.phase = PHASE_PREPARED;
@@ -281,13 +282,17 @@ static enum err discard(struct step *step)
 
 /* The primary has committed. Only a recovery can then leave a lock that is not prepared, whose
  * sources have to stay, or one whose bucket is closed. */
-static enum err advance(struct step *step, uint64_t generation)
+static enum err advance(struct step *step, const struct command_prefix_across *command)
 {
     struct prefix_lock_row *lock = &step->lock;
     enum prefix_phase phase = lock->phase;
-    lock->generation = generation > lock->generation ? generation : lock->generation;
-    TRY(change_continue_rename(step->change, lock->request.bucket_id,
-                               (struct rename_commit_point){lock->generation, lock->renewed_ms}));
+    if (command->generation > lock->generation)
+        lock->generation = command->generation;
+    if (command->site_generation > lock->site_generation)
+        lock->site_generation = command->site_generation;
+    TRY(change_continue_rename(
+        step->change, lock->request.bucket_id,
+        (struct rename_commit_point){lock->generation, lock->site_generation, lock->renewed_ms}));
     if (phase == PHASE_STAGING || phase == PHASE_ABORTED ||
         bucket_check_open(step->change, step->lock.request.bucket_id) != OK)
         return discard(step);
@@ -318,7 +323,7 @@ static enum err act(struct step *step, const struct command_prefix_across *comma
     case PREFIX_COMMIT:
         return is_staging ? commit(step, command) : OK;
     case PREFIX_INSTALL:
-        return lock->phase == PHASE_PREPARED ? advance(step, command->generation) : OK;
+        return lock->phase == PHASE_PREPARED ? advance(step, command) : OK;
     case PREFIX_CONFIRM:
         if (lock->phase == PHASE_INSTALLED)
             lock->phase = PHASE_DELETING;
@@ -328,7 +333,7 @@ static enum err act(struct step *step, const struct command_prefix_across *comma
             lock->phase = PHASE_ABORTED;
         return OK;
     case PREFIX_FINISH:
-        return advance(step, command->generation);
+        return advance(step, command);
     case PREFIX_DISCARD:
         return discard(step);
     }
@@ -360,8 +365,8 @@ static enum err apply_across(struct change *change, const struct command *comman
         }
     }
     result->kind = RESULT_PREFIX_PHASE;
-    result->prefix =
-        (struct prefix_status){step.lock.phase, step.lock.staged, step.lock.generation};
+    result->prefix = (struct prefix_status){step.lock.phase, step.lock.staged, step.lock.generation,
+                                            step.lock.site_generation};
     return OK;
 }
 

@@ -195,8 +195,9 @@ static enum err take_step(struct change *change, unsigned slot, bool *out_is_don
     AUTO_VALUE(walk) walk;
     walk_init(&walk, change, stored);
     *out_is_done = true;
-    TRY(change_continue_rename(change, lock.request.bucket_id,
-                               (struct rename_commit_point){lock.generation, lock.renewed_ms}));
+    TRY(change_continue_rename(
+        change, lock.request.bucket_id,
+        (struct rename_commit_point){lock.generation, lock.site_generation, lock.renewed_ms}));
     if (range_owns_prefixes(&change->bounds->range, &lock.request) &&
         bucket_check_open(change, lock.request.bucket_id) == OK)
         TRY(move_objects(change, &walk, &used, out_is_done));
@@ -341,6 +342,7 @@ static enum err apply_check(struct change *change, const struct command *command
     TRY(bucket_check_open(change, lock.request.bucket_id));
     TRY(bucket_check_writable(change, lock.request.bucket_id));
     TRY(generation_read(change, lock.request.bucket_id, &lock.generation));
+    lock.site_generation = change->applied.cuts.generation;
     if (page->lock == 0)
         TRY(check_unused(change, &lock.request, result));
 

@@ -4,6 +4,7 @@
  * and the collector therefore need to know nothing of snapshots. */
 #include "state_snapshot.h"
 
+#include "state_cut.h"
 #include "state_events.h"
 #include "state_pack.h"
 #include "state_range_work.h"
@@ -18,7 +19,8 @@ static enum err count(struct change *change, uint64_t bucket_id, const struct ve
     struct retained_stamp stamp;
     bool is_retained = retained_stamp_decode(row->stamp, &stamp);
     uint64_t bytes = is_retained && stamp.is_shared ? 0 : row->bytes;
-    uint64_t died = row->generation - (is_retained ? stamp.time_ms % RETAINED_COUNT_MS : 0);
+    uint64_t died = row->generation -
+                    (is_retained ? (row->generation & RETAINED_MS_MAX) % RETAINED_COUNT_MS : 0);
     struct row_key key = row_key_2(TABLE_PRESERVED_SIZE, bucket_id, died);
     AUTO_VALUE(bytes) value = {.max = ROW_VALUE_BYTES_MAX};
     struct preserved_size_row size = {0};
@@ -47,13 +49,16 @@ enum err copy_within_key(struct change *change, uint64_t bucket_id, struct slice
 /* --- preserving (I250) --- */
 
 enum err preserved_add(struct change *change, uint64_t bucket_id, struct slice key,
-                       const struct version_row *source, struct version_row row)
+                       const struct version_row *source, struct version_row row,
+                       struct preserved_index_row indexed)
 {
     row.serial = change_stamp(change);
     row.has_rename_lock = false;
     struct row_key at = row_key_preserved(bucket_id, key, row.stamp);
     struct row_key index = row_key_preserved_index(bucket_id, row.generation, row.serial);
-    struct preserved_index_row indexed = {row.stamp & ~STAMP_PRESERVED, key, source->stamp};
+    indexed.born = row.stamp & ~STAMP_PRESERVED;
+    indexed.key = key;
+    indexed.source_stamp = source->stamp;
     CHANGE_WRITE(change, &at, version_row, &row);
     CHANGE_WRITE(change, &index, preserved_index_row, &indexed);
     TRY(copy_within_key(change, bucket_id, key, source, &row));
@@ -68,7 +73,7 @@ static enum err preserve(struct change *change, uint64_t bucket_id, struct slice
     row.stamp = STAMP_PRESERVED | current->generation;
     row.generation = died;
     version_row_detach(&row);
-    return preserved_add(change, bucket_id, key, current, row);
+    return preserved_add(change, bucket_id, key, current, row, (struct preserved_index_row){0});
 }
 
 /* Returns the generation of the entry's writes. `current` may be NULL. */
@@ -109,6 +114,8 @@ void snapshots_note_write(struct change *change, uint64_t bucket_id, struct slic
         is_alike ? before->generation : preserve_if_needed(change, bucket_id, key, before);
     if (before != NULL && !is_alike)
         retain_current(change, bucket_id, key, before);
+    if (!is_alike)
+        undo_record_current(change, bucket_id, key, before);
     if (after != NULL)
         after->generation = generation;
 }
@@ -121,6 +128,8 @@ enum err preserved_drop(struct change *change, uint64_t bucket_id, struct slice 
     struct row_key at = row_key_preserved(bucket_id, key, row->stamp);
     struct row_key index = row_key_preserved_index(bucket_id, row->generation, row->serial);
     change_delete(change, &at);
+    if (row->generation >= GENERATION_RETAINED)
+        undo_note_drop(change, bucket_id, &index);
     change_delete(change, &index);
     TRY(count(change, bucket_id, row, USAGE_REMOVE));
     return version_release(change, bucket_id, key, row);

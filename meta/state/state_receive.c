@@ -1,6 +1,6 @@
 /* Changes from other sites (meta/replication_receive.h): rules 8 to 12 of
  * tests/models/replication.h. */
-#include "state_replication.h"
+#include "state_receive.h"
 
 #include "state_events.h"
 #include "state_pack.h"
@@ -9,15 +9,6 @@
 #include "state_usage.h"
 
 enum { FORMAT_11_AHEAD_MS_MAX = 86400 * 1000 };
-
-struct receipt {
-    struct change *change;
-    const struct received_change *sent;
-    const struct replicated_version *version; /* of `sent` */
-    struct pending *pending;
-    struct version own; /* the version with the same id */
-    struct row_key at;  /* of `own` */
-};
 
 static void receipt_deinit(struct receipt *receipt)
 {
@@ -70,12 +61,13 @@ static enum err check_form(struct change *change, const struct command_receive *
     if (sent->base.serial != 0 && (sent->lost_serial != 0 || put->use_count > 0 ||
                                    command->has_parts != (command->intent != 0)))
         return FAIL(ERR_INVALID, "the received version cannot have a base");
-    if (sent->read_ms + REPLICATION_WINDOW_MS < change->wall_ms) /* rule 8 */
+    if (sent->cut == CUT_NONE &&
+        sent->read_ms + REPLICATION_WINDOW_MS < change->wall_ms) /* rule 8 */
         return FAIL(ERR_COMPACTED, "the change is older than the tombstones");
     return OK;
 }
 
-static enum err check_bucket(struct change *change, const struct received_change *sent)
+enum err receipt_check_bucket(struct change *change, const struct received_change *sent)
 {
     const struct replicated_version *version = &sent->version;
     struct row_key lock = row_key_bucket_config(sent->bucket_id, BUCKET_CONFIG_OBJECT_LOCK);
@@ -89,7 +81,7 @@ static enum err check_bucket(struct change *change, const struct received_change
 }
 
 /* Stamps from the counters of two sites can coincide. */
-static bool is_same_version(const struct version_row *row, const struct replicated_version *version)
+bool version_row_is_same(const struct version_row *row, const struct replicated_version *version)
 {
     return row->stamp == version->stamp && row->has_id == version->has_id &&
            row->is_marker == version->is_marker && row->modified_ms == version->modified_ms &&
@@ -141,7 +133,7 @@ static void merge_field(struct slice *field, uint64_t *clock, struct slice sent,
     *clock = sent_clock;
 }
 
-static void store_own(struct receipt *receipt, struct version_row *row, uint64_t sender)
+void receipt_store_own(struct receipt *receipt, struct version_row *row, uint64_t sender)
 {
     receipt->pending->former = &receipt->own.row;
     pending_queue_version(receipt->pending, row, false, sender);
@@ -168,7 +160,7 @@ static enum err merge_fields(struct receipt *receipt)
     uint64_t sender = theirs->revivals < clocks->revivals ? 0 : sent->sender;
     if (memcmp(clocks, &before->replication.clocks, sizeof *clocks) != 0 ||
         row.lock.until_ms != before->lock.until_ms)
-        store_own(receipt, &row, sender);
+        receipt_store_own(receipt, &row, sender);
     return OK;
 }
 
@@ -280,6 +272,8 @@ static enum err find_base(struct change *change, const struct command_receive *c
     const struct command_put *put = &command->put;
     const struct version_row *row = &out_base->row;
     struct version_ref ref = {VERSION_STAMPED, named->stamp};
+    if (command->change.cut != CUT_NONE) /* it can be an undo record */
+        ref = version_ref_of_stored(named->stamp);
     struct row_key at;
     if (!change_owns(change, put->bucket_id, named->key)) /* I92 */
         return ERR_WOULD_BLOCK;
@@ -329,7 +323,7 @@ static enum err insert_on_base(struct receipt *receipt, const struct command_rec
 }
 
 /* I268. Everything but the storage stays, so a lock is no obstacle. */
-static enum err replace_lost_data(struct receipt *receipt, const struct command_receive *command)
+enum err receipt_replace_lost_data(struct receipt *receipt, const struct command_receive *command)
 {
     struct change *change = receipt->change;
     const struct received_change *sent = receipt->sent;
@@ -347,19 +341,22 @@ static enum err replace_lost_data(struct receipt *receipt, const struct command_
     old.serial = row.serial; /* snapshots get the new data too, and preserve nothing */
     version_store(change, sent->bucket_id, sent->key, &receipt->at, &old, &row);
     TRY(pack_enqueue_inline(change, sent->bucket_id, sent->key, &row));
-    receipt->own.row = row;
-    return merge_fields(receipt);
+    struct version_ref ref = {VERSION_STAMPED, row.stamp};
+    version_deinit(&receipt->own);
+    return version_find(change, sent->bucket_id, sent->key, &ref, &receipt->own, &receipt->at);
 }
 
-static enum err receive_version(struct receipt *receipt, const struct command_receive *command,
-                                bool *out_is_stored)
+enum err receipt_merge_version(struct receipt *receipt, const struct command_receive *command,
+                               bool *out_is_stored)
 {
     const struct replicated_version *version = receipt->version;
     const struct version *own = &receipt->own;
-    if (own->exists && is_same_version(&own->row, version)) {
+    if (own->exists && version_row_is_same(&own->row, version)) {
         *out_is_stored =
             command->has_contents && receipt->sent->lost_serial == version_row_serial(&own->row);
-        return *out_is_stored ? replace_lost_data(receipt, command) : merge_fields(receipt);
+        if (*out_is_stored)
+            TRY(receipt_replace_lost_data(receipt, command));
+        return merge_fields(receipt);
     }
     if (own->exists && is_foreign_to_sender(receipt))
         return FAIL(ERR_MISMATCH, "another version has the id");
@@ -369,7 +366,15 @@ static enum err receive_version(struct receipt *receipt, const struct command_re
         return FAIL(ERR_STALE, "the version has been deleted");
     if (receipt->sent->is_void && !own->exists && !receipt->pending->row.has_tombstone) /* I288 */
         return FAIL(ERR_STALE, "the version was deleted before the oldest tombstone");
-    if (!version->has_id)
+    return receipt_insert(receipt, command, out_is_stored);
+}
+
+enum err receipt_insert(struct receipt *receipt, const struct command_receive *command,
+                        bool *out_is_stored)
+{
+    const struct replicated_version *version = receipt->version;
+    const struct version *own = &receipt->own;
+    if (!version->has_id && (!own->exists || own->row.stamp != version->stamp))
         TRY(check_stamp_is_free(receipt));
     if (receipt->sent->base.serial != 0) {
         *out_is_stored = true;
@@ -402,7 +407,7 @@ static enum err remove_unless_locked(struct receipt *receipt, bool *out_stays)
         return FAIL(ERR_LOCKED, "the retention has not expired by this site's clock");
     *out_stays = true;
     row.replication.clocks.revivals = version->clocks.revivals + 1;
-    store_own(receipt, &row, 0);
+    receipt_store_own(receipt, &row, 0);
     return OK;
 }
 
@@ -411,7 +416,7 @@ static enum err receive_deletion(struct receipt *receipt)
     const struct received_change *sent = receipt->sent;
     const struct version *own = &receipt->own;
     if (own->exists) {
-        bool is_same = is_same_version(&own->row, receipt->version);
+        bool is_same = version_row_is_same(&own->row, receipt->version);
         bool stays =
             !is_same && (is_foreign_to_sender(receipt) || own->row.stamp > sent->version.stamp);
         if (!stays)
@@ -444,7 +449,7 @@ static enum err renumber_own(struct receipt *receipt)
                                 .key = sent->key};
     version_number(change, &row);
     TRY(copy_contents(change, &copy, old, &row));
-    store_own(receipt, &row, 0);
+    receipt_store_own(receipt, &row, 0);
     TRY(version_release(change, sent->bucket_id, sent->key, old));
     return pack_enqueue_inline(change, sent->bucket_id, sent->key, &row);
 }
@@ -462,14 +467,14 @@ static enum err undo_at_sender(struct receipt *receipt, bool *out_is_undone)
             pending_queue_deletion(receipt->pending, version, 0);
         return OK;
     }
-    if (!is_same_version(&row, version)) {
+    if (!version_row_is_same(&row, version)) {
         *out_is_undone = row.stamp < version->stamp && !row.is_marker;
         return *out_is_undone ? renumber_own(receipt) : OK;
     }
     *out_is_undone = is_deletion && row.replication.clocks.revivals <= version->clocks.revivals;
     row.replication.clocks.revivals = version->clocks.revivals + 1;
     if (*out_is_undone)
-        store_own(receipt, &row, 0);
+        receipt_store_own(receipt, &row, 0);
     return OK;
 }
 
@@ -485,7 +490,10 @@ static enum err apply_receive(struct change *change, const struct command_receiv
     TRY(bucket_check_open(change, sent->bucket_id));
     if (!sent->is_from_site)
         TRY(bucket_check_writable(change, sent->bucket_id));
-    TRY(check_bucket(change, sent));
+    if (sent->is_from_site && sent->cut == CUT_NONE && change->applied.cuts.stage != CUT_OFF)
+        return FAIL(ERR_FENCED, "the site has changed to cuts");
+    if (sent->cut == CUT_NONE)
+        TRY(receipt_check_bucket(change, sent));
     clock_stamps_begin(change, sent->site, latest_clock(&sent->version));
     change->mutes_events = bucket_check_writable(change, sent->bucket_id) != OK;
     if (sent->is_from_site)
@@ -502,12 +510,16 @@ static enum err apply_receive(struct change *change, const struct command_receiv
     TRY(version_find(change, sent->bucket_id, sent->key, &ref, &receipt.own, &receipt.at));
     result->kind = RESULT_DELETED;
     result->deleted = false;
+    if (sent->cut != CUT_NONE)
+        return receipt_apply_cut(&receipt, command, &result->deleted);
+    TRY(pending_prepare_change(&pending));
+    pending_store(&pending);
     if (sent->is_void && (sent->is_deletion || sent->version.is_marker))
         TRY(undo_at_sender(&receipt, &result->deleted));
     change->retains = sent->is_from_site && change_has_feature(change, FEATURE_SITE_HISTORY);
     if (!result->deleted)
         TRY(sent->is_deletion ? receive_deletion(&receipt)
-                              : receive_version(&receipt, command, &result->deleted));
+                              : receipt_merge_version(&receipt, command, &result->deleted));
     return links_store(&links);
 }
 

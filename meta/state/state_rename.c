@@ -180,7 +180,8 @@ static enum err apply_commit(struct change *change, const struct command_across 
     AUTO_VALUE(bytes) blocks = {.max = META_OBJECT_BLOCKS_MAX * BLOCK_REF_BYTES};
     TRY(rename_claim_copy(change, command, &blocks, &row));
     struct row_key receipt = row_key_rename_receipt(put->bucket_id, put->key, command->intent);
-    struct rename_receipt_row committed = {.source_key = request->source_key};
+    struct rename_receipt_row committed = {.source_key = request->source_key,
+                                           .site_generation = change->applied.cuts.generation};
     TRY(generation_read(change, put->bucket_id, &committed.generation));
     CHANGE_WRITE(change, &receipt, rename_receipt_row, &committed);
     range_work_note(change, RANGE_WORK_RENAMES);
@@ -232,7 +233,8 @@ static enum err apply_lock(struct change *change, const struct command *command,
                                    .key = request->key,
                                    .intent = command->across.intent,
                                    .locked_ms = change->wall_ms,
-                                   .origin = command->origin};
+                                   .origin = command->origin,
+                                   .site_generation = change->applied.cuts.generation};
     CHANGE_WRITE(change, &key, rename_lock_row, &lock);
     uint64_t generation = 0;
     TRY(generation_read(change, request->bucket_id, &generation));
@@ -262,7 +264,8 @@ static enum err apply_end(struct change *change, const struct command_across *co
     if (!command->is_committed)
         return OK;
     TRY(change_continue_rename(change, request->bucket_id,
-                               (struct rename_commit_point){command->generation, lock.locked_ms}));
+                               (struct rename_commit_point){
+                                   command->generation, command->site_generation, lock.locked_ms}));
     return delete_source(change, request->bucket_id, request->source_key);
 }
 
@@ -280,11 +283,11 @@ enum err rename_check_lock(struct change *change, const struct command *command,
 {
     /* Packing, rewrapping and the status of replication change nothing that a rename depends on,
      * and keep the lock. A prefix is checked only up to a locked version, so the end of that lock
-     * cannot disturb it. */
+     * cannot disturb it. A return to a recovery point begins after all renames have ended. */
     if (command->type == COMMAND_PACK_COMMIT || command->type == COMMAND_REWRAP ||
         command->type == COMMAND_REPLICATION_REPORT || command->type == COMMAND_REPLICATION_STEP ||
         command->type == COMMAND_RENAME_END || command->type == COMMAND_PREFIX_MOVE ||
-        command->type == COMMAND_PREFIX_ACROSS)
+        command->type == COMMAND_PREFIX_ACROSS || command->type == COMMAND_UNDO)
         return verdict;
     if (change->prefix_lock.key.bytes > 0)
         return rename_block(change, RESULT_PREFIX_LOCKED, change->prefix_lock, result);

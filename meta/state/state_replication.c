@@ -3,6 +3,7 @@
 
 #include "meta/unsent_count.h"
 #include "state_bucket.h"
+#include "state_cut.h"
 #include "state_split.h"
 
 /* --- clock stamps --- */
@@ -111,6 +112,7 @@ void pending_queue_version(struct pending *pending, struct version_row *row, boo
 {
     struct links *links = pending->links;
     pending_set_tombstone(pending, NULL);
+    pending->row.is_gone = false;
     for (uint32_t i = 0; i < links->row.count; i++) {
         struct link_state *link = &links->row.of[i];
         const struct pending_mark *mark = pending_find(pending, link->id);
@@ -119,6 +121,10 @@ void pending_queue_version(struct pending *pending, struct version_row *row, boo
             continue;
         /* The sender of a received version may have a link to this target too. */
         bool may_exist = is_new ? sender != 0 : mark == NULL || mark->may_exist;
+        if (link == cut_link(links)) {
+            cut_mark_change(pending, time_of_change(links->change), row, may_exist);
+            continue;
+        }
         if (is_new)
             count_unsent(pending, link);
         pending_mark_version(pending, link, time_of_change(links->change), row, may_exist);
@@ -132,17 +138,22 @@ void pending_queue_deletion(struct pending *pending, const struct replicated_ver
                             uint64_t sender)
 {
     struct links *links = pending->links;
+    bool needs_tombstone = sender != 0;
     for (uint32_t i = 0; i < links->row.count; i++) {
         struct link_state *link = &links->row.of[i];
         struct pending_mark *mark = pending_find(pending, link->id);
-        if (!leads_to(link, sender) && link_has_deletions(links, link->id, pending->key)) {
+        bool is_sent = !leads_to(link, sender) && link_has_deletions(links, link->id, pending->key);
+        if (is_sent && link == cut_link(links)) {
+            cut_mark_change(pending, time_of_change(links->change), NULL, true);
+        } else if (is_sent) {
+            needs_tombstone = true;
             count_unsent(pending, link);
             pending_mark_deletion(pending, link, time_of_change(links->change));
         } else if (mark != NULL) {
             pending_unmark(pending, mark);
         }
     }
-    if (sender != 0 || pending->row.count > 0)
+    if (needs_tombstone)
         pending_set_tombstone(pending, deleted);
     pending->row.is_received =
         sender != 0 && change_has_feature(links->change, FEATURE_SITE_HISTORY);
@@ -179,6 +190,7 @@ static enum err note_version(struct change *change, uint64_t bucket_id, struct s
                              const struct version_row *former, struct version_row *row)
 {
     TRY(bucket_check_writable(change, bucket_id));
+    TRY(undo_record_version(change, bucket_id, key, version_row_id(row)));
     if (!change_may_have(change, BUCKET_CONFIG_REPLICATION))
         return OK;
     AUTO_VALUE(links) links;
@@ -187,6 +199,7 @@ static enum err note_version(struct change *change, uint64_t bucket_id, struct s
         return OK;
     AUTO_VALUE(pending) pending;
     TRY(pending_open(&pending, &links, key, version_row_id(row)));
+    TRY(pending_prepare_change(&pending));
     pending.former = former;
     pending_queue_version(&pending, row, former == NULL, 0);
     return links_store(&links);
@@ -239,8 +252,8 @@ static bool retains_alike(const struct object_lock *a, const struct object_lock 
     return a->mode == b->mode && a->until_ms == b->until_ms;
 }
 
-enum err replication_note_change(struct change *change, uint64_t bucket_id, struct slice key,
-                                 const struct version_row *before, struct version_row *after)
+bool version_advance_clocks(struct change *change, const struct version_row *before,
+                            struct version_row *after)
 {
     struct version_clocks *clocks = &after->replication.clocks;
     const struct {
@@ -259,7 +272,13 @@ enum err replication_note_change(struct change *change, uint64_t bucket_id, stru
         if (fields[i].differs && change->applied.clock_stamp != 0)
             *fields[i].clock = clock_stamp_next(change);
     }
-    if (!differs)
+    return differs;
+}
+
+enum err replication_note_change(struct change *change, uint64_t bucket_id, struct slice key,
+                                 const struct version_row *before, struct version_row *after)
+{
+    if (!version_advance_clocks(change, before, after))
         return bucket_check_writable(change, bucket_id);
     after->replication.status = REPLICATION_NONE; /* unless a link still selects it */
     return note_version(change, bucket_id, key, before, after);
@@ -284,10 +303,23 @@ static struct replicated_version tombstone_of(struct change *change, const struc
     return deleted;
 }
 
+enum err pending_remove_version(struct pending *pending, const struct row_key *at,
+                                const struct version_row *row)
+{
+    struct links *links = pending->links;
+    struct replicated_version deleted = tombstone_of(links->change, row);
+    pending_queue_deletion(pending, &deleted, 0);
+    TRY(links_store(links));
+    TRY(version_remove(links->change, links->bucket_id, pending->key, at, row));
+    links_deinit(links); /* a pass may have marked the version that has become current */
+    return links_open(links, links->change, links->bucket_id);
+}
+
 enum err replication_note_deletion(struct change *change, uint64_t bucket_id, struct slice key,
                                    const struct version_row *row)
 {
     TRY(bucket_check_writable(change, bucket_id));
+    TRY(undo_record_version(change, bucket_id, key, version_row_id(row)));
     if (!change_may_have(change, BUCKET_CONFIG_REPLICATION))
         return OK;
     AUTO_VALUE(links) links;
@@ -296,6 +328,7 @@ enum err replication_note_deletion(struct change *change, uint64_t bucket_id, st
         return OK;
     AUTO_VALUE(pending) pending;
     TRY(pending_open(&pending, &links, key, version_row_id(row)));
+    TRY(pending_prepare_change(&pending));
     struct replicated_version deleted = tombstone_of(change, row);
     pending.former = row;
     pending_queue_deletion(&pending, &deleted, 0);
@@ -348,7 +381,9 @@ static enum err take_result(struct links *links, uint64_t link_id,
     TRY(pending_open(&pending, links, result->key, version_ref_id(&result->ref)));
     struct pending_mark *mark = pending_find(&pending, link_id);
     bool is_confirmed = false;
-    if (mark != NULL && mark->counter != result->counter) {
+    if (mark != NULL && links_find(links, link_id) == cut_link(links)) {
+        TRY(cut_take_result(&pending, result, &is_confirmed));
+    } else if (mark != NULL && mark->counter != result->counter) {
         if (result->reason.bytes == 0)
             note_earlier_state(&pending, mark, result->read_ms);
     } else if (mark != NULL && result->reason.bytes > 0) {

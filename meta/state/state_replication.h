@@ -50,6 +50,12 @@ void pending_queue_version(struct pending *pending, struct version_row *row, boo
                            uint64_t sender);
 void pending_queue_deletion(struct pending *pending, const struct replicated_version *deleted,
                             uint64_t sender);
+/* version_remove, with the marks of a deletion by this site. */
+enum err pending_remove_version(struct pending *pending, const struct row_key *at,
+                                const struct version_row *row);
+/* Of the fields that differ. Returns whether any does. */
+bool version_advance_clocks(struct change *change, const struct version_row *before,
+                            struct version_row *after);
 /* Store the status of the pending row's version, if that exists. */
 enum err pending_store_status(const struct pending *pending, enum replication_status status);
 

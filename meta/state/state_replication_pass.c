@@ -2,6 +2,7 @@
  * see state_replication.h. */
 #include "state_replication.h"
 
+#include "state_cut.h"
 #include "state_range_work.h"
 #include "state_split.h"
 
@@ -48,6 +49,9 @@ enum err replication_install(struct change *change, uint64_t bucket_id, struct s
     TRY(links_open(&links, change, bucket_id));
     if (links.row.count == 0 && config.link_count == 0)
         return OK;
+    const struct link_state *site = cut_link(&links);
+    if (site != NULL && !replication_link_has_enabled_rule(&config, site->id))
+        cut_note_unlink(&links);
     struct links_row row = {.sequence = links.row.sequence, .has_orphans = links.row.has_orphans};
     for (; row.count < config.link_count; row.count++)
         row.of[row.count] = state_of_link(&links, &config, &config.links[row.count]);
@@ -75,6 +79,8 @@ static enum err begin_passes(struct change *change, struct slice key)
 
 void replication_note_recovery(struct change *change)
 {
+    if (change->applied.cuts.stage == CUT_OPEN)
+        change->applied.cuts.stage = CUT_CLOSED;
     struct row_key prefix = row_key_table(TABLE_LINKS);
     AUTO_VALUE(change_scan) scan;
     change_scan_init(&scan, change, &prefix);
@@ -97,7 +103,10 @@ static enum err queue_existing(struct links *links, struct link_state *link, str
         return OK;
     AUTO_VALUE(pending) pending;
     TRY(pending_open(&pending, links, key, version_row_id(row)));
-    pending_mark_version(&pending, link, 0, row, true);
+    if (link == cut_link(links))
+        cut_mark_again(&pending, 0, row);
+    else
+        pending_mark_version(&pending, link, 0, row, true);
     pending_store(&pending);
     row->replication.status = pending_status(&pending);
     return OK;
@@ -221,7 +230,10 @@ static enum err advance_tombstones(struct links *links, struct link_state *link,
             continue;
         AUTO_VALUE(pending) pending;
         TRY(pending_open(&pending, links, keyed.key, keyed.suffix));
-        pending_mark_deletion(&pending, link, 0);
+        if (link == cut_link(links))
+            cut_mark_again(&pending, 0, NULL);
+        else
+            pending_mark_deletion(&pending, link, 0);
         pending_store(&pending);
     }
     link->phase = COPY_DONE;
@@ -244,7 +256,9 @@ static enum err redate_mark(struct links *links, struct link_state *link,
     const struct replication_link *configured = replication_link_find(&links->config, link->id);
     change_delete_at(links->change, scan->key);
     if (mark != NULL)
-        pending_requeue(&pending, mark, mark->position.queued_ms & QUEUE_BACK, mark->reason);
+        pending_requeue(&pending, mark,
+                        link == cut_link(links) ? 0 : mark->position.queued_ms & QUEUE_BACK,
+                        mark->reason);
     if (configured != NULL)
         link->ended_skip_ms = configured->skipped_ms;
     pending_store(&pending);
@@ -258,6 +272,11 @@ static enum err redate_queue(struct links *links, struct link_state *link, bool 
 {
     struct change *change = links->change;
     struct queue_position future = {(change->wall_ms + REPLICATION_TOLERANCE_MS) | end, 0};
+    if (link == cut_link(links)) { /* cuts need no dates, and no deletion waits for a write */
+        if (end != QUEUE_BACK)
+            return OK;
+        future.queued_ms = QUEUE_BACK;
+    }
     struct row_key after = row_key_queued(links->bucket_id, link->id, has_failed, future);
     struct row_key prefix = after;
     prefix.bytes -= sizeof future - 1; /* the first byte of a time has only QUEUE_BACK */

@@ -2,6 +2,7 @@
 #include "state_replication.h"
 
 #include "prefix_locks.h"
+#include "state_cut.h"
 #include "state_split.h"
 #include "view.h"
 
@@ -46,6 +47,13 @@ static enum err find_head(struct view *view, struct queue_id queue, uint64_t fro
     if (!kv_iterator_valid(iterator))
         return kv_iterator_error(iterator);
     TRY(row_key_read_queued(kv_iterator_key(iterator), &queue.link_id, &head));
+    if (position_has_generation(head)) {
+        struct queued_row row;
+        TRY(queued_row_decode(kv_iterator_value(iterator), &row));
+        if (row.time_ms < from_ms)
+            return OK;
+        head.queued_ms = row.time_ms;
+    }
     if ((head.queued_ms & ~QUEUE_BACK) < *oldest_ms)
         *oldest_ms = head.queued_ms & ~QUEUE_BACK;
     return OK;
@@ -117,6 +125,15 @@ static uint64_t skipped_ms_of(struct slice value, const struct link_state *link)
                : 0;
 }
 
+static bool is_site_link(struct slice value, uint64_t link_id)
+{
+    struct replication_config config;
+    const struct replication_link *link = replication_config_decode(value, &config) == OK
+                                              ? replication_link_find(&config, link_id)
+                                              : NULL;
+    return link != NULL && link->is_site;
+}
+
 static void describe_link(const struct link_state *link, uint64_t renamed_ms,
                           struct link_report *out_report)
 {
@@ -159,6 +176,8 @@ enum err state_replication_find(struct lane *lane, struct state *state, uint64_t
     replication->needs_step =
         row.has_orphans ||
         (tombstone.queued_ms == UINT64_MAX ? row.count == 0 : tombstone_is_due(tombstone, now_ms));
+    struct range_cuts cuts;
+    TRY(state_cuts_find(lane, state, &cuts));
     struct queue_position rename = {.queued_ms = UINT64_MAX}; /* I261 */
     TRY(find_key_renames(&view, bucket_id, &rename));
     TRY(find_prefix_renames(&view, bucket_id, &rename));
@@ -171,7 +190,10 @@ enum err state_replication_find(struct lane *lane, struct state *state, uint64_t
         TRY(find_times(&view, (struct queue_id){bucket_id, report->id, true},
                        skipped_ms_of(bytes_slice(&replication->config), &row.of[i]), now_ms,
                        report));
-        replication->needs_step |= report->is_ahead && replication->orders_deletions;
+        if (cuts.stage != CUT_OFF && is_site_link(bytes_slice(&replication->config), report->id))
+            replication->needs_step |= report->backlog.deletions > 0; /* from before the upgrade */
+        else
+            replication->needs_step |= report->is_ahead && replication->orders_deletions;
     }
     replication->link_count = row.count;
     return OK;
@@ -179,34 +201,51 @@ enum err state_replication_find(struct lane *lane, struct state *state, uint64_t
 
 /* --- queues --- */
 
-static enum err add_item(struct replication_page *page, uint64_t link_id, struct slice key,
-                         uint64_t id, struct slice value)
+/* The version as of the cut. A deletion needs only its id. */
+static void describe_for_cut(const struct pending_version_row *row, struct replication_item *item)
+{
+    uint64_t id = version_ref_id(&item->ref);
+    item->is_deletion |= row->is_gone;
+    item->deleted = (struct replicated_version){.stamp = id != 0 ? id : 1, .has_id = id != 0};
+    if (row->held.cut == item->cut) {
+        item->is_deletion = row->held.stamp == 0;
+        item->held_stamp = row->held.stamp;
+        item->bases = row->held.bases;
+    }
+}
+
+static enum err add_item(struct replication_page *page, uint64_t link_id, uint64_t cut,
+                         struct slice key, uint64_t id, struct slice value)
 {
     struct pending_version_row row;
     TRY(pending_version_row_decode(value, &row));
     for (uint32_t i = 0; i < row.count; i++) {
         const struct pending_mark *mark = &row.marks[i];
-        if (mark->link_id != link_id)
+        if (mark->link_id != link_id || (cut >= CUT_FIRST && !position_is_due(mark->position, cut)))
             continue;
+        struct replication_item item = {.key = key,
+                                        .ref = version_ref_of_id(id),
+                                        .counter = mark->counter,
+                                        .position = mark->position,
+                                        .bytes = mark->bytes,
+                                        .may_exist = mark->may_exist,
+                                        .reason = mark->reason,
+                                        .is_deletion = row.has_tombstone,
+                                        .is_received = row.is_received,
+                                        .deleted = row.tombstone,
+                                        .bases = row.bases,
+                                        .cut = cut};
+        if (cut != CUT_NONE)
+            describe_for_cut(&row, &item);
         struct codec codec = codec_writer(&page->encoded);
-        codec_replication_item(&codec, &(struct replication_item){.key = key,
-                                                                  .ref = version_ref_of_id(id),
-                                                                  .counter = mark->counter,
-                                                                  .position = mark->position,
-                                                                  .bytes = mark->bytes,
-                                                                  .may_exist = mark->may_exist,
-                                                                  .reason = mark->reason,
-                                                                  .is_deletion = row.has_tombstone,
-                                                                  .is_received = row.is_received,
-                                                                  .deleted = row.tombstone,
-                                                                  .bases = row.bases});
+        codec_replication_item(&codec, &item);
         page->count++;
     }
     return OK;
 }
 
 static enum err read_key(struct lane *lane, struct state *state, const struct queue_query *query,
-                         struct replication_page *page)
+                         uint64_t cut, struct replication_page *page)
 {
     if (!state_owns(state, (struct key_position){query->bucket_id, query->key}))
         return OK;
@@ -219,7 +258,7 @@ static enum err read_key(struct lane *lane, struct state *state, const struct qu
         struct slice key;
         uint64_t id = 0;
         TRY(row_key_read_name(kv_iterator_key(iterator), TABLE_PENDING, &key, &id));
-        TRY(add_item(page, query->link_id, key, id, kv_iterator_value(iterator)));
+        TRY(add_item(page, query->link_id, cut, key, id, kv_iterator_value(iterator)));
     }
     page->truncated = kv_iterator_valid(iterator);
     return kv_iterator_error(iterator);
@@ -227,29 +266,35 @@ static enum err read_key(struct lane *lane, struct state *state, const struct qu
 
 /* The pending row may be newer than the queue, which is as good as a later read. */
 static enum err read_queued(struct lane *lane, struct state *state, const struct queue_query *query,
-                            struct slice value, struct replication_page *page)
+                            uint64_t cut, struct slice value, struct replication_page *page)
 {
     struct queued_row queued;
     TRY(queued_row_decode(value, &queued));
     if (!state_owns(state, (struct key_position){query->bucket_id, queued.key}))
+        return OK;
+    bool is_renaming = false;
+    if (cut >= CUT_FIRST)
+        TRY(state_cut_is_renaming(lane, state, (struct key_position){query->bucket_id, queued.key},
+                                  cut, &is_renaming));
+    if (is_renaming)
         return OK;
     struct row_key key = row_key_pending(query->bucket_id, queued.key, queued.id);
     AUTO_VALUE(bytes) pending = {.max = ROW_VALUE_BYTES_MAX};
     enum err err = read_row(lane, state, &key, &pending);
     if (err != OK)
         return err == ERR_NOT_FOUND ? OK : err;
-    return add_item(page, query->link_id, queued.key, queued.id, bytes_slice(&pending));
+    return add_item(page, query->link_id, cut, queued.key, queued.id, bytes_slice(&pending));
 }
 
-enum err state_replication_queue(struct lane *lane, struct state *state,
-                                 const struct queue_query *query, struct replication_page *page)
+static enum err read_queue(struct lane *lane, struct state *state, const struct queue_query *query,
+                           uint64_t cut, struct replication_page *page)
 {
-    page->count = 0;
-    page->truncated = false;
-    page->last = query->after;
-    bytes_clear(&page->encoded);
-    if (query->key.bytes > 0)
-        return read_key(lane, state, query, page);
+    bool is_renaming = false;
+    if (cut >= CUT_FIRST)
+        TRY(state_cut_is_renaming(lane, state, (struct key_position){.bucket_id = query->bucket_id},
+                                  cut, &is_renaming));
+    if (is_renaming)
+        return OK;
     struct row_key prefix = row_key_queue(query->bucket_id, query->link_id, query->has_failed);
     struct row_key from =
         row_key_queued(query->bucket_id, query->link_id, query->has_failed, query->after);
@@ -264,10 +309,63 @@ enum err state_replication_queue(struct lane *lane, struct state *state,
          kv_iterator_valid(iterator) && page->count < query->max && rows < QUEUED_EXAMINED_MAX;
          rows++) {
         uint64_t link_id = 0;
-        TRY(row_key_read_queued(kv_iterator_key(iterator), &link_id, &page->last));
-        TRY(read_queued(lane, state, query, kv_iterator_value(iterator), page));
+        struct queue_position position;
+        TRY(row_key_read_queued(kv_iterator_key(iterator), &link_id, &position));
+        if (cut >= CUT_FIRST && !position_is_due(position, cut))
+            return OK;
+        page->last = position;
+        TRY(read_queued(lane, state, query, cut, kv_iterator_value(iterator), page));
         kv_iterator_next(iterator);
     }
     page->truncated = kv_iterator_valid(iterator);
     return kv_iterator_error(iterator);
+}
+
+static void clear_page(const struct queue_query *query, struct replication_page *page)
+{
+    page->count = 0;
+    page->truncated = false;
+    page->last = query->after;
+    bytes_clear(&page->encoded);
+}
+
+/* As they apply to this link. */
+static enum err find_cuts(struct lane *lane, struct state *state, const struct queue_query *query,
+                          struct range_cuts *out_cuts)
+{
+    struct row_key key = row_key_bucket_config(query->bucket_id, BUCKET_CONFIG_REPLICATION);
+    AUTO_VALUE(bytes) value = {.max = ROW_VALUE_BYTES_MAX};
+    struct slice config;
+    TRY(state_cuts_find(lane, state, out_cuts));
+    if (out_cuts->stage == CUT_OFF)
+        return OK;
+    enum err err = read_row(lane, state, &key, &value);
+    if (err == ERR_NOT_FOUND) {
+        out_cuts->stage = CUT_CLOSED;
+        return OK;
+    }
+    TRY(err == OK ? bytes_row_decode(bytes_slice(&value), &config) : err);
+    if (!is_site_link(config, query->link_id))
+        out_cuts->stage = CUT_OFF;
+    return OK;
+}
+
+enum err state_replication_queue(struct lane *lane, struct state *state,
+                                 const struct queue_query *query, struct replication_page *page)
+{
+    struct range_cuts cuts, after;
+    clear_page(query, page);
+    TRY(find_cuts(lane, state, query, &cuts));
+    if (cuts.stage == CUT_CLOSED)
+        return OK;
+    uint64_t cut = cuts.stage == CUT_OPEN        ? cuts.generation
+                   : cuts.stage == CUT_RECEIVING ? CUT_OFFER
+                                                 : CUT_NONE;
+    TRY((query->key.bytes > 0 ? read_key : read_queue)(lane, state, query, cut, page));
+    if (cuts.stage != CUT_OPEN)
+        return OK;
+    TRY(state_cuts_find(lane, state, &after));
+    if (after.generation != cut) /* nothing has been held for it since */
+        clear_page(query, page);
+    return OK;
 }

@@ -1,4 +1,5 @@
 /* Retained copies (meta/retained.h): making, restoring and dropping them; see state_snapshot.h. */
+#include "state_cut.h"
 #include "state_events.h"
 #include "state_replication.h"
 #include "state_snapshot.h"
@@ -18,14 +19,23 @@ static bool is_taken(struct change *change, uint64_t bucket_id, struct slice key
     return change_has(change, &own) == OK || change_has(change, &twin) == OK;
 }
 
-static void retain(struct change *change, uint64_t bucket_id, struct slice key,
-                   const struct version_row *source, struct retained_stamp stamp)
+struct retained_stamp retained_stamp_free(struct change *change, uint64_t bucket_id,
+                                          struct slice key, struct retained_stamp stamp)
 {
-    stamp.time_ms = change->wall_ms & RETAINED_MS_MAX;
     while (is_taken(change, bucket_id, key, stamp)) {
         stamp.sequence = (stamp.sequence + 1) & INT16_MAX;
         stamp.time_ms += stamp.sequence == 0;
     }
+    return stamp;
+}
+
+static void retain(struct change *change, uint64_t bucket_id, struct slice key,
+                   const struct version_row *source, struct retained_stamp stamp)
+{
+    if (change->applied.cuts.recording != 0) /* an undo record has it */
+        return;
+    stamp.time_ms = change->wall_ms & RETAINED_MS_MAX;
+    stamp = retained_stamp_free(change, bucket_id, key, stamp);
     struct version_row row = *source;
     version_row_detach(&row);
     row.stamp = retained_stamp_encode(stamp);
@@ -34,7 +44,8 @@ static void retain(struct change *change, uint64_t bucket_id, struct slice key,
         row.lock = source->lock;
         row.replication.clocks = source->replication.clocks;
     }
-    (void)change_check(change, preserved_add(change, bucket_id, key, source, row));
+    (void)change_check(change, preserved_add(change, bucket_id, key, source, row,
+                                             (struct preserved_index_row){0}));
 }
 
 void retain_current(struct change *change, uint64_t bucket_id, struct slice key,
@@ -76,6 +87,7 @@ static enum err count_revival(struct change *change, const struct command_restor
     TRY(links_open(&links, change, command->bucket_id));
     AUTO_VALUE(pending) pending;
     TRY(pending_open(&pending, &links, command->key, row->stamp));
+    TRY(pending_prepare_change(&pending));
     struct version_clocks *clocks = &row->replication.clocks;
     if (pending.row.has_tombstone && pending.row.tombstone.clocks.revivals > clocks->revivals)
         clocks->revivals = pending.row.tombstone.clocks.revivals;
@@ -190,7 +202,7 @@ static enum err apply_expire(struct change *change, const struct command_expire_
         if (!change_scan_next(&scan) || slice_compare(scan.key, row_key_slice(&end)) >= 0)
             break;
         TRY(change_check(change, preserved_index_row_decode(scan.value, &indexed)));
-        if (!change_owns(change, command->bucket_id, indexed.key))
+        if (indexed.kind != PRESERVED_COPY || !change_owns(change, command->bucket_id, indexed.key))
             continue;
         TRY(change_check(change, preserved_drop_indexed(change, command->bucket_id, &indexed)));
         result->deleted = true;

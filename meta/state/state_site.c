@@ -127,6 +127,15 @@ static bool changes_access(const struct command *command)
     return command->type == COMMAND_ACCESS_MERGE || command->type == COMMAND_CATALOG_MERGE;
 }
 
+static bool changes_bucket_access(const struct command *command)
+{
+    if (command->type != COMMAND_BUCKET_CONFIG && command->type != COMMAND_BUCKET_CONFIG_REPLACE)
+        return false;
+    enum bucket_config_kind kind = command->config.kind;
+    return kind == BUCKET_CONFIG_POLICY || kind == BUCKET_CONFIG_PUBLIC_ACCESS ||
+           kind == BUCKET_CONFIG_OWNERSHIP || kind == BUCKET_CONFIG_ACL;
+}
+
 enum err site_note_command(struct change *change, const struct command *command)
 {
     if (effect_of(command) == EFFECT_NONE)
@@ -139,6 +148,15 @@ enum err site_note_command(struct change *change, const struct command *command)
     uint8_t version[sizeof(uint64_t)];
     store_u64(version, change->index);
     CHANGE_WRITE(change, &key, bytes_row, slice_of(version, sizeof version));
+    if ((change_has_table(change, TABLE_BUCKET_NAME) || changes_bucket_access(command)) &&
+        change_has_feature(change, FEATURE_SITE_CUTS)) {
+        key = row_key_2(TABLE_SETTING, SETTING_SITE, SITE_ROW_BUCKETS);
+        CHANGE_WRITE(change, &key, bytes_row, slice_of(version, sizeof version));
+    }
+    if (changes_bucket_access(command) && change_has_feature(change, FEATURE_SITE_CUTS)) {
+        key = row_key_2(TABLE_SETTING, SETTING_SITE_ACCESS, command->config.bucket_id);
+        CHANGE_WRITE(change, &key, bytes_row, slice_of(version, sizeof version));
+    }
     if (changes_access(command) && fence.primary[0] == '\0' &&
         change_has_feature(change, FEATURE_SITE_HISTORY))
         count_access_change(change);
@@ -148,6 +166,9 @@ enum err site_note_command(struct change *change, const struct command *command)
 
 enum err site_note_removal(struct change *change, uint64_t bucket_id)
 {
+    struct row_key access = row_key_2(TABLE_SETTING, SETTING_SITE_ACCESS, bucket_id);
+    if (change_has(change, &access) == OK)
+        change_delete(change, &access);
     struct site_fence fence;
     TRY(fence_read(change, &fence));
     if (fence.token == 0 || fence.primary[0] != '\0' ||

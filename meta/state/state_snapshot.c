@@ -2,6 +2,7 @@
 #include "state_snapshot.h"
 
 #include "state_bucket.h"
+#include "state_cut.h"
 #include "state_install.h"
 #include "state_split.h"
 
@@ -54,6 +55,7 @@ enum err change_continue_rename(struct change *change, uint64_t bucket_id,
 {
     change->continues_rename = true;
     change->rename_commit = commit;
+    cut_observe(change, commit.site_generation);
     return generation_raise(change, bucket_id, commit.generation);
 }
 

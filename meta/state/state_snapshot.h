@@ -58,9 +58,10 @@ void snapshots_preserve(struct change *change, uint64_t bucket_id, struct slice 
 /* copy_contents between two rows of a key. */
 enum err copy_within_key(struct change *change, uint64_t bucket_id, struct slice key,
                          const struct version_row *source, const struct version_row *copy);
-/* Store `row`, which is `source` with the stamp and the generation of a preserved row. */
+/* Store `row`, which is `source` with the stamp and the generation of a preserved row. Of `indexed`, only the fields from `kind` on count. */
 enum err preserved_add(struct change *change, uint64_t bucket_id, struct slice key,
-                       const struct version_row *source, struct version_row row);
+                       const struct version_row *source, struct version_row row,
+                       struct preserved_index_row indexed);
 /* Delete a preserved row, and release its contents. */
 enum err preserved_drop(struct change *change, uint64_t bucket_id, struct slice key,
                         const struct version_row *row);
@@ -71,6 +72,9 @@ enum err sweep_schedule(struct change *change, uint64_t bucket_id, uint64_t from
 
 /* --- state_retain.c --- */
 
+/* The first stamp from this one on that no preserved row of the key has. */
+struct retained_stamp retained_stamp_free(struct change *change, uint64_t bucket_id,
+                                          struct slice key, struct retained_stamp stamp);
 /* If change->retains: keep a copy of a row that ceases to be current, or that is removed for good.
  * Its contents must not have been released yet. */
 void retain_current(struct change *change, uint64_t bucket_id, struct slice key,

@@ -401,6 +401,8 @@ enum err state_retained_usage(struct lane *lane, struct state *state, uint64_t b
         struct preserved_size_row size;
         TRY(row_key_read_numbers(kv_iterator_key(iterator), TABLE_PRESERVED_SIZE, 2, numbers));
         TRY(preserved_size_row_decode(kv_iterator_value(iterator), &size));
+        if (numbers[1] > point_generation(SITE_GENERATION_MAX)) /* held rows */
+            break;
         if (usage->total.objects == 0)
             TRY(find_oldest_retained(lane, state, bucket_id, numbers[1], &usage->oldest_ms));
         add_size(&usage->total, &size);

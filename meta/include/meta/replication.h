@@ -11,6 +11,7 @@
  * concurrent versions alike everywhere. */
 #pragma once
 #include "meta/client.h"
+#include "meta/cut_stage.h"
 #include "meta/key_range.h"
 
 enum {
@@ -182,6 +183,13 @@ static inline bool position_is_at_back(struct queue_position position)
 {
     return position.queued_ms >= QUEUE_BACK;
 }
+/* With cuts, the mark of a site link has this and its first generation as `queued_ms`. */
+#define QUEUE_CUT (UINT64_C(1) << 50)
+static inline bool position_has_generation(struct queue_position position)
+{
+    return position.queued_ms >= QUEUE_CUT && !position_is_at_back(position);
+}
+
 /* Look the version up after reading its item. If it is gone, the item has changed again. */
 struct replication_item {
     struct slice key;
@@ -195,6 +203,8 @@ struct replication_item {
     bool is_received; /* the deletion came from another site */
     struct replicated_version deleted;
     struct version_bases bases;
+    uint64_t cut;        /* for which it is sent, CUT_OFFER or CUT_NONE */
+    uint64_t held_stamp; /* of the preserved row to send in place of the version, or 0 */
 };
 struct replication_page {
     uint64_t read_ms; /* just before the items were read */
@@ -238,7 +248,7 @@ struct replication_result {
     struct version_ref ref;
     uint64_t counter; /* of the item */
     /* Of its page; 0 if nothing was sent because the version was gone. With a reason, QUEUE_BACK
-     * says that the target has deleted the version. */
+     * says that the target has deleted the version. For an item with a cut, QUEUE_CUT plus that cut confirms it, and nothing else does. */
     uint64_t read_ms;
     struct slice reason; /* empty: the target has it. Otherwise the item moves to the failed ones */
 };

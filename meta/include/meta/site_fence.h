@@ -22,7 +22,9 @@ enum site_row {
      * have changed at this site as a primary, and how many of those changes the standby has. */
     SITE_ROW_ACCESS_CHANGES = 8,
     SITE_ROW_ACCESS_COPIED = 9,
-    SITE_ROW_POINTS = 10, /* meta/retained.h; outlasts the pair */
+    SITE_ROW_POINTS = 10,  /* meta/retained.h; outlasts the pair */
+    SITE_ROW_CUTS = 11,    /* meta/recovery_points.h; likewise */
+    SITE_ROW_BUCKETS = 12, /* like SITE_ROW_VERSION, for the set of buckets */
 };
 
 enum { SITE_URL_BYTES_MAX = 264 };

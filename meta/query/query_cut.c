@@ -1,0 +1,88 @@
+/* See query_cut.h. */
+#include "query_cut.h"
+
+static enum err cuts_run(struct lane *lane, struct state *state, void *argument)
+{
+    struct range_cuts cuts;
+    TRY(state_cuts_find(lane, state, &cuts));
+    ((struct range_cuts_query *)argument)->generation = cuts.generation;
+    return OK;
+}
+
+static void cuts_results(struct codec *codec, void *argument)
+{
+    codec_number(codec, &((struct range_cuts_query *)argument)->generation, SITE_GENERATION_MAX);
+}
+
+const struct query_type range_cuts_query = {
+    .bytes = sizeof(struct range_cuts_query),
+    .is_group_local = true,
+    .run = cuts_run,
+    .results = cuts_results,
+};
+
+static enum err survey_run(struct lane *lane, struct state *state, void *argument)
+{
+    struct cut_survey_query *query = argument;
+    return state_cut_survey(lane, state, query->cut, query->now_ms, &query->survey);
+}
+
+static void survey_arguments(struct codec *codec, void *argument)
+{
+    struct cut_survey_query *query = argument;
+    codec_number(codec, &query->cut, SITE_GENERATION_MAX);
+    codec_number(codec, &query->now_ms, UINT64_MAX);
+}
+
+static void survey_results(struct codec *codec, void *argument)
+{
+    struct range_survey *survey = &((struct cut_survey_query *)argument)->survey;
+    struct cut_survey *cut = &survey->cut;
+    codec_number(codec, &cut->generation, SITE_GENERATION_MAX);
+    codec_number(codec, &cut->last_bucket_id, UINT64_MAX);
+    CODEC_FLAGS(codec, &cut->is_closed, &cut->is_announced, &cut->is_broken, &cut->is_renaming,
+                &cut->has_later, &cut->has_failed, &cut->has_skipped);
+    CODEC_NUMBER(codec, cut->sending_count, UINT32_MAX);
+    for (uint32_t i = 0; i < cut->sending_count && i < CUT_BUCKETS_LISTED; i++)
+        codec_number(codec, &cut->sending[i], UINT64_MAX);
+    codec_key_bound(codec, &survey->stale_lock);
+}
+
+const struct query_type cut_survey_query = {
+    .bytes = sizeof(struct cut_survey_query),
+    .is_scan = true,
+    .is_swept = true,
+    .run = survey_run,
+    .arguments = survey_arguments,
+    .results = survey_results,
+};
+
+static enum err count_run(struct lane *lane, struct state *state, void *argument)
+{
+    struct undo_count_query *query = argument;
+    return state_undo_count(lane, state, &query->request, query->records_max, &query->count);
+}
+
+static void count_arguments(struct codec *codec, void *argument)
+{
+    struct undo_count_query *query = argument;
+    codec_undo_request(codec, &query->request);
+    CODEC_NUMBER(codec, query->records_max, UINT32_MAX);
+}
+
+static void count_results(struct codec *codec, void *argument)
+{
+    struct undo_count *count = &((struct undo_count_query *)argument)->count;
+    codec_number(codec, &count->records, UINT64_MAX);
+    codec_number(codec, &count->versions, UINT64_MAX);
+    CODEC_FLAGS(codec, &count->has_other_tags);
+}
+
+const struct query_type undo_count_query = {
+    .bytes = sizeof(struct undo_count_query),
+    .is_scan = true,
+    .is_swept = true,
+    .run = count_run,
+    .arguments = count_arguments,
+    .results = count_results,
+};

@@ -3,6 +3,8 @@
 
 #include "authorize_kms.h"
 #include "decision.h"
+#include "meta/cuts.h"
+#include "meta/retained.h"
 #include "s3/policy_operation.h"
 #include "sse_envelope.h"
 
@@ -10,22 +12,35 @@
 
 /* ERR_NOT_FOUND, in all these functions: the base is of no use. The sender does not learn why. */
 
-static enum err find_version(struct io *io, struct context *context,
-                             const struct version_base *base, struct object **out_object)
+static enum err find_at(struct io *io, struct context *context, const struct version_base *base,
+                        struct version_ref ref, struct object **out_object)
 {
-    struct version_ref ref = {VERSION_STAMPED, base->first};
-    if (base->first != base->last) /* only a null version is appended to */
-        ref = (struct version_ref){.choice = VERSION_NULL};
     AUTO(object) object = NULL;
     TRY(meta_version_find(io, context->gateway->options.meta, context->bucket.id, base->key, &ref,
                           false, &object));
     /* This site's own writes can fall between the sender's appends. */
-    bool is_append = object->stamp > base->first && object->stamp <= base->last &&
-                     object->replication.is_replica;
-    if (object->bytes == 0 || (object->stamp != base->first && !is_append))
+    uint64_t stamp = object_source_stamp(object);
+    bool is_append = stamp > base->first && stamp <= base->last &&
+                     (object->replication.is_replica || stamp != object->stamp);
+    if (object->bytes == 0 || (stamp != base->first && !is_append))
         return ERR_NOT_FOUND;
     *out_object = TAKE(object);
     return OK;
+}
+
+/* The deletion of a rename's source can arrive first, and then leaves an undo record. */
+static enum err find_version(struct io *io, const struct replica_contents *contents,
+                             const struct version_base *base, struct object **out_object)
+{
+    uint64_t cut = contents->descriptor->cut;
+    struct version_ref ref = {VERSION_STAMPED, base->first};
+    if (base->first != base->last) /* only a null version is appended to */
+        ref = (struct version_ref){.choice = VERSION_NULL};
+    enum err err = find_at(io, contents->context, base, ref, out_object);
+    if (err != ERR_NOT_FOUND || cut < CUT_FIRST)
+        return err;
+    ref = (struct version_ref){VERSION_IN_SNAPSHOT, point_generation(cut)};
+    return find_at(io, contents->context, base, ref, out_object);
 }
 
 /* As for the source of a CopyObject. */
@@ -110,7 +125,7 @@ static enum err try_base(struct io *io, struct replica_contents *contents,
     AUTO_VALUE(encryption) own = {0};
     uint32_t count = 0;
     bool is_lost = false;
-    TRY(find_version(io, context, base, &object));
+    TRY(find_version(io, contents, base, &object));
     if (sse_envelope_settings(object->encryption, &own.settings) != OK ||
         (!contents->descriptor->is_from_site && !may_read(io, context, object, &own.settings)) ||
         !fits_encryption(io, contents, object, &own))

@@ -9,6 +9,7 @@
 #include "gateway/replication_identity.h"
 #include "grants.h"
 #include "meta/class_names.h"
+#include "meta/recovery_points.h"
 #include "meta/replication_receive.h"
 #include "meta/site_fence.h"
 #include "minio_names.h"
@@ -108,7 +109,9 @@ struct arrival {
     bool may_unlock, is_from_standby;
     uint64_t complete_in; /* as in struct site_fence */
     struct replica_contents contents;
-    bool is_stored, is_lost, needs_data, must_wait;
+    uint64_t cut; /* as in struct received_change, as is the next */
+    bool records;
+    bool is_stored, is_lost, needs_data, must_wait, has_other_cut;
 };
 
 static void arrival_deinit(struct arrival *arrival)
@@ -239,6 +242,30 @@ static enum s3_error check_site_link(struct io *io, struct arrival *arrival)
                   "status`");
 }
 
+/* A standby accepts only its open cut. What a primary takes from an offer depends on whether it has
+ * had all that the standby has, and on whether it has lost anything (I470). */
+static enum err compare_cuts(struct io *io, struct arrival *arrival)
+{
+    struct gateway *gateway = arrival->context->gateway;
+    uint64_t sent = arrival->descriptor.cut, incarnation = 0;
+    struct site_cuts cuts;
+    TRY(meta_site_cuts_find(io, gateway->options.meta, &cuts));
+    if (sent == CUT_NONE || cuts.pair_id == 0) {
+        arrival->must_wait |= sent != CUT_NONE || cuts.pair_id != 0;
+    } else if (!arrival->is_from_standby) {
+        arrival->has_other_cut = sent != cuts.cut.generation;
+        arrival->cut = sent;
+        arrival->records = cuts.records;
+    } else {
+        TRY(replication_recoveries_find(io, gateway, &incarnation));
+        arrival->has_other_cut = sent != CUT_OFFER || cuts.is_entering || cuts.is_standby;
+        arrival->cut = incarnation == arrival->complete_in              ? CUT_OFFER
+                       : cuts.merges || cuts.incarnation != incarnation ? CUT_OFFER_MERGE
+                                                                        : CUT_OFFER_LOCKS;
+    }
+    return OK;
+}
+
 /* I275. Before the data, so that a later change of the settings does not undo a long transfer. */
 static enum s3_error compare_access(struct io *io, struct arrival *arrival)
 {
@@ -254,6 +281,7 @@ static enum s3_error compare_access(struct io *io, struct arrival *arrival)
     arrival->is_from_standby = !standing.is_standby;
     arrival->complete_in = standing.complete_in;
     arrival->must_wait = standing.defers_versions || digest != arrival->descriptor.access_digest;
+    TRY(s3_error_from(compare_cuts(io, arrival), "cuts"));
     if (!arrival->must_wait)
         return S3_OK;
     TRY(check_incarnation(io, arrival));
@@ -363,6 +391,8 @@ static enum s3_error commit(struct io *io, struct arrival *arrival, bool with_co
         .site = replication_site(context->gateway),
         .may_unlock = arrival->may_unlock,
         .is_from_site = descriptor->is_from_site,
+        .cut = arrival->cut,
+        .records = arrival->records,
     };
     TRY(s3_error_from(protect_data(io, arrival, &change), "state of the replica"));
     const struct object *base = arrival->contents.base;
@@ -385,7 +415,8 @@ static enum s3_error commit(struct io *io, struct arrival *arrival, bool with_co
         log_protection(context, &change);
     arrival->needs_data =
         err == ERR_WOULD_BLOCK || (err == OK && arrival->is_lost && !with_contents);
-    return arrival->needs_data ? S3_OK : explain_verdict(context, err);
+    arrival->has_other_cut = err == ERR_FENCED && change.cut != CUT_NONE;
+    return arrival->needs_data || arrival->has_other_cut ? S3_OK : explain_verdict(context, err);
 }
 
 static enum s3_error commit_contents(struct io *io, struct arrival *arrival)
@@ -404,6 +435,15 @@ static enum s3_error receive_on_base(struct io *io, struct arrival *arrival)
         return S3_OK;
     TRY(replica_contents_receive(io, contents));
     TRY(commit_contents(io, arrival));
+    if (arrival->needs_data && arrival->cut >= CUT_FIRST &&
+        !contents->copy.has_parts) { /* it may have become an undo record */
+        object_free(TAKE(contents->base));
+        TRY(replica_base_find(io, contents));
+        if (contents->base == NULL || contents->base_runs != arrival->descriptor.omitted_runs)
+            return S3_OK;
+        contents->copy.put.encryption = bytes_slice(&contents->encryption.envelope);
+        TRY(commit_contents(io, arrival));
+    }
     if (!arrival->needs_data || replica_contents_copy_base(io, contents) != S3_OK)
         return S3_OK;
     return commit_contents(io, arrival);
@@ -417,7 +457,7 @@ static enum s3_error receive(struct io *io, struct arrival *arrival)
     if (arrival->context->bucket.is_read_only && !arrival->descriptor.is_from_site)
         return explain_verdict(arrival->context, ERR_FENCED);
     TRY(compare_access(io, arrival));
-    if (arrival->must_wait)
+    if (arrival->must_wait || arrival->has_other_cut)
         return S3_OK;
     TRY(check_acl(io, arrival));
     bool has_base = arrival->descriptor.omitted_runs > 0;
@@ -438,9 +478,10 @@ static char *result_of(const struct arrival *arrival)
 {
     if (arrival->needs_data && arrival->contents.base != NULL)
         return mem_format(WIRE_HAS " %u", arrival->contents.base_runs);
-    return mem_format("%s", arrival->must_wait    ? WIRE_LATER
-                            : arrival->needs_data ? WIRE_NEEDS_DATA
-                                                  : WIRE_APPLIED);
+    return mem_format("%s", arrival->must_wait       ? WIRE_LATER
+                            : arrival->has_other_cut ? WIRE_OTHER_CUT
+                            : arrival->needs_data    ? WIRE_NEEDS_DATA
+                                                     : WIRE_APPLIED);
 }
 
 enum s3_error op_replicate_object(struct io *io, struct context *context)

@@ -76,7 +76,8 @@ static void add_result(struct send_job *job, const struct replication_item *item
 void job_confirm(struct send_job *job, const struct replication_item *item)
 {
     job->sent_versions++;
-    add_result(job, item, job->read_ms, slice_of(NULL, 0));
+    add_result(job, item, item->cut != CUT_NONE ? QUEUE_CUT + item->cut : job->read_ms,
+               slice_of(NULL, 0));
 }
 
 void job_drop(struct send_job *job, const struct replication_item *item)
@@ -92,7 +93,8 @@ void job_refuse(struct send_job *job, const struct replication_item *item,
     job->refusals++;
     bool is_deleted = strstr(reason.text, WIRE_DELETED_TEXT) != NULL;
     if (item->reason.bytes == 0 || !explanation_is_same(item->reason, text) ||
-        ((is_deleted || item->is_deletion) && !position_is_at_back(item->position)))
+        ((is_deleted || item->is_deletion) && item->cut == CUT_NONE &&
+         !position_is_at_back(item->position)))
         add_result(job, item, is_deleted ? QUEUE_BACK : job->read_ms, text);
 }
 

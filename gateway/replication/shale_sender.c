@@ -9,6 +9,7 @@
 #include "gateway/replication_identity.h"
 #include "grants.h"
 #include "meta/chunks.h"
+#include "meta/cuts.h"
 #include "sse_envelope.h"
 #include "version_source.h"
 
@@ -278,6 +279,12 @@ static enum err take_response(struct shipment *shipment)
          parse_result(result, WIRE_HAS, META_PARTS_MAX, &shipment->next.known_runs));
     if (shipment->next.needs_data)
         return OK;
+    if (slice_equal_text(result, WIRE_OTHER_CUT)) {
+        job_drop(job, shipment->item);
+        job->error = explanation_of("the other site has gone on to another cut, or has yet to send "
+                                    "its own state of a version; see `shale admin site status`");
+        return ERR_BUSY;
+    }
     if (slice_equal_text(result, WIRE_LATER)) {
         job->error =
             explanation_of("the sites do not agree yet on the users, or on the bucket's policy or "
@@ -392,9 +399,9 @@ static bool are_bases_of(const struct version_bases *bases, const struct object 
     if (bases->count == 0)
         return false;
     const struct version_base *latest = &bases->of[bases->count - 1];
-    return bases->stamp == object->stamp ||
-           (slice_equal(latest->key, object->key) && latest->first <= object->stamp &&
-            object->stamp <= latest->last);
+    uint64_t stamp = object_source_stamp(object);
+    return bases->stamp == stamp || (slice_equal(latest->key, object->key) &&
+                                     latest->first <= stamp && stamp <= latest->last);
 }
 
 static enum err describe_bases(struct io *io, struct shipment *shipment)
@@ -403,7 +410,8 @@ static enum err describe_bases(struct io *io, struct shipment *shipment)
     const struct object *object = shipment->source.object;
     const struct version_bases *bases = &shipment->item->bases;
     struct version_bases *named = &shipment->descriptor.bases;
-    if (bases->stamp != object->stamp) { /* the null version has changed since its item was read */
+    if (bases->stamp !=
+        object_source_stamp(object)) { /* the null version has changed since its item was read */
         struct queue_query query = {
             .bucket_id = job->bucket_id, .link_id = job->link_id, .key = object->key, .max = 1};
         if (meta_replication_key_queue(io, job->context->gateway->options.meta, &query,
@@ -413,7 +421,7 @@ static enum err describe_bases(struct io *io, struct shipment *shipment)
         if (shipment->page->count == 0 || !are_bases_of(bases, object))
             return OK;
     }
-    named->stamp = object->stamp;
+    named->stamp = object_source_stamp(object);
     for (uint32_t i = 0; i < bases->count; i++) {
         if (job_selects(job, bases->of[i].key, object->tags))
             named->of[named->count++] = bases->of[i];
@@ -476,13 +484,36 @@ static enum err describe_key(struct io *io, struct shipment *shipment)
     return OK;
 }
 
+/* The live version is that of the cut only if nothing was held after it was read (I466). */
+static enum err check_unchanged(struct io *io, const struct send_job *job,
+                                const struct replication_item *item)
+{
+    AUTO(replication_page) page = NULL;
+    struct queue_query query = {.bucket_id = job->bucket_id,
+                                .link_id = job->link_id,
+                                .key = item->key,
+                                .from_id = item->ref.stamp,
+                                .max = 1};
+    if (item->cut < CUT_FIRST || item->held_stamp != 0)
+        return OK;
+    if (meta_replication_key_queue(io, job->context->gateway->options.meta, &query, &page) != OK)
+        return ERR_BUSY;
+    const struct replication_item *again = &page->items[0];
+    return page->count == 1 && again->ref.stamp == item->ref.stamp && again->cut == item->cut &&
+                   again->counter == item->counter
+               ? OK
+               : ERR_NOT_FOUND;
+}
+
 static enum err describe_version(struct io *io, struct shipment *shipment, struct demand demand)
 {
     struct send_job *job = shipment->job;
     struct descriptor *descriptor = &shipment->descriptor;
     TRY(version_source_open(io, &shipment->source, job->context, job->bucket_id, shipment->item));
     const struct object *object = shipment->source.object;
+    TRY(check_unchanged(io, job, shipment->item));
     descriptor->version = replicated_version_of(object);
+    descriptor->version.stamp = object_source_stamp(object);
     descriptor->attributes = object->attributes;
     descriptor->tags = object->tags;
     if (demand.known_runs > 0)
@@ -525,6 +556,7 @@ static enum err ship(struct io *io, struct send_job *job, struct demand *demand)
                                .read_ms = job->read_ms,
                                .is_from_site = job->is_site,
                                .site_link = job->link_id,
+                               .cut = item->cut,
                                .is_deletion = item->is_deletion,
                                .version = item->deleted},
                 .acl = {.max = META_ACL_BYTES_MAX},
@@ -542,11 +574,12 @@ static enum err ship(struct io *io, struct send_job *job, struct demand *demand)
 static enum err send_item(struct io *io, struct send_job *job)
 {
     const struct replication_item *item = &job->items[0];
-    if (item->is_deletion && !job_wants_deletion(job, item)) {
+    if (item->is_deletion && item->cut == CUT_NONE && !job_wants_deletion(job, item)) {
         job_drop(job, item);
         return OK;
     }
-    struct demand demand = {.needs_data = !item->may_exist && item->bytes <= UNASKED_BYTES_MAX};
+    struct demand demand = {.needs_data = !item->may_exist && item->cut != CUT_OFFER &&
+                                          item->bytes <= UNASKED_BYTES_MAX};
     if (item->bases.count > 0 && item->bytes > 0 && job->peer_version >= WIRE_VERSION)
         demand = (struct demand){.needs_data = true, .known_runs = META_PARTS_MAX};
     TRY(ship(io, job, &demand));

@@ -18,8 +18,10 @@ enum err version_source_open(struct io *io, struct version_source *source, struc
     signal_init(&source->changed);
     read_guard_begin(io, options->storage, &source->guard);
     source->is_guarded = true;
-    return classify(meta_version_find(io, options->meta, bucket_id, item->key, &item->ref, true,
-                                      &source->object));
+    struct version_ref ref =
+        item->held_stamp != 0 ? version_ref_of_stored(item->held_stamp) : item->ref;
+    return classify(
+        meta_version_find(io, options->meta, bucket_id, item->key, &ref, true, &source->object));
 }
 
 enum err version_source_reopen(struct io *io, struct version_source *source,

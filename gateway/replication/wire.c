@@ -117,7 +117,11 @@ static void walk_descriptor(struct codec *codec, struct descriptor *descriptor)
     codec_u64(codec, &descriptor->sender.incarnation);
     codec_u64(codec, &descriptor->incarnation);
     codec_number(codec, &descriptor->read_ms, INT64_MAX);
-    CODEC_NUMBER(codec, descriptor->is_from_site, 1);
+    bool has_cut = descriptor->cut != CUT_NONE;
+    CODEC_FLAGS(codec, &descriptor->is_from_site, &has_cut);
+    codec_nonzero_if(codec, has_cut, &descriptor->cut);
+    if (has_cut && !descriptor->is_from_site)
+        codec_fail(codec);
     if (descriptor->is_from_site) {
         codec_u64(codec, &descriptor->site_link);
         codec_u64(codec, &descriptor->access_digest);

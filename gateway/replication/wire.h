@@ -22,6 +22,7 @@
 #define WIRE_NEEDS_DATA "needs-data"
 #define WIRE_HAS "has"     /* followed by a number: a base has so many of the runs */
 #define WIRE_LATER "later" /* the access settings of the two sites differ */
+#define WIRE_OTHER_CUT "other-cut"
 /* Further results of a continuation. */
 #define WIRE_AT "at" /* followed by the offset at which the change waits */
 #define WIRE_BUSY "busy"
@@ -68,6 +69,7 @@ struct descriptor {
     bool is_from_site, is_deletion, has_data;
     uint64_t site_link;     /* its id, if `is_from_site` */
     uint64_t access_digest; /* likewise: replication_access_digest, read after the version */
+    uint64_t cut;           /* likewise: as in struct replication_item */
     struct replicated_version version;
     struct slice attributes, tags;
     struct slice acl; /* in which an empty id is the owner of the bucket */

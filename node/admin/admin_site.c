@@ -87,15 +87,17 @@ static bool read_time(struct io *io, struct slice value, uint64_t *out_ms)
 struct admin_result admin_promote_site(struct io *io, const struct admin_call *call)
 {
     AUTO_STRING cause = NULL;
-    uint64_t point_ms = 0;
+    struct site_promotion promotion = {.keeps_everything =
+                                           admin_query_switch(call->query, "everything"),
+                                       .merges = admin_query_switch(call->query, "merge")};
     struct site *site = node_site(call->node);
     if (site == NULL)
         return refuse_read_only();
-    if (!read_time(io, admin_query_text(call->query, "to"), &point_ms))
+    if (!read_time(io, admin_query_text(call->query, "to"), &promotion.point_ms))
         return refuse_time();
     if (!admin_query_switch(call->query, "accept_loss"))
         return refuse_loss("promote the site");
-    enum err err = site_promote(io, site, point_ms, &cause);
+    enum err err = site_promote(io, site, promotion, &cause);
     return respond(io, site, "promote the site", err, cause);
 }
 
@@ -136,6 +138,15 @@ struct admin_result admin_list_site_changes(struct io *io, const struct admin_ca
     return list(io, call, "list the changes", site_list_changes, changes);
 }
 
+struct admin_result admin_merge_site_point(struct io *io, const struct admin_call *call)
+{
+    struct site_query merge = {.bucket = admin_query_text(call->query, "bucket"),
+                               .after = admin_query_text(call->query, "after"),
+                               .point = admin_query_text(call->query, "point"),
+                               .is_dry_run = admin_query_switch(call->query, "dry_run")};
+    return list(io, call, "merge the point", site_merge, merge);
+}
+
 struct admin_result admin_keep_site_points(struct io *io, const struct admin_call *call)
 {
     const struct principal *principal = call->caller->principal;
@@ -168,10 +179,16 @@ struct admin_result admin_discard_site_bucket(struct io *io, const struct admin_
     struct site *site = node_site(call->node);
     if (site == NULL)
         return refuse_read_only();
+    struct slice bucket = admin_query_text(call->query, "bucket"),
+                 point = admin_query_text(call->query, "point");
+    const char *action = point.bytes > 0 ? "discard the point" : "discard the bucket";
+    if ((bucket.bytes > 0) == (point.bytes > 0))
+        return admin_failure(400, action, "name either a bucket or a point");
     if (!admin_query_switch(call->query, "accept_loss"))
-        return refuse_loss("discard the bucket");
-    enum err err = site_discard(io, site, admin_query_text(call->query, "bucket"), &cause);
-    return respond(io, site, "discard the bucket", err, cause);
+        return refuse_loss(action);
+    enum err err = point.bytes > 0 ? site_discard_point(io, site, point, &cause)
+                                   : site_discard(io, site, bucket, &cause);
+    return respond(io, site, action, err, cause);
 }
 
 static json_t *read_fields(struct io *io, const struct admin_call *call, char **out_cause)

@@ -75,15 +75,23 @@ enum err site_add(struct io *io, struct site *site, const struct site_pairing *p
 /* Begin a planned switch, on the primary. */
 enum err site_switch(struct io *io, struct site *site, char **out_cause);
 enum err site_cancel_switch(struct io *io, struct site *site, char **out_cause);
-/* Become the primary of a new epoch, without contact. Unless `point_ms` is 0, begin to return to
- * that recovery point, also at a primary. */
-enum err site_promote(struct io *io, struct site *site, uint64_t point_ms, char **out_cause);
-/* At the standby: accept the users of a promoted primary (site_review.h). */
+struct site_promotion {
+    uint64_t point_ms; /* of the recovery point; 0: the newest. With one, a primary returns too */
+    bool keeps_everything; /* that has arrived, instead */
+    bool merges;           /* the unsent writes of the former primary, when it returns */
+};
+/* Become the primary of a new epoch, without contact, and begin to return to a recovery point. */
+enum err site_promote(struct io *io, struct site *site, struct site_promotion promotion,
+                      char **out_cause);
+/* At the standby: accept the users of a promoted primary (site_review.h). At the primary: open the buckets that a return has restricted (site_exposure.h). */
 enum err site_resume(struct io *io, struct site *site, char **out_cause);
 /* End the pair on this side, without contact. */
 enum err site_remove(struct io *io, struct site *site, char **out_cause);
 /* Give up a bucket of the standby, or those of its versions, that the primary does not have. */
 enum err site_discard(struct io *io, struct site *site, struct slice bucket, char **out_cause);
+
+/* Let a point that is set aside expire. */
+enum err site_discard_point(struct io *io, struct site *site, struct slice name, char **out_cause);
 
 enum { SITE_KEEP_S_MAX = 30 * 86400 };
 struct site_keep {
@@ -97,8 +105,12 @@ struct site_query {
     uint64_t since_ms; /* or 0 */
     struct slice bucket, after;
     uint64_t after_stamp;
+    struct slice point; /* for site_merge, as is the next */
+    bool is_dry_run;
     json_t *response;
 };
 typedef enum err site_query_fn(struct io *io, struct site *site, const struct site_query *query,
                                char **out_cause);
 site_query_fn site_list_points, site_list_changes, site_list_unshared;
+/* POST /site/merge: copy one page of the writes that a point has set aside into their bucket. */
+site_query_fn site_merge;

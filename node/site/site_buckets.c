@@ -105,6 +105,12 @@ static enum err vacate(struct site_copy *copy, const struct bucket *bucket, stru
                        const struct site_item *item)
 {
     struct site_run *run = copy->run;
+    if (copy->sets_aside && link.state != LINK_DISCARDED &&
+        bucket->id <= run->cuts.former.last_bucket_id) {
+        TRY(site_note_replaced(copy, &SITE_BUCKETS, item));
+        TRY(site_discard_bucket(run, bucket, link.id));
+        link.state = LINK_DISCARDED;
+    }
     bool is_kept =
         link.state == LINK_ABSENT || (link.state == LINK_ACTIVE && copy->follows_recovery);
     if (!is_kept && link.state == LINK_ACTIVE)

@@ -2,10 +2,13 @@
 #include "site_control.h"
 
 #include "meta/lost_found_bucket.h"
+#include "site_exposure.h"
 #include "site_extras.h"
+#include "site_generations.h"
 #include "site_links.h"
 #include "site_points.h"
 #include "site_removal.h"
+#include "site_return.h"
 #include "site_review.h"
 #include "site_role.h"
 
@@ -132,30 +135,42 @@ static enum err apply_and_settle(struct site_run *run, enum site_event event,
     return OK;
 }
 
+static enum err request_return(struct site_run *run, struct site_promotion promotion,
+                               uint64_t since_ms)
+{
+    if (promotion.keeps_everything && promotion.point_ms != 0)
+        return site_refuse(run, "--everything and --to exclude each other");
+    return site_uses_cuts(run) ? site_return_request(run, promotion, since_ms)
+                               : site_restore_request(run, promotion.point_ms, since_ms);
+}
+
 static enum err promote(struct site_run *run, const void *argument)
 {
-    uint64_t point_ms = *(const uint64_t *)argument;
+    struct site_promotion promotion = *(const struct site_promotion *)argument;
     struct site_record *record = &run->record;
     struct site_report report;
     TRY(require_pair(run));
     if (site_role(record) == SITE_SWITCHING && !run->own.is_recovered)
         return site_refuse(run, "a switch is in progress; run `shale admin site cancel`");
     if (site_role(record) == SITE_PRIMARY && !run->own.is_recovered)
-        return site_restore_request(run, point_ms, record->since_ms);
+        return request_return(run, promotion, record->since_ms);
     TRY(site_report_load(run, &report));
-    TRY(site_restore_request(run, point_ms, site_next_since_ms(record, &run->own)));
+    TRY(request_return(run, promotion, site_next_since_ms(record, &run->own)));
     return apply_and_settle(run, ON_PROMOTE, &(struct site_view){.epoch = report.peer_epoch});
 }
 
-enum err site_promote(struct io *io, struct site *site, uint64_t point_ms, char **out_cause)
+enum err site_promote(struct io *io, struct site *site, struct site_promotion promotion,
+                      char **out_cause)
 {
-    return site_command(io, site, promote, &point_ms, out_cause);
+    return site_command(io, site, promote, &promotion, out_cause);
 }
 
 static enum err resume(struct site_run *run, const void *argument)
 {
     (void)argument;
     TRY(require_pair(run));
+    if (run->own.role == SITE_PRIMARY && run->cuts.has_exposed && !site_must_enter(run))
+        return site_release_exposed(run);
     if (site_role(&run->record) != SITE_STANDBY)
         return site_refuse(run, "this site is not the standby; run the command there");
     if (!site_flags(&run->record).needs_review)

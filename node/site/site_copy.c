@@ -186,6 +186,8 @@ static enum err apply_item(struct site_copy *copy, const struct site_section *se
         TRY(site_note_replaced(copy, section, item));
     enum err err = section->apply(copy, section, item);
     copy->is_incomplete |= err != OK;
+    copy->keeps_removed |=
+        section == &SITE_BUCKETS && item->wanted == NULL && err != OK && err != ERR_EXISTS;
     copy->may_grant_more |=
         err != OK && (section->restricts || (section->grants && item->own != NULL));
     if (err == OK || err == ERR_WOULD_BLOCK || err == ERR_EXISTS)
@@ -277,6 +279,8 @@ enum err site_copy_all(struct site_copy *copy)
         err = copy_section(copy, SECTIONS[i]);
         if (err == OK && SECTIONS[i] == &SITE_REVOCATIONS) /* the last that decides access */
             copy->has_access = !copy->may_grant_more;
+        if (err == OK && SECTIONS[i] == &SITE_BUCKETS)
+            copy->has_buckets = !copy->keeps_removed;
     }
     copy->replaced = NULL;
     return err;

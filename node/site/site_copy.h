@@ -19,6 +19,7 @@ struct site_copy {
     /* The primary has been recovered since the last copy, so it may have lost buckets, versions
      * and changes of settings that this site has. */
     bool follows_recovery;
+    bool sets_aside;      /* the buckets that only this former primary has */
     bool has_removal_log; /* false if the primary is below FEATURE_SITE_HISTORY */
     /* Not NULL: change nothing, and list here, as far as status can show them, the items by which
      * the primary may grant more than this site. */
@@ -28,6 +29,8 @@ struct site_copy {
     /* The results. */
     bool may_grant_more; /* than the primary, since an item was not applied */
     bool has_access;     /* every section that decides access was copied without that */
+    bool keeps_removed;  /* a bucket that the primary may have deleted */
+    bool has_buckets;    /* their section was copied without that */
     bool has_failed;     /* an item could not be applied */
     bool is_incomplete;  /* that, or one has to wait */
     json_t *replaced;    /* SITE_ROW_REPLACED while site_copy_may_lose, or NULL */
@@ -98,5 +101,7 @@ site_operation_fn site_serve_resend;
 enum err site_ask_removal(struct site_copy *copy, uint64_t link_id, bool is_replaced,
                           bool *out_is_removed);
 site_operation_fn site_serve_removal;
+/* For a bucket that the primary gives up without deleting it. */
+enum err site_record_removal(struct site_run *run, uint64_t link_id);
 /* Drop the records up to this version of the settings and this time. */
 enum err site_forget_removals(struct site_run *run, uint64_t version, uint64_t before_ms);

@@ -40,7 +40,8 @@ enum err site_extras_search(struct site_run *run, bool *out_has_begun)
 
 static bool is_extra(const struct replication_item *item)
 {
-    return item->reason.bytes > 0 && !item->is_deletion && position_is_at_back(item->position);
+    return item->cut == CUT_NONE && item->reason.bytes > 0 && !item->is_deletion &&
+           position_is_at_back(item->position);
 }
 
 enum err site_extras_find(struct io *io, struct site_run *run, const struct bucket *bucket,
@@ -53,6 +54,7 @@ enum err site_extras_find(struct io *io, struct site_run *run, const struct buck
 }
 
 struct discarding {
+    const struct site_run *run;
     const struct site_options *options;
     uint64_t bucket_id, link_id, peer_id;
     const struct replication_page *page;
@@ -77,8 +79,7 @@ static enum err delete_extra(struct io *io, const struct discarding *discarding,
     TRY(meta_replication_key_queue(io, meta, &query, &again));
     if (again->count == 0 || again->items[0].counter != item->counter)
         return ERR_NOT_FOUND;
-    return site_delete_version(io, discarding->options, object, discarding->peer_id,
-                               again->read_ms);
+    return site_delete_version(io, discarding->run, object, discarding->peer_id, again->read_ms);
 }
 
 static void delete_item(struct io *io, uint32_t index, void *context)
@@ -119,7 +120,8 @@ enum err site_extras_discard(struct site_run *run, const struct bucket *bucket)
     if (link.state != LINK_ACTIVE)
         return ERR_PRECONDITION;
     TRY(site_link_status(run->io, run, bucket, draft, link.id, &status));
-    struct discarding discarding = {.options = &run->site->options,
+    struct discarding discarding = {.run = run,
+                                    .options = &run->site->options,
                                     .bucket_id = bucket->id,
                                     .link_id = link.id,
                                     .peer_id = status.sum.peer.id};

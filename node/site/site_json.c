@@ -49,6 +49,15 @@ json_t *site_time_json(uint64_t ms)
     return json_string(text);
 }
 
+json_t *site_exact_time_json(uint64_t ms)
+{
+    char text[S3_DATE_EXTENDED_CHARS + 1];
+    s3_date_format_extended(ms, text);
+    return ms == 0
+               ? json_null()
+               : json_sprintf("%.*s.%03uZ", (int)strcspn(text, "."), text, (unsigned)(ms % 1000));
+}
+
 json_t *site_bytes_json(struct slice value)
 {
     AUTO_VALUE(bytes) text = {.max = 2 * value.bytes + 4};

@@ -16,6 +16,8 @@ uint64_t site_id(const json_t *object, const char *name);
 
 /* ISO 8601, or null for 0. */
 json_t *site_time_json(uint64_t ms);
+/* With its milliseconds, so that it names the same point when it is passed back. */
+json_t *site_exact_time_json(uint64_t ms);
 /* Any bytes, in base64. */
 json_t *site_bytes_json(struct slice value);
 /* Append them to *out. ERR_INVALID: malformed, or too many. */

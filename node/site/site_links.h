@@ -52,5 +52,7 @@ enum err site_restrict_bucket(struct io *io, struct site_run *run, const struct 
 
 /* --- site_settle.c --- */
 
+/* Make all buckets read-only. */
+enum err site_close_buckets(struct site_run *run);
 /* Make all buckets agree with the record, and store that they do. */
 enum err site_settle(struct site_run *run);

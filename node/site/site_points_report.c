@@ -8,7 +8,9 @@
 #include "meta/quota.h"
 #include "s3/date.h"
 #include "site_control.h"
+#include "site_cuts.h"
 #include "site_removal.h"
+#include "site_return.h"
 
 enum err site_held_by_bucket(struct io *io, struct site_run *run, const struct bucket *bucket,
                              struct retained_usage *usage)
@@ -55,23 +57,13 @@ enum err site_check_point(struct site_run *run, const struct point_settings *set
     return OK;
 }
 
-/* With its milliseconds, so that it names the same point when it is passed back. */
-static json_t *exact_time_json(uint64_t ms)
-{
-    char text[S3_DATE_EXTENDED_CHARS + 1];
-    s3_date_format_extended(ms, text);
-    return ms == 0
-               ? json_null()
-               : json_sprintf("%.*s.%03uZ", (int)strcspn(text, "."), text, (unsigned)(ms % 1000));
-}
-
 static json_t *describe_settings(const struct site_run *run, const struct point_settings *settings)
 {
-    json_t *json =
-        json_pack("{s:o, s:o, s:o}", "oldest",
-                  exact_time_json(settings->oldest_ms > 1 ? settings->oldest_ms : 0), "shortened",
-                  exact_time_json(settings->shortened_ms), "restoring",
-                  exact_time_json(site_is_restoring(run, settings) ? settings->restore_ms : 0));
+    json_t *json = json_pack(
+        "{s:o, s:o, s:o}", "oldest",
+        site_exact_time_json(settings->oldest_ms > 1 ? settings->oldest_ms : 0), "shortened",
+        site_exact_time_json(settings->shortened_ms), "restoring",
+        site_exact_time_json(site_is_restoring(run, settings) ? settings->restore_ms : 0));
     site_set_number(json, "keep_seconds", points_keep_ms(settings) / 1000);
     site_set_number(json, "held_bytes", settings->held_bytes);
     return json;
@@ -81,8 +73,10 @@ enum err site_points_status(struct site_run *run, json_t *status)
 {
     struct point_settings settings;
     TRY(meta_point_settings_find(run->io, run->meta, &settings));
-    if (settings.oldest_ms != 0)
+    if (settings.oldest_ms != 0 || site_uses_cuts(run))
         site_set(status, "recovery_points", describe_settings(run, &settings));
+    if (site_uses_cuts(run))
+        TRY(site_cuts_status(run, json_object_get(status, "recovery_points")));
     if (site_restore_stage(run, &settings) == STAGE_WAITING)
         site_problem(run, "the return to a recovery point ends once the former primary has sent "
                           "its remaining writes, which can replace objects until then");
@@ -103,6 +97,8 @@ enum err site_points_status(struct site_run *run, json_t *status)
 
 struct survey {
     uint64_t since_ms;
+    const struct recovery_point *since; /* the point of that time, or NULL */
+
     struct retained_usage usage;
     json_t *buckets;
 };
@@ -128,11 +124,21 @@ static enum err describe_bucket(struct io *io, struct site_run *run, const struc
     for (unsigned i = 0; i < RETAINED_PERIODS; i++)
         changes += usage.periods[i].objects;
     TRY(site_count_expirations(io, run, bucket, &expirations));
-    if (discarded.time_ms != 0 ? discarded.time_ms < survey->since_ms : changes + expirations == 0)
+    if (survey->since != NULL) { /* generations only resemble times */
+        struct undo_request request = {
+            .bucket_id = bucket->id, .from = survey->since->generation, .to = SITE_GENERATION_MAX};
+        struct undo_count count;
+        if (!usage.has_skipped &&
+            meta_undo_count(io, run->site->options.meta, &request, SITE_COUNT_MAX, &count) == OK)
+            changes = count.versions;
+    }
+    if (discarded.time_ms != 0 ? discarded.time_ms < (survey->since != NULL ? survey->since->time_ms
+                                                                            : survey->since_ms)
+                               : changes + expirations == 0)
         return OK;
     json_t *item = json_pack("{s:s, s:s?, s:o}", "name", bucket->name, "former_name",
                              discarded.time_ms != 0 ? discarded.name : NULL, "removed",
-                             exact_time_json(discarded.time_ms));
+                             site_exact_time_json(discarded.time_ms));
     site_set_number(item, "changes", changes);
     site_set_number(item, "held_bytes", usage.total.bytes);
     site_set_number(item, "expiration_rules", expirations);
@@ -147,7 +153,7 @@ static json_t *describe_periods(const struct retained_usage *usage)
         if (usage->periods[i].objects == 0)
             continue;
         json_t *period =
-            json_pack("{s:o}", "from", exact_time_json(usage->from_ms + i * usage->period_ms));
+            json_pack("{s:o}", "from", site_exact_time_json(usage->from_ms + i * usage->period_ms));
         site_set_number(period, "changes", usage->periods[i].objects);
         site_set_number(period, "bytes", usage->periods[i].bytes);
         (void)json_array_append_new(periods, period); /* only memory can fail */
@@ -162,12 +168,17 @@ static enum err list_points(struct site_run *run, const void *argument)
     struct retained_usage all = {0};
     uint64_t now_ms = run->own.now_ms;
     TRY(meta_point_settings_find(run->io, run->meta, &settings));
-    TRY(site_check_point(run, &settings, query->since_ms != 0 ? query->since_ms : now_ms));
+    bool has_cuts = run->cuts.records || (site_uses_cuts(run) && run->own.role == SITE_STANDBY);
+    if (!has_cuts)
+        TRY(site_check_point(run, &settings, query->since_ms != 0 ? query->since_ms : now_ms));
     TRY(site_visit_all(run, count_bucket, &all));
     uint64_t from_ms = all.oldest_ms > query->since_ms ? all.oldest_ms : query->since_ms;
     uint64_t minutes = (now_ms > from_ms ? now_ms - from_ms : 0) / RETAINED_COUNT_MS;
     json_auto_t *buckets = json_array();
+    AUTO_VALUE(point_list) points = {0};
+    TRY(meta_point_list(run->io, run->meta, &points));
     struct survey survey = {
+        .since = point_list_at(&points, query->since_ms),
         .since_ms = query->since_ms,
         .usage = {.from_ms = from_ms - from_ms % RETAINED_COUNT_MS,
                   .period_ms = (minutes / RETAINED_PERIODS + 1) * RETAINED_COUNT_MS},
@@ -175,11 +186,11 @@ static enum err list_points(struct site_run *run, const void *argument)
     TRY(site_visit_all(run, describe_bucket, &survey));
     settings.held_bytes = survey.usage.total.bytes;
     (void)json_object_update_new(query->response, describe_settings(run, &settings));
-    site_set(query->response, "since", exact_time_json(query->since_ms));
+    site_set(query->response, "since", site_exact_time_json(query->since_ms));
     site_set(query->response, "complete", json_boolean(!survey.usage.has_skipped));
     site_set(query->response, "periods", describe_periods(&survey.usage));
     site_set(query->response, "buckets", json_incref(buckets));
-    return OK;
+    return has_cuts ? site_cuts_list(run, query->since_ms, query->response) : OK;
 }
 
 enum err site_list_points(struct io *io, struct site *site, const struct site_query *query,
@@ -190,6 +201,19 @@ enum err site_list_points(struct io *io, struct site *site, const struct site_qu
 
 /* --- GET /site/changes --- */
 
+/* An undo record has the time of the last point before it. 0: no point reads it. */
+static uint64_t time_of_copy(const struct site_run *run, const struct point_list *points,
+                             struct retained_stamp stamp)
+{
+    if (!run->cuts.records || stamp.time_ms <= run->cuts.copies_end_ms)
+        return stamp.time_ms <= SITE_GENERATION_MAX ? stamp.time_ms : 0;
+    for (uint32_t i = points->count; stamp.time_ms <= SITE_GENERATION_MAX && i-- > 0;) {
+        if (points->of[i].generation < stamp.time_ms)
+            return points->of[i].time_ms;
+    }
+    return 0;
+}
+
 static json_t *describe_change(const struct bucket *bucket, const struct list_entry *entry,
                                struct retained_stamp stamp)
 {
@@ -198,7 +222,7 @@ static json_t *describe_change(const struct bucket *bucket, const struct list_en
         snapshot_alias_of(slice_of_text(bucket->name), slice_of_text(name.text));
     json_t *item = json_pack("{s:o?, s:o, s:s, s:s?}", "key",
                              json_stringn((const char *)entry->key.data, entry->key.bytes), "time",
-                             exact_time_json(stamp.time_ms), "kind",
+                             site_exact_time_json(stamp.time_ms), "kind",
                              !stamp.is_removed  ? "object"
                              : entry->is_marker ? "marker"
                                                 : "version",
@@ -222,13 +246,20 @@ static enum err list_changes(struct site_run *run, const void *argument)
                               .after_stamp = query->after_stamp,
                               .max = META_LIST_MAX};
     TRY(meta_preserved_list(run->io, run->site->options.meta, &list, &page));
+    AUTO_VALUE(point_list) points = {0};
+    TRY(meta_point_list(run->io, run->meta, &points));
+    const struct recovery_point *first = point_list_at(&points, query->since_ms);
+    uint64_t since_ms = first != NULL ? first->time_ms : query->since_ms;
     json_t *changes = json_array();
     site_set(query->response, "changes", changes);
     for (uint32_t i = 0; i < page->count; i++) {
         const struct list_entry *entry = &page->entries[i];
         struct retained_stamp stamp;
-        if (retained_stamp_decode(entry->stamp, &stamp) && stamp.time_ms >= query->since_ms &&
-            (stamp.is_removed || !entry->is_marker))
+        if (!retained_stamp_decode(entry->stamp, &stamp))
+            continue;
+        bool is_absence = entry->is_marker && (!stamp.is_removed || entry->modified_ms == 0);
+        stamp.time_ms = time_of_copy(run, &points, stamp);
+        if (stamp.time_ms != 0 && stamp.time_ms >= since_ms && !is_absence)
             (void)json_array_append_new(changes, describe_change(&bucket, entry, stamp));
     }
     if (!page->truncated)

@@ -4,6 +4,7 @@
 
 #include "base/mem.h"
 #include "meta/features.h"
+#include "site_cuts.h"
 #include "site_removal.h"
 
 enum {
@@ -47,9 +48,15 @@ void points_advance(struct point_settings *settings, const struct point_facts *f
 
 struct pass {
     uint64_t ended_ms; /* what is older is dropped */
+    struct point_list points;
     struct retained_usage held;
     bool has_more;
 };
+
+static void pass_deinit(struct pass *pass)
+{
+    point_list_deinit(&pass->points);
+}
 
 /* What has ended and cannot be dropped, such as a locked bucket, must not keep the rest. */
 static enum err visit_bucket(struct io *io, struct site_run *run, const struct bucket *bucket,
@@ -60,13 +67,17 @@ static enum err visit_bucket(struct io *io, struct site_run *run, const struct b
     bool has_more = false;
     TRY(site_held_by_bucket(io, run, bucket, &usage));
     bool is_due = usage.oldest_ms != 0 && usage.oldest_ms < pass->ended_ms;
+    bool has_copies = !run->cuts.records || usage.oldest_ms <= run->cuts.copies_end_ms;
     usage.oldest_ms = is_due ? pass->ended_ms : usage.oldest_ms;
     retained_usage_add(&pass->held, &usage);
     if (!is_due)
         return OK;
-    TRY(meta_retained_expire(io, run->site->options.meta, bucket->id, pass->ended_ms, &has_more));
-    enum err err =
-        bucket_is_hidden(bucket) ? site_expire_bucket(io, run, bucket, pass->ended_ms) : OK;
+    if (has_copies)
+        TRY(meta_retained_expire(io, run->site->options.meta, bucket->id, pass->ended_ms,
+                                 &has_more));
+    enum err err = bucket_is_hidden(bucket)
+                       ? site_expire_bucket(io, run, bucket, &pass->points, pass->ended_ms)
+                       : OK;
     pass->has_more |= has_more || err == ERR_NOT_EMPTY;
     return err == ERR_NOT_EMPTY || err == ERR_LOCKED ? OK : err;
 }
@@ -78,15 +89,19 @@ static enum err run_pass(struct site_run *run, struct keeper *keeper, struct poi
     const struct site_options *options = &run->site->options;
     struct io *io = run->io;
     struct point_settings after = before;
-    struct pass pass = {
-        .ended_ms = least(before.oldest_ms, io_wall_ms(io) - points_keep_ms(&before) / SHARES)};
-    enum err err = site_visit_all(run, visit_bucket, &pass);
+    AUTO_VALUE(pass)
+    pass = {.ended_ms = least(before.oldest_ms, io_wall_ms(io) - points_keep_ms(&before) / SHARES)};
+    bool is_held = run->own.is_forced || site_restore_stage(run, &before) != STAGE_NONE ||
+                   !options->may_delete(options->context);
+    enum err err = site_thin_points(run, least(before.clock_ms, io_wall_ms(io)),
+                                    points_keep_ms(&before), is_held, &pass.points);
+    if (err == OK)
+        err = site_visit_all(run, visit_bucket, &pass);
     struct point_facts facts = {
         .now_ms = io_wall_ms(io),
         .elapsed_ms = keeper->pass_ns != 0 ? (io_now_ns(io) - keeper->pass_ns) / IO_NS_PER_MS : 0,
         .oldest_ms = pass.held.oldest_ms,
-        .is_held = run->own.is_forced || site_restore_stage(run, &before) != STAGE_NONE ||
-                   !options->may_delete(options->context)};
+        .is_held = is_held};
     keeper->pass_ns = io_now_ns(io);
     keeper->keep_s = before.keep_s;
     if (keeper->has_more) /* the last decision has yet to be carried out */
@@ -96,7 +111,7 @@ static enum err run_pass(struct site_run *run, struct keeper *keeper, struct poi
     if (after.oldest_ms == 0 && (run->own.role == SITE_STANDBY || pass.held.oldest_ms != 0))
         after.oldest_ms = 1;
     after.held_bytes = pass.held.total.bytes;
-    if (run->own.role == SITE_NONE && err == OK && pass.held.oldest_ms == 0 &&
+    if (run->own.role == SITE_NONE && err == OK && !run->cuts.records && pass.held.oldest_ms == 0 &&
         !pass.held.has_skipped)
         after = (struct point_settings){.keep_s = before.keep_s};
     TRY(meta_point_settings_replace(io, run->meta, before, after));

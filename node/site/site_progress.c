@@ -18,6 +18,7 @@ static enum err describe_link(struct io *io, struct site_run *run, const struct 
     site_set_number(item, "up_to_ms", status.up_to_ms);
     site_set(item, "ahead", json_boolean(status.sum.is_ahead || status.has_skipped));
     site_set(item, "drained", json_boolean(status.is_drained));
+    site_set(item, "marked", json_boolean(status.is_complete));
     site_set(item, "incarnation", site_id_json(status.sum.peer.incarnation));
     site_set_number(item, "versions", status.sum.backlog.versions);
     site_set_number(item, "bytes", status.sum.backlog.bytes);
@@ -97,6 +98,7 @@ static void add_bucket(struct site_run *run, const json_t *item, bool is_valid, 
         progress->up_to_ms = up_to_ms;
     progress->is_drained &= is_valid && site_flag(item, "drained");
     progress->is_ahead |= site_flag(item, "ahead");
+    progress->is_marked &= is_valid && site_flag(item, "marked");
     progress->buckets++;
     progress->unsent_deleted += site_number(item, "unsent_deleted");
     progress->backlog.versions += site_number(item, "versions");
@@ -117,10 +119,11 @@ static void add_bucket(struct site_run *run, const json_t *item, bool is_valid, 
                      name, name);
     else if (failed > 0)
         site_problem(run,
-                     "the %s cannot send some versions of bucket %s, which can delay deletions in "
-                     "all buckets; see `shale admin replication "
-                     "status %s` there",
-                     from, name, name);
+                     "the %s cannot send some versions of bucket %s, which can delay %s; see "
+                     "`shale admin replication status %s` there",
+                     from, name,
+                     site_uses_cuts(run) ? "every recovery point" : "deletions in all buckets",
+                     name);
 }
 
 typedef enum err add_fn(struct site_run *run, const json_t *item, struct site_progress *progress);
@@ -155,7 +158,7 @@ static enum err add_of_standby(struct site_run *run, const json_t *item,
 static enum err add_pages(struct site_run *run, const char *operation, add_fn *add,
                           struct site_progress *out_progress)
 {
-    struct site_progress progress = {.up_to_ms = UINT64_MAX, .is_drained = true};
+    struct site_progress progress = {.up_to_ms = UINT64_MAX, .is_drained = true, .is_marked = true};
     AUTO_STRING after = mem_format("%s", "");
     do {
         json_auto_t *request = json_pack("{s:s}", "after", after);

@@ -7,7 +7,8 @@
 struct site_progress {
     uint64_t up_to_ms; /* the lowest of all buckets; 0: unknown; UINT64_MAX: there is no bucket */
     bool is_drained;
-    bool is_ahead; /* a pending change may be dated in the future */
+    bool is_marked; /* every bucket is linked, and has a mark on all that the other site lacks */
+    bool is_ahead;  /* a pending change may be dated in the future */
     uint64_t buckets;
     uint64_t unsent_deleted; /* as in struct link_report */
     struct replication_backlog backlog;

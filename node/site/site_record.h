@@ -72,6 +72,10 @@ struct site_view {
     uint64_t uncopied_access; /* SITE_ROW_ACCESS_CHANGES, or 0 if the standby has confirmed them */
     uint64_t drained;         /* of a standby: the switch of which it has everything, or 0 */
     uint64_t contacts, seen_contacts; /* site_history.h; 0 below FEATURE_SITE_HISTORY */
+    bool knows_cuts;
+    uint64_t generation; /* 0: it does not use cuts */
+    uint64_t buckets;    /* SITE_ROW_BUCKETS, read before `version` */
+    bool merges;         /* as in struct site_cuts */
 };
 /* Fill in what follows from the record and from its root and incarnation. */
 void site_view_update(struct site_view *view, const struct site_record *record);

@@ -1,7 +1,6 @@
 /* See site_removal.h. */
 #include "site_removal.h"
 
-#include "base/codec.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "meta/bucket_snapshots.h"
@@ -10,54 +9,48 @@
 #include "meta/retained.h"
 #include "meta/settings.h"
 #include "runtime/fan_out.h"
+#include "site_generations.h"
+#include "site_return.h"
 
 #include <assert.h>
 
-enum { DELETIONS_PER_STEP = 2000, DELETIONS_AT_ONCE = 32, RECORD_VERSION = 1 };
+enum { DELETIONS_PER_STEP = 2000, DELETIONS_AT_ONCE = 32 };
 
 /* --- the record --- */
 
-static void walk_discarded(struct codec *codec, struct discarded_bucket *discarded)
-{
-    codec_version(codec, RECORD_VERSION);
-    codec_u64(codec, &discarded->time_ms);
-    codec_text(codec, discarded->name, sizeof discarded->name);
-}
-
+/* Without room, the last gap grows. */
 static enum err record_discard(struct io *io, struct site_run *run, const struct bucket *bucket,
                                struct discarded_bucket *out_discarded)
 {
-    AUTO_VALUE(bytes) value = {.max = META_SETTING_BYTES_MAX};
-    struct codec codec = codec_writer(&value);
-    out_discarded->time_ms = io_wall_ms(io);
-    memcpy(out_discarded->name, bucket->name, sizeof bucket->name);
-    walk_discarded(&codec, out_discarded);
-    return meta_setting_put(io, run->meta, SETTING_SITE_DISCARD, bucket->id, NULL,
-                            bytes_slice(&value));
-}
-
-static enum err forget_discard(struct io *io, struct site_run *run, const struct bucket *bucket)
-{
-    return meta_setting_put(io, run->meta, SETTING_SITE_DISCARD, bucket->id, NULL,
-                            slice_of(NULL, 0));
+    struct discarded_bucket record;
+    TRY(meta_discarded_find(io, run->meta, bucket->id, &record));
+    record.time_ms = io_wall_ms(io);
+    memcpy(record.name, bucket->name, sizeof bucket->name);
+    if (site_uses_cuts(run)) {
+        bool is_absent =
+            record.gap_count > 0 && record.gaps[record.gap_count - 1].last == SITE_GENERATION_MAX;
+        if (!is_absent && record.gap_count < BUCKET_GAPS_MAX)
+            record.gaps[record.gap_count++].first = run->cuts.generation + 1;
+        record.gaps[record.gap_count - 1].last = SITE_GENERATION_MAX;
+    }
+    *out_discarded = record;
+    return meta_discarded_put(io, run->meta, bucket->id, record);
 }
 
 /* The link decides. The record is missing after an upgrade or a recovery. */
 enum err site_discarded_find(struct io *io, struct site_run *run, const struct bucket *bucket,
                              struct discarded_bucket *out_discarded)
 {
-    AUTO_VALUE(bytes) value = {.max = META_SETTING_BYTES_MAX};
     struct site_link link;
-    *out_discarded = (struct discarded_bucket){0};
     TRY(site_link_read(io, run, bucket, &link, NULL));
-    if (link.state != LINK_DISCARDED)
-        return OK;
-    enum err err = meta_setting_find(io, run->meta, SETTING_SITE_DISCARD, bucket->id, &value);
-    if (err != OK)
-        return err == ERR_NOT_FOUND ? record_discard(io, run, bucket, out_discarded) : err;
-    struct codec codec = codec_reader(bytes_slice(&value));
-    walk_discarded(&codec, out_discarded);
-    return codec_finish(&codec, "record of a discarded bucket");
+    TRY(meta_discarded_find(io, run->meta, bucket->id, out_discarded));
+    if (link.state == LINK_DISCARDED)
+        return out_discarded->time_ms == 0 ? record_discard(io, run, bucket, out_discarded) : OK;
+    uint32_t count = out_discarded->gap_count;
+    out_discarded->time_ms = 0;
+    out_discarded->gap_count -=
+        count > 0 && out_discarded->gaps[count - 1].last == SITE_GENERATION_MAX;
+    return OK;
 }
 
 /* --- discarding --- */
@@ -93,6 +86,9 @@ enum err site_discard_bucket(struct site_run *run, const struct bucket *bucket, 
     TRY(find_prospects(run->io, run, bucket, &prospects));
     if (bucket_is_hidden(bucket))
         return OK;
+    /* One with snapshots is emptied, which must not be part of the open cut. */
+    if (prospects.has_snapshots && site_uses_cuts(run) && !site_is_returning(run))
+        TRY(site_end_cut(run, run->cuts));
     if (prospects.has_points)
         TRY(record_discard(run->io, run, bucket, &(struct discarded_bucket){0}));
     if (!prospects.has_points || prospects.has_snapshots) /* a hidden one keeps its policy */
@@ -120,9 +116,10 @@ static bool is_retained(const struct object_lock *lock, uint64_t now_ms)
     return lock->mode == LOCK_COMPLIANCE && lock->until_ms > now_ms;
 }
 
-enum err site_delete_version(struct io *io, const struct site_options *options,
-                             const struct object *object, uint64_t sender, uint64_t read_ms)
+enum err site_delete_version(struct io *io, const struct site_run *run, const struct object *object,
+                             uint64_t sender, uint64_t read_ms)
 {
+    const struct site_options *options = &run->site->options;
     if (is_retained(&object->lock, io_wall_ms(io) - REPLICATION_TOLERANCE_MS))
         return ERR_LOCKED;
     struct received_change change = {.bucket_id = object->bucket_id,
@@ -133,6 +130,7 @@ enum err site_delete_version(struct io *io, const struct site_options *options,
                                      .sender = sender,
                                      .site = replication_site(options->gateway),
                                      .may_unlock = true,
+                                     .cut = site_uses_cuts(run) ? CUT_ERASE : CUT_NONE,
                                      .is_from_site = true};
     change.version.lock = (struct object_lock){.mode = LOCK_NONE};
     change.version.clocks.hold++;
@@ -152,7 +150,7 @@ static enum err delete_version(struct io *io, struct emptying *emptying,
     TRY(meta_version_find(io, options->meta, emptying->bucket_id, entry->key, &ref, false,
                           &object));
     return object->stamp == entry->stamp
-               ? site_delete_version(io, options, object, sender, emptying->read_ms)
+               ? site_delete_version(io, emptying->run, object, sender, emptying->read_ms)
                : OK;
 }
 
@@ -208,15 +206,21 @@ static enum err delete_bucket(struct io *io, struct site_run *run, const struct 
     if (snapshots->count > 0)
         return ERR_LOCKED;
     TRY(meta_bucket_delete(io, run->meta, slice_of_text(bucket->name)));
-    return forget_discard(io, run, bucket);
+    return meta_discarded_put(io, run->meta, bucket->id, (struct discarded_bucket){0});
 }
 
 enum err site_expire_bucket(struct io *io, struct site_run *run, const struct bucket *bucket,
-                            uint64_t before_ms)
+                            const struct point_list *points, uint64_t before_ms)
 {
     struct discarded_bucket discarded;
     assert(bucket_is_hidden(bucket));
     TRY(site_discarded_find(io, run, bucket, &discarded));
+    if (run->cuts.cut.time_ms != 0 && point_has_bucket(&run->cuts.cut, bucket->id, &discarded))
+        return OK;
+    for (uint32_t i = 0; i < points->count; i++) {
+        if (point_has_bucket(&points->of[i], bucket->id, &discarded))
+            return OK;
+    }
     return discarded.time_ms < before_ms ? delete_bucket(io, run, bucket) : OK;
 }
 
@@ -229,7 +233,7 @@ enum err site_remove_bucket(struct io *io, struct site_run *run, const struct bu
         return ERR_LOCKED;
     TRY(find_prospects(io, run, bucket, &prospects));
     TRY(find_data(io, run, bucket, &has_data));
-    if (!prospects.has_points || !has_data)
+    if (!prospects.has_points || (!has_data && !site_uses_cuts(run)))
         return delete_bucket(io, run, bucket);
     if (prospects.has_snapshots && !needs_name) {
         TRY(empty_bucket(io, bucket, &(struct emptying){.run = run, .bucket_id = bucket->id}));
@@ -276,6 +280,12 @@ enum err site_return_bucket(struct io *io, struct site_run *run, const struct bu
                             const char *name)
 {
     AUTO_STRING other = mem_format("restored%s", strchr(bucket_hidden_name(bucket).text, '-'));
+    struct discarded_bucket record;
+    TRY(meta_discarded_find(io, run->meta, bucket->id, &record));
+    if (record.gap_count > 0) {
+        record.gaps[record.gap_count - 1].last = run->cuts.former.generation;
+        TRY(meta_discarded_put(io, run->meta, bucket->id, record));
+    }
     TRY(meta_bucket_read_only_put(io, run->meta, bucket->id, false));
     TRY(site_link_write(io, run, bucket, LINK_ABSENT, 0));
     enum err err = bucket_is_hidden(bucket)
@@ -287,5 +297,6 @@ enum err site_return_bucket(struct io *io, struct site_run *run, const struct bu
     }
     TRY(err);
     log_warn("site: restored a removed bucket bucket=%s", name);
-    return forget_discard(io, run, bucket);
+    record.time_ms = 0;
+    return meta_discarded_put(io, run->meta, bucket->id, record);
 }

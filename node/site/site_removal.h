@@ -7,18 +7,13 @@
 #pragma once
 #include "site_links.h"
 
-/* SETTING_SITE_DISCARD */
-struct discarded_bucket {
-    uint64_t time_ms; /* 0: the bucket is not discarded */
-    char name[META_BUCKET_NAME_BYTES_MAX + 1];
-};
 enum err site_discarded_find(struct io *io, struct site_run *run, const struct bucket *bucket,
                              struct discarded_bucket *out_discarded);
 
 /* Delete a version of a read-only bucket as if `sender` had, despite a legal hold or GOVERNANCE
  * retention, which nobody could lift here. ERR_LOCKED: it is under COMPLIANCE retention. */
-enum err site_delete_version(struct io *io, const struct site_options *options,
-                             const struct object *object, uint64_t sender, uint64_t read_ms);
+enum err site_delete_version(struct io *io, const struct site_run *run, const struct object *object,
+                             uint64_t sender, uint64_t read_ms);
 
 enum err site_discard_bucket(struct site_run *run, const struct bucket *bucket, uint64_t link_id);
 /* A bounded step towards freeing the name of a discarded bucket. ERR_NOT_EMPTY: it needs further
@@ -27,9 +22,9 @@ enum err site_remove_bucket(struct io *io, struct site_run *run, const struct bu
                             bool needs_name);
 /* One such step for each. *out_remaining counts those that still have their name. */
 enum err site_remove_discarded(struct site_run *run, uint32_t *out_remaining);
-/* The same towards deleting a hidden bucket, if it was discarded before this time. */
+/* The same towards deleting a hidden bucket, if it was discarded before this time and no point has it. */
 enum err site_expire_bucket(struct io *io, struct site_run *run, const struct bucket *bucket,
-                            uint64_t before_ms);
+                            const struct point_list *points, uint64_t before_ms);
 /* At a settled primary: make a discarded bucket an ordinary one. If its name is taken, it gets
  * another, and admits only root. */
 enum err site_return_bucket(struct io *io, struct site_run *run, const struct bucket *bucket,

@@ -12,6 +12,16 @@ static enum err decode_removal(const struct bytes *value, struct site_removal *o
     return codec_finish(&codec, "removal of a bucket");
 }
 
+enum err site_record_removal(struct site_run *run, uint64_t link_id)
+{
+    AUTO_VALUE(bytes) value = {.max = META_SETTING_BYTES_MAX};
+    struct codec codec = codec_writer(&value);
+    codec_site_removal(&codec, &(struct site_removal){.version = run->own.version + 1,
+                                                      .removed_ms = run->own.now_ms});
+    return meta_setting_put(run->io, run->meta, SETTING_SITE_REMOVAL, link_id, NULL,
+                            bytes_slice(&value));
+}
+
 enum err site_ask_removal(struct site_copy *copy, uint64_t link_id, bool is_replaced,
                           bool *out_is_removed)
 {
@@ -66,6 +76,10 @@ enum err site_serve_removal(struct site_run *run, const json_t *request, json_t 
     if (err != OK)
         return err == ERR_NOT_FOUND ? OK : err;
     TRY(decode_removal(&value, &removal));
+    if (site_uses_cuts(run)) { /* the points that need the bucket keep it */
+        site_set(response, "due", json_true());
+        return OK;
+    }
     if (site_flag(request, "is_replaced"))
         disregard_later_buckets(run, &removal);
     TRY(advance_barrier(run));

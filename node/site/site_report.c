@@ -60,6 +60,8 @@ json_t *site_report_json(const struct site_report *report)
                              "peer_settled", report->is_peer_settled, "problems",
                              site_problems_json(&report->problems), "obstacle",
                              site_message_json(report->obstacle, SITE_PROBLEM_BYTES_MAX));
+    site_set(json, "waiting_for",
+             site_message_json(report->lag.waiting_for, sizeof report->lag.waiting_for));
     site_set_number(json, "problem_count", report->problems.count);
     for (size_t i = 0; i < sizeof NUMBERS / sizeof NUMBERS[0]; i++) {
         uint64_t number = 0;
@@ -82,6 +84,8 @@ void site_report_parse(const json_t *json, struct site_report *out_report)
     }
     (void)snprintf(out_report->obstacle, sizeof out_report->obstacle, "%s",
                    site_text(json, "obstacle")); /* a long one is cut */
+    (void)snprintf(out_report->lag.waiting_for, sizeof out_report->lag.waiting_for, "%s",
+                   site_text(json, "waiting_for")); /* likewise */
     const json_t *texts = json_object_get(json, "problems");
     for (size_t i = 0; i < json_array_size(texts); i++) {
         const char *text = json_string_value(json_array_get(texts, i));

@@ -8,6 +8,7 @@
 #include "s3/acl.h"
 #include "s3/lifecycle.h"
 #include "site_removal.h"
+#include "site_return.h"
 #include "snapshot_status.h"
 
 enum { KEYS_AT_ONCE = 64 };
@@ -34,7 +35,7 @@ enum err site_require_restored(struct site_run *run, enum restore_stage tolerate
     struct point_settings settings;
     TRY(meta_point_settings_find(run->io, run->meta, &settings));
     enum restore_stage stage = site_restore_stage(run, &settings);
-    if (stage != STAGE_NONE && stage != tolerated)
+    if ((stage != STAGE_NONE && stage != tolerated) || site_is_returning(run))
         return site_refuse(run, "this site is returning to a recovery point; wait for that to end");
     return OK;
 }
@@ -45,7 +46,7 @@ enum err site_restore_holds_peer(struct site_run *run, bool *out_holds)
     struct point_settings settings;
     TRY(meta_point_settings_find(run->io, run->meta, &settings));
     uint64_t now_ms = io_wall_ms(run->io);
-    *out_holds = site_is_restoring(run, &settings) ||
+    *out_holds = site_is_returning(run) || site_is_restoring(run, &settings) ||
                  (site_restore_stage(run, &settings) == STAGE_WAITING &&
                   now_ms < settings.restore_ms + REPLICATION_TOLERANCE_MS &&
                   settings.restore_ms < now_ms + 2 * (uint64_t)REPLICATION_TOLERANCE_MS);
@@ -91,7 +92,8 @@ enum err site_restore_prepare(struct io *io, struct site_run *run, const struct 
     struct point_settings settings;
     uint32_t count = 0;
     TRY(meta_point_settings_find(io, run->meta, &settings));
-    if (!site_is_restoring(run, &settings))
+    if (!site_is_restoring(run, &settings) &&
+        !(site_is_returning(run) && run->cuts.wanted.is_chosen))
         return OK;
     TRY(snapshot_config_find(io, run->meta, bucket->id, BUCKET_CONFIG_LIFECYCLE, &stored));
     TRY(disable_expirations(bytes_slice(&stored), &disabled, &count));
@@ -117,6 +119,7 @@ struct batch {
     struct meta_client *meta;
     struct restore_cursor *cursor;
     const struct list_page *page;
+    uint64_t end_ms; /* later ones are undo records */
     bool blocks_public_acls;
     bool is_last_key_done;
     enum err err;
@@ -159,7 +162,7 @@ static void restore_key(struct io *io, uint32_t first, void *context)
     for (uint32_t i = first; batch->err == OK && i < count && slice_equal(entries[i].key, key);
          i++) {
         struct retained_stamp stamp;
-        if (!retained_stamp_decode(entries[i].stamp, &stamp) ||
+        if (!retained_stamp_decode(entries[i].stamp, &stamp) || stamp.time_ms > batch->end_ms ||
             !is_since(io, stamp.time_ms, batch->cursor->time_ms))
             continue;
         enum err err = restore_copy(io, batch, &entries[i]);
@@ -185,6 +188,7 @@ static enum err restore_page(struct site_run *run, struct restore_cursor *cursor
     TRY(snapshot_config_find(io, batch.meta, query.bucket_id, BUCKET_CONFIG_PUBLIC_ACCESS, &block));
     TRY(meta_preserved_list(io, batch.meta, &query, &page));
     batch.page = page;
+    batch.end_ms = site_uses_cuts(run) ? run->cuts.copies_end_ms : UINT64_MAX;
     batch.blocks_public_acls = bucket_setting_blocks_public_acls(bytes_slice(&block));
     TRY(fan_out(io, page->count, KEYS_AT_ONCE, restore_key, &batch));
     TRY(batch.err);
@@ -209,7 +213,7 @@ static enum err return_if_removed(struct io *io, struct site_run *run, const str
     const struct comeback *comeback = context;
     struct discarded_bucket discarded;
     TRY(site_discarded_find(io, run, bucket, &discarded));
-    if (!is_since(io, discarded.time_ms, comeback->time_ms) ||
+    if (discarded.gap_count > 0 || !is_since(io, discarded.time_ms, comeback->time_ms) ||
         bucket->created_ms > comeback->created_ms_max)
         return OK;
     TRY(site_restore_prepare(io, run, bucket));
@@ -239,7 +243,7 @@ static enum err end_pass(struct site_run *run, const struct point_settings *sett
     struct point_settings after = *settings;
     *cursor = (struct restore_cursor){0};
     TRY(err);
-    bool is_first = site_is_restoring(run, settings);
+    bool is_first = site_is_restoring(run, settings) && !site_uses_cuts(run);
     after.restore_ms = is_first ? io_wall_ms(run->io) + REPLICATION_TOLERANCE_MS : 0;
     after.restore_stage = is_first ? STAGE_WAITING : STAGE_NONE;
     log_info("site: returned to a recovery point name=%s",
@@ -252,6 +256,8 @@ enum err site_restore_step(struct site_run *run, const struct point_settings *se
                            struct restore_cursor *cursor)
 {
     enum err err = OK;
+    if (site_is_returning(run))
+        return ERR_FENCED;
     if (cursor->time_ms != settings->restore_ms) {
         *cursor = (struct restore_cursor){.time_ms = settings->restore_ms};
         /* Settling would put back the links that it has read. */

@@ -5,6 +5,7 @@
 #include "meta/features.h"
 #include "meta/lost_found_bucket.h"
 #include "runtime/fan_out.h"
+#include "site_generations.h"
 #include "site_history.h"
 #include "site_points.h"
 #include "site_role.h"
@@ -37,10 +38,26 @@ static enum err read_row(struct site_run *run, enum site_row row, struct bytes *
     return err == ERR_NOT_FOUND ? OK : err;
 }
 
+static void adopt_cuts(struct site_run *run)
+{
+    run->own.knows_cuts = level_has(run->level, FEATURE_SITE_CUTS);
+    run->own.generation = site_uses_cuts(run) ? run->cuts.generation : 0;
+    run->own.merges = run->cuts.merges;
+}
+
+enum err site_cuts_store(struct site_run *run, const struct site_cuts *cuts)
+{
+    TRY(meta_site_cuts_replace(run->io, run->meta, &run->cuts, cuts));
+    run->cuts = *cuts;
+    adopt_cuts(run);
+    return OK;
+}
+
 static void adopt_record(struct site_run *run)
 {
     const struct site_record *record = &run->record;
     site_view_update(&run->own, record);
+    adopt_cuts(run);
     meta_client_free(run->meta);
     run->meta = meta_client_with_token(run->site->options.meta, record->token);
 }
@@ -53,6 +70,8 @@ static enum err read_view(struct site_run *run)
     TRY(replication_recoveries_find(run->io, options->gateway, &run->recoveries));
     run->own.incarnation = run->recoveries;
     run->own.now_ms = io_wall_ms(run->io);
+    TRY(meta_site_cuts_find(run->io, options->meta, &run->cuts));
+    TRY(meta_site_number(run->io, options->meta, SITE_ROW_BUCKETS, &run->own.buckets));
     return meta_site_number(run->io, options->meta, SITE_ROW_VERSION, &run->own.version);
 }
 
@@ -134,6 +153,7 @@ enum err site_run_react(struct site_run *run, const struct site_view *peer, bool
 {
     struct site_report report;
     TRY(site_report_load(run, &report));
+    TRY(site_adopt_cuts(run, peer));
     struct site_contact contact = {.own = run->own,
                                    .peer = *peer,
                                    .copied_version = report.lag.copied_version,

@@ -3,6 +3,7 @@
 #include "base/mem.h"
 #include "gateway/pending_writes.h"
 #include "gateway/replication_identity.h"
+#include "meta/recovery_points.h"
 #include "meta/settings.h"
 #include "runtime/task.h"
 #include "site.h"
@@ -33,6 +34,7 @@ struct site_run {
     struct bytes stored;
     struct meta_client *meta; /* with the record's token, so it fails once that has changed */
     struct site_view own;
+    struct site_cuts cuts;
     uint32_t level;         /* of features */
     uint64_t recoveries;    /* for replication_peer_of */
     uint64_t contacts_root; /* own.root when own.contacts was stored */
@@ -44,6 +46,14 @@ struct site_run {
 };
 void site_run_free(struct site_run *run);
 DEFINE_AUTO(site_run, site_run_free)
+/* Otherwise the pair has the protocol of format 12. */
+static inline bool site_uses_cuts(const struct site_run *run)
+{
+    return run->cuts.pair_id != 0 && run->cuts.pair_id == run->record.pair_id;
+}
+/* Replace run->cuts. ERR_PRECONDITION: they have changed. */
+enum err site_cuts_store(struct site_run *run, const struct site_cuts *cuts);
+
 /* One read, whereas site_run_new takes several. */
 enum err site_is_paired(struct io *io, struct site *site, bool *out_paired);
 /* Read the record. Errors: meta/client.h. */

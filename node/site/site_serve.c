@@ -4,6 +4,7 @@
 #include "base/secret_file.h"
 #include "gateway/site_key.h"
 #include "s3/xml.h"
+#include "site_cuts.h"
 #include "site_keys.h"
 #include "site_progress.h"
 
@@ -44,6 +45,8 @@ static const struct operation {
     {"page", site_serve_page, FOR_STANDBY, BY_KEY},
     {"copied", site_serve_copied, FOR_STANDBY, BY_KEY},
     {"progress", site_serve_progress, FOR_STANDBY, BY_KEY},
+    {"open", site_serve_open, FOR_STANDBY, BY_KEY},
+    {"cut", site_serve_cut, FOR_STANDBY, BY_KEY},
     {"unsent", site_serve_progress, FOR_PEER, BY_KEY},
     {"link", site_serve_link, FOR_STANDBY, BY_KEY},
     {"adopt", site_serve_adopt, FOR_STANDBY, BY_KEY},

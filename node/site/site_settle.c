@@ -5,7 +5,9 @@
 #include "meta/bucket_snapshots.h"
 #include "meta/install.h"
 #include "site_copy.h"
+#include "site_generations.h"
 #include "site_points.h"
+#include "site_return.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -66,7 +68,10 @@ static enum err settle_bucket(struct io *io, struct site_run *run, const struct 
     TRY(site_link_read(io, run, bucket, &link, NULL));
     if (phase == PHASE_LEAVING)
         link.state = LINK_ABSENT;
-    if (phase == PHASE_STEPPING_DOWN && link.state != LINK_DISCARDED)
+    TRY(site_enter_bucket(io, run, bucket));
+    if (site_is_returning(run))
+        TRY(site_return_objects(io, run, bucket));
+    if (phase == PHASE_STEPPING_DOWN && !site_uses_cuts(run) && link.state != LINK_DISCARDED)
         TRY(save_bucket(io, run, bucket));
     TRY(site_link_write(io, run, bucket, link.state, link.id));
     bool is_writable = site_phase_may_write(phase) && link.state != LINK_DISCARDED;
@@ -75,12 +80,21 @@ static enum err settle_bucket(struct io *io, struct site_run *run, const struct 
     return is_writable ? set_read_only(io, run, bucket, false) : OK;
 }
 
+enum err site_close_buckets(struct site_run *run)
+{
+    return site_visit_all(run, close_bucket, NULL);
+}
+
 enum err site_settle(struct site_run *run)
 {
     struct site_record *record = &run->record;
     if (!site_phase_may_write(record->phase))
-        TRY(site_visit_all(run, close_bucket, NULL));
+        TRY(site_close_buckets(run));
+    TRY(site_enter_begin(run));
+    enum err err = site_is_returning(run) ? site_return_buckets(run) : OK;
     TRY(site_visit_all(run, settle_bucket, NULL));
+    TRY(err);
+    TRY(site_enter_end(run));
     if (site_role(record) == SITE_LEAVING) {
         for (enum site_row row = SITE_ROW_VERSION; row <= SITE_ROW_CONTACTS; row++)
             TRY(meta_setting_put(run->io, run->meta, SETTING_SITE, row, NULL, slice_of(NULL, 0)));

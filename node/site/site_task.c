@@ -4,7 +4,9 @@
 #include "base/text.h"
 #include "meta/features.h"
 #include "site_copy.h"
+#include "site_cuts.h"
 #include "site_extras.h"
+#include "site_generations.h"
 #include "site_history.h"
 #include "site_keys.h"
 #include "site_links.h"
@@ -22,11 +24,14 @@ enum {
     ROUND_MS = 1000,
     SWITCH_ROUND_MS = 100, /* while clients cannot write at either site */
     UNPAIRED_MS = 5000,
-    PAUSE_FACTOR = 3,        /* with many buckets, rounds take at most a quarter of the time */
+    PAUSE_FACTOR = 3,
     PAUSE_MS_PER_BUCKET = 5, /* at most, or a round that only waited would delay the next */
     PAUSE_MS_MAX = 30000,
     STORE_MS = 2000,
     FORGET_S = 3600,
+    WATCH_S = 15,
+    QUICK_ROUNDS = 3,   /* after a change of the buckets, to find a moment without one */
+    STUCK_ROUNDS = 20,  /* with a problem, after which cuts no longer wait for all offers */
     ACCESS_CACHE_S = 5, /* other hosts can use a removed key for so long (I144) */
 };
 
@@ -51,9 +56,17 @@ struct tenure {
     uint64_t greeted_ns;     /* just before the last greeting */
     int64_t clock_offset_ms; /* of the wall clock from the monotonic one */
     struct site_rounds rounds;
+    struct cut_follower follower;
+    uint32_t stuck_rounds, quick_rounds;
+    uint64_t peer_buckets; /* in the last round */
+
+    uint64_t watch_ns, watched, watched_incarnation; /* for tend_ranges */
+    /* With cuts, not every round reads the links of all buckets. */
+    uint64_t links_due_ns;
+    struct site_problems link_problems;
     uint64_t forget_ns; /* for site_forget_removals */
     /* The last complete copy. */
-    bool has_copy;
+    bool has_copy, has_buckets;
     struct site_view copied_own, copied_peer;
     uint32_t copied_level; /* it has left out the settings that need a higher one */
     /* The primary's changes of access that are copied but not confirmed, if `changes` is set. */
@@ -137,9 +150,12 @@ static enum err copy_settings(struct site_run *run, struct tenure *tenure,
         return OK;
     struct site_copy copy = {.run = run,
                              .follows_recovery = record->peer_root != peer->root,
+                             .sets_aside = site_uses_cuts(run) && site_flags(record).has_unsent &&
+                                           run->cuts.former.is_pinned && !peer->merges,
                              .has_removal_log = peer->contacts != 0};
     tenure->has_copy = tenure->has_no_discarded = tenure->has_no_unsent = false;
     enum err err = site_copy_all(&copy);
+    tenure->has_buckets = copy.has_buckets;
     if (copy.has_access)
         note_access(run, tenure, peer);
     TRY(err);
@@ -152,6 +168,15 @@ static enum err copy_settings(struct site_run *run, struct tenure *tenure,
     return site_flags(record).has_old_users ? site_run_apply(run, ON_USERS_COPIED, NULL) : OK;
 }
 
+static void set_time(struct tenure *tenure, struct site_moment up_to)
+{
+    if (up_to.peer_ms == 0)
+        return;
+    uint64_t begun_ms = up_to.own_ns / IO_NS_PER_MS + (uint64_t)tenure->clock_offset_ms;
+    tenure->report.lag.up_to_ms = begun_ms - REPLICATION_TOLERANCE_MS;
+    tenure->report.peer_up_to_ms = up_to.peer_ms;
+}
+
 static void advance_time(struct site_run *run, struct tenure *tenure, const struct site_view *peer,
                          const struct site_progress *progress)
 {
@@ -162,11 +187,7 @@ static void advance_time(struct site_run *run, struct tenure *tenure, const stru
     site_rounds_extend(&tenure->rounds, up_to_ms, progress->unsent_deleted,
                        peer->now_ms + (io_now_ns(run->io) - tenure->greeted_ns) / IO_NS_PER_MS);
     struct site_round round = site_rounds_complete(&tenure->rounds, up_to_ms);
-    if (round.peer_ms == 0)
-        return;
-    uint64_t begun_ms = round.begun_ns / IO_NS_PER_MS + (uint64_t)tenure->clock_offset_ms;
-    tenure->report.lag.up_to_ms = begun_ms - REPLICATION_TOLERANCE_MS;
-    tenure->report.peer_up_to_ms = round.peer_ms;
+    set_time(tenure, (struct site_moment){round.begun_ns, round.peer_ms});
 }
 
 static enum err search_extras(struct site_run *run, struct tenure *tenure)
@@ -176,6 +197,71 @@ static enum err search_extras(struct site_run *run, struct tenure *tenure)
     if (has_begun) {
         tenure->has_no_unsent = false;
         tenure->sent_incarnation = tenure->drained = tenure->report.lag.up_to_ms = 0;
+    }
+    return err;
+}
+
+/* With many buckets, a sweep over them takes at most a quarter of the time. */
+static uint64_t pause_after_ms(struct io *io, const struct tenure *tenure, uint64_t begun_ns)
+{
+    uint64_t pause_ms = PAUSE_FACTOR * (io_now_ns(io) - begun_ns) / IO_NS_PER_MS;
+    uint64_t pause_ms_max = PAUSE_MS_PER_BUCKET * tenure->report.lag.buckets;
+    pause_ms = pause_ms < pause_ms_max ? pause_ms : pause_ms_max;
+    return pause_ms < PAUSE_MS_MAX ? pause_ms : PAUSE_MS_MAX;
+}
+
+static enum err read_links(struct site_run *run, struct tenure *tenure,
+                           const struct site_view *peer, struct site_progress *out_progress)
+{
+    uint64_t begun_ns = io_now_ns(run->io);
+    struct site_problems others = run->problems;
+    run->problems = (struct site_problems){0};
+    enum err err = site_progress_of_primary(run, out_progress);
+    tenure->link_problems = run->problems;
+    run->problems = others;
+    TRY(err);
+    set_backlog(&tenure->report.lag, out_progress);
+    tenure->links_due_ns =
+        io_now_ns(run->io) + pause_after_ms(run->io, tenure, begun_ns) * IO_NS_PER_MS;
+    if (out_progress->is_marked && tenure->has_buckets)
+        site_cuts_note_linked(run, &tenure->follower, peer);
+    return OK;
+}
+
+static enum err follow_cuts(struct site_run *run, struct tenure *tenure,
+                            const struct site_view *peer)
+{
+    struct site_progress progress = {0};
+    struct site_lag *lag = &tenure->report.lag;
+    if (site_flags(&run->record).needs_review || !run->record.is_settled)
+        tenure->has_buckets = false;
+    if (peer->buckets != tenure->peer_buckets)
+        tenure->quick_rounds = QUICK_ROUNDS;
+    tenure->peer_buckets = peer->buckets;
+    if (io_now_ns(run->io) + ROUND_MS * IO_NS_PER_MS >= tenure->links_due_ns ||
+        peer->role == SITE_SWITCHING)
+        TRY(read_links(run, tenure, peer, &progress));
+    site_problems_merge(&run->problems, "", &tenure->link_problems);
+    struct cut_round round = {
+        .peer = peer,
+        .greeted = {tenure->greeted_ns, peer->now_ms - REPLICATION_TOLERANCE_MS},
+        .has_offered = tenure->sent_incarnation == run->own.incarnation,
+        .is_stuck = tenure->stuck_rounds >= STUCK_ROUNDS};
+    tenure->stuck_rounds =
+        tenure->report.obstacle[0] != '\0' && !peer->is_forced ? tenure->stuck_rounds + 1 : 0;
+    enum err err = site_cuts_follow(run, &tenure->follower, &round);
+    (void)snprintf(lag->waiting_for, sizeof lag->waiting_for, "%s",
+                   round.waiting_for != NULL ? round.waiting_for : ""); /* it fits */
+    tenure->drained = 0;
+    if (tenure->has_copy)
+        lag->copied_version = peer->version;
+    if (!tenure->has_copy || !run->site->data.is_checked || run->site->data.unreadable > 0)
+        return err;
+    set_time(tenure, round.up_to);
+    if (round.is_current && round.has_offered && progress.is_drained &&
+        peer->role == SITE_SWITCHING && peer->is_settled) {
+        tenure->drained = peer->switch_id;
+        tenure->drained_incarnation = run->own.incarnation;
     }
     return err;
 }
@@ -193,6 +279,8 @@ static enum err follow_primary(struct site_run *run, struct tenure *tenure,
     TRY(note(run, "confirm the copy of the users", confirm_access(run, tenure)));
     if (peer->is_complete)
         TRY(search_extras(run, tenure));
+    if (site_uses_cuts(run))
+        return follow_cuts(run, tenure, peer);
     TRY(site_progress_of_primary(run, &progress));
     set_backlog(&tenure->report.lag, &progress);
     if (!progress.is_ahead)
@@ -252,7 +340,7 @@ static enum err work_as_standby(struct site_run *run, struct tenure *tenure,
 static enum err check_completeness(struct site_run *run, const struct site_view *peer)
 {
     bool is_drained = false;
-    if (run->record.phase == PHASE_PRIMARY && !run->own.is_complete && !run->own.is_recovered &&
+    if (!run->own.is_forced && !run->own.is_complete && !run->own.is_recovered &&
         peer->is_settled && peer->contacts != 0 && level_has(run->level, FEATURE_SITE_HISTORY))
         TRY(site_progress_of_standby(run, &is_drained));
     return is_drained ? site_run_apply(run, ON_ALL_RECEIVED, NULL) : OK;
@@ -338,6 +426,20 @@ static enum err remove_discarded(struct site_run *run, struct tenure *tenure)
     return OK;
 }
 
+/* A range that is down must not stop the rest of the round. */
+static enum err tend_ranges(struct site_run *run, struct tenure *tenure)
+{
+    if (io_now_ns(run->io) < tenure->watch_ns &&
+        tenure->watched_incarnation == run->own.incarnation)
+        return OK;
+    tenure->watch_ns = io_now_ns(run->io) + WATCH_S * IO_NS_PER_S;
+    tenure->watched_incarnation = run->own.incarnation;
+    enum err err = site_reenter(run);
+    if (err == OK && site_role_leads(run->own.role))
+        err = site_cuts_watch(run, &tenure->watched);
+    return err == ERR_TIMEOUT ? OK : note(run, "begin a generation", err);
+}
+
 /* Every failure of the standby's work is already a problem of the run, or ends the tenure. */
 static enum err work(struct site_run *run, struct tenure *tenure, struct site_view *peer)
 {
@@ -346,6 +448,9 @@ static enum err work(struct site_run *run, struct tenure *tenure, struct site_vi
     TRY(note(run, "reach the other site", greet(run, tenure, peer, &response)));
     if (run->record.since_ms != since_ms)
         return OK;
+    if (site_must_enter(run) && run->record.is_settled)
+        return site_run_apply(run, ON_RENEW, NULL);
+    TRY(tend_ranges(run, tenure));
     TRY(note(run, "exchange keys", site_keys_upgrade(run, peer)));
     if (site_role(&run->record) == SITE_STANDBY)
         TRY(work_as_standby(run, tenure, peer));
@@ -465,15 +570,17 @@ static enum err step(struct io *io, struct task *task)
     struct site_view peer = {0};
     enum err err = run_round(run, tenure, &peer);
     set_gauges(worker, site_role(&run->record) != SITE_NONE ? run : NULL);
-    uint64_t pause_ms = PAUSE_FACTOR * (io_now_ns(io) - begun_ns) / IO_NS_PER_MS;
-    uint64_t pause_ms_max = PAUSE_MS_PER_BUCKET * tenure->report.lag.buckets;
-    pause_ms = pause_ms < pause_ms_max ? pause_ms : pause_ms_max;
+    bool paces_itself = site_uses_cuts(run) && tenure->has_copy && tenure->has_no_unsent;
+    uint64_t pause_ms = paces_itself ? 0 : pause_after_ms(io, tenure, begun_ns);
     if (err != OK)
         tenure->token = 0;
     else if (peer.role == SITE_SWITCHING || (peer.role != SITE_NONE && run->record.offer != 0))
         task->pause_ms = run->problems.count == 0 ? SWITCH_ROUND_MS : ROUND_MS;
     else if (peer.role != SITE_NONE && pause_ms > ROUND_MS)
-        task->pause_ms = pause_ms < PAUSE_MS_MAX ? pause_ms : PAUSE_MS_MAX;
+        task->pause_ms = pause_ms;
+    else if (tenure->quick_rounds > 0 && run->cuts.cut.time_ms == 0)
+        task->pause_ms = SWITCH_ROUND_MS;
+    tenure->quick_rounds -= tenure->quick_rounds > 0;
     /* A command or the peer has changed the record, and the next round follows it. */
     return err == ERR_FENCED || err == ERR_PRECONDITION ? task_skip(task) : err;
 }

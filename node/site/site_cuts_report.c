@@ -1,0 +1,99 @@
+/* What an operator sees of the points that cuts have left; see site_cuts.h. */
+#include "site_cuts.h"
+
+#include "meta/retained.h"
+#include "site_exposure.h"
+#include "site_return.h"
+
+static json_t *describe_point(const struct site_run *run, const struct recovery_point *point)
+{
+    if (point == NULL || point->generation == 0)
+        return json_null();
+    return json_pack("{s:o, s:s, s:b, s:b}", "time", site_exact_time_json(point->time_ms), "name",
+                     point_name_of(point->time_ms).text, "exact", site_point_is_exact(run, point),
+                     "set_aside", point->is_pinned);
+}
+
+static enum err summarize(struct site_run *run, const struct point_list *points, json_t *summary)
+{
+    struct site_report report;
+    TRY(site_report_load(run, &report));
+    json_t *aside = json_array();
+    site_set(summary, "set_aside", aside);
+    site_set(summary, "newest", describe_point(run, point_list_at(points, UINT64_MAX)));
+    site_set(summary, "waiting_for",
+             report.lag.waiting_for[0] != '\0'
+                 ? site_message_json(report.lag.waiting_for, sizeof report.lag.waiting_for)
+                 : json_null());
+    if (points->count == 0 || !points->of[0].ends_copies)
+        site_set(summary, "oldest",
+                 site_exact_time_json(points->count > 0 ? points->of[0].time_ms : 0));
+    for (uint32_t i = 0; i < points->count; i++) {
+        const struct recovery_point *point = &points->of[i];
+        if (point->is_pinned)
+            (void)json_array_append_new(aside,
+                                        describe_point(run, point)); /* only memory can fail */
+        if (site_is_returning(run) && point->generation == run->cuts.wanted.point)
+            site_set(summary, "restoring", site_exact_time_json(point->time_ms));
+    }
+    return OK;
+}
+
+enum err site_cuts_status(struct site_run *run, json_t *summary)
+{
+    AUTO_VALUE(point_list) points = {0};
+    TRY(meta_point_list(run->io, run->meta, &points));
+    if (site_is_returning(run))
+        site_problem(run, "the return to a recovery point is not complete, so buckets can show a "
+                          "mixed state; keep clients away until it is");
+    if (run->cuts.has_exposed && !run->cuts.is_standby)
+        TRY(site_find_exposed(run, &(bool){false}));
+    return summarize(run, &points, summary);
+}
+
+static enum err describe_promotion(struct site_run *run, uint64_t time_ms, json_t *response)
+{
+    struct recovery_point point;
+    uint64_t changes = 0, now_ms = io_wall_ms(run->io);
+    TRY(site_choose_point(run, time_ms, &point));
+    json_t *buckets = json_array();
+    json_t *promotion =
+        json_pack("{s:o, s:o}", "point", describe_point(run, &point), "buckets", buckets);
+    site_set(response, "promotion", promotion);
+    enum err err =
+        point.generation != 0 ? site_return_describe(run, &point, buckets, &changes) : OK;
+    if (err == ERR_TIMEOUT)
+        site_set(response, "complete", json_false());
+    site_set_number(
+        promotion, "age_seconds",
+        point.generation != 0 && now_ms > point.time_ms ? (now_ms - point.time_ms) / 1000 : 0);
+    site_set_number(promotion, "changes", changes);
+    return err == ERR_TIMEOUT ? OK : err;
+}
+
+enum err site_cuts_list(struct site_run *run, uint64_t since_ms, json_t *response)
+{
+    AUTO_VALUE(point_list) points = {0};
+    TRY(meta_point_list(run->io, run->meta, &points));
+    TRY(summarize(run, &points, response));
+    json_t *listed = json_array();
+    site_set(response, "points", listed);
+    for (uint32_t i = 0; i < points.count; i++)
+        (void)json_array_append_new(listed,
+                                    describe_point(run, &points.of[i])); /* only memory can fail */
+    return describe_promotion(run, since_ms, response);
+}
+
+enum err site_find_set_aside(struct site_run *run, struct slice name,
+                             struct recovery_point *out_point)
+{
+    AUTO_VALUE(point_list) points = {0};
+    TRY(meta_point_list(run->io, run->meta, &points));
+    for (uint32_t i = 0; i < points.count; i++) {
+        *out_point = points.of[i];
+        if (out_point->is_pinned && slice_equal_text(name, point_name_of(out_point->time_ms).text))
+            return OK;
+    }
+    return site_refuse(run,
+                       "no point of that name is set aside; `shale admin site points` lists them");
+}

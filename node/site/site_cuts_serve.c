@@ -1,0 +1,123 @@
+/* The primary's side of a cut; see site_cuts.h. */
+#include "site_cuts.h"
+
+#include "base/log.h"
+#include "gateway/replication_identity.h"
+#include "site_generations.h"
+#include "site_links.h"
+
+static bool is_ready(const struct site_run *run, const json_t *request)
+{
+    return site_uses_cuts(run) && !site_must_enter(run) && !run->own.is_forced &&
+           site_id(request, "incarnation") == run->own.incarnation;
+}
+
+/* The root stores the number first, so a repeated or delayed request opens nothing. */
+enum err site_serve_open(struct site_run *run, const json_t *request, json_t *response)
+{
+    struct site_cuts cuts = run->cuts;
+    uint64_t buckets = 0;
+    bool is_whole = false;
+    cuts.generation = site_number(request, "cut");
+    if (!is_ready(run, request) || cuts.generation <= run->cuts.generation)
+        return OK;
+    TRY(site_next_generation(run, cuts.generation, &(uint64_t){0})); /* checks it */
+    TRY(site_cuts_store(run, &cuts));
+    enum err err = meta_cut_open(run->io, run->site->options.meta, cuts.generation, &is_whole);
+    TRY(err == ERR_STALE ? OK : err);
+    TRY(meta_site_number(run->io, run->meta, SITE_ROW_BUCKETS, &buckets));
+    site_set(response, "whole", json_boolean(is_whole));
+    site_set(response, "buckets", site_id_json(buckets));
+    return OK;
+}
+
+static enum err count_paused(struct site_run *run, const struct cut_survey *survey,
+                             uint32_t *out_count)
+{
+    *out_count = 0;
+    for (uint32_t i = 0; i < survey->sending_count && i < CUT_BUCKETS_LISTED; i++) {
+        struct site_link link;
+        TRY(site_link_read(run->io, run, &(struct bucket){.id = survey->sending[i]}, &link, NULL));
+        *out_count += link.is_paused && run->record.is_settled;
+    }
+    return OK;
+}
+
+/* What is left of the cut. */
+enum err site_serve_cut(struct site_run *run, const json_t *request, json_t *response)
+{
+    uint64_t cut = site_number(request, "cut");
+    struct cut_survey survey;
+    uint32_t paused = 0;
+    if (!is_ready(run, request) || cut > SITE_GENERATION_MAX)
+        return OK;
+    TRY(meta_cut_survey(run->io, run->site->options.meta, cut, &survey));
+    TRY(count_paused(run, &survey, &paused));
+    const struct {
+        const char *name;
+        bool value;
+    } flags[] = {
+        {"ready", true},
+        {"open", !survey.is_closed},
+        {"broken", survey.is_broken},
+        {"partial", survey.is_partial},
+        {"renaming", survey.is_renaming},
+        {"sending", survey.sending_count > paused},
+        {"paused", paused > 0},
+        {"failed", survey.has_failed},
+        {"skipped", survey.has_skipped},
+        {"later", survey.has_later},
+    };
+    for (size_t i = 0; i < sizeof flags / sizeof flags[0]; i++)
+        site_set(response, flags[i].name, json_boolean(flags[i].value));
+    site_set_number(response, "generation",
+                    survey.generation > run->cuts.generation ? survey.generation
+                                                             : run->cuts.generation);
+    return OK;
+}
+
+static struct undo_request held_rows_of(const struct bucket *bucket)
+{
+    return (struct undo_request){.action = UNDO_RELEASE,
+                                 .bucket_id = bucket->id,
+                                 .from = GENERATION_HELD - 1,
+                                 .to = GENERATION_HELD};
+}
+
+static enum err find_held(struct io *io, struct site_run *run, const struct bucket *bucket,
+                          void *has_any)
+{
+    struct undo_request request = held_rows_of(bucket);
+    struct undo_count count;
+    TRY(meta_undo_count(io, run->site->options.meta, &request, 1, &count));
+    *(bool *)has_any |= count.records > 0;
+    return OK;
+}
+
+static enum err release_held(struct io *io, struct site_run *run, const struct bucket *bucket,
+                             void *context)
+{
+    (void)context;
+    struct undo_request request = held_rows_of(bucket);
+    bool has_any = false;
+    TRY(find_held(io, run, bucket, &has_any));
+    return has_any ? meta_undo_run(io, run->site->options.meta, &request) : OK;
+}
+
+enum err site_cuts_watch(struct site_run *run, uint64_t *suspect)
+{
+    const struct site_options *options = &run->site->options;
+    struct cut_survey survey;
+    bool holds_space = false, is_old = *suspect == run->cuts.generation;
+    *suspect = run->cuts.generation;
+    if (!site_uses_cuts(run) || site_must_enter(run) || !is_old)
+        return OK;
+    TRY(meta_cut_survey(run->io, options->meta, 0, &survey));
+    if (options->lacks_space(run->io, options->context))
+        TRY(site_visit_all(run, find_held, &holds_space));
+    if (!holds_space && (!survey.is_announced || survey.generation > run->cuts.generation))
+        return OK;
+    log_warn("site: abandoning the open cut cause=%s", holds_space ? "space" : "interrupted");
+    TRY(site_end_cut(run, run->cuts));
+    return holds_space ? site_visit_all(run, release_held, NULL) : OK;
+}

@@ -1,0 +1,157 @@
+/* See site_exposure.h. */
+#include "site_exposure.h"
+
+#include "base/encode.h"
+#include "base/log.h"
+#include "base/mem.h"
+#include "meta/settings.h"
+#include "snapshot_status.h"
+
+#define STATEMENT_ID "UntilSiteResume"
+
+struct stored_policy {
+    struct bytes stored;
+    struct slice dialect; /* what precedes the document */
+    json_t *document;
+    json_t *statements; /* an array, which the document owns */
+    size_t own;         /* the index of the statement, or SIZE_MAX */
+};
+
+static void stored_policy_deinit(struct stored_policy *policy)
+{
+    bytes_deinit(&policy->stored);
+    json_decref(policy->document);
+}
+
+static enum err load(struct io *io, struct site_run *run, const struct bucket *bucket,
+                     struct stored_policy *policy)
+{
+    *policy =
+        (struct stored_policy){.stored = {.max = META_BUCKET_CONFIG_BYTES_MAX}, .own = SIZE_MAX};
+    TRY(snapshot_config_find(io, run->meta, bucket->id, BUCKET_CONFIG_POLICY, &policy->stored));
+    struct slice text = bytes_slice(&policy->stored);
+    policy->dialect = slice_first(text, slice_find(text, '{'));
+    text = slice_skip(text, policy->dialect.bytes);
+    policy->document = text.bytes > 0 ? json_loadb((const char *)text.data, text.bytes, 0, NULL)
+                                      : json_pack("{s:s}", "Version", "2012-10-17");
+    if (policy->document == NULL)
+        return FAIL(ERR_CORRUPT, "malformed bucket policy bucket=%s", bucket->name);
+    json_t *statement = json_object_get(policy->document, "Statement");
+    if (!json_is_array(statement))
+        site_set(policy->document, "Statement", json_pack("[O*]", statement));
+    policy->statements = json_object_get(policy->document, "Statement");
+    for (size_t i = 0; i < json_array_size(policy->statements); i++) {
+        if (strcmp(site_text(json_array_get(policy->statements, i), "Sid"), STATEMENT_ID) == 0)
+            policy->own = i;
+    }
+    return OK;
+}
+
+static enum err store(struct io *io, struct site_run *run, const struct bucket *bucket,
+                      const struct stored_policy *policy)
+{
+    AUTO_VALUE(bytes) value = {.max = META_BUCKET_CONFIG_BYTES_MAX};
+    AUTO_STRING text = json_dumps(policy->document, JSON_COMPACT);
+    if (json_array_size(policy->statements) > 0) {
+        bytes_append(&value, policy->dialect);
+        bytes_append_text(&value, text);
+    }
+    if (value.overflow)
+        return FAIL(ERR_LIMIT, "the policy is too long bucket=%s", bucket->name);
+    return meta_bucket_config_replace(io, run->meta, bucket->id, BUCKET_CONFIG_POLICY,
+                                      bytes_slice(&policy->stored), bytes_slice(&value));
+}
+
+static bool tests_tags(struct slice policy)
+{
+    static const char key[] = "ExistingObjectTag";
+    for (size_t at = 0; at + strlen(key) <= policy.bytes; at++) {
+        if (strncasecmp((const char *)policy.data + at, key, strlen(key)) == 0)
+            return true;
+    }
+    return false;
+}
+
+static enum err find_tag_tests(struct io *io, struct site_run *run, enum access_kind kind,
+                               bool *has_any)
+{
+    AUTO_VALUE(bytes) after = {.max = META_ACCESS_NAME_BYTES_MAX};
+    for (bool has_more = true; has_more && !*has_any;) {
+        AUTO(access_page) page = NULL;
+        TRY(meta_access_list(io, run->meta, kind, bytes_slice(&after), &page));
+        for (uint32_t i = 0; i < page->count; i++)
+            *has_any |= tests_tags(page->records[i].value);
+        has_more = page->truncated;
+        bytes_clear(&after);
+        if (has_more)
+            bytes_append(&after, page->records[page->count - 1].name);
+    }
+    return OK;
+}
+
+enum err site_restrict_if_exposed(struct io *io, struct site_run *run, const struct bucket *bucket,
+                                  const struct recovery_point *point, bool undoes_tags)
+{
+    AUTO_VALUE(bytes) changed = {.max = META_SETTING_BYTES_MAX};
+    AUTO_VALUE(stored_policy) policy;
+    TRY(load(io, run, bucket, &policy));
+    enum err err = meta_setting_find(io, run->meta, SETTING_SITE_ACCESS, bucket->id, &changed);
+    TRY(err == ERR_NOT_FOUND ? OK : err);
+    bool is_exposed = changed.bytes == sizeof(uint64_t) && load_u64(changed.data) > point->version;
+    if (undoes_tags) {
+        is_exposed |= tests_tags(bytes_slice(&policy.stored));
+        TRY(find_tag_tests(io, run, ACCESS_POLICY, &is_exposed));
+        TRY(find_tag_tests(io, run, ACCESS_KEY, &is_exposed));
+    }
+    if (!is_exposed || policy.own != SIZE_MAX)
+        return OK;
+    json_t *statement = json_pack("{s:s, s:s, s:{s:s}, s:s, s:s}", "Sid", STATEMENT_ID, "Effect",
+                                  "Deny", "NotPrincipal", "AWS", "arn:aws:iam::000000000000:root",
+                                  "Action", "s3:*", "Resource", "arn:aws:s3:::*");
+    (void)json_array_append_new(policy.statements, statement); /* only memory can fail */
+    log_warn("site: a bucket admits only root until `shale admin site resume` bucket=%s",
+             bucket->name);
+    return store(io, run, bucket, &policy);
+}
+
+static enum err report(struct io *io, struct site_run *run, const struct bucket *bucket,
+                       void *has_any)
+{
+    AUTO_VALUE(stored_policy) policy;
+    enum err err = load(io, run, bucket, &policy);
+    if (err != OK || policy.own == SIZE_MAX)
+        return err == ERR_CORRUPT ? OK : err;
+    *(bool *)has_any = true;
+    site_problem(
+        run,
+        "bucket %s admits only root, because its objects have returned to a time with other access "
+        "settings or tags; check its policy, then run `shale admin site resume`",
+        bucket->name);
+    return OK;
+}
+
+enum err site_find_exposed(struct site_run *run, bool *out_has_any)
+{
+    *out_has_any = false;
+    return site_visit_all(run, report, out_has_any);
+}
+
+static enum err release(struct io *io, struct site_run *run, const struct bucket *bucket,
+                        void *context)
+{
+    (void)context;
+    AUTO_VALUE(stored_policy) policy;
+    enum err err = load(io, run, bucket, &policy);
+    if (err != OK || policy.own == SIZE_MAX)
+        return err == ERR_CORRUPT ? OK : err;
+    (void)json_array_remove(policy.statements, policy.own); /* it is there */
+    return store(io, run, bucket, &policy);
+}
+
+enum err site_release_exposed(struct site_run *run)
+{
+    struct site_cuts cuts = run->cuts;
+    TRY(site_visit_all(run, release, NULL));
+    cuts.has_exposed = false;
+    return site_cuts_store(run, &cuts);
+}

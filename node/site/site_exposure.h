@@ -1,0 +1,15 @@
+/* A return to a recovery point brings back objects and tags, but not the settings that have
+ * protected them. Where those may differ, a statement in the bucket's policy admits only root
+ * until an operator agrees (I471).
+ *
+ * SETTING_SITE_ACCESS has the SITE_ROW_VERSION of the last change of a bucket's access settings. */
+#pragma once
+#include "site_run.h"
+
+/* Before the bucket's changes are undone. */
+enum err site_restrict_if_exposed(struct io *io, struct site_run *run, const struct bucket *bucket,
+                                  const struct recovery_point *point, bool undoes_tags);
+/* Whether any bucket has that statement. Each becomes a problem of the run. */
+enum err site_find_exposed(struct site_run *run, bool *out_has_any);
+/* Remove it from all buckets. */
+enum err site_release_exposed(struct site_run *run);

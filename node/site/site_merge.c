@@ -1,0 +1,154 @@
+/* What an operator can do with a point that is set aside; see site.h.
+ *
+ * Its keys are those with an undo record in the generation after it. */
+#include "site_cuts.h"
+
+#include "meta/retained.h"
+#include "site_control.h"
+#include "site_generations.h"
+
+enum { MERGE_PAGE = 200 };
+
+struct merge {
+    struct site_run *run;
+    uint64_t bucket_id;
+    bool is_dry_run;
+    json_t *changes;
+};
+
+static bool is_same_object(const struct object *a, const struct object *b)
+{
+    return a->bytes == b->bytes && object_etag_equal(&a->etag, &b->etag) &&
+           slice_equal(a->attributes, b->attributes) && slice_equal(a->tags, b->tags);
+}
+
+/* Like a client's CopyObject, it has neither the ACL nor the lock of its source. */
+static enum err copy_back(const struct merge *merge, const struct object *aside,
+                          const struct object *live)
+{
+    struct object_copy copy = {
+        .source_bucket_id = merge->bucket_id,
+        .source_key = aside->key,
+        .source_stamp = aside->stamp,
+        .bucket_id = merge->bucket_id,
+        .key = aside->key,
+        .conditions = {.kind = live != NULL ? CONDITION_STAMP : CONDITION_ABSENT,
+                       .stamp = live != NULL ? live->stamp : 0},
+        .checksum = aside->checksum,
+        .attributes = aside->attributes,
+        .storage_class = aside->storage_class};
+    return meta_object_copy(merge->run->io, merge->run->site->options.meta, &copy,
+                            &(struct object_written){0});
+}
+
+/* Stamps tell which write is the later one. *out_result stays NULL if nothing differs. */
+static enum err merge_key(const struct merge *merge, const struct list_entry *entry,
+                          const char **out_result)
+{
+    struct io *io = merge->run->io;
+    struct meta_client *meta = merge->run->site->options.meta;
+    struct version_ref ref = version_ref_of_stored(entry->stamp);
+    AUTO(object) aside = NULL;
+    AUTO(object) latest = NULL;
+    TRY(meta_version_find(io, meta, merge->bucket_id, entry->key, &ref, false, &aside));
+    ref = (struct version_ref){.choice = VERSION_LATEST};
+    enum err err = meta_version_find(io, meta, merge->bucket_id, entry->key, &ref, false, &latest);
+    TRY(err == ERR_NOT_FOUND ? OK : err);
+    const struct object *live = latest != NULL && !latest->is_marker ? latest : NULL;
+    if (aside->is_marker)
+        *out_result = live != NULL ? "deletion" : NULL;
+    if (aside->is_marker || (live != NULL && is_same_object(aside, live)))
+        return OK;
+    if (latest != NULL && latest->stamp >= object_source_stamp(aside))
+        err = ERR_PRECONDITION;
+    else
+        err = merge->is_dry_run ? OK : copy_back(merge, aside, live);
+    *out_result = err == OK ? "merged" : "conflict";
+    return err == ERR_PRECONDITION || err == ERR_NOT_FOUND ? OK : err;
+}
+
+static enum err merge_entries(const struct merge *merge, const struct list_page *page,
+                              uint64_t generation)
+{
+    for (uint32_t i = 0; i < page->count; i++) {
+        const struct list_entry *entry = &page->entries[i];
+        struct retained_stamp stamp;
+        const char *result = NULL;
+        if (retained_stamp_decode(entry->stamp, &stamp) && !stamp.is_removed &&
+            stamp.time_ms == generation)
+            TRY(merge_key(merge, entry, &result));
+        if (result == NULL)
+            continue;
+        json_t *item = json_pack("{s:o?, s:s}", "key",
+                                 json_stringn((const char *)entry->key.data, entry->key.bytes),
+                                 "result", result);
+        (void)json_array_append_new(merge->changes, item); /* only memory can fail */
+    }
+    return OK;
+}
+
+/* A page can end within the records of a key, so that key's own is looked up. */
+static enum err merge_page(const struct merge *merge, const struct site_query *query,
+                           uint64_t generation)
+{
+    struct meta_client *meta = merge->run->site->options.meta;
+    struct list_query list = {
+        .bucket_id = merge->bucket_id, .after = query->after, .max = MERGE_PAGE};
+    AUTO(list_page) page = NULL;
+    AUTO(list_page) rest = NULL;
+    TRY(meta_preserved_list(merge->run->io, meta, &list, &page));
+    TRY(merge_entries(merge, page, generation));
+    if (!page->truncated)
+        return OK;
+    const struct list_entry *last = &page->entries[page->count - 1];
+    site_set(query->response, "next", json_stringn((const char *)last->key.data, last->key.bytes));
+    list.after = last->key;
+    list.after_stamp = retained_stamp_encode((struct retained_stamp){.time_ms = generation}) + 1;
+    list.max = 1;
+    if (last->stamp < list.after_stamp)
+        return OK;
+    TRY(meta_preserved_list(merge->run->io, meta, &list, &rest));
+    return rest->count > 0 && slice_equal(rest->entries[0].key, last->key)
+               ? merge_entries(merge, rest, generation)
+               : OK;
+}
+
+static enum err merge_bucket(struct site_run *run, const void *argument)
+{
+    const struct site_query *query = argument;
+    struct recovery_point point;
+    struct bucket bucket;
+    TRY(site_find_set_aside(run, query->point, &point));
+    enum err err = meta_bucket_find(run->io, run->meta, query->bucket, &bucket);
+    TRY(err == ERR_NOT_FOUND ? site_refuse(run, "no such bucket") : err);
+    if (bucket_is_hidden(&bucket))
+        return site_refuse(
+            run, "the whole bucket is set aside; copy its objects with the root credentials");
+    if (!query->is_dry_run && (bucket.is_read_only || site_must_enter(run)))
+        return site_refuse(run, "this site is read-only; make it the primary with `shale admin "
+                                "site switch`, or copy the objects from the alias of the point");
+    struct merge merge = {run, bucket.id, query->is_dry_run, json_array()};
+    site_set(query->response, "changes", merge.changes);
+    return merge_page(&merge, query, point.generation + 1);
+}
+
+enum err site_merge(struct io *io, struct site *site, const struct site_query *query,
+                    char **out_cause)
+{
+    return site_command(io, site, merge_bucket, query, out_cause);
+}
+
+/* It then expires like any other, so nobody but root can erase it at once (I278). */
+static enum err unpin(struct site_run *run, const void *argument)
+{
+    struct recovery_point before;
+    TRY(site_find_set_aside(run, *(const struct slice *)argument, &before));
+    struct recovery_point after = before;
+    after.is_pinned = false;
+    return meta_point_replace(run->io, run->meta, &before, &after);
+}
+
+enum err site_discard_point(struct io *io, struct site *site, struct slice name, char **out_cause)
+{
+    return site_command(io, site, unpin, &name, out_cause);
+}

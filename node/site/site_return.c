@@ -1,0 +1,259 @@
+/* See site_return.h. */
+#include "site_return.h"
+
+#include "base/log.h"
+#include "gateway/bucket_setting.h"
+#include "s3/date.h"
+#include "site_copy.h"
+#include "site_exposure.h"
+#include "site_generations.h"
+#include "site_links.h"
+#include "site_points.h"
+#include "snapshot_status.h"
+
+/* --- choosing --- */
+
+/* The points of earlier roles lack what this site has written since. */
+static const struct recovery_point *preferred_point(const struct site_run *run,
+                                                    const struct point_list *points)
+{
+    const struct recovery_point *inexact = NULL;
+    if (run->own.role != SITE_STANDBY || site_must_enter(run))
+        return NULL;
+    for (uint32_t i = points->count; i-- > 0;) {
+        const struct recovery_point *point = &points->of[i];
+        if (point->generation < run->cuts.former.generation ||
+            point->incarnation != run->own.incarnation)
+            break;
+        if (point->is_exact && (inexact == NULL || !point->is_pinned))
+            return point;
+        inexact = inexact != NULL ? inexact : point;
+    }
+    return inexact;
+}
+
+static enum err check_time(struct site_run *run, const struct point_list *points, uint64_t time_ms)
+{
+    char text[S3_DATE_EXTENDED_CHARS + 1];
+    bool is_standby = run->own.role == SITE_STANDBY;
+    s3_date_format_extended(run->own.now_ms, text);
+    if (time_ms > run->own.now_ms)
+        return site_refuse(run, "the time is in the future; this site's clock shows %s", text);
+    if (!is_standby && (points->count == 0 || time_ms > run->cuts.former.time_ms))
+        return site_refuse(
+            run, "this site has no recovery points of that time; run the command on the standby");
+    if (points->count == 0)
+        return site_refuse(run,
+                           "this site has no recovery points yet; see `shale admin site status`");
+    if (point_list_at(points, time_ms) != NULL || points->of[0].ends_copies)
+        return OK;
+    s3_date_format_extended(points->of[0].time_ms + 999, text);
+    return site_refuse(run, "the oldest recovery point is %s; name a later time", text);
+}
+
+enum err site_choose_point(struct site_run *run, uint64_t time_ms, struct recovery_point *out_point)
+{
+    AUTO_VALUE(point_list) points = {0};
+    TRY(meta_point_list(run->io, run->meta, &points));
+    const struct recovery_point *point = preferred_point(run, &points);
+    if (time_ms != 0) {
+        TRY(check_time(run, &points, time_ms));
+        point = point_list_at(&points, time_ms);
+        point = point != NULL ? point : points.of;
+    }
+    *out_point = point != NULL ? *point : (struct recovery_point){0};
+    return OK;
+}
+
+/* The new token fences the tasks that add and remove points, and later ones see the request. */
+enum err site_return_request(struct site_run *run, struct site_promotion promotion,
+                             uint64_t since_ms)
+{
+    struct recovery_point point = {0};
+    struct site_cuts cuts = run->cuts;
+    struct cut_survey survey;
+    if (since_ms == run->record.since_ms && promotion.point_ms == 0)
+        return OK;
+    if (promotion.point_ms != 0 && site_must_enter(run)) {
+        TRY(site_choose_point(run, promotion.point_ms, &point));
+        return site_is_returning(run) && point.generation == cuts.wanted.point
+                   ? OK
+                   : site_refuse(run, "this site is changing its role, or returning to a recovery "
+                                      "point; wait for that to end");
+    }
+    TRY(meta_cut_survey(run->io, run->site->options.meta, 0, &survey));
+    if (!promotion.keeps_everything)
+        TRY(site_choose_point(run, promotion.point_ms, &point));
+    if (promotion.point_ms < point.time_ms) /* retained copies lead further back */
+        TRY(site_restore_request(run, promotion.point_ms, since_ms));
+    cuts.wanted = (struct site_return){.role_ms = since_ms,
+                                       .point = point.generation,
+                                       .last_bucket_id = survey.last_bucket_id,
+                                       .is_chosen = promotion.point_ms != 0,
+                                       .merges = promotion.merges || run->own.is_recovered};
+    TRY(site_cuts_store(run, &cuts));
+    TRY(since_ms == run->record.since_ms ? site_run_apply(run, ON_RENEW, NULL)
+                                         : site_run_store(run));
+    enum err err =
+        promotion.keeps_everything ? OK : site_choose_point(run, promotion.point_ms, &point);
+    if (err == OK && point.generation == cuts.wanted.point)
+        return OK;
+    cuts.wanted = (struct site_return){0};
+    TRY(site_cuts_store(run, &cuts));
+    return err != OK ? err : ERR_PRECONDITION;
+}
+
+/* --- what it changes --- */
+
+enum fate { FATE_UNTOUCHED, FATE_KEPT, FATE_SET_ASIDE, FATE_RESTORED };
+
+struct plan {
+    struct recovery_point point;
+    enum fate fate;
+    struct discarded_bucket discarded;
+};
+
+/* Clients can create buckets as soon as the site is promoted. */
+static enum err plan_bucket(struct io *io, struct site_run *run, const struct bucket *bucket,
+                            struct plan *plan)
+{
+    TRY(site_discarded_find(io, run, bucket, &plan->discarded));
+    bool is_live = plan->discarded.time_ms == 0;
+    bool is_new = run->cuts.is_entering && bucket->id > run->cuts.former.last_bucket_id;
+    if (point_has_bucket(&plan->point, bucket->id, &plan->discarded))
+        plan->fate = is_live ? FATE_KEPT : FATE_RESTORED;
+    else
+        plan->fate = is_live && !is_new ? FATE_SET_ASIDE : FATE_UNTOUCHED;
+    return OK;
+}
+
+struct description {
+    const struct recovery_point *point;
+    json_t *buckets;
+    uint64_t changes;
+};
+
+static enum err describe_bucket(struct io *io, struct site_run *run, const struct bucket *bucket,
+                                void *context)
+{
+    static const char *const fates[] = {
+        [FATE_KEPT] = "kept", [FATE_SET_ASIDE] = "set_aside", [FATE_RESTORED] = "restored"};
+    struct description *description = context;
+    struct plan plan = {.point = *description->point};
+    struct undo_request request = {.bucket_id = bucket->id,
+                                   .from = plan.point.generation,
+                                   .to = run->cuts.is_entering ? run->cuts.former.generation
+                                                               : SITE_GENERATION_MAX};
+    struct undo_count count;
+    TRY(plan_bucket(io, run, bucket, &plan));
+    if (plan.fate == FATE_UNTOUCHED)
+        return OK;
+    TRY(meta_undo_count(io, run->site->options.meta, &request, SITE_COUNT_MAX, &count));
+    if (plan.fate == FATE_KEPT && count.records == 0)
+        return OK;
+    json_t *item = json_pack("{s:s, s:s}", "name",
+                             plan.fate == FATE_RESTORED ? plan.discarded.name : bucket->name,
+                             "fate", fates[plan.fate]);
+    site_set_number(item, "changes", count.versions);
+    description->changes += count.versions;
+    (void)json_array_append_new(description->buckets, item); /* only memory can fail */
+    return OK;
+}
+
+enum err site_return_describe(struct site_run *run, const struct recovery_point *point,
+                              json_t *buckets, uint64_t *out_changes)
+{
+    struct description description = {.point = point, .buckets = buckets};
+    enum err err = site_visit_all(run, describe_bucket, &description);
+    *out_changes = description.changes;
+    return err;
+}
+
+static enum err find_wanted(struct io *io, struct site_run *run, struct recovery_point *out_point)
+{
+    enum err err = meta_point_find(io, run->meta, run->cuts.wanted.point, out_point);
+    return err == ERR_NOT_FOUND ? FAIL(ERR_COMPACTED, "the recovery point is gone") : err;
+}
+
+bool site_return_may_undo(struct site_run *run)
+{
+    struct recovery_point point;
+    json_auto_t *buckets = json_array();
+    return find_wanted(run->io, run, &point) != OK ||
+           site_return_describe(run, &point, buckets, &(uint64_t){0}) != OK ||
+           json_array_size(buckets) > 0;
+}
+
+/* --- returning --- */
+
+static enum err undo(struct io *io, struct site_run *run, const struct bucket *bucket,
+                     const struct recovery_point *point)
+{
+    struct meta_client *meta = run->site->options.meta;
+    AUTO_VALUE(bytes) block = {.max = META_BUCKET_CONFIG_BYTES_MAX};
+    AUTO_VALUE(bytes) lock = {.max = META_BUCKET_CONFIG_BYTES_MAX};
+    struct undo_request request = {.action = UNDO_RETURN,
+                                   .bucket_id = bucket->id,
+                                   .from = point->generation,
+                                   .to = run->cuts.former.generation};
+    struct undo_count count;
+    TRY(meta_undo_count(io, meta, &request, SITE_COUNT_MAX, &count));
+    TRY(site_restrict_if_exposed(io, run, bucket, point,
+                                 count.has_other_tags || count.records >= SITE_COUNT_MAX));
+    if (count.records == 0)
+        return OK;
+    TRY(snapshot_config_find(io, meta, bucket->id, BUCKET_CONFIG_PUBLIC_ACCESS, &block));
+    TRY(snapshot_config_find(io, meta, bucket->id, BUCKET_CONFIG_OBJECT_LOCK, &lock));
+    request.drops_acls = bucket_setting_blocks_public_acls(bytes_slice(&block));
+    TRY(meta_undo_run(io, meta, &request));
+    request.action = UNDO_COVER;
+    return lock.bytes > 0 ? meta_undo_run(io, meta, &request) : OK;
+}
+
+enum err site_return_objects(struct io *io, struct site_run *run, const struct bucket *bucket)
+{
+    struct plan plan;
+    TRY(find_wanted(io, run, &plan.point));
+    TRY(plan_bucket(io, run, bucket, &plan));
+    if (plan.fate == FATE_SET_ASIDE)
+        return ERR_BUSY;
+    return plan.fate == FATE_KEPT ? undo(io, run, bucket, &plan.point) : OK;
+}
+
+static enum err hide_if_later(struct io *io, struct site_run *run, const struct bucket *bucket,
+                              void *point)
+{
+    struct plan plan = {.point = *(struct recovery_point *)point};
+    struct site_link link;
+    TRY(plan_bucket(io, run, bucket, &plan));
+    if (plan.fate == FATE_SET_ASIDE) {
+        TRY(site_link_read(io, run, bucket, &link, NULL));
+        TRY(site_record_removal(run, link.id));
+        TRY(site_discard_bucket(run, bucket, link.id));
+    } else if (plan.fate != FATE_UNTOUCHED ||
+               !point_has_bucket(&run->cuts.former, bucket->id, &plan.discarded)) {
+        return OK;
+    }
+    return bucket_is_hidden(bucket) ? OK : site_remove_bucket(io, run, bucket, true);
+}
+
+static enum err restore_if_removed(struct io *io, struct site_run *run, const struct bucket *bucket,
+                                   void *point)
+{
+    struct plan plan = {.point = *(struct recovery_point *)point};
+    TRY(plan_bucket(io, run, bucket, &plan));
+    if (plan.fate != FATE_RESTORED)
+        return OK;
+    TRY(site_enter_bucket(io, run, bucket));
+    TRY(undo(io, run, bucket, &plan.point));
+    TRY(site_restore_prepare(io, run, bucket));
+    return site_return_bucket(io, run, bucket, plan.discarded.name);
+}
+
+enum err site_return_buckets(struct site_run *run)
+{
+    struct recovery_point point;
+    TRY(find_wanted(run->io, run, &point));
+    TRY(site_visit_all(run, hide_if_later, &point));
+    return site_visit_all(run, restore_if_removed, &point);
+}

@@ -107,17 +107,29 @@ static enum err open_read_only(struct change *change, const struct command *comm
     return bucket_config_write(change, id, BUCKET_CONFIG_READ_ONLY, SLICE_LITERAL("\1"));
 }
 
+/* 0 if there is none. */
+static uint64_t number_read(struct change *change, enum site_row id)
+{
+    struct row_key key = row_key_2(TABLE_SETTING, SETTING_SITE, id);
+    AUTO_VALUE(bytes) row = {.max = ROW_VALUE_BYTES_MAX};
+    struct slice value = {0};
+    bool has_number =
+        CHANGE_READ(change, &key, bytes_row, &row, &value) == OK && value.bytes == sizeof(uint64_t);
+    return has_number ? load_u64(value.data) : 0;
+}
+
+static void number_write(struct change *change, enum site_row id, uint64_t number)
+{
+    struct row_key key = row_key_2(TABLE_SETTING, SETTING_SITE, id);
+    uint8_t value[sizeof number];
+    store_u64(value, number);
+    CHANGE_WRITE(change, &key, bytes_row, slice_of(value, sizeof value));
+}
+
 /* A count, since the log's index can go back with a restore. */
 static void count_access_change(struct change *change)
 {
-    struct row_key key = row_key_2(TABLE_SETTING, SETTING_SITE, SITE_ROW_ACCESS_CHANGES);
-    AUTO_VALUE(bytes) row = {.max = ROW_VALUE_BYTES_MAX};
-    struct slice value = {0};
-    uint8_t count[sizeof(uint64_t)];
-    bool has_count =
-        CHANGE_READ(change, &key, bytes_row, &row, &value) == OK && value.bytes == sizeof count;
-    store_u64(count, has_count ? load_u64(value.data) + 1 : 1);
-    CHANGE_WRITE(change, &key, bytes_row, slice_of(count, sizeof count));
+    number_write(change, SITE_ROW_ACCESS_CHANGES, number_read(change, SITE_ROW_ACCESS_CHANGES) + 1);
 }
 
 static bool changes_access(const struct command *command)
@@ -164,11 +176,26 @@ enum err site_note_command(struct change *change, const struct command *command)
     return fence.is_closed && opens ? open_read_only(change, command) : OK;
 }
 
-enum err site_note_removal(struct change *change, uint64_t bucket_id)
+/* The site itself deletes only read-only buckets, which no recovery point has any longer. */
+static void note_deletion(struct change *change, uint64_t bucket_id)
 {
     struct row_key access = row_key_2(TABLE_SETTING, SETTING_SITE_ACCESS, bucket_id);
+    struct row_key read_only = row_key_bucket_config(bucket_id, BUCKET_CONFIG_READ_ONLY);
+    const struct range_cuts *cuts = &change->applied.cuts;
     if (change_has(change, &access) == OK)
         change_delete(change, &access);
+    if (cuts->recording == 0 || cuts->stage == CUT_RECEIVING ||
+        change_has(change, &read_only) == OK)
+        return;
+    number_write(change, SITE_ROW_DELETED_IN, cuts->generation);
+    uint64_t lowest = number_read(change, SITE_ROW_DELETED_ID);
+    if (lowest == 0 || bucket_id < lowest)
+        number_write(change, SITE_ROW_DELETED_ID, bucket_id);
+}
+
+enum err site_note_removal(struct change *change, uint64_t bucket_id)
+{
+    note_deletion(change, bucket_id);
     struct site_fence fence;
     TRY(fence_read(change, &fence));
     if (fence.token == 0 || fence.primary[0] != '\0' ||

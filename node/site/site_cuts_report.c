@@ -5,22 +5,36 @@
 #include "site_exposure.h"
 #include "site_return.h"
 
-static json_t *describe_point(const struct site_run *run, const struct recovery_point *point)
+/* A point ceases to be exact with a recovery, and when a client deletes one of its buckets. */
+static enum err note_damage(struct site_run *run, struct recovery_point *points, uint32_t count)
+{
+    uint64_t deleted_in = 0, deleted_id = 0;
+    TRY(meta_site_number(run->io, run->meta, SITE_ROW_DELETED_IN, &deleted_in));
+    TRY(meta_site_number(run->io, run->meta, SITE_ROW_DELETED_ID, &deleted_id));
+    for (uint32_t i = 0; i < count; i++)
+        points[i].is_exact &=
+            points[i].incarnation == run->own.incarnation &&
+            (points[i].generation >= deleted_in || points[i].last_bucket_id < deleted_id);
+    return OK;
+}
+
+static json_t *describe_point(const struct recovery_point *point)
 {
     if (point == NULL || point->generation == 0)
         return json_null();
     return json_pack("{s:o, s:s, s:b, s:b}", "time", site_exact_time_json(point->time_ms), "name",
-                     point_name_of(point->time_ms).text, "exact", site_point_is_exact(run, point),
-                     "set_aside", point->is_pinned);
+                     point_name_of(point->time_ms).text, "exact", point->is_exact, "set_aside",
+                     point->is_pinned);
 }
 
-static enum err summarize(struct site_run *run, const struct point_list *points, json_t *summary)
+static enum err summarize(struct site_run *run, struct point_list *points, json_t *summary)
 {
     struct site_report report;
     TRY(site_report_load(run, &report));
+    TRY(note_damage(run, points->of, points->count));
     json_t *aside = json_array();
     site_set(summary, "set_aside", aside);
-    site_set(summary, "newest", describe_point(run, point_list_at(points, UINT64_MAX)));
+    site_set(summary, "newest", describe_point(point_list_at(points, UINT64_MAX)));
     site_set(summary, "waiting_for",
              report.lag.waiting_for[0] != '\0'
                  ? site_message_json(report.lag.waiting_for, sizeof report.lag.waiting_for)
@@ -31,8 +45,7 @@ static enum err summarize(struct site_run *run, const struct point_list *points,
     for (uint32_t i = 0; i < points->count; i++) {
         const struct recovery_point *point = &points->of[i];
         if (point->is_pinned)
-            (void)json_array_append_new(aside,
-                                        describe_point(run, point)); /* only memory can fail */
+            (void)json_array_append_new(aside, describe_point(point)); /* only memory can fail */
         if (site_is_returning(run) && point->generation == run->cuts.wanted.point)
             site_set(summary, "restoring", site_exact_time_json(point->time_ms));
     }
@@ -56,9 +69,10 @@ static enum err describe_promotion(struct site_run *run, uint64_t time_ms, json_
     struct recovery_point point;
     uint64_t changes = 0, now_ms = io_wall_ms(run->io);
     TRY(site_choose_point(run, time_ms, &point));
+    TRY(note_damage(run, &point, 1));
     json_t *buckets = json_array();
     json_t *promotion =
-        json_pack("{s:o, s:o}", "point", describe_point(run, &point), "buckets", buckets);
+        json_pack("{s:o, s:o}", "point", describe_point(&point), "buckets", buckets);
     site_set(response, "promotion", promotion);
     enum err err =
         point.generation != 0 ? site_return_describe(run, &point, buckets, &changes) : OK;
@@ -80,7 +94,7 @@ enum err site_cuts_list(struct site_run *run, uint64_t since_ms, json_t *respons
     site_set(response, "points", listed);
     for (uint32_t i = 0; i < points.count; i++)
         (void)json_array_append_new(listed,
-                                    describe_point(run, &points.of[i])); /* only memory can fail */
+                                    describe_point(&points.of[i])); /* only memory can fail */
     return describe_promotion(run, since_ms, response);
 }
 

@@ -13,12 +13,6 @@ static inline bool site_is_returning(const struct site_run *run)
            site_role_leads(site_role(&run->record));
 }
 
-static inline bool site_point_is_exact(const struct site_run *run,
-                                       const struct recovery_point *point)
-{
-    return point->is_exact && point->incarnation == run->own.incarnation;
-}
-
 /* The point of this time, or for 0 the one that a promotion prefers. Its generation is 0 if that
  * would keep the live rows. ERR_INVALID. */
 enum err site_choose_point(struct site_run *run, uint64_t time_ms,

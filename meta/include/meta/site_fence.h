@@ -24,7 +24,11 @@ enum site_row {
     SITE_ROW_ACCESS_COPIED = 9,
     SITE_ROW_POINTS = 10,  /* meta/retained.h; outlasts the pair */
     SITE_ROW_CUTS = 11,    /* meta/recovery_points.h; likewise */
-    SITE_ROW_BUCKETS = 12, /* like SITE_ROW_VERSION, for the set of buckets */
+    SITE_ROW_BUCKETS = 12, /* like SITE_ROW_VERSION, for buckets and their access settings */
+    /* Two u64 about the buckets that clients have deleted here, with their undo records: the site
+ * generation of the last deletion, and the lowest id. */
+    SITE_ROW_DELETED_IN = 13,
+    SITE_ROW_DELETED_ID = 14,
 };
 
 enum { SITE_URL_BYTES_MAX = 264 };

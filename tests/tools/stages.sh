@@ -37,7 +37,7 @@ full_stages=(
     "apps             mc, MinIO, Vault, OpenTofu and other large programs (needs micromamba, Go)"
     "minio-histories  Shale replaces MinIO after 20 random histories (needs micromamba)"
     "hadoop           Hadoop's contract tests, Spark and fsspec through WebHDFS (needs Maven)"
-    "databases        Delta Lake, DuckDB, Medusa, CockroachDB's requests (Maven, Go, micromamba)"
+    "databases        Delta Lake, DuckDB, Medusa, restic, CockroachDB (Maven, Go, micromamba)"
     "brokers          events to Kafka and RabbitMQ, each killed under load (Maven, micromamba)"
     "no-io-uring      the tests of I/O, HTTP, durability and a cluster with io_uring blocked"
     "fuzz             libFuzzer, 5 s per target"
@@ -312,7 +312,7 @@ stage_databases() {
     CGO_ENABLED=0 go build -C tests/databases/cockroach -gcflags=all='-N -l -dwarf=false' \
         -o "$PWD/build/databases/cockroach" .
     tests/tools/with_loopback_only.sh \
-        build/venv/bin/python -m pytest -q -m databases tests/e2e/test_databases.py
+        build/venv/bin/python -m pytest -q -m databases tests/e2e/test_{databases,site_apps}.py
 }
 
 stage_brokers() {

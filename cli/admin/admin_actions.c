@@ -689,9 +689,9 @@ const struct action admin_actions[] = {
      .help = "Cancel a switch, and accept writes again."},
     {.name = "site promote",
      RUN(admin_site_promote),
-     .scope = JSON | TIMEOUT | ACCEPT_LOSS | SITE_PROMOTE,
-     .help = "On the standby: show what may be lost, and with --accept-loss become the primary. "
-             "Needs no contact."},
+     .scope = JSON | TIMEOUT | ACCEPT_LOSS | DRY_RUN | SITE_PROMOTE,
+     .help = "On the standby: show what may be lost, and with --accept-loss become the primary "
+             "at the newest recovery point. Needs no contact."},
     {.name = "site points",
      .operands = "[TIME]",
      RUN(admin_site_points),
@@ -719,12 +719,19 @@ const struct action admin_actions[] = {
      RUN(admin_site_remove),
      .scope = JSON | TIMEOUT,
      .help = "End the pair on this site, and make its buckets writable. Needs no contact."},
+    {.name = "site merge",
+     .operands = "NAME [BUCKET]",
+     RUN(admin_site_merge),
+     .scope = JSON | DRY_RUN,
+     .help = "On the primary: copy the writes of a state that it has set aside into the live "
+             "buckets, and list conflicts and deletions.",
+     .example = "site merge at-20270131-140508-310 photos --dry-run"},
     {.name = "site discard",
-     .operands = "BUCKET",
+     .operands = "[BUCKET]",
      RUN(admin_site_discard),
-     .scope = JSON | ACCEPT_LOSS,
-     .help = "On the standby: delete a bucket, or its versions, that the primary lacks. Needs "
-             "--accept-loss.",
+     .scope = JSON | ACCEPT_LOSS | SITE_DISCARD,
+     .help = "On the standby: delete a bucket, or its versions, that the primary lacks. With "
+             "--point, on either site: release a state that was set aside. Needs --accept-loss.",
      .example = "site discard photos --accept-loss"},
 
     {.heading = "Security commands", .topic = "security", .example = "user set app readwrite"},

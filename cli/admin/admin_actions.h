@@ -29,6 +29,7 @@ enum {
     BACKUP = 1 << 8,
     SITE_ADD = 1 << 9,
     SITE_PROMOTE = 1 << 10,
+    SITE_DISCARD = 1 << 11,
     PREFIX = 1 << 20,
     LOCK_UNTIL = 1 << 21,
     LINK_ADD = 1 << 22,

@@ -31,8 +31,8 @@ struct admin_run {
     bool force;
     struct replication_flags replication;
     struct {
-        const char *own_url, *own_ca_path, *to;
-        bool allow_http;
+        const char *own_url, *own_ca_path, *to, *point;
+        bool allow_http, everything, merge;
     } site;
     struct {
         const char *bucket, *user, *status, *min_duration;

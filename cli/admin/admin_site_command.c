@@ -210,42 +210,71 @@ int admin_site_cancel(struct admin_run *run)
     return change(run, "/site/cancel", "primary");
 }
 
-static void warn_of_promotion(const json_t *site)
+static void warn_of_promotion(const struct admin_run *run, const json_t *site, FILE *out)
 {
     const char *up_to = text_of(site, "replicated_up_to");
+    bool sets_aside = !run->site.merge && json_object_get(json_object_get(site, "recovery_points"),
+                                                          "set_aside") != NULL;
     if (up_to[0] != '\0')
-        fprintf(stderr,
-                "This site has every change that the primary acknowledged before %s.\n"
-                "Later writes and deletions may be missing until the primary returns, and later "
-                "changes of users and settings are lost.\n",
+        fprintf(out, "This site has every change that the primary acknowledged before %s.\n",
                 up_to);
     else
         fputs("This site is not known to be complete: any object, user or setting of the primary "
               "may be missing.\n",
-              stderr);
-    fputs("Lifecycle rules take effect here, unless --to is given.\n", stderr);
-    fprintf(stderr,
+              out);
+    fprintf(out,
+            "The primary's unsent writes are %s when it returns, and its later changes of users "
+            "and settings are lost.\n",
+            sets_aside ? "set aside there" : "merged");
+    if (run->site.to == NULL)
+        fputs("Lifecycle rules take effect here, unless --to is given.\n", out);
+    fprintf(out,
             "Promotion cannot stop %s while it is unreachable. If it still runs, it accepts writes "
             "until the sites have contact, so keep clients away from it.\n",
             text_of(json_object_get(site, "peer"), "url"));
 }
 
+/* A plain promotion must not depend on the preview, which an older server lacks. */
+static int preview_promotion(struct admin_run *run, const json_t *site, json_t **out_points)
+{
+    FILE *out = run->dry_run && !run->json ? stdout : stderr;
+    bool is_standby = has_role(site, "standby");
+    if (run->site.to != NULL || run->dry_run)
+        TRY(site_ask_points(run, run->site.to, out_points));
+    else if (is_standby)
+        *out_points = admin_try_get(run, "/site/points", &(unsigned){0});
+    if (*out_points != NULL && (is_standby || run->site.to != NULL))
+        TRY(site_explain_promotion(run, *out_points, out));
+    if (is_standby)
+        warn_of_promotion(run, site, out);
+    else if (!run->accept_loss)
+        show_list(site, "problems", "problem_count", "problem", out);
+    return 0;
+}
+
+static int show_dry_run(const json_t *points, FILE *out)
+{
+    (void)points;
+    fputs("dry run, nothing was changed\n", out);
+    return 0;
+}
+
 int admin_site_promote(struct admin_run *run)
 {
     json_auto_t *site = NULL;
-    AUTO_STRING point = NULL;
-    int status = admin_ask(run, "GET", "/site", &site);
-    if (status == 0 && run->site.to != NULL)
-        status = site_explain_restore(run, &point);
-    if (status != 0)
-        return status;
-    if (has_role(site, "standby"))
-        warn_of_promotion(site);
-    else if (!run->accept_loss)
-        show_list(site, "problems", "problem_count", "problem", stderr);
+    json_auto_t *points = NULL;
+    if (run->site.everything && run->site.to != NULL) {
+        run->usage_error = "specify either --to or --everything";
+        return ADMIN_USAGE;
+    }
+    TRY(admin_ask(run, "GET", "/site", &site));
+    TRY(preview_promotion(run, site, &points));
+    if (run->dry_run)
+        return admin_show(run, TAKE(points), show_dry_run);
     AUTO_STRING target =
-        mem_format("/site/promote?accept_loss=%s%s%s", run->accept_loss ? "true" : "false",
-                   point != NULL ? "&to=" : "", point != NULL ? point : "");
+        ADMIN_URL("/site/promote", "accept_loss", run->accept_loss ? "true" : "false", "to",
+                  run->site.to != NULL ? text_of(points, "since") : NULL, "everything",
+                  admin_switch(run->site.everything), "merge", admin_switch(run->site.merge));
     return change(run, target, "primary");
 }
 
@@ -266,9 +295,20 @@ static int show_discarded(const json_t *site, FILE *out)
     return 0;
 }
 
+static int show_released(const json_t *site, FILE *out)
+{
+    (void)site;
+    fputs("the state is no longer set aside\n", out);
+    return 0;
+}
+
 int admin_site_discard(struct admin_run *run)
 {
+    if ((run->words[2] == NULL) == (run->site.point == NULL)) {
+        run->usage_error = "specify either BUCKET or --point";
+        return ADMIN_USAGE;
+    }
     AUTO_STRING url = ADMIN_URL("/site/discard", "accept_loss", run->accept_loss ? "true" : "false",
-                                "bucket", run->words[2]);
-    return admin_post(run, url, show_discarded);
+                                "bucket", run->words[2], "point", run->site.point);
+    return admin_post(run, url, run->site.point != NULL ? show_released : show_discarded);
 }

@@ -17,6 +17,14 @@ int admin_site_points(struct admin_run *run);
 int admin_site_changes(struct admin_run *run);
 int admin_site_keep(struct admin_run *run);
 void site_show_retention(const json_t *points, FILE *out);
-/* Print what --to would restore. *out_time is the point by the server's clock; the caller frees
- * it. */
-int site_explain_restore(struct admin_run *run, char **out_time);
+/* GET /site/points. `since` may be NULL. */
+int site_ask_points(struct admin_run *run, const char *since, json_t **out_points);
+/* Print what a promotion would undo, from the response for the time of --to. */
+int site_explain_promotion(struct admin_run *run, const json_t *points, FILE *out);
+
+/* --- admin_site_set_aside.c --- */
+
+int admin_site_merge(struct admin_run *run);
+/* For `snapshot list`: print the aliases of the states that are set aside, if the server tells
+ * them. `bucket` NULL: of all buckets. */
+void site_show_set_aside(struct admin_run *run, const char *bucket, FILE *out);

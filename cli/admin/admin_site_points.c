@@ -12,7 +12,7 @@
 enum { TIMEOUT_S = 120, LISTED_MAX = 10000 };
 enum { KEEP_S_MAX = 30 * 86400 }; /* the route has the same limit, but states it in seconds */
 
-static int ask_points(struct admin_run *run, const char *since, json_t **out_points)
+int site_ask_points(struct admin_run *run, const char *since, json_t **out_points)
 {
     AUTO_STRING url = ADMIN_URL("/site/points", "since", since);
     run->call_timeout_s = TIMEOUT_S;
@@ -40,6 +40,18 @@ void site_show_retention(const json_t *points, FILE *out)
             duration_format(number_of(points, "keep_seconds")).text,
             oldest[0] != '\0' ? ", from " : "", oldest,
             table_size(number_of(points, "held_bytes"), size));
+    const json_t *newest = json_object_get(points, "newest");
+    const json_t *set_aside = json_object_get(points, "set_aside");
+    if (json_is_object(newest))
+        fprintf(out, "newest point: %s%s\n", text_of(newest, "time"),
+                flag_of(newest, "exact") ? "" : " (inexact)");
+    if (text_of(points, "waiting_for")[0] != '\0') {
+        fputs("the next point waits for: ", out);
+        admin_print_text(out, text_of(points, "waiting_for"));
+        fputc('\n', out);
+    }
+    for (size_t i = 0; i < json_array_size(set_aside); i++)
+        fprintf(out, "set aside: %s\n", text_of(json_array_get(set_aside, i), "name"));
 }
 
 static void show_counts(const json_t *rows, const char *title, const char *name, const char *bytes,
@@ -83,7 +95,7 @@ static int show_points(const json_t *points, FILE *out)
 int admin_site_points(struct admin_run *run)
 {
     json_t *points = NULL;
-    int status = ask_points(run, run->words[2], &points);
+    int status = site_ask_points(run, run->words[2], &points);
     return status != 0 ? status : admin_show(run, points, show_points);
 }
 
@@ -172,31 +184,28 @@ int admin_site_changes(struct admin_run *run)
     return status != 0 ? status : admin_show(run, TAKE(bucket), show_changes);
 }
 
-/* --- site promote --to --- */
+/* --- site promote --- */
 
-static void show_effect(const json_t *bucket)
+static void show_effect(const json_t *bucket, FILE *out)
 {
     bool is_removed = text_of(bucket, "removed")[0] != '\0';
-    fprintf(stderr, "  %s:", text_of(bucket, is_removed ? "former_name" : "name"));
+    fprintf(out, "  %s:", text_of(bucket, is_removed ? "former_name" : "name"));
     if (is_removed)
-        fprintf(stderr, " the bucket, as restored-... if its name is taken");
+        fprintf(out, " the bucket, as restored-... if its name is taken");
     else if (json_object_get(bucket, "keys") != NULL || number_of(bucket, "changes") == 0)
-        fprintf(stderr, " %" PRIu64 " keys", number_of(bucket, "keys"));
+        fprintf(out, " %" PRIu64 " keys", number_of(bucket, "keys"));
     else
-        fputs(" its changed keys", stderr);
+        fputs(" its changed keys", out);
     if (number_of(bucket, "expiration_rules") > 0)
-        fprintf(stderr, "; disables %" PRIu64 " lifecycle rules",
+        fprintf(out, "; disables %" PRIu64 " lifecycle rules",
                 number_of(bucket, "expiration_rules"));
-    fputc('\n', stderr);
+    fputc('\n', out);
 }
 
-/* Counting keys takes long, so only the dry run does. */
-int site_explain_restore(struct admin_run *run, char **out_time)
+/* A point of format version 12. Counting keys takes long, so only the dry run does. */
+static int explain_restore(struct admin_run *run, const json_t *points, FILE *out)
 {
-    json_auto_t *points = NULL;
-    int status = ask_points(run, run->site.to, &points);
-    if (status != 0)
-        return status;
+    int status = 0;
     json_t *buckets = json_object_get(points, "buckets");
     const char *since = text_of(points, "since");
     if (json_array_size(buckets) == 0 && json_is_true(json_object_get(points, "complete"))) {
@@ -206,13 +215,54 @@ int site_explain_restore(struct admin_run *run, char **out_time)
                 since);
         return ADMIN_CARE;
     }
-    fprintf(stderr, "Returning to %s restores what the other site has removed or replaced since:\n",
+    fprintf(out, "Returning to %s restores what the other site has removed or replaced since:\n",
             since);
     for (size_t i = 0; status == 0 && i < json_array_size(buckets); i++) {
-        if (!run->accept_loss)
+        if (!run->accept_loss || run->dry_run)
             status = read_changes(run, since, json_array_get(buckets, i), NULL);
-        show_effect(json_array_get(buckets, i));
+        show_effect(json_array_get(buckets, i), out);
     }
-    *out_time = mem_format("%s", since);
     return status;
+}
+
+static void show_fate(const json_t *bucket, FILE *out)
+{
+    const char *fate = text_of(bucket, "fate");
+    if (strcmp(fate, "set_aside") == 0)
+        fprintf(out, "  %s: the whole bucket\n", text_of(bucket, "name"));
+    else if (strcmp(fate, "restored") == 0)
+        fprintf(out, "  %s: its removal\n", text_of(bucket, "name"));
+    else
+        fprintf(out, "  %s: %" PRIu64 " changes\n", text_of(bucket, "name"),
+                number_of(bucket, "changes"));
+}
+
+int site_explain_promotion(struct admin_run *run, const json_t *points, FILE *out)
+{
+    const json_t *promotion = json_object_get(points, "promotion");
+    const json_t *point = json_object_get(promotion, "point");
+    const json_t *buckets = json_object_get(promotion, "buckets");
+    if (!json_is_object(point) && run->site.to != NULL)
+        return explain_restore(run, points, out);
+    if (!json_is_object(point) || run->site.everything) {
+        fputs("This site keeps all that has arrived, so it can have a write without an earlier "
+              "one.\n",
+              out);
+        return 0;
+    }
+    fprintf(out, "This site returns to the recovery point %s (%" PRIu64 " s ago).\n",
+            text_of(point, "time"), number_of(promotion, "age_seconds"));
+    if (!flag_of(point, "exact"))
+        fputs("The point is inexact: it can have a write without an earlier one.\n", out);
+    if (!flag_of(points, "complete"))
+        fputs("A key range is unavailable. It is not counted, and the promotion waits for it.\n",
+              out);
+    fputs(json_array_size(buckets) > 0 ? "These later changes are undone and set aside:\n"
+                                       : "It has no later changes to set aside.\n",
+          out);
+    for (size_t i = 0; i < json_array_size(buckets); i++)
+        show_fate(json_array_get(buckets, i), out);
+    if (run->site.to != NULL)
+        fputs("Lifecycle rules that expire objects are disabled.\n", out);
+    return 0;
 }

@@ -2,6 +2,7 @@
  * admin_snapshot_command.h. */
 #include "admin_snapshot_command.h"
 
+#include "admin_site_command.h"
 #include "base/duration.h"
 #include "base/mem.h"
 #include "s3/json_fields.h"
@@ -108,7 +109,10 @@ static int show_snapshots(const json_t *answer, FILE *out)
 
 int admin_snapshot_list(struct admin_run *run)
 {
-    return show_buckets(run, run->words[2], show_snapshots);
+    int status = show_buckets(run, run->words[2], show_snapshots);
+    if (status == 0 && !run->json)
+        site_show_set_aside(run, run->words[2], stdout);
+    return status;
 }
 
 int admin_snapshot_show(struct admin_run *run)

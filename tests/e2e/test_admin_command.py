@@ -210,6 +210,7 @@ def test_there_is_a_command_for_each_route(cluster, tmp_path, monkeypatch):
         "/site/resume": "site resume",
         "/site/remove": "site remove",
         "/site/discard": "site discard nobody",
+        "/site/merge": "site merge nobody nobody",
         "/tenants": "tenants",
         "/tenants/assign": "tenants release nobody",
         "/tenants/revoke": "tenants revoke nobody",

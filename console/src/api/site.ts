@@ -3,6 +3,12 @@ import { getJson } from "./http";
 
 export type SiteRole = "primary" | "switching" | "standby" | "leaving";
 
+export interface RecoveryPoint {
+  time: string;
+  name: string;
+  exact: boolean;
+}
+
 export interface PairedSite {
   role: SiteRole;
   /** The buckets agree with the role. */
@@ -18,6 +24,8 @@ export interface PairedSite {
   buckets: number;
   backlog: { versions: number; bytes: number; failed: number };
   unsent_by_standby: number;
+  /** The fields are absent until both sites have format version 13. */
+  recovery_points?: { newest?: RecoveryPoint | null; set_aside?: RecoveryPoint[]; waiting_for?: string | null };
   /** These two lists have only the first entries. */
   problems: string[];
   replaced_settings: string[];

@@ -360,7 +360,7 @@ stage_fuzz() { if is_soak; then fuzz 60; else fuzz 5; fi; }
 
 # The simulations run copies of the programs, because other stages rebuild build/release meanwhile.
 prepare_simulations() {
-    build sim_node sim_cluster sim_disaster sim_hosts sim_sites sim_site_loss
+    build sim_node sim_cluster sim_disaster sim_hosts sim_sites sim_site_loss sim_site_points
     install -D -t "build/$suite-simulators" \
         build/release/tests/sim/sim_{node,cluster,disaster,hosts,sites,site_loss}
 }
@@ -430,4 +430,4 @@ stage_sim_snapshots() {
 }
 
 stage_sim_recovery() { simulate "50 sim_disaster" "90 sim_hosts"; }
-stage_sim_sites() { simulate "50 sim_sites" "50 sim_site_loss"; }
+stage_sim_sites() { simulate "50 sim_sites" "50 sim_site_loss" "50 sim_site_points"; }

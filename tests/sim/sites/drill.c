@@ -26,10 +26,10 @@ static enum err delete_snapshots(struct io *io, struct host *host, void *argumen
     return OK;
 }
 
-void drill_promote(struct io *io, struct drill *drill)
+void drill_promote(struct io *io, struct drill *drill, const char *target)
 {
     drill->primary = site_peer(drill->primary);
-    if (pair_post(io, drill->primary, "/site/promote?accept_loss=true", NULL) != 200)
+    if (pair_post(io, drill->primary, target, NULL) != 200)
         run_fail(drill->run, "%s cannot be promoted", drill->primary->name);
     drill->replaced = 0;
     drill->run->totals[TOTAL_PROMOTIONS]++;
@@ -41,7 +41,7 @@ static void follow_advice(struct io *io, struct drill *drill, const char *proble
     struct sim_site *standby = site_peer(drill->primary);
     const char *discard = strstr(problem, "site discard ");
     if (strstr(problem, "run `shale admin site promote` here") != NULL) {
-        drill_promote(io, drill);
+        drill_promote(io, drill, "/site/promote?accept_loss=true");
     } else if (strstr(problem, "site resume") != NULL) {
         readers_repeat_removals(io, drill->primary, &drill->readers);
         (void)pair_post(io, standby, "/site/resume", NULL);
@@ -94,6 +94,8 @@ void drill_settle(struct io *io, struct drill *drill, const char *violation)
             run_fail(run, "%s; the pair does not settle: %s; %s", violation, first.problem,
                      second.problem);
         follow_advice(io, drill, second.problem);
+        if (strstr(first.problem, "admits only root") != NULL)
+            (void)pair_post(io, drill->primary, "/site/resume", NULL); /* or the next turn does */
     }
     for (unsigned i = 0; i < SITES; i++) {
         readers_check(io, &run->sites[i], &drill->readers);

@@ -11,7 +11,7 @@ struct drill {
 };
 
 /* Force the promotion of the standby. */
-void drill_promote(struct io *io, struct drill *drill);
+void drill_promote(struct io *io, struct drill *drill, const char *target);
 /* Mend the line, and wait until both sites claim to have everything. Checks the readers. */
 void drill_settle(struct io *io, struct drill *drill, const char *violation);
 /* Start the hosts that do not run, and wait until they serve. */

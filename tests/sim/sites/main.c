@@ -58,6 +58,10 @@ static void check_silence(struct io *io, struct run *run)
 {
     struct network before = run->network;
     network_drain(io, run);
+    if (run->plan.is_pair) { /* a primary answers the duplicate of an offer, without data */
+        operator_wait_until_drained(io, run, "P3: duplicates leave a backlog");
+        before.change_count = run->network.change_count;
+    }
     run_sleep(io, QUIET_MS);
     if (run->network.change_count != before.change_count && !may_resend(run))
         run_fail(run, "P3: converged sites keep sending");

@@ -198,7 +198,7 @@ static void wait_until_writable(struct io *io, struct sim_site *site, const char
     AUTO_VALUE(response) response = {0};
     for (uint64_t until_ms = run_now_ms(site->run) + WRITABLE_MS_MAX;; run_sleep(io, POLL_MS)) {
         s3_send(io, site, request, &response);
-        if (response.status == 204)
+        if (response.status == 204 && pair_status_of(io, site).is_settled)
             return;
         if (run_now_ms(site->run) > until_ms)
             run_fail(site->run, "P6: %s refuses writes after site %s", site->name, command);
@@ -216,8 +216,7 @@ void pair_lose_primary(struct io *io, struct run *run)
     site_crash(lost);
     struct pair_status status = pair_status_of(io, standby);
     run->pair.read_only_ms[standby->number] = 0;
-    if (status.up_to_ms == 0 ||
-        pair_post(io, standby, "/site/promote?accept_loss=true", NULL) != 200)
+    if (status.up_to_ms == 0 || pair_post(io, standby, PROMOTE_MERGING, NULL) != 200)
         run_fail(run, "P6: %s has no time, or cannot be promoted with the peer dead",
                  standby->name);
     run->pair.primary = standby->number;

@@ -2,6 +2,9 @@
 #pragma once
 #include "sim_site.h"
 
+/* The promotion that gives up no write. sim_site_points checks the default one. */
+#define PROMOTE_MERGING "/site/promote?accept_loss=true&everything=true&merge=true"
+
 struct pair {
     unsigned primary;                /* as last confirmed */
     bool is_switching;               /* to the other site */

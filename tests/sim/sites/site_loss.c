@@ -83,7 +83,7 @@ static void lose_primary(struct io *io, struct drill *drill, struct contents *co
     site_crash(lost);
     network_set_routes(run, ROUTE_DOWN);
     uint64_t up_to_ms = pair_status_of(io, site_peer(lost)).up_to_ms;
-    drill_promote(io, drill);
+    drill_promote(io, drill, PROMOTE_MERGING);
     contents_expect(io, drill->primary, contents, up_to_ms,
                     "a body from before the reported time is lost with the primary");
     drill_restart(io, lost);

@@ -124,6 +124,12 @@ static void disturb(struct io *io, struct trial *trial)
 
 static void check_site(struct io *io, struct trial *trial, struct sim_site *site)
 {
+    bool *has_deleted = trial->writers.has_deleted_bucket[site->number];
+    for (unsigned writer = 0; writer < WRITERS; writer++) {
+        if (has_deleted[writer])
+            points_note_deletion(&trial->points[site->number], writer);
+        has_deleted[writer] = false;
+    }
     points_check(io, site, &trial->points[site->number], trial->ledger);
     writers_check_holds(io, &trial->writers, site);
 }

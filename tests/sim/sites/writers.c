@@ -138,10 +138,14 @@ static void copy_or_rename(struct io *io, struct turn *turn, bool renames)
 
 static void create_or_delete_bucket(struct io *io, struct turn *turn)
 {
+    if (turn->writers->bucket_changes_left == 0 || draw(turn, 2) == 0)
+        return;
+    turn->writers->bucket_changes_left--;
     bool *exists = &turn->step->after.has_own_bucket;
     AUTO_STRING name = writer_bucket(turn->writer, BUCKET_OWN);
     AUTO_STRING target = mem_format("/%s", name);
     submit(io, turn, (struct request){.method = *exists ? "DELETE" : "PUT", .target = target});
+    turn->writers->has_deleted_bucket[turn->site->number][turn->writer] |= *exists;
     *exists = !*exists;
 }
 
@@ -250,6 +254,7 @@ void writers_start(struct io *io, struct writers *writers, struct sim_site *site
     writers->ledger = ledger;
     writers->started_count = 0;
     writers->pause_ms_max = 500U << run_choose(site->run, 4);
+    writers->bucket_changes_left = run_choose(site->run, 3) * run_choose(site->run, 5);
     site->run->is_stopping = false;
     for (unsigned i = 0; i < WRITERS; i++)
         run_start_worker(io, site->run, writer_fiber, writers);

@@ -244,6 +244,36 @@ static void lose_primary(struct io *io, struct trial *trial)
     fail_over(io, trial);
 }
 
+/* A primary returns to one of the points that it had as a standby. */
+static void return_again(struct io *io, struct trial *trial)
+{
+    struct run *run = trial->drill.run;
+    struct sim_site *site = standby_of(trial);
+    struct point point;
+    lose_primary(io, trial);
+    start_writers(io, trial);
+    disturb(io, trial);
+    writers_stop(io, &trial->writers);
+    if (points_draw(io, site, 0, &point)) {
+        AUTO(survey) chosen = survey_objects(io, site, point.name);
+        survey_free(survey_objects(io, site, NULL));
+        AUTO(survey) before = survey_objects(io, site, NULL);
+        AUTO_STRING target = mem_format("/site/promote?accept_loss=true&to=%s", point.time);
+        uint64_t begun_ms = io_wall_ms(io);
+        check_site(io, trial, site);
+        pair_insist(io, site, target, NULL);
+        await_primary(io, site);
+        AUTO(survey) after = survey_versions(io, site);
+        survey_expect(run, after, chosen, "the primary differs from its point");
+        if (!survey_equal(before, after))
+            points_expect_set_aside(io, site, &trial->points[site->number], before, begun_ms);
+        ledger_free(trial->ledger);
+        trial->ledger =
+            ledger_new(after, io_wall_ms(io) + WORK_MS_MAX); /* a sealed cut can be on its way */
+    }
+    settle(io, trial, "after a second return");
+}
+
 static void switch_sites(struct io *io, struct trial *trial)
 {
     struct run *run = trial->drill.run;
@@ -308,7 +338,7 @@ static void roll_primary_back(struct io *io, struct trial *trial)
     settle(io, trial, "after a rollback of the primary");
 }
 
-/* Idle hosts take real time, so clusters do not wait. */
+/* They are thinned, or expire. Idle hosts take real time, so clusters do not wait long. */
 static void let_points_age(struct io *io, struct trial *trial)
 {
     struct run *run = trial->drill.run;
@@ -316,8 +346,13 @@ static void let_points_age(struct io *io, struct trial *trial)
     writers_stop(io, &trial->writers);
     drill_settle(io, &trial->drill, "after a fault");
     check_site(io, trial, standby_of(trial));
-    if (run->sites[0].host_count + run->sites[1].host_count == SITES)
-        run_sleep(io, THINNING_MS);
+    bool thins =
+        run->sites[0].host_count + run->sites[1].host_count == SITES && run_choose(run, 2) == 0;
+    for (unsigned i = 0; !thins && i < SITES; i++)
+        pair_insist(io, &run->sites[i], "/site/keep?seconds=1", NULL);
+    run_sleep(io, thins ? THINNING_MS : WORK_MS_MAX);
+    for (unsigned i = 0; i < SITES; i++)
+        pair_insist(io, &run->sites[i], "/site/keep?seconds=86400", NULL);
     trial->points[standby_of(trial)->number].judged_ms = 0;
     start_writers(io, trial);
     lose_primary(io, trial);
@@ -347,12 +382,14 @@ static void begin_pair(struct io *io, struct trial *trial)
 static void script_fiber(struct io *io, void *argument)
 {
     static void (*const episodes[])(struct io * io, struct trial * trial) = {
-        lose_primary, lose_primary,      lose_primary,    lose_primary,      lose_primary,
-        switch_sites, roll_standby_back, recover_standby, roll_primary_back, let_points_age};
+        lose_primary,      lose_primary,   lose_primary,      lose_primary,
+        lose_primary,      switch_sites,   roll_standby_back, recover_standby,
+        roll_primary_back, let_points_age, return_again};
     struct run *run = argument;
     struct trial *trial = mem_new(struct trial);
     trial->drill = (struct drill){.run = run, .primary = &run->sites[0]};
     (void)io_set_deadline(io, UINT64_MAX);
+    trial->writers.changes_versioning = run->seed % 3 == 0;
     begin_pair(io, trial);
     for (unsigned i = 0; i < EPISODES; i++) {
         start_writers(io, trial);

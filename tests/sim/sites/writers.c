@@ -160,7 +160,9 @@ static void choose_request(struct io *io, struct turn *turn)
              turn->key->count > 1 + draw(turn, KEY_VERSIONS_MAX - 1))
         delete_version(io, turn);
     else if (!has_object(turn->key) || choice < 4)
-        put(io, turn, has_object(turn->key) && turn->kind == BUCKET_PLAIN && choice > 0);
+        put(io, turn,
+            has_object(turn->key) && turn->kind == BUCKET_PLAIN && choice > 0 &&
+                !turn->writers->changes_versioning);
     else if (choice < 6 || is_own)
         delete_object(io, turn);
     else if (choice == 6)
@@ -232,6 +234,16 @@ static void take_turn(struct io *io, struct writers *writers, unsigned writer)
         place_hold(io, &turn);
 }
 
+/* It changes no current object, so its outcome does not matter. */
+static void change_versioning(struct io *io, struct sim_site *site)
+{
+    AUTO_VALUE(response) response = {0};
+    AUTO_STRING document =
+        mem_format("<VersioningConfiguration><Status>%s</Status></VersioningConfiguration>",
+                   run_draw(site->run, 2) == 0 ? "Enabled" : "Suspended");
+    s3_send_document(io, site, "/plain?versioning", document, &response);
+}
+
 /* Bursts put dependent requests on both sides of a cut. */
 static void writer_fiber(struct io *io, void *argument)
 {
@@ -242,6 +254,8 @@ static void writer_fiber(struct io *io, void *argument)
     while (!run->is_stopping && history->count < WRITER_STEPS_MAX &&
            history->steps[history->count - 1].ended_ms != UINT64_MAX) {
         take_turn(io, writers, writer);
+        if (writers->changes_versioning && run_draw(run, WRITER_STEPS_MAX) == 0)
+            change_versioning(io, writers->site);
         run_sleep(io, run_draw(run, 4) == 0 ? run_draw(run, writers->pause_ms_max) : 1);
     }
 }
@@ -280,4 +294,11 @@ void writers_create_buckets(struct io *io, struct sim_site *site)
                                    .headers = {{"x-amz-bucket-object-lock-enabled", has_lock}}},
                   &response);
     }
+    if (site->run->seed % 5 == 0)
+        s3_send_document(
+            io, site, "/plain?encryption",
+            "<ServerSideEncryptionConfiguration><Rule><ApplyServerSideEncryptionByDefault>"
+            "<SSEAlgorithm>AES256</SSEAlgorithm></ApplyServerSideEncryptionByDefault></Rule>"
+            "</ServerSideEncryptionConfiguration>",
+            &response);
 }

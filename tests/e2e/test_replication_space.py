@@ -36,7 +36,6 @@ def replace_all_while_full(source, target):
         source.client().delete_object(Bucket="data", Key=key, VersionId="null")
     link = await_link(source, "data", lambda link: link["backlog"]["failed"] == len(NEW))
     assert "out of space" in link["failures"][0]["reason"]
-    assert contents(target, "data") == OLD
 
 
 def test_skip_lets_deletions_free_a_full_target(two):
@@ -45,6 +44,7 @@ def test_skip_lets_deletions_free_a_full_target(two):
     replicating.add(a, "data", b, "--deletions")
     await_drained(a, "data")
     replace_all_while_full(a, b)
+    assert contents(b, "data") == OLD
     replication(a, "skip", "data")
     await_drained(a, "data", 300)
     assert contents(b, "data") == NEW

@@ -120,7 +120,8 @@ def test_renames_and_appends_send_only_the_new_bytes(pair, noise, mode):
     with pair.sending(bucket, 20 * stored(1000, mode)):
         for count in range(20):
             pair.append(bucket, f"b/{MIB}", noise[count : count + 1000], mode)
-    assert "b/" not in admin(pair.standby, "site", "changes", bucket)
+    changes = admin(pair.standby, "site", "changes", bucket)
+    assert changes.count("b/") == changes.count(f"b/{MIB}") > 0, "the points keep only the shorter log"
     with pair.sending(bucket, 3 * stored(4, mode)), pair.paused(bucket):
         for source, key in (("b/parts", "c"), ("c", "d"), ("d", "b/parts")):
             rename(pair.s3, bucket, source, key)

@@ -17,6 +17,7 @@ from server import ACCESS_KEY, SECRET_KEY
 from test_admin_auth import shale_admin
 from test_alerts import assert_fire, await_metrics, scrape
 from test_backup import PASSPHRASE, destroy_replicas, folder, restore
+from test_rolling_upgrade import release
 from wire import eventually, request
 
 SECONDS = 90
@@ -47,6 +48,11 @@ def up_to(host):
 
 def wait(holds, *hosts):
     assert eventually(holds, SECONDS), json.dumps([status_of(host) for host in hosts], indent=1)
+
+
+def catch_up(a, b):
+    begun = time.time()
+    wait(lambda: up_to(a) > begun and up_to(b) > begun, a, b)
 
 
 def contents(host, bucket):
@@ -105,6 +111,13 @@ def fill(host, bucket, **objects):
 @pytest.fixture
 def two(new_server):
     return [new_server(flags=["--reactors", "2"]).start() for _ in range(2)]
+
+
+def mixed_pair(new_server, old):
+    """Two servers of which this one has format 12, so that they replicate without cuts."""
+    hosts = [new_server(flags=["--reactors", "2"]) for _ in range(2)]
+    hosts[old].wrapper = release(12)
+    return [host.start() for host in hosts]
 
 
 def test_an_unusable_standby_is_refused(two):
@@ -213,8 +226,9 @@ def test_a_standby_gets_versions_that_the_present_settings_would_refuse(two):
     assert send(b.port, "GET", "/strict/public").status == 403
 
 
-def test_failback_keeps_what_the_former_primary_had_not_sent(two):
-    a, b = two
+@pytest.mark.full
+def test_without_cuts_a_failback_keeps_what_the_former_primary_had_not_sent(new_server):
+    a, b = mixed_pair(new_server, 1)
     fill(a, "data", both=b"old")
     fill(a, "dropped", key=b"old")
     add(a, b)
@@ -284,9 +298,10 @@ def make_public(host):
 
 
 def promote_without(a, b):
+    """The former primary's unsent writes follow when it returns."""
     a.kill9()
     b.start()
-    admin(b, "site", "promote", "--accept-loss")
+    admin(b, "site", "promote", "--everything", "--merge", "--accept-loss")
 
 
 def test_a_switch_that_takes_too_long_can_be_cancelled(two):
@@ -515,6 +530,7 @@ def test_a_restored_primary_removes_nothing_until_one_site_is_chosen(two, tmp_pa
     fill(a, "early", second=b"2")
     fill(a, "late", third=b"3")
     wait(lambda: contents(b, "late") and len(contents(b, "early")) == 2 and users(b) == [], a, b)
+    catch_up(a, b)
     restore_without_catalog(a, backups)
     wait(lambda: "recovered or restored" in str(status_of(b)["problems"]), b)
     assert users(b) == [] and contents(b, "late") == {"third": b"3"}

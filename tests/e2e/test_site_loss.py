@@ -3,7 +3,6 @@
 import os
 import shutil
 import subprocess
-import time
 
 import pytest
 import replicating
@@ -12,9 +11,11 @@ from test_rolling_upgrade import LATEST, level, release
 from test_site import (
     add,
     admin,
+    catch_up,
     client_of,
     contents,
     fill,
+    mixed_pair,
     new_key,
     problems,
     promote_without,
@@ -32,13 +33,9 @@ def two(new_server):
     return [new_server(flags=["--reactors", "2"]) for _ in range(2)]
 
 
-def catch_up(a, b):
-    begun = time.time()
-    wait(lambda: up_to(a) > begun and up_to(b) > begun, a, b)
-
-
-def test_a_deletion_waits_for_a_failed_write_to_another_bucket_until_that_is_skipped(two):
-    a, b = (host.start() for host in two)
+@pytest.mark.full
+def test_without_cuts_a_deletion_waits_for_a_failed_write_to_another_bucket_until_that_is_skipped(new_server):
+    a, b = mixed_pair(new_server, 1)
     for bucket in ("old", "gone", "new"):
         fill(a, bucket, key=b"data")
     add(a, b)
@@ -69,8 +66,8 @@ def test_a_deletion_waits_for_a_failed_write_to_another_bucket_until_that_is_ski
 
 
 @pytest.mark.parametrize("is_pair", [False, pytest.param(True, marks=pytest.mark.full)])
-def test_a_delete_marker_waits_for_the_copy_of_a_move(two, is_pair):
-    a, b = (host.start() for host in two)
+def test_a_delete_marker_waits_for_the_copy_of_a_move(new_server, two, is_pair):
+    a, b = mixed_pair(new_server, 1) if is_pair else (host.start() for host in two)
     s3 = a.client()
     s3.create_bucket(Bucket="data", ObjectLockEnabledForBucket=True)
     fill(a, "data", old=b"data")
@@ -129,8 +126,9 @@ def test_a_schedule_that_the_standby_cannot_take_over_holds_the_switch(two):
 
 
 @pytest.mark.full
-def test_a_former_primary_contributes_only_writes(two):
-    a, b = (host.start() for host in two)
+@pytest.mark.parametrize("has_cuts", [False, True])
+def test_a_former_primary_contributes_only_writes(new_server, two, has_cuts):
+    a, b = (host.start() for host in two) if has_cuts else mixed_pair(new_server, 0)
     fill(a, "data", **{"a\nb": BODY})
     add(a, b)
     catch_up(a, b)
@@ -140,7 +138,7 @@ def test_a_former_primary_contributes_only_writes(two):
     promote_without(a, b)
     a.start()
     wait(lambda: contents(a, "data") == contents(b, "data") == {"a\nb": BODY, "unsent": b"a"}, a, b)
-    assert "ignored a deletion by the former primary bucket=data version=null key=a%0Ab" in b.log()
+    assert has_cuts or "ignored a deletion by the former primary bucket=data version=null key=a%0Ab" in b.log()
     admin(b, "site", "switch")
 
 

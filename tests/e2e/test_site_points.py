@@ -10,7 +10,7 @@ import time
 import pytest
 from replicating import upload_parts
 from test_admin import ask, basic
-from test_site import PUBLIC, add, admin, client_of, contents, fill, new_key, refusal, status_of, up_to, wait
+from test_site import PUBLIC, add, admin, client_of, contents, fill, mixed_pair, new_key, refusal, status_of, up_to, wait
 
 BODY = os.urandom(300_000)
 
@@ -40,8 +40,9 @@ def bucket_names(host):
     return [bucket["Name"] for bucket in host.client().list_buckets()["Buckets"]]
 
 
-def test_a_promotion_to_a_point_undoes_every_kind_of_destruction(two):
-    a, b = two
+@pytest.mark.parametrize("has_cuts", [True, pytest.param(False, marks=pytest.mark.full)])
+def test_a_promotion_to_a_point_undoes_every_kind_of_destruction(request, new_server, has_cuts):
+    a, b = request.getfixturevalue("two") if has_cuts else mixed_pair(new_server, 0)
     s3 = a.client()
     ann = client_of(b, new_key(a, "ann"))
     policy = {"Version": "2012-10-17", "Statement": [PUBLIC]}
@@ -71,7 +72,7 @@ def test_a_promotion_to_a_point_undoes_every_kind_of_destruction(two):
     wait(lambda: contents(b, "reused") == {"key": b"second"} and not history(b, "purged"), a, b)
     wait(lambda: contents(b, "plain") == contents(a, "plain") and bucket_names(b) == bucket_names(a), a, b)
 
-    before = {"deleted": BODY, "replaced": b"good", "later": b"old", "new": b"new"}
+    before = {"deleted": BODY, "replaced": b"good", "later": b"old"} | ({} if has_cuts else {"new": b"new"})
     assert contents(b, f"plain-{name}-s3alias") == before
     assert contents(b, f"purged-{name}-s3alias") == {"key": BODY}
     assert contents(a, f"plain-{name}-s3alias") is None
@@ -82,17 +83,22 @@ def test_a_promotion_to_a_point_undoes_every_kind_of_destruction(two):
     assert "run the command on the standby" in admin(a, "site", "promote", "--to", point, "--accept-loss", status=1)
     for wrong, cause in (("yesterday", "must be like"), ("2200-01-01T00:00:00Z", "future")):
         assert cause in admin(b, "site", "promote", "--to", wrong, "--accept-loss", status=1)
-    assert "plain: 3 keys; disables 1 lifecycle" in admin(b, "site", "promote", "--to", point, status=1)
+    plan = admin(b, "site", "promote", "--to", point, status=1)
+    assert ("plain: 4 " if has_cuts else "plain: 3 keys") in plan and "disables 1 lifecycle" in plan
     assert status_of(b)["role"] == "standby"
 
     admin(b, "site", "promote", "--to", point, "--accept-loss")
     assert contents(b, "plain") == before
     fill(b, "plain", later=b"after the promotion")
     admin(b, "site", "promote", "--to", point, "--accept-loss")
-    renamed = next(bucket for bucket in bucket_names(b) if bucket.startswith("restored-"))
-    refusal(ann.get_object, Bucket=renamed, Key="key")
-    expected = {"plain": before | {"later": b"after the promotion"}, "purged": {"key": BODY}}
-    expected |= {"photos": {"key": b"photo"}, "reused": {"key": b"second"}, renamed: {"key": b"first"}}
+    written = before | {"later": b"after the promotion"}
+    expected = {"plain": before, "purged": {"key": BODY}, "photos": {"key": b"photo"}, "reused": {"key": b"first"}}
+    if has_cuts:
+        assert contents(b, f"plain-{points(b)['set_aside'][-1]['name']}-s3alias") == written
+    else:
+        renamed = next(bucket for bucket in bucket_names(b) if bucket.startswith("restored-"))
+        refusal(ann.get_object, Bucket=renamed, Key="key")
+        expected |= {"plain": written, "reused": {"key": b"second"}, renamed: {"key": b"first"}}
     for host in (b, a):
         wait(lambda host=host: {bucket: contents(host, bucket) for bucket in bucket_names(host)} == expected, a, b)
         wait(lambda host=host: history(host, "purged") == versions, a, b)
@@ -136,8 +142,8 @@ def test_points_expire_with_their_data(two, ends_pair):
 
 
 @pytest.mark.full
-def test_a_copy_without_data_replaces_no_readable_object(two):
-    a, b = two
+def test_without_cuts_a_copy_without_data_replaces_no_readable_object(new_server):
+    a, b = mixed_pair(new_server, 0)
     fill(a, "data", large=BODY, small=b"old")
     add(a, b)
     wait(lambda: up_to(b), a, b)
@@ -174,7 +180,7 @@ def test_a_return_survives_splits_packing_encryption_and_a_crash(new_server, new
     wait(lambda: up_to(b) > deleted, a, b)
     a.kill9()
     admin(b, "ranges", "split", "data/1200")
-    assert "data: 2501 keys" in admin(b, "site", "promote", "--to", point, status=1)
+    assert "data: 2501 " in admin(b, "site", "promote", "--to", point, status=1)
     with concurrent.futures.ThreadPoolExecutor() as pool:
         pool.submit(admin, b, "site", "promote", "--to", point, "--accept-loss")
         wait(lambda: status_of(b)["role"] == "primary", b)

@@ -5,7 +5,7 @@ import time
 import pytest
 from replicating import await_drained
 from test_cluster_clocks import LIBRARY, set_clock
-from test_site import add, admin, back_up, contents, fill, problems, restore_without_catalog, status_of, up_to, wait
+from test_site import add, admin, back_up, catch_up, contents, fill, mixed_pair, problems, restore_without_catalog, status_of, up_to, wait
 from test_site_keys import restore_image, take_image
 
 pytestmark = [pytest.mark.full, pytest.mark.skipif(LIBRARY is None, reason="needs libfaketime")]
@@ -26,10 +26,11 @@ def let_days_pass(*hosts):
         host.start()
 
 
-@pytest.mark.parametrize("role", ["standby", "primary"])
+@pytest.mark.parametrize(("role", "has_cuts"), [("standby", True), ("primary", True), ("standby", False)])
 @pytest.mark.parametrize("source", ["image", "backup"])
-def test_deleted_objects_do_not_return_and_hold_a_switch(new_server, tmp_path, source, role):
-    a, b = two = [new_server(flags=["--reactors", "2"]).start() for _ in range(2)]
+def test_deleted_objects_do_not_return(new_server, tmp_path, source, role, has_cuts):
+    two = [new_server(flags=["--reactors", "2"]).start() for _ in range(2)] if has_cuts else mixed_pair(new_server, 0)
+    a, b = two
     first, second = (a, b) if role == "standby" else (b, a)
     fill(first, "data", kept=b"1", deleted=b"2", replaced=b"3")
     first.client().create_bucket(Bucket="held", ObjectLockEnabledForBucket=True)
@@ -58,12 +59,14 @@ def test_deleted_objects_do_not_return_and_hold_a_switch(new_server, tmp_path, s
         restore_image(b, tmp_path / "image")
     else:
         restore_without_catalog(b, backups)
-    wait(lambda: all(f"site discard {bucket}" in problems(host) for bucket in expected for host in two), a, b)
-    assert "site discard" in admin(a, "site", "switch", status=1)
-    assert not up_to(b) and "deleted" in contents(b, "data")
-    for bucket, objects in expected.items():
-        assert contents(a, bucket) == objects
-        admin(b, "site", "discard", bucket, "--accept-loss")
+    if not has_cuts:
+        wait(lambda: all(f"site discard {bucket}" in problems(host) for bucket in expected for host in two), a, b)
+        assert "site discard" in admin(a, "site", "switch", status=1)
+        assert not up_to(b) and "deleted" in contents(b, "data")
+        for bucket, objects in expected.items():
+            assert contents(a, bucket) == objects
+            admin(b, "site", "discard", bucket, "--accept-loss")
+    catch_up(a, b)
     wait(lambda: up_to(b) and not status_of(b)["problems"], a, b)
     assert "delete it there" in admin(b, "site", "discard", "data", "--accept-loss", status=1)
     admin(a, "site", "switch")

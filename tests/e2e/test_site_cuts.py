@@ -1,0 +1,136 @@
+"""What cuts set aside, and what holds them back: docs/reference/sites.md."""
+
+import json
+
+import pytest
+from console_client import send
+from test_site import add, admin, catch_up, contents, fill, make_public, problems, status_of, up_to, wait
+from test_site_points import bucket_names, history, points
+
+
+@pytest.fixture
+def two(new_server):
+    return [new_server(flags=["--reactors", "1"]).start() for _ in range(2)]
+
+
+def summary(host):
+    return status_of(host)["recovery_points"]
+
+
+def merge(host, name, bucket, more=""):
+    status, body = host.admin(f"/site/merge?point={name}&bucket={bucket}{more}", "POST")
+    return {one["key"]: one["result"] for one in json.loads(body)["changes"]} if status == 200 else body
+
+
+def put_unsendable(host, bucket, key):
+    """Its data key needs HTTPS."""
+    host.client().put_object(Bucket=bucket, Key=key, Body=b"data", ServerSideEncryption="AES256")
+
+
+def test_unsent_writes_are_set_aside_and_merged_on_command(two):
+    a, b = two
+    s3 = a.client()
+    fill(a, "data", both=b"old", deleted=b"old")
+    s3.create_bucket(Bucket="locked", ObjectLockEnabledForBucket=True)
+    fill(a, "locked", key=b"old")
+    add(a, b)
+    wait(lambda: up_to(b), a, b)
+    b.stop()
+    fill(a, "data", unsent=b"a", both=b"from a")
+    s3.delete_object(Bucket="data", Key="deleted")
+    held = s3.put_object(Bucket="locked", Key="key", Body=b"held", ObjectLockLegalHoldStatus="ON")["VersionId"]
+    fill(a, "only-here", key=b"a")
+    a.kill9()
+    b.start()
+    admin(b, "site", "promote", "--accept-loss")
+    assert summary(b)["set_aside"] == []
+    fill(b, "data", both=b"from b")
+
+    a.start()
+    wait(lambda: status_of(a)["role"] == "standby" and up_to(a), a, b)
+    for host in two:
+        assert contents(host, "data") == {"both": b"from b", "deleted": b"old"}
+        assert contents(host, "locked") == {"key": b"old"}
+        assert host.client().get_object(Bucket="locked", Key="key", VersionId=held)["Body"].read() == b"held"
+        assert bucket_names(host) == ["data", "locked"]
+    assert history(a, "locked") == history(b, "locked")
+    (name,) = (point["name"] for point in summary(a)["set_aside"])
+    assert contents(a, f"data-{name}-s3alias") == {"unsent": b"a", "both": b"from a"}
+    hidden = next(one["name"] for one in points(a)["buckets"] if one["former_name"] == "only-here")
+    assert contents(a, hidden) == {"key": b"a"}
+
+    plan = {"unsent": "merged", "both": "conflict", "deleted": "deletion"}
+    assert merge(a, name, "data", "&dry_run=true") == plan
+    assert "read-only" in merge(a, name, "data")
+    admin(b, "site", "switch")
+    assert merge(a, name, "data") == plan
+    wait(lambda: contents(b, "data") == {"unsent": b"a", "both": b"from b", "deleted": b"old"}, a, b)
+    admin(a, "site", "discard", "--point", name, "--accept-loss")
+    assert summary(a)["set_aside"] == []
+
+
+@pytest.mark.parametrize("skips", [False, pytest.param(True, marks=pytest.mark.full)])
+def test_a_failing_version_holds_the_point_back_but_no_data(two, skips):
+    a, b = two
+    for bucket in ("old", "gone", "new"):
+        fill(a, bucket, key=b"data")
+    add(a, b)
+    wait(lambda: up_to(b), a, b)
+    point = summary(b)["newest"]
+    put_unsendable(a, "new", "moved")
+    for bucket in ("old", "gone"):
+        a.client().delete_object(Bucket=bucket, Key="key")
+    a.client().delete_bucket(Bucket="gone")
+    fill(a, "later", key=b"later")
+    wait(lambda: contents(b, "later") and (contents(b, "old"), contents(b, "gone")) == ({}, None), a, b)
+    wait(lambda: all("cannot be sent" in str(summary(host)["waiting_for"]) for host in two), a, b)
+    assert summary(b)["newest"] == point
+    if skips:
+        admin(a, "replication", "skip", "new")
+        wait(lambda: not summary(b)["newest"]["exact"], a, b)
+
+    a.kill9()
+    plan = points(b)["promotion"]
+    fates = {one["name"]: one["fate"] for one in plan["buckets"]}
+    assert (plan["point"], fates) == (point, {"old": "kept", "gone": "restored", "later": "set_aside"})
+    admin(b, "site", "promote", "--accept-loss")
+    assert bucket_names(b) == ["gone", "new", "old"]
+    assert all(contents(b, bucket) == {"key": b"data"} for bucket in bucket_names(b))
+    assert contents(b, f"old-{summary(b)['set_aside'][0]['name']}-s3alias") == {}
+
+
+def test_an_object_that_returns_under_a_later_policy_is_not_published(two):
+    a, b = two
+    fill(a, "photos", secret=b"private")
+    add(a, b)
+    wait(lambda: up_to(b), a, b)
+    put_unsendable(a, "photos", "stuck")
+    a.client().delete_object(Bucket="photos", Key="secret")
+    make_public(a)
+    fill(a, "photos", public=b"")
+    wait(lambda: contents(b, "photos") == {"public": b""}, a, b)
+    policy = json.loads(a.client().get_bucket_policy(Bucket="photos")["Policy"])
+    a.kill9()
+    admin(b, "site", "promote", "--accept-loss")
+    assert contents(b, "photos") == {"secret": b"private"}
+    assert send(b.port, "GET", "/photos/secret").status == 403
+    assert "photos admits only root" in problems(b)
+    admin(b, "site", "resume")
+    assert json.loads(b.client().get_bucket_policy(Bucket="photos")["Policy"]) == policy
+    assert "only root" not in problems(b)
+
+
+@pytest.mark.full
+def test_an_idle_pair_makes_no_cuts_and_a_replaced_failure_holds_none(two):
+    a, b = two
+    fill(a, "data", key=b"data")
+    add(a, b)
+    wait(lambda: up_to(b), a, b)
+    before = points(b)["points"]
+    catch_up(a, b)
+    assert points(b)["points"] == before
+    put_unsendable(a, "data", "key")
+    wait(lambda: "cannot be sent" in str(summary(b)["waiting_for"]), a, b)
+    fill(a, "data", key=b"plain")
+    catch_up(a, b)
+    assert contents(b, f"data-{summary(b)['newest']['name']}-s3alias") == {"key": b"plain"}

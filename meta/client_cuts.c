@@ -136,6 +136,8 @@ static enum err undo_range(struct io *io, struct meta_client *client, const stru
 {
     struct command command = {.type = COMMAND_UNDO,
                               .undo.request = *(struct undo_request *)context};
+    if (command.undo.request.done != 0)
+        command.undo.after[0] = point_generation(command.undo.request.done + 1);
     for (;;) { /* the cursor rises */
         struct result result;
         TRY(client_propose_to(io, client, range->group, &command, &result));

@@ -78,7 +78,8 @@ enum err sender_probe(struct io *io, struct remote *remote, const struct replica
 
 /* The target has the change. */
 void job_confirm(struct send_job *job, const struct replication_item *item);
-/* The version was gone, so nothing was sent. An item with a cut is read again, and no longer counts as failed. */
+/* The version was gone, so nothing was sent. An item with a cut is read again, and no longer counts
+ * as failed. */
 void job_drop(struct send_job *job, const struct replication_item *item);
 /* The item cannot be sent, though others can. It is retried later. */
 void job_refuse(struct send_job *job, const struct replication_item *item,

@@ -90,7 +90,8 @@ struct preserved_index_row {
     struct slice key;
     uint64_t source_stamp; /* only of a retained copy */
     enum preserved_kind kind;
-    /* Of an undo record: its id in TABLE_RECORDED, and the generation of the one before it, or 0. */
+    /* Of an undo record: its id in TABLE_RECORDED, and the generation of the one before it, or
+     * 0. */
     uint64_t id, previous;
 };
 struct preserved_size_row {

@@ -157,7 +157,8 @@ static enum err survey_bucket(struct view *view, uint64_t bucket_id, uint64_t cu
         return OK;
     TRY(find_ends(view, bucket_id, link.id, false, &waiting));
     TRY(find_ends(view, bucket_id, link.id, true, &failed));
-    /* A skip also covers later failures while one of its own remains, or a full standby would never complete the cut that frees its space. */
+    /* A skip also covers later failures while one of its own remains, or a full standby would never
+     * complete the cut that frees its space. */
     survey->has_skipped |= failed.has_rows && failed.first_ms < link.skipped_ms;
     survey->has_failed |= failed.has_rows && failed.first_ms >= link.skipped_ms;
     survey->has_later |= waiting.has_rows && !position_is_due(waiting.last, cut);

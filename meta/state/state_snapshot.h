@@ -58,7 +58,8 @@ void snapshots_preserve(struct change *change, uint64_t bucket_id, struct slice 
 /* copy_contents between two rows of a key. */
 enum err copy_within_key(struct change *change, uint64_t bucket_id, struct slice key,
                          const struct version_row *source, const struct version_row *copy);
-/* Store `row`, which is `source` with the stamp and the generation of a preserved row. Of `indexed`, only the fields from `kind` on count. */
+/* Store `row`, which is `source` with the stamp and the generation of a preserved row. Of
+ * `indexed`, only the fields from `kind` on count. */
 enum err preserved_add(struct change *change, uint64_t bucket_id, struct slice key,
                        const struct version_row *source, struct version_row row,
                        struct preserved_index_row indexed);

@@ -305,8 +305,10 @@ const struct admin_route ADMIN_ROUTES[] = {
      TAKES({NUMBER("seconds", 1, SITE_KEEP_S_MAX), REQUIRED})},
     {POST("/site/resume", admin_resume_site), .needs = NEEDS_ALL, .timeout_s = 15},
     {POST("/site/remove", admin_remove_site), .needs = NEEDS_ALL, .timeout_s = 15},
-    {POST("/site/discard", admin_discard_site_bucket), .needs = NEEDS_ALL, .timeout_s = 15, TAKES({TEXT("bucket")}, {TEXT("point")}, {SWITCH("accept_loss")})},
-{POST("/site/merge", admin_merge_site_point), .needs = NEEDS_ALL, .timeout_s = 55, TAKES(BUCKET, {TEXT("point"), REQUIRED}, {TEXT("after")}, {SWITCH("dry_run")})},
+    {POST("/site/discard", admin_discard_site_bucket), .needs = NEEDS_ALL, .timeout_s = 15,
+     TAKES({TEXT("bucket"), ALTERNATIVE}, {TEXT("point"), ALTERNATIVE}, {SWITCH("accept_loss")})},
+    {POST("/site/merge", admin_merge_site_point), .needs = NEEDS_ALL, .timeout_s = 55,
+     TAKES(BUCKET, {TEXT("point"), REQUIRED}, {TEXT("after")}, {SWITCH("dry_run")})},
 
     {GET("/tenants", admin_list_tenants), .needs = NEEDS_ALL, .timeout_s = 20},
     {PRIMARY_POST("/tenants/bucket", admin_declare_tenant_bucket),

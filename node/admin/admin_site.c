@@ -182,7 +182,7 @@ struct admin_result admin_discard_site_bucket(struct io *io, const struct admin_
     struct slice bucket = admin_query_text(call->query, "bucket"),
                  point = admin_query_text(call->query, "point");
     const char *action = point.bytes > 0 ? "discard the point" : "discard the bucket";
-    if ((bucket.bytes > 0) == (point.bytes > 0))
+    if (bucket.bytes > 0 && point.bytes > 0)
         return admin_failure(400, action, "name either a bucket or a point");
     if (!admin_query_switch(call->query, "accept_loss"))
         return refuse_loss(action);

@@ -83,7 +83,8 @@ struct site_promotion {
 /* Become the primary of a new epoch, without contact, and begin to return to a recovery point. */
 enum err site_promote(struct io *io, struct site *site, struct site_promotion promotion,
                       char **out_cause);
-/* At the standby: accept the users of a promoted primary (site_review.h). At the primary: open the buckets that a return has restricted (site_exposure.h). */
+/* At the standby: accept the users of a promoted primary (site_review.h). At the primary: open the
+ * buckets that a return has restricted (site_exposure.h). */
 enum err site_resume(struct io *io, struct site *site, char **out_cause);
 /* End the pair on this side, without contact. */
 enum err site_remove(struct io *io, struct site *site, char **out_cause);

@@ -5,6 +5,8 @@
 
 /* A rename cannot end while one of its ranges is down, and its keys are not sent until then. */
 enum { STUCK_RENAME_S = 60 };
+/* A new bucket is linked within a few rounds, unless it needs a long pass. */
+enum { LINKING_ROUNDS = 4, RETRIES_MAX = 20 };
 
 /* It changes whenever either site may have lost something. Never 0. */
 static uint64_t history_of(const struct site_run *run, const struct site_view *peer)
@@ -19,6 +21,13 @@ void site_cuts_note_linked(const struct site_run *run, struct cut_follower *foll
     follower->linked_buckets = peer->buckets;
 }
 
+static bool is_linked(const struct site_run *run, const struct cut_follower *follower,
+                      const struct site_view *peer)
+{
+    return follower->linked_history == history_of(run, peer) &&
+           follower->linked_buckets == peer->buckets;
+}
+
 static enum err call(struct site_run *run, const char *operation, const struct site_view *peer,
                      json_t **out_response)
 {
@@ -29,7 +38,7 @@ static enum err call(struct site_run *run, const char *operation, const struct s
 
 /* One that cannot complete still carries data. A number is used for one request only. */
 static enum err open_cut(struct site_run *run, struct cut_follower *follower,
-                         const struct cut_round *round, uint64_t seen, bool may_complete)
+                         struct cut_round *round, uint64_t seen, bool may_complete)
 {
     struct site_cuts cuts = run->cuts;
     struct cut_survey own;
@@ -46,8 +55,11 @@ static enum err open_cut(struct site_run *run, struct cut_follower *follower,
     TRY(site_cuts_store(run, &cuts));
     follower->requested = round->greeted;
     TRY(call(run, "open", round->peer, &response));
-    if (!may_complete || !site_flag(response, "whole") ||
-        site_id(response, "buckets") != cuts.peer_buckets)
+    may_complete &= site_flag(response, "whole");
+    bool has_missed = may_complete && site_id(response, "buckets") != cuts.peer_buckets;
+    round->is_urgent = follower->has_missed = has_missed && follower->retries < RETRIES_MAX;
+    follower->retries = follower->has_missed ? follower->retries + 1 : 0;
+    if (!may_complete || has_missed)
         return OK;
     cuts.cut.time_ms = io_wall_ms(run->io);
     return site_cuts_store(run, &cuts);
@@ -111,24 +123,55 @@ static enum err complete_cut(struct site_run *run, const json_t *left,
     return record_point(run, !site_flag(left, "skipped"), out_point);
 }
 
+/* Nothing is on its way, so complete the cut and open the next, as far as each is due.
+ * left  NULL: no cut is open. */
+static enum err end_cut(struct site_run *run, struct cut_follower *follower,
+                        struct cut_round *round, const json_t *left, uint64_t seen)
+{
+    const struct site_view *peer = round->peer;
+    struct recovery_point point = {0};
+    bool is_open = left != NULL, has_offered = run->cuts.offered_in == history_of(run, peer);
+    if (is_open)
+        TRY(complete_cut(run, left, &point));
+    bool has_later = !is_open || site_flag(left, "later");
+    bool is_outdated = point.generation == 0 || run->cuts.peer_buckets != peer->buckets ||
+                       (!point.is_exact && !site_flag(left, "skipped"));
+    round->is_current = point.is_exact && !has_later && !is_outdated && find_obstacle(left) == NULL;
+    if (point.is_exact)
+        round->up_to = round->is_current ? round->greeted : follower->requested;
+    round->is_urgent = has_offered && !is_linked(run, follower, peer) &&
+                       follower->calm_rounds < LINKING_ROUNDS && follower->retries < RETRIES_MAX;
+    follower->retries += round->is_urgent;
+    if (round->is_urgent)
+        return OK;
+    if (!has_later && (!is_outdated || round->waiting_for != NULL))
+        return OK;
+    if (is_open && point.generation == 0 && round->waiting_for == NULL)
+        round->waiting_for = site_flag(left, "broken")
+                                 ? "another cut, because a bucket or a version of the last was "
+                                   "gone before it was sent"
+                                 : "another cut, because the buckets or their links were changing";
+    return open_cut(run, follower, round, seen, has_offered && is_linked(run, follower, peer));
+}
+
 enum err site_cuts_follow(struct site_run *run, struct cut_follower *follower,
                           struct cut_round *round)
 {
     const struct site_view *peer = round->peer;
     uint64_t history = history_of(run, peer);
     json_auto_t *left = NULL;
-    struct recovery_point point = {0};
+
     round->waiting_for = "a change of roles";
     if (site_must_enter(run) || peer->generation == 0)
         return OK;
+    follower->calm_rounds = peer->buckets == follower->seen_buckets ? follower->calm_rounds + 1 : 0;
+    follower->seen_buckets = peer->buckets;
     TRY(note_offers(run, round));
     bool has_offered = run->cuts.offered_in == history;
-    bool is_linked =
-        follower->linked_history == history && follower->linked_buckets == peer->buckets;
-    const char *unready = !has_offered
-                              ? "the comparison of the standby's own versions with the primary's"
-                          : !is_linked ? "the first copy of a bucket, or its comparison"
-                                       : NULL;
+    const char *unready =
+        !has_offered ? "the comparison of the standby's own versions with the primary's"
+        : !is_linked(run, follower, peer) ? "the first copy of a bucket, or its comparison"
+                                          : NULL;
     if (!has_offered && !round->is_stuck) {
         round->waiting_for = unready;
         return OK;
@@ -136,7 +179,8 @@ enum err site_cuts_follow(struct site_run *run, struct cut_follower *follower,
     TRY(call(run, "cut", peer, &left));
     if (!site_flag(left, "ready"))
         return OK;
-    bool is_open = site_flag(left, "open") && run->cuts.peer_history == history;
+    bool is_open =
+        site_flag(left, "open") && run->cuts.peer_history == history && !follower->has_missed;
     const char *obstacle = find_obstacle(left);
     round->waiting_for = obstacle != NULL ? obstacle : unready;
     if (is_open && is_under_way(run, follower, left)) {
@@ -145,20 +189,5 @@ enum err site_cuts_follow(struct site_run *run, struct cut_follower *follower,
                 site_flag(left, "renaming") ? "a rename at the primary" : "data that is being sent";
         return OK;
     }
-    if (is_open)
-        TRY(complete_cut(run, left, &point));
-    bool has_later = !is_open || site_flag(left, "later");
-    bool is_outdated = point.generation == 0 || run->cuts.peer_buckets != peer->buckets ||
-                       (!point.is_exact && !site_flag(left, "skipped"));
-    round->is_current = point.is_exact && !has_later && !is_outdated && obstacle == NULL;
-    if (point.is_exact)
-        round->up_to = round->is_current ? round->greeted : follower->requested;
-    if (!has_later && (!is_outdated || round->waiting_for != NULL))
-        return OK;
-    if (is_open && point.generation == 0 && round->waiting_for == NULL)
-        round->waiting_for = site_flag(left, "broken")
-                                 ? "another cut, because a bucket or a version of the last was "
-                                   "gone before it was sent"
-                                 : "another cut, because the buckets or their links were changing";
-    return open_cut(run, follower, round, site_number(left, "generation"), unready == NULL);
+    return end_cut(run, follower, round, is_open ? left : NULL, site_number(left, "generation"));
 }

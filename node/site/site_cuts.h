@@ -15,6 +15,11 @@ struct cut_follower {
     struct site_moment requested; /* of the open cut */
     /* When the sites last had the same buckets, with a mark on all that the standby lacked. */
     uint64_t linked_history, linked_buckets;
+    /* A cut can complete only if it opens between two changes of the primary's buckets. */
+    uint64_t seen_buckets; /* in the last round */
+    uint32_t calm_rounds;  /* since they have changed */
+    uint32_t retries;      /* since a cut was left to run */
+    bool has_missed;       /* the open cut has, and is replaced at once */
 };
 
 struct cut_round {
@@ -25,6 +30,7 @@ struct cut_round {
     /* The results. */
     struct site_moment up_to; /* an exact point has all that was acknowledged before it */
     bool is_current;          /* that is `greeted` */
+    bool is_urgent;           /* the next round should follow at once */
     const char *waiting_for;  /* or NULL */
 };
 /* The settings and the links were both read after `peer`, and are complete. */

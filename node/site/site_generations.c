@@ -54,7 +54,8 @@ enum err site_adopt_cuts(struct site_run *run, const struct site_view *peer)
                              .records = run->cuts.records,
                              .swept_from = run->cuts.swept_from};
     TRY(site_next_generation(run, peer->generation, &cuts.generation));
-    cuts.copies_end_ms = cuts.generation += REPLICATION_TOLERANCE_MS;
+    cuts.generation += REPLICATION_TOLERANCE_MS;
+    cuts.copies_end_ms = cuts.records ? run->cuts.copies_end_ms : cuts.generation;
     TRY(site_cuts_store(run, &cuts));
     log_info("site: the pair replicates by consistent cuts from now on");
     task_wake(run->io, &SITE_TASK, run->site);
@@ -89,7 +90,9 @@ static enum err describe_upgrade(struct site_run *run, struct site_cuts *cuts)
     struct site_report report;
     TRY(meta_point_settings_find(run->io, run->meta, &settings));
     TRY(site_report_load(run, &report));
-    cuts->former.ends_copies = cuts->former.last_bucket_id > 0 && settings.oldest_ms != 0;
+    cuts->former.ends_copies = !cuts->records && cuts->former.last_bucket_id > 0 &&
+                               settings.oldest_ms != 0 &&
+                               (cuts->is_standby || settings.held_bytes > 0);
     cuts->keeps_former = cuts->former.ends_copies || cuts->former.is_pinned;
     if (report.lag.up_to_ms == 0 && !cuts->former.is_pinned)
         cuts->former.incarnation = 0;

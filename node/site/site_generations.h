@@ -8,7 +8,8 @@
 
 /* A new generation, above `seen` too. ERR_INVALID: that is implausibly high. */
 enum err site_next_generation(struct site_run *run, uint64_t seen, uint64_t *out_generation);
-/* Begin one in every range, which ends the open cut. `cuts` are stored with it. Errors: meta_cut_enter. */
+/* Begin one in every range, which ends the open cut. `cuts` are stored with it. Errors:
+ * meta_cut_enter. */
 enum err site_end_cut(struct site_run *run, struct site_cuts cuts);
 
 /* At a contact: begin to use cuts if the peer does, or if this is a standby and both are ready. */

@@ -129,6 +129,7 @@ static enum err merge_bucket(struct site_run *run, const void *argument)
                                 "site switch`, or copy the objects from the alias of the point");
     struct merge merge = {run, bucket.id, query->is_dry_run, json_array()};
     site_set(query->response, "changes", merge.changes);
+    site_set(query->response, "dry_run", json_boolean(query->is_dry_run));
     return merge_page(&merge, query, point.generation + 1);
 }
 

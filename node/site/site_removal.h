@@ -22,7 +22,8 @@ enum err site_remove_bucket(struct io *io, struct site_run *run, const struct bu
                             bool needs_name);
 /* One such step for each. *out_remaining counts those that still have their name. */
 enum err site_remove_discarded(struct site_run *run, uint32_t *out_remaining);
-/* The same towards deleting a hidden bucket, if it was discarded before this time and no point has it. */
+/* The same towards deleting a hidden bucket, if it was discarded before this time and no point has
+ * it. */
 enum err site_expire_bucket(struct io *io, struct site_run *run, const struct bucket *bucket,
                             const struct point_list *points, uint64_t before_ms);
 /* At a settled primary: make a discarded bucket an ordinary one. If its name is taken, it gets

@@ -197,6 +197,10 @@ static enum err undo(struct io *io, struct site_run *run, const struct bucket *b
                                    .from = point->generation,
                                    .to = run->cuts.former.generation};
     struct undo_count count;
+    AUTO_VALUE(bytes) read_only = {.max = META_BUCKET_CONFIG_BYTES_MAX};
+    TRY(snapshot_config_find(io, meta, bucket->id, BUCKET_CONFIG_READ_ONLY, &read_only));
+    if (read_only.bytes == 0) /* an earlier attempt has finished it */
+        return OK;
     TRY(meta_undo_count(io, meta, &request, SITE_COUNT_MAX, &count));
     TRY(site_restrict_if_exposed(io, run, bucket, point,
                                  count.has_other_tags || count.records >= SITE_COUNT_MAX));

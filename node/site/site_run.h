@@ -19,6 +19,7 @@ struct site {
     struct site_worker *worker; /* site_task.c */
     struct site_data data;
     uint64_t rejoined_epoch; /* in which the peer was last seen as a standby with nothing unsent */
+    uint64_t thinned_from, thinned_to; /* after the newest point (site_thinning.c) */
     /* Of site_serve_removal. The barrier counts versions of the settings. */
     struct deletion_barrier barrier;
     struct pending_writes writes; /* of the last sweep */

@@ -30,7 +30,7 @@ enum {
     STORE_MS = 2000,
     FORGET_S = 3600,
     WATCH_S = 15,
-    QUICK_ROUNDS = 3,   /* after a change of the buckets, to find a moment without one */
+    URGENT_ROUND_MS = 20,
     STUCK_ROUNDS = 20,  /* with a problem, after which cuts no longer wait for all offers */
     ACCESS_CACHE_S = 5, /* other hosts can use a removed key for so long (I144) */
 };
@@ -57,8 +57,8 @@ struct tenure {
     int64_t clock_offset_ms; /* of the wall clock from the monotonic one */
     struct site_rounds rounds;
     struct cut_follower follower;
-    uint32_t stuck_rounds, quick_rounds;
-    uint64_t peer_buckets; /* in the last round */
+    uint32_t stuck_rounds;
+    bool is_urgent; /* as in struct cut_round */
 
     uint64_t watch_ns, watched, watched_incarnation; /* for tend_ranges */
     /* With cuts, not every round reads the links of all buckets. */
@@ -235,9 +235,7 @@ static enum err follow_cuts(struct site_run *run, struct tenure *tenure,
     struct site_lag *lag = &tenure->report.lag;
     if (site_flags(&run->record).needs_review || !run->record.is_settled)
         tenure->has_buckets = false;
-    if (peer->buckets != tenure->peer_buckets)
-        tenure->quick_rounds = QUICK_ROUNDS;
-    tenure->peer_buckets = peer->buckets;
+
     if (io_now_ns(run->io) + ROUND_MS * IO_NS_PER_MS >= tenure->links_due_ns ||
         peer->role == SITE_SWITCHING)
         TRY(read_links(run, tenure, peer, &progress));
@@ -250,6 +248,7 @@ static enum err follow_cuts(struct site_run *run, struct tenure *tenure,
     tenure->stuck_rounds =
         tenure->report.obstacle[0] != '\0' && !peer->is_forced ? tenure->stuck_rounds + 1 : 0;
     enum err err = site_cuts_follow(run, &tenure->follower, &round);
+    tenure->is_urgent = round.is_urgent;
     (void)snprintf(lag->waiting_for, sizeof lag->waiting_for, "%s",
                    round.waiting_for != NULL ? round.waiting_for : ""); /* it fits */
     tenure->drained = 0;
@@ -578,9 +577,9 @@ static enum err step(struct io *io, struct task *task)
         task->pause_ms = run->problems.count == 0 ? SWITCH_ROUND_MS : ROUND_MS;
     else if (peer.role != SITE_NONE && pause_ms > ROUND_MS)
         task->pause_ms = pause_ms;
-    else if (tenure->quick_rounds > 0 && run->cuts.cut.time_ms == 0)
-        task->pause_ms = SWITCH_ROUND_MS;
-    tenure->quick_rounds -= tenure->quick_rounds > 0;
+    else if (tenure->is_urgent)
+        task->pause_ms = URGENT_ROUND_MS;
+    tenure->is_urgent = false;
     /* A command or the peer has changed the record, and the next round follows it. */
     return err == ERR_FENCED || err == ERR_PRECONDITION ? task_skip(task) : err;
 }

@@ -11,7 +11,8 @@ enum {
     MINUTE_MS = 60000,
     HOUR_MS = 60 * MINUTE_MS,
     ALL_POINTS_MS = 5 * MINUTE_MS,
-    /* A point that has remained the newest for this share of a period is not thinned, because it is probably the state before a burst of changes. */
+    /* A point that has remained the newest for this share of a period is not thinned, because it is
+     * probably the state before a burst of changes. */
     LASTING_SHARE = 12,
 };
 
@@ -69,19 +70,32 @@ static enum err sweep_bucket(struct io *io, struct site_run *run, const struct b
     return count.records > 0 ? meta_undo_run(io, run->site->options.meta, &request) : OK;
 }
 
-static enum err sweep(struct site_run *run, uint64_t from, uint64_t to)
+static enum err sweep(struct site_run *run, uint64_t from, uint64_t done, uint64_t to)
 {
-    return site_visit_all(run, sweep_bucket,
-                          &(struct undo_request){.action = UNDO_THIN, .from = from, .to = to});
+    return site_visit_all(
+        run, sweep_bucket,
+        &(struct undo_request){.action = UNDO_THIN, .from = from, .to = to, .done = done});
 }
 
 /* Cuts that never complete leave records too. Those of the open cut are not examined, because it
  * may become a point meanwhile. */
+static enum err sweep_incomplete(struct site_run *run, uint64_t last)
+{
+    struct site *site = run->site;
+    uint64_t done = site->thinned_from == last ? site->thinned_to : last,
+             to = run->cuts.cut.swept_from;
+    if (last == 0 || done >= to)
+        return OK;
+    TRY(sweep(run, last, done, to));
+    site->thinned_from = last;
+    site->thinned_to = to;
+    return OK;
+}
+
+/* At a site that makes no points. After the last one, it makes no records either. */
 static enum err sweep_after_last(struct site_run *run, uint64_t last)
 {
     struct site_cuts cuts = run->cuts;
-    if (cuts.is_standby)
-        return last != 0 && last < cuts.cut.swept_from ? sweep(run, last, cuts.cut.swept_from) : OK;
     if (cuts.swept_from == last && (last != 0 || !cuts.records))
         return OK;
     if (last == 0) {
@@ -89,7 +103,7 @@ static enum err sweep_after_last(struct site_run *run, uint64_t last)
         cuts.swept_from = UINT64_MAX;
         TRY(site_end_cut(run, cuts));
     }
-    TRY(sweep(run, last, run->cuts.generation));
+    TRY(sweep(run, last, 0, run->cuts.generation));
     TRY(meta_site_cuts_find(run->io, run->meta, &run->cuts)); /* a cut may have begun */
     cuts = run->cuts;
     cuts.swept_from = last;
@@ -109,8 +123,8 @@ enum err site_thin_points(struct site_run *run, uint64_t now_ms, uint64_t keep_m
         if (swept.swept_from == last)
             continue;
         swept.swept_from = last;
-        TRY(sweep(run, last, swept.generation));
+        TRY(sweep(run, last, 0, swept.generation));
         TRY(meta_point_replace(run->io, run->meta, &points->of[i], &swept));
     }
-    return sweep_after_last(run, last);
+    return run->cuts.is_standby ? sweep_incomplete(run, last) : sweep_after_last(run, last);
 }

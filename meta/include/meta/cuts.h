@@ -4,7 +4,8 @@
  *
  * Cut N consists of the changes of all generations below N, in every range and bucket. No change
  * has a lower generation than one that it can depend on (I465). While the cut is open, each marked
- * version is sent as it was at the cut (I466), and the standby records what that replaces (I467). */
+ * version is sent as it was at the cut (I466), and the standby records what that replaces
+ * (I467). */
 #pragma once
 #include "meta/client.h"
 #include "meta/cut_stage.h"
@@ -63,6 +64,7 @@ struct undo_request {
     uint64_t bucket_id;
     uint64_t from, to;
     bool drops_acls; /* UNDO_RETURN: of the versions that it brings back */
+    uint64_t done;   /* for meta_undo_run: it skips the generations up to this one */
 };
 /* In every range of the bucket, in bounded steps. It can be repeated. */
 enum err meta_undo_run(struct io *io, struct meta_client *client,

@@ -248,7 +248,8 @@ struct replication_result {
     struct version_ref ref;
     uint64_t counter; /* of the item */
     /* Of its page; 0 if nothing was sent because the version was gone. With a reason, QUEUE_BACK
-     * says that the target has deleted the version. For an item with a cut, QUEUE_CUT plus that cut confirms it, and nothing else does. */
+     * says that the target has deleted the version. For an item with a cut, QUEUE_CUT plus that cut
+     * confirms it, and nothing else does. */
     uint64_t read_ms;
     struct slice reason; /* empty: the target has it. Otherwise the item moves to the failed ones */
 };

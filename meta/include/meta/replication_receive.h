@@ -36,7 +36,8 @@ struct received_change {
         struct slice key;
         uint64_t stamp, serial;
     } base;
-    /* meta/cut_stage.h. The change of a cut is assigned instead of merged. ERR_FENCED: the range is past that cut, or has yet to offer its own state of the version. */
+    /* meta/cut_stage.h. The change of a cut is assigned instead of merged. ERR_FENCED: the range is
+     * past that cut, or has yet to offer its own state of the version. */
     uint64_t cut;
     bool records; /* with a cut: the site has recovery points */
 };

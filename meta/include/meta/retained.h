@@ -4,7 +4,9 @@
  * They are preserved rows, like those of snapshots, but are dated by this site's clock. Every
  * moment is therefore a *recovery point*: a key has there the first copy of its current version
  * that was retained from then on, or otherwise its present one. New keys leave no copy, so a point
- * also has the keys that were created later. Read a point as the snapshot with point_generation. */
+ * also has the keys that were created later. Read a point as the snapshot with point_generation.
+ *
+ * With cuts (meta/cuts.h), undo records take their place, with generations instead of times. */
 #pragma once
 #include "meta/client.h"
 #include "meta/quota.h"

@@ -93,6 +93,7 @@ ROUTES = {
     "POST site/resume": "*",
     "POST site/remove": "*",
     "POST site/discard?bucket=none": "*",
+    "POST site/merge?bucket=none&point=none": "*",
     "GET tenants": "*",
     "POST tenants/bucket": "*",
     "POST tenants/assign": "*",

@@ -10,7 +10,20 @@ import time
 import pytest
 from replicating import upload_parts
 from test_admin import ask, basic
-from test_site import PUBLIC, add, admin, client_of, contents, fill, mixed_pair, new_key, refusal, status_of, up_to, wait
+from test_site import (
+    PUBLIC,
+    add,
+    admin,
+    client_of,
+    contents,
+    fill,
+    mixed_pair,
+    new_key,
+    refusal,
+    status_of,
+    up_to,
+    wait,
+)
 
 BODY = os.urandom(300_000)
 
@@ -84,7 +97,8 @@ def test_a_promotion_to_a_point_undoes_every_kind_of_destruction(request, new_se
     for wrong, cause in (("yesterday", "must be like"), ("2200-01-01T00:00:00Z", "future")):
         assert cause in admin(b, "site", "promote", "--to", wrong, "--accept-loss", status=1)
     plan = admin(b, "site", "promote", "--to", point, status=1)
-    assert ("plain: 4 " if has_cuts else "plain: 3 keys") in plan and "disables 1 lifecycle" in plan
+    assert ("plain: 4 " if has_cuts else "plain: 3 keys; disables 1 lifecycle") in plan
+    assert not has_cuts or "Lifecycle rules that expire objects are disabled" in plan
     assert status_of(b)["role"] == "standby"
 
     admin(b, "site", "promote", "--to", point, "--accept-loss")

@@ -5,7 +5,20 @@ import time
 import pytest
 from replicating import await_drained
 from test_cluster_clocks import LIBRARY, set_clock
-from test_site import add, admin, back_up, catch_up, contents, fill, mixed_pair, problems, restore_without_catalog, status_of, up_to, wait
+from test_site import (
+    add,
+    admin,
+    back_up,
+    catch_up,
+    contents,
+    fill,
+    mixed_pair,
+    problems,
+    restore_without_catalog,
+    status_of,
+    up_to,
+    wait,
+)
 from test_site_keys import restore_image, take_image
 
 pytestmark = [pytest.mark.full, pytest.mark.skipif(LIBRARY is None, reason="needs libfaketime")]

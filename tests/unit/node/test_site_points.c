@@ -1,6 +1,9 @@
 /* When recovery points end, and their names (docs/reference/sites.md#recovery-points). */
 #include "site_points.h"
 
+#include "base/mem.h"
+#include "site_cuts.h"
+
 #include <setjmp.h>
 #include <stdarg.h>
 
@@ -34,6 +37,35 @@ static void a_jump_of_the_clock_ends_none(void **state)
     assert_int_equal(advanced(facts).oldest_ms, 1);
 }
 
+/* Of a point every second, except during the idle seconds [from, to). */
+static unsigned count_kept(uint32_t seconds, uint32_t from, uint32_t to, uint64_t later_ms,
+                           uint64_t end_ms)
+{
+    struct point_list points = {.of = mem_alloc_array(seconds, sizeof *points.of)};
+    bool *ends = mem_alloc_array(seconds, sizeof *ends);
+    unsigned kept = 0;
+    for (uint64_t second = 0; second < seconds; second++) {
+        if (second < from || second >= to)
+            points.of[points.count++] =
+                (struct recovery_point){.completed_ms = NOW_MS + second * 1000, .is_exact = true};
+    }
+    points_thin(&points, NOW_MS + seconds * UINT64_C(1000) + later_ms, 24 * HOUR_MS, end_ms, ends);
+    for (uint32_t i = 0; i < points.count; i++)
+        kept += !ends[i];
+    mem_free(ends);
+    point_list_deinit(&points);
+    return kept;
+}
+
+static void points_thin_out_but_the_newest_of_a_standby_stays(void **state)
+{
+    (void)state;
+    assert_int_equal(count_kept(3 * 3600, 0, 0, 0, 0), 1 + 2 + 55 + 300);
+    assert_int_equal(count_kept(3 * 3600, 600, 1200, 0, 0), 1 + 3 + 55 + 300);
+    assert_int_equal(count_kept(100, 0, 0, 999 * HOUR_MS, 0), 1);
+    assert_int_equal(count_kept(100, 0, 0, 999 * HOUR_MS, NOW_MS + HOUR_MS), 0);
+}
+
 static void only_real_times_name_a_point(void **state)
 {
     (void)state;
@@ -60,6 +92,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(points_last_a_day_unless_they_are_held),
         cmocka_unit_test(a_jump_of_the_clock_ends_none),
+        cmocka_unit_test(points_thin_out_but_the_newest_of_a_standby_stays),
         cmocka_unit_test(only_real_times_name_a_point),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

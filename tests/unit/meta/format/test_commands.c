@@ -523,6 +523,17 @@ static void create_with_slash_rule(struct history *history)
     history->server = NULL;
 }
 
+static void make_cuts(struct history *history)
+{
+    AUTO(meta_group) server = server_new();
+    history->server = server;
+    PIN(BUCKET_CREATE, .new_bucket = {KEY, TEXT, KEY});
+    assert_int_equal(PIN(CUT, .cut = {{100, CUT_CLOSED, true}}).err, OK);
+    assert_int_equal(PIN(OBJECT_PUT, .site_generation = 100, .put = {1, .key = KEY}).err, OK);
+    assert_int_equal(PIN(UNDO, .undo = {{UNDO_THIN, 1, 0, 100}}).err, OK);
+    history->server = NULL;
+}
+
 static void run_released_commands(struct history *history)
 {
     assert_non_null(history->expected);
@@ -574,6 +585,7 @@ static void commands_keep_their_bytes_and_effects(void **unused)
     guard_paths(&history);
     extend_crc(&history);
     create_with_slash_rule(&history);
+    make_cuts(&history);
     end_history(&history);
 
     for (unsigned type = 0; type <= UINT8_MAX; type++) {
@@ -582,6 +594,7 @@ static void commands_keep_their_bytes_and_effects(void **unused)
         enum err err = command_decode(slice_of(bare, type < 128 ? 2 : 3), &command);
         if (type != COMMAND_WITH_ORIGIN && type != COMMAND_WITH_GENERATION &&
             type != COMMAND_WITH_TOKEN && type != COMMAND_WITH_GUARD &&
+            type != COMMAND_WITH_SITE_GENERATION &&
             history.has_type[type] == (err == ERR_UNSUPPORTED))
             fail_msg("the history and the decoder disagree on type %u", type);
     }

@@ -6,7 +6,7 @@
 /* A rename cannot end while one of its ranges is down, and its keys are not sent until then. */
 enum { STUCK_RENAME_S = 60 };
 /* A new bucket is linked within a few rounds, unless it needs a long pass. */
-enum { LINKING_ROUNDS = 4, RETRIES_MAX = 20 };
+enum { LINKING_ROUNDS = 4, RETRIES_MAX = 20, CHASE_S_MAX = 60 };
 
 /* It changes whenever either site may have lost something. Never 0. */
 static uint64_t history_of(const struct site_run *run, const struct site_view *peer)
@@ -88,6 +88,23 @@ static enum err note_offers(struct site_run *run, const struct cut_round *round)
     return is_news ? site_cuts_store(run, &cuts) : OK;
 }
 
+static void watch_buckets(struct site_run *run, struct cut_follower *follower,
+                          const struct site_view *peer)
+{
+    uint64_t now_ns = io_now_ns(run->io);
+    follower->calm_rounds = peer->buckets == follower->seen_buckets ? follower->calm_rounds + 1 : 0;
+    follower->seen_buckets = peer->buckets;
+    if (run->cuts.cut.time_ms != 0 || follower->calm_rounds >= RETRIES_MAX)
+        follower->chasing_ns = 0;
+    else if (follower->chasing_ns == 0)
+        follower->chasing_ns = now_ns;
+    else if (follower->calm_rounds < LINKING_ROUNDS &&
+             now_ns - follower->chasing_ns > CHASE_S_MAX * IO_NS_PER_S)
+        site_problem(run,
+                     "cannot make a recovery point: buckets are created, deleted or given other "
+                     "access settings faster than they are copied; pause that for a moment");
+}
+
 /* NULL: nothing that only an operator or a repair can end. */
 static const char *find_obstacle(const json_t *left)
 {
@@ -146,7 +163,7 @@ static enum err end_cut(struct site_run *run, struct cut_follower *follower,
         return OK;
     if (!has_later && (!is_outdated || round->waiting_for != NULL))
         return OK;
-    if (is_open && point.generation == 0 && round->waiting_for == NULL)
+    if (point.generation == 0 && round->waiting_for == NULL)
         round->waiting_for = site_flag(left, "broken")
                                  ? "another cut, because a bucket or a version of the last was "
                                    "gone before it was sent"
@@ -164,8 +181,7 @@ enum err site_cuts_follow(struct site_run *run, struct cut_follower *follower,
     round->waiting_for = "a change of roles";
     if (site_must_enter(run) || peer->generation == 0)
         return OK;
-    follower->calm_rounds = peer->buckets == follower->seen_buckets ? follower->calm_rounds + 1 : 0;
-    follower->seen_buckets = peer->buckets;
+    watch_buckets(run, follower, peer);
     TRY(note_offers(run, round));
     bool has_offered = run->cuts.offered_in == history;
     const char *unready =

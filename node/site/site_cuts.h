@@ -19,6 +19,7 @@ struct cut_follower {
     uint64_t seen_buckets; /* in the last round */
     uint32_t calm_rounds;  /* since they have changed */
     uint32_t retries;      /* since a cut was left to run */
+    uint64_t chasing_ns;   /* since when they have kept every cut from that, or 0 */
     bool has_missed;       /* the open cut has, and is replaced at once */
 };
 

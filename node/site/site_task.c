@@ -31,6 +31,7 @@ enum {
     FORGET_S = 3600,
     WATCH_S = 15,
     URGENT_ROUND_MS = 20,
+    LINK_REREADS = 2,
     STUCK_ROUNDS = 20,  /* with a problem, after which cuts no longer wait for all offers */
     ACCESS_CACHE_S = 5, /* other hosts can use a removed key for so long (I144) */
 };
@@ -237,8 +238,14 @@ static enum err follow_cuts(struct site_run *run, struct tenure *tenure,
         tenure->has_buckets = false;
 
     if (io_now_ns(run->io) + ROUND_MS * IO_NS_PER_MS >= tenure->links_due_ns ||
-        peer->role == SITE_SWITCHING)
+        peer->buckets != tenure->follower.seen_buckets || peer->role == SITE_SWITCHING)
         TRY(read_links(run, tenure, peer, &progress));
+    /* The link of a new bucket needs a moment, and the next round may find yet another bucket. */
+    bool has_new_links = progress.buckets > 0 && peer->buckets != tenure->follower.seen_buckets;
+    for (unsigned i = 0; has_new_links && !progress.is_marked && i < LINK_REREADS; i++) {
+        TRY(io_sleep_ms(run->io, URGENT_ROUND_MS));
+        TRY(read_links(run, tenure, peer, &progress));
+    }
     site_problems_merge(&run->problems, "", &tenure->link_problems);
     struct cut_round round = {
         .peer = peer,

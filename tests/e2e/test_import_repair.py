@@ -16,6 +16,7 @@ from minio_process import statement
 from misread_sample import BODIES, BUCKETS
 from replicating import actions, admin, error_of
 from server import ACCESS_KEY, BINARY, SECRET_KEY, run
+from test_site import catch_up
 from wire import eventually
 
 ASKS = "shale import --repair"
@@ -313,7 +314,7 @@ def test_with_packs_a_snapshot_and_a_standby(drives, new_server):
     kept = re.findall(r"damaged +plain-before-s3alias/(\S+): ", repair(primary, *drives, status=1))
     assert sorted(kept) == keys_of(damaged, "plain")
     assert eventually(lambda: not keys_of(wrong(standby), "plain"), 90) and not wrong(primary)
-    assert eventually(lambda: "\n" in actions(primary), 90)
+    catch_up(primary, standby)  # a version that has changed under its id holds no recovery point back
     repair(standby, *drives)
     assert not wrong(standby)
     assert eventually(lambda: "\n" not in actions(primary), 120), actions(primary)

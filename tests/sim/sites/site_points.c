@@ -17,6 +17,8 @@ enum {
     POLL_MS = 250,
     WORK_MS_MAX = 5000,
     FULL_FREE_BYTES = 32 << 20, /* within the reserve */
+    SLOW_SYNC_MS = 20,
+    RACE_MS = 20000,
     THINNING_MS = 8 * 60 * 1000,
 };
 
@@ -244,6 +246,25 @@ static void lose_primary(struct io *io, struct trial *trial)
     fail_over(io, trial);
 }
 
+/* Slow disks stretch the sealing of the ranges, so that many requests and renames straddle it. */
+static void race_with_cuts(struct io *io, struct trial *trial)
+{
+    struct sim_site *site = trial->drill.primary;
+    struct sim_fault slow = {.prefix = "/d1", .sync_latency_ns = SLOW_SYNC_MS * IO_NS_PER_MS};
+    trial->writers.bucket_changes_left = 0;
+    for (enum bucket_kind kind = 0; kind < BUCKET_OWN; kind++) {
+        AUTO_STRING bucket = writer_bucket(0, kind);
+        (void)host_call(io, site_ready_host(site), split, bucket); /* it may be split already */
+    }
+    for (unsigned i = 0; i < site->host_count; i++)
+        sim_set_fault(site->hosts[i].machine, &slow);
+    trial->writers.pause_ms_max = SLOW_SYNC_MS;
+    run_sleep(io, RACE_MS);
+    for (unsigned i = 0; i < site->host_count; i++)
+        sim_clear_faults(site->hosts[i].machine);
+    fail_over(io, trial);
+}
+
 /* A primary returns to one of the points that it had as a standby. */
 static void return_again(struct io *io, struct trial *trial)
 {
@@ -393,7 +414,10 @@ static void script_fiber(struct io *io, void *argument)
     begin_pair(io, trial);
     for (unsigned i = 0; i < EPISODES; i++) {
         start_writers(io, trial);
-        episodes[run_choose(run, sizeof episodes / sizeof episodes[0])](io, trial);
+        if (i == 0 && run->seed % 8 == 4)
+            race_with_cuts(io, trial);
+        else
+            episodes[run_choose(run, sizeof episodes / sizeof episodes[0])](io, trial);
     }
     for (unsigned i = 0; i < SITES; i++) {
         site_stop_hosts(io, &run->sites[i]);

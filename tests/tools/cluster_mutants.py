@@ -29,6 +29,7 @@ DISASTERS = ("sim_disaster", "--seeds", "100", "--base", "1")
 DRIVE_MISTAKES = ("sim_drive_operator", "--seeds", "100", "--base", "1")
 HOSTS = ("sim_hosts", "--seeds", "90", "--base", "1")
 SITES = ("sim_sites", "--seeds", "60", "--base", "1")
+SITE_POINTS = ("sim_site_points", "--seeds", "60", "--base", "1")
 SITE_LOSS = ("sim_site_loss", "--seeds", "60", "--base", "1")
 RENAMES = (*LIVES, "--renames", "--splits", "--pack", "--encrypt", "--hosts", "3", "--faults", "3")
 SNAPSHOTS = (*LIVES, "--snapshots", "--splits", "--pack", "--hosts", "3", "--faults", "1")
@@ -606,15 +607,16 @@ MUTANTS = (
     Mutant("p6-switch-ignores-the-backlog", "node/site/site_task.c", " && progress.is_drained && ", " && ", SITES),
     Mutant("p10-standby-ignores-an-append", "meta/state/state_receive.c",
            "own->exists && own->row.stamp > version->stamp", "own->exists", SITES),
-    Mutant("site-deletion-overtakes-writes", "gateway/replication/pending_writes.c",
-           "writes_have_arrived(writes, barrier->last_bucket_id, barrier->time_ms)", "true", SITE_LOSS),
-    Mutant("site-removal-overtakes-writes", "node/site/site_removal_log.c", '!site_flag(response, "due")', "false",
-           SITE_LOSS),
-    Mutant("site-retains-nothing", "meta/state/state_receive.c", "change->retains = sent->is_from_site",
-           "change->retains = false", SITE_LOSS),
-    Mutant("site-removed-bucket-is-not-kept", "node/site/site_removal.c", "|| !has_data", "|| true", SITE_LOSS),
-    Mutant("site-former-primary-deletes", "gateway/replication/replica_operations.c", "!standing.is_standby", "false",
-           SITE_LOSS),
+    Mutant("site-cut-holds-nothing", "meta/state/state_cut_marks.c",
+           "mark == NULL || is_held(pending)", "true", SITE_POINTS),
+    Mutant("site-point-precedes-its-data", "node/site/site_cuts_serve.c",
+           "survey.sending_count > paused", "false", SITE_POINTS),
+    Mutant("site-records-nothing", "meta/state/state_cut.c",
+           "cuts->recording = cut;", "cuts->recording = 0;", SITE_POINTS),
+    Mutant("site-removed-bucket-is-not-kept", "node/site/site_removal.c",
+           "(!has_data && !site_uses_cuts(run))", "true", SITE_POINTS),
+    Mutant("site-former-primary-contributes", "meta/state/state_cut_receive.c",
+           "sent->cut == CUT_OFFER_MERGE", "true", SITE_POINTS),
     Mutant("site-rollback-goes-unnoticed", "node/site/site_history.c", "run->contacts_root == own->root", "false",
            SITE_LOSS),
     Mutant("site-object-overtakes-users", "gateway/replication/access_gate.c", "job->gate->copied >= changes", "true",

@@ -484,6 +484,16 @@ static enum err describe_key(struct io *io, struct shipment *shipment)
     return OK;
 }
 
+/* New contents get a new serial, and a client's change of a field sets its clock. */
+static bool precedes_item(const struct object *object, const struct replication_item *item)
+{
+    const struct version_replication *replication = &object->replication;
+    return object_serial(object) <= item->serial && !replication->is_replica &&
+           object->lock.mode == LOCK_NONE &&
+           memcmp(&replication->clocks, &(struct version_clocks){0}, sizeof replication->clocks) ==
+               0;
+}
+
 /* The live version is that of the cut only if nothing was held after it was read (I466). */
 static enum err check_unchanged(struct io *io, const struct send_job *job,
                                 const struct replication_item *item)
@@ -511,7 +521,8 @@ static enum err describe_version(struct io *io, struct shipment *shipment, struc
     struct descriptor *descriptor = &shipment->descriptor;
     TRY(version_source_open(io, &shipment->source, job->context, job->bucket_id, shipment->item));
     const struct object *object = shipment->source.object;
-    TRY(check_unchanged(io, job, shipment->item));
+    if (!precedes_item(object, shipment->item))
+        TRY(check_unchanged(io, job, shipment->item));
     descriptor->version = replicated_version_of(object);
     descriptor->version.stamp = object_source_stamp(object);
     descriptor->attributes = object->attributes;

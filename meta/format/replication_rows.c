@@ -145,6 +145,8 @@ void codec_replication_item(struct codec *codec, struct replication_item *item)
     CODEC_FLAGS(codec, &item->is_deletion, &item->is_received, &has_bases, &has_cut, &is_held);
     codec_nonzero_if(codec, has_cut, &item->cut);
     codec_nonzero_if(codec, is_held, &item->held_stamp);
+    if (has_cut)
+        codec_number(codec, &item->serial, UINT64_MAX);
     walk_bases_if(codec, has_bases, &item->bases);
     if (item->is_deletion)
         codec_replicated_version(codec, &item->deleted);

@@ -3,9 +3,9 @@
 
 static enum err cuts_run(struct lane *lane, struct state *state, void *argument)
 {
-    struct range_cuts cuts;
-    TRY(state_cuts_find(lane, state, &cuts));
-    ((struct range_cuts_query *)argument)->generation = cuts.generation;
+    struct applied_row applied;
+    TRY(state_applied_find(lane, state, &applied));
+    ((struct range_cuts_query *)argument)->generation = applied.cuts.generation;
     return OK;
 }
 

@@ -71,7 +71,8 @@ enum err version_cover(struct change *change, uint64_t bucket_id, struct slice k
 /* --- state_cut_read.c --- */
 
 /* With `lane` NULL, from memory or ERR_WOULD_BLOCK. The rest needs a lane. */
-enum err state_cuts_find(struct lane *lane, struct state *state, struct range_cuts *out_cuts);
+enum err state_applied_find(struct lane *lane, struct state *state,
+                            struct applied_row *out_applied);
 
 /* Whether an unfinished rename may yet change this key, or for an empty one some prefix of the
  * bucket, as part of the cut. */

@@ -11,7 +11,7 @@ enum {
     STALE_LOCK_MS = 10000,
 };
 
-enum err state_cuts_find(struct lane *lane, struct state *state, struct range_cuts *out_cuts)
+enum err state_applied_find(struct lane *lane, struct state *state, struct applied_row *out_applied)
 {
     struct row_key key = row_key_table(TABLE_APPLIED);
     AUTO_VALUE(bytes) value = {.max = ROW_VALUE_BYTES_MAX};
@@ -19,7 +19,7 @@ enum err state_cuts_find(struct lane *lane, struct state *state, struct range_cu
     enum err err = read_row(lane, state, &key, &value);
     if (err != ERR_NOT_FOUND)
         TRY(err == OK ? applied_row_decode(bytes_slice(&value), &applied) : err);
-    *out_cuts = applied.cuts;
+    *out_applied = applied;
     return OK;
 }
 

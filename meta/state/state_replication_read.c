@@ -176,8 +176,8 @@ enum err state_replication_find(struct lane *lane, struct state *state, uint64_t
     replication->needs_step =
         row.has_orphans ||
         (tombstone.queued_ms == UINT64_MAX ? row.count == 0 : tombstone_is_due(tombstone, now_ms));
-    struct range_cuts cuts;
-    TRY(state_cuts_find(lane, state, &cuts));
+    struct applied_row applied;
+    TRY(state_applied_find(lane, state, &applied));
     struct queue_position rename = {.queued_ms = UINT64_MAX}; /* I261 */
     TRY(find_key_renames(&view, bucket_id, &rename));
     TRY(find_prefix_renames(&view, bucket_id, &rename));
@@ -190,7 +190,8 @@ enum err state_replication_find(struct lane *lane, struct state *state, uint64_t
         TRY(find_times(&view, (struct queue_id){bucket_id, report->id, true},
                        skipped_ms_of(bytes_slice(&replication->config), &row.of[i]), now_ms,
                        report));
-        if (cuts.stage != CUT_OFF && is_site_link(bytes_slice(&replication->config), report->id))
+        if (applied.cuts.stage != CUT_OFF &&
+            is_site_link(bytes_slice(&replication->config), report->id))
             replication->needs_step |= report->backlog.deletions > 0; /* from before the upgrade */
         else
             replication->needs_step |= report->is_ahead && replication->orders_deletions;
@@ -200,6 +201,11 @@ enum err state_replication_find(struct lane *lane, struct state *state, uint64_t
 }
 
 /* --- queues --- */
+
+/* As in struct replication_item. */
+struct read_cut {
+    uint64_t number, serial;
+};
 
 /* The version as of the cut. A deletion needs only its id. */
 static void describe_for_cut(const struct pending_version_row *row, struct replication_item *item)
@@ -214,14 +220,15 @@ static void describe_for_cut(const struct pending_version_row *row, struct repli
     }
 }
 
-static enum err add_item(struct replication_page *page, uint64_t link_id, uint64_t cut,
+static enum err add_item(struct replication_page *page, uint64_t link_id, struct read_cut cut,
                          struct slice key, uint64_t id, struct slice value)
 {
     struct pending_version_row row;
     TRY(pending_version_row_decode(value, &row));
     for (uint32_t i = 0; i < row.count; i++) {
         const struct pending_mark *mark = &row.marks[i];
-        if (mark->link_id != link_id || (cut >= CUT_FIRST && !position_is_due(mark->position, cut)))
+        if (mark->link_id != link_id ||
+            (cut.number >= CUT_FIRST && !position_is_due(mark->position, cut.number)))
             continue;
         struct replication_item item = {.key = key,
                                         .ref = version_ref_of_id(id),
@@ -234,8 +241,9 @@ static enum err add_item(struct replication_page *page, uint64_t link_id, uint64
                                         .is_received = row.is_received,
                                         .deleted = row.tombstone,
                                         .bases = row.bases,
-                                        .cut = cut};
-        if (cut != CUT_NONE)
+                                        .cut = cut.number,
+                                        .serial = cut.serial};
+        if (cut.number != CUT_NONE)
             describe_for_cut(&row, &item);
         struct codec codec = codec_writer(&page->encoded);
         codec_replication_item(&codec, &item);
@@ -245,7 +253,7 @@ static enum err add_item(struct replication_page *page, uint64_t link_id, uint64
 }
 
 static enum err read_key(struct lane *lane, struct state *state, const struct queue_query *query,
-                         uint64_t cut, struct replication_page *page)
+                         struct read_cut cut, struct replication_page *page)
 {
     if (!state_owns(state, (struct key_position){query->bucket_id, query->key}))
         return OK;
@@ -266,16 +274,16 @@ static enum err read_key(struct lane *lane, struct state *state, const struct qu
 
 /* The pending row may be newer than the queue, which is as good as a later read. */
 static enum err read_queued(struct lane *lane, struct state *state, const struct queue_query *query,
-                            uint64_t cut, struct slice value, struct replication_page *page)
+                            struct read_cut cut, struct slice value, struct replication_page *page)
 {
     struct queued_row queued;
     TRY(queued_row_decode(value, &queued));
     if (!state_owns(state, (struct key_position){query->bucket_id, queued.key}))
         return OK;
     bool is_renaming = false;
-    if (cut >= CUT_FIRST)
+    if (cut.number >= CUT_FIRST)
         TRY(state_cut_is_renaming(lane, state, (struct key_position){query->bucket_id, queued.key},
-                                  cut, &is_renaming));
+                                  cut.number, &is_renaming));
     if (is_renaming)
         return OK;
     struct row_key key = row_key_pending(query->bucket_id, queued.key, queued.id);
@@ -287,12 +295,12 @@ static enum err read_queued(struct lane *lane, struct state *state, const struct
 }
 
 static enum err read_queue(struct lane *lane, struct state *state, const struct queue_query *query,
-                           uint64_t cut, struct replication_page *page)
+                           struct read_cut cut, struct replication_page *page)
 {
     bool is_renaming = false;
-    if (cut >= CUT_FIRST)
+    if (cut.number >= CUT_FIRST)
         TRY(state_cut_is_renaming(lane, state, (struct key_position){.bucket_id = query->bucket_id},
-                                  cut, &is_renaming));
+                                  cut.number, &is_renaming));
     if (is_renaming)
         return OK;
     struct row_key prefix = row_key_queue(query->bucket_id, query->link_id, query->has_failed);
@@ -311,7 +319,7 @@ static enum err read_queue(struct lane *lane, struct state *state, const struct 
         uint64_t link_id = 0;
         struct queue_position position;
         TRY(row_key_read_queued(kv_iterator_key(iterator), &link_id, &position));
-        if (cut >= CUT_FIRST && !position_is_due(position, cut))
+        if (cut.number >= CUT_FIRST && !position_is_due(position, cut.number))
             return OK;
         page->last = position;
         TRY(read_queued(lane, state, query, cut, kv_iterator_value(iterator), page));
@@ -329,43 +337,46 @@ static void clear_page(const struct queue_query *query, struct replication_page 
     bytes_clear(&page->encoded);
 }
 
-/* As they apply to this link. */
-static enum err find_cuts(struct lane *lane, struct state *state, const struct queue_query *query,
-                          struct range_cuts *out_cuts)
+/* Only a site link has cuts. */
+static enum err narrow_to_link(struct lane *lane, struct state *state,
+                               const struct queue_query *query, struct range_cuts *cuts)
 {
     struct row_key key = row_key_bucket_config(query->bucket_id, BUCKET_CONFIG_REPLICATION);
     AUTO_VALUE(bytes) value = {.max = ROW_VALUE_BYTES_MAX};
     struct slice config;
-    TRY(state_cuts_find(lane, state, out_cuts));
-    if (out_cuts->stage == CUT_OFF)
+
+    if (cuts->stage == CUT_OFF)
         return OK;
     enum err err = read_row(lane, state, &key, &value);
     if (err == ERR_NOT_FOUND) {
-        out_cuts->stage = CUT_CLOSED;
+        cuts->stage = CUT_CLOSED;
         return OK;
     }
     TRY(err == OK ? bytes_row_decode(bytes_slice(&value), &config) : err);
     if (!is_site_link(config, query->link_id))
-        out_cuts->stage = CUT_OFF;
+        cuts->stage = CUT_OFF;
     return OK;
 }
 
 enum err state_replication_queue(struct lane *lane, struct state *state,
                                  const struct queue_query *query, struct replication_page *page)
 {
-    struct range_cuts cuts, after;
+    struct applied_row before, after;
     clear_page(query, page);
-    TRY(find_cuts(lane, state, query, &cuts));
+    TRY(state_applied_find(lane, state, &before));
+    struct range_cuts cuts = before.cuts;
+    TRY(narrow_to_link(lane, state, query, &cuts));
     if (cuts.stage == CUT_CLOSED)
         return OK;
-    uint64_t cut = cuts.stage == CUT_OPEN        ? cuts.generation
-                   : cuts.stage == CUT_RECEIVING ? CUT_OFFER
-                                                 : CUT_NONE;
+    struct read_cut cut = {cuts.stage == CUT_OPEN        ? cuts.generation
+                           : cuts.stage == CUT_RECEIVING ? CUT_OFFER
+                                                         : CUT_NONE,
+                           before.stamp};
     TRY((query->key.bytes > 0 ? read_key : read_queue)(lane, state, query, cut, page));
     if (cuts.stage != CUT_OPEN)
         return OK;
-    TRY(state_cuts_find(lane, state, &after));
-    if (after.generation != cut) /* nothing has been held for it since */
+    TRY(state_applied_find(lane, state, &after));
+    if (after.cuts.generation != cut.number) /* nothing has been held for it since */
         clear_page(query, page);
     return OK;
 }

@@ -205,6 +205,7 @@ struct replication_item {
     struct version_bases bases;
     uint64_t cut;        /* for which it is sent, CUT_OFFER or CUT_NONE */
     uint64_t held_stamp; /* of the preserved row to send in place of the version, or 0 */
+    uint64_t serial;     /* with a cut: the range had issued this one before the item was read */
 };
 struct replication_page {
     uint64_t read_ms; /* just before the items were read */

@@ -178,6 +178,8 @@ enum s3_error dispatch_admit(struct io *io, struct context *context)
     bool writes = operation->writes && !imported_is_repair(context);
     if (operation->configures)
         TRY(read_only_check_site(io, context));
+    else if (!writes)
+        TRY(read_only_check_read(io, context));
     if (writes) { /* the bucket and key of a form are found later, by its handler */
         TRY(read_only_check(io, context));
         TRY(minio_names_check_write(io, context, s3_request_key(context->request)));

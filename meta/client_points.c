@@ -14,7 +14,7 @@ static void walk_point(struct codec *codec, struct recovery_point *point)
 {
     uint64_t *numbers[] = {&point->generation,  &point->time_ms,        &point->completed_ms,
                            &point->incarnation, &point->last_bucket_id, &point->version,
-                           &point->swept_from};
+                           &point->swept_from,  &point->promoted_ms};
     codec_version(codec, POINT_VERSION);
     for (size_t i = 0; i < sizeof numbers / sizeof numbers[0]; i++)
         codec_number(codec, numbers[i], UINT64_MAX);
@@ -149,7 +149,8 @@ static void walk_cuts(struct codec *codec, struct site_cuts *cuts)
     uint64_t *numbers[] = {&cuts->pair_id,      &cuts->generation,   &cuts->copies_end_ms,
                            &cuts->swept_from,   &cuts->role_ms,      &cuts->incarnation,
                            &wanted->role_ms,    &wanted->point,      &wanted->last_bucket_id,
-                           &cuts->peer_history, &cuts->peer_buckets, &cuts->offered_in};
+                           &cuts->peer_history, &cuts->peer_buckets, &cuts->offered_in,
+                           &cuts->superseded_ms};
     codec_version(codec, CUTS_VERSION);
     for (size_t i = 0; i < sizeof numbers / sizeof numbers[0]; i++)
         codec_number(codec, numbers[i], UINT64_MAX);

@@ -2,6 +2,7 @@
 #include "read_only.h"
 
 #include "base/mem.h"
+#include "meta/recovery_points.h"
 #include "meta/retained.h"
 #include "meta/site_fence.h"
 
@@ -38,4 +39,24 @@ enum s3_error read_only_check(struct io *io, struct context *context)
     return S3_FAIL_SAY(&context->failure, S3_ACCESS_DENIED,
                        "cannot change objects: the bucket is a read-only replica; write to the "
                        "primary site");
+}
+
+enum s3_error read_only_check_read(struct io *io, struct context *context)
+{
+    const struct bucket *bucket = &context->bucket;
+    struct site_fence fence = {0};
+    struct site_cuts cuts;
+    if (!bucket->is_read_only || bucket->snapshot != 0 || context->is_site ||
+        bucket_is_hidden(bucket))
+        return S3_OK;
+    TRY(find_fence(io, context, &fence));
+    if (fence.token == 0 || fence.is_closed)
+        return S3_OK;
+    TRY(s3_error_from(meta_site_cuts_find(io, context->gateway->options.meta, &cuts),
+                      "site lookup"));
+    if (cuts.wanted.point == 0)
+        return S3_OK;
+    return S3_FAIL_SAY(
+        &context->failure, S3_SERVICE_UNAVAILABLE,
+        "cannot read the bucket: it is returning to a recovery point; try again later");
 }

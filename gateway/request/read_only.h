@@ -10,3 +10,5 @@
 enum s3_error read_only_check_site(struct io *io, struct context *context);
 /* Before it changes an object of context->bucket. */
 enum s3_error read_only_check(struct io *io, struct context *context);
+/* Before it reads context->bucket, whose state is mixed while it returns to a recovery point. */
+enum s3_error read_only_check_read(struct io *io, struct context *context);

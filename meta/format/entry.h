@@ -205,9 +205,9 @@ enum err entry_decode(struct slice entry, struct entry_header *out_header,
     X(BUCKET_CREATE, 240, new_bucket, ROOT, 12, METADATA)                                          \
     X(BUCKET_RENAME, 234, bucket_rename, ROOT, 12, DELETE)                                         \
     X(BUCKET_CONFIG_REPLACE, 223, config_replace, ROOT, 11, DELETE_IF(may_restrict_bucket))        \
-    X(CUT, 235, cut, GROUP, 13, DELETE) \
- X(UNDO, 236, undo, GROUP, 13, DELETE) \
- X(REPLICATION_RECEIVE, 224, receive, KEY(receive), 11, DATA)                                   \
+    X(CUT, 235, cut, GROUP, 13, DELETE)                                                            \
+    X(UNDO, 236, undo, GROUP, 13, DELETE)                                                          \
+    X(REPLICATION_RECEIVE, 224, receive, KEY(receive), 11, DATA)                                   \
     X(REPLICATION_UPDATE, 225, receive, KEY(receive), 11, DELETE_IF(receives_deletion))            \
     X(REPLICATION_REPORT, 226, report, GROUP, 11, DELETE)                                          \
     X(REPLICATION_STEP, 227, bucket_id, GROUP, 11, METADATA)

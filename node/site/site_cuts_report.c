@@ -57,8 +57,8 @@ enum err site_cuts_status(struct site_run *run, json_t *summary)
     AUTO_VALUE(point_list) points = {0};
     TRY(meta_point_list(run->io, run->meta, &points));
     if (site_is_returning(run))
-        site_problem(run, "the return to a recovery point is not complete, so buckets can show a "
-                          "mixed state; keep clients away until it is");
+        site_problem(run, "the return to a recovery point is not complete, so buckets can refuse "
+                          "requests; if that lasts, see `shale admin tasks` on the leader");
     if (run->cuts.has_exposed && !run->cuts.is_standby)
         TRY(site_find_exposed(run, &(bool){false}));
     return summarize(run, &points, summary);

@@ -12,6 +12,7 @@ enum { MERGE_PAGE = 200 };
 struct merge {
     struct site_run *run;
     uint64_t bucket_id;
+    const struct recovery_point *point;
     bool is_dry_run;
     json_t *changes;
 };
@@ -41,7 +42,26 @@ static enum err copy_back(const struct merge *merge, const struct object *aside,
                             &(struct object_written){0});
 }
 
-/* Stamps tell which write is the later one. *out_result stays NULL if nothing differs. */
+/* Whether clients have changed the key since the promotion. A deletion without versioning leaves at
+ * most an undo record. `latest` may be NULL. */
+static enum err find_conflict(const struct merge *merge, const struct object *aside,
+                              const struct object *latest, bool *out_has_any)
+{
+    uint64_t since_ms = merge->point->promoted_ms;
+    if (latest != NULL) {
+        *out_has_any = latest->stamp >= object_source_stamp(aside) ||
+                       latest->modified_ms >= since_ms || latest->renamed_ms >= since_ms;
+        return OK;
+    }
+    struct version_ref ref = {VERSION_IN_SNAPSHOT, point_generation(merge->point->generation + 2)};
+    AUTO(object) deleted = NULL;
+    enum err err = meta_version_find(merge->run->io, merge->run->site->options.meta,
+                                     merge->bucket_id, aside->key, &ref, false, &deleted);
+    *out_has_any = err == OK && object_source_stamp(deleted) != object_source_stamp(aside);
+    return err == ERR_NOT_FOUND ? OK : err;
+}
+
+/* *out_result stays NULL if nothing differs. */
 static enum err merge_key(const struct merge *merge, const struct list_entry *entry,
                           const char **out_result)
 {
@@ -59,7 +79,9 @@ static enum err merge_key(const struct merge *merge, const struct list_entry *en
         *out_result = live != NULL ? "deletion" : NULL;
     if (aside->is_marker || (live != NULL && is_same_object(aside, live)))
         return OK;
-    if (latest != NULL && latest->stamp >= object_source_stamp(aside))
+    bool has_conflict = false;
+    TRY(find_conflict(merge, aside, latest, &has_conflict));
+    if (has_conflict)
         err = ERR_PRECONDITION;
     else
         err = merge->is_dry_run ? OK : copy_back(merge, aside, live);
@@ -127,7 +149,7 @@ static enum err merge_bucket(struct site_run *run, const void *argument)
     if (!query->is_dry_run && (bucket.is_read_only || site_must_enter(run)))
         return site_refuse(run, "this site is read-only; make it the primary with `shale admin "
                                 "site switch`, or copy the objects from the alias of the point");
-    struct merge merge = {run, bucket.id, query->is_dry_run, json_array()};
+    struct merge merge = {run, bucket.id, &point, query->is_dry_run, json_array()};
     site_set(query->response, "changes", merge.changes);
     site_set(query->response, "dry_run", json_boolean(query->is_dry_run));
     return merge_page(&merge, query, point.generation + 1);

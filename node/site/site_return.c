@@ -65,6 +65,24 @@ enum err site_choose_point(struct site_run *run, uint64_t time_ms, struct recove
     return OK;
 }
 
+/* At a primary, an option is accepted only if it holds already. */
+static enum err check_repetition(struct site_run *run, struct site_promotion promotion)
+{
+    const struct site_cuts *cuts = &run->cuts;
+    struct recovery_point aside;
+    bool merges = cuts->role_ms == run->record.since_ms ? cuts->merges : cuts->wanted.merges;
+    if (promotion.merges && !merges)
+        return site_refuse(
+            run, "this site is already the primary, without --merge; see `shale admin site merge`");
+    if (!promotion.keeps_everything)
+        return OK;
+    enum err err = meta_point_find(run->io, run->meta, cuts->former.generation, &aside);
+    if (site_is_returning(run) || (err == OK && aside.is_pinned))
+        return site_refuse(run, "this site is already the primary, and has set later changes "
+                                "aside; see `shale admin site merge`");
+    return err == ERR_NOT_FOUND ? OK : err;
+}
+
 /* The new token fences the tasks that add and remove points, and later ones see the request. */
 enum err site_return_request(struct site_run *run, struct site_promotion promotion,
                              uint64_t since_ms)
@@ -72,6 +90,8 @@ enum err site_return_request(struct site_run *run, struct site_promotion promoti
     struct recovery_point point = {0};
     struct site_cuts cuts = run->cuts;
     struct cut_survey survey;
+    if (since_ms == run->record.since_ms)
+        TRY(check_repetition(run, promotion));
     if (since_ms == run->record.since_ms && promotion.point_ms == 0)
         return OK;
     if (promotion.point_ms != 0 && site_must_enter(run)) {

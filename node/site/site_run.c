@@ -162,6 +162,11 @@ enum err site_run_react(struct site_run *run, const struct site_view *peer, bool
                                        strcmp(run->site->cluster, run->record.peer_cluster) > 0,
                                    .level = run->level};
     enum site_event event = site_role_event(&run->record, &contact);
+    if (event == ON_SUPERSEDED && site_uses_cuts(run)) {
+        struct site_cuts cuts = run->cuts;
+        cuts.superseded_ms = peer->since_ms;
+        TRY(site_cuts_store(run, &cuts));
+    }
     bool is_held = false;
     if (event == ON_PROMOTION_CONFIRMED)
         TRY(site_restore_holds_peer(run, &is_held));

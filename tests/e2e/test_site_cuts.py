@@ -44,9 +44,13 @@ def test_unsent_writes_are_set_aside_and_merged_on_command(two):
     b.start()
     admin(b, "site", "promote", "--accept-loss")
     assert summary(b)["set_aside"] == []
+    assert "already the primary" in admin(b, "site", "promote", "--merge", "--accept-loss", status=1)
     fill(b, "data", both=b"from b")
-
+    b.stop()
     a.start()
+    fill(a, "data", both=b"from a")  # the later write, which is a conflict nevertheless
+
+    b.start()
     wait(lambda: status_of(a)["role"] == "standby" and up_to(a), a, b)
     for host in two:
         assert contents(host, "data") == {"both": b"from b", "deleted": b"old"}

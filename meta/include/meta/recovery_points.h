@@ -10,8 +10,9 @@ struct recovery_point {
     uint64_t completed_ms; /* likewise */
     uint64_t incarnation;  /* of this site. A recovery damages the point */
     uint64_t last_bucket_id;
-    uint64_t version;    /* SITE_ROW_VERSION, before the cut */
-    uint64_t swept_from; /* the point before it when the records between them were last thinned */
+    uint64_t version;     /* SITE_ROW_VERSION, before the cut */
+    uint64_t swept_from;  /* the point before it when the records between them were last thinned */
+    uint64_t promoted_ms; /* if it is pinned: when the next history began, by its primary's clock */
     bool is_exact;
     bool is_pinned;
     bool begins_role; /* it is this site's own state, from before a change of roles */
@@ -64,6 +65,7 @@ struct site_cuts {
 
     /* The present role. Its ranges begin in the generation former.generation + 2. */
     uint64_t role_ms, incarnation;
+    uint64_t superseded_ms; /* `since_ms` of the peer to which this site has last stepped down */
     bool is_standby;
     bool is_entering;             /* not every bucket is ready */
     struct recovery_point former; /* the state before it */

@@ -312,6 +312,7 @@ def test_a_switch_that_takes_too_long_can_be_cancelled(two):
     admin(a, "replication", "set", "data", "--rate-limit", "64KiB")
     fill(a, "data", slow=bytes(16 << 20))
     assert "not complete" in admin(a, "site", "switch", "--timeout", "1", status=1)
+    wait(lambda: request(a, "PUT", "data", "early").status != 200, a, b)  # a task closes the buckets
     for target in (("data", "no"), ("another",)):
         answer = request(a, "PUT", *target)
         assert (answer.status, answer.code) == (503, "ServiceUnavailable") and b"switch" in answer.body

@@ -6,27 +6,15 @@
 #include "meta/settings.h"
 #include "meta/site_fence.h"
 
-enum { POINT_VERSION = 1, DISCARDED_VERSION = 1, CUTS_VERSION = 1 };
+enum { CUTS_VERSION = 1 };
 
 /* --- points --- */
-
-static void walk_point(struct codec *codec, struct recovery_point *point)
-{
-    uint64_t *numbers[] = {&point->generation,  &point->time_ms,        &point->completed_ms,
-                           &point->incarnation, &point->last_bucket_id, &point->version,
-                           &point->swept_from,  &point->promoted_ms};
-    codec_version(codec, POINT_VERSION);
-    for (size_t i = 0; i < sizeof numbers / sizeof numbers[0]; i++)
-        codec_number(codec, numbers[i], UINT64_MAX);
-    CODEC_FLAGS(codec, &point->is_exact, &point->is_pinned, &point->begins_role,
-                &point->ends_copies);
-}
 
 static enum err decode_point(const struct bytes *value, struct recovery_point *out_point)
 {
     struct codec codec = codec_reader(bytes_slice(value));
     *out_point = (struct recovery_point){0};
-    walk_point(&codec, out_point);
+    codec_recovery_point(&codec, out_point);
     return codec_finish(&codec, "recovery point");
 }
 
@@ -35,7 +23,7 @@ static struct slice encode_point(struct bytes *out, const struct recovery_point 
     struct codec codec = codec_writer(out);
     if (point != NULL) {
         struct recovery_point copy = *point;
-        walk_point(&codec, &copy);
+        codec_recovery_point(&codec, &copy);
     }
     return bytes_slice(out);
 }
@@ -92,19 +80,6 @@ enum err meta_point_replace(struct io *io, struct meta_client *client,
 
 /* --- discarded buckets --- */
 
-static void walk_discarded(struct codec *codec, struct discarded_bucket *discarded)
-{
-    codec_version(codec, DISCARDED_VERSION);
-    codec_u64(codec, &discarded->time_ms);
-    codec_text(codec, discarded->name, sizeof discarded->name);
-    if (codec_reading(codec) ? codec->in.rest.bytes > 0 : discarded->gap_count > 0)
-        codec_count(codec, &discarded->gap_count, BUCKET_GAPS_MAX, 2);
-    for (uint32_t i = 0; i < discarded->gap_count; i++) {
-        codec_number(codec, &discarded->gaps[i].first, SITE_GENERATION_MAX);
-        codec_number(codec, &discarded->gaps[i].last, SITE_GENERATION_MAX);
-    }
-}
-
 enum err meta_discarded_find(struct io *io, struct meta_client *client, uint64_t bucket_id,
                              struct discarded_bucket *out_discarded)
 {
@@ -114,7 +89,7 @@ enum err meta_discarded_find(struct io *io, struct meta_client *client, uint64_t
     if (err != OK)
         return err == ERR_NOT_FOUND ? OK : err;
     struct codec codec = codec_reader(bytes_slice(&value));
-    walk_discarded(&codec, out_discarded);
+    codec_discarded_bucket(&codec, out_discarded);
     return codec_finish(&codec, "record of a discarded bucket");
 }
 
@@ -124,7 +99,7 @@ enum err meta_discarded_put(struct io *io, struct meta_client *client, uint64_t 
     AUTO_VALUE(bytes) value = {.max = META_SETTING_BYTES_MAX};
     struct codec codec = codec_writer(&value);
     if (discarded.time_ms != 0 || discarded.gap_count > 0)
-        walk_discarded(&codec, &discarded);
+        codec_discarded_bucket(&codec, &discarded);
     return meta_setting_put(io, client, SETTING_SITE_DISCARD, bucket_id, NULL, bytes_slice(&value));
 }
 
@@ -156,8 +131,8 @@ static void walk_cuts(struct codec *codec, struct site_cuts *cuts)
         codec_number(codec, numbers[i], UINT64_MAX);
     CODEC_FLAGS(codec, &cuts->records, &cuts->is_standby, &cuts->is_entering, &cuts->keeps_former,
                 &cuts->merges, &cuts->has_exposed, &wanted->is_chosen, &wanted->merges);
-    walk_point(codec, &cuts->former);
-    walk_point(codec, &cuts->cut);
+    codec_recovery_point(codec, &cuts->former);
+    codec_recovery_point(codec, &cuts->cut);
 }
 
 enum err meta_site_cuts_find(struct io *io, struct meta_client *client, struct site_cuts *out_cuts)

@@ -115,6 +115,10 @@ enum err bucket_check_deletion(struct io *io, struct meta_client *meta, const st
         *out_cause = mem_format(
             "it belongs to a Kubernetes namespace; run `shale admin tenants release %s` first",
             bucket->name);
+    else if (bucket_is_hidden(bucket))
+        *out_cause = mem_format(
+            "%s",
+            "it is kept for recovery points, and ends with them; see `shale admin site points`");
     else if (snapshots->count > 0 && !(snapshot_list_ends_with_bucket(snapshots) &&
                                        level_has(level, FEATURE_REJOIN_SNAPSHOTS)))
         *out_cause = mem_format("it has snapshots; an administrator must delete them first, see "

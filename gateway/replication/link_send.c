@@ -244,6 +244,7 @@ static void run_send(struct io *io, void *argument)
                            .bucket_id = link->bucket_id,
                            .link_id = link->id,
                            .bucket = bucket.name,
+                           .bucket_created_ms = bucket.created_ms,
                            .is_site = link->is_site,
                            .origin = send->terms.origin,
                            .peer = send->terms.peer,

@@ -139,7 +139,7 @@ static enum err follow_links(struct io *io, struct linked_bucket *bucket,
     for (uint32_t i = 0; i < replication->link_count; i++) {
         const struct link_report *state = &replication->links[i];
         const struct replication_link *configured = replication_link_find(&config, state->id);
-        if (configured == NULL)
+        if (configured == NULL || replication_link_is_awaited(configured))
             continue;
         bool is_new = false;
         struct link_queue *queue = queue_of(io, bucket, configured, &is_new);

@@ -120,6 +120,8 @@ static enum err put_rule(struct replication_draft *draft, uint64_t link_id,
     for (uint32_t i = 0; i < config->rule_count; i++) {
         const struct replication_rule *old = &config->rules[i];
         struct replication_details former;
+        if (replication_link_find(config, old->link_id)->is_site)
+            continue;
         TRY(replication_details_decode(old->details, &former));
         if (old->link_id != link_id || old->tags.bytes > 0 ||
             !slice_equal(old->prefix, rule.prefix)) {

@@ -30,6 +30,10 @@ enum err replication_draft_choose(struct replication_draft *draft, const char *n
         return replication_refuse(
             out_error, ERR_NOT_FOUND,
             "the bucket has no such target; see `shale admin replication status`");
+    if (replication_link_is_awaited(link))
+        return replication_refuse(
+            out_error, ERR_NOT_FOUND,
+            "the standby does not have the bucket yet; see `shale admin site status`");
     *out_link = link;
     return OK;
 }

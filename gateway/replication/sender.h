@@ -23,6 +23,7 @@ struct send_job {
     const struct replication_target *target;
     uint64_t bucket_id, link_id;
     const char *bucket; /* the name at the source */
+    uint64_t bucket_created_ms;
     bool is_site;
     struct replication_peer origin, peer; /* of both buckets, from before the items were read */
     uint32_t peer_version;                /* of its last heartbeat */

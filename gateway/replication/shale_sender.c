@@ -10,6 +10,7 @@
 #include "grants.h"
 #include "meta/chunks.h"
 #include "meta/cuts.h"
+#include "meta/retained.h"
 #include "sse_envelope.h"
 #include "version_source.h"
 
@@ -300,6 +301,28 @@ static enum err take_response(struct shipment *shipment)
     return OK;
 }
 
+/* A cut goes on to send a bucket that a client has deleted, which then has its hidden name. */
+static enum err find_bucket(struct io *io, const struct send_job *job, struct bucket *out_bucket)
+{
+    struct meta_client *meta = job->context->gateway->options.meta;
+    enum err err = meta_bucket_find(io, meta, slice_of_text(job->bucket), out_bucket);
+    if (err == OK ? out_bucket->id == job->bucket_id : err != ERR_NOT_FOUND)
+        return err;
+    struct hidden_name name = bucket_hidden_name(
+        &(struct bucket){.id = job->bucket_id, .created_ms = job->bucket_created_ms});
+    return meta_bucket_find(io, meta, slice_of_text(name.text), out_bucket);
+}
+
+static enum err find_access(struct io *io, const struct send_job *job, uint64_t *out_digest)
+{
+    struct gateway *gateway = job->context->gateway;
+    struct bucket bucket;
+    if (replication_access_digest(io, gateway, job->bucket, job->bucket_id, out_digest) == OK)
+        return OK;
+    TRY(find_bucket(io, job, &bucket));
+    return replication_access_digest(io, gateway, bucket.name, job->bucket_id, out_digest);
+}
+
 static enum err transmit(struct io *io, struct shipment *shipment)
 {
     struct send_job *job = shipment->job;
@@ -307,8 +330,7 @@ static enum err transmit(struct io *io, struct shipment *shipment)
     struct bytes *head = &shipment->head;
     char hash[S3_CALL_HASH_CHARS + 1];
     TRY(access_gate_pass(io, job));
-    if (job->is_site && replication_access_digest(io, job->context->gateway, job->bucket,
-                                                  job->bucket_id, &descriptor->access_digest) != OK)
+    if (job->is_site && find_access(io, job, &descriptor->access_digest) != OK)
         return ERR_BUSY;
     io_random(io, descriptor->nonce, sizeof descriptor->nonce);
     encode_u32(head, 0);
@@ -360,8 +382,7 @@ static enum err describe_acl(struct io *io, struct shipment *shipment)
     struct bucket bucket;
     if (acl.bytes == 0)
         return OK;
-    if (meta_bucket_find(io, job->context->gateway->options.meta, slice_of_text(job->bucket),
-                         &bucket) != OK)
+    if (find_bucket(io, job, &bucket) != OK)
         return ERR_BUSY;
     /* The other site has the bucket's settings too. Any other target may not. */
     AUTO_VALUE(bytes) effective = {.max = META_ACL_BYTES_MAX};

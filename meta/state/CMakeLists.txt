@@ -18,7 +18,7 @@ shale_module(meta_state
             state_paths.c state_path_guard.c
             state_snapshot.c state_preserve.c state_snapshot_read.c state_snapshot_recovery.c
             state_retain.c state_cut.c state_cut_marks.c state_cut_read.c state_cut_receive.c
-            state_undo_record.c state_undo.c
+            state_undo_record.c state_undo.c state_cut_buckets.c
             links.c state_replication.c state_replication_pass.c state_replication_read.c
             state_receive.c
     USES raft

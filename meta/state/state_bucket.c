@@ -341,9 +341,7 @@ static enum err apply_bucket_close(struct change *change, const struct command_b
         change->keep = true;
         return FAIL(ERR_NOT_EMPTY, "bucket has objects");
     }
-    TRY(events_replace_rules(change, command->id, slice_of(NULL, 0)));
-    TRY(site_note_removal(change, command->id));
-    return bucket_close(change, command->id);
+    return bucket_close_or_hide(change, command);
 }
 
 enum err bucket_check_versioning(struct slice value)

@@ -2,6 +2,7 @@
 #include "state_cut.h"
 
 #include "state_range_work.h"
+#include "state_site.h"
 #include "state_split.h"
 
 /* Only the buckets that have changed since the last cut, so that idle ones cost nothing. */
@@ -27,6 +28,8 @@ static void begin_generation(struct change *change, uint64_t generation, enum cu
     cuts->stage = stage;
     cuts->sealed_ms = change->wall_ms;
     cuts->is_broken = false;
+    if (stage == CUT_OPEN && change->bounds->range.group == META_ROOT_GROUP)
+        site_number_write(change, SITE_ROW_CUT_BUCKET, change->applied.bucket_id);
 }
 
 void cut_observe(struct change *change, uint64_t generation)

@@ -40,8 +40,6 @@ void cut_mark_again(struct pending *pending, uint64_t time_ms, const struct vers
 enum err cut_take_result(struct pending *pending, const struct replication_result *result,
                          bool *out_is_confirmed);
 void cut_drop_held(struct pending *pending);
-/* Before the site link is removed, with the marks that it has. */
-void cut_note_unlink(struct links *links);
 
 /* --- state_undo_record.c --- */
 

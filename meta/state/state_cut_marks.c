@@ -204,20 +204,3 @@ enum err cut_take_result(struct pending *pending, const struct replication_resul
     *out_is_confirmed = true;
     return OK;
 }
-
-void cut_note_unlink(struct links *links)
-{
-    struct change *change = links->change;
-    struct range_cuts *cuts = &change->applied.cuts;
-    uint64_t link_id = cut_link(links)->id;
-    cuts->is_broken |= cut_link(links)->backlog.deletions > 0;
-    for (unsigned has_failed = 0; has_failed <= 1; has_failed++) {
-        struct row_key prefix = row_key_queue(links->bucket_id, link_id, has_failed);
-        struct queue_position head;
-        AUTO_VALUE(change_scan) scan;
-        change_scan_init(&scan, change, &prefix);
-        if (change_scan_next(&scan) &&
-            change_check(change, row_key_read_queued(scan.key, &link_id, &head)) == OK)
-            cuts->is_broken |= position_is_due(head, cuts->generation);
-    }
-}

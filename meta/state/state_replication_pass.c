@@ -2,6 +2,7 @@
  * see state_replication.h. */
 #include "state_replication.h"
 
+#include "state_bucket.h"
 #include "state_cut.h"
 #include "state_range_work.h"
 #include "state_split.h"
@@ -36,6 +37,11 @@ static struct link_state state_of_link(struct links *links, const struct replica
     if (link.peer.incarnation == 0 && link.backlog.versions == 0 && configured->resyncs == 0 &&
         !has_existing(config, link.id))
         link.phase = COPY_DONE;
+    bool is_empty = false;
+    if (old == NULL && replication_link_is_awaited(configured) &&
+        links->change->applied.cuts.stage != CUT_OFF &&
+        bucket_is_empty(links->change, links->bucket_id, &is_empty) == OK && is_empty)
+        link.phase = COPY_DONE;
     link.selection = selection;
     return link;
 }
@@ -49,9 +55,6 @@ enum err replication_install(struct change *change, uint64_t bucket_id, struct s
     TRY(links_open(&links, change, bucket_id));
     if (links.row.count == 0 && config.link_count == 0)
         return OK;
-    const struct link_state *site = cut_link(&links);
-    if (site != NULL && !replication_link_has_enabled_rule(&config, site->id))
-        cut_note_unlink(&links);
     struct links_row row = {.sequence = links.row.sequence, .has_orphans = links.row.has_orphans};
     for (; row.count < config.link_count; row.count++)
         row.of[row.count] = state_of_link(&links, &config, &config.links[row.count]);

@@ -283,9 +283,7 @@ static enum err decide(struct change *change, uint64_t bucket_id, uint64_t attem
 static enum err apply_deletion_commit(struct change *change, const struct command_bucket *command)
 {
     TRY(decide(change, command->id, command->attempt));
-    TRY(events_replace_rules(change, command->id, slice_of(NULL, 0)));
-    TRY(site_note_removal(change, command->id));
-    TRY(bucket_close(change, command->id));
+    TRY(bucket_close_or_hide(change, command));
     return apply_bucket_forget(change, command);
 }
 

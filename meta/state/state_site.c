@@ -107,8 +107,7 @@ static enum err open_read_only(struct change *change, const struct command *comm
     return bucket_config_write(change, id, BUCKET_CONFIG_READ_ONLY, SLICE_LITERAL("\1"));
 }
 
-/* 0 if there is none. */
-static uint64_t number_read(struct change *change, enum site_row id)
+uint64_t site_number_read(struct change *change, enum site_row id)
 {
     struct row_key key = row_key_2(TABLE_SETTING, SETTING_SITE, id);
     AUTO_VALUE(bytes) row = {.max = ROW_VALUE_BYTES_MAX};
@@ -118,7 +117,7 @@ static uint64_t number_read(struct change *change, enum site_row id)
     return has_number ? load_u64(value.data) : 0;
 }
 
-static void number_write(struct change *change, enum site_row id, uint64_t number)
+void site_number_write(struct change *change, enum site_row id, uint64_t number)
 {
     struct row_key key = row_key_2(TABLE_SETTING, SETTING_SITE, id);
     uint8_t value[sizeof number];
@@ -129,7 +128,8 @@ static void number_write(struct change *change, enum site_row id, uint64_t numbe
 /* A count, since the log's index can go back with a restore. */
 static void count_access_change(struct change *change)
 {
-    number_write(change, SITE_ROW_ACCESS_CHANGES, number_read(change, SITE_ROW_ACCESS_CHANGES) + 1);
+    site_number_write(change, SITE_ROW_ACCESS_CHANGES,
+                      site_number_read(change, SITE_ROW_ACCESS_CHANGES) + 1);
 }
 
 static bool changes_access(const struct command *command)
@@ -165,6 +165,9 @@ enum err site_note_command(struct change *change, const struct command *command)
         key = row_key_2(TABLE_SETTING, SETTING_SITE, SITE_ROW_BUCKETS);
         CHANGE_WRITE(change, &key, bytes_row, slice_of(version, sizeof version));
     }
+    if (change_has_table(change, TABLE_BUCKET_NAME) &&
+        change_has_feature(change, FEATURE_SITE_CUTS))
+        TRY(cut_note_bucket(change, command, fence.token));
     if (changes_bucket_access(command) && change_has_feature(change, FEATURE_SITE_CUTS)) {
         key = row_key_2(TABLE_SETTING, SETTING_SITE_ACCESS, command->config.bucket_id);
         CHANGE_WRITE(change, &key, bytes_row, slice_of(version, sizeof version));
@@ -176,26 +179,9 @@ enum err site_note_command(struct change *change, const struct command *command)
     return fence.is_closed && opens ? open_read_only(change, command) : OK;
 }
 
-/* The site itself deletes only read-only buckets, which no recovery point has any longer. */
-static void note_deletion(struct change *change, uint64_t bucket_id)
-{
-    struct row_key access = row_key_2(TABLE_SETTING, SETTING_SITE_ACCESS, bucket_id);
-    struct row_key read_only = row_key_bucket_config(bucket_id, BUCKET_CONFIG_READ_ONLY);
-    const struct range_cuts *cuts = &change->applied.cuts;
-    if (change_has(change, &access) == OK)
-        change_delete(change, &access);
-    if (cuts->recording == 0 || cuts->stage == CUT_RECEIVING ||
-        change_has(change, &read_only) == OK)
-        return;
-    number_write(change, SITE_ROW_DELETED_IN, cuts->generation);
-    uint64_t lowest = number_read(change, SITE_ROW_DELETED_ID);
-    if (lowest == 0 || bucket_id < lowest)
-        number_write(change, SITE_ROW_DELETED_ID, bucket_id);
-}
-
 enum err site_note_removal(struct change *change, uint64_t bucket_id)
 {
-    note_deletion(change, bucket_id);
+
     struct site_fence fence;
     TRY(fence_read(change, &fence));
     if (fence.token == 0 || fence.primary[0] != '\0' ||

@@ -110,6 +110,8 @@ enum err replication_status_describe(struct io *io, struct meta_client *meta,
     const struct replication_config *config = &draft->config;
     TRY(meta_replication_status(io, meta, bucket->id, config, statuses));
     for (uint32_t i = 0; i < config->link_count; i++) {
+        if (replication_link_is_awaited(&config->links[i]))
+            continue;
         json_t *target =
             describe_link(bucket, config, &config->links[i], &statuses[i], io_wall_ms(io));
         (void)json_array_append_new(targets, target);

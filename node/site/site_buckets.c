@@ -2,9 +2,11 @@
 #include "site_copy.h"
 
 #include "base/log.h"
+#include "gateway/bucket_setting.h"
 #include "meta/lost_found_bucket.h"
 #include "s3/name.h"
 #include "site_bucket_settings.h"
+#include "site_cut_buckets.h"
 #include "site_removal.h"
 
 /* Of a bucket that the primary has created for the standby. No access key has a '/'. */
@@ -15,33 +17,59 @@
 struct reading {
     const struct site_names *names;
     struct site_page *page;
+    uint64_t last_id;
+    const char *after;
 };
 
-static enum err read_bucket(struct io *io, struct site_run *run, const struct bucket *bucket,
-                            void *context)
+/* `stored` is the same bucket under its present name. */
+static enum err add_bucket(struct io *io, struct site_run *run, const struct bucket *bucket,
+                           const struct bucket *stored, const struct reading *reading)
 {
-    const struct reading *reading = context;
     struct site_link link;
     json_t *settings = NULL;
     /* First, since a deleted bucket would seem to have no link, and the settings tell. */
     TRY(site_link_read(io, run, bucket, &link, NULL));
     if (link.state == LINK_DISCARDED)
         return OK;
-    TRY(site_settings_read(io, run, reading->names, bucket, &settings));
-    return site_page_add(reading->page, slice_of_text(bucket->name),
-                         json_pack("{s:o, s:b, s:o, s:{s:o, s:s}}", "id", site_id_json(link.id),
-                                   "linked", link.state == LINK_ACTIVE, "settings", settings,
-                                   "fixed", "owner", site_bytes_json(slice_of_text(bucket->owner)),
-                                   "region", bucket->region));
+    TRY(site_settings_read(io, run, reading->names, stored, &settings));
+    return site_page_add(
+        reading->page, slice_of_text(bucket->name),
+        json_pack("{s:o, s:b, s:o, s:{s:o, s:s, s:b}}", "id", site_id_json(link.id), "linked",
+                  link.state == LINK_ACTIVE && !link.is_awaited, "settings", settings, "fixed",
+                  "owner", site_bytes_json(slice_of_text(bucket->owner)), "region", bucket->region,
+                  "deleted", bucket != stored));
 }
 
+static enum err read_bucket(struct io *io, struct site_run *run, const struct bucket *bucket,
+                            void *context)
+{
+    const struct reading *reading = context;
+    return bucket->id <= reading->last_id ? add_bucket(io, run, bucket, bucket, reading) : OK;
+}
+
+static enum err read_deleted(struct site_run *run, const struct deleted_bucket *bucket,
+                             void *context)
+{
+    const struct reading *reading = context;
+    const char *name = bucket->former.name, *last = reading->page->last;
+    if (bucket->cut != reading->page->cut || strcmp(name, reading->after) <= 0 ||
+        (last[0] != '\0' && strcmp(name, last) > 0))
+        return OK;
+    return add_bucket(run->io, run, &bucket->former, &bucket->hidden, reading);
+}
+
+/* The deleted ones come last, because a live one can become one of them meanwhile. */
 static enum err read_buckets(struct site_run *run, const struct site_section *section,
                              const char *after, struct site_page *page)
 {
     (void)section;
     AUTO(site_names) names = NULL;
     TRY(site_names_read(run, &names));
-    return site_visit_page(run, after, read_bucket, &(struct reading){names, page}, page->last);
+    struct reading reading = {names, page, UINT64_MAX, after};
+    if (page->cut != 0)
+        TRY(meta_site_number(run->io, run->meta, SITE_ROW_CUT_BUCKET, &reading.last_id));
+    TRY(site_visit_page(run, after, read_bucket, &reading, page->last));
+    return page->cut != 0 ? site_visit_deleted(run, read_deleted, &reading) : OK;
 }
 
 /* --- at the standby --- */
@@ -211,7 +239,11 @@ static enum err apply_bucket(struct site_copy *copy, const struct site_section *
     if (item->wanted == NULL)
         return OK;
     const json_t *own = json_object_get(item->own, "settings");
-    const json_t *wanted = json_object_get(item->wanted, "settings");
+    json_t *wanted = json_object_get(item->wanted, "settings");
+    const char *rules = bucket_setting_of(BUCKET_CONFIG_NOTIFICATION)->site_name;
+    if (is_same && json_is_object(wanted) &&
+        site_flag(json_object_get(item->wanted, "fixed"), "deleted"))
+        site_set(wanted, rules, json_string(site_text(own, rules))); /* the deletion removed them */
     if (is_same)
         TRY(hold_if_access_differs(copy, &bucket, link, own, wanted));
     if (own == NULL || site_settings_differ(own, wanted))
@@ -239,20 +271,35 @@ static enum err add_link(struct site_run *run, const struct bucket *bucket, uint
     return err == ERR_NOT_FOUND ? OK : err;
 }
 
+/* ERR_NOT_FOUND: the request means another bucket. */
+static enum err link_if_meant(struct site_run *run, const struct bucket *bucket, uint64_t id)
+{
+    struct site_link link;
+    TRY(site_link_read(run->io, run, bucket, &link, NULL));
+    if (link.id != id)
+        return ERR_NOT_FOUND;
+    return link.state == LINK_ABSENT || link.is_awaited ? add_link(run, bucket, id) : OK;
+}
+
+static enum err link_deleted(struct site_run *run, const struct deleted_bucket *bucket, void *id)
+{
+    enum err err = bucket->cut == run->cuts.generation
+                       ? link_if_meant(run, &bucket->former, *(uint64_t *)id)
+                       : OK;
+    return err == ERR_NOT_FOUND ? OK : err;
+}
+
 /* If the bucket is gone, the next copy says so. */
 enum err site_serve_link(struct site_run *run, const json_t *request, json_t *response)
 {
     (void)response;
+    uint64_t id = site_id(request, "id");
     struct bucket bucket;
-    struct site_link link;
     enum err err =
         meta_bucket_find(run->io, run->meta, slice_of_text(site_text(request, "bucket")), &bucket);
-    if (err != OK)
-        return err == ERR_NOT_FOUND ? OK : err;
-    TRY(site_link_read(run->io, run, &bucket, &link, NULL));
-    return link.state == LINK_ABSENT && link.id == site_id(request, "id")
-               ? add_link(run, &bucket, link.id)
-               : OK;
+    if (err == OK)
+        err = link_if_meant(run, &bucket, id);
+    return err == ERR_NOT_FOUND ? site_visit_deleted(run, link_deleted, &id) : err;
 }
 
 enum err site_serve_adopt(struct site_run *run, const json_t *request, json_t *response)

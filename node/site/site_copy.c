@@ -106,7 +106,8 @@ enum err site_serve_page(struct site_run *run, const json_t *request, json_t *re
     for (size_t i = 0; i < SECTION_COUNT; i++) {
         if (strcmp(SECTIONS[i]->name, site_text(request, "section")) != 0)
             continue;
-        AUTO_VALUE(site_page) page = {0};
+        uint64_t cut = site_number(request, "cut");
+        AUTO_VALUE(site_page) page = {.cut = cut == run->cuts.generation ? cut : 0};
         TRY(read_page(run, SECTIONS[i], site_text(request, "after"), &page));
         json_auto_t *digest = digest_of(&page);
         bool is_same = json_equal(digest, json_object_get(request, "digest"));
@@ -186,8 +187,10 @@ static enum err apply_item(struct site_copy *copy, const struct site_section *se
         TRY(site_note_replaced(copy, section, item));
     enum err err = section->apply(copy, section, item);
     copy->is_incomplete |= err != OK;
-    copy->keeps_removed |=
-        section == &SITE_BUCKETS && item->wanted == NULL && err != OK && err != ERR_EXISTS;
+    if (section == &SITE_BUCKETS && err != OK)
+        copy->has_other_buckets |= item->wanted == NULL
+                                       ? err != ERR_EXISTS
+                                       : site_id(item->own, "id") != site_id(item->wanted, "id");
     copy->may_grant_more |=
         err != OK && (section->restricts || (section->grants && item->own != NULL));
     if (err == OK || err == ERR_WOULD_BLOCK || err == ERR_EXISTS)
@@ -227,8 +230,8 @@ static enum err copy_page(struct site_copy *copy, const struct site_section *sec
     json_auto_t *response = NULL;
     TRY(read_page(copy->run, section, after, &own));
     TRY(site_call(copy->run, "page",
-                  json_pack("{s:s, s:s, s:o}", "section", section->name, "after", after, "digest",
-                            digest_of(&own)),
+                  json_pack("{s:s, s:s, s:o, s:I}", "section", section->name, "after", after,
+                            "digest", digest_of(&own), "cut", (json_int_t)copy->cut),
                   &response));
     const char *last = own.last;
     if (!site_flag(response, "same")) {
@@ -280,7 +283,7 @@ enum err site_copy_all(struct site_copy *copy)
         if (err == OK && SECTIONS[i] == &SITE_REVOCATIONS) /* the last that decides access */
             copy->has_access = !copy->may_grant_more;
         if (err == OK && SECTIONS[i] == &SITE_BUCKETS)
-            copy->has_buckets = !copy->keeps_removed;
+            copy->has_buckets = !copy->has_other_buckets;
     }
     copy->replaced = NULL;
     return err;

@@ -10,6 +10,8 @@
 enum { SITE_PAGE_BYTES = 1 << 20 };
 
 struct site_page {
+    uint64_t
+        cut; /* set by the reader: the open cut whose buckets it wants, or 0 for the live ones */
     json_t *items; /* objects by name. Their member "fixed" is used only to create them */
     char last[META_ACCESS_NAME_BYTES_MAX + 1]; /* `after` of the next page; empty: there is none */
 };
@@ -19,6 +21,7 @@ struct site_copy {
     /* The primary has been recovered since the last copy, so it may have lost buckets, versions
      * and changes of settings that this site has. */
     bool follows_recovery;
+    uint64_t cut;         /* as in struct site_page */
     bool sets_aside;      /* the buckets that only this former primary has */
     bool has_removal_log; /* false if the primary is below FEATURE_SITE_HISTORY */
     /* Not NULL: change nothing, and list here, as far as status can show them, the items by which
@@ -27,13 +30,13 @@ struct site_copy {
     uint32_t wider_count;
     bool logs_wider; /* all of them */
     /* The results. */
-    bool may_grant_more; /* than the primary, since an item was not applied */
-    bool has_access;     /* every section that decides access was copied without that */
-    bool keeps_removed;  /* a bucket that the primary may have deleted */
-    bool has_buckets;    /* their section was copied without that */
-    bool has_failed;     /* an item could not be applied */
-    bool is_incomplete;  /* that, or one has to wait */
-    json_t *replaced;    /* SITE_ROW_REPLACED while site_copy_may_lose, or NULL */
+    bool may_grant_more;    /* than the primary, since an item was not applied */
+    bool has_access;        /* every section that decides access was copied without that */
+    bool has_other_buckets; /* one could not be removed, created or linked */
+    bool has_buckets;       /* their section was copied without that */
+    bool has_failed;        /* an item could not be applied */
+    bool is_incomplete;     /* that, or one has to wait */
+    json_t *replaced;       /* SITE_ROW_REPLACED while site_copy_may_lose, or NULL */
 };
 
 /* Whether this site's settings may be newer than the primary's. */

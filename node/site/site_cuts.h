@@ -13,19 +13,14 @@ struct site_moment {
 /* What the task remembers between its rounds. Starts zeroed. */
 struct cut_follower {
     struct site_moment requested; /* of the open cut */
-    /* When the sites last had the same buckets, with a mark on all that the standby lacked. */
-    uint64_t linked_history, linked_buckets;
-    /* A cut can complete only if it opens between two changes of the primary's buckets. */
-    uint64_t seen_buckets; /* in the last round */
-    uint32_t calm_rounds;  /* since they have changed */
-    uint32_t retries;      /* since a cut was left to run */
-    uint64_t chasing_ns;   /* since when they have kept every cut from that, or 0 */
-    bool has_missed;       /* the open cut has, and is replaced at once */
+    /* When every bucket of the primary last had a link, with a mark on all that the standby lacked. */
+    uint64_t linked_history, linked_version;
 };
 
 struct cut_round {
     const struct site_view *peer;
     struct site_moment greeted; /* before `peer` was read */
+    bool has_buckets;           /* those of site_cuts_buckets */
     bool has_offered;           /* the standby has no marks, and no pass */
     bool is_stuck;              /* it has a problem that keeps it from that */
     /* The results. */
@@ -34,6 +29,12 @@ struct cut_round {
     bool is_urgent;           /* the next round should follow at once */
     const char *waiting_for;  /* or NULL */
 };
+/* The buckets that the standby is to have. */
+struct bucket_set {
+    uint64_t cut; /* 0: the live ones, because no cut can complete */
+    uint64_t id;  /* two cuts with the same id have the same buckets */
+};
+struct bucket_set site_cuts_buckets(const struct site_run *run, const struct site_view *peer);
 /* The settings and the links were both read after `peer`, and are complete. */
 void site_cuts_note_linked(const struct site_run *run, struct cut_follower *follower,
                            const struct site_view *peer);

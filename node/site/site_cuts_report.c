@@ -5,17 +5,11 @@
 #include "site_exposure.h"
 #include "site_return.h"
 
-/* A point ceases to be exact with a recovery, and when a client deletes one of its buckets. */
-static enum err note_damage(struct site_run *run, struct recovery_point *points, uint32_t count)
+/* A point ceases to be exact with a recovery. */
+static void note_damage(const struct site_run *run, struct recovery_point *points, uint32_t count)
 {
-    uint64_t deleted_in = 0, deleted_id = 0;
-    TRY(meta_site_number(run->io, run->meta, SITE_ROW_DELETED_IN, &deleted_in));
-    TRY(meta_site_number(run->io, run->meta, SITE_ROW_DELETED_ID, &deleted_id));
     for (uint32_t i = 0; i < count; i++)
-        points[i].is_exact &=
-            points[i].incarnation == run->own.incarnation &&
-            (points[i].generation >= deleted_in || points[i].last_bucket_id < deleted_id);
-    return OK;
+        points[i].is_exact &= points[i].incarnation == run->own.incarnation;
 }
 
 static json_t *describe_point(const struct recovery_point *point)
@@ -31,7 +25,7 @@ static enum err summarize(struct site_run *run, struct point_list *points, json_
 {
     struct site_report report;
     TRY(site_report_load(run, &report));
-    TRY(note_damage(run, points->of, points->count));
+    note_damage(run, points->of, points->count);
     json_t *aside = json_array();
     site_set(summary, "set_aside", aside);
     site_set(summary, "newest", describe_point(point_list_at(points, UINT64_MAX)));
@@ -69,7 +63,7 @@ static enum err describe_promotion(struct site_run *run, uint64_t time_ms, json_
     struct recovery_point point;
     uint64_t changes = 0, now_ms = io_wall_ms(run->io);
     TRY(site_choose_point(run, time_ms, &point));
-    TRY(note_damage(run, &point, 1));
+    note_damage(run, &point, 1);
     json_t *buckets = json_array();
     json_t *promotion =
         json_pack("{s:o, s:o}", "point", describe_point(&point), "buckets", buckets);

@@ -3,8 +3,12 @@
 
 #include "base/log.h"
 #include "gateway/replication_identity.h"
+#include "runtime/deadline.h"
+#include "site_cut_buckets.h"
 #include "site_generations.h"
 #include "site_links.h"
+
+enum { RELEASE_MS_MAX = 2000 };
 
 static bool is_ready(const struct site_run *run, const json_t *request)
 {
@@ -16,7 +20,7 @@ static bool is_ready(const struct site_run *run, const json_t *request)
 enum err site_serve_open(struct site_run *run, const json_t *request, json_t *response)
 {
     struct site_cuts cuts = run->cuts;
-    uint64_t buckets = 0;
+    uint64_t buckets = 0, unlinked = 0;
     bool is_whole = false;
     cuts.generation = site_number(request, "cut");
     if (!is_ready(run, request) || cuts.generation <= run->cuts.generation)
@@ -26,6 +30,8 @@ enum err site_serve_open(struct site_run *run, const json_t *request, json_t *re
     enum err err = meta_cut_open(run->io, run->site->options.meta, cuts.generation, &is_whole);
     TRY(err == ERR_STALE ? OK : err);
     TRY(meta_site_number(run->io, run->meta, SITE_ROW_BUCKETS, &buckets));
+    TRY(meta_site_number(run->io, run->meta, SITE_ROW_UNLINKED, &unlinked));
+    site_set(response, "unlinked", site_id_json(unlinked));
     site_set(response, "whole", json_boolean(is_whole));
     site_set(response, "buckets", site_id_json(buckets));
     return OK;
@@ -38,7 +44,7 @@ static enum err count_paused(struct site_run *run, const struct cut_survey *surv
     for (uint32_t i = 0; i < survey->sending_count && i < CUT_BUCKETS_LISTED; i++) {
         struct site_link link;
         TRY(site_link_read(run->io, run, &(struct bucket){.id = survey->sending[i]}, &link, NULL));
-        *out_count += link.is_paused && run->record.is_settled;
+        *out_count += (link.is_paused || link.is_awaited) && run->record.is_settled;
     }
     return OK;
 }
@@ -51,14 +57,21 @@ enum err site_serve_cut(struct site_run *run, const json_t *request, json_t *res
     uint32_t paused = 0;
     if (!is_ready(run, request) || cut > SITE_GENERATION_MAX)
         return OK;
+    if (cut == run->cuts.generation) {
+        SCOPED_TIMEOUT(run->io, RELEASE_MS_MAX * IO_NS_PER_MS);
+        (void)site_release_deleted(
+            run, cut + !site_flag(request, "completes")); /* or the next request does */
+    }
     TRY(meta_cut_survey(run->io, run->site->options.meta, cut, &survey));
+    TRY(meta_site_cuts_find(run->io, run->meta, &run->cuts)); /* it may have been abandoned */
+    site_set(response, "buckets", site_id_json(run->own.buckets));
     TRY(count_paused(run, &survey, &paused));
     const struct {
         const char *name;
         bool value;
     } flags[] = {
         {"ready", true},
-        {"open", !survey.is_closed},
+        {"open", !survey.is_closed && cut == run->cuts.generation},
         {"broken", survey.is_broken},
         {"partial", survey.is_partial},
         {"renaming", survey.is_renaming},

@@ -36,6 +36,12 @@ enum err site_link_read(struct io *io, struct site_run *run, const struct bucket
     TRY(replication_draft_load(io, run->meta, bucket->id, &draft));
     const struct replication_link *link = find_link(&draft->config);
     uint64_t id = link != NULL ? link->id : own_id(run, bucket);
+    if (link == NULL && site_uses_cuts(run)) {
+        /* A restored bucket has lost its marks, so the standby must take it for a new one. */
+        struct discarded_bucket record;
+        TRY(meta_discarded_find(io, run->meta, bucket->id, &record));
+        id += record.gap_count > 0 ? 2 * record.gaps[record.gap_count - 1].first : 0;
+    }
     struct replication_target target = {0};
     if (link != NULL)
         (void)replication_target_decode(link->target, &target); /* or it stays zero */
@@ -45,6 +51,7 @@ enum err site_link_read(struct io *io, struct site_run *run, const struct bucket
                                                                                    : LINK_DISCARDED,
                            .id = id,
                            .is_origin = id == own_id(run, bucket),
+                           .is_awaited = link != NULL && replication_link_is_awaited(link),
                            .is_paused = target.is_paused,
                            .is_held = target.is_held};
     if (bucket_is_hidden(bucket)) /* also after `site remove` */
@@ -90,6 +97,8 @@ static enum err edit(struct io *io, struct site_run *run, const struct bucket *b
     if (wanted.state == LINK_ABSENT)
         return OK;
     AUTO_VALUE(bytes) sealed = {.max = REPLICATION_SEALED_BYTES_MAX};
+    bool drops_rule =
+        wanted.state == LINK_DISCARDED || (link != NULL && replication_link_is_awaited(link));
     struct replication_target target;
     describe_target(io, run, bucket, link, &sealed, &target);
     target.is_held |= wanted.is_held;
@@ -98,7 +107,7 @@ static enum err edit(struct io *io, struct site_run *run, const struct bucket *b
                      : replication_draft_set_target(draft, link, &target));
     link->id = wanted.id;
     link->is_site = true;
-    for (uint32_t i = config->rule_count; wanted.state == LINK_DISCARDED && i-- > 0;) {
+    for (uint32_t i = config->rule_count; drops_rule && i-- > 0;) {
         if (config->rules[i].link_id == wanted.id)
             replication_draft_remove_rule(draft, i);
     }

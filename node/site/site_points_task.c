@@ -70,9 +70,7 @@ static enum err visit_bucket(struct io *io, struct site_run *run, const struct b
     bool has_copies = !run->cuts.records || usage.oldest_ms <= run->cuts.copies_end_ms;
     usage.oldest_ms = is_due ? pass->ended_ms : usage.oldest_ms;
     retained_usage_add(&pass->held, &usage);
-    if (!is_due)
-        return OK;
-    if (has_copies)
+    if (is_due && has_copies)
         TRY(meta_retained_expire(io, run->site->options.meta, bucket->id, pass->ended_ms,
                                  &has_more));
     enum err err = bucket_is_hidden(bucket)

@@ -19,6 +19,8 @@ static enum err describe_link(struct io *io, struct site_run *run, const struct 
     site_set(item, "ahead", json_boolean(status.sum.is_ahead || status.has_skipped));
     site_set(item, "drained", json_boolean(status.is_drained));
     site_set(item, "marked", json_boolean(status.is_complete));
+    if (link.is_awaited)
+        site_set(item, "awaited", json_true());
     site_set(item, "incarnation", site_id_json(status.sum.peer.incarnation));
     site_set_number(item, "versions", status.sum.backlog.versions);
     site_set_number(item, "bytes", status.sum.backlog.bytes);
@@ -98,7 +100,7 @@ static void add_bucket(struct site_run *run, const json_t *item, bool is_valid, 
         progress->up_to_ms = up_to_ms;
     progress->is_drained &= is_valid && site_flag(item, "drained");
     progress->is_ahead |= site_flag(item, "ahead");
-    progress->is_marked &= is_valid && site_flag(item, "marked");
+    progress->is_marked &= (is_valid || site_flag(item, "awaited")) && site_flag(item, "marked");
     progress->buckets++;
     progress->unsent_deleted += site_number(item, "unsent_deleted");
     progress->backlog.versions += site_number(item, "versions");

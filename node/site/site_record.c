@@ -128,6 +128,7 @@ json_t *site_view_json(const struct site_view *view)
     site_set(json, "cuts", json_boolean(view->knows_cuts));
     site_set(json, "merges", json_boolean(view->merges));
     site_set(json, "buckets", site_id_json(view->buckets));
+    site_set(json, "unlinked", site_id_json(view->unlinked));
     site_set_number(json, "generation", view->generation);
     site_set_number(json, "epoch", view->epoch);
     site_set_number(json, "since_ms", view->since_ms);
@@ -167,6 +168,7 @@ enum err site_view_parse(const json_t *json, struct site_view *out_view)
                              .knows_cuts = site_flag(json, "cuts"),
                              .merges = site_flag(json, "merges"),
                              .buckets = site_id(json, "buckets"),
+                             .unlinked = site_id(json, "unlinked"),
                              .generation = site_number(json, "generation"),
                              .drained = site_id(json, "drained")};
     if (view.role == SITE_NONE || view.epoch == 0 || view.epoch > EPOCH_MAX ||

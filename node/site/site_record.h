@@ -75,6 +75,7 @@ struct site_view {
     bool knows_cuts;
     uint64_t generation; /* 0: it does not use cuts */
     uint64_t buckets;    /* SITE_ROW_BUCKETS, read before `version` */
+    uint64_t unlinked;   /* SITE_ROW_UNLINKED, likewise */
     bool merges;         /* as in struct site_cuts */
 };
 /* Fill in what follows from the record and from its root and incarnation. */

@@ -9,16 +9,17 @@
 #include "meta/retained.h"
 #include "meta/settings.h"
 #include "runtime/fan_out.h"
+#include "site_cut_buckets.h"
 #include "site_generations.h"
 #include "site_return.h"
 
 #include <assert.h>
 
-enum { DELETIONS_PER_STEP = 2000, DELETIONS_AT_ONCE = 32 };
+enum { DELETIONS_PER_STEP = 2000, DELETIONS_AT_ONCE = 32, SHORT_LIVED_MS = 5 * 60000 };
 
 /* --- the record --- */
 
-/* Without room, the last gap grows. */
+/* A standby has the buckets of its open cut, so that cut lacks this one unless it is complete. */
 static enum err record_discard(struct io *io, struct site_run *run, const struct bucket *bucket,
                                struct discarded_bucket *out_discarded)
 {
@@ -27,11 +28,12 @@ static enum err record_discard(struct io *io, struct site_run *run, const struct
     record.time_ms = io_wall_ms(io);
     memcpy(record.name, bucket->name, sizeof bucket->name);
     if (site_uses_cuts(run)) {
-        bool is_absent =
-            record.gap_count > 0 && record.gaps[record.gap_count - 1].last == SITE_GENERATION_MAX;
-        if (!is_absent && record.gap_count < BUCKET_GAPS_MAX)
-            record.gaps[record.gap_count++].first = run->cuts.generation + 1;
-        record.gaps[record.gap_count - 1].last = SITE_GENERATION_MAX;
+        enum err err =
+            run->cuts.cut.time_ms != 0
+                ? meta_point_find(io, run->meta, run->cuts.generation, &(struct recovery_point){0})
+                : OK;
+        TRY(err == ERR_NOT_FOUND ? OK : err);
+        discarded_begin_gap(&record, run->cuts.generation + (err == OK));
     }
     *out_discarded = record;
     return meta_discarded_put(io, run->meta, bucket->id, record);
@@ -203,10 +205,22 @@ static enum err delete_bucket(struct io *io, struct site_run *run, const struct 
     AUTO(snapshot_list) snapshots = NULL;
     TRY(empty_bucket(io, bucket, &(struct emptying){.run = run, .bucket_id = bucket->id}));
     TRY(meta_snapshot_list(io, run->meta, bucket->id, &snapshots));
-    if (snapshots->count > 0)
+    bool is_primary = site_uses_cuts(run) && !run->cuts.is_standby;
+    if (snapshots->count > 0 && !(is_primary && snapshot_list_ends_with_bucket(snapshots)))
         return ERR_LOCKED;
     TRY(meta_bucket_delete(io, run->meta, slice_of_text(bucket->name)));
     return meta_discarded_put(io, run->meta, bucket->id, (struct discarded_bucket){0});
+}
+
+/* Its whole life lies between two points, so it is thinned like any other short-lived data. */
+static bool is_thinned(const struct site_run *run, const struct bucket *bucket,
+                       const struct discarded_bucket *discarded, const struct point_list *points)
+{
+    const struct recovery_point *newest = point_list_at(points, UINT64_MAX);
+    return newest != NULL && newest->is_exact && bucket->id > points->of[0].last_bucket_id &&
+           bucket->id > run->cuts.former.last_bucket_id &&
+           points->of[0].incarnation == run->own.incarnation &&
+           discarded->time_ms + SHORT_LIVED_MS < newest->completed_ms;
 }
 
 enum err site_expire_bucket(struct io *io, struct site_run *run, const struct bucket *bucket,
@@ -215,13 +229,20 @@ enum err site_expire_bucket(struct io *io, struct site_run *run, const struct bu
     struct discarded_bucket discarded;
     assert(bucket_is_hidden(bucket));
     TRY(site_discarded_find(io, run, bucket, &discarded));
-    if (run->cuts.cut.time_ms != 0 && point_has_bucket(&run->cuts.cut, bucket->id, &discarded))
+    /* The open cut may have become a point that the list lacks. */
+    if (discarded.gap_count > 0 &&
+        discarded.gaps[discarded.gap_count - 1].first > run->cuts.generation &&
+        run->cuts.cut.time_ms != 0)
         return OK;
     for (uint32_t i = 0; i < points->count; i++) {
         if (point_has_bucket(&points->of[i], bucket->id, &discarded))
             return OK;
     }
-    return discarded.time_ms < before_ms ? delete_bucket(io, run, bucket) : OK;
+    bool is_in_cut = false;
+    if (discarded.time_ms >= before_ms && !is_thinned(run, bucket, &discarded, points))
+        return OK;
+    TRY(site_cut_has_deleted(io, run, bucket->id, &is_in_cut));
+    return is_in_cut ? OK : delete_bucket(io, run, bucket);
 }
 
 enum err site_remove_bucket(struct io *io, struct site_run *run, const struct bucket *bucket,

@@ -72,6 +72,7 @@ static enum err read_view(struct site_run *run)
     run->own.now_ms = io_wall_ms(run->io);
     TRY(meta_site_cuts_find(run->io, options->meta, &run->cuts));
     TRY(meta_site_number(run->io, options->meta, SITE_ROW_BUCKETS, &run->own.buckets));
+    TRY(meta_site_number(run->io, options->meta, SITE_ROW_UNLINKED, &run->own.unlinked));
     return meta_site_number(run->io, options->meta, SITE_ROW_VERSION, &run->own.version);
 }
 

@@ -5,6 +5,7 @@
 #include "meta/bucket_snapshots.h"
 #include "meta/install.h"
 #include "site_copy.h"
+#include "site_cut_buckets.h"
 #include "site_generations.h"
 #include "site_points.h"
 #include "site_return.h"
@@ -73,7 +74,12 @@ static enum err settle_bucket(struct io *io, struct site_run *run, const struct 
         TRY(site_return_objects(io, run, bucket));
     if (phase == PHASE_STEPPING_DOWN && !site_uses_cuts(run) && link.state != LINK_DISCARDED)
         TRY(save_bucket(io, run, bucket));
-    TRY(site_link_write(io, run, bucket, link.state, link.id));
+    bool keeps_link =
+        link.state == LINK_ACTIVE && link.is_awaited && site_role_leads(run->own.role);
+    if (link.state == LINK_DISCARDED)
+        TRY(site_cut_has_deleted(io, run, bucket->id, &keeps_link));
+    if (!keeps_link)
+        TRY(site_link_write(io, run, bucket, link.state, link.id));
     bool is_writable = site_phase_may_write(phase) && link.state != LINK_DISCARDED;
     if (is_writable)
         TRY(site_restore_prepare(io, run, bucket));

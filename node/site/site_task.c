@@ -31,7 +31,7 @@ enum {
     FORGET_S = 3600,
     WATCH_S = 15,
     URGENT_ROUND_MS = 20,
-    LINK_REREADS = 2,
+
     STUCK_ROUNDS = 20,  /* with a problem, after which cuts no longer wait for all offers */
     ACCESS_CACHE_S = 5, /* other hosts can use a removed key for so long (I144) */
 };
@@ -59,7 +59,7 @@ struct tenure {
     struct site_rounds rounds;
     struct cut_follower follower;
     uint32_t stuck_rounds;
-    bool is_urgent; /* as in struct cut_round */
+    bool is_urgent, was_urgent; /* as in struct cut_round; never twice in a row */
 
     uint64_t watch_ns, watched, watched_incarnation; /* for tend_ranges */
     /* With cuts, not every round reads the links of all buckets. */
@@ -68,6 +68,7 @@ struct tenure {
     uint64_t forget_ns; /* for site_forget_removals */
     /* The last complete copy. */
     bool has_copy, has_buckets;
+    uint64_t copied_buckets; /* the id of their set */
     struct site_view copied_own, copied_peer;
     uint32_t copied_level; /* it has left out the settings that need a higher one */
     /* The primary's changes of access that are copied but not confirmed, if `changes` is set. */
@@ -143,13 +144,16 @@ static enum err copy_settings(struct site_run *run, struct tenure *tenure,
                               const struct site_view *peer)
 {
     struct site_record *record = &run->record;
-    if (tenure->has_copy && (peer->uncopied_access == 0 || tenure->access.changes != 0) &&
+    struct bucket_set buckets = site_cuts_buckets(run, peer);
+    if (tenure->has_copy && tenure->copied_buckets == buckets.id &&
+        (peer->uncopied_access == 0 || tenure->access.changes != 0) &&
         tenure->copied_level == run->level && tenure->copied_peer.version == peer->version &&
         tenure->copied_peer.incarnation == peer->incarnation &&
         tenure->copied_own.version == run->own.version &&
         tenure->copied_own.incarnation == run->own.incarnation)
         return OK;
     struct site_copy copy = {.run = run,
+                             .cut = buckets.cut,
                              .follows_recovery = record->peer_root != peer->root,
                              .sets_aside = site_uses_cuts(run) && site_flags(record).has_unsent &&
                                            run->cuts.former.is_pinned && !peer->merges,
@@ -157,6 +161,7 @@ static enum err copy_settings(struct site_run *run, struct tenure *tenure,
     tenure->has_copy = tenure->has_no_discarded = tenure->has_no_unsent = false;
     enum err err = site_copy_all(&copy);
     tenure->has_buckets = copy.has_buckets;
+    tenure->copied_buckets = buckets.id;
     if (copy.has_access)
         note_access(run, tenure, peer);
     TRY(err);
@@ -238,24 +243,21 @@ static enum err follow_cuts(struct site_run *run, struct tenure *tenure,
         tenure->has_buckets = false;
 
     if (io_now_ns(run->io) + ROUND_MS * IO_NS_PER_MS >= tenure->links_due_ns ||
-        peer->buckets != tenure->follower.seen_buckets || peer->role == SITE_SWITCHING)
+        peer->role == SITE_SWITCHING)
         TRY(read_links(run, tenure, peer, &progress));
-    /* The link of a new bucket needs a moment, and the next round may find yet another bucket. */
-    bool has_new_links = progress.buckets > 0 && peer->buckets != tenure->follower.seen_buckets;
-    for (unsigned i = 0; has_new_links && !progress.is_marked && i < LINK_REREADS; i++) {
-        TRY(io_sleep_ms(run->io, URGENT_ROUND_MS));
-        TRY(read_links(run, tenure, peer, &progress));
-    }
     site_problems_merge(&run->problems, "", &tenure->link_problems);
     struct cut_round round = {
         .peer = peer,
         .greeted = {tenure->greeted_ns, peer->now_ms - REPLICATION_TOLERANCE_MS},
+        .has_buckets =
+            tenure->has_buckets && tenure->copied_buckets == site_cuts_buckets(run, peer).id,
         .has_offered = tenure->sent_incarnation == run->own.incarnation,
         .is_stuck = tenure->stuck_rounds >= STUCK_ROUNDS};
     tenure->stuck_rounds =
         tenure->report.obstacle[0] != '\0' && !peer->is_forced ? tenure->stuck_rounds + 1 : 0;
     enum err err = site_cuts_follow(run, &tenure->follower, &round);
-    tenure->is_urgent = round.is_urgent;
+    tenure->is_urgent = round.is_urgent && !tenure->was_urgent;
+    tenure->was_urgent = tenure->is_urgent;
     (void)snprintf(lag->waiting_for, sizeof lag->waiting_for, "%s",
                    round.waiting_for != NULL ? round.waiting_for : ""); /* it fits */
     tenure->drained = 0;

@@ -19,6 +19,9 @@ struct recovery_point {
     bool ends_copies; /* earlier times are read from retained copies (meta/retained.h) */
 };
 
+struct codec;
+void codec_recovery_point(struct codec *codec, struct recovery_point *point);
+
 struct point_list {
     struct recovery_point *of; /* oldest first */
     uint32_t count;
@@ -47,6 +50,9 @@ struct discarded_bucket {
         uint64_t first, last;
     } gaps[BUCKET_GAPS_MAX];
 };
+void codec_discarded_bucket(struct codec *codec, struct discarded_bucket *discarded);
+/* The points from this generation on lack the bucket. Without room, the last gap grows. */
+void discarded_begin_gap(struct discarded_bucket *discarded, uint64_t generation);
 /* Zeros if there is none. */
 enum err meta_discarded_find(struct io *io, struct meta_client *client, uint64_t bucket_id,
                              struct discarded_bucket *out_discarded);

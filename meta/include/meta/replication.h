@@ -38,6 +38,11 @@ struct replication_link {
     uint64_t skipped_ms; /* deletions do not wait for failed writes from before this time */
     struct slice target; /* in the gateway's encoding */
 };
+/* The site link of a new bucket has no target until the standby has that bucket. */
+static inline bool replication_link_is_awaited(const struct replication_link *link)
+{
+    return link->is_site && link->target.bytes == 0;
+}
 struct replication_rule {
     uint64_t link_id;
     bool is_enabled;

@@ -22,13 +22,11 @@ enum site_row {
      * have changed at this site as a primary, and how many of those changes the standby has. */
     SITE_ROW_ACCESS_CHANGES = 8,
     SITE_ROW_ACCESS_COPIED = 9,
-    SITE_ROW_POINTS = 10,  /* meta/retained.h; outlasts the pair */
-    SITE_ROW_CUTS = 11,    /* meta/recovery_points.h; likewise */
-    SITE_ROW_BUCKETS = 12, /* like SITE_ROW_VERSION, for buckets and their access settings */
-    /* Two u64 about the buckets that clients have deleted here, with their undo records: the site
- * generation of the last deletion, and the lowest id. */
-    SITE_ROW_DELETED_IN = 13,
-    SITE_ROW_DELETED_ID = 14,
+    SITE_ROW_POINTS = 10,     /* meta/retained.h; outlasts the pair */
+    SITE_ROW_CUTS = 11,       /* meta/recovery_points.h; likewise */
+    SITE_ROW_BUCKETS = 12,    /* like SITE_ROW_VERSION, for buckets and their access settings */
+    SITE_ROW_UNLINKED = 13,   /* likewise, for buckets that appear without a site link */
+    SITE_ROW_CUT_BUCKET = 14, /* u64: the last id of a bucket when the last cut was sealed */
 };
 
 enum { SITE_URL_BYTES_MAX = 264 };

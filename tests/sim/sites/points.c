@@ -41,12 +41,6 @@ void points_deinit(struct points *points)
     points->judged_ms = 0;
 }
 
-void points_note_deletion(struct points *points, unsigned writer)
-{
-    for (unsigned i = 0; i < points->kept_count; i++)
-        points->kept[i].may_lack_bucket[writer] = true;
-}
-
 static void keep(struct points *points, struct point point, struct survey **survey)
 {
     if (points->kept_count < KEPT_POINTS_MAX)
@@ -64,10 +58,6 @@ static void check_kept(struct io *io, struct sim_site *site, const struct kept_p
         if (point.time_ms != kept->point.time_ms)
             continue;
         AUTO(survey) survey = survey_objects(io, site, point.name);
-        for (unsigned writer = 0; writer < WRITERS; writer++) {
-            if (kept->may_lack_bucket[writer] && survey->of[writer].keys[BUCKET_OWN][0].count == 0)
-                kept->survey->of[writer].keys[BUCKET_OWN][0].count = 0;
-        }
         survey_expect(site->run, survey, kept->survey, violation);
         return;
     }

@@ -17,14 +17,11 @@ struct points {
     struct kept_point {
         struct point point;
         struct survey *survey;
-        bool may_lack_bucket[WRITERS];
     } kept[KEPT_POINTS_MAX];
     unsigned kept_count;
 };
 /* Also forgets them all, for a site that has lost metadata. */
 void points_deinit(struct points *points);
-/* A client's DeleteBucket also removes the bucket from the points of that site. */
-void points_note_deletion(struct points *points, unsigned writer);
 
 /* Every new exact point since the start of the ledger must be causally closed. Of a sample of the
  * earlier ones, none that is still listed may have changed, and none that was set aside may be

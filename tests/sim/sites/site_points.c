@@ -126,12 +126,6 @@ static void disturb(struct io *io, struct trial *trial)
 
 static void check_site(struct io *io, struct trial *trial, struct sim_site *site)
 {
-    bool *has_deleted = trial->writers.has_deleted_bucket[site->number];
-    for (unsigned writer = 0; writer < WRITERS; writer++) {
-        if (has_deleted[writer])
-            points_note_deletion(&trial->points[site->number], writer);
-        has_deleted[writer] = false;
-    }
     points_check(io, site, &trial->points[site->number], trial->ledger);
     writers_check_holds(io, &trial->writers, site);
 }
@@ -251,7 +245,7 @@ static void race_with_cuts(struct io *io, struct trial *trial)
 {
     struct sim_site *site = trial->drill.primary;
     struct sim_fault slow = {.prefix = "/d1", .sync_latency_ns = SLOW_SYNC_MS * IO_NS_PER_MS};
-    trial->writers.bucket_changes_left = 0;
+
     for (enum bucket_kind kind = 0; kind < BUCKET_OWN; kind++) {
         AUTO_STRING bucket = writer_bucket(0, kind);
         (void)host_call(io, site_ready_host(site), split, bucket); /* it may be split already */

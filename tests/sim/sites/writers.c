@@ -145,7 +145,6 @@ static void create_or_delete_bucket(struct io *io, struct turn *turn)
     AUTO_STRING name = writer_bucket(turn->writer, BUCKET_OWN);
     AUTO_STRING target = mem_format("/%s", name);
     submit(io, turn, (struct request){.method = *exists ? "DELETE" : "PUT", .target = target});
-    turn->writers->has_deleted_bucket[turn->site->number][turn->writer] |= *exists;
     *exists = !*exists;
 }
 
@@ -268,7 +267,8 @@ void writers_start(struct io *io, struct writers *writers, struct sim_site *site
     writers->ledger = ledger;
     writers->started_count = 0;
     writers->pause_ms_max = 500U << run_choose(site->run, 4);
-    writers->bucket_changes_left = run_choose(site->run, 3) * run_choose(site->run, 5);
+    writers->bucket_changes_left =
+        run_choose(site->run, 2) == 0 ? WRITER_STEPS_MAX : run_choose(site->run, 5);
     site->run->is_stopping = false;
     for (unsigned i = 0; i < WRITERS; i++)
         run_start_worker(io, site->run, writer_fiber, writers);

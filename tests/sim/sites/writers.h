@@ -8,9 +8,8 @@ struct writers {
     struct sim_site *site; /* can change while they run */
     struct ledger *ledger;
     unsigned pause_ms_max, started_count, serial;
-    unsigned bucket_changes_left;            /* each delays the next point */
-    bool has_deleted_bucket[SITES][WRITERS]; /* until the caller clears it */
-    bool changes_versioning;                 /* of BUCKET_PLAIN, which rules out appends */
+    unsigned bucket_changes_left;
+    bool changes_versioning; /* of BUCKET_PLAIN, which rules out appends */
     /* Versions that were given a legal hold, which nobody lifts. */
     struct hold {
         char target[80];

@@ -27,6 +27,27 @@ static bool is_compliance(const struct change *change, const struct object_lock 
 
 /* --- at the standby --- */
 
+/* The primary has replaced a null version that was locked here while the sites had no contact. Its
+ * stamp becomes its id, under which it is offered again (I469). */
+static enum err give_id(struct receipt *receipt)
+{
+    struct change *change = receipt->change;
+    struct pending *null = receipt->pending;
+    struct version_row row = receipt->own.row;
+    AUTO_VALUE(pending) pending;
+    TRY(pending_prepare_change(null));
+    TRY(pending_open(&pending, null->links, null->key, row.stamp));
+    TRY(pending_prepare_change(&pending));
+    row.has_id = true;
+    row.serial = change_stamp(change);
+    TRY(copy_within_key(change, receipt->sent->bucket_id, null->key, &receipt->own.row, &row));
+    change->follows_site = true;
+    TRY(pending_remove_version(null, &receipt->at, &receipt->own.row));
+    change->follows_site = receipt->own.exists = false;
+    pending_queue_version(&pending, &row, true, 0);
+    return version_insert(change, receipt->sent->bucket_id, null->key, &row);
+}
+
 static enum err assign(struct receipt *receipt, const struct command_receive *command,
                        bool *out_is_stored)
 {
@@ -35,6 +56,9 @@ static enum err assign(struct receipt *receipt, const struct command_receive *co
     struct version_row row = receipt->own.row;
     if (has_state(receipt))
         return OK;
+    if (receipt->own.exists && !row.has_id && !sent->is_deletion &&
+        row.stamp != sent->version.stamp && object_lock_holds(&row.lock, receipt->change->wall_ms))
+        TRY(give_id(receipt));
     if (receipt->own.exists && is_compliance(receipt->change, &row.lock) &&
         (!has_version(receipt) || lock->mode != LOCK_COMPLIANCE ||
          lock->until_ms < row.lock.until_ms))
@@ -134,7 +158,8 @@ static enum err take_offer(struct receipt *receipt, const struct command_receive
                                                  object_lock_holds(lock, change->wall_ms));
     if (sent->is_deletion || (!merges && !keeps))
         return mark_own_state(receipt);
-    TRY(receipt_check_bucket(change, sent));
+    if (receipt_check_bucket(change, sent) != OK)
+        return FAIL(ERR_FENCED, "the bucket has yet to get the versioning or lock of the standby");
     TRY(pending_prepare_change(receipt->pending));
     if (!merges)
         return keep_locked(receipt, command, out_is_stored);

@@ -130,7 +130,9 @@ static void walk_cuts(struct codec *codec, struct site_cuts *cuts)
     for (size_t i = 0; i < sizeof numbers / sizeof numbers[0]; i++)
         codec_number(codec, numbers[i], UINT64_MAX);
     CODEC_FLAGS(codec, &cuts->records, &cuts->is_standby, &cuts->is_entering, &cuts->keeps_former,
-                &cuts->merges, &cuts->has_exposed, &wanted->is_chosen, &wanted->merges);
+                &cuts->merges, &cuts->has_exposed, &cuts->has_lost);
+    CODEC_FLAGS(codec, &wanted->is_chosen, &wanted->merges, &wanted->has_lost,
+                &wanted->keeps_writes);
     codec_recovery_point(codec, &cuts->former);
     codec_recovery_point(codec, &cuts->cut);
 }

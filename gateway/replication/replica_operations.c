@@ -109,7 +109,7 @@ struct arrival {
     bool may_unlock, is_from_standby;
     uint64_t complete_in; /* as in struct site_fence */
     struct replica_contents contents;
-    uint64_t cut; /* as in struct received_change, as is the next */
+    uint64_t cut, aside; /* as in struct received_change, as is the next */
     bool records;
     bool is_stored, is_lost, needs_data, must_wait, has_other_cut;
 };
@@ -256,12 +256,15 @@ static enum err compare_cuts(struct io *io, struct arrival *arrival)
         arrival->has_other_cut = sent != cuts.cut.generation;
         arrival->cut = sent;
         arrival->records = cuts.records;
+        if (cuts.former.is_pinned && cuts.keeps_former)
+            arrival->aside = cuts.former.generation + 1;
     } else {
         TRY(replication_recoveries_find(io, gateway, &incarnation));
         arrival->has_other_cut = sent != CUT_OFFER || cuts.is_entering || cuts.is_standby;
-        arrival->cut = incarnation == arrival->complete_in              ? CUT_OFFER
-                       : cuts.merges || cuts.incarnation != incarnation ? CUT_OFFER_MERGE
-                                                                        : CUT_OFFER_LOCKS;
+        arrival->cut = incarnation == arrival->complete_in                ? CUT_OFFER
+                       : cuts.has_lost || cuts.incarnation != incarnation ? CUT_OFFER_LOST
+                       : cuts.merges                                      ? CUT_OFFER_MERGE
+                                                                          : CUT_OFFER_LOCKS;
     }
     return OK;
 }
@@ -393,6 +396,8 @@ static enum s3_error commit(struct io *io, struct arrival *arrival, bool with_co
         .is_from_site = descriptor->is_from_site,
         .cut = arrival->cut,
         .records = arrival->records,
+        .causes = descriptor->causes,
+        .aside = arrival->aside,
     };
     TRY(s3_error_from(protect_data(io, arrival, &change), "state of the replica"));
     const struct object *base = arrival->contents.base;

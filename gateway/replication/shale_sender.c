@@ -589,6 +589,7 @@ static enum err ship(struct io *io, struct send_job *job, struct demand *demand)
                                .is_from_site = job->is_site,
                                .site_link = job->link_id,
                                .cut = item->cut,
+                               .causes = item->causes,
                                .is_deletion = item->is_deletion,
                                .version = item->deleted},
                 .acl = {.max = META_ACL_BYTES_MAX},

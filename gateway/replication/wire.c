@@ -118,7 +118,8 @@ static void walk_descriptor(struct codec *codec, struct descriptor *descriptor)
     codec_u64(codec, &descriptor->incarnation);
     codec_number(codec, &descriptor->read_ms, INT64_MAX);
     bool has_cut = descriptor->cut != CUT_NONE;
-    CODEC_FLAGS(codec, &descriptor->is_from_site, &has_cut);
+    CODEC_FLAGS(codec, &descriptor->is_from_site, &has_cut, &descriptor->causes.is_edited,
+                &descriptor->causes.is_undone);
     codec_nonzero_if(codec, has_cut, &descriptor->cut);
     if (has_cut && !descriptor->is_from_site)
         codec_fail(codec);

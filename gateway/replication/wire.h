@@ -67,9 +67,10 @@ struct descriptor {
     uint64_t incarnation; /* that the sender expects of the target */
     uint64_t read_ms;
     bool is_from_site, is_deletion, has_data;
-    uint64_t site_link;     /* its id, if `is_from_site` */
-    uint64_t access_digest; /* likewise: replication_access_digest, read after the version */
-    uint64_t cut;           /* likewise: as in struct replication_item */
+    uint64_t site_link;          /* its id, if `is_from_site` */
+    uint64_t access_digest;      /* likewise: replication_access_digest, read after the version */
+    uint64_t cut;                /* likewise: as in struct replication_item */
+    struct change_causes causes; /* with a cut */
     struct replicated_version version;
     struct slice attributes, tags;
     struct slice acl; /* in which an empty id is the owner of the bucket */

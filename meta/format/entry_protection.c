@@ -57,6 +57,10 @@ void walk_receive(struct codec *codec, struct command *command)
     CODEC_FLAGS(codec, &change->is_from_site, &change->is_void, &repairs, &has_cut,
                 &change->records);
     codec_nonzero_if(codec, has_cut, &change->cut);
+    if (has_cut) {
+        CODEC_FLAGS(codec, &change->causes.is_edited, &change->causes.is_undone);
+        codec_number(codec, &change->aside, SITE_GENERATION_MAX);
+    }
     codec_nonzero_if(codec, repairs, &change->lost_serial);
     CODEC_NUMBER(codec, receive->has_contents, 1);
     if (!receive->has_contents)

@@ -71,6 +71,7 @@ struct pending_version_row {
     struct version_bases bases; /* none below FEATURE_REPLICA_REPAIR */
     bool is_gone;               /* the version has been deleted; cuts need no tombstone */
     struct held_version held;
+    struct change_causes causes; /* of the mark of the site link */
 };
 struct queued_row {
     struct slice key;

@@ -114,6 +114,7 @@ struct change {
     struct rename_commit_point rename_commit;
     bool mutes_events; /* they are not queued for notification targets */
     bool retains;      /* what it removes or replaces (meta/retained.h) */
+    bool undoes;       /* its changes are no client's, but restore the state of a point */
     bool follows_site; /* the other site has decided its changes, so they are not sent there */
 };
 

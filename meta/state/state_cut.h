@@ -54,6 +54,8 @@ enum err undo_record_version(struct change *change, uint64_t bucket_id, struct s
 /* The same for the current row of a key, or NULL, which is what an alias reads. */
 void undo_record_current(struct change *change, uint64_t bucket_id, struct slice key,
                          const struct version_row *row);
+/* Whether the current row of the key has a record in any generation. */
+bool undo_has_key(struct change *change, uint64_t bucket_id, struct slice key);
 /* Make a held row, and return its stamp. */
 uint64_t held_row_add(struct change *change, uint64_t bucket_id, struct slice key,
                       const struct version_row *row);

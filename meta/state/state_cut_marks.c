@@ -146,6 +146,10 @@ void cut_mark_change(struct pending *pending, uint64_t time_ms, const struct ver
         mark.bytes = old->bytes;
         mark.may_exist = old->may_exist;
     }
+    struct change_causes *causes = &pending->row.causes;
+    bool undoes = pending->links->change->undoes;
+    causes->is_edited = !undoes || (old != NULL && causes->is_edited);
+    causes->is_undone = undoes || (old != NULL && causes->is_undone);
     pending->row.is_gone = row == NULL;
     pending_put_mark(pending, mark);
 }
@@ -162,6 +166,8 @@ void cut_mark_again(struct pending *pending, uint64_t time_ms, const struct vers
 {
     const struct pending_mark *old = find_mark(pending);
     pending->row.is_gone = row == NULL;
+    if (old == NULL)
+        pending->row.causes = (struct change_causes){0};
     retry(pending, old != NULL ? *old : new_mark(pending, time_ms, row, true));
 }
 

@@ -89,6 +89,41 @@ static enum err admit(struct receipt *receipt)
     return OK;
 }
 
+static enum err record_key(struct receipt *receipt)
+{
+    const struct received_change *sent = receipt->sent;
+    AUTO_VALUE(version) current = {.exists = false};
+    TRY(version_read(receipt->change, sent->bucket_id, sent->key, &current));
+    undo_record_current(receipt->change, sent->bucket_id, sent->key,
+                        current.exists ? &current.row : NULL);
+    return undo_record_version(receipt->change, sent->bucket_id, sent->key, receipt->pending->id);
+}
+
+/* The undo records tell a merge what is set aside, and what clients have changed since (I473). What
+ * the primary has undone is therefore recorded like what this site had not sent. */
+static enum err assign_and_record(struct receipt *receipt, const struct command_receive *command,
+                                  bool *out_is_stored)
+{
+    struct change *change = receipt->change;
+    const struct received_change *sent = receipt->sent;
+    struct range_cuts *cuts = &change->applied.cuts;
+    uint64_t recording = cuts->recording, id = receipt->pending->id;
+    if (sent->aside != 0 && sent->aside < recording) {
+        cuts->recording = sent->aside;
+        if (sent->causes.is_undone && !has_state(receipt))
+            TRY(record_key(receipt));
+        if (sent->causes.is_edited || !undo_is_recorded(change, sent->bucket_id, sent->key, id))
+            cuts->recording = recording;
+    }
+    /* A key that was written and erased within one cut changes no row here. */
+    if (sent->causes.is_edited && sent->is_deletion && !receipt->own.exists &&
+        undo_has_key(change, sent->bucket_id, sent->key))
+        TRY(record_key(receipt));
+    enum err err = assign(receipt, command, out_is_stored);
+    cuts->recording = recording;
+    return err;
+}
+
 /* --- at the primary (I470) --- */
 
 static enum err mark_own_state(struct receipt *receipt)
@@ -134,7 +169,7 @@ static enum err keep_locked(struct receipt *receipt, const struct command_receiv
         strengthen_lock(receipt);
     if (receipt->own.exists)
         return mark_own_state(receipt);
-    change->mutes_events = true;
+    change->mutes_events = change->undoes = true;
     TRY(version_read(change, sent->bucket_id, sent->key, &current));
     TRY(receipt_insert(receipt, command, out_is_stored));
     TRY(mark_own_state(receipt));
@@ -153,7 +188,14 @@ static enum err take_offer(struct receipt *receipt, const struct command_receive
     if (has_state(receipt))
         return links_store(receipt->pending->links);
     bool is_deleted = receipt->pending->row.is_gone || receipt->pending->row.has_tombstone;
-    bool merges = sent->cut == CUT_OFFER_MERGE && !sent->is_void && !is_deleted;
+    /* No point would have a replaced write of this site, whereas the sender's is set aside. */
+    struct pending *pending = receipt->pending;
+    bool replaces_own = receipt->own.exists && !has_version(receipt) &&
+                        !receipt->own.row.replication.is_replica && pending->row.causes.is_edited &&
+                        pending_find(pending, cut_link(pending->links)->id) != NULL;
+    bool merges =
+        (sent->cut == CUT_OFFER_LOST || (sent->cut == CUT_OFFER_MERGE && !replaces_own)) &&
+        !sent->is_void && !is_deleted;
     bool keeps = is_compliance(change, lock) || (sent->cut != CUT_OFFER && !is_deleted &&
                                                  object_lock_holds(lock, change->wall_ms));
     if (sent->is_deletion || (!merges && !keeps))
@@ -190,7 +232,7 @@ enum err receipt_apply_cut(struct receipt *receipt, const struct command_receive
                    sent->lost_serial == version_row_serial(&own->row);
     if (repairs)
         TRY(receipt_replace_lost_data(receipt, command));
-    TRY(assigns ? assign(receipt, command, out_is_stored)
+    TRY(assigns ? assign_and_record(receipt, command, out_is_stored)
                 : take_offer(receipt, command, out_is_stored));
     *out_is_stored |= repairs;
     return assigns ? links_store(receipt->pending->links) : OK;

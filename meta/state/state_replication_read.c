@@ -212,6 +212,7 @@ static void describe_for_cut(const struct pending_version_row *row, struct repli
 {
     uint64_t id = version_ref_id(&item->ref);
     item->is_deletion |= row->is_gone;
+    item->causes = row->causes;
     item->deleted = (struct replicated_version){.stamp = id != 0 ? id : 1, .has_id = id != 0};
     if (row->held.cut == item->cut) {
         item->is_deletion = row->held.stamp == 0;

@@ -102,6 +102,7 @@ enum err version_cover(struct change *change, uint64_t bucket_id, struct slice k
                                  : (struct version_row){.is_marker = true, .layout = LAYOUT_INLINE};
     version_number(change, &row);
     row.has_id = true;
+    row.replication.clocks.revivals = 1; /* so a merge does not take it for a client's */
     row.upload_id = 0;
     row.modified_ms = change_time_ms(change, current.row.modified_ms);
     if (wanted.exists)
@@ -236,6 +237,7 @@ static enum err apply_undo(struct change *change, const struct command_undo *com
         return OK;
     uint64_t recording = cuts->recording;
     cuts->recording = request->to + 1;
+    change->undoes = true;
     usage_waive_quota(change, request->bucket_id);
     TRY(take_step(change, command, result));
     cuts->recording = recording;

@@ -67,6 +67,15 @@ bool undo_is_recorded(struct change *change, uint64_t bucket_id, struct slice ke
     return read_recorded(change, &at).generation >= change->applied.cuts.recording;
 }
 
+bool undo_has_key(struct change *change, uint64_t bucket_id, struct slice key)
+{
+    struct row_key at = row_key_recorded(bucket_id, key, 0);
+    if (read_recorded(change, &at).count > 0)
+        return true;
+    at = row_key_recorded(bucket_id, key, RECORDED_CURRENT);
+    return read_recorded(change, &at).count > 0;
+}
+
 static void record(struct change *change, uint64_t bucket_id, struct slice key, uint64_t id,
                    const struct version_row *row, struct retained_stamp stamp)
 {

@@ -81,7 +81,8 @@ static enum err record_point(struct site_run *run, const json_t *left,
 {
     struct site_cuts cuts = run->cuts;
     cuts.records = true;
-    if (!run->cuts.records)
+    cuts.keeps_former = false;
+    if (!run->cuts.records || run->cuts.keeps_former)
         TRY(site_cuts_store(run, &cuts));
     *out_point = cuts.cut;
     out_point->completed_ms = io_wall_ms(run->io);

@@ -77,7 +77,7 @@ enum err site_reenter(struct site_run *run)
     TRY(site_end_cut(run, run->cuts));
     struct site_cuts cuts = run->cuts;
     cuts.incarnation = run->own.incarnation;
-    cuts.merges = !cuts.is_standby;
+    cuts.merges = cuts.has_lost = !cuts.is_standby;
     return site_cuts_store(run, &cuts);
 }
 
@@ -129,8 +129,10 @@ static enum err issue_role(struct site_run *run)
     cuts.keeps_former = cuts.is_standby;
     if (old->role_ms == 0)
         TRY(describe_upgrade(run, &cuts));
-    if (!is_same_role)
+    if (!is_same_role) {
         cuts.merges = old->wanted.role_ms == run->record.since_ms && old->wanted.merges;
+        cuts.has_lost = cuts.merges && old->wanted.has_lost;
+    }
     cuts.records |= cuts.keeps_former || site_is_returning(run);
     cuts.generation = cuts.former.generation + 2;
     cuts.role_ms = run->record.since_ms;

@@ -42,23 +42,26 @@ static enum err copy_back(const struct merge *merge, const struct object *aside,
                             &(struct object_written){0});
 }
 
-/* Whether clients have changed the key since the promotion. A deletion without versioning leaves at
- * most an undo record. `latest` may be NULL. */
+/* Whether clients have changed the key since the promotion (I473). `latest` may be NULL. */
 static enum err find_conflict(const struct merge *merge, const struct object *aside,
                               const struct object *latest, bool *out_has_any)
 {
-    uint64_t since_ms = merge->point->promoted_ms;
-    if (latest != NULL) {
-        *out_has_any = latest->stamp >= object_source_stamp(aside) ||
-                       latest->modified_ms >= since_ms || latest->renamed_ms >= since_ms;
+    struct retained_stamp stamp = {.time_ms = merge->point->generation + 2};
+    struct list_query list = {.bucket_id = merge->bucket_id,
+                              .after = aside->key,
+                              .after_stamp = retained_stamp_encode(stamp) + 1,
+                              .max = 1};
+    AUTO(list_page) page = NULL;
+    TRY(meta_preserved_list(merge->run->io, merge->run->site->options.meta, &list, &page));
+    *out_has_any = page->count > 0 && slice_equal(page->entries[0].key, aside->key) &&
+                   retained_stamp_decode(page->entries[0].stamp, &stamp);
+    if (latest == NULL || latest->replication.clocks.revivals > 0)
         return OK;
-    }
-    struct version_ref ref = {VERSION_IN_SNAPSHOT, point_generation(merge->point->generation + 2)};
-    AUTO(object) deleted = NULL;
-    enum err err = meta_version_find(merge->run->io, merge->run->site->options.meta,
-                                     merge->bucket_id, aside->key, &ref, false, &deleted);
-    *out_has_any = err == OK && object_source_stamp(deleted) != object_source_stamp(aside);
-    return err == ERR_NOT_FOUND ? OK : err;
+    /* A delete marker above nothing leaves no such record, and a restored site can have set aside
+     * an outdated object. */
+    *out_has_any |= latest->stamp > object_source_stamp(aside) ||
+                    (latest->is_marker && latest->modified_ms >= merge->point->promoted_ms);
+    return OK;
 }
 
 /* *out_result stays NULL if nothing differs. */
@@ -92,13 +95,16 @@ static enum err merge_key(const struct merge *merge, const struct list_entry *en
 static enum err merge_entries(const struct merge *merge, const struct list_page *page,
                               uint64_t generation)
 {
+    struct slice done = {0}; /* a key has two records if versioning was enabled meanwhile */
     for (uint32_t i = 0; i < page->count; i++) {
         const struct list_entry *entry = &page->entries[i];
         struct retained_stamp stamp;
         const char *result = NULL;
         if (retained_stamp_decode(entry->stamp, &stamp) && !stamp.is_removed &&
-            stamp.time_ms == generation)
+            stamp.time_ms == generation && !slice_equal(entry->key, done)) {
+            done = entry->key;
             TRY(merge_key(merge, entry, &result));
+        }
         if (result == NULL)
             continue;
         json_t *item = json_pack("{s:o?, s:s}", "key",

@@ -110,6 +110,7 @@ enum err site_return_request(struct site_run *run, struct site_promotion promoti
                                        .point = point.generation,
                                        .last_bucket_id = survey.last_bucket_id,
                                        .is_chosen = promotion.point_ms != 0,
+                                       .has_lost = run->own.is_recovered,
                                        .merges = promotion.merges || run->own.is_recovered};
     TRY(site_cuts_store(run, &cuts));
     TRY(since_ms == run->record.since_ms ? site_run_apply(run, ON_RENEW, NULL)

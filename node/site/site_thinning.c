@@ -72,6 +72,10 @@ static enum err sweep_bucket(struct io *io, struct site_run *run, const struct b
 
 static enum err sweep(struct site_run *run, uint64_t from, uint64_t done, uint64_t to)
 {
+    struct recovery_point point = {0};
+    enum err err = meta_point_find(run->io, run->meta, from, &point);
+    TRY(err == ERR_NOT_FOUND ? OK : err);
+    from += point.is_pinned; /* a merge also needs the first change after the promotion (I473) */
     return site_visit_all(
         run, sweep_bucket,
         &(struct undo_request){.action = UNDO_THIN, .from = from, .to = to, .done = done});

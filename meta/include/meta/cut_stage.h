@@ -24,13 +24,20 @@ struct range_cuts {
     uint64_t recording;  /* the generation of new undo records; 0: it makes none */
 };
 
+/* Why a version is sent. Neither: the sites only compare it. */
+struct change_causes {
+    bool is_edited; /* by a client */
+    bool is_undone; /* by a return to a recovery point */
+};
+
 /* What a change between sites has in place of the number of a cut. */
 enum {
     CUT_NONE = 0,        /* it is merged, as in the replication of buckets */
     CUT_OFFER = 1,       /* from a standby. The primary marks its own state of the version */
     CUT_OFFER_LOCKS = 2, /* the same, but a locked version is kept, as a noncurrent one */
-    CUT_OFFER_MERGE = 3, /* the same, but every write is merged */
+    CUT_OFFER_MERGE = 3, /* the same, but writes are merged unless they replace a client's */
     CUT_RESEND = 4,      /* from this site itself: mark the version */
     CUT_ERASE = 5,       /* likewise: delete it without marking it */
+    CUT_OFFER_LOST = 6,  /* an offer to a recovered primary, which merges every write */
     CUT_FIRST = 16,
 };

@@ -75,8 +75,9 @@ struct site_cuts {
     bool is_standby;
     bool is_entering;             /* not every bucket is ready */
     struct recovery_point former; /* the state before it */
-    bool keeps_former;            /* as a point */
+    bool keeps_former;            /* as a point, and no cut has completed since */
     bool merges;                  /* a primary that accepts the writes which the standby offers */
+    bool has_lost;                /* it merges because it was recovered */
     bool has_exposed;             /* a return has restricted buckets */
 
     /* A promotion or a return. It applies only to the role that it names. */
@@ -85,7 +86,8 @@ struct site_cuts {
         uint64_t point; /* 0: nothing is undone */
         uint64_t last_bucket_id;
         bool is_chosen; /* by its time */
-        bool merges;
+        bool merges, has_lost;
+        bool keeps_writes; /* only deletions are undone */
     } wanted;
 
     /* The cut that a standby accepts, as the point that it will be. It can complete only if it has

@@ -208,9 +208,10 @@ struct replication_item {
     bool is_received; /* the deletion came from another site */
     struct replicated_version deleted;
     struct version_bases bases;
-    uint64_t cut;        /* for which it is sent, CUT_OFFER or CUT_NONE */
-    uint64_t held_stamp; /* of the preserved row to send in place of the version, or 0 */
-    uint64_t serial;     /* with a cut: the range had issued this one before the item was read */
+    uint64_t cut;                /* for which it is sent, CUT_OFFER or CUT_NONE */
+    struct change_causes causes; /* with a cut */
+    uint64_t held_stamp;         /* of the preserved row to send in place of the version, or 0 */
+    uint64_t serial; /* with a cut: the range had issued this one before the item was read */
 };
 struct replication_page {
     uint64_t read_ms; /* just before the items were read */

@@ -39,7 +39,10 @@ struct received_change {
     /* meta/cut_stage.h. The change of a cut is assigned instead of merged. ERR_FENCED: the range is
      * past that cut, or has yet to offer its own state of the version. */
     uint64_t cut;
-    bool records; /* with a cut: the site has recovery points */
+    bool records;                /* with a cut: the site has recovery points */
+    struct change_causes causes; /* with a cut */
+    uint64_t
+        aside; /* with a cut: the generation after the newest point if that is set aside, or 0 */
 };
 
 /* `contents` is NULL for a delete marker, a deletion, and a version that may be here already.

@@ -248,10 +248,11 @@ int site_explain_promotion(struct admin_run *run, const json_t *points, FILE *ou
         fputs("This site keeps all that has arrived, so it can have a write without an earlier "
               "one.\n",
               out);
-        if (promotion != NULL)
-            fputs("An object that was being moved can be under neither name; see `shale admin site "
-                  "changes`.\n",
-                  out);
+        if (json_is_object(point))
+            fprintf(out,
+                    "Deletions after the recovery point %s are undone, because they can be part of "
+                    "a move.\n",
+                    text_of(point, "time"));
         return 0;
     }
     fprintf(out, "This site returns to the recovery point %s (%" PRIu64 " s ago).\n",

@@ -73,6 +73,8 @@ static enum err return_version(const struct step *step, const struct preserved_i
         return FAIL(ERR_CORRUPT, "the index names a missing undo record");
     TRY(version_find_by_id(change, bucket_id, key, indexed->id, &own, &at));
     bool existed = indexed->kind == PRESERVED_UNDO;
+    if (step->request->keeps_writes && (own.exists ? !own.row.is_marker : record.row.is_marker))
+        return OK;
     if (own.exists && existed && own.row.stamp == indexed->source_stamp &&
         object_etag_equal(&own.row.etag, &record.row.etag)) {
         restore_fields(&pending, &at, &own.row, &record.row);

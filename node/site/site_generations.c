@@ -158,7 +158,7 @@ enum err site_enter_begin(struct site_run *run)
     if (err != ERR_NOT_FOUND)
         return err;
     if (site_is_returning(run))
-        former.is_pinned = site_return_may_undo(run);
+        former.is_pinned = !run->cuts.wanted.keeps_writes && site_return_may_undo(run);
     return run->cuts.keeps_former || former.is_pinned
                ? meta_point_replace(run->io, run->meta, NULL, &former)
                : OK;

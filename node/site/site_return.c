@@ -77,7 +77,7 @@ static enum err check_repetition(struct site_run *run, struct site_promotion pro
     if (!promotion.keeps_everything)
         return OK;
     enum err err = meta_point_find(run->io, run->meta, cuts->former.generation, &aside);
-    if (site_is_returning(run) || (err == OK && aside.is_pinned))
+    if ((site_is_returning(run) && !cuts->wanted.keeps_writes) || (err == OK && aside.is_pinned))
         return site_refuse(run, "this site is already the primary, and has set later changes "
                                 "aside; see `shale admin site merge`");
     return err == ERR_NOT_FOUND ? OK : err;
@@ -102,8 +102,7 @@ enum err site_return_request(struct site_run *run, struct site_promotion promoti
                                       "point; wait for that to end");
     }
     TRY(meta_cut_survey(run->io, run->site->options.meta, 0, &survey));
-    if (!promotion.keeps_everything)
-        TRY(site_choose_point(run, promotion.point_ms, &point));
+    TRY(site_choose_point(run, promotion.point_ms, &point));
     if (promotion.point_ms < point.time_ms) /* retained copies lead further back */
         TRY(site_restore_request(run, promotion.point_ms, since_ms));
     cuts.wanted = (struct site_return){.role_ms = since_ms,
@@ -111,12 +110,12 @@ enum err site_return_request(struct site_run *run, struct site_promotion promoti
                                        .last_bucket_id = survey.last_bucket_id,
                                        .is_chosen = promotion.point_ms != 0,
                                        .has_lost = run->own.is_recovered,
+                                       .keeps_writes = promotion.keeps_everything,
                                        .merges = promotion.merges || run->own.is_recovered};
     TRY(site_cuts_store(run, &cuts));
     TRY(since_ms == run->record.since_ms ? site_run_apply(run, ON_RENEW, NULL)
                                          : site_run_store(run));
-    enum err err =
-        promotion.keeps_everything ? OK : site_choose_point(run, promotion.point_ms, &point);
+    enum err err = site_choose_point(run, promotion.point_ms, &point);
     if (err == OK && point.generation == cuts.wanted.point)
         return OK;
     cuts.wanted = (struct site_return){0};
@@ -140,11 +139,12 @@ static enum err plan_bucket(struct io *io, struct site_run *run, const struct bu
 {
     TRY(site_discarded_find(io, run, bucket, &plan->discarded));
     bool is_live = plan->discarded.time_ms == 0;
-    bool is_new = run->cuts.is_entering && bucket->id > run->cuts.former.last_bucket_id;
+    bool stays = run->cuts.is_entering &&
+                 (run->cuts.wanted.keeps_writes || bucket->id > run->cuts.former.last_bucket_id);
     if (point_has_bucket(&plan->point, bucket->id, &plan->discarded))
         plan->fate = is_live ? FATE_KEPT : FATE_RESTORED;
     else
-        plan->fate = is_live && !is_new ? FATE_SET_ASIDE : FATE_UNTOUCHED;
+        plan->fate = is_live && !stays ? FATE_SET_ASIDE : FATE_UNTOUCHED;
     return OK;
 }
 
@@ -216,15 +216,17 @@ static enum err undo(struct io *io, struct site_run *run, const struct bucket *b
     struct undo_request request = {.action = UNDO_RETURN,
                                    .bucket_id = bucket->id,
                                    .from = point->generation,
-                                   .to = run->cuts.former.generation};
+                                   .to = run->cuts.former.generation,
+                                   .keeps_writes = run->cuts.wanted.keeps_writes};
     struct undo_count count;
     AUTO_VALUE(bytes) read_only = {.max = META_BUCKET_CONFIG_BYTES_MAX};
     TRY(snapshot_config_find(io, meta, bucket->id, BUCKET_CONFIG_READ_ONLY, &read_only));
     if (read_only.bytes == 0) /* an earlier attempt has finished it */
         return OK;
     TRY(meta_undo_count(io, meta, &request, SITE_COUNT_MAX, &count));
-    TRY(site_restrict_if_exposed(io, run, bucket, point,
-                                 count.has_other_tags || count.records >= SITE_COUNT_MAX));
+    if (!request.keeps_writes || count.records > 0)
+        TRY(site_restrict_if_exposed(io, run, bucket, point,
+                                     count.has_other_tags || count.records >= SITE_COUNT_MAX));
     if (count.records == 0)
         return OK;
     TRY(snapshot_config_find(io, meta, bucket->id, BUCKET_CONFIG_PUBLIC_ACCESS, &block));
@@ -232,7 +234,7 @@ static enum err undo(struct io *io, struct site_run *run, const struct bucket *b
     request.drops_acls = bucket_setting_blocks_public_acls(bytes_slice(&block));
     TRY(meta_undo_run(io, meta, &request));
     request.action = UNDO_COVER;
-    return lock.bytes > 0 ? meta_undo_run(io, meta, &request) : OK;
+    return lock.bytes > 0 && !request.keeps_writes ? meta_undo_run(io, meta, &request) : OK;
 }
 
 enum err site_return_objects(struct io *io, struct site_run *run, const struct bucket *bucket)
@@ -255,7 +257,7 @@ static enum err hide_if_later(struct io *io, struct site_run *run, const struct 
         TRY(site_link_read(io, run, bucket, &link, NULL));
         TRY(site_record_removal(run, link.id));
         TRY(site_discard_bucket(run, bucket, link.id));
-    } else if (plan.fate != FATE_UNTOUCHED ||
+    } else if (plan.fate != FATE_UNTOUCHED || plan.discarded.time_ms == 0 ||
                !point_has_bucket(&run->cuts.former, bucket->id, &plan.discarded)) {
         return OK;
     }

@@ -63,8 +63,9 @@ struct undo_request {
     enum undo_action action;
     uint64_t bucket_id;
     uint64_t from, to;
-    bool drops_acls; /* UNDO_RETURN: of the versions that it brings back */
-    uint64_t done;   /* for meta_undo_run: it skips the generations up to this one */
+    bool drops_acls;   /* UNDO_RETURN: of the versions that it brings back */
+    bool keeps_writes; /* UNDO_RETURN: it undoes only deletions and delete markers */
+    uint64_t done;     /* for meta_undo_run: it skips the generations up to this one */
 };
 /* In every range of the bucket, in bounded steps. It can be repeated. */
 enum err meta_undo_run(struct io *io, struct meta_client *client,

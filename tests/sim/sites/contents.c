@@ -103,11 +103,6 @@ static bool is_in_an_alias(struct io *io, struct sim_site *site, const struct co
     for (size_t i = 0; i < json_array_size(buckets); i++) {
         if (strcmp(text_at(buckets, i, "name"), "shared") == 0) /* of readers.h */
             continue;
-        bool is_removed = text_at(buckets, i, "removed") != NULL;
-        for (unsigned key = 0; is_removed && key < contents->key_count; key++) {
-            AUTO_STRING path = mem_format("/%s/%u", text_at(buckets, i, "name"), key);
-            read_object(io, site, contents, path, (struct holding){0}, holdings);
-        }
         AUTO_STRING target = mem_format("/site/changes?bucket=%s", text_at(buckets, i, "name"));
         json_auto_t *page = pair_get(io, site, target);
         const json_t *changes = json_object_get(page, "changes");
@@ -130,7 +125,7 @@ void contents_expect(struct io *io, struct sim_site *site, const struct contents
         const struct content *content = &contents->of[i];
         if (content->is_given_up || content->written_ms >= before_ms)
             continue;
-        bool may_be_retained = content->has_moved && before_ms != UINT64_MAX;
+        bool may_be_retained = content->is_displaced && before_ms != UINT64_MAX;
         if (!holdings->has_content[i] &&
             !(may_be_retained && is_in_an_alias(io, site, contents, i)))
             run_fail(site->run, "%s site=%s number=%u", violation, site->name, i);
@@ -232,7 +227,6 @@ static void erase(struct io *io, struct client *client, struct holding *holding)
 
 static void move(struct io *io, struct client *client, struct holding *holding, unsigned bucket)
 {
-    client->contents->of[holding->content].has_moved = true;
     if (bucket != holding->bucket || !is_unversioned(bucket)) {
         put(io, client, bucket, client->contents->key_count++, holding->content);
         erase(io, client, holding);
@@ -254,7 +248,7 @@ static void move(struct io *io, struct client *client, struct holding *holding, 
 static void reuse_key(struct io *io, struct client *client, struct holding *holding)
 {
     struct holding former = *holding;
-    client->contents->of[former.content].has_moved = true;
+    client->contents->of[former.content].is_displaced = true;
     if (run_choose(client->site->run, 2) == 0) {
         move(io, client, holding, former.bucket);
     } else {

@@ -12,7 +12,7 @@ struct contents {
         uint64_t written_ms; /* the true wall time of its acknowledgement */
         bool is_given_up;    /* a client has deleted it without writing it elsewhere */
         bool is_locked;
-        bool has_moved; /* so its removal from a key can have overtaken its copy */
+        bool is_displaced; /* it has moved, and another body has taken its key */
     } of[CONTENTS_MAX];
     unsigned count, key_count, bucket_count;
 };
@@ -35,7 +35,7 @@ DEFINE_AUTO(holdings, holdings_free)
 struct holdings *contents_survey(struct io *io, struct sim_site *site,
                                  const struct contents *contents);
 /* Fail unless the site has every body from before this time that was not given up. Unless the
- * time is UINT64_MAX, a moved one may be in a removed bucket, or in an alias of `site changes`. */
+ * time is UINT64_MAX, a displaced one may be in an alias that `site changes` lists. */
 void contents_expect(struct io *io, struct sim_site *site, const struct contents *contents,
                      uint64_t before_ms, const char *violation);
 /* Create and remove buckets, and write, rename, move, replace and delete objects. */

@@ -179,3 +179,41 @@ enum err meta_undo_count(struct io *io, struct meta_client *client,
     *out_count = sum.count;
     return OK;
 }
+
+enum err meta_undo_find(struct io *io, struct meta_client *client,
+                        const struct point_version *version, uint64_t *out_record)
+{
+    struct undo_find_query query = {.version = *version};
+    if (client_check_key(version->key) != OK || version->stamp == 0 ||
+        stamp_is_preserved(version->stamp))
+        return ERR_NOT_FOUND;
+    TRY(client_require_level(io, client, FEATURE_SITE_CUTS));
+    TRY(client_query(io, client, &undo_find_query, &query));
+    *out_record = query.record;
+    return OK;
+}
+
+/* The live version comes first, because the entry that changes it also records it. */
+enum err meta_point_version_find(struct io *io, struct meta_client *client,
+                                 const struct point_version *version, bool inline_too,
+                                 struct object **out_object)
+{
+    struct version_ref ref = {VERSION_STAMPED, version->stamp};
+    AUTO(object) object = NULL;
+    enum err err =
+        meta_version_find(io, client, version->bucket_id, version->key, &ref, inline_too, &object);
+    TRY(err == ERR_NOT_FOUND ? OK : err);
+    err = meta_undo_find(io, client, version, &ref.stamp);
+    TRY(err == ERR_UNSUPPORTED ? ERR_NOT_FOUND : err);
+    if (ref.stamp != 0) {
+        ref.choice = VERSION_PRESERVED;
+        object_free(TAKE(object));
+        TRY(meta_version_find(io, client, version->bucket_id, version->key, &ref, inline_too,
+                              &object));
+    }
+    if (object == NULL || object->is_marker)
+        return ERR_NOT_FOUND;
+    object->shows_id = false;
+    *out_object = TAKE(object);
+    return OK;
+}

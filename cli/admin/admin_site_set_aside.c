@@ -24,7 +24,8 @@ static void show_aliases(struct admin_run *run, const json_t *point, const char 
     const json_t *buckets = json_object_get(points, "buckets");
     for (size_t i = 0; i < json_array_size(buckets); i++) {
         const char *name = text_of(json_array_get(buckets, i), "name");
-        if (bucket == NULL || strcmp(bucket, name) == 0)
+        if (flag_of(json_array_get(buckets, i), "in_point") &&
+            (bucket == NULL || strcmp(bucket, name) == 0))
             fprintf(
                 out, "set aside by a promotion: %s\n",
                 snapshot_alias_of(slice_of_text(name), slice_of_text(text_of(point, "name"))).text);
@@ -104,12 +105,17 @@ static int merge_all(struct admin_run *run, json_t *report)
     const json_t *buckets = json_object_get(points, "buckets");
     for (size_t i = 0; i < json_array_size(buckets); i++) {
         const json_t *bucket = json_array_get(buckets, i);
+        if (!flag_of(bucket, "in_point"))
+            continue;
         if (text_of(bucket, "removed")[0] == '\0')
             TRY(merge_bucket(run, text_of(bucket, "name"), report));
         else
             fprintf(stderr,
                     "shale: the removed bucket %s is not merged; copy what you need from %s\n",
-                    text_of(bucket, "former_name"), text_of(bucket, "name"));
+                    text_of(bucket, "former_name"),
+                    snapshot_alias_of(slice_of_text(text_of(bucket, "name")),
+                                      slice_of_text(run->words[2]))
+                        .text);
     }
     return 0;
 }

@@ -118,10 +118,9 @@ static struct slice object_tags(struct policy_values *values)
         AUTO(object) object = NULL;
         values->has_object_tags = true;
         values->object_tags.max = META_TAGS_BYTES_MAX;
-        struct version_ref ref =
-            version_id_in(values->bucket, details->version != NULL ? details->version : &latest);
-        enum err err = meta_version_find(values->io, values->context->gateway->options.meta,
-                                         values->bucket->id, details->key, &ref, false, &object);
+        enum err err = version_id_find(
+            values->io, values->context->gateway->options.meta, NULL, values->bucket, details->key,
+            details->version != NULL ? *details->version : latest, false, &object);
         if (policy_values_found(values, err, "object tags"))
             bytes_append(&values->object_tags, object->tags);
     }

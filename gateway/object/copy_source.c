@@ -64,9 +64,8 @@ enum s3_error copy_source_find(struct io *io, struct context *context,
 {
     AUTO(object) object = NULL;
     bool by_id = source->version.choice != VERSION_LATEST;
-    struct version_ref stored = version_id_in(&source->bucket, &source->version);
-    enum err err = meta_version_find(io, context->gateway->options.meta, source->bucket.id,
-                                     source->name.key, &stored, true, &object);
+    enum err err = version_id_find(io, context->gateway->options.meta, NULL, &source->bucket,
+                                   source->name.key, source->version, true, &object);
     if (err == OK && object->is_marker && by_id)
         return S3_FAIL_SAY(&context->failure, S3_INVALID_REQUEST,
                            "The source of a copy request may not specifically refer to a delete "

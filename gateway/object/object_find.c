@@ -28,11 +28,9 @@ enum s3_error context_find_object(struct io *io, struct context *context, bool i
     struct version_ref ref;
     AUTO(object) object = NULL;
     TRY(version_id_asked(context, &ref));
-    struct version_ref stored = version_id_in(&context->bucket, &ref);
     storage_demand_begin(io, context->gateway->options.storage);
-    enum err err =
-        meta_version_find_since(io, context->gateway->options.meta, &context->lookup.point,
-                                context->bucket.id, key, &stored, inline_too, &object);
+    enum err err = version_id_find(io, context->gateway->options.meta, &context->lookup.point,
+                                   &context->bucket, key, ref, inline_too, &object);
     context->lookup.point = (struct meta_read_point){0}; /* a repeated lookup wants a newer state */
     storage_demand_end(io, context->gateway->options.storage);
     if (err == ERR_NOT_FOUND && ref.choice != VERSION_LATEST) {

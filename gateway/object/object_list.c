@@ -95,9 +95,8 @@ enum s3_error object_list_details(struct io *io, struct context *context, struct
     if (s3_request_operation(context->request) == S3_OP_LIST_OBJECT_VERSIONS)
         version = entry->has_id ? (struct version_ref){VERSION_STAMPED, entry->stamp}
                                 : (struct version_ref){VERSION_NULL, 0};
-    struct version_ref stored = version_id_in(&context->bucket, &version);
-    enum err err = meta_version_find(io, context->gateway->options.meta, context->bucket.id,
-                                     entry->key, &stored, false, &object);
+    enum err err = version_id_find(io, context->gateway->options.meta, NULL, &context->bucket,
+                                   entry->key, version, false, &object);
     if (err == ERR_NOT_FOUND || (err == OK && object->is_marker))
         return S3_OK;
     TRY(s3_error_from(err, "listed object"));

@@ -2,6 +2,8 @@
 #include "version_id.h"
 
 #include "base/text.h"
+#include "meta/cuts.h"
+#include "meta/retained.h"
 #include "s3/minio_request.h"
 
 #include <ctype.h>
@@ -75,13 +77,19 @@ enum s3_error version_id_asked(struct context *context, struct version_ref *out_
     return S3_OK;
 }
 
-struct version_ref version_id_in(const struct bucket *bucket, const struct version_ref *ref)
+enum err version_id_find(struct io *io, struct meta_client *meta, struct meta_read_point *since,
+                         const struct bucket *bucket, struct slice key, struct version_ref ref,
+                         bool inline_too, struct object **out_object)
 {
-    if (bucket->snapshot == 0)
-        return *ref;
-    return ref->choice == VERSION_STAMPED
-               ? (struct version_ref){VERSION_STAMPED, 0} /* 0 is no stamp */
-               : (struct version_ref){VERSION_IN_SNAPSHOT, bucket->snapshot};
+    if (bucket->snapshot != 0 && ref.choice == VERSION_STAMPED) {
+        struct point_version version = {bucket->id, key, ref.stamp, bucket->snapshot};
+        return bucket->snapshot >= GENERATION_RETAINED
+                   ? meta_point_version_find(io, meta, &version, inline_too, out_object)
+                   : ERR_NOT_FOUND;
+    }
+    if (bucket->snapshot != 0)
+        ref = (struct version_ref){VERSION_IN_SNAPSHOT, bucket->snapshot};
+    return meta_version_find_since(io, meta, since, bucket->id, key, &ref, inline_too, out_object);
 }
 
 static void add_header(struct context *context, bool has_id, uint64_t stamp)

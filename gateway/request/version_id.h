@@ -14,8 +14,11 @@ enum s3_error version_id_parse(struct context *context, struct slice text,
                                struct version_ref *out_ref);
 /* Of the query's versionId. */
 enum s3_error version_id_asked(struct context *context, struct version_ref *out_ref);
-/* What to look up for a version that a client names. A snapshot has only null versions. */
-struct version_ref version_id_in(const struct bucket *bucket, const struct version_ref *ref);
+/* Look up a version that a client names. A snapshot has only null versions, and a recovery point
+ * also those with an id. `since` is as for meta_version_find_since, or NULL. */
+enum err version_id_find(struct io *io, struct meta_client *meta, struct meta_read_point *since,
+                         const struct bucket *bucket, struct slice key, struct version_ref ref,
+                         bool inline_too, struct object **out_object);
 
 /* x-amz-version-id of what was written, when it has one of its own. */
 void version_id_written(struct context *context, const struct object_written *written);

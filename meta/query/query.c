@@ -145,6 +145,7 @@ static const struct query_type *const types[] = {
     [229] = &range_cuts_query,
     [230] = &cut_survey_query,
     [231] = &undo_count_query,
+    [232] = &undo_find_query,
 };
 enum { KIND_END = sizeof types / sizeof types[0] };
 static_assert(KIND_END <= UINT8_MAX + 1);

@@ -86,3 +86,38 @@ const struct query_type undo_count_query = {
     .arguments = count_arguments,
     .results = count_results,
 };
+
+static struct key_position find_position(const void *argument)
+{
+    const struct undo_find_query *query = argument;
+    return (struct key_position){query->version.bucket_id, query->version.key};
+}
+
+static enum err find_run(struct lane *lane, struct state *state, void *argument)
+{
+    struct undo_find_query *query = argument;
+    return state_undo_find(lane, state, &query->version, &query->record);
+}
+
+static void find_arguments(struct codec *codec, void *argument)
+{
+    struct point_version *version = &((struct undo_find_query *)argument)->version;
+    codec_number(codec, &version->bucket_id, UINT64_MAX);
+    codec_slice(codec, &version->key, META_KEY_BYTES_MAX);
+    codec_number(codec, &version->stamp, UINT64_MAX);
+    codec_number(codec, &version->snapshot, UINT64_MAX);
+}
+
+static void find_results(struct codec *codec, void *argument)
+{
+    codec_number(codec, &((struct undo_find_query *)argument)->record, UINT64_MAX);
+}
+
+const struct query_type undo_find_query = {
+    .bytes = sizeof(struct undo_find_query),
+    .is_scan = true,
+    .position = find_position,
+    .run = find_run,
+    .arguments = find_arguments,
+    .results = find_results,
+};

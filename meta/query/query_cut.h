@@ -20,3 +20,9 @@ struct undo_count_query {
     struct undo_count count;
 };
 extern const struct query_type undo_count_query;
+
+struct undo_find_query {
+    struct point_version version;
+    uint64_t record;
+};
+extern const struct query_type undo_find_query;

@@ -88,3 +88,6 @@ enum err state_cut_survey(struct lane *lane, struct state *state, uint64_t cut, 
 enum err state_undo_count(struct lane *lane, struct state *state,
                           const struct undo_request *request, uint32_t records_max,
                           struct undo_count *out_count);
+/* See meta_undo_find. */
+enum err state_undo_find(struct lane *lane, struct state *state,
+                         const struct point_version *version, uint64_t *out_record);

@@ -9,6 +9,7 @@ enum {
     /* A link that has failed for so long no longer keeps the others from their next cut. */
     LINK_ERROR_MS = 60000,
     STALE_LOCK_MS = 10000,
+    KEY_RECORDS_MAX = 1 << 18,
 };
 
 enum err state_applied_find(struct lane *lane, struct state *state, struct applied_row *out_applied)
@@ -267,4 +268,44 @@ enum err state_undo_count(struct lane *lane, struct state *state,
                               &out_count->has_other_tags));
     }
     return kv_iterator_error(iterator);
+}
+
+/* Lower *generation to that of the version's first record of one kind. */
+static enum err find_record(struct kv_iterator *iterator, const struct point_version *version,
+                            bool is_removed, uint64_t *generation, uint64_t *record)
+{
+    struct retained_stamp stamp = {.is_removed = is_removed,
+                                   .time_ms = version->snapshot & RETAINED_MS_MAX};
+    struct row_key first =
+        row_key_preserved(version->bucket_id, version->key, retained_stamp_encode(stamp));
+    kv_iterator_seek(iterator, row_key_slice(&first));
+    for (uint32_t rows = 0; kv_iterator_valid(iterator); kv_iterator_next(iterator)) {
+        struct version_row row;
+        if (++rows > KEY_RECORDS_MAX)
+            return FAIL(ERR_LIMIT, "the key has changed too often since the point");
+        TRY(version_row_decode(kv_iterator_value(iterator), &row));
+        if (!retained_stamp_decode(row.stamp, &stamp) || stamp.is_removed != is_removed ||
+            point_generation(stamp.time_ms) >= *generation + UNDO_STAMP_SPREAD)
+            break;
+        if (!stamp.is_shared && row.upload_id == version->stamp &&
+            row.generation >= version->snapshot && row.generation < *generation) {
+            *generation = row.generation;
+            *record = row.stamp;
+        }
+    }
+    return kv_iterator_error(iterator);
+}
+
+enum err state_undo_find(struct lane *lane, struct state *state,
+                         const struct point_version *version, uint64_t *out_record)
+{
+    uint64_t generation = point_generation(SITE_GENERATION_MAX + 1);
+    if (version->key.bytes == 0 || slice_find(version->key, 0) < version->key.bytes)
+        return FAIL(ERR_NOT_FOUND, "invalid key");
+    struct row_key prefix = row_key_preserved(version->bucket_id, version->key, 0);
+    prefix.bytes -= sizeof(uint64_t);
+    AUTO(kv_iterator) iterator = read_prefix(lane, state, NULL, &prefix);
+    *out_record = 0;
+    TRY(find_record(iterator, version, true, &generation, out_record));
+    return find_record(iterator, version, false, &generation, out_record);
 }

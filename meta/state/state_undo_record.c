@@ -79,7 +79,8 @@ bool undo_has_key(struct change *change, uint64_t bucket_id, struct slice key)
 static void record(struct change *change, uint64_t bucket_id, struct slice key, uint64_t id,
                    const struct version_row *row, struct retained_stamp stamp)
 {
-    static const struct version_row absence = {.is_marker = true, .layout = LAYOUT_INLINE};
+    const struct version_row absence = {
+        .stamp = id != RECORDED_CURRENT ? id : 0, .is_marker = true, .layout = LAYOUT_INLINE};
     struct row_key at = row_key_recorded(bucket_id, key, id);
     struct recorded_row before = read_recorded(change, &at);
     struct recorded_row after = {change->applied.cuts.recording, before.count + 1};
@@ -103,7 +104,7 @@ static bool has_versions(struct change *change, uint64_t bucket_id)
 enum err undo_record_version(struct change *change, uint64_t bucket_id, struct slice key,
                              uint64_t id)
 {
-    enum { SPREAD = 512 };
+
     if (undo_is_recorded(change, bucket_id, key, id))
         return change->broken;
     uint64_t generation = change->applied.cuts.recording;
@@ -112,7 +113,7 @@ enum err undo_record_version(struct change *change, uint64_t bucket_id, struct s
     TRY(version_find_by_id(change, bucket_id, key, id, &version, &at));
     record(change, bucket_id, key, id, version.exists ? &version.row : NULL,
            id != 0 || has_versions(change, bucket_id)
-               ? stamp_of_version(change, generation, SPREAD)
+               ? stamp_of_version(change, generation, UNDO_STAMP_SPREAD)
                : (struct retained_stamp){.time_ms = generation});
     return change->broken;
 }

@@ -140,6 +140,9 @@ static enum err describe_bucket(struct io *io, struct site_run *run, const struc
                              discarded.time_ms != 0 ? discarded.name : NULL, "removed",
                              site_exact_time_json(discarded.time_ms));
     site_set_number(item, "changes", changes);
+    if (survey->since != NULL)
+        site_set(item, "in_point",
+                 json_boolean(point_has_bucket(survey->since, bucket->id, &discarded)));
     site_set_number(item, "held_bytes", usage.total.bytes);
     site_set_number(item, "expiration_rules", expirations);
     (void)json_array_append_new(survey->buckets, item); /* only memory can fail */
@@ -214,8 +217,39 @@ static uint64_t time_of_copy(const struct site_run *run, const struct point_list
     return 0;
 }
 
+/* The stamp of a version's record has its generation only roughly, so the range is asked which
+ * point reads it. *out_ms is 0 if none does. */
+static enum err find_reader(struct site_run *run, const struct point_list *points,
+                            const struct list_entry *entry, struct point_version *version,
+                            uint64_t *out_ms)
+{
+    struct meta_client *meta = run->site->options.meta;
+    struct version_ref ref = version_ref_of_stored(entry->stamp);
+    struct retained_stamp stamp;
+    AUTO(object) object = NULL;
+    (void)retained_stamp_decode(entry->stamp, &stamp); /* the caller has checked it */
+    *out_ms = 0;
+    enum err err =
+        meta_version_find(run->io, meta, version->bucket_id, entry->key, &ref, false, &object);
+    if (err != OK)
+        return err == ERR_NOT_FOUND ? OK : err;
+    version->stamp = object_source_stamp(object);
+    for (uint32_t i = points->count; *out_ms == 0 && i-- > 0;) {
+        uint64_t generation = points->of[i].generation, record = 0;
+        version->snapshot = point_generation(generation + 1);
+        if (generation < stamp.time_ms)
+            TRY(meta_undo_find(run->io, meta, version, &record));
+        if (record == entry->stamp)
+            *out_ms = points->of[i].time_ms;
+        if (generation + UNDO_STAMP_SPREAD <= stamp.time_ms)
+            break;
+    }
+    return OK;
+}
+
+/* `id` is 0 unless the alias reads it as a version. */
 static json_t *describe_change(const struct bucket *bucket, const struct list_entry *entry,
-                               struct retained_stamp stamp)
+                               struct retained_stamp stamp, uint64_t id)
 {
     struct point_name name = point_name_of(stamp.time_ms);
     struct snapshot_alias alias =
@@ -226,7 +260,9 @@ static json_t *describe_change(const struct bucket *bucket, const struct list_en
                              !stamp.is_removed  ? "object"
                              : entry->is_marker ? "marker"
                                                 : "version",
-                             "alias", stamp.is_removed ? NULL : alias.text);
+                             "alias", stamp.is_removed && id == 0 ? NULL : alias.text);
+    site_set(item, "version_id",
+             id != 0 ? json_sprintf("%016llx", (unsigned long long)id) : json_null());
     site_set_number(item, "bytes", entry->bytes);
     return item;
 }
@@ -252,15 +288,29 @@ static enum err list_changes(struct site_run *run, const void *argument)
     uint64_t since_ms = first != NULL ? first->time_ms : query->since_ms;
     json_t *changes = json_array();
     site_set(query->response, "changes", changes);
+    struct slice last_key = {0};
+    uint64_t last_ms = 0;
     for (uint32_t i = 0; i < page->count; i++) {
         const struct list_entry *entry = &page->entries[i];
         struct retained_stamp stamp;
         if (!retained_stamp_decode(entry->stamp, &stamp))
             continue;
         bool is_absence = entry->is_marker && (!stamp.is_removed || entry->modified_ms == 0);
+        bool is_record = run->cuts.records && stamp.time_ms > run->cuts.copies_end_ms;
+        struct point_version version = {.bucket_id = bucket.id, .key = entry->key};
         stamp.time_ms = time_of_copy(run, &points, stamp);
+        if (is_record && !stamp.is_removed) { /* a point reads only the first after it */
+            if (stamp.time_ms == last_ms && slice_equal(entry->key, last_key))
+                continue;
+            last_key = entry->key;
+            last_ms = stamp.time_ms;
+        } else if (is_record && !is_absence && stamp.time_ms != 0 && stamp.time_ms >= since_ms) {
+            TRY(find_reader(run, &points, entry, &version, &stamp.time_ms));
+        }
         if (stamp.time_ms != 0 && stamp.time_ms >= since_ms && !is_absence)
-            (void)json_array_append_new(changes, describe_change(&bucket, entry, stamp));
+            (void)json_array_append_new(
+                changes,
+                describe_change(&bucket, entry, stamp, entry->is_marker ? 0 : version.stamp));
     }
     if (!page->truncated)
         return OK;

@@ -81,6 +81,23 @@ enum err meta_undo_count(struct io *io, struct meta_client *client,
                          const struct undo_request *request, uint32_t records_max,
                          struct undo_count *out_count);
 
+/* The time in the stamp of a version's record exceeds its generation by less than this. */
+enum { UNDO_STAMP_SPREAD = 512 };
+
+struct point_version {
+    uint64_t bucket_id;
+    struct slice key;
+    uint64_t stamp;
+    uint64_t snapshot; /* in which the alias of the point reads */
+};
+/* The stamp of the record that the point reads, or 0 for the live version. ERR_LIMIT: the key has too many. */
+enum err meta_undo_find(struct io *io, struct meta_client *client,
+                        const struct point_version *version, uint64_t *out_record);
+/* The version as the point has it. ERR_NOT_FOUND, also for a delete marker. */
+enum err meta_point_version_find(struct io *io, struct meta_client *client,
+                                 const struct point_version *version, bool inline_too,
+                                 struct object **out_object);
+
 /* The generation under which held rows are indexed. */
 #define GENERATION_HELD (SITE_GENERATION_MAX + (UINT64_C(1) << 40))
 

@@ -1,6 +1,9 @@
 """What cuts set aside, and what holds them back: docs/reference/sites.md."""
 
+import concurrent.futures
+import itertools
 import json
+import threading
 
 import pytest
 from console_client import send
@@ -138,3 +141,38 @@ def test_an_idle_pair_makes_no_cuts_and_a_replaced_failure_holds_none(two):
     fill(a, "data", key=b"plain")
     catch_up(a, b)
     assert contents(b, f"data-{summary(b)['newest']['name']}-s3alias") == {"key": b"plain"}
+
+
+def test_points_form_while_an_object_moves_through_short_lived_buckets(two):
+    a, b = two
+    s3 = a.client()
+    fill(a, "bucket-0", key=b"data")
+    add(a, b)
+    wait(lambda: up_to(b), a, b)
+    has_ended = threading.Event()
+
+    def move():
+        for old, new in itertools.pairwise(f"bucket-{number % 3}" for number in itertools.count()):
+            s3.create_bucket(Bucket=new)
+            s3.put_object(Bucket=new, Key="key", Body=b"data")
+            s3.delete_object(Bucket=old, Key="key")
+            s3.delete_bucket(Bucket=old)
+            if has_ended.is_set():
+                return
+
+    count = len(points(b)["points"])
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        mover = pool.submit(move)
+        try:
+            wait(lambda: len(points(b)["points"]) >= count + 4 or mover.done(), a, b)
+        finally:
+            has_ended.set()
+    mover.result()
+    a.kill9()
+    admin(b, "site", "promote", "--accept-loss")
+    listed = points(b)
+    names = {*bucket_names(b), *(one["name"] for one in listed["buckets"])}
+    for point in listed["points"][count : count + 4]:
+        held = [contents(b, f"{name}-{point['name']}-s3alias") for name in names]
+        assert point["exact"] and {"key": b"data"} in held and len(held) - held.count(None) <= 2
+    assert {"key": b"data"} in [contents(b, name) for name in bucket_names(b)]

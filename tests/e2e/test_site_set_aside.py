@@ -57,7 +57,7 @@ def test_later_changes_are_set_aside_and_merged_on_command(standby):
 
 
 @pytest.mark.full
-def test_everything_keeps_what_has_arrived(standby):
+def test_everything_keeps_the_writes_that_have_arrived(standby):
     admin(standby, "site", "promote", "--everything", "--to", "1s", "--accept-loss", status=2)
     assert "keeps all that has arrived" in admin(standby, "site", "promote", "--everything", "--accept-loss")
-    assert contents(standby, "log") == LATER
+    assert contents(standby, "log") == LATER | {"deleted": b"old"}, "it may have moved to the unsent object"

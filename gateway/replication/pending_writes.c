@@ -2,19 +2,13 @@
 #include "gateway/pending_writes.h"
 
 #include "gateway/replication_store.h"
-#include "meta/lost_found_bucket.h"
 #include "meta/unsent_count.h"
-
-enum { PAGE_BUCKETS = 32, SITE_LINK = 0 };
-
-static const struct pending_writes NO_WRITES = {.oldest_ms = UINT64_MAX,
-                                                .first_unknown_id = UINT64_MAX};
 
 /* --- sweeps --- */
 
 /* A new bucket has no link to the other site yet, and a discarded one has no rule. */
-static enum err add_bucket(struct io *io, struct meta_client *meta, uint64_t bucket_id,
-                           uint64_t link_id, struct pending_writes *writes)
+enum err pending_writes_add(struct io *io, struct meta_client *meta, uint64_t bucket_id,
+                            uint64_t link_id, struct pending_writes *writes)
 {
     AUTO(replication_draft) draft = NULL;
     struct link_status statuses[REPLICATION_LINKS_MAX];
@@ -24,7 +18,7 @@ static enum err add_bucket(struct io *io, struct meta_client *meta, uint64_t buc
     TRY(meta_replication_status(io, meta, bucket_id, config, statuses));
     for (uint32_t i = 0; i < config->link_count; i++) {
         const struct replication_link *link = &config->links[i];
-        if (link_id == SITE_LINK ? !link->is_site : link->id != link_id)
+        if (link_id == PENDING_SITE_LINK ? !link->is_site : link->id != link_id)
             continue;
         if (link->is_site && !replication_link_has_enabled_rule(config, link->id))
             return OK;
@@ -43,29 +37,9 @@ static enum err add_bucket(struct io *io, struct meta_client *meta, uint64_t buc
 enum err pending_writes_of_link(struct io *io, struct meta_client *meta, uint64_t bucket_id,
                                 uint64_t link_id, struct pending_writes *out_writes)
 {
-    assert(link_id != SITE_LINK);
-    *out_writes = NO_WRITES;
-    return add_bucket(io, meta, bucket_id, link_id, out_writes);
-}
-
-enum err pending_writes_of_site(struct io *io, struct meta_client *meta,
-                                struct pending_writes *writes)
-{
-    AUTO(bucket_page) page = NULL;
-    if (writes->after[0] == '\0')
-        *writes = NO_WRITES;
-    writes->is_site = true;
-    enum err err = meta_bucket_list(io, meta, slice_of(NULL, 0), slice_of_text(writes->after),
-                                    PAGE_BUCKETS, &page);
-    writes->after[0] = '\0';
-    TRY(err);
-    for (uint32_t i = 0; i < page->count; i++) {
-        if (!bucket_is_lost_found(&page->buckets[i]))
-            TRY(add_bucket(io, meta, page->buckets[i].id, SITE_LINK, writes));
-    }
-    if (page->truncated)
-        memcpy(writes->after, page->buckets[page->count - 1].name, sizeof writes->after);
-    return OK;
+    assert(link_id != PENDING_SITE_LINK);
+    *out_writes = NO_PENDING_WRITES;
+    return pending_writes_add(io, meta, bucket_id, link_id, out_writes);
 }
 
 /* --- the barrier --- */

@@ -2,9 +2,6 @@
  * sweep. */
 #include "worker.h"
 
-#include "meta/settings.h"
-#include "meta/site_fence.h"
-
 enum {
     TIMEOUT_MS = 5000,
     REST_MS_MIN = 50,
@@ -25,47 +22,13 @@ uint64_t queue_barrier_due_ns(const struct link_queue *queue)
     return awaits_release(queue) ? queue->bucket->worker->barriers.due_ns : NEVER_NS;
 }
 
-static void advance(struct io *io, struct link_queue *queue, const struct pending_writes *writes)
+void queue_barrier_advance(struct io *io, struct link_queue *queue,
+                           const struct pending_writes *writes)
 {
     if (!barrier_advance(&queue->barrier, writes, io_wall_ms(io)))
         return;
     queue->scans[SCAN_DELETIONS].has_missed = true;
     queue->bucket->worker->barriers.backoff_ms = 0;
-}
-
-/* A site that has just started may be an old disk image, with lifecycle rules that were removed
- * since. It sends no deletion until the other site has confirmed its history (I277). */
-static enum err find_confirmation(struct io *io, struct meta_client *meta,
-                                  struct range_barriers *barriers, bool *out_is_confirmed)
-{
-    AUTO_VALUE(bytes) value = {.max = META_SETTING_BYTES_MAX};
-    struct site_standing standing;
-    enum err err = meta_setting_find(io, meta, SETTING_SITE, SITE_ROW_CONTACTS, &value);
-    TRY(err == ERR_NOT_FOUND ? OK : err);
-    TRY(meta_site_standing(io, meta, &standing));
-    uint64_t contacts = hash64_of(bytes_slice(&value)) | 1;
-    if (barriers->first_contacts == 0)
-        barriers->first_contacts = contacts;
-    *out_is_confirmed = contacts != barriers->first_contacts && !standing.defers_versions;
-    return OK;
-}
-
-static enum err sweep_site(struct io *io, struct meta_client *meta, struct range_worker *worker)
-{
-    struct range_barriers *barriers = &worker->barriers;
-    bool is_confirmed = false;
-    TRY(pending_writes_of_site(io, meta, &barriers->writes));
-    if (barriers->writes.after[0] == '\0')
-        TRY(find_confirmation(io, meta, barriers, &is_confirmed));
-    LIST_EACH(struct linked_bucket, bucket, &worker->buckets, node)
-    {
-        for (unsigned i = 0; is_confirmed && i < REPLICATION_LINKS_MAX; i++) {
-            struct link_queue *queue = bucket->queues[i];
-            if (queue != NULL && queue->link->is_site && queue->barrier.phase != BARRIER_IDLE)
-                advance(io, queue, &barriers->writes);
-        }
-    }
-    return OK;
 }
 
 /* Returns whether a site link waits. */
@@ -82,7 +45,7 @@ static bool sweep_bucket(struct io *io, struct meta_client *meta, struct linked_
         has_site |= queue->link->is_site;
         if (!queue->link->is_site && io_now_ns(io) < until_ns &&
             pending_writes_of_link(io, meta, bucket->id, queue->link->id, &writes) == OK)
-            advance(io, queue, &writes);
+            queue_barrier_advance(io, queue, &writes);
     }
     return has_site;
 }
@@ -112,7 +75,7 @@ void range_barriers_step(struct io *io, struct meta_client *meta, struct range_w
         has_site |= !continues && sweep_bucket(io, meta, bucket, until_ns);
     }
     if (has_site)
-        (void)sweep_site(io, meta, worker); /* the deletions wait for the next sweep */
+        (void)site_barriers_sweep(io, meta, worker); /* the deletions wait for the next sweep */
     uint64_t cost_ns = earlier_ns(io_now_ns(io) - begun_ns, COST_MS_MAX * IO_NS_PER_MS);
     barriers->due_ns = COST_FACTOR * cost_ns +
                        (barriers->writes.after[0] != '\0'

@@ -20,6 +20,6 @@ shale_module(meta_state
             state_retain.c state_cut.c state_cut_marks.c state_cut_read.c state_cut_receive.c
             state_undo_record.c state_undo.c state_cut_buckets.c
             links.c state_replication.c state_replication_pass.c state_replication_read.c
-            state_receive.c
+            state_receive.c state_receive_void.c
     USES raft
     EXPORTS meta_format)

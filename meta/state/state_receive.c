@@ -176,8 +176,7 @@ static bool is_unrelated(const struct receipt *receipt, uint64_t modified_ms, ui
            change_has_feature(receipt->change, FEATURE_WRONG_CLOCKS);
 }
 
-/* Whether the tombstone is at least as late as what was sent. */
-static bool is_buried(const struct receipt *receipt)
+bool receipt_is_buried(const struct receipt *receipt)
 {
     const struct replicated_version *version = receipt->version;
     const struct replicated_version *deleted = &receipt->pending->row.tombstone;
@@ -362,7 +361,7 @@ enum err receipt_merge_version(struct receipt *receipt, const struct command_rec
         return FAIL(ERR_MISMATCH, "another version has the id");
     if (own->exists && own->row.stamp > version->stamp)
         return OK;
-    if (is_buried(receipt)) /* rule 10 */
+    if (receipt_is_buried(receipt)) /* rule 10 */
         return FAIL(ERR_STALE, "the version has been deleted");
     if (receipt->sent->is_void && !own->exists && !receipt->pending->row.has_tombstone) /* I288 */
         return FAIL(ERR_STALE, "the version was deleted before the oldest tombstone");
@@ -424,57 +423,10 @@ static enum err receive_deletion(struct receipt *receipt)
         if (stays)
             return OK;
         event_note(receipt->change, EVENT_REMOVED_DELETE, sent->bucket_id, sent->key, &own->row);
-    } else if (is_buried(receipt)) {
+    } else if (receipt_is_buried(receipt)) {
         return OK;
     }
     pending_queue_deletion(receipt->pending, receipt->version, sent->sender);
-    return OK;
-}
-
-/* --- void changes (I276) --- */
-
-/* The sender has replaced this null version before deleting it, so only a higher stamp can return
- * there. That would move a noncurrent version in its history. */
-static enum err renumber_own(struct receipt *receipt)
-{
-    struct change *change = receipt->change;
-    const struct received_change *sent = receipt->sent;
-    const struct version_row *old = &receipt->own.row;
-    if (receipt->at.data[0] != TABLE_CURRENT)
-        return FAIL(ERR_MISMATCH, "the null version is not current");
-    struct version_row row = *old;
-    struct command_copy copy = {.source_bucket_id = sent->bucket_id,
-                                .source_key = sent->key,
-                                .bucket_id = sent->bucket_id,
-                                .key = sent->key};
-    version_number(change, &row);
-    TRY(copy_contents(change, &copy, old, &row));
-    receipt_store_own(receipt, &row, 0);
-    TRY(version_release(change, sent->bucket_id, sent->key, old));
-    return pack_enqueue_inline(change, sent->bucket_id, sent->key, &row);
-}
-
-/* Queue what undoes the change at its sender. *out_is_undone stays false if applying it would take
- * nothing from this site. */
-static enum err undo_at_sender(struct receipt *receipt, bool *out_is_undone)
-{
-    const struct replicated_version *version = receipt->version;
-    bool is_deletion = receipt->sent->is_deletion;
-    struct version_row row = receipt->own.row;
-    if (!receipt->own.exists) {
-        *out_is_undone = !is_deletion && !is_buried(receipt);
-        if (*out_is_undone)
-            pending_queue_deletion(receipt->pending, version, 0);
-        return OK;
-    }
-    if (!version_row_is_same(&row, version)) {
-        *out_is_undone = row.stamp < version->stamp && !row.is_marker;
-        return *out_is_undone ? renumber_own(receipt) : OK;
-    }
-    *out_is_undone = is_deletion && row.replication.clocks.revivals <= version->clocks.revivals;
-    row.replication.clocks.revivals = version->clocks.revivals + 1;
-    if (*out_is_undone)
-        receipt_store_own(receipt, &row, 0);
     return OK;
 }
 
@@ -515,7 +467,7 @@ static enum err apply_receive(struct change *change, const struct command_receiv
     TRY(pending_prepare_change(&pending));
     pending_store(&pending);
     if (sent->is_void && (sent->is_deletion || sent->version.is_marker))
-        TRY(undo_at_sender(&receipt, &result->deleted));
+        TRY(receipt_undo_at_sender(&receipt, &result->deleted));
     change->retains = sent->is_from_site && change_has_feature(change, FEATURE_SITE_HISTORY);
     if (!result->deleted)
         TRY(sent->is_deletion ? receive_deletion(&receipt)

@@ -25,6 +25,12 @@ enum err receipt_insert(struct receipt *receipt, const struct command_receive *c
 enum err receipt_merge_version(struct receipt *receipt, const struct command_receive *command,
                                bool *out_is_stored);
 
+/* Whether the tombstone is at least as late as what was sent. */
+bool receipt_is_buried(const struct receipt *receipt);
+/* Queue what undoes the change at its sender. *out_is_undone stays false if applying it would take
+ * nothing from this site. */
+enum err receipt_undo_at_sender(struct receipt *receipt, bool *out_is_undone);
+
 /* A change whose `cut` is set. It also stores the links. */
 enum err receipt_apply_cut(struct receipt *receipt, const struct command_receive *command,
                            bool *out_is_stored);

@@ -1,7 +1,6 @@
 /* See site_extras.h. */
 #include "site_extras.h"
 
-#include "base/encode.h"
 #include "base/log.h"
 #include "runtime/fan_out.h"
 #include "site_removal.h"
@@ -9,34 +8,6 @@
 #include <inttypes.h>
 
 enum { DISCARD_MS_MAX = 5000, DELETIONS_AT_ONCE = 32 };
-
-static enum err begin_pass(struct io *io, struct site_run *run, const struct bucket *bucket,
-                           void *context)
-{
-    (void)context;
-    return site_link_resync(io, run, bucket);
-}
-
-enum err site_extras_search(struct site_run *run, bool *out_has_begun)
-{
-    AUTO_VALUE(bytes) searched = {.max = META_SETTING_BYTES_MAX};
-    uint64_t rollback = 0;
-    uint8_t value[sizeof rollback];
-    *out_has_begun = false;
-    TRY(meta_site_number(run->io, run->meta, SITE_ROW_ROLLBACK, &rollback));
-    if (rollback == 0)
-        return OK;
-    store_u64(value, rollback);
-    enum err err =
-        meta_setting_find(run->io, run->meta, SETTING_SITE, SITE_ROW_SEARCHED, &searched);
-    TRY(err == ERR_NOT_FOUND ? OK : err);
-    if (slice_equal(bytes_slice(&searched), slice_of(value, sizeof value)))
-        return OK;
-    *out_has_begun = true;
-    TRY(site_visit_all(run, begin_pass, NULL));
-    return meta_setting_put(run->io, run->meta, SETTING_SITE, SITE_ROW_SEARCHED, NULL,
-                            slice_of(value, sizeof value));
-}
 
 static bool is_extra(const struct replication_item *item)
 {

@@ -6,9 +6,6 @@
 #pragma once
 #include "site_run.h"
 
-/* At a standby with a complete primary. A recovery begins a pass over every link, but a disk image
- * does not, so this does it once after each rollback. *out_has_begun is also set on failure. */
-enum err site_extras_search(struct site_run *run, bool *out_has_begun);
 /* Whether the first failure of the link is such a version. */
 enum err site_extras_find(struct io *io, struct site_run *run, const struct bucket *bucket,
                           uint64_t link_id, bool *out_has_any);

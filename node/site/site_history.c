@@ -2,8 +2,10 @@
 #include "site_history.h"
 
 #include "base/codec.h"
+#include "base/encode.h"
 #include "base/log.h"
 #include "meta/features.h"
+#include "site_links.h"
 
 enum { CONTACTS_VERSION = 1 };
 
@@ -72,4 +74,32 @@ enum err site_history_check(struct site_run *run, struct site_view *peer)
     walk_contacts(&codec, &contacts);
     return meta_setting_put(run->io, run->meta, SETTING_SITE, SITE_ROW_CONTACTS, NULL,
                             bytes_slice(&value));
+}
+
+static enum err begin_pass(struct io *io, struct site_run *run, const struct bucket *bucket,
+                           void *context)
+{
+    (void)context;
+    return site_link_resync(io, run, bucket);
+}
+
+enum err site_history_compare(struct site_run *run, bool *out_has_begun)
+{
+    AUTO_VALUE(bytes) searched = {.max = META_SETTING_BYTES_MAX};
+    uint64_t rollback = 0;
+    uint8_t value[sizeof rollback];
+    *out_has_begun = false;
+    TRY(meta_site_number(run->io, run->meta, SITE_ROW_ROLLBACK, &rollback));
+    if (rollback == 0)
+        return OK;
+    store_u64(value, rollback);
+    enum err err =
+        meta_setting_find(run->io, run->meta, SETTING_SITE, SITE_ROW_SEARCHED, &searched);
+    TRY(err == ERR_NOT_FOUND ? OK : err);
+    if (slice_equal(bytes_slice(&searched), slice_of(value, sizeof value)))
+        return OK;
+    *out_has_begun = true;
+    TRY(site_visit_all(run, begin_pass, NULL));
+    return meta_setting_put(run->io, run->meta, SETTING_SITE, SITE_ROW_SEARCHED, NULL,
+                            slice_of(value, sizeof value));
 }

@@ -11,3 +11,6 @@ enum err site_history_load(struct site_run *run);
 /* After a response of the peer, which is marked as recovered if it went back.
  * ERR_PRECONDITION: this site went back, so the run is outdated. */
 enum err site_history_check(struct site_run *run, struct site_view *peer);
+/* At a standby with a complete primary. A recovery begins a pass over every link, but a disk image
+ * does not, so this does it once after each rollback. *out_has_begun is also set on failure. */
+enum err site_history_compare(struct site_run *run, bool *out_has_begun);

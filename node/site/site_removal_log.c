@@ -2,8 +2,7 @@
 #include "site_copy.h"
 
 #include "base/codec.h"
-
-enum { SWEEP_MS = 500 };
+#include "site_without_cuts.h"
 
 static enum err decode_removal(const struct bytes *value, struct site_removal *out_removal)
 {
@@ -36,36 +35,6 @@ enum err site_ask_removal(struct site_copy *copy, uint64_t link_id, bool is_repl
     return *out_is_removed && !site_flag(response, "due") ? ERR_WOULD_BLOCK : OK;
 }
 
-/* The standby asks about one bucket after another, so they share sweeps. These must not overlap. */
-static enum err advance_barrier(struct site_run *run)
-{
-    struct site *site = run->site;
-    struct pending_writes writes = {0};
-    enum err err = OK;
-    if (io_now_ns(run->io) < site->next_sweep_ns)
-        return OK;
-    site->next_sweep_ns = UINT64_MAX;
-    barrier_prepare(&site->barrier, run->own.version);
-    do
-        err = pending_writes_of_site(run->io, run->meta, &writes);
-    while (writes.after[0] != '\0');
-    site->next_sweep_ns = io_now_ns(run->io) + SWEEP_MS * IO_NS_PER_MS;
-    TRY(err);
-    site->writes = writes;
-    (void)barrier_advance(&site->barrier, &writes, io_wall_ms(run->io)); /* see `released` */
-    return OK;
-}
-
-/* A later bucket of the same name gets no link until this one is gone, so the barrier would wait
- * for itself. */
-static void disregard_later_buckets(struct site_run *run, const struct site_removal *removal)
-{
-    struct deletion_barrier *barrier = &run->site->barrier;
-    if (barrier->phase == BARRIER_WAITING && barrier->last_bucket_id > removal->last_bucket_id)
-        barrier->last_bucket_id = removal->last_bucket_id;
-}
-
-/* The bucket's objects may have moved to others, and their deletions went with it (I267). */
 enum err site_serve_removal(struct site_run *run, const json_t *request, json_t *response)
 {
     AUTO_VALUE(bytes) value = {.max = META_SETTING_BYTES_MAX};
@@ -76,18 +45,10 @@ enum err site_serve_removal(struct site_run *run, const json_t *request, json_t 
     if (err != OK)
         return err == ERR_NOT_FOUND ? OK : err;
     TRY(decode_removal(&value, &removal));
-    if (site_uses_cuts(run)) { /* the points that need the bucket keep it */
-        site_set(response, "due", json_true());
-        return OK;
-    }
-    if (site_flag(request, "is_replaced"))
-        disregard_later_buckets(run, &removal);
-    TRY(advance_barrier(run));
-    /* The barrier may have disregarded buckets that are earlier than this removal. */
-    site_set(response, "due",
-             json_boolean(run->site->barrier.released >= removal.version &&
-                          writes_have_arrived(&run->site->writes, removal.last_bucket_id,
-                                              removal.removed_ms)));
+    bool is_due = true; /* with cuts, the points that need the bucket keep it */
+    if (!site_uses_cuts(run))
+        TRY(site_removal_is_due(run, &removal, site_flag(request, "is_replaced"), &is_due));
+    site_set(response, "due", json_boolean(is_due));
     return OK;
 }
 

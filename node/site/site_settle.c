@@ -2,16 +2,13 @@
 #include "site_links.h"
 
 #include "base/log.h"
-#include "meta/bucket_snapshots.h"
 #include "meta/install.h"
 #include "site_copy.h"
 #include "site_cut_buckets.h"
 #include "site_generations.h"
 #include "site_points.h"
 #include "site_return.h"
-
-#include <inttypes.h>
-#include <stdio.h>
+#include "site_without_cuts.h"
 
 /* An earlier attempt may have reached the root without reaching every range. */
 static enum err set_read_only(struct io *io, struct site_run *run, const struct bucket *bucket,
@@ -33,33 +30,6 @@ static enum err close_bucket(struct io *io, struct site_run *run, const struct b
     return set_read_only(io, run, bucket, true);
 }
 
-/* The new primary's writes replace null versions, so they wait for this (I273). */
-static enum err save_bucket(struct io *io, struct site_run *run, const struct bucket *bucket)
-{
-    struct meta_client *meta = run->site->options.meta;
-    AUTO(list_page) page = NULL;
-    TRY(meta_object_list(io, meta, &(struct list_query){.bucket_id = bucket->id, .max = 1}, &page));
-    if (page->count == 0)
-        return OK;
-    AUTO(snapshot_list) list = NULL;
-    struct bucket_snapshot snapshot = {.origin = SNAPSHOT_MANUAL};
-    (void)snprintf(snapshot.name, sizeof snapshot.name, SNAPSHOT_REJOIN_PREFIX "%" PRIu64,
-                   run->record.epoch); /* it fits */
-    TRY(meta_snapshot_list(io, meta, bucket->id, &list));
-    const struct bucket_snapshot *taken = snapshot_list_find(list, slice_of_text(snapshot.name));
-    if (taken != NULL && taken->is_complete)
-        return OK;
-    if (taken != NULL)
-        TRY(meta_snapshot_withdraw(io, meta, bucket->id, taken->generation));
-    enum err err = meta_snapshot_create(io, meta, bucket, &snapshot);
-    if (err == ERR_LIMIT || err == ERR_MISMATCH)
-        site_problem(run,
-                     "cannot take the snapshot %s of bucket %s: it has too many, or the alias is "
-                     "taken; delete a snapshot",
-                     snapshot.name, bucket->name);
-    return err;
-}
-
 static enum err settle_bucket(struct io *io, struct site_run *run, const struct bucket *bucket,
                               void *context)
 {
@@ -73,7 +43,7 @@ static enum err settle_bucket(struct io *io, struct site_run *run, const struct 
     if (site_is_returning(run))
         TRY(site_return_objects(io, run, bucket));
     if (phase == PHASE_STEPPING_DOWN && !site_uses_cuts(run) && link.state != LINK_DISCARDED)
-        TRY(save_bucket(io, run, bucket));
+        TRY(site_save_bucket(io, run, bucket));
     bool keeps_link =
         link.state == LINK_ACTIVE && link.is_awaited && site_role_leads(run->own.role);
     if (link.state == LINK_DISCARDED)

@@ -5,7 +5,6 @@
 #include "meta/features.h"
 #include "site_copy.h"
 #include "site_cuts.h"
-#include "site_extras.h"
 #include "site_generations.h"
 #include "site_history.h"
 #include "site_keys.h"
@@ -15,7 +14,7 @@
 #include "site_removal.h"
 #include "site_review.h"
 #include "site_role.h"
-#include "site_rounds.h"
+#include "site_without_cuts.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -183,23 +182,10 @@ static void set_time(struct tenure *tenure, struct site_moment up_to)
     tenure->report.peer_up_to_ms = up_to.peer_ms;
 }
 
-static void advance_time(struct site_run *run, struct tenure *tenure, const struct site_view *peer,
-                         const struct site_progress *progress)
-{
-    uint64_t up_to_ms = progress->up_to_ms;
-    /* The buckets are read one by one, so data can move to one that was found drained. */
-    if (progress->is_drained && progress->unsent_deleted == tenure->rounds.unsent_deleted)
-        site_rounds_release(&tenure->rounds);
-    site_rounds_extend(&tenure->rounds, up_to_ms, progress->unsent_deleted,
-                       peer->now_ms + (io_now_ns(run->io) - tenure->greeted_ns) / IO_NS_PER_MS);
-    struct site_round round = site_rounds_complete(&tenure->rounds, up_to_ms);
-    set_time(tenure, (struct site_moment){round.begun_ns, round.peer_ms});
-}
-
 static enum err search_extras(struct site_run *run, struct tenure *tenure)
 {
     bool has_begun = false;
-    enum err err = site_extras_search(run, &has_begun);
+    enum err err = site_history_compare(run, &has_begun);
     if (has_begun) {
         tenure->has_no_unsent = false;
         tenure->sent_incarnation = tenure->drained = tenure->report.lag.up_to_ms = 0;
@@ -274,21 +260,10 @@ static enum err follow_cuts(struct site_run *run, struct tenure *tenure,
     return err;
 }
 
-/* Settings and buckets are both read after `peer`, so each has what was acknowledged before it. */
-static enum err follow_primary(struct site_run *run, struct tenure *tenure,
-                               const struct site_view *peer)
+static enum err follow_without_cuts(struct site_run *run, struct tenure *tenure,
+                                    const struct site_view *peer)
 {
     struct site_progress progress;
-    tenure->has_copy &= !site_flags(&run->record).has_old_users;
-    if (site_flags(&run->record).needs_review)
-        TRY(note(run, "compare the users", site_review(run, peer, &tenure->report)));
-    if (!site_flags(&run->record).needs_review && run->record.is_settled)
-        TRY(note(run, "copy the settings", copy_settings(run, tenure, peer)));
-    TRY(note(run, "confirm the copy of the users", confirm_access(run, tenure)));
-    if (peer->is_complete)
-        TRY(search_extras(run, tenure));
-    if (site_uses_cuts(run))
-        return follow_cuts(run, tenure, peer);
     TRY(site_progress_of_primary(run, &progress));
     set_backlog(&tenure->report.lag, &progress);
     if (!progress.is_ahead)
@@ -305,12 +280,30 @@ static enum err follow_primary(struct site_run *run, struct tenure *tenure,
     /* A restored standby may have versions that were deleted since (site_extras.h). */
     bool has_sent_all = tenure->sent_incarnation == run->own.incarnation;
     if (has_sent_all || tenure->report.lag.up_to_ms != 0 || !peer->is_complete)
-        advance_time(run, tenure, peer, &progress);
+        set_time(tenure,
+                 site_advance_rounds(run, &tenure->rounds, tenure->greeted_ns, peer, &progress));
     if (has_sent_all && progress.is_drained && peer->role == SITE_SWITCHING && peer->is_settled) {
         tenure->drained = peer->switch_id;
         tenure->drained_incarnation = run->own.incarnation;
     }
     return OK;
+}
+
+/* Settings and buckets are both read after `peer`, so each has what was acknowledged before it. */
+static enum err follow_primary(struct site_run *run, struct tenure *tenure,
+                               const struct site_view *peer)
+{
+    tenure->has_copy &= !site_flags(&run->record).has_old_users;
+    if (site_flags(&run->record).needs_review)
+        TRY(note(run, "compare the users", site_review(run, peer, &tenure->report)));
+    if (!site_flags(&run->record).needs_review && run->record.is_settled)
+        TRY(note(run, "copy the settings", copy_settings(run, tenure, peer)));
+    TRY(note(run, "confirm the copy of the users", confirm_access(run, tenure)));
+    if (peer->is_complete)
+        TRY(search_extras(run, tenure));
+    if (site_uses_cuts(run))
+        return follow_cuts(run, tenure, peer);
+    return follow_without_cuts(run, tenure, peer);
 }
 
 static enum err count_unsent(struct site_run *run, struct tenure *tenure)

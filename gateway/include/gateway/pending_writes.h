@@ -14,6 +14,12 @@ struct pending_writes {
     char after[META_BUCKET_NAME_BYTES_MAX + 1]; /* not empty: the sweep has further pages */
 };
 
+#define NO_PENDING_WRITES                                                                          \
+    ((struct pending_writes){.oldest_ms = UINT64_MAX, .first_unknown_id = UINT64_MAX})
+enum { PENDING_SITE_LINK = 0 }; /* in place of its id */
+
+enum err pending_writes_add(struct io *io, struct meta_client *meta, uint64_t bucket_id,
+                            uint64_t link_id, struct pending_writes *writes);
 enum err pending_writes_of_link(struct io *io, struct meta_client *meta, uint64_t bucket_id,
                                 uint64_t link_id, struct pending_writes *out_writes);
 /* One page of buckets. It begins a new sweep if writes->after is empty, as it is after an error. */

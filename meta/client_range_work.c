@@ -13,7 +13,7 @@
 enum { BUCKETS_PAGE = 1000 };
 
 struct bucket_name {
-    uint64_t id;
+    uint64_t id, created_ms;
     char name[META_BUCKET_NAME_BYTES_MAX + 1];
 };
 
@@ -57,6 +57,7 @@ static enum err load_names(struct io *io, struct meta_client *client, struct buc
         for (uint32_t i = 0; i < page->count; i++) {
             struct bucket_name *name = &loaded->of[loaded->count++];
             name->id = page->buckets[i].id;
+            name->created_ms = page->buckets[i].created_ms;
             memcpy(name->name, page->buckets[i].name, sizeof name->name);
         }
         more = page->truncated && page->count > 0;
@@ -76,7 +77,7 @@ static bool find_name(const struct bucket_names *names, uint64_t id, struct buck
                                                     names->count, sizeof *names->of, compare_ids);
     if (found == NULL)
         return false;
-    *out_bucket = (struct bucket){.id = id};
+    *out_bucket = (struct bucket){.id = id, .created_ms = found->created_ms};
     memcpy(out_bucket->name, found->name, sizeof found->name);
     return true;
 }

@@ -25,6 +25,8 @@ enum {
     MISSING_INCARNATION = 1, /* of a bucket that does not exist */
 };
 
+#define NO_SITE_BUCKET "the other site has no bucket"
+
 /* --- life cycle --- */
 
 static bool connects_alike(const struct replication_target *a, const struct replication_target *b)
@@ -186,8 +188,7 @@ static struct explanation check_heartbeat(const struct active_link *link,
         return explanation_of(
             "the target's address now leads to this bucket itself; correct its DNS name or proxy");
     if (heartbeat->peer.incarnation == 0 && link->is_site)
-        return explanation_of("the other site has no bucket %s; see `shale admin site status`",
-                              bucket);
+        return explanation_of(NO_SITE_BUCKET " %s; see `shale admin site status`", bucket);
     if (heartbeat->is_read_only && !link->is_site)
         return explanation_of("the target bucket %s is read-only, because its site is a standby or "
                               "is switching; replicate to the primary site",
@@ -204,6 +205,13 @@ static struct explanation check_heartbeat(const struct active_link *link,
         return explanation_of(
             "the key lacks s3:ReplicateObject for the bucket %s; allow it at the target", bucket);
     return (struct explanation){0};
+}
+
+/* The sites differ for a moment whenever a bucket is created or deleted. */
+static bool is_logged(const struct explanation *error)
+{
+    return error->text[0] != '\0' &&
+           !slice_starts_with(slice_of_text(error->text), SLICE_LITERAL(NO_SITE_BUCKET));
 }
 
 static struct explanation ask_target(struct io *io, struct active_link *link)
@@ -240,7 +248,7 @@ static struct explanation ask_target(struct io *io, struct active_link *link)
         if (link->peer.incarnation == 0) /* what it had confirmed is lost, so a pass begins */
             link->peer.incarnation = MISSING_INCARNATION;
     }
-    if (error.text[0] != '\0')
+    if (is_logged(&error))
         endpoint->replicator->totals.link_failures++;
     return error;
 }
@@ -248,11 +256,11 @@ static struct explanation ask_target(struct io *io, struct active_link *link)
 static void take_outcome(struct io *io, struct active_link *link, struct explanation error)
 {
     bool fails = error.text[0] != '\0';
-    if (fails && link->error.text[0] == '\0')
+    if (is_logged(&error) && !is_logged(&link->error))
         log_warn("replication: cannot use a target; retrying with backoff bucket=%s target=%s "
                  "cause=\"%s\"",
                  link->bucket.name, link->target.id, error.text);
-    if (!fails && link->error.text[0] != '\0')
+    if (!fails && is_logged(&link->error))
         log_info("replication: a target is usable again bucket=%s target=%s", link->bucket.name,
                  link->target.id);
     link->error = error;

@@ -7,6 +7,7 @@
 #include "base/mem.h"
 #include "context_events.h"
 #include "gateway/replication_identity.h"
+#include "gateway/replication_store.h"
 #include "grants.h"
 #include "meta/class_names.h"
 #include "meta/recovery_points.h"
@@ -53,6 +54,18 @@ static enum s3_error describe_bucket(struct io *io, struct context *context,
                          "incarnation");
 }
 
+/* The standby may still have a deleted bucket of that name, and must not take this one for it. */
+static enum s3_error find_awaited(struct io *io, struct context *context, uint64_t bucket_id,
+                                  bool *is_awaited)
+{
+    AUTO(replication_draft) draft = NULL;
+    TRY(s3_error_from(replication_draft_load(io, context->gateway->options.meta, bucket_id, &draft),
+                      "links"));
+    for (uint32_t i = 0; i < draft->config.link_count; i++)
+        *is_awaited |= replication_link_is_awaited(&draft->config.links[i]);
+    return S3_OK;
+}
+
 static enum s3_error find_class(struct io *io, struct context *context, bool *out_has_class)
 {
     struct slice name = s3_request_query(context->request, WIRE_CLASS_PARAMETER);
@@ -87,7 +100,10 @@ enum s3_error op_get_replication_peer(struct io *io, struct context *context)
         return S3_FAIL_SAY(&context->failure, S3_ACCESS_DENIED,
                            "the key lacks s3:ReplicateObject and s3:ReplicateDelete for the "
                            "bucket; allow them at the target");
-    if (bucket.id != 0)
+    bool is_awaited = false;
+    if (bucket.id != 0 && context->is_site)
+        TRY(find_awaited(io, context, bucket.id, &is_awaited));
+    if (bucket.id != 0 && !is_awaited)
         TRY(describe_bucket(io, context, &bucket, &heartbeat));
     TRY(find_class(io, context, &heartbeat.has_class));
     AUTO_VALUE(bytes) text = {.max = WIRE_HEARTBEAT_BYTES_MAX};

@@ -38,8 +38,7 @@ static struct link_state state_of_link(struct links *links, const struct replica
         !has_existing(config, link.id))
         link.phase = COPY_DONE;
     bool is_empty = false;
-    if (old == NULL && replication_link_is_awaited(configured) &&
-        links->change->applied.cuts.stage != CUT_OFF &&
+    if (old == NULL && configured->is_site && links->change->applied.cuts.stage != CUT_OFF &&
         bucket_is_empty(links->change, links->bucket_id, &is_empty) == OK && is_empty)
         link.phase = COPY_DONE;
     link.selection = selection;

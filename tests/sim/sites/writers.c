@@ -205,6 +205,8 @@ static void take_turn(struct io *io, struct writers *writers, unsigned writer)
     struct writer_step *step = &history->steps[history->count];
     *step = (struct writer_step){.begun_ms = io_wall_ms(io), .after = step[-1].after};
     enum bucket_kind kind = run_draw(run, 2 * BUCKET_KINDS - 2) % BUCKET_KINDS;
+    if (writer == 0 && writers->bucket_changes_left > 0 && run_draw(run, 2) == 0)
+        kind = BUCKET_OWN; /* so that its bucket comes and goes within a cut */
     unsigned key = kind == BUCKET_OWN ? 0 : run_draw(run, WRITER_KEYS);
     AUTO_VALUE(turn)
     turn = {.writers = writers,

@@ -187,7 +187,8 @@ static const struct flag flags[] = {
     {.name = "everything",
      FIELD(run.site.everything),
      .scope = SITE_PROMOTE,
-     .help = "Make `site promote` keep all that has arrived, even if the primary never had that "
+     .help = "Make `site promote` keep every write that has arrived, even if the primary never had "
+             "that "
              "state."},
     {.name = "merge",
      FIELD(run.site.merge),

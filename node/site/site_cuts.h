@@ -13,7 +13,7 @@ struct site_moment {
 /* What the task remembers between its rounds. Starts zeroed. */
 struct cut_follower {
     struct site_moment requested; /* of the open cut */
-    /* When every bucket of the primary last had a link, with a mark on all that the standby lacked. */
+    /* When all buckets of the primary last had a link, and marks on all that was unsent. */
     uint64_t linked_history, linked_version;
 };
 

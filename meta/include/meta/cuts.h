@@ -90,7 +90,7 @@ struct point_version {
     uint64_t stamp;
     uint64_t snapshot; /* in which the alias of the point reads */
 };
-/* The stamp of the record that the point reads, or 0 for the live version. ERR_LIMIT: the key has too many. */
+/* The stamp of the record that the point reads, or 0 for the live version. ERR_LIMIT. */
 enum err meta_undo_find(struct io *io, struct meta_client *client,
                         const struct point_version *version, uint64_t *out_record);
 /* The version as the point has it. ERR_NOT_FOUND, also for a delete marker. */

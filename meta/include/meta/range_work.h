@@ -46,6 +46,6 @@ struct bucket_names;
 struct bucket_names *bucket_names_new(void);
 /* Accepts NULL. */
 void bucket_names_free(struct bucket_names *names);
-/* Sets only the id and the name. ERR_NOT_FOUND. */
+/* Sets only the id, the name and the time of creation. ERR_NOT_FOUND. */
 enum err meta_bucket_of_id(struct io *io, struct meta_client *client, struct bucket_names *names,
                            uint64_t id, struct bucket *out_bucket);

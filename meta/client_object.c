@@ -480,6 +480,34 @@ enum err meta_part_put(struct io *io, struct meta_client *client, uint64_t uploa
     return propose_put(io, client, &command, put, out_written);
 }
 
+static bool is_across_ranges(struct meta_client *client, const struct part_copy *copy)
+{
+    return client_separates(client, (struct key_position){copy->bucket_id, copy->key},
+                            (struct key_position){copy->source_bucket_id, copy->source_key});
+}
+
+enum err meta_part_copy_is_possible(struct io *io, struct meta_client *client,
+                                    const struct part_copy *copy, bool *out_possible)
+{
+    uint32_t level = 0;
+    TRY(meta_feature_level(io, client, &level));
+    *out_possible = level_has(level, FEATURE_SHARED_PARTS) && !is_across_ranges(client, copy);
+    return OK;
+}
+
+enum err meta_part_copy(struct io *io, struct meta_client *client, const struct part_copy *copy,
+                        struct object_written *out_written)
+{
+    assert(copy->part_number <= META_PARTS_MAX);
+    TRY(client_check_key(copy->source_key));
+    TRY(client_check_key(copy->key));
+    TRY(check_sums(&copy->etag, &copy->checksum));
+    if (is_across_ranges(client, copy))
+        return ERR_MOVED;
+    struct command command = {.type = COMMAND_PART_COPY, .part_copy = *copy};
+    return propose_written(io, client, &command, out_written);
+}
+
 enum err meta_part_list(struct io *io, struct meta_client *client, uint64_t bucket_id,
                         struct slice key, uint64_t upload_id, uint32_t after, uint32_t max,
                         struct part_page **out_page)

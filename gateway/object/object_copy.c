@@ -105,14 +105,6 @@ static enum s3_error find_source(struct io *io, struct context *context, const s
     return S3_OK;
 }
 
-static enum s3_error digest_piece(struct io *io, void *argument, struct buf *buf, size_t offset,
-                                  size_t bytes)
-{
-    (void)io;
-    digest_update(argument, buf_slice(buf, offset, bytes));
-    return S3_OK;
-}
-
 /* What says of the copy which bytes it has. */
 struct sums {
     struct object_etag etag;
@@ -161,16 +153,14 @@ static enum s3_error sums_of_bytes(struct io *io, struct context *context, const
                                    struct read_guard *guard, bool *out_stale, struct sums *sums)
 {
     bool multipart = source->etag.part_count > 0;
-    AUTO(digest) digest = digest_new(context->gateway->methods, digest_bit(copy->draft->checksum) |
-                                                                    (multipart ? DIGEST_MD5 : 0));
     AUTO(object_reader) reader = NULL;
     struct range whole = {.offset = 0, .bytes = source->bytes};
     enum err err = object_reader_open(io, context, source, encryption, whole, guard, &reader);
     *out_stale = err == ERR_STALE;
     TRY(s3_error_from(err, "copy source extents"));
-    TRY(object_reader_run(io, reader, digest_piece, digest));
     struct digest_values values;
-    digest_finish(digest, &values);
+    TRY(object_digest(io, context, reader,
+                      digest_bit(copy->draft->checksum) | (multipart ? DIGEST_MD5 : 0), &values));
     struct checksum checksum = digest_checksum(&values, copy->draft->checksum);
     sums->checksum = checksum_to_object(&checksum);
     if (multipart) {

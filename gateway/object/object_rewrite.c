@@ -28,3 +28,20 @@ enum s3_error object_rewrite(struct io *io, struct context *context, struct obje
     object_writer_digests(io, writer, values.md5, &checksum, put);
     return S3_OK;
 }
+
+static enum s3_error digest_piece(struct io *io, void *argument, struct buf *buf, size_t offset,
+                                  size_t bytes)
+{
+    (void)io;
+    digest_update(argument, buf_slice(buf, offset, bytes));
+    return S3_OK;
+}
+
+enum s3_error object_digest(struct io *io, struct context *context, struct object_reader *reader,
+                            unsigned digests, struct digest_values *out_values)
+{
+    AUTO(digest) digest = digest_new(context->gateway->methods, digests);
+    TRY(object_reader_run(io, reader, digest_piece, digest));
+    digest_finish(digest, out_values);
+    return S3_OK;
+}

@@ -8,3 +8,7 @@
 enum s3_error object_rewrite(struct io *io, struct context *context, struct object_reader *reader,
                              struct object_writer *writer, enum checksum_algorithm algorithm,
                              struct object_put *put);
+
+/* For a copy that shares its blocks: only compute `digests`, as for digest_new. */
+enum s3_error object_digest(struct io *io, struct context *context, struct object_reader *reader,
+                            unsigned digests, struct digest_values *out_values);

@@ -17,6 +17,7 @@
 #include "meta/client.h"
 #include "meta/expire.h"
 #include "meta/pack.h"
+#include "meta/part_copy.h"
 #include "meta/paths.h"
 #include "meta/quota.h"
 #include "meta/reencode.h"
@@ -193,6 +194,7 @@ enum err entry_decode(struct slice entry, struct entry_header *out_header,
     X(PREFIX_ABORT, 191, prefix_abort, KEY(prefix), 11, DELETE)                                    \
     X(OBJECT_ATTRIBUTES, 200, attributes, KEY(attributes), 11, METADATA)                           \
     X(VERSION_CRC, 201, crc, KEY(crc), 12, METADATA)                                               \
+    X(PART_COPY, 202, part_copy, KEY(part_copy), 13, DATA)                                         \
     X(FILE_OPEN, 210, file_open, KEY(intent), 11, METADATA)                                        \
     X(ACCESS_MERGE, 156, catalog, ROOT, 11, DELETE)                                                \
     X(KEY_COPY, 157, catalog, GROUP, 11, METADATA)                                                 \
@@ -571,6 +573,7 @@ struct command {
         struct command_put put;
         struct command_append append;
         struct command_copy copy;
+        struct part_copy part_copy;
         struct rename_request rename;
         struct command_across across;
         struct command_prefix prefix;

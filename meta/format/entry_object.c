@@ -107,6 +107,24 @@ void walk_copy(struct codec *codec, struct command *command)
     codec_slice(codec, &copy->tags, META_TAGS_BYTES_MAX);
 }
 
+void walk_part_copy(struct codec *codec, struct command *command)
+{
+    struct part_copy *copy = &command->part_copy;
+    codec_number(codec, &copy->source_bucket_id, UINT64_MAX);
+    walk_key(codec, &copy->source_key);
+    codec_number(codec, &copy->source_stamp, UINT64_MAX);
+    codec_number(codec, &copy->source_serial, UINT64_MAX);
+    CODEC_NUMBER(codec, copy->source_part_number, META_PARTS_MAX);
+    codec_number(codec, &copy->source_part_id, UINT64_MAX);
+    codec_number(codec, &copy->bucket_id, UINT64_MAX);
+    walk_key(codec, &copy->key);
+    codec_number(codec, &copy->upload_id, UINT64_MAX);
+    CODEC_NUMBER(codec, copy->part_number, META_PARTS_MAX);
+    codec_number(codec, &copy->bytes, UINT64_MAX);
+    codec_etag(codec, &copy->etag);
+    codec_checksum(codec, &copy->checksum);
+}
+
 void walk_delete(struct codec *codec, struct command *command)
 {
     struct command_delete *delete = &command->delete;

@@ -20,6 +20,7 @@ void walk_any_put_fields(struct codec *codec, struct command *command, struct co
 
 walk_fn walk_put, walk_copy, walk_delete, walk_lock, walk_acl, walk_attributes, walk_upload;
 walk_fn walk_tag, walk_complete, walk_expire, walk_rewrap, walk_relocate, walk_pack;
+walk_fn walk_part_copy;
 walk_fn walk_part_encrypted, walk_put_encrypted, walk_upload_encrypted, walk_copy_etag;
 walk_fn walk_version_delete, walk_version_tag, walk_upload_lock, walk_put_protected;
 walk_fn walk_copy_protected, walk_upload_protected, walk_stage, walk_intent, walk_file_open;

@@ -3,9 +3,10 @@
  * A part row keeps the blocks of a part, before and after completion. Complete writes the
  * version and manifest segments {offset -> parts}; the upload's id names the manifest. A copy of
  * the object is another referrer of the manifest. When the last one is gone a job frees the
- * parts in bounded steps (state_job.c). */
+ * parts in bounded steps (state_job.c). A copy of a part is another referrer of its blocks. */
 #include "apply.h"
 #include "meta/features.h"
+#include "state_split.h"
 #include "state_usage.h"
 #include <assert.h>
 #include <inttypes.h>
@@ -70,19 +71,28 @@ enum err part_store(struct change *change, const struct command_put *command, ui
                         (struct referrer){.kind = REFERRER_PART, .id = row->part.id});
 }
 
-static enum err part_write(struct change *change, const struct command_put *command,
-                           const struct part_row *old, struct result *result)
+/* The part that has this number now. *out_row borrows from *value, and is zero if there is none. */
+static enum err part_read(struct change *change, uint64_t upload_id, uint32_t number,
+                          struct bytes *value, struct part_row *out_row)
 {
-    struct part_row row = {.part = {.modified_ms = old == NULL ? 0 : old->part.modified_ms}};
-    TRY(part_store(change, command, command->upload_id, &row));
-    if (old != NULL)
+    struct row_key key = row_key_part(upload_id, number);
+    *out_row = (struct part_row){0};
+    enum err err = CHANGE_READ(change, &key, part_row, value, out_row);
+    return err == ERR_NOT_FOUND ? OK : err;
+}
+
+/* Count the stored `part` instead of `old`, which is a result of part_read. */
+static enum err part_supersede(struct change *change, uint64_t bucket_id,
+                               const struct row_key *upload, const struct part_row *old,
+                               const struct part *part, struct result *result)
+{
+    if (old->part.number != 0) {
         TRY(blocks_unlink(change, old->blocks,
                           (struct referrer){.kind = REFERRER_PART, .id = old->part.id}));
-    struct row_key upload = row_key_upload(command->bucket_id, command->key, command->upload_id);
-    if (old != NULL)
-        usage_note_upload(change, command->bucket_id, &upload, USAGE_REMOVE, 0, old->part.bytes);
-    usage_note_upload(change, command->bucket_id, &upload, USAGE_ADD, 0, row.part.bytes);
-    result_stamp(result, row.part.id, row.part.modified_ms);
+        usage_note_upload(change, bucket_id, upload, USAGE_REMOVE, 0, old->part.bytes);
+    }
+    usage_note_upload(change, bucket_id, upload, USAGE_ADD, 0, part->bytes);
+    result_stamp(result, part->id, part->modified_ms);
     return OK;
 }
 
@@ -98,15 +108,80 @@ static enum err apply_part_put(struct change *change, const struct command_put *
                     &upload));
     if (command->encrypted != (upload.encryption.bytes > 0))
         return FAIL(ERR_INVALID, "part is not encrypted like its upload");
-    struct row_key key = row_key_part(command->upload_id, number);
     AUTO_VALUE(bytes) old_value = {.max = ROW_VALUE_BYTES_MAX};
     struct part_row old;
-    enum err err = CHANGE_READ(change, &key, part_row, &old_value, &old);
-    if (err != OK && err != ERR_NOT_FOUND)
-        return err;
-    if (err == OK && command->conditions.kind == CONDITION_ABSENT)
+    TRY(part_read(change, command->upload_id, number, &old_value, &old));
+    if (old.part.number != 0 && command->conditions.kind == CONDITION_ABSENT)
         return FAIL(ERR_PRECONDITION, "part number=%u exists", number);
-    return part_write(change, command, err == OK ? &old : NULL, result);
+    struct part_row row = {.part = {.modified_ms = old.part.modified_ms}};
+    TRY(part_store(change, command, command->upload_id, &row));
+    struct row_key key = row_key_upload(command->bucket_id, command->key, command->upload_id);
+    return part_supersede(change, command->bucket_id, &key, &old, &row.part, result);
+}
+
+/* The blocks to share (I515). They borrow from `source` or from *value. */
+static enum err source_blocks(struct change *change, const struct part_copy *command,
+                              const struct upload_row *upload, const struct version *source,
+                              struct bytes *value, struct slice *out_blocks)
+{
+    const struct version_row *row = &source->row;
+    if (!source->exists || !version_row_has_blocks(row) ||
+        version_row_serial(row) != command->source_serial)
+        return FAIL(ERR_STALE, "copy source was deleted or repaired");
+    if (row->storage_class != upload->storage_class)
+        return FAIL(ERR_STALE, "copy source is in another storage class");
+    if (row->encryption.bytes > 0 || upload->encryption.bytes > 0)
+        return FAIL(ERR_INVALID, "encrypted parts cannot be shared");
+    struct part_row part = {.part = {.bytes = row->bytes}, .blocks = row->blocks};
+    if (row->layout == LAYOUT_PARTS)
+        TRY(part_read(change, row->manifest, command->source_part_number, value, &part));
+    if (part.part.id != command->source_part_id || part.part.bytes != command->bytes)
+        return FAIL(ERR_STALE, "copy source lacks part=%u", command->source_part_number);
+    *out_blocks = part.blocks;
+    return OK;
+}
+
+static enum err part_share(struct change *change, const struct part_copy *command,
+                           struct slice blocks, struct result *result)
+{
+    AUTO_VALUE(bytes) old_value = {.max = ROW_VALUE_BYTES_MAX};
+    struct part_row old;
+    TRY(part_read(change, command->upload_id, command->part_number, &old_value, &old));
+    struct part_row row = {.part = {.number = command->part_number,
+                                    .id = change_stamp(change),
+                                    .bytes = command->bytes,
+                                    .modified_ms = change_time_ms(change, old.part.modified_ms),
+                                    .etag = command->etag,
+                                    .checksum = command->checksum},
+                           .blocks = blocks};
+    struct row_key key = row_key_part(command->upload_id, command->part_number);
+    CHANGE_WRITE(change, &key, part_row, &row);
+    TRY(blocks_share(change, row.blocks, command->bucket_id, command->key,
+                     (struct referrer){.kind = REFERRER_PART, .id = row.part.id}));
+    key = row_key_upload(command->bucket_id, command->key, command->upload_id);
+    return part_supersede(change, command->bucket_id, &key, &old, &row.part, result);
+}
+
+static enum err apply_part_copy(struct change *change, const struct part_copy *command,
+                                struct result *result)
+{
+    if (command->part_number == 0)
+        return FAIL(ERR_INVALID, "invalid part number=0");
+    if (!change_owns(change, command->source_bucket_id, command->source_key))
+        return ERR_MOVED; /* I92 */
+    TRY(bucket_check_open(change, command->bucket_id));
+    AUTO_VALUE(bytes) upload_value = {.max = ROW_VALUE_BYTES_MAX};
+    struct upload_row upload;
+    TRY(upload_read(change, command->bucket_id, command->key, command->upload_id, &upload_value,
+                    &upload));
+    AUTO_VALUE(version) source = {.exists = false};
+    struct version_ref ref = version_ref_of_stored(command->source_stamp);
+    struct row_key at;
+    TRY(version_find(change, command->source_bucket_id, command->source_key, &ref, &source, &at));
+    AUTO_VALUE(bytes) part_value = {.max = ROW_VALUE_BYTES_MAX};
+    struct slice blocks = {0};
+    TRY(source_blocks(change, command, &upload, &source, &part_value, &blocks));
+    return part_share(change, command, blocks, result);
 }
 
 enum err apply_upload_abort(struct change *change, const struct command_upload *command)
@@ -302,5 +377,6 @@ DEFINE_APPLY(UPLOAD_CREATE_CLASS, apply_upload_create(change, &command->upload, 
 DEFINE_APPLY(UPLOAD_CREATE_ENCRYPTED, apply_upload_create(change, &command->upload, result))
 DEFINE_APPLY(PART_PUT, apply_part_put(change, &command->put, result))
 DEFINE_APPLY(PART_PUT_ENCRYPTED, apply_part_put(change, &command->put, result))
+DEFINE_APPLY(PART_COPY, apply_part_copy(change, &command->part_copy, result))
 DEFINE_APPLY(UPLOAD_COMPLETE, apply_upload_complete(change, &command->complete, result))
 DEFINE_APPLY(UPLOAD_ABORT, apply_upload_abort(change, &command->upload))

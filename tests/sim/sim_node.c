@@ -255,35 +255,6 @@ static void delete_object(struct io *io, struct world *world, struct key_state *
     key_outcome(io, world, key, status, (struct content){0});
 }
 
-/* Copy one of the client's own keys onto another: its candidates become possible there. */
-static void copy_object(struct io *io, struct world *world, struct key_state *key,
-                        struct key_state *source)
-{
-    if (source == key || source->candidate_count != 1)
-        return;
-    /* blocks_wanted relies on copies sharing their blocks. A client's keys have one mode. */
-    if (world->encrypts && source->candidates[0].parts > 0 &&
-        sim_encryption_hides_digests(source->name))
-        return;
-    char target[160];
-    char source_path[160];
-    key_target(key, target, sizeof target, "");
-    key_target(source, source_path, sizeof source_path, "");
-    struct request copy = {
-        .method = "PUT", .target = target, .headers = {{"x-amz-copy-source", source_path}}};
-    struct memory_exchange memory;
-    unsigned status;
-    perform(io, world, &copy, &memory, &status);
-    memory_exchange_deinit(&memory);
-    if (status == 404 && !source->candidates[0].exists)
-        return;
-    if (status == 404)
-        die(world, "copy source lost", source->name);
-    struct content content = source->candidates[0];
-    content.late = false;
-    key_outcome(io, world, key, status, content);
-}
-
 /* The text between <name> and </name>, copied; empty when absent. */
 static char *element_text(struct slice xml, const char *name)
 {
@@ -298,11 +269,12 @@ static char *element_text(struct slice xml, const char *name)
 }
 
 static unsigned upload_part(struct io *io, struct world *world, const struct key_state *key,
-                            const char *upload, unsigned number, struct slice body, char **out_etag)
+                            const char *upload, unsigned number, struct request put,
+                            char **out_etag)
 {
     AUTO_STRING query = mem_format("?partNumber=%u&uploadId=%s", number, upload);
     AUTO_STRING target = mem_format("/bucket/%s%s", key->name, query);
-    struct request put = {.method = "PUT", .target = target, .body = body};
+    put.target = target;
     struct memory_exchange memory;
     unsigned status;
     perform(io, world, &put, &memory, &status);
@@ -320,13 +292,10 @@ static unsigned upload_part(struct io *io, struct world *world, const struct key
     return status;
 }
 
-static void multipart(struct io *io, struct world *world, struct key_state *key)
+/* Upload the parts of `content`, or copy them from `source_path` unless that is NULL. */
+static void write_parts(struct io *io, struct world *world, struct key_state *key,
+                        struct content content, const char *source_path)
 {
-    unsigned part_count = draw(world, 8) == 0 ? 2 : 1;
-    struct content content = {.exists = true, .seed = world->next_seed++};
-    uint32_t last = 1 + (uint32_t)draw(world, 400 << 10);
-    content.bytes = (part_count - 1) * PART_BYTES_MIN + last;
-    content.parts = part_count;
     char target[160];
     key_target(key, target, sizeof target, "?uploads");
     struct request create = {.method = "POST", .target = target};
@@ -344,11 +313,17 @@ static void multipart(struct io *io, struct world *world, struct key_state *key)
     content_fill(body, content.bytes, content.seed);
     AUTO_VALUE(bytes) complete = {.max = 4096};
     bytes_append_text(&complete, "<CompleteMultipartUpload>");
-    for (unsigned i = 0; i < part_count && status == 200; i++) {
+    for (unsigned i = 0; i < content.parts && status == 200; i++) {
         uint32_t from = i * PART_BYTES_MIN;
-        uint32_t bytes = i + 1 == part_count ? last : PART_BYTES_MIN;
+        uint32_t bytes = i + 1 == content.parts ? content.bytes - from : PART_BYTES_MIN;
         AUTO_STRING etag = NULL;
-        status = upload_part(io, world, key, upload, i + 1, slice_of(body + from, bytes), &etag);
+        AUTO_STRING range = mem_format("bytes=%u-%u", from, from + bytes - 1);
+        struct request put = {.method = "PUT", .body = slice_of(body + from, bytes)};
+        if (source_path != NULL)
+            put = (struct request){.method = "PUT",
+                                   .headers = {{"x-amz-copy-source", source_path},
+                                               {"x-amz-copy-source-range", range}}};
+        status = upload_part(io, world, key, upload, i + 1, put, &etag);
         bytes_append_format(&complete, "<Part><PartNumber>%u</PartNumber><ETag>%s</ETag></Part>",
                             i + 1, etag == NULL ? "" : etag);
     }
@@ -368,6 +343,49 @@ static void multipart(struct io *io, struct world *world, struct key_state *key)
     memory_exchange_deinit(&memory);
     if (!aborts)
         key_outcome(io, world, key, status, content);
+}
+
+static void multipart(struct io *io, struct world *world, struct key_state *key)
+{
+    unsigned part_count = draw(world, 8) == 0 ? 2 : 1;
+    struct content content = {.exists = true, .seed = world->next_seed++};
+    uint32_t last = 1 + (uint32_t)draw(world, 400 << 10);
+    content.bytes = (part_count - 1) * PART_BYTES_MIN + last;
+    content.parts = part_count;
+    write_parts(io, world, key, content, NULL);
+}
+
+/* Copy one of the client's own keys onto another: its candidates become possible there. */
+static void copy_object(struct io *io, struct world *world, struct key_state *key,
+                        struct key_state *source)
+{
+    if (source == key || source->candidate_count != 1)
+        return;
+    /* blocks_wanted relies on copies sharing their blocks. A client's keys have one mode. */
+    if (world->encrypts && source->candidates[0].parts > 0 &&
+        sim_encryption_hides_digests(source->name))
+        return;
+    char target[160];
+    char source_path[160];
+    key_target(key, target, sizeof target, "");
+    key_target(source, source_path, sizeof source_path, "");
+    struct content content = source->candidates[0];
+    content.late = false;
+    if (!world->encrypts && content.parts > 0 && content.seed % 2 == 0) {
+        write_parts(io, world, key, content, source_path);
+        return;
+    }
+    struct request copy = {
+        .method = "PUT", .target = target, .headers = {{"x-amz-copy-source", source_path}}};
+    struct memory_exchange memory;
+    unsigned status;
+    perform(io, world, &copy, &memory, &status);
+    memory_exchange_deinit(&memory);
+    if (status == 404 && !source->candidates[0].exists)
+        return;
+    if (status == 404)
+        die(world, "copy source lost", source->name);
+    key_outcome(io, world, key, status, content);
 }
 
 static void client_step(struct io *io, struct world *world, unsigned client)

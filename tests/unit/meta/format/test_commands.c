@@ -534,6 +534,23 @@ static void make_cuts(struct history *history)
     history->server = NULL;
 }
 
+static void copy_part(struct history *history)
+{
+    AUTO(meta_group) server = server_new();
+    history->server = server;
+    PIN(BUCKET_OPEN, .bucket = {.id = 1});
+    struct block_use use = next_block(history);
+    struct command_put put = {1, KEY, .bytes = 4096, .uses = &use, .use_count = 1};
+    struct part_copy copy = {1, KEY, .bucket_id = 1, .key = TEXT, .part_number = 7, .bytes = 4096};
+    copy.source_stamp = copy.source_serial = PIN(OBJECT_PUT, .put = put).written.stamp;
+    struct command_upload upload = {1, TEXT, .encryption = NAME};
+    copy.upload_id = PIN(UPLOAD_CREATE_ENCRYPTED, .upload = upload).written.stamp;
+    assert_int_equal(PIN(PART_COPY, .part_copy = copy).err, ERR_INVALID);
+    copy.upload_id = PIN(UPLOAD_CREATE, .upload = upload).written.stamp;
+    assert_int_equal(PIN(PART_COPY, .part_copy = copy).err, OK);
+    history->server = NULL;
+}
+
 static void run_released_commands(struct history *history)
 {
     assert_non_null(history->expected);
@@ -586,6 +603,7 @@ static void commands_keep_their_bytes_and_effects(void **unused)
     extend_crc(&history);
     create_with_slash_rule(&history);
     make_cuts(&history);
+    copy_part(&history);
     end_history(&history);
 
     for (unsigned type = 0; type <= UINT8_MAX; type++) {

@@ -46,6 +46,8 @@ struct model {
         struct block_use use;
     } pack;            /* only the side that splits packs */
     bool lists_shared; /* by the feature level */
+    bool copies_parts;
+    uint32_t shared_part_count;
     struct blocks freed;
     struct blocks released;    /* listed as shared, and no group referred to it any more */
     struct blocks once_shared; /* by a copy or as a pack; any other block must be freed */
@@ -426,6 +428,53 @@ static void put_part(struct model *model, unsigned key)
     }
 }
 
+/* Describe the first part of the newest version of `from`, or all of one without parts. */
+static bool describe_source(struct model *model, enum side side, unsigned from,
+                            struct part_copy *copy, uint8_t *out_class)
+{
+    struct store *store = owner(model, side, from);
+    AUTO_VALUE(bytes) value = {.max = ROW_VALUE_BYTES_MAX};
+    struct version_row source;
+    if (!find_version(store, from, 0, &value, &source) || !version_row_has_blocks(&source))
+        return false;
+    struct manifest_row segment = {.parts = {{.bytes = source.bytes}}};
+    FOR_EACH_ROW (store, row_key_1(TABLE_MANIFEST, source.manifest))
+        EXPECT_OK(manifest_row_decode(kv_iterator_value(row), &segment));
+    copy->source_bucket_id = position_of(from).bucket_id;
+    copy->source_key = position_of(from).key;
+    copy->source_stamp = source.stamp;
+    copy->source_serial = version_row_serial(&source);
+    copy->source_part_number = segment.parts[0].number;
+    copy->source_part_id = segment.parts[0].id;
+    copy->bytes = segment.parts[0].bytes;
+    *out_class = source.storage_class;
+    return true;
+}
+
+static void copy_part(struct model *model, unsigned from, unsigned key)
+{
+    struct key *state = &model->keys[key];
+    struct command command = {.type = COMMAND_PART_COPY,
+                              .part_copy = {AT(key), .part_number = 1 + draw(model, 3)}};
+    bool is_apart = owner(model, SPLIT, from) != owner(model, SPLIT, key);
+    if (state->uploads[SPLIT] == 0)
+        put_part(model, key);
+    FOR_EACH_SIDE {
+        uint8_t storage_class = 0;
+        command.part_copy.upload_id = state->uploads[side];
+        if (!describe_source(model, side, from, &command.part_copy, &storage_class))
+            return;
+        if (is_apart || storage_class != STORAGE_CLASS_STANDARD) {
+            assert_int_equal(cluster_propose(&model->sides[side], &command).err,
+                             is_apart ? ERR_MOVED : ERR_STALE);
+            return;
+        }
+        state->parts[side][command.part_copy.part_number - 1] = run(model, side, &command);
+    }
+    note_blocks(model, from, &model->once_shared);
+    model->shared_part_count++;
+}
+
 /* Part 3 is left over. Without another part the upload is aborted. */
 static void end_upload(struct model *model, unsigned key)
 {
@@ -594,6 +643,8 @@ static void step(struct model *model, unsigned number)
         delete_version(model, key, draw(model, 2));
     } else if (choice < 46) {
         copy(model, (key + KEY_COUNT - 2 + draw(model, 5)) % KEY_COUNT, key);
+    } else if (choice < 56 && model->copies_parts) {
+        copy_part(model, (key + KEY_COUNT - 1 + draw(model, 3)) % KEY_COUNT, key);
     } else if (choice < 58) {
         put_part(model, key);
     } else if (choice < 65) {
@@ -697,10 +748,11 @@ static void expect_nothing_remains(struct model *model)
 }
 
 /* Returns the number of splits. */
-static uint32_t run_seed(uint64_t seed)
+static uint32_t run_seed(uint64_t seed, bool copies_parts, uint32_t *shared_part_count)
 {
     struct model *model = mem_new(struct model);
     model->seed = model->random = seed;
+    model->copies_parts = copies_parts;
     FOR_EACH_SIDE
         cluster_init(&model->sides[side]);
     uint8_t suspended = VERSIONING_SUSPENDED; /* for the rows of "null" versions */
@@ -708,6 +760,8 @@ static uint32_t run_seed(uint64_t seed)
         cluster_configure(&model->sides[side], VERSIONED_BUCKET, BUCKET_CONFIG_VERSIONING,
                           slice_of(&suspended, 1));
     uint8_t level = seed % 5 == 0 ? FEATURE_LEVEL_10 : FEATURE_LEVEL_11;
+    if (copies_parts)
+        level = FEATURE_SHARED_PARTS;
     model->lists_shared = level_has(level, FEATURE_INCREMENTAL_GC);
     struct command_setting setting = {.kind = SETTING_FEATURE_LEVEL, .value = slice_of(&level, 1)};
     EXPECT_OK(cluster_propose(&model->sides[SPLIT], COMMAND(SETTING_PUT, .setting = setting)).err);
@@ -726,6 +780,7 @@ static uint32_t run_seed(uint64_t seed)
     if (has_fillers)
         put_or_delete_fillers(model, false);
     expect_nothing_remains(model);
+    *shared_part_count += model->shared_part_count;
     uint32_t splits = model->sides[SPLIT].count - 1;
     FOR_EACH_SIDE
         cluster_deinit(&model->sides[side]);
@@ -737,9 +792,13 @@ static void splitting_stores_behave_like_one_and_lose_no_block(void **unused)
 {
     (void)unused;
     uint32_t splits = 0;
-    SEEDS_EACH (seed, SEEDS_DEFAULT)
-        splits += run_seed(seed);
-    print_message("splits=%u\n", splits);
+    uint32_t shared_parts = 0;
+    SEEDS_EACH (seed, SEEDS_DEFAULT) {
+        splits += run_seed(seed, false, &shared_parts);
+        splits += run_seed(seed, true, &shared_parts);
+    }
+    print_message("splits=%u shared_parts=%u\n", splits, shared_parts);
+    assert_true(shared_parts > 0);
     assert_true(splits > 0);
 }
 

@@ -30,6 +30,8 @@ struct model_object {
     enum object_layout layout;
     uint64_t upload_id;
     struct model_blocks blocks;
+    struct part last_part;    /* LAYOUT_PARTS: its number and id */
+    uint32_t last_part_block; /* where it begins in `blocks` */
 };
 struct model_part {
     uint64_t id; /* 0: none */
@@ -66,6 +68,7 @@ struct model {
     uint32_t block_count;
     struct lease lease;
     uint64_t lease_next;
+    bool copies_parts;
 };
 
 static uint64_t draw(void *context, uint64_t bound)
@@ -341,6 +344,43 @@ static void do_part_put(struct model *model)
     upload->parts[number - 1] = part;
 }
 
+/* Of the last part of an object, or all of one without parts. */
+static void do_part_copy(struct model *model, uint32_t bucket, uint32_t key)
+{
+    struct model_upload *upload = &model->uploads[pick(model, UPLOADS)];
+    const struct model_object *source = &model->objects[bucket][key];
+    uint32_t count = source->blocks.count - source->last_part_block;
+    if (upload->id == 0 || count > OBJECT_BLOCKS / PART_NUMBERS)
+        return;
+    struct part_copy copy = {.source_bucket_id = model->buckets[bucket],
+                             .source_key = model->keys[key],
+                             .source_stamp = source->stamp,
+                             .source_serial = source->stamp,
+                             .source_part_number = source->last_part.number,
+                             .source_part_id = source->last_part.id,
+                             .bucket_id = model->buckets[upload->bucket],
+                             .key = model->keys[upload->key],
+                             .upload_id = upload->id,
+                             .part_number = 1 + pick(model, PART_NUMBERS)};
+    struct model_part part = {.blocks = {.count = count}};
+    for (uint32_t i = 0; i < count; i++) {
+        part.blocks.indexes[i] = source->blocks.indexes[source->last_part_block + i];
+        copy.bytes += model->blocks[part.blocks.indexes[i]].ref.bytes;
+    }
+    uint64_t *checked[] = {&copy.source_stamp, &copy.source_serial, &copy.source_part_id,
+                           &copy.bytes};
+    bool is_outdated = pick(model, 5) == 0;
+    if (is_outdated)
+        ++*checked[pick(model, sizeof checked / sizeof checked[0])];
+    struct object_written written;
+    enum err err = meta_part_copy(NULL, model->world.client, &copy, &written);
+    assert_int_equal(err, is_outdated || source->blocks.count == 0 ? ERR_STALE : OK);
+    if (err == OK) {
+        part.id = written.stamp;
+        upload->parts[copy.part_number - 1] = part;
+    }
+}
+
 static void do_complete(struct model *model)
 {
     struct model_upload *upload = &model->uploads[pick(model, UPLOADS)];
@@ -362,6 +402,8 @@ static void do_complete(struct model *model)
         if (part->id == 0 || pick(model, 4) == 0)
             continue;
         parts[complete.part_count++] = (struct part){.number = i + 1, .id = part->id};
+        made.last_part = parts[complete.part_count - 1];
+        made.last_part_block = made.blocks.count;
         for (uint32_t j = 0; j < part->blocks.count; j++) {
             uint32_t index = part->blocks.indexes[j];
             made.blocks.indexes[made.blocks.count++] = index;
@@ -808,6 +850,8 @@ static void step(struct model *model)
         do_tag(model, bucket, key);
     else if (dice < 620)
         do_upload_create(model, bucket, key);
+    else if (dice < 730 && model->copies_parts)
+        do_part_copy(model, bucket, key);
     else if (dice < 770)
         do_part_put(model);
     else if (dice < 820)
@@ -843,6 +887,11 @@ static void run_seed(uint64_t seed)
         step(model);
         if (i == OPERATIONS / 4)
             count_all_buckets(&model->world);
+        if (i == OPERATIONS / 2) {
+            assert_int_equal(
+                meta_feature_level_raise(NULL, model->world.client, FEATURE_SHARED_PARTS), OK);
+            model->copies_parts = true;
+        }
         if (i >= OPERATIONS / 4 && i % 4 == 0)
             expect_usage_matches_recount(&model->world);
         if (i % CHECK_EVERY == CHECK_EVERY - 1)

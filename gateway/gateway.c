@@ -17,6 +17,7 @@
 #include "minio_names.h"
 #include "operations.h"
 #include "protocol.h"
+#include "rate_limiter.h"
 #include "replica_rights.h"
 #include "request_metrics.h"
 #include "request_record.h"
@@ -71,6 +72,7 @@ struct gateway *gateway_new(struct io *io, const struct gateway_options *options
     gateway->requests = request_metrics_new(options->metrics);
     gateway->access = access_new(io);
     gateway->logins = login_limiter_new();
+    gateway->rates = rate_limiter_new();
     gateway->web_identity = web_identity_new(io, &gateway->options);
     gateway->reactor_count = io_reactor_count(io);
     gateway->reactors = mem_alloc_array(gateway->reactor_count, sizeof *gateway->reactors);
@@ -101,6 +103,7 @@ void gateway_free(struct gateway *gateway)
     mem_free(gateway->hash_pools);
     mem_free(gateway->reactors);
     web_identity_free(gateway->web_identity);
+    rate_limiter_free(gateway->rates);
     login_limiter_free(gateway->logins);
     access_free(gateway->access);
     request_metrics_free(gateway->requests);
@@ -220,10 +223,12 @@ void protocol_serve(struct io *io, struct gateway *gateway, struct exchange *exc
                     const struct protocol *protocol, void *state)
 {
     struct gateway_reactor *reactor = &gateway->reactors[io_reactor_index(io)];
+    struct rate_usage rates = {.limiter = gateway->rates, .exchange = exchange};
     struct context context = {
         .gateway = gateway,
         .exchange = exchange,
         .protocol = protocol->name,
+        .rates = &rates,
     };
     fiber_group_init(&context.fibers);
     io_set_request(io, exchange->request_id);
@@ -249,6 +254,7 @@ void protocol_serve(struct io *io, struct gateway *gateway, struct exchange *exc
     context_end_request(io, &context);
     fiber_group_wait(io, &context.fibers);
     context_deinit(&context);
+    rate_usage_deinit(&rates);
     if (has_slot)
         semaphore_give(io, &reactor->slots, 1);
     reactor->active--;

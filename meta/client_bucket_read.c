@@ -7,12 +7,16 @@
 #include "query_bucket.h"
 
 #define ALL_KINDS (BUCKET_CONFIG_BIT(BUCKET_CONFIG_KIND_MAX + 1) - BUCKET_CONFIG_BIT(1))
+#define LEVEL_13_KINDS                                                                             \
+    (BUCKET_CONFIG_BIT(BUCKET_CONFIG_SLASHES) | BUCKET_CONFIG_BIT(BUCKET_CONFIG_LIMITS))
 
 enum err client_require_config(struct io *io, struct meta_client *client,
                                enum bucket_config_kind kind)
 {
     if (kind < BUCKET_CONFIG_SNAPSHOTS)
         return OK;
+    if (kind == BUCKET_CONFIG_LIMITS)
+        return client_require_level(io, client, FEATURE_RATE_LIMITS);
     return client_require_level(
         io, client, kind == BUCKET_CONFIG_SLASHES ? FEATURE_SLASH_RULE : FEATURE_SNAPSHOTS);
 }
@@ -46,10 +50,10 @@ static enum err look_up_in_root(struct io *io, struct meta_client *client, struc
 {
     struct bucket_lookup_query query = {
         .kinds = kinds, .find = {.name = name}, .point = &lookup->point};
-    if ((kinds & BUCKET_CONFIG_BIT(BUCKET_CONFIG_SLASHES)) != 0) {
+    if ((kinds & LEVEL_13_KINDS) != 0) {
         enum err err = client_require_config(io, client, BUCKET_CONFIG_SLASHES);
-        if (err == ERR_UNSUPPORTED) /* no bucket has it yet */
-            query.kinds &= ~BUCKET_CONFIG_BIT(BUCKET_CONFIG_SLASHES);
+        if (err == ERR_UNSUPPORTED) /* no bucket has them yet */
+            query.kinds &= ~LEVEL_13_KINDS;
         else
             TRY(err);
     }

@@ -9,6 +9,7 @@
 #include "admin_holds_command.h"
 #include "admin_imports_command.h"
 #include "admin_kms_command.h"
+#include "admin_limits_command.h"
 #include "admin_maintenance_command.h"
 #include "admin_people.h"
 #include "admin_profile_command.h"
@@ -451,6 +452,31 @@ const struct action admin_actions[] = {
      .help = "Remove both limits of a bucket.",
      .example = "quota clear photos"},
     {.name = "quota remove", .same_as = "quota clear"},
+    {.name = "limits",
+     GET("/limits/all", admin_print_limits),
+     .scope = JSON | WATCH,
+     .help = "List the buckets and users that have rate limits."},
+    {.name = "limits list", .same_as = "limits"},
+    {.name = "limits show",
+     .operands = "bucket|user NAME",
+     RUN(admin_limits),
+     .scope = JSON | WATCH,
+     .help = "Show the rate limits of a bucket or a user.",
+     .example = "limits show bucket photos"},
+    {.name = "limits set",
+     .operands = "bucket|user NAME REQUESTS SIZE",
+     RUN(admin_limits),
+     .scope = JSON,
+     .help = "Allow a bucket or a user so many requests, and SIZE of uploads and downloads, per "
+             "second on each host. Either can be `none`.",
+     .example = "limits set bucket photos 500 50MiB"},
+    {.name = "limits clear",
+     .operands = "bucket|user NAME",
+     RUN(admin_limits),
+     .scope = JSON,
+     .help = "Remove both rate limits of a bucket or a user.",
+     .example = "limits clear bucket photos"},
+    {.name = "limits remove", .same_as = "limits clear"},
     {.name = "snapshot create",
      .operands = "BUCKET NAME",
      RUN(admin_snapshot_change),

@@ -331,7 +331,7 @@ const struct command admin_command = {
                    "details and flags, run `shale admin help` with a group, a command or `all`.",
     .notes = "Commands that make changes, and `backup`, `ranges`, `where`, `affected`, "
              "`unreadable`, `usage`, `quota`, `buckets`, `snapshot`, `metrics buckets`, `targets`, "
-             "`replication`, "
+             "`limits`, `replication`, "
              "`site`, `tenants`, `kms key`, `user`, `group`, "
              "`key` and `policy`, require "
              "credentials, unless you "

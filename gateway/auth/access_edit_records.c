@@ -4,6 +4,7 @@
 #include "base/mem.h"
 #include "gateway/external_identity.h"
 #include "gateway/permissions.h"
+#include "meta/rate_limits.h"
 #include "s3/uri.h"
 #include "s3/web_token.h"
 
@@ -179,6 +180,21 @@ static enum err create_user(struct access_editor *editor, const struct record_ch
     return OK;
 }
 
+static enum err set_limits(struct access_editor *editor, struct rate_limits limits, json_t *record)
+{
+    (void)json_object_del(record, "limits"); /* it can be absent */
+    if (!rate_limits_are_set(limits))
+        return OK;
+    TRY(editor_require(editor, FEATURE_RATE_LIMITS,
+                       "cannot set rate limits: they need format version 13"));
+    (void)json_object_set_new(
+        record, "limits",
+        json_pack("{s:o*, s:o*}", "requests",
+                  limits.requests != 0 ? json_integer((json_int_t)limits.requests) : NULL, "bytes",
+                  limits.bytes != 0 ? json_integer((json_int_t)limits.bytes) : NULL));
+    return OK;
+}
+
 static enum err edit_user(struct access_editor *editor, const struct record_change *change,
                           json_t *record)
 {
@@ -189,7 +205,7 @@ static enum err edit_user(struct access_editor *editor, const struct record_chan
                         &(struct list_change){.replacement = change->subjects}));
     if (change->sets_disabled)
         (void)json_object_set_new(record, "disabled", json_boolean(change->is_disabled));
-    return OK;
+    return change->limits != NULL ? set_limits(editor, *change->limits, record) : OK;
 }
 
 static enum err edit_group(struct access_editor *editor, const struct record_change *change,

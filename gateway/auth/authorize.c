@@ -6,6 +6,7 @@
 #include "decision.h"
 #include "grants.h"
 #include "lock_headers.h"
+#include "rate_check.h"
 #include "s3/policy_admin.h"
 #include "s3/policy_operation.h"
 #include "s3/policy_service.h"
@@ -159,7 +160,7 @@ enum s3_error authorize_operation(struct io *io, struct context *context,
     struct bucket bucket = context->bucket;
     assert(row->action != NULL);
     if (decision_is_foregone(context, &bucket))
-        return S3_OK;
+        return rate_check(io, context);
     if (bucket.id == 0) { /* CreateBucket */
         struct slice name = s3_request_bucket(context->request);
         assert(name.bytes < sizeof bucket.name);
@@ -174,7 +175,7 @@ enum s3_error authorize_operation(struct io *io, struct context *context,
     TRY(apply_row(&values, row));
     if (values.has_object_tags)
         context->authorized_by_tags = true;
-    return S3_OK;
+    return rate_check(io, context);
 }
 
 enum s3_error authorize_bucket_lookup(struct context *context, enum s3_error lookup)
@@ -248,7 +249,8 @@ enum s3_error authorize_request(struct io *io, struct context *context)
         return S3_OK;
     if (row->action == NULL || operation == S3_OP_LIST_BUCKETS ||
         operation == S3_OP_CREATE_BUCKET || operation == S3_OP_GET_REPLICATION_PEER)
-        return caller_is_known(context) ? S3_OK : S3_FAIL(S3_ACCESS_DENIED, "anonymous request");
+        return caller_is_known(context) ? rate_check_user(io, context)
+                                        : S3_FAIL(S3_ACCESS_DENIED, "anonymous request");
     if (operation == S3_OP_LISTEN_SERVICE)
         return caller_is_known(context)
                    ? authorize_operation(io, context, &(struct request_details){0})
@@ -257,8 +259,10 @@ enum s3_error authorize_request(struct io *io, struct context *context)
         return authorize_anonymous(io, context);
     TRY(context_bucket(io, context));
     TRY(authorize_snapshot(io, context, &context->bucket));
-    if (row->reads_body || decision_is_foregone(context, &context->bucket))
+    if (row->reads_body)
         return S3_OK;
+    if (decision_is_foregone(context, &context->bucket))
+        return rate_check(io, context);
     struct version_ref version;
     TRY(read_version(context, &version));
     struct request_details details = {.key = s3_request_key(context->request), .version = &version};
@@ -316,7 +320,7 @@ enum s3_error authorize_rename(struct io *io, struct context *context, struct sl
     const struct s3_operation_policy *row = row_of(context);
     assert(row->deletes_source);
     if (decision_is_foregone(context, &context->bucket))
-        return S3_OK;
+        return rate_check(io, context);
     struct request_details old_name = {.key = source_key, .object = source};
     struct request_details new_name = {.key = key, .renamed = source};
     AUTO_VALUE(policy_values)
@@ -325,6 +329,7 @@ enum s3_error authorize_rename(struct io *io, struct context *context, struct sl
     to = decision_values(io, context, &context->bucket, row->keys, &new_name);
     TRY(require_action(&from, read->action, false));
     TRY(require_action(&from, s3_operation_policy(S3_OP_DELETE_OBJECT)->action, false));
+    TRY(rate_check(io, context));
     if (source == NULL)
         return S3_OK;
     TRY(apply_row(&to, row));

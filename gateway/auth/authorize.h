@@ -1,7 +1,8 @@
 /* Authorization of requests: applies the table of s3/policy_operation.h, with one decision
  * (decision.h) for each action that a request requires.
  *
- * A refusal is S3_ACCESS_DENIED. Every function can also fail to read metadata. */
+ * A refusal is S3_ACCESS_DENIED. Every function can also fail to read metadata. Those that allow
+ * an operation also count it toward its rate limits (rate_check.h): S3_SLOW_DOWN. */
 #pragma once
 #include "context.h"
 #include "policy_values.h"

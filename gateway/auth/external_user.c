@@ -166,6 +166,7 @@ static enum err try_store(struct io *io, struct meta_client *meta,
     json_auto_t *after = external_user_new(io, identity);
     if (is_same_subject)
         (void)json_object_set(after, "account", json_object_get(before, "account")); /* if any */
+    (void)json_object_set(after, "limits", json_object_get(before, "limits"));       /* if any */
     (void)json_object_update(after, grant);
     if (before != NULL && !ends_earlier)
         keep_earlier(after, before, io_wall_ms(io));

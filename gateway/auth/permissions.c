@@ -16,6 +16,7 @@
 struct permissions {
     uint32_t reference_count;
     uint64_t user_id;
+    struct rate_limits limits;
     json_t *claims;
     char account[sizeof(((struct identity *)NULL)->access_key)];
     enum cluster_dialect dialect;
@@ -85,6 +86,18 @@ const char *permissions_account(const struct permissions *permissions)
 uint64_t permissions_user_id(const struct permissions *permissions)
 {
     return permissions->user_id;
+}
+
+struct rate_limits permissions_limits(const struct permissions *permissions)
+{
+    return permissions->limits;
+}
+
+struct rate_limits permissions_limits_in(const json_t *record)
+{
+    const json_t *limits = json_object_get(record, "limits");
+    return (struct rate_limits){(uint64_t)json_integer_value(json_object_get(limits, "requests")),
+                                (uint64_t)json_integer_value(json_object_get(limits, "bytes"))};
 }
 
 const json_t *permissions_claims(const struct permissions *permissions)
@@ -270,7 +283,8 @@ enum err permissions_load(struct io *io, struct meta_client *meta, struct slice 
         TRY(directory_keys_grant(io, meta, record, user_id, &lasting));
     const json_t *grant = lasting != NULL ? lasting : grant_of(record, user_id);
     AUTO(permissions) permissions = mem_new(struct permissions);
-    *permissions = (struct permissions){.reference_count = 1, .user_id = id_of(grant)};
+    *permissions = (struct permissions){
+        .reference_count = 1, .user_id = id_of(grant), .limits = permissions_limits_in(record)};
     permissions->claims =
         is_external_user_name(user) ? json_incref(json_object_get(grant, "claims")) : json_object();
     TRY(load(io, meta, grant, permissions));

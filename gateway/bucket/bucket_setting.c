@@ -231,6 +231,8 @@ const struct bucket_setting BUCKET_SETTINGS[] = {
      NEEDS(FEATURE_ENCRYPTION, "Encryption needs format version 8")},
     {BUCKET_CONFIG_SLASHES, "slashes", .find_conflict = check_slashes,
      NEEDS(FEATURE_SLASH_RULE, "this needs format version 13")},
+    {BUCKET_CONFIG_LIMITS, "limits",
+     NEEDS(FEATURE_RATE_LIMITS, "rate limits need format version 13")},
     {BUCKET_CONFIG_TAGS, "tags", DOCUMENT(BODY_TAGGING, encode_tags)},
     {BUCKET_CONFIG_CORS, "cors", DOCUMENT(BODY_CORS, encode_cors)},
     {BUCKET_CONFIG_WEBSITE, "website", DOCUMENT(BODY_WEBSITE, encode_website),

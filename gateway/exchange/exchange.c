@@ -2,6 +2,7 @@
 #include "gateway/exchange.h"
 
 #include "base/log.h"
+#include "base/request_notes.h"
 #include "s3/name.h"
 
 #include <stdarg.h>
@@ -106,15 +107,31 @@ bool exchange_has_content(const struct exchange *exchange)
     return !exchange_is_head(exchange) && exchange->status != 304;
 }
 
+/* ERR_CANCELED. */
+static enum err pace(struct io *io, struct exchange_pacer *pacer, size_t bytes)
+{
+    if (pacer == NULL)
+        return OK;
+    if (bytes > 0)
+        pacer->charge(io, pacer, bytes);
+    uint64_t now_ns = io_now_ns(io);
+    if (pacer->ready_ns <= now_ns)
+        return OK;
+    request_note_wait(pacer->ready_ns - now_ns, "a bandwidth limit", NULL);
+    return io_sleep_until(io, pacer->ready_ns);
+}
+
 enum err exchange_read(struct io *io, struct exchange *exchange, uint8_t *dst, size_t bytes,
                        size_t *out_bytes)
 {
     assert(!exchange->responded);
     assert(bytes > 0);
+    if (exchange->pacer != NULL && bytes > exchange->pacer->piece_bytes)
+        bytes = exchange->pacer->piece_bytes;
     TRY(exchange->transport->read(io, exchange, dst, bytes, out_bytes));
     assert(*out_bytes <= bytes);
     exchange->body_bytes_read += *out_bytes;
-    return OK;
+    return pace(io, exchange->pacer, *out_bytes);
 }
 
 enum err exchange_read_all(struct io *io, struct exchange *exchange, struct bytes *out)
@@ -139,6 +156,7 @@ enum err exchange_respond(struct io *io, struct exchange *exchange, unsigned sta
     exchange->content_bytes = body.bytes;
     exchange->responded = true;
     exchange->body_bytes_sent = exchange_has_content(exchange) ? body.bytes : 0;
+    (void)pace(io, exchange->pacer, exchange->body_bytes_sent); /* it must respond in any case */
     return exchange->transport->respond(io, exchange, body, false);
 }
 
@@ -159,6 +177,7 @@ enum err exchange_send(struct io *io, struct exchange *exchange, struct slice by
     assert(bytes.bytes > 0);
     assert(bytes.bytes <= EXCHANGE_SEND_BYTES_MAX);
     assert(exchange_has_content(exchange));
+    TRY(pace(io, exchange->pacer, bytes.bytes));
     exchange->body_bytes_sent += bytes.bytes;
     assert(exchange->body_bytes_sent <= exchange->content_bytes);
     return exchange->transport->send(io, exchange, bytes);

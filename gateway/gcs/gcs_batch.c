@@ -189,6 +189,7 @@ static void run_part_of_other_caller(struct io *io, const struct gcs_call *outer
     struct context context = {.gateway = outer->context->gateway,
                               .exchange = outer->context->exchange,
                               .protocol = outer->context->protocol,
+                              .rates = outer->context->rates,
                               .documents = outer->context->documents}; /* borrowed, for I330 */
     fiber_group_init(&context.fibers);
     run_part(io, &context, outer->feature_level, part, out);

@@ -4,6 +4,7 @@
 #include "deletion.h"
 #include "memory_queue.h"
 #include "operations.h"
+#include "rate_check.h"
 #include "runtime/sync.h"
 #include "version_id.h"
 #include "xml_body.h"
@@ -140,7 +141,10 @@ enum s3_error op_delete_objects(struct io *io, struct context *context)
     batch->context = context;
     batch->body = &body->delete;
     run_batch(io, batch);
-    enum s3_error error = answer(io, batch);
+    /* A rate limit refuses all keys, and clients retry only a request that fails as a whole. */
+    enum s3_error error = rate_check_result(context);
+    if (error == S3_OK)
+        error = answer(io, batch);
     mem_free(batch);
     return error;
 }

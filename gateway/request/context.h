@@ -24,6 +24,8 @@ struct class_names;
 struct lifecycle_cache;
 struct hash_pool;
 struct permissions;
+struct rate_limiter;
+struct rate_usage;
 struct recovery_reads;
 struct request_metrics;
 struct s3_policy;
@@ -52,6 +54,7 @@ struct gateway {
     struct request_metrics *requests;
     struct access *access;
     struct login_limiter *logins;
+    struct rate_limiter *rates;
     struct web_identity *web_identity; /* or NULL */
     struct hash_pool **hash_pools;     /* one for each reactor, as the next two */
     struct lifecycle_cache **lifecycles;
@@ -128,6 +131,7 @@ struct context {
     struct cors_grant cors;
     struct fiber_group fibers;           /* that the end of the exchange waits for */
     struct memory_reservation documents; /* see context_charge */
+    struct rate_usage *rates;            /* rate_limiter.h; NULL: no limits apply */
     bool is_admitted; /* as a large upload, which may go on in several inner requests */
 
     /* The members from here on belong to one S3 request, of which an exchange can have many. */

@@ -5,6 +5,7 @@
 #include "credentials.h"
 #include "oauth.h"
 #include "protocol.h"
+#include "rate_limiter.h"
 #include "webhdfs_open_file.h"
 
 #define PROTOCOL_NAME "webhdfs"
@@ -44,6 +45,7 @@ static enum s3_error handle(struct io *io, struct context *context, void *state)
                               &context->failure, &call->request));
     TRY(credentials_check_header(io, context));
     TRY(webhdfs_redeem(io, call));
+    context->rates->is_continuation = call->request.has_data;
     /* Before the rename writes a marker for the parent of its source. */
     if (call->request.operation == WEBHDFS_RENAME)
         TRY(context_require_feature(io, context, FEATURE_RENAME, "rename"));

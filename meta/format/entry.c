@@ -123,7 +123,8 @@ static bool may_restrict_bucket(const struct command *command)
            kind == BUCKET_CONFIG_PUBLIC_ACCESS || kind == BUCKET_CONFIG_OWNERSHIP ||
            kind == BUCKET_CONFIG_ACL || kind == BUCKET_CONFIG_CORS ||
            kind == BUCKET_CONFIG_LIFECYCLE || kind == BUCKET_CONFIG_REPLICATION ||
-           kind == BUCKET_CONFIG_READ_ONLY || kind == BUCKET_CONFIG_SLASHES;
+           kind == BUCKET_CONFIG_READ_ONLY || kind == BUCKET_CONFIG_SLASHES ||
+           kind == BUCKET_CONFIG_LIMITS;
 }
 
 static bool removes_snapshot(const struct command *command)

@@ -32,7 +32,7 @@ void codec_site_removal(struct codec *codec, struct site_removal *removal)
 bool site_shares_config(enum bucket_config_kind kind)
 {
     return (kind >= BUCKET_CONFIG_TAGS && kind <= BUCKET_CONFIG_WEBSITE) ||
-           kind == BUCKET_CONFIG_SLASHES;
+           kind == BUCKET_CONFIG_SLASHES || kind == BUCKET_CONFIG_LIMITS;
 }
 
 char *site_fence_explain(const struct site_fence *fence)

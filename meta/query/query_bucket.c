@@ -1,6 +1,7 @@
 /* See query_bucket.h. */
 #include "query_bucket.h"
 
+#include "meta/rate_limits.h"
 #include "state_events.h"
 #include "state_usage.h"
 #include "usage_rows.h"
@@ -66,6 +67,19 @@ static enum err find_generation(struct lane *lane, struct state *state, uint64_t
     return decode_finish(&in, "generation of a bucket");
 }
 
+static enum err find_limits(struct lane *lane, struct state *state, uint64_t bucket_id,
+                            struct rate_limits *out_limits)
+{
+    *out_limits = (struct rate_limits){0};
+    if (!state_any_bucket_has(state, BUCKET_CONFIG_LIMITS))
+        return OK;
+    AUTO_VALUE(bytes) value = {.max = META_BUCKET_CONFIG_BYTES_MAX};
+    enum err err = state_bucket_config_find(lane, state, bucket_id, BUCKET_CONFIG_LIMITS, &value);
+    if (err == OK)
+        *out_limits = rate_limits_decode(bytes_slice(&value));
+    return err == ERR_NOT_FOUND ? OK : err;
+}
+
 static enum err bucket_find_run(struct lane *lane, struct state *state, void *argument)
 {
     struct bucket_find_query *query = argument;
@@ -78,6 +92,7 @@ static enum err bucket_find_run(struct lane *lane, struct state *state, void *ar
     TRY(find_default_class(lane, state, bucket->id, &bucket->default_class));
     TRY(find_kind(lane, state, bucket->id, BUCKET_CONFIG_READ_ONLY, &bucket->is_read_only));
     TRY(find_generation(lane, state, bucket->id, &bucket->generation));
+    TRY(find_limits(lane, state, bucket->id, &bucket->limits));
     return find_kind(lane, state, bucket->id, BUCKET_CONFIG_LIFECYCLE, &bucket->has_lifecycle);
 }
 
@@ -99,16 +114,21 @@ static void bucket_find_results(struct codec *codec, void *argument)
     CODEC_NUMBER(codec, bucket->has_quota, 1);
     CODEC_NUMBER(codec, bucket->has_encryption, 1);
     enum { REPORTS_READS = 1, /* feature level 11: */ IS_READ_ONLY = 2, HAS_GENERATION = 4 };
+    enum { /* feature level 13: */ LIMITS_REQUESTS = 8, LIMITS_BYTES = 16 };
     unsigned flags = (bucket->reports_reads ? REPORTS_READS : 0u) |
                      (bucket->is_read_only ? IS_READ_ONLY : 0u) |
-                     (bucket->generation != 0 ? HAS_GENERATION : 0u);
-    CODEC_NUMBER(codec, flags, 2 * HAS_GENERATION - 1);
+                     (bucket->generation != 0 ? HAS_GENERATION : 0u) |
+                     (bucket->limits.requests != 0 ? LIMITS_REQUESTS : 0u) |
+                     (bucket->limits.bytes != 0 ? LIMITS_BYTES : 0u);
+    CODEC_NUMBER(codec, flags, 2 * LIMITS_BYTES - 1);
     bucket->reports_reads = (flags & REPORTS_READS) != 0;
     bucket->is_read_only = (flags & IS_READ_ONLY) != 0;
     if ((flags & HAS_GENERATION) != 0)
         codec_number(codec, &bucket->generation, STAMP_PRESERVED - 1);
     if (((flags & HAS_GENERATION) != 0) != (bucket->generation != 0))
         codec_fail(codec);
+    codec_nonzero_if(codec, (flags & LIMITS_REQUESTS) != 0, &bucket->limits.requests);
+    codec_nonzero_if(codec, (flags & LIMITS_BYTES) != 0, &bucket->limits.bytes);
     CODEC_NUMBER(codec, bucket->default_class, STORAGE_CLASS_COUNT - 1);
     if (query->row.state == 0)
         codec_fail(codec);

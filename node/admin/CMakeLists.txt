@@ -13,8 +13,8 @@ shale_module(node_admin
             admin_range_recovery.c admin_stops.c
             admin_explain.c admin_report.c admin_traffic.c recent_log.c trace_stream.c
             admin_imports.c admin_upgrade.c
-            admin_tenants.c
             admin_call.c admin_process.c admin_request.c admin_routes.c
+            admin_tenants.c admin_limits.c
             admin_sessions.c admin_site.c admin_delegation.c
             admin_snapshots.c admin_snapshot_keys.c admin_snapshot_list.c admin_snapshot_request.c
             admin_replication.c admin_replication_verify.c replication_status.c

@@ -10,6 +10,7 @@
 #include "admin_imports.h"
 #include "admin_keys.h"
 #include "admin_kms.h"
+#include "admin_limits.h"
 #include "admin_lost_found.h"
 #include "admin_problems.h"
 #include "admin_profiles.h"
@@ -32,6 +33,7 @@
 #include "gateway/target_definition.h"
 #include "load_list.h"
 #include "meta/planned_stops.h"
+#include "meta/rate_limits.h"
 #include "site.h"
 
 /* clang-format off */
@@ -226,6 +228,16 @@ const struct admin_route ADMIN_ROUTES[] = {
      .timeout_s = 20, TAKES(BUCKET)},
     {PRIMARY_POST("/buckets/slashes", admin_serve_bucket_slashes), .needs = NEEDS(CONFIG_UPDATE),
      .timeout_s = 20, TAKES(BUCKET, {WORD("slashes", "strip", "keep", "mixed"), REQUIRED})},
+
+    {GET("/limits/all", admin_list_limits), .needs = NEEDS(GET_BUCKET_QUOTA) | NEEDS(LIST_USERS),
+     .timeout_s = 20},
+    {GET("/limits", admin_show_limits), .timeout_s = 10,
+     TAKES({TEXT("bucket"), ALTERNATIVE, .needs = NEEDS(GET_BUCKET_QUOTA)},
+           {TEXT("user"), ALTERNATIVE, .needs = NEEDS(LIST_USERS)})},
+    {PRIMARY_POST("/limits", admin_set_limits), .needs = NEEDS(SET_BUCKET_QUOTA), .timeout_s = 20,
+     TAKES({TEXT("bucket"), ALTERNATIVE}, {TEXT("user"), ALTERNATIVE, .needs = NEEDS(CREATE_USER)},
+           {NUMBER("requests", 1, RATE_REQUESTS_MAX), OR("none"), REQUIRED},
+           {NUMBER("bytes", RATE_BYTES_MIN, RATE_BYTES_MAX), OR("none"), REQUIRED})},
 
     {GET("/snapshots", admin_list_snapshots), .needs = NEEDS(LIST_SNAPSHOTS), .timeout_s = 20,
      TAKES({TEXT("bucket")}, {LIST("after")})},

@@ -113,6 +113,20 @@ static enum err read_identities(struct plan_reader *reader, const struct tree_no
     return OK;
 }
 
+static enum err read_limits(struct plan_reader *reader, const struct tree_node *settings,
+                            json_t *record)
+{
+    const struct tree_node *node = reader_setting(reader, settings, "limits");
+    struct rate_limits limits;
+    if (node == NULL)
+        return OK;
+    TRY(reader_limits(reader, node, &limits));
+    json_t *value = json_pack("{s:I, s:I}", "requests", (json_int_t)limits.requests, "bytes",
+                              (json_int_t)limits.bytes);
+    (void)json_object_set_new(record, "limits", value); /* fails only without memory */
+    return OK;
+}
+
 /* The caller has refused the keys that its kind of record does not have. */
 static enum err read_record(struct plan_reader *reader, enum step_kind kind,
                             const struct tree_node *key, const struct tree_node *settings)
@@ -125,6 +139,7 @@ static enum err read_record(struct plan_reader *reader, enum step_kind kind,
     TRY(read_list(reader, settings, "groups", check_group, record));
     TRY(read_list(reader, settings, "subjects", check_subject, record));
     TRY(read_identities(reader, settings, record));
+    TRY(read_limits(reader, settings, record));
     const struct tree_node *node = reader_setting(reader, settings, "disabled");
     bool disabled = false;
     if (node != NULL) {
@@ -187,7 +202,7 @@ static enum err read_key(struct plan_reader *reader, const struct tree_node *nod
 enum err plan_read_user(struct plan_reader *reader, const struct tree_node *key,
                         const struct tree_node *value)
 {
-    TRY(reader_mapping(reader, value, "policies, groups, keys, subjects, disabled"));
+    TRY(reader_mapping(reader, value, "policies, groups, keys, subjects, disabled, limits"));
     TRY(read_record(reader, STEP_USER, key, value));
     const struct tree_node *keys = reader_setting(reader, value, "keys");
     AUTO_STRING user = TAKE(reader->item);

@@ -11,6 +11,7 @@
 #include "meta/bucket_lookup.h"
 #include "meta/class_names.h"
 #include "meta/quota.h"
+#include "meta/rate_limits.h"
 #include "s3/lifecycle.h"
 #include "s3/name.h"
 #include "s3/xml.h"
@@ -471,6 +472,15 @@ static enum err read_quota(struct bucket_reader *bucket, const struct tree_node 
     return read_limit(reader, tree_get(node, "objects"), "objects", step->fields);
 }
 
+static enum err read_rate_limits(struct bucket_reader *bucket, const struct tree_node *node)
+{
+    struct rate_limits limits;
+    uint8_t stored[RATE_LIMITS_STORED_BYTES];
+    TRY(reader_limits(bucket->reader, node, &limits));
+    return add_value(bucket->reader, node, BUCKET_CONFIG_LIMITS,
+                     rate_limits_encode(limits, stored));
+}
+
 static enum err read_storage_class(struct bucket_reader *bucket, const struct tree_node *node)
 {
     struct plan_reader *reader = bucket->reader;
@@ -495,6 +505,7 @@ static const struct setting_reader {
     {"object_lock", read_object_lock},
     {"snapshots", read_snapshots},
     {"quota", read_quota},
+    {"limits", read_rate_limits},
     {"storage_class", read_storage_class},
     {"tags", read_tags},
     {"public_access_block", read_public_access_block},

@@ -4,6 +4,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "gateway/permissions.h"
+#include "meta/rate_limits.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -131,6 +132,36 @@ enum err reader_bool(struct plan_reader *reader, const struct tree_node *node, b
     if (!reader_is_bool(node, true) && !reader_is_bool(node, false))
         return reader_fail(reader, node, "expected true or false");
     *out_value = reader_is_bool(node, true);
+    return OK;
+}
+
+static bool is_unlimited(const struct tree_node *node)
+{
+    return node == NULL || reader_is_word(node, "none") || reader_is_bool(node, false);
+}
+
+enum err reader_limits(struct plan_reader *reader, const struct tree_node *node,
+                       struct rate_limits *out_limits)
+{
+    *out_limits = (struct rate_limits){0};
+    if (is_unlimited(node))
+        return OK;
+    if (node->kind != TREE_MAPPING)
+        return reader_fail(reader, node, "expected a mapping with requests or bytes, or none");
+    TRY(reader_mapping(reader, node, "requests, bytes"));
+    const struct tree_node *requests = tree_get(node, "requests");
+    const struct tree_node *bytes = tree_get(node, "bytes");
+    const char *text = NULL;
+    if (!is_unlimited(requests)) {
+        TRY(reader_text(reader, requests, &text));
+        if (!rate_requests_parse(text, &out_limits->requests))
+            return reader_fail(reader, requests, "expected none, or " RATE_REQUESTS_RULE);
+    }
+    if (!is_unlimited(bytes)) {
+        TRY(reader_text(reader, bytes, &text));
+        if (!rate_bytes_parse(text, &out_limits->bytes))
+            return reader_fail(reader, bytes, "expected none, or " RATE_BYTES_RULE);
+    }
     return OK;
 }
 

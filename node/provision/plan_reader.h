@@ -50,6 +50,9 @@ bool reader_is_word(const struct tree_node *node, const char *word);
 bool reader_is_bool(const struct tree_node *node, bool value);
 /* `node` must spell true or false. */
 enum err reader_bool(struct plan_reader *reader, const struct tree_node *node, bool *out_value);
+/* The setting `limits`: none, or a mapping with requests, bytes or both. */
+enum err reader_limits(struct plan_reader *reader, const struct tree_node *node,
+                       struct rate_limits *out_limits);
 /* Where a list is expected, a single item can stand for it. These count and index either form. */
 uint32_t reader_count(const struct tree_node *node);
 const struct tree_node *reader_item(const struct tree_node *node, uint32_t index);

@@ -7,6 +7,7 @@
 #include "base/mem.h"
 #include "gateway/access_edit.h"
 #include "gateway/bucket.h"
+#include "gateway/permissions.h"
 #include "gateway/policy_submit.h"
 #include "gateway/target_definition.h"
 #include "kms/kms.h"
@@ -178,11 +179,19 @@ static enum err examine_policy(struct step_run *run, enum step_state *out_state)
     return OK;
 }
 
-/* Lists are sets, and an absent field is empty or false. */
+static json_int_t number_in(const json_t *object, const char *field)
+{
+    return json_integer_value(json_object_get(object, field));
+}
+
+/* Lists are sets, and an absent field is empty, zero or false. */
 static bool field_equals(const json_t *declared, const json_t *stored)
 {
     if (json_is_boolean(declared))
         return json_is_true(declared) == json_is_true(stored);
+    if (json_is_object(declared))
+        return number_in(declared, "requests") == number_in(stored, "requests") &&
+               number_in(declared, "bytes") == number_in(stored, "bytes");
     for (size_t i = 0; i < json_array_size(declared); i++) {
         size_t at = 0;
         while (at < json_array_size(stored) &&
@@ -253,6 +262,9 @@ static enum err finish_edit(struct step_run *run, const struct access_editor *ed
         bytes_append_format(&target, "&%s=", field);
         if (json_is_boolean(value))
             bytes_append_text(&target, json_is_true(value) ? "true" : "false");
+        if (json_is_object(value))
+            bytes_append_format(&target, "%lld,%lld", number_in(value, "requests"),
+                                number_in(value, "bytes"));
         const char *separator = strcmp(field, "identities") == 0 ? "%0A" : ",";
         for (size_t i = 0; i < json_array_size(value); i++) {
             bytes_append_text(&target, i > 0 ? separator : "");
@@ -276,6 +288,7 @@ static enum err apply_record(struct step_run *run, enum access_kind kind)
 {
     struct access_editor editor = access_editor_of(run->io, node_gateway(run->node));
     const json_t *fields = run->step->fields;
+    struct rate_limits limits = permissions_limits_in(fields);
     struct record_change change = {
         .name = name_of(run),
         .sets_disabled = json_object_get(fields, "disabled") != NULL,
@@ -283,6 +296,7 @@ static enum err apply_record(struct step_run *run, enum access_kind kind)
         .policies.replacement = json_object_get(fields, "policies"),
         .groups.replacement = json_object_get(fields, "groups"),
         .subjects = json_object_get(fields, "subjects"),
+        .limits = json_object_get(fields, "limits") != NULL ? &limits : NULL,
         .identities.replacement = json_object_get(fields, "identities"),
     };
     enum err err = access_record_change(&editor, kind, &change);

@@ -15,7 +15,7 @@ import urllib.parse
 import jwt
 from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import padding
-from protocol_matrix import DENIED, MISSING, OK, QUOTA, Adapter
+from protocol_matrix import DENIED, MISSING, OK, QUOTA, SLOW, Adapter
 from server import ACCESS_KEY, BINARY, SECRET_KEY
 
 LISTENER = ("--gcs-address", "127.0.0.1:0")
@@ -161,6 +161,8 @@ class GcsAdapter(Adapter):
     def _outcome(response):
         if response.status < 300:
             return OK
+        if response.status == 503:
+            return SLOW
         return QUOTA if b"quotaExceeded" in response.body else {401: DENIED, 403: DENIED, 404: MISSING}[response.status]
 
     def read(self, caller, bucket, key, expected):

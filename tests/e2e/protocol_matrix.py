@@ -12,13 +12,13 @@ from access_site import Caller, Request, Site, allow, deny
 from usage import set_quota
 from wire import Answer
 
-OK, DENIED, MISSING, QUOTA = "ok", "denied", "missing", "over quota"
+OK, DENIED, MISSING, QUOTA, SLOW = "ok", "denied", "missing", "over quota", "slow down"
 OLD, NEW = "old text", "new and longer text"
 KEYS = ["home/a", "home/b", "other/a"]  # which each case begins with
 
 
 class Adapter(abc.ABC):
-    """A client of one protocol. Each method returns OK, DENIED, MISSING or QUOTA, and fails on any other outcome.
+    """A client of one protocol. Each method returns OK, DENIED, MISSING, QUOTA or SLOW, and fails otherwise.
 
     `caller` has an access key and a user name (empty for root), or is None for an anonymous client.
     """
@@ -60,7 +60,7 @@ class S3Adapter(Adapter):
             assert expected is None or response.body.decode() == expected
             return OK
         codes = {"AccessDenied": DENIED, "InvalidAccessKeyId": DENIED, "NoSuchKey": MISSING, "QuotaExceeded": QUOTA}
-        return codes[response.code]
+        return SLOW if response.code == "SlowDown" else codes[response.code]
 
     def read(self, caller, bucket, key, expected):
         return self._outcome(caller, Request("GET", bucket, key), expected)

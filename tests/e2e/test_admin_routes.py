@@ -84,6 +84,7 @@ def populate(site, folder, url):
         "/access/user": {"name": NAME, "disabled": "true"},
         "/access/group": {"name": NAME, "disabled": "true"},
         "/buckets/quota": {"bucket": NAME, "bytes": "1000"},
+        "/limits": {"requests": "1000", "bytes": "none"},
         "/ranges/recover": {"id": "1", "accept_loss": "true"},
     }
     site.bodies = {
@@ -105,6 +106,7 @@ def state(site):
         get(site, f"/access/policy?name={NAME}"),
         get(site, f"/buckets/class?bucket={NAME}"),
         get(site, "/snapshots"),
+        get(site, "/limits/all"),
         get(site, "/replication"),
         get(site, f"/ranges/bucket?bucket={NAME}"),
         [pick(bucket, "bucket", "quota") for bucket in get(site, "/buckets/usage")["buckets"]],
@@ -256,6 +258,7 @@ def test_a_misspelled_name_creates_nothing_and_fails(site, unchanged):
         **{f"targets {verb} alcie": "status 404" for verb in ("update", "test", "purge", "remove")},
         "quota set alcie 1GiB": "no such bucket",
         "quota clear alcie": "no such bucket",
+        **{f"limits set {kind} alcie 5 none": f"no such {kind}" for kind in ("bucket", "user")},
         "buckets class alcie GLACIER": "no such bucket",
         f"buckets class {NAME} ALCIE": "no such class",
         "classes reset ALCIE": "no such class",

@@ -51,6 +51,20 @@ def test_only_the_changed_public_access_flags_are_saved(page, s3, bucket):
     assert {name for name, on in block.items() if on} == {"BlockPublicPolicy", "BlockPublicAcls"}
 
 
+def test_rate_limits_keep_the_change_of_another_administrator(page, admin, s3):
+    s3.create_bucket(Bucket="limited")
+    admin.ok("POST", "api/admin/access/user?name=limited")
+    for kind, path in (("bucket", ("buckets", "limited", "settings")), ("user", ("users", "limited"))):
+        page.go(*path)
+        page.shows("Unlimited")
+        page.click("Set rate limits")
+        page.fill({"Bandwidth in MiB per second": "1.5"})
+        admin.ok("POST", f"api/admin/limits?{kind}=limited&requests=700&bytes=none")
+        page.submit("Save")
+        page.shows("700 per second", "1.5 MiB per second")
+        assert admin.ok("GET", f"api/admin/limits?{kind}=limited")["bytes"] == 3 << 19
+
+
 def test_tags_quota_and_default_retention_report_conflicts_and_keep_other_changes(page, admin, s3):
     where = {"Bucket": "contended"}
     s3.create_bucket(**where, ObjectLockEnabledForBucket=True)

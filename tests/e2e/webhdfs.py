@@ -9,7 +9,7 @@ import re
 import ssl
 import urllib.parse
 
-from protocol_matrix import DENIED, MISSING, OK, QUOTA, Adapter
+from protocol_matrix import DENIED, MISSING, OK, QUOTA, SLOW, Adapter
 from server import ACCESS_KEY, SECRET_KEY
 
 LISTENER = ("--webhdfs-address", "127.0.0.1:0")
@@ -153,6 +153,8 @@ class WebHdfsAdapter(Adapter):
         if response.status < 300:
             assert response.outcome is not False and (expected is None or response.body.decode() == expected)
             return OK
+        if response.outcome == "RetriableException":
+            return SLOW
         refusal = "AccessControlException" if caller else "SecurityException"
         return {refusal: DENIED, "FileNotFoundException": MISSING, "DSQuotaExceededException": QUOTA}[response.outcome]
 

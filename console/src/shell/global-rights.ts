@@ -20,6 +20,7 @@ const GLOBAL_ACTIONS = {
   rebalance: "admin:Rebalance",
   configure: "admin:ConfigUpdate",
   dataUsage: "admin:DataUsageInfo",
+  getQuota: "admin:GetBucketQuota",
   setQuota: "admin:SetBucketQuota",
   listTargets: "admin:ListNotificationTargets",
   setTarget: "admin:SetNotificationTarget",

@@ -49,9 +49,10 @@ struct record_change {
     bool must_exist; /* otherwise a missing record is created */
     bool sets_disabled, is_disabled;
     struct list_change policies;
-    struct list_change groups;     /* of a user */
-    const json_t *subjects;        /* likewise; replaces them */
-    struct list_change identities; /* of a group */
+    struct list_change groups;        /* of a user */
+    const json_t *subjects;           /* likewise; replaces them */
+    const struct rate_limits *limits; /* likewise */
+    struct list_change identities;    /* of a group */
 };
 /* `kind` is ACCESS_USER or ACCESS_GROUP. A concurrent change is never overwritten. */
 enum err access_record_change(struct access_editor *editor, enum access_kind kind,

@@ -38,7 +38,7 @@ struct bucket_setting {
                               const struct setting_conflict **conflict);
 };
 /* The shared settings come first, in the order in which a standby applies them. */
-enum { SHARED_SETTING_COUNT = 14 };
+enum { SHARED_SETTING_COUNT = 15 };
 extern const struct bucket_setting BUCKET_SETTINGS[];
 /* The row of a kind that users set directly. */
 const struct bucket_setting *bucket_setting_of(enum bucket_config_kind kind);

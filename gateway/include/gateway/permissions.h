@@ -4,6 +4,7 @@
  * [NAME...], "subjects": [PATTERN...], "disabled": true, "id": NUMBER}, of a group {"policies":
  * [NAME...], "disabled": true}, of a policy the document. The id tells a user from earlier ones of
  * the same name; it is absent, and counts as 0, for users created below feature level 5.
+ * Users can also have "limits": {"requests": NUMBER, "bytes": NUMBER}, each of them optional.
  * Groups can also have "identities": [PATTERN...] (gateway/external_identity.h). */
 #pragma once
 #include "base/own.h"
@@ -21,6 +22,7 @@ bool permissions_name_is_valid(struct slice name);
 bool permissions_policy_name_is_valid(struct slice name);
 #define PERMISSIONS_POLICY_NAME_RULE "1 to 128 bytes of text without commas or outer spaces"
 
+struct json_t;
 struct permissions;
 
 /* Of `user`; a name that no record has counts as no policy. ERR_NOT_FOUND: no such user, or one
@@ -43,6 +45,10 @@ enum err permissions_provide_policy(struct io *io, struct meta_client *meta, str
 
 /* The id of the user. Credentials that carry another id belong to a removed user. */
 uint64_t permissions_user_id(const struct permissions *permissions);
+
+struct rate_limits permissions_limits(const struct permissions *permissions);
+/* Those in the record of a user, which may be NULL. */
+struct rate_limits permissions_limits_in(const struct json_t *record);
 
 /* The values of the ldap: and jwt: keys (gateway/auth/identity_claims.h), of which a local user has
  * none. NULL: all are unknown. */

@@ -285,6 +285,11 @@ struct write_conditions {
     bool bypass; /* a deletion may break a lock of LOCK_GOVERNANCE */
 };
 
+/* Of a bucket or a user, per second and host; 0: no limit. See meta/rate_limits.h. */
+struct rate_limits {
+    uint64_t requests, bytes;
+};
+
 struct bucket {
     uint64_t id;
     uint64_t created_ms;
@@ -294,11 +299,12 @@ struct bucket {
     char region[65];                           /* LocationConstraint as given, may be empty */
     bool has_policy, has_lifecycle, has_quota; /* when it was found */
     bool has_encryption;                       /* likewise */
-    bool reports_reads;    /* likewise: a notification rule asks for the events of reads */
-    uint8_t default_class; /* likewise: of objects that are written without a storage class */
-    bool is_read_only;     /* likewise: it has BUCKET_CONFIG_READ_ONLY */
-    uint64_t generation;   /* likewise: for meta_client_set_generation; 0 most of the time */
-    uint64_t snapshot;     /* it was found by the alias of the snapshot with this generation */
+    bool reports_reads;        /* likewise: a notification rule asks for the events of reads */
+    uint8_t default_class;     /* likewise: of objects that are written without a storage class */
+    bool is_read_only;         /* likewise: it has BUCKET_CONFIG_READ_ONLY */
+    uint64_t generation;       /* likewise: for meta_client_set_generation; 0 most of the time */
+    struct rate_limits limits; /* likewise */
+    uint64_t snapshot;         /* it was found by the alias of the snapshot with this generation */
 };
 
 /* What may be set for a bucket, one value of each kind, in the gateway's encoding. Numbers are
@@ -328,8 +334,9 @@ enum bucket_config_kind {
     BUCKET_CONFIG_READ_ONLY = 19,   /* one byte, 1: only replication changes its objects */
     BUCKET_CONFIG_RESTORE = 20,     /* exists while a snapshot is being restored */
     BUCKET_CONFIG_SLASHES = 21,     /* one byte: enum slash_rule; feature level 13 */
+    BUCKET_CONFIG_LIMITS = 22,      /* meta/rate_limits.h; likewise */
 };
-enum { BUCKET_CONFIG_KIND_MAX = BUCKET_CONFIG_SLASHES };
+enum { BUCKET_CONFIG_KIND_MAX = BUCKET_CONFIG_LIMITS };
 
 /* What new versions of a bucket with object lock get. */
 struct lock_default {

@@ -14,6 +14,7 @@ import { Card, Facts, Page } from "../../ui/layout";
 import { Menu } from "../../ui/menu";
 import { Badge } from "../../ui/notice";
 import { toast, toastError } from "../../ui/toast";
+import { LimitsCard } from "../limits-card";
 import { KeysCard } from "./keys-card";
 import { Names } from "./shared";
 import { UserDialog } from "./user-dialog";
@@ -109,6 +110,7 @@ export function UserPage(props: Props) {
         />
       </Card>
       <KeysCard user={user.name} />
+      <LimitsCard kind="user" name={user.name} />
     </Page>
   );
 }

@@ -3,6 +3,7 @@ import { deleteBucket, setVersioning, type Versioning } from "../../api/buckets"
 import { useRights } from "../../api/permissions";
 import { navigate } from "../../lib/router";
 import { useAction } from "../../lib/use-action";
+import { useGlobalRights } from "../../shell/global-rights";
 import { Button } from "../../ui/button";
 import { FormDialog, openDialog } from "../../ui/dialog";
 import { TextField } from "../../ui/fields";
@@ -10,6 +11,7 @@ import { Card } from "../../ui/layout";
 import { ErrorNotice } from "../../ui/notice";
 import { toast } from "../../ui/toast";
 import type { BucketProps } from "../buckets/bucket-state";
+import { LimitsCard } from "../limits-card";
 import { BUCKETS_CRUMB } from "../links";
 import { DeleteDialog } from "../objects/delete-dialog";
 import { keyIn } from "../objects/use-listing";
@@ -93,6 +95,7 @@ function EmptyBucketCard({ bucket, state, reload }: BucketProps) {
 
 export function GeneralTab(props: BucketProps) {
   const { bucket, state } = props;
+  const may = useGlobalRights();
   const remove = (
     <Button variant="danger" onClick={() => openDialog(<DeleteBucketDialog bucket={bucket} />)}>
       Delete bucket
@@ -101,6 +104,7 @@ export function GeneralTab(props: BucketProps) {
   return (
     <div class="stack">
       {props.usage && <QuotaCard of={props.usage} reload={props.reload} />}
+      {may.getQuota && <LimitsCard kind="bucket" name={bucket} />}
       {state.may.listUploads && <UploadsCard {...props} />}
       {state.may.getVersioning && <VersioningCard {...props} />}
       {state.may.getLock && <LockCard {...props} />}

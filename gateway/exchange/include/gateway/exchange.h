@@ -57,6 +57,14 @@ struct exchange_transport {
     bool (*should_end)(struct exchange *exchange);
 };
 
+/* Limits the rate at which the bodies of an exchange are received and sent. */
+struct exchange_pacer {
+    /* Count `bytes`, and advance `ready_ns` to the time at which the rate allows them. */
+    void (*charge)(struct io *io, struct exchange_pacer *pacer, size_t bytes);
+    uint64_t ready_ns;
+    size_t piece_bytes; /* to transfer at once, so that the pauses are short */
+};
+
 struct exchange {
     const struct exchange_transport *transport;
     struct s3_head head;
@@ -67,6 +75,7 @@ struct exchange {
     uint64_t request_id; /* unique in the process; x-amz-request-id is its hex form */
     uint64_t started_ns;
     uint64_t body_bytes_read;
+    struct exchange_pacer *pacer; /* NULL: no limit */
 
     /* The answer, filled by the handler before exchange_respond or exchange_begin. */
     unsigned status;

@@ -1,0 +1,86 @@
+/* See admin_limits_command.h. */
+#include "admin_limits_command.h"
+
+#include "base/mem.h"
+#include "meta/rate_limits.h"
+#include "table.h"
+
+#include <inttypes.h>
+#include <string.h>
+
+static void add_row(struct table *table, const json_t *entry)
+{
+    char size[TABLE_SIZE_BYTES];
+    const char *kind = json_string_value(json_object_get(entry, "kind"));
+    const char *name = json_string_value(json_object_get(entry, "name"));
+    uint64_t requests = (uint64_t)json_integer_value(json_object_get(entry, "requests"));
+    uint64_t bytes = (uint64_t)json_integer_value(json_object_get(entry, "bytes"));
+    table_add(table, "%s", kind != NULL ? kind : "-");
+    table_add(table, "%s", name != NULL ? name : "-");
+    if (requests != 0)
+        table_add(table, "%" PRIu64 "/s", requests);
+    else
+        table_add(table, "unlimited");
+    if (bytes != 0)
+        table_add(table, "%s/s", table_size(bytes, size));
+    else
+        table_add(table, "unlimited");
+}
+
+int admin_print_limits(const json_t *answer, FILE *out)
+{
+    static const char *const headings[] = {"KIND", "NAME", "REQUESTS", "BANDWIDTH"};
+    const json_t *entries = json_object_get(answer, "limits");
+    if (entries != NULL && json_array_size(entries) == 0) {
+        fputs("no bucket or user has a rate limit\n", out);
+        return 0;
+    }
+    AUTO_VALUE(table) table = {.columns = sizeof headings / sizeof headings[0]};
+    for (unsigned i = 0; i < table.columns; i++)
+        table_add(&table, "%s", headings[i]);
+    if (entries == NULL)
+        add_row(&table, answer);
+    for (size_t i = 0; i < json_array_size(entries); i++)
+        add_row(&table, json_array_get(entries, i));
+    table_print(&table, out);
+    return 0;
+}
+
+/* The value of the parameter for `word`, which the caller frees. NULL after a complaint. */
+static char *parameter_of(const char *word, bool (*parse)(const char *, uint64_t *),
+                          const char *rule)
+{
+    uint64_t limit = 0;
+    if (strcmp(word, "none") == 0)
+        return mem_format("none");
+    if (parse(word, &limit))
+        return mem_format("%" PRIu64, limit);
+    fputs("shale: cannot set the limit to '", stderr);
+    admin_print_text(stderr, word);
+    fprintf(stderr, "': specify %s, or none\n", rule);
+    return NULL;
+}
+
+int admin_limits(struct admin_run *run)
+{
+    const char *kind = run->words[2];
+    const char *name = run->words[3];
+    if (strcmp(kind, "bucket") != 0 && strcmp(kind, "user") != 0) {
+        run->usage_error = "the first operand must be `bucket` or `user`";
+        return ADMIN_USAGE;
+    }
+    if (strcmp(run->words[1], "show") == 0) {
+        AUTO_STRING url = ADMIN_URL("/limits", kind, name);
+        return admin_get(run, url, admin_print_limits);
+    }
+    bool sets = strcmp(run->words[1], "set") == 0;
+    AUTO_STRING requests =
+        parameter_of(sets ? run->words[4] : "none", rate_requests_parse, RATE_REQUESTS_RULE);
+    AUTO_STRING bytes =
+        parameter_of(sets ? run->words[5] : "none", rate_bytes_parse, RATE_BYTES_RULE);
+    run->usage_reported = requests == NULL || bytes == NULL;
+    if (run->usage_reported)
+        return ADMIN_USAGE;
+    AUTO_STRING url = ADMIN_URL("/limits", kind, name, "requests", requests, "bytes", bytes);
+    return admin_post(run, url, admin_print_limits);
+}

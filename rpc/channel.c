@@ -32,6 +32,7 @@ struct connection {
     struct link *link;
     struct greeting greeting;
     struct receiver receiver;
+    struct stream_loss counted; /* in the peer's totals */
 };
 
 static void connection_free(struct connection *connection)
@@ -128,13 +129,28 @@ static void note_pong(struct channel *channel, const struct frame *frame, uint64
     if (frame->call_id == 0 || frame->call_id > now_ns)
         return;
     channel->pinged_ns = frame->call_id;
+    atomic_store(&channel->peer->round_trip_ns, now_ns);
     atomic_store(&channel->peer->latency_ns, now_ns - frame->call_id);
+}
+
+static void count_losses(struct connection *connection)
+{
+    struct rpc_peer *peer = connection->channel->peer;
+    struct stream_loss loss = link_get_loss(connection->link);
+    int32_t sent = (int32_t)(loss.sent - connection->counted.sent);
+    int32_t lost = (int32_t)(loss.lost - connection->counted.lost);
+    (void)atomic_fetch_add(&peer->segments, sent > 0 ? (uint64_t)sent : 0);
+    (void)atomic_fetch_add(&peer->lost_segments, lost > 0 ? (uint64_t)lost : 0);
+    connection->counted = loss;
 }
 
 /* A sender whose queue never empties sends no ping, which has the same effect as a late one. */
 static void note_congestion(struct channel *channel, uint64_t heard_ns)
 {
-    if (channel->class != RPC_BULK || heard_ns < channel->pinged_ns + PONG_LATE_NS)
+    if (heard_ns < channel->pinged_ns + PONG_LATE_NS)
+        return;
+    (void)atomic_fetch_add(&channel->peer->late_pongs, 1);
+    if (channel->class != RPC_BULK)
         return;
     channel->congested_ns = heard_ns;
     atomic_store(&channel->peer->congested_until_ns, heard_ns + CONGESTION_NS);
@@ -147,7 +163,12 @@ static enum err read_frame(struct io *io, struct connection *connection)
     struct buf_pool *pool = channel->class == RPC_CONSENSUS ? NULL : peer->rpc->pool;
     struct frame frame;
     TRY(receiver_frame(io, &connection->receiver, &frame));
-    atomic_store(&peer->heard_ns, connection->receiver.heard_ns);
+    if (!channel->is_for_tests)
+        atomic_store(&peer->heard_ns, connection->receiver.heard_ns);
+    /* Only after a round trip, so that a blocked connection does not count as a lossy one. */
+    if (frame.call_id != 0 && (frame.type == FRAME_PONG || channel->is_for_tests))
+        count_losses(connection);
+    rpc_count_body(peer->rpc, frame.body_bytes);
     note_congestion(channel, connection->receiver.heard_ns);
     switch (frame.type) {
     case FRAME_ANSWER:
@@ -189,6 +210,7 @@ static enum err converse(struct io *io, struct connection *connection)
     connection->receiver.silence_ns = SILENCE_NS;
     uint64_t used_ns = io_now_ns(io);
     channel->pinged_ns = used_ns;
+    atomic_store(&channel->peer->round_trip_ns, used_ns);
     while (result == OK && channel->state == CHANNEL_UP) {
         result = read_frame(io, connection);
         if (result == OK && is_idle(channel, connection->receiver.heard_ns, &used_ns))
@@ -241,17 +263,18 @@ static void drive(struct io *io, void *argument)
     AUTO(connection) connection = NULL;
     AUTO_VALUE(bytes) refusal = {.max = RPC_REASON_BYTES_MAX};
     enum err result = open(io, channel, &connection, &refusal);
-    if (result != ERR_CANCELED)
+    bool counts = !channel->is_for_tests;
+    if (counts && result != ERR_CANCELED)
         note_connect(peer, result, &refusal);
     uint64_t up_ns = io_now_ns(io);
     if (result == OK) {
         channel->state = CHANNEL_UP;
-        (void)atomic_fetch_add(&peer->connections, 1);
+        (void)atomic_fetch_add(&peer->connections, counts);
         result = converse(io, connection);
-        (void)atomic_fetch_sub(&peer->connections, 1);
+        (void)atomic_fetch_sub(&peer->connections, counts);
     }
     if (result != OK && result != ERR_CANCELED)
-        (void)atomic_fetch_add(&peer->failures, 1);
+        (void)atomic_fetch_add(&peer->failures, counts);
     back_off(io, channel, channel->state != CHANNEL_CONNECTING ? io_now_ns(io) - up_ns : 0);
     channel->state = CHANNEL_DOWN;
     sender_deinit(&channel->sender);
@@ -307,6 +330,7 @@ static void put(struct io *io, struct channel *channel, const struct call *call,
                           .call_id = call != NULL ? call->id : 0};
     struct outgoing *outgoing = outgoing_new(&frame, request->head, request->body);
     outgoing->deadline_ns = io_deadline(io);
+    rpc_count_body(channel->peer->rpc, request->body.bytes);
     if (call != NULL && call->awaits_send)
         outgoing->calls = &channel->calls;
     sender_put(io, &channel->sender, outgoing);

@@ -17,6 +17,7 @@ struct channel {
     struct fiber_group users; /* fibers in it: callers, the driver, the one that sends */
     struct signal went_down;
     bool closing;
+    bool is_for_tests;     /* it does not count in struct rpc_peer_state */
     bool was_used;         /* since the driver last looked */
     unsigned failures;     /* in a row */
     uint64_t pinged_ns;    /* when the last ping that was answered left */

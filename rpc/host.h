@@ -42,11 +42,18 @@ struct rpc {
     struct stream_listener *listener;
     struct io *io; /* that opened the listener */
     _Atomic unsigned peer_count;
+    _Atomic uint64_t body_bytes, link_warning; /* rpc/link_quality.h */
     _Atomic bool closes_idle;
     bool stopped;
     unsigned reactor_count;
     struct service services[];
 };
+
+static inline void rpc_count_body(struct rpc *rpc, size_t bytes)
+{
+    if (bytes > 0)
+        (void)atomic_fetch_add_explicit(&rpc->body_bytes, bytes, memory_order_relaxed);
+}
 
 /* serve.c: accept and serve on this reactor. ERR_BUSY. */
 enum err service_start(struct io *io, struct service *service);

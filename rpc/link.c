@@ -49,6 +49,11 @@ void link_end(struct io *io, struct link *link)
     stream_end(io, link->stream);
 }
 
+struct stream_loss link_get_loss(const struct link *link)
+{
+    return stream_get_loss(link->stream);
+}
+
 /* --- TLS --- */
 
 /* Send and empty `wire`. */

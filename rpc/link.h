@@ -4,7 +4,7 @@
 #pragma once
 #include "base/own.h"
 #include "rpc/rpc.h"
-#include "runtime/stream.h"
+#include "runtime/stream_loss.h"
 #include "tls.h"
 
 struct link;
@@ -27,6 +27,7 @@ enum err link_receive(struct io *io, struct link *link, void *out, size_t bytes_
                       size_t *out_bytes);
 /* The public key that the other side proved; zeros without TLS. */
 const uint8_t *link_peer_key(const struct link *link);
+struct stream_loss link_get_loss(const struct link *link);
 /* For logs. */
 const char *link_peer_address(const struct link *link);
 /* Waits of other fibers on it return ERR_CLOSED. */

@@ -18,10 +18,12 @@ struct rpc_peer *rpc_peer_new(struct io *io, struct rpc *rpc, const char *addres
     int result = pthread_mutex_init(&peer->mutex, NULL);
     assert(result == 0);
     rpc_peer_set_address(peer, address);
-    for (unsigned i = 0; i < count; i++)
+    for (unsigned i = 0; i < count; i++) {
         for (unsigned j = 0; j < CHANNEL_COUNT; j++)
             channel_init(&peer->reactors[i].of[j], peer,
-                         j == RPC_CONSENSUS ? RPC_CONSENSUS : RPC_BULK);
+                         j == RPC_BULK || j == CHANNEL_READS ? RPC_BULK : RPC_CONSENSUS);
+        peer->reactors[i].of[CHANNEL_TESTS].is_for_tests = true;
+    }
     (void)atomic_fetch_add(&rpc->peer_count, 1);
     return peer;
 }

@@ -3,8 +3,9 @@
 #include "channel.h"
 
 /* One for each class, and one of RPC_BULK for calls with `into`. Each connection then carries long
- * bodies in one direction only, so reads and writes do not queue behind each other. */
-enum { CHANNEL_READS = RPC_CLASS_COUNT, CHANNEL_COUNT };
+ * bodies in one direction only, so reads and writes do not queue behind each other. The last is
+ * for rpc_peer_test_link. */
+enum { CHANNEL_READS = RPC_CLASS_COUNT, CHANNEL_TESTS, CHANNEL_COUNT };
 
 struct reactor_channels {
     struct channel of[CHANNEL_COUNT];
@@ -15,6 +16,8 @@ struct rpc_peer {
     bool is_quiet;
     _Atomic unsigned connections;
     _Atomic uint64_t latency_ns, heard_ns, failures, dropped;
+    _Atomic uint64_t segments, lost_segments, late_pongs;
+    _Atomic uint64_t round_trip_ns; /* when a handshake or a ping last completed */
     _Atomic uint64_t congested_until_ns;
     _Atomic uint64_t hint_version; /* +1 with each new hint */
     _Atomic bool prefers_hint;     /* try the hint before the address */

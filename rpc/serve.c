@@ -113,6 +113,7 @@ static void handle(struct io *io, void *argument)
         result = FAIL(ERR_LIMIT, "response is too long kind=%u", request->frame.kind);
     else
         answer(io, served, &request->frame, FRAME_ANSWER, result, &reply);
+    rpc_count_body(served->service->rpc, request->body.bytes + reply.body.bytes);
     struct load *load = load_of(served, &request->frame);
     load->count--;
     load->body_bytes -= request->frame.body_bytes;

@@ -4,7 +4,7 @@ shale_library(runtime
             budget.c fan_out.c task.c visit.c wall_clock.c
     HEADERS runtime/histogram.h runtime/io.h runtime/lane.h runtime/metrics.h runtime/stream.h
             runtime/metric_range.h runtime/reactor_roles.h runtime/lane_pool.h runtime/visit.h
-            runtime/stream_move.h
+            runtime/stream_move.h runtime/stream_loss.h
             runtime/sync.h runtime/task.h runtime/wall_clock.h runtime/boot_clock.h
             runtime/budget.h runtime/deadline.h runtime/fan_out.h
     USES PkgConfig::CRYPTO Threads::Threads

@@ -295,6 +295,11 @@ const char *stream_peer(const struct stream *stream)
     return stream->peer;
 }
 
+struct stream_loss stream_get_loss(struct stream *stream)
+{
+    return backend_of(stream->io)->get_loss(stream);
+}
+
 void stream_end(struct io *io, struct stream *stream)
 {
     assert(stream->io == io);

@@ -6,6 +6,7 @@
 #pragma once
 #include "inet.h"
 #include "runtime/stream.h"
+#include "runtime/stream_loss.h"
 #include <stdatomic.h>
 
 /* A peer that neither answers nor reads for so long is gone: the stream is closed. Longer than any
@@ -56,6 +57,7 @@ struct stream_backend {
     /* Release and acquire what the stream has on the reactor stream->io. */
     void (*detach)(struct stream *stream);
     enum err (*attach)(struct stream *stream);
+    struct stream_loss (*get_loss)(struct stream *stream);
     void (*end)(struct stream *stream);
     /* Ended already. */
     void (*free)(struct stream *stream);

@@ -6,7 +6,7 @@
 #include "stream_backend.h"
 #include <assert.h>
 #include <errno.h>
-#include <netinet/tcp.h>
+#include <linux/tcp.h>
 #include <poll.h>
 #include <sys/socket.h>
 #include <sys/uio.h>
@@ -325,6 +325,17 @@ static enum err tcp_accept(struct io *io, struct stream_listener *listener,
     return OK;
 }
 
+static struct stream_loss tcp_get_loss(struct stream *stream)
+{
+    struct tcp_info info = {0};
+    socklen_t bytes = sizeof info;
+    if (getsockopt(tcp_stream_of(stream)->fd, IPPROTO_TCP, TCP_INFO, &info, &bytes) != 0 ||
+        bytes <= offsetof(struct tcp_info, tcpi_dsack_dups))
+        return (struct stream_loss){0};
+    return (struct stream_loss){.sent = info.tcpi_data_segs_out,
+                                .lost = info.tcpi_total_retrans - info.tcpi_dsack_dups};
+}
+
 const struct stream_backend tcp_streams = {
     .listen = tcp_listen,
     .accept = tcp_accept,
@@ -337,6 +348,7 @@ const struct stream_backend tcp_streams = {
     .wait = tcp_wait,
     .detach = tcp_detach,
     .attach = tcp_attach,
+    .get_loss = tcp_get_loss,
     .end = tcp_end,
     .free = tcp_free,
 };

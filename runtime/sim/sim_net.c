@@ -11,6 +11,7 @@
 #define SILENCE_NS_MAX (STREAM_SILENCE_MS_MAX * IO_NS_PER_MS)
 #define CUT_NS_MAX (2 * SILENCE_NS_MAX)
 #define CLOG_NS_MAX (2 * IO_NS_PER_S)
+#define RETRANSMIT_NS (200 * IO_NS_PER_MS)
 #define ANSWER_AGAIN_NS IO_NS_PER_S /* to who found a listener without room */
 
 enum {
@@ -115,6 +116,15 @@ static bool is_cut(struct sim_end *from)
     return way_of(from)->cut_until_ns > sim_of(from)->now_ns || other_of(from)->machine->is_dark;
 }
 
+static bool is_stuck_on_large_packet(struct sim_end *from)
+{
+    if (!way_of(from)->defects.drops_large_packets || list_empty(&from->queue))
+        return false;
+    const struct sim_packet *first =
+        CONTAINER_OF(list_first(&from->queue), struct sim_packet, node);
+    return first->kind == PACKET_DATA && first->bytes > SIM_SEGMENT_BYTES;
+}
+
 uint64_t sim_net_latency(struct sim *sim)
 {
     uint64_t min = sim->options.net_ns_min != 0 ? sim->options.net_ns_min : LATENCY_NS_MIN_DEFAULT;
@@ -143,7 +153,7 @@ static void plan(struct sim_end *end)
     uint64_t next_ns = first->due_ns;
     if (end->waiting_since_ns != 0) {
         next_ns = way_of(end)->cut_until_ns;
-        if (other_of(end)->machine->is_dark || next_ns == IO_NEVER)
+        if (other_of(end)->machine->is_dark || next_ns == IO_NEVER || is_stuck_on_large_packet(end))
             return;
         next_ns = next_ns > now_ns ? next_ns : now_ns;
         next_ns += sim_random_below(random_of(end), next_ns - end->waiting_since_ns + 1);
@@ -170,6 +180,27 @@ static void clear(struct list *packets)
 
 static void draw_faults(struct sim_end *end);
 
+/* Returns the delay. Later segments reveal a loss at once; that of the last one, or of a
+ * retransmission, waits for a timer that doubles. */
+static uint64_t draw_losses(struct sim_end *end, size_t bytes)
+{
+    enum { LOSSES_MAX = 3 }; /* of one segment */
+    uint32_t segments = (uint32_t)((bytes + SIM_SEGMENT_BYTES - 1) / SIM_SEGMENT_BYTES);
+    uint32_t loss_ppm = way_of(end)->defects.loss_ppm;
+    uint64_t delay_ns = 0;
+    end->loss.sent += segments;
+    for (uint32_t i = 0; loss_ppm > 0 && i < segments; i++) {
+        uint64_t timer_ns = i + 1 == segments ? RETRANSMIT_NS : 0;
+        for (unsigned j = 0; j < LOSSES_MAX && sim_random_hits(random_of(end), loss_ppm); j++) {
+            end->loss.sent++;
+            end->loss.lost++;
+            delay_ns += timer_ns;
+            timer_ns = timer_ns == 0 ? RETRANSMIT_NS : 2 * timer_ns;
+        }
+    }
+    return delay_ns;
+}
+
 void sim_end_send(struct sim_end *end, struct sim_packet *packet)
 {
     struct sim *sim = sim_of(end);
@@ -180,7 +211,11 @@ void sim_end_send(struct sim_end *end, struct sim_packet *packet)
     if (end->machine != other_of(end)->machine)
         due_ns += sim->network_model.round_trip_ns / 2;
     if (packet->kind == PACKET_DATA) {
-        due_ns += packet->bytes * NS_PER_KIB / 1024;
+        due_ns += packet->bytes * NS_PER_KIB / 1024 + draw_losses(end, packet->bytes);
+        uint64_t bytes_per_s = way_of(end)->defects.bytes_per_s;
+        if (bytes_per_s > 0)
+            due_ns = (due_ns > end->last_due_ns ? due_ns : end->last_due_ns) +
+                     packet->bytes * IO_NS_PER_S / bytes_per_s;
         sim->totals.sends++;
         sim->totals.bytes_sent += packet->bytes;
     }
@@ -396,7 +431,7 @@ void sim_net_arrive(struct sim_end *from)
     if (from->event_ns <= sim_of(from)->now_ns) { /* else another event took its place */
         if (list_empty(&from->queue)) {
             /* dropped meanwhile */
-        } else if (is_cut(from)) {
+        } else if (is_cut(from) || is_stuck_on_large_packet(from)) {
             hold(from);
         } else if (waits_for_turn(from)) {
             from->waiting_since_ns = 0;
@@ -423,7 +458,7 @@ static bool is_silent(struct sim_end *end)
 {
     struct sim_end *other = other_of(end);
     return (other->state == END_GONE && list_empty(&other->queue)) || was_cut_long(end) ||
-           was_cut_long(other);
+           was_cut_long(other) || is_stuck_on_large_packet(end);
 }
 
 void sim_net_check_silence(struct sim_end *end)
@@ -586,6 +621,13 @@ void sim_set_link(struct sim_machine *from, struct sim_machine *to, const struct
                 set_way(a, b, link);
         }
     }
+}
+
+void sim_set_link_defects(struct sim_machine *from, struct sim_machine *to,
+                          struct sim_link_defects defects)
+{
+    from->ways[to->index].defects = defects;
+    each_end_to(from, to, try_again);
 }
 
 static void reset_connection(struct sim_end *end)

@@ -10,6 +10,7 @@
 #pragma once
 #include "base/bytes.h"
 #include "base/list.h"
+#include "runtime/sim_defects.h"
 #include "runtime/sync.h"
 #include "sim_random.h"
 #include "stream_backend.h"
@@ -60,6 +61,7 @@ struct sim_end {
     uint64_t received_bytes;
     uint64_t taken_bytes; /* by the program, not told yet */
     bool peer_ended;
+    struct stream_loss loss;
 };
 
 struct sim_connection {
@@ -81,6 +83,7 @@ struct sim_way {
     uint64_t cut_since_ns;
     uint64_t cut_until_ns; /* not after now: it is open */
     uint64_t latency_ns;   /* added */
+    struct sim_link_defects defects;
 };
 
 struct sim_net {

@@ -312,6 +312,11 @@ static void sim_free_stream(struct stream *stream)
     mem_free(freed);
 }
 
+static struct stream_loss sim_get_loss(struct stream *stream)
+{
+    return end_of(stream)->loss;
+}
+
 const struct stream_backend sim_streams = {
     .listen = sim_listen,
     .accept = sim_accept,
@@ -324,6 +329,7 @@ const struct stream_backend sim_streams = {
     .wait = sim_wait,
     .detach = sim_detach,
     .attach = sim_attach,
+    .get_loss = sim_get_loss,
     .end = sim_end,
     .free = sim_free_stream,
 };

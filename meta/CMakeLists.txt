@@ -1,7 +1,7 @@
 shale_headers(meta_headers
     HEADERS meta/availability.h meta/backup.h meta/chunks.h meta/class_names.h meta/client.h
             meta/events.h meta/expire.h meta/features.h meta/gateways.h meta/group.h
-            meta/large_host.h
+            meta/large_host.h meta/slow_replicas.h
             meta/incarnation.h meta/key_options.h meta/offline.h meta/quota.h meta/recovery.h
             meta/reencode.h meta/relocate.h meta/removal.h meta/server.h meta/settings.h
             meta/bucket_create.h meta/secrets.h meta/site_fence.h

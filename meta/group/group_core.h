@@ -10,6 +10,7 @@
 #pragma once
 #include "base/list.h"
 #include "meta/group.h"
+#include "meta/slow_replicas.h"
 #include "meta/voters.h"
 #include "runtime/sync.h"
 #include "server_calls.h"
@@ -100,6 +101,7 @@ struct group_forward {
     uint64_t leader_index; /* meanwhile, the last read index */
     uint64_t awaited_index, awaited_since_ns; /* for group_query_watch_replica */
     uint64_t stalled_index; /* queries go to the leader until the replica has applied it */
+    bool was_current;       /* a replica here has kept up with a leader since the start */
     bool stopped;
     bool leader_responds; /* to the last request for a read index or point reads */
     struct fiber_group fibers;
@@ -127,6 +129,7 @@ struct group_summary {
     bool leads;
     uint64_t led_ns;                      /* when a leader was last known; only with other hosts */
     uint64_t running[GROUP_REPLICAS_MAX]; /* ids of the replicas here, and then zeros */
+    struct slow_replica slow_replica;
 };
 
 struct meta_group {
@@ -185,6 +188,14 @@ struct meta_group {
     enum replica_space quorum_space; /* of the followers that the leader here needs to commit */
     uint64_t full_log_refusals;
     _Atomic uint32_t feature_level; /* in the root: the cluster has at least this one */
+    _Atomic uint64_t avoided_hosts[META_AVOIDED_HOSTS_MAX]; /* in the root */
+    _Atomic bool yields_ranges;                             /* likewise */
+    struct {
+        uint64_t term, ticked_ns; /* of the last tick of a leader here */
+        uint64_t punctual_ns;     /* when a tick last came in time */
+        uint32_t late_ticks;      /* since then */
+        uint64_t ignored_until_ns;
+    } stalls; /* group_slow.c */
     struct group_hash hashes[GROUP_HASHES_MAX];
 
     struct reconciler *reconciler; /* NULL: a single replica without drives */

@@ -73,6 +73,7 @@ static void publish(struct meta_group *group)
     bool serves =
         has_applied && holds_quorum(group, leader) && knows_no_later_term(group, leader->term);
     atomic_store(&group->serving, serves ? leader : find_reads_only(group));
+    group->forward.was_current |= has_applied;
     if (group_replica_leads(leader))
         leader->led_term = leader->term;
     atomic_store(&group->leading, group_replica_leads(leader) ? leader : NULL);

@@ -2,6 +2,7 @@
 #include "group_core.h"
 #include "group_hosts.h"
 #include "group_query.h"
+#include "group_slow.h"
 #include "group_space.h"
 #include "group_split.h"
 #include "group_voters.h"
@@ -70,6 +71,7 @@ static void on_leader_ticked(struct meta_server *server)
     group_assess_quorum_space(server);
     if (server->group->hosts != NULL && group_replica_is_full(server->group, server))
         (void)group_transfer_to_host_with_space(server); /* otherwise it stays the leader */
+    group_leave_slow_leader(server);
     if (server->group->hosts == NULL)
         compare_at_rest(server);
 }

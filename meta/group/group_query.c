@@ -5,6 +5,7 @@
 #include "group_hosts.h"
 #include "group_ranges.h"
 #include "group_reconcile.h"
+#include "group_space.h"
 #include "server_core.h"
 
 #include <assert.h>
@@ -46,15 +47,28 @@ static bool is_catching_up(const struct meta_group *group, const struct meta_ser
 void group_query_note_index(struct meta_group *group, uint64_t index)
 {
     const struct meta_server *reader = group_reader(group);
+    group->forward.was_current |= reader != NULL && reader->applied + GROUP_LAG_MAX >= index;
     group->forward.leader_index = index;
     if (reader != NULL)
         group->forward.replica_is_new = is_catching_up(group, reader);
 }
 
+/* A host that waits only for its own drive can serve through the leader. One that is full, cut off
+ * or still catching up after its start is not ready. */
+static bool waits_for_drive(const struct meta_group *group)
+{
+    const struct meta_server *reader = group_reader(group);
+    if (reader == NULL || !group_replica_has_space(reader))
+        return false;
+    bool has_backlog = !list_empty(&reader->writes) || reader->applied < reader->committed;
+    return reader->log_speed.slowness.holds || (group->forward.was_current && has_backlog);
+}
+
 static bool may_bypass(const struct meta_group *group, struct call *call)
 {
     const struct remote_query *remote = read_of(call)->remote;
-    return remote != NULL && (group->range != NULL || !remote->type->tests_root_replica);
+    return remote != NULL &&
+           (group->range != NULL || !remote->type->tests_root_replica || waits_for_drive(group));
 }
 
 void group_query_watch_replica(struct meta_server *server, uint64_t now_ns)

@@ -10,6 +10,7 @@
 #include "group_preference.h"
 #include "group_ranges.h"
 #include "group_reactor.h"
+#include "group_slow.h"
 #include "group_space.h"
 #include "group_split.h"
 #include "group_view.h"
@@ -189,6 +190,8 @@ static void look(struct io *io, const struct reconciler *r,
     group_mark_leaving(r->group, out);
     if (r->group->range != NULL)
         out->hints = r->group->range->hints;
+    if (group_avoids_host(r->group, out->hints.leader_host))
+        out->hints.leader_host = 0;
 }
 
 static void note_joined(struct reconciler *r, const struct raft_membership *membership)
@@ -220,7 +223,8 @@ static bool leads_better(const struct reconciler *r, const struct plan_view *vie
         return false;
     return group_drive_sheds(own) ||
            (own->rank == DRIVE_RANK_ORDINARY && drive->rank == DRIVE_RANK_PREFERRED &&
-            !drive->hangs && group_replica_has_space(drive->server));
+            !drive->hangs && group_replica_has_space(drive->server) &&
+            !group_voter_is_slow(r->group, voter));
 }
 
 static void leave_full_leader(const struct reconciler *r, const struct plan_view *view)

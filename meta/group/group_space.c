@@ -107,7 +107,7 @@ bool group_replica_is_full(const struct meta_group *group, const struct meta_ser
     return !group_replica_has_space(server);
 }
 
-static bool is_remote_with_space(const struct meta_server *leader, uint64_t voter)
+bool group_is_remote_with_space(const struct meta_server *leader, uint64_t voter)
 {
     const struct host_replica *reported = find_reported(leader->group, voter);
     return reported != NULL && !reported->full && group_keeps_up(leader, voter);
@@ -120,7 +120,7 @@ bool group_transfer_to_host_with_space(struct meta_server *leader)
     uint64_t now_ns = io_now_ns(leader->home);
     for (uint32_t i = 0; i < membership->voter_count; i++) {
         uint64_t voter = membership->voters[(leader->successor + i) % membership->voter_count];
-        if (!is_remote_with_space(leader, voter))
+        if (!group_is_remote_with_space(leader, voter))
             continue;
         if (now_ns >= leader->transfer_next_ns && !server_stalls_for_space(leader) &&
             raft_transfer_leader(leader->raft, voter) == OK) {

@@ -24,3 +24,5 @@ bool group_transfer_to_host_with_space(struct meta_server *leader);
 /* Whether `command` may be appended now. Only a Split is ever refused: ERR_NO_SPACE if a voter
  * could not create the child, ERR_UNSUPPORTED if the group has no drives. */
 enum err group_split_admit(const struct meta_server *leader, struct slice command);
+/* The voter is on another host that is online, has space, and keeps up. */
+bool group_is_remote_with_space(const struct meta_server *leader, uint64_t voter);

@@ -8,6 +8,7 @@
 #include "group_preference.h"
 #include "group_ranges.h"
 #include "group_reactor.h"
+#include "group_slow.h"
 #include "group_space.h"
 #include "meta/voters.h"
 #include "server_core.h"
@@ -150,6 +151,7 @@ void group_publish_summary(struct meta_group *group)
     if (group->reconciler == NULL)
         return;
     struct group_summary summary = {.leads = group_leads(group),
+                                    .slow_replica = group_find_slow_replica(group),
                                     .led_ns = group->hosts != NULL ? group->hosts->led_ns : 0};
     meta_group_voters(group, &summary.voters);
     for (uint32_t i = 0, count = 0; i < group->replica_count; i++) {

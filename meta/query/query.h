@@ -36,7 +36,7 @@ struct query_type {
     /* Each group answers about state of its own, such as its free list (client_query_at). */
     bool is_group_local;
     /* The answer tells whether this host's replica of the root works, so the query is not sent to
-     * the leader when that replica is stuck. */
+     * the leader when that replica is stuck, unless a slow drive is the cause. */
     bool tests_root_replica;
     /* The caller's point, which is not sent. The function and its result may be NULL. */
     struct meta_read_point *(*read_point)(const void *query);

@@ -2,6 +2,7 @@
 #include "base/bytes.h"
 #include "base/mem.h"
 #include "core.h"
+#include "raft/urgent_transfer.h"
 #include <assert.h>
 #include <inttypes.h>
 
@@ -668,6 +669,14 @@ enum err raft_transfer_leader(struct raft *raft, uint64_t target)
     raft->transfer_elapsed = 0;
     advance_transfer(raft, peer);
     return OK;
+}
+
+void raft_urge_transfer(struct raft *raft)
+{
+    assert(raft_is_transferring(raft));
+    const struct raft_peer *peer = raft_peer_find(raft, raft->transfer_target);
+    if (peer->match < raft->log.last_index && peer->next > raft->log.last_index)
+        raft_send(raft, (struct raft_message){.type = RAFT_TIMEOUT_NOW, .to = peer->id});
 }
 
 /* A new voter holds nearly the whole log, or the group could stand still while it catches up. */

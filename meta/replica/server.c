@@ -186,6 +186,22 @@ static void leave_hanging_log(struct meta_server *server, uint64_t now_ns)
     }
 }
 
+static void measure_log(struct meta_server *server, uint64_t now_ns)
+{
+    struct log_speed *speed = &server->log_speed;
+    bool was_slow = speed->slowness.holds;
+    struct raft_status status;
+    raft_status_get(server->raft, &status);
+    if (meta_log_is_starved(server->log)) /* a full drive is not a slow one */
+        speed->sequence = 0;
+    log_speed_update(speed, server->sequence_durable, status.commit_index, now_ns);
+    if (speed->slowness.holds && !was_slow)
+        log_warn("meta: a replica writes its log much more slowly than the others directory=%s",
+                 server->directory);
+    else if (was_slow && !speed->slowness.holds)
+        log_info("meta: a replica's log is no longer slow directory=%s", server->directory);
+}
+
 static void take_ticks(struct meta_server *server)
 {
     uint64_t now_ns = io_now_ns(server->home);
@@ -200,6 +216,7 @@ static void take_ticks(struct meta_server *server)
     server->owner->expire(server, now_ns);
     server_publish_claim(server);
     propose_tick(server, now_ns);
+    measure_log(server, now_ns);
     leave_hanging_log(server, now_ns);
     if (server->role == RAFT_LEADER)
         server->owner->leader_ticked(server);
@@ -245,6 +262,9 @@ static enum err act_write(struct meta_server *server, const struct raft_output *
     struct server_write *pending = mem_new(struct server_write);
     pending->token = output->token;
     pending->begun_ns = io_now_ns(server->home);
+    if (output->append_count > 0)
+        log_speed_note_write(&server->log_speed, output->token.sequence, output->token.last_index,
+                             pending->begun_ns);
     list_push_back(&server->writes, &pending->node);
     return meta_log_append(server->log, &write, &pending->ticket);
 }

@@ -11,6 +11,7 @@
 #include "entry.h"
 #include "hash_history.h"
 #include "log.h"
+#include "log_speed.h"
 #include "runtime/lane.h"
 #include "runtime/sync.h"
 #include "server_group.h"
@@ -69,6 +70,7 @@ struct meta_server {
     struct list held;     /* struct held_message that wait for a write */
     struct list received; /* struct held_message from peers */
     uint64_t sequence_durable;
+    struct log_speed log_speed;
     uint64_t tick_next_ns;
     uint64_t tick_entry_ns;
     uint64_t tick_index;  /* of the last Tick that it proposed */

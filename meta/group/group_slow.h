@@ -1,0 +1,11 @@
+/* The group's side of meta/slow_replicas.h. */
+#pragma once
+#include "group_core.h"
+
+/* Of this group alone. */
+struct slow_replica group_find_slow_replica(const struct meta_group *group);
+bool group_avoids_host(const struct meta_group *group, uint64_t host);
+/* Whether the voter, here or elsewhere, would delay every request as the leader. */
+bool group_voter_is_slow(const struct meta_group *group, uint64_t voter);
+/* On each tick of a leader: if it is slow, hand over to a voter that is not. */
+void group_leave_slow_leader(struct meta_server *leader);

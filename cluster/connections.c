@@ -5,14 +5,18 @@
 #include "base/mem.h"
 #include "monitors.h"
 #include "rpc/idle.h"
+#include "rpc/link_quality.h"
 #include "runtime/task.h"
+#include "sensors.h"
 #include <assert.h>
 #include <pthread.h>
+#include <stdio.h>
 
 /* In a large cluster a change passes through two hosts, so each looks twice as often. */
 enum { LOOK_MS = 500, LOOK_LARGE_MS = 250 };
 /* Both sides of a connection say something each second. */
 #define AWAY_NS (4 * IO_NS_PER_S)
+#define ONE_WAY_NS (3 * IO_NS_PER_S)
 
 struct route {
     struct rpc_peer *peer;
@@ -32,7 +36,8 @@ struct watched {
     uint64_t reported_ns;   /* when a monitor last reported it online; 0: not since it failed */
     uint64_t unobserved_ns; /* when this host last left it to the monitors */
     struct seen_listener seen;
-    bool is_heard; /* by this host, recently */
+    bool is_heard;    /* by this host, recently */
+    bool is_reported; /* online, in the current view of a monitor */
     struct gauge *gauge;
     struct histogram *round_trips;
 };
@@ -42,6 +47,7 @@ struct connections {
     struct metrics *metrics;
     struct io *home;
     struct monitors *monitors;
+    struct sensors *sensors;
     struct reporter reporter; /* its `listener` is changed under the mutex */
     listener_describe_fn *describe_listener;
     const void *listener_context;
@@ -105,6 +111,7 @@ static void observe(struct io *io, const struct connections *connections, struct
     struct host_state *state = &watched->state;
     struct monitors_report report = monitors_report(io, connections->monitors, state->node_id);
     watched->seen = report.seen;
+    watched->is_reported = report.online_ns != 0;
     /* Without any report, the last one bridges the time until this host has connected. */
     if (report.online_ns != 0 || report.offline)
         watched->reported_ns = report.online_ns;
@@ -134,6 +141,9 @@ static void look_at(struct io *io, struct watched *watched)
     if (here != state->here)
         state->since_ms = io_wall_ms(io);
     state->here = here;
+    state->is_cut_off = (!here || rpc_peer_one_way_ns(watched->peer) >= ONE_WAY_NS) &&
+                        watched->is_reported &&
+                        !slice_starts_with(slice_of_text(peer.trouble), SLICE_LITERAL("refused: "));
     state->latency_ns = peer.latency_ns;
     state->failures = peer.failures;
     memcpy(state->trouble, peer.trouble, sizeof state->trouble);
@@ -338,6 +348,49 @@ uint64_t connections_digest(struct io *io, const struct connections *connections
     return 0;
 }
 
+/* --- partial failures --- */
+
+void connections_announce_slow_replica(struct connections *connections, const char *directory)
+{
+    (void)snprintf(connections->reporter.symptoms.slow_replica, SYMPTOM_DIRECTORY_BYTES, "%s",
+                   directory); /* the caller has shortened it */
+}
+
+struct diagnosis *connections_diagnose(struct io *io, const struct connections *connections)
+{
+    const struct symptoms *own = &connections->reporter.symptoms;
+    if (symptoms_are_empty(own) && !monitors_have_symptoms(io, connections->monitors))
+        return NULL;
+    struct diagnosis *diagnosis = mem_new(struct diagnosis);
+    for (uint32_t i = 0; i < connections->watched_count; i++)
+        diagnosis->hosts[diagnosis->host_count++].node_id = connections->watched[i].state.node_id;
+    monitors_fill_symptoms(io, connections->monitors, diagnosis);
+    if (connections->own_node_id != 0)
+        diagnosis->hosts[diagnosis->host_count++] =
+            (struct host_diagnosis){.node_id = connections->own_node_id, .symptoms = *own};
+    diagnose(diagnosis);
+    return diagnosis;
+}
+
+bool connections_is_cut_off(const struct connections *connections, uint64_t node_id)
+{
+    for (uint32_t i = 0; i < connections->watched_count; i++) {
+        if (connections->watched[i].state.node_id == node_id)
+            return connections->watched[i].state.is_cut_off;
+    }
+    return false;
+}
+
+struct process_ids connections_list_blocked(const struct connections *connections)
+{
+    return sensors_list_blocked(connections->sensors);
+}
+
+bool connections_suspect_own_network(const struct connections *connections)
+{
+    return sensors_suspect_own_network(connections->sensors);
+}
+
 /* --- following the table --- */
 
 static void add_watched(struct io *io, struct connections *connections, const struct route *route)
@@ -387,6 +440,11 @@ static void watch_routes(struct io *io, struct connections *connections,
     connections->members_hash = routes->members_hash;
     pthread_mutex_unlock(&connections->mutex);
     mem_free(former);
+    struct sensed_host hosts[CLUSTER_HOSTS_MAX];
+    for (uint32_t i = 0; i < connections->watched_count; i++)
+        hosts[i] =
+            (struct sensed_host){connections->watched[i].peer, &connections->watched[i].state};
+    sensors_follow(connections->sensors, routes->own_node_id, hosts, connections->watched_count);
     rpc_set_closes_idle(connections->rpc, is_large(connections));
     look_at_all(io, connections);
 }
@@ -464,8 +522,11 @@ enum err connections_new(struct io *io, struct rpc *rpc, struct metrics *metrics
     int result = pthread_mutex_init(&connections->mutex, NULL);
     assert(result == 0);
     connections->monitors = monitors_new(io, rpc, connections, &connections->reporter);
+    connections->sensors = sensors_new(rpc, metrics, &connections->reporter.symptoms);
     put_in_force(io, connections, mem_new(struct routes));
     enum err err = task_start(io, &WATCH_TASK, connections, NULL);
+    if (err == OK)
+        err = task_start(io, &SENSORS_TASK, connections->sensors, NULL);
     if (err == OK)
         *out_connections = connections;
     else
@@ -478,6 +539,7 @@ void connections_free(struct io *io, struct connections *connections)
     assert(io == connections->home);
     task_stop(io, NULL, connections);
     put_in_force(io, connections, mem_new(struct routes));
+    sensors_free(io, connections->sensors);
     monitors_stop(io, connections->monitors);
     monitors_free(connections->monitors);
     mem_free(connections->reactors[io_reactor_index(io)]);

@@ -46,3 +46,16 @@ void monitor_view_walk(struct codec *codec, struct monitor_view *view)
         CODEC_NUMBER(codec, view->troubled[i].problems, UINT32_MAX);
     }
 }
+
+void symptom_exchange_walk(struct codec *codec, struct symptom_exchange *exchange)
+{
+    symptoms_walk(codec, &exchange->own);
+    codec_number(codec, &exchange->list_hash, UINT64_MAX);
+    codec_slice(codec, &exchange->list, SYMPTOM_LIST_BYTES_MAX);
+}
+
+void symptom_entry_walk(struct codec *codec, struct symptom_entry *entry)
+{
+    codec_u64(codec, &entry->node_id);
+    symptoms_walk(codec, &entry->symptoms);
+}

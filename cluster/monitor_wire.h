@@ -2,6 +2,7 @@
  * Formats: docs/internals/formats.md#monitors. */
 #pragma once
 #include "cluster/connections.h"
+#include "cluster/diagnosis.h"
 
 enum { MONITOR_VIEW_BYTES_MAX = 16 + CLUSTER_HOSTS_MAX * (17 + 19 + 13) };
 
@@ -37,3 +38,19 @@ struct monitor_view {
     } troubled[CLUSTER_HOSTS_MAX]; /* whose recent reports have problems */
 };
 void monitor_view_walk(struct codec *codec, struct monitor_view *view);
+
+/* From format version 13, a heartbeat and its reply each begin with this. */
+struct symptom_exchange {
+    struct symptoms own;
+    uint64_t list_hash; /* of the monitor's list, as far as the sender knows; 0: it is empty */
+    struct slice list;  /* only in a reply, and only if the heartbeat had another hash; borrowed */
+};
+void symptom_exchange_walk(struct codec *codec, struct symptom_exchange *exchange);
+
+/* The list is a sequence of these: the members that have reported symptoms to the monitor. */
+struct symptom_entry {
+    uint64_t node_id;
+    struct symptoms symptoms;
+};
+void symptom_entry_walk(struct codec *codec, struct symptom_entry *entry);
+enum { SYMPTOM_LIST_BYTES_MAX = CLUSTER_HOSTS_MAX * sizeof(struct symptom_entry) };

@@ -6,11 +6,13 @@
 
 #include <assert.h>
 
-enum { KIND_HEARTBEAT = 0x022, RECEIVED_MAX = 2 * CLUSTER_HOSTS_MAX };
+enum { KIND_HEARTBEAT_11 = 0x022, KIND_HEARTBEAT = 0x023, RECEIVED_MAX = 2 * CLUSTER_HOSTS_MAX };
+static_assert(SYMPTOM_LIST_BYTES_MAX + MONITOR_VIEW_BYTES_MAX + 1024 <= RPC_HEAD_BYTES_MAX);
 #define HEARTBEAT_NS (500 * IO_NS_PER_MS)
 #define REPORT_NS (3 * HEARTBEAT_NS)    /* a report is recent for this long */
 #define VIEW_NS (4 * HEARTBEAT_NS)      /* a view is current for this long */
 #define SERVING_NS (10 * HEARTBEAT_NS)  /* a host stays a monitor for this long */
+#define SYMPTOMS_NS (20 * HEARTBEAT_NS) /* they last longer, because a sick host reports rarely */
 #define OLD_HOST_NS (10 * HEARTBEAT_NS) /* between heartbeats to an earlier release */
 
 /* One of this host's monitors. */
@@ -23,6 +25,8 @@ struct source {
     uint64_t digest;     /* of the last reply */
     uint64_t view_hash;  /* 0: `view` is not valid */
     struct monitor_view view;
+    struct bytes symptom_list;
+    uint64_t legacy_until_ns; /* it gets KIND_HEARTBEAT_11 */
 };
 
 /* The last report of a process, from a heartbeat or a reply. */
@@ -30,6 +34,7 @@ struct received {
     uint64_t node_id, received_ns;
     struct host_report report;
     uint64_t source; /* see struct seen_listener */
+    struct symptoms symptoms;
 };
 
 struct monitors {
@@ -44,11 +49,17 @@ struct monitors {
     uint64_t serving_until_ns;
     struct bytes view; /* encoded */
     uint64_t view_hash;
+    struct bytes symptom_list;
 };
 
 static uint64_t hash_of_view(struct slice encoded)
 {
     return hash64_of(encoded) | 1;
+}
+
+static uint64_t hash_of_list(const struct bytes *list)
+{
+    return list->bytes > 0 ? hash_of_view(bytes_slice(list)) : 0;
 }
 
 static bool contains(const uint64_t *node_ids, uint32_t count, uint64_t node_id)
@@ -98,7 +109,7 @@ static uint32_t make_room(struct monitors *monitors)
 
 /* `source` is 0 for a reply. */
 static void take_report(struct io *io, struct monitors *monitors, uint64_t node_id, uint64_t source,
-                        const struct host_report *report)
+                        const struct host_report *report, const struct symptoms *symptoms)
 {
     uint32_t at = find_received(monitors, node_id);
     /* Of a caller outside the member table, such as a gateway, nothing else is of use. */
@@ -108,7 +119,7 @@ static void take_report(struct io *io, struct monitors *monitors, uint64_t node_
     if (source == 0 && at < RECEIVED_MAX)
         source = monitors->received[at].source;
     monitors->received[at < RECEIVED_MAX ? at : make_room(monitors)] =
-        (struct received){node_id, io_now_ns(io), *report, source};
+        (struct received){node_id, io_now_ns(io), *report, source, *symptoms};
 }
 
 static bool is_recent(struct io *io, const struct received *received)
@@ -156,12 +167,81 @@ static void add_troubled(struct io *io, const struct monitors *monitors, struct 
     }
 }
 
+/* --- symptoms --- */
+
+static bool has_symptoms(struct io *io, const struct received *received)
+{
+    return !symptoms_are_empty(&received->symptoms) &&
+           io_now_ns(io) < received->received_ns + SYMPTOMS_NS;
+}
+
+static bool has_list(struct io *io, const struct source *source)
+{
+    return source->symptom_list.bytes > 0 && source->replied_ns != 0 &&
+           io_now_ns(io) < source->replied_ns + VIEW_NS;
+}
+
+static void publish_symptoms(struct io *io, struct monitors *monitors)
+{
+    bytes_clear(&monitors->symptom_list);
+    struct codec codec = codec_writer(&monitors->symptom_list);
+    for (uint32_t i = 0; i < monitors->received_count; i++) {
+        const struct received *received = &monitors->received[i];
+        if (has_symptoms(io, received) &&
+            connections_find(io, monitors->connections, received->node_id) != NULL)
+            symptom_entry_walk(&codec,
+                               &(struct symptom_entry){received->node_id, received->symptoms});
+    }
+    assert(!monitors->symptom_list.overflow);
+}
+
+bool monitors_have_symptoms(struct io *io, const struct monitors *monitors)
+{
+    bool have_any = false;
+    for (uint32_t i = 0; i < monitors->received_count; i++)
+        have_any |= has_symptoms(io, &monitors->received[i]);
+    for (uint32_t i = 0; i < SOURCES_MAX; i++)
+        have_any |= has_list(io, &monitors->sources[i]);
+    return have_any;
+}
+
+static void set_symptoms(struct diagnosis *diagnosis, uint64_t node_id,
+                         const struct symptoms *symptoms)
+{
+    const struct host_diagnosis *host = diagnosis_find(diagnosis, node_id);
+    if (host != NULL)
+        diagnosis->hosts[host - diagnosis->hosts].symptoms = *symptoms;
+}
+
+void monitors_fill_symptoms(struct io *io, const struct monitors *monitors,
+                            struct diagnosis *diagnosis)
+{
+    for (const struct source *source = monitors->sources; source < monitors->sources + SOURCES_MAX;
+         source++) {
+        struct codec codec = codec_reader(bytes_slice(&source->symptom_list));
+        while (has_list(io, source) && codec.in.rest.bytes > 0) {
+            struct symptom_entry entry = {0};
+            symptom_entry_walk(&codec, &entry);
+            if (codec.in.failed)
+                break;
+            set_symptoms(diagnosis, entry.node_id, &entry.symptoms);
+        }
+    }
+    for (uint32_t i = 0; i < monitors->received_count; i++) {
+        const struct received *received = &monitors->received[i];
+        if (is_recent(io, received) || has_symptoms(io, received))
+            set_symptoms(diagnosis, received->node_id, &received->symptoms);
+    }
+}
+
 /* --- as a monitor --- */
 
 struct arrival {
     struct monitors *monitors;
     uint64_t node_id, source;
     struct monitor_heartbeat heartbeat;
+    bool is_legacy;
+    struct symptom_exchange exchange;
     struct bytes *out_reply;
 };
 
@@ -170,28 +250,50 @@ static void receive_at_home(struct io *io, void *argument)
     const struct arrival *arrival = argument;
     struct monitors *monitors = arrival->monitors;
     monitors->serving_until_ns = io_now_ns(io) + SERVING_NS;
-    take_report(io, monitors, arrival->node_id, arrival->source, &arrival->heartbeat.report);
+    take_report(io, monitors, arrival->node_id, arrival->source, &arrival->heartbeat.report,
+                &arrival->exchange.own);
     struct host_report own = own_report(io, monitors->reporter);
     struct codec codec = codec_writer(arrival->out_reply);
+    struct symptom_exchange exchange = {.own = monitors->reporter->symptoms,
+                                        .list_hash = hash_of_list(&monitors->symptom_list)};
+    if (arrival->exchange.list_hash != exchange.list_hash)
+        exchange.list = bytes_slice(&monitors->symptom_list);
+    if (!arrival->is_legacy)
+        symptom_exchange_walk(&codec, &exchange);
     host_report_walk(&codec, &own);
     if (arrival->heartbeat.view_hash != monitors->view_hash)
         bytes_append(arrival->out_reply, bytes_slice(&monitors->view));
 }
 
-static enum err handle_heartbeat(struct io *io, void *context, const struct rpc_arrival *request,
-                                 struct rpc_answer *answer)
+static enum err serve(struct io *io, struct monitors *monitors, bool is_legacy,
+                      const struct rpc_arrival *request, struct rpc_answer *answer)
 {
-    struct arrival arrival = {.monitors = context,
+    struct arrival arrival = {.monitors = monitors,
+                              .is_legacy = is_legacy,
                               .node_id = request->peer->id,
                               .source = hash64_of(slice_of_text(request->peer->address)),
                               .out_reply = &answer->head};
     if (request->peer->id == 0)
         return FAIL(ERR_MISMATCH, "heartbeat from a non-member address=%s", request->peer->address);
     struct codec codec = codec_reader(request->head);
+    if (!is_legacy)
+        symptom_exchange_walk(&codec, &arrival.exchange);
     monitor_heartbeat_walk(&codec, &arrival.heartbeat);
     TRY(codec_finish(&codec, "heartbeat"));
     io_call(io, arrival.monitors->home, receive_at_home, &arrival);
     return OK;
+}
+
+static enum err handle_heartbeat(struct io *io, void *monitors, const struct rpc_arrival *request,
+                                 struct rpc_answer *answer)
+{
+    return serve(io, monitors, false, request, answer);
+}
+
+static enum err handle_heartbeat_11(struct io *io, void *monitors,
+                                    const struct rpc_arrival *request, struct rpc_answer *answer)
+{
+    return serve(io, monitors, true, request, answer);
 }
 
 void monitors_publish(struct io *io, struct monitors *monitors, struct monitor_view *view)
@@ -204,6 +306,7 @@ void monitors_publish(struct io *io, struct monitors *monitors, struct monitor_v
         host->seen = own_sighting(io, monitors, host->node_id);
     }
     add_troubled(io, monitors, view);
+    publish_symptoms(io, monitors);
     bytes_clear(&monitors->view);
     struct codec codec = codec_writer(&monitors->view);
     monitor_view_walk(&codec, view);
@@ -219,25 +322,34 @@ bool monitors_is_serving(struct io *io, const struct monitors *monitors)
 
 /* --- sending heartbeats --- */
 
-static enum err call(struct io *io, const struct source *source, struct rpc_answer *answer)
+static enum err call(struct io *io, const struct source *source, bool is_legacy,
+                     struct rpc_answer *answer)
 {
     struct rpc_peer *peer = connections_find(io, source->monitors->connections, source->node_id);
     if (peer == NULL)
         return ERR_CLOSED;
     struct monitor_heartbeat heartbeat = {own_report(io, source->monitors->reporter),
                                           source->view_hash};
-    AUTO_VALUE(bytes) head = {.max = 2 * sizeof heartbeat};
+    struct symptom_exchange exchange = {.own = source->monitors->reporter->symptoms,
+                                        .list_hash = hash_of_list(&source->symptom_list)};
+    AUTO_VALUE(bytes) head = {.max = 2 * sizeof heartbeat + sizeof exchange};
     struct codec codec = codec_writer(&head);
+    if (!is_legacy)
+        symptom_exchange_walk(&codec, &exchange);
     monitor_heartbeat_walk(&codec, &heartbeat);
-    struct rpc_request request = {.kind = KIND_HEARTBEAT, .head = bytes_slice(&head)};
+    struct rpc_request request = {.kind = is_legacy ? KIND_HEARTBEAT_11 : KIND_HEARTBEAT,
+                                  .head = bytes_slice(&head)};
     (void)io_set_deadline(io, io_now_ns(io) + VIEW_NS);
     return rpc_call(io, peer, &request, answer);
 }
 
-static enum err take_reply(struct io *io, struct source *source, struct slice reply)
+static enum err take_reply(struct io *io, struct source *source, bool is_legacy, struct slice reply)
 {
     struct host_report report = {0};
     struct codec codec = codec_reader(reply);
+    struct symptom_exchange exchange = {0};
+    if (!is_legacy)
+        symptom_exchange_walk(&codec, &exchange);
     host_report_walk(&codec, &report);
     struct slice view = codec.in.rest;
     if (view.bytes > 0 || source->view_hash == 0) {
@@ -248,7 +360,11 @@ static enum err take_reply(struct io *io, struct source *source, struct slice re
     if (view.bytes > 0)
         source->view_hash = hash_of_view(view);
     source->digest = report.digest;
-    take_report(io, source->monitors, source->node_id, 0, &report);
+    take_report(io, source->monitors, source->node_id, 0, &report, &exchange.own);
+    if (exchange.list_hash != hash_of_list(&source->symptom_list)) {
+        bytes_clear(&source->symptom_list);
+        bytes_append(&source->symptom_list, exchange.list);
+    }
     return OK;
 }
 
@@ -258,12 +374,18 @@ static void send_fiber(struct io *io, void *argument)
     uint64_t node_id = source->node_id;
     AUTO_VALUE(rpc_answer) answer = {0};
     source->is_calling = true;
-    enum err err = call(io, source, &answer);
+    bool is_legacy = io_now_ns(io) < source->legacy_until_ns;
+    enum err err = call(io, source, is_legacy, &answer);
+    if (err == ERR_UNSUPPORTED && !is_legacy && source->node_id == node_id) {
+        is_legacy = true;
+        source->legacy_until_ns = io_now_ns(io) + OLD_HOST_NS;
+        err = call(io, source, is_legacy, &answer);
+    }
     source->is_calling = false;
     if (source->node_id != node_id)
         return; /* it was replaced during the call */
     if (err == OK)
-        err = take_reply(io, source, bytes_slice(&answer.head));
+        err = take_reply(io, source, is_legacy, bytes_slice(&answer.head));
     source->replied_ns = err == OK ? io_now_ns(io) : 0;
     if (err == ERR_UNSUPPORTED)
         source->due_ns = io_now_ns(io) + OLD_HOST_NS;
@@ -388,11 +510,15 @@ struct monitors *monitors_new(struct io *io, struct rpc *rpc, const struct conne
     monitors->connections = connections;
     monitors->reporter = reporter;
     monitors->view.max = MONITOR_VIEW_BYTES_MAX;
-    for (uint32_t i = 0; i < SOURCES_MAX; i++)
+    monitors->symptom_list.max = SYMPTOM_LIST_BYTES_MAX;
+    for (uint32_t i = 0; i < SOURCES_MAX; i++) {
         monitors->sources[i].monitors = monitors;
+        monitors->sources[i].symptom_list.max = SYMPTOM_LIST_BYTES_MAX;
+    }
     fiber_group_init(&monitors->senders);
     monitors_publish(io, monitors, &(struct monitor_view){.count = 0});
     rpc_handle(rpc, KIND_HEARTBEAT, handle_heartbeat, monitors);
+    rpc_handle(rpc, KIND_HEARTBEAT_11, handle_heartbeat_11, monitors);
     return monitors;
 }
 
@@ -404,5 +530,8 @@ void monitors_stop(struct io *io, struct monitors *monitors)
 void monitors_free(struct monitors *monitors)
 {
     bytes_deinit(&monitors->view);
+    bytes_deinit(&monitors->symptom_list);
+    for (uint32_t i = 0; i < SOURCES_MAX; i++)
+        bytes_deinit(&monitors->sources[i].symptom_list);
     mem_free(monitors);
 }

@@ -26,6 +26,7 @@ struct reporter {
     struct gauge *skipped_items;
     uint32_t problems;
     struct host_listener listener;
+    struct symptoms symptoms;
 };
 
 /* Serve heartbeats from now on. `reporter` outlives the result. */
@@ -55,6 +56,12 @@ bool monitors_last_report(struct io *io, const struct monitors *monitors, uint64
                           struct host_report *out_report);
 struct process_ids monitors_list_with(struct io *io, const struct monitors *monitors,
                                       enum host_problem problem);
+
+/* Set the symptoms that its hosts have recently reported, here or to a monitor. */
+void monitors_fill_symptoms(struct io *io, const struct monitors *monitors,
+                            struct diagnosis *diagnosis);
+/* False if there are none. */
+bool monitors_have_symptoms(struct io *io, const struct monitors *monitors);
 
 /* What the current views say about one host. */
 struct monitors_report {

@@ -92,11 +92,40 @@ static bool is_steady(const struct maintenance *state)
     return atomic_load(&state->has_started) && !atomic_load(&state->is_stopping);
 }
 
+struct unreachable_call {
+    struct node *node;
+    struct bytes *out;
+};
+
+/* The ids of the members with which this host cannot exchange shards and log entries now. */
+static void encode_unreachable(struct io *io, void *argument)
+{
+    const struct unreachable_call *call = argument;
+    const struct connections *connections = cluster_connections(node_cluster(call->node));
+    struct stop_hosts offline = stop_offline_hosts(call->node);
+    struct process_ids blocked = connections_list_blocked(connections);
+    for (uint32_t i = 0; i < offline.count; i++) {
+        struct rpc_peer *peer = connections_find(io, connections, offline.ids[i]);
+        struct rpc_peer_state state = {0};
+        if (peer != NULL)
+            rpc_peer_get_state(peer, &state);
+        /* It may have returned since the list was made. */
+        if (state.connections == 0 || io_now_ns(io) > state.heard_ns + ASK_NS)
+            encode_u64(call->out, offline.ids[i]);
+    }
+    for (uint32_t i = 0; i < blocked.count; i++)
+        encode_u64(call->out, blocked.of[i]);
+}
+
 static enum err handle_steady(struct io *io, void *state, const struct rpc_arrival *arrival,
                               struct rpc_answer *answer)
 {
-    (void)io, (void)arrival, (void)answer; /* neither message has fields */
-    return is_steady(state) ? OK : ERR_PRECONDITION;
+    struct node *node = ((struct maintenance *)state)->node;
+    (void)arrival; /* it has no fields */
+    if (!is_steady(state))
+        return ERR_PRECONDITION;
+    io_call(io, node->home, encode_unreachable, &(struct unreachable_call){node, &answer->head});
+    return OK;
 }
 
 void stop_check_serve(struct node *node)
@@ -115,12 +144,26 @@ struct steady_round {
     struct stop_check *check;
 };
 
+static void note_broken_links(struct stop_check *check, uint32_t from, struct slice unreachable)
+{
+    struct decoder decoder = decoder_of(unreachable);
+    while (decoder.rest.bytes >= sizeof(uint64_t)) {
+        const struct impact_host *host = impact_find(&check->hosts, decode_u64(&decoder));
+        uint32_t to = host != NULL ? (uint32_t)(host - check->hosts.of) : from;
+        check->is_broken[from][to] = check->is_broken[to][from] = to != from;
+    }
+}
+
 static void ask_steady(struct io *io, uint32_t index, void *context)
 {
     const struct steady_round *round = context;
     struct impact_host *host = &round->check->hosts.of[index];
-    if (host->id == round->node->cluster.own_id)
+    if (host->id == round->node->cluster.own_id) {
+        AUTO_VALUE(bytes) own = {.max = RPC_HEAD_BYTES_MAX};
+        encode_unreachable(io, &(struct unreachable_call){round->node, &own});
+        note_broken_links(round->check, index, bytes_slice(&own));
         return;
+    }
     struct rpc_peer *peer =
         connections_find(io, cluster_connections(node_cluster(round->node)), host->id);
     struct rpc_request request = {.kind = KIND_STEADY, .class = RPC_CONSENSUS};
@@ -129,6 +172,40 @@ static void ask_steady(struct io *io, uint32_t index, void *context)
     enum err err = peer != NULL ? rpc_call(io, peer, &request, &answer) : ERR_CLOSED;
     if (err != OK && err != ERR_UNSUPPORTED) /* an earlier release cannot tell */
         note_unsteady(round->check, host);
+    else
+        note_broken_links(round->check, index, bytes_slice(&answer.head));
+}
+
+/* --- broken links --- */
+
+static uint32_t count_broken_links(const struct stop_check *check, uint32_t host)
+{
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < check->hosts.count && !check->hosts.of[host].stops; i++)
+        count += check->is_broken[host][i] && !check->hosts.of[i].stops;
+    return count;
+}
+
+/* I491: rely only on hosts that all reach each other. One end of each broken link therefore counts
+ * as stopping, and every host that checks chooses the same one. */
+static void exclude_cut_off(struct stop_check *check)
+{
+    for (;;) {
+        struct impact_host *worst = NULL;
+        uint32_t most = 0;
+        for (uint32_t i = 0; i < check->hosts.count; i++) {
+            uint32_t count = count_broken_links(check, i);
+            if (count > most ||
+                (count == most && worst != NULL && check->hosts.of[i].id < worst->id)) {
+                worst = &check->hosts.of[i];
+                most = count;
+            }
+        }
+        if (worst == NULL)
+            return;
+        worst->stops = true;
+        check->cut_off.ids[check->cut_off.count++] = worst->id;
+    }
 }
 
 /* --- reasons --- */
@@ -179,7 +256,13 @@ static void explain_storage(const struct storage_impact *impact, struct stop_ver
                    "new objects would be refused: too few drives with space would remain");
 }
 
-enum absence { ABSENCE_OFFLINE, ABSENCE_UNSTEADY, ABSENCE_ANNOUNCED, ABSENCE_NONE };
+enum absence {
+    ABSENCE_OFFLINE,
+    ABSENCE_UNSTEADY,
+    ABSENCE_ANNOUNCED,
+    ABSENCE_CUT_OFF,
+    ABSENCE_NONE
+};
 
 static enum absence absence_of(struct stop_check *check, uint64_t id)
 {
@@ -188,15 +271,19 @@ static enum absence absence_of(struct stop_check *check, uint64_t id)
         return ABSENCE_OFFLINE;
     if (stop_hosts_include(&check->unsteady, id))
         return ABSENCE_UNSTEADY;
+    if (stop_hosts_include(&check->cut_off, id))
+        return ABSENCE_CUT_OFF;
     return planned_stops_find(&check->stops, id).until_ms != 0 ? ABSENCE_ANNOUNCED : ABSENCE_NONE;
 }
 
 /* No obstacle by themselves, but usually its cause. */
 static void explain_absent(struct node *node, struct stop_check *check)
 {
-    static const char *const words[ABSENCE_NONE][2] = {{"offline", "offline already"},
-                                                       {"restarting", "starting or shutting down"},
-                                                       {"announced", "announced to stop"}};
+    static const char *const words[ABSENCE_NONE][2] = {
+        {"offline", "offline already"},
+        {"restarting", "starting or shutting down"},
+        {"announced", "announced to stop"},
+        {"link", "has a broken link to a remaining host (see `shale admin status`)"}};
     const struct members *members = cluster_members(node_cluster(node));
     for (unsigned absence = 0; absence < ABSENCE_NONE; absence++) {
         AUTO_VALUE(bytes) list = {.max = sizeof *members};
@@ -331,6 +418,7 @@ static enum err find_obstacles(struct io *io, struct node *node, struct stop_che
     /* First, so that the drives of a steady host are reported as they were after its start. */
     TRY(fan_out(io, check->hosts.count, META_HOSTS_MAX, ask_steady,
                 &(struct steady_round){node, check}));
+    exclude_cut_off(check);
     SCOPED_TIMEOUT(io, CHECK_NS);
     struct storage_impact impact;
     TRY(impact_poll(io, node->storage, &check->hosts));

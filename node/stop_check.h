@@ -31,6 +31,8 @@ struct stop_check {
     struct planned_stops stops;  /* those of them that have not ended */
     struct impact_hosts hosts;
     struct stop_hosts unsteady; /* starting or shutting down, and counted as stopping */
+    struct stop_hosts cut_off;  /* from other hosts, and likewise */
+    bool is_broken[META_HOSTS_MAX][META_HOSTS_MAX]; /* the link, by indexes of `hosts` */
     struct stop_verdict verdict;
 };
 void stop_check_free(struct stop_check *check);

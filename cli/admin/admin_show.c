@@ -121,6 +121,29 @@ static void show_gateways(const json_t *gateways, FILE *out)
     table_print(&table, out);
 }
 
+/* Returns whether a link is broken. */
+static bool show_bad_links(const json_t *links, FILE *out)
+{
+    AUTO_VALUE(table) table = {.columns = 4};
+    static const char *const titles[] = {"LINK FROM", "TO", "FAULT", "LIKELY AT"};
+    static const char *const fields[] = {"a", "b", "state", "blamed"};
+    bool is_broken = false;
+    if (json_array_size(links) == 0)
+        return false;
+    for (unsigned i = 0; i < table.columns; i++)
+        table_add(&table, "%s", titles[i]);
+    for (size_t at = 0; at < json_array_size(links); at++) {
+        const json_t *link = json_array_get(links, at);
+        for (unsigned i = 0; i < table.columns; i++)
+            table_add(&table, "%s", text_of(link, fields[i]));
+        is_broken |= strcmp(text_of(link, "state"), "down") == 0 ||
+                     strcmp(text_of(link, "state"), "mtu") == 0;
+    }
+    fputc('\n', out);
+    table_print(&table, out);
+    return is_broken;
+}
+
 int admin_show_hosts(const json_t *answer, FILE *out)
 {
     bool shows_roles = count_with_single_role(json_object_get(answer, "hosts"), NULL) > 0;
@@ -156,7 +179,9 @@ int admin_show_hosts(const json_t *answer, FILE *out)
     }
     table_print(&table, out);
     show_gateways(json_object_get(answer, "gateways"), out);
-    return status;
+    return show_bad_links(json_object_get(json_object_get(answer, "network"), "links"), out)
+               ? 1
+               : status;
 }
 
 /* NULL if the server is of a release that does not assess redundancy. */
@@ -298,7 +323,7 @@ static void add_drives(const json_t *list, const char *host, struct table *table
         table_add(table, "%s", host != NULL ? host : text_of(drive, "host"));
         table_add(table, "%s", text_of(drive, "directory"));
         table_add(
-            table, "%s%s%s%s%s%s%s", state,
+            table, "%s%s%s%s%s%s%s", is_set(drive, "unreachable") ? "unreachable" : state,
             number_of(drive, "unacknowledged_errors") > 0 ? ", new errors" : "",
             is_set(drive, "slow") ? ", slow" : "", is_set(drive, "saturated") ? ", saturated" : "",
             metadata_only ? ", metadata only" : "", is_set(drive, "removable") ? ", removable" : "",

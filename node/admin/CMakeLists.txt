@@ -10,7 +10,7 @@ shale_module(node_admin
             admin_provision.c
             admin_kms.c admin_kms_status.c
             admin_targets.c target_status.c admin_tasks.c
-            admin_range_recovery.c admin_stops.c
+            admin_range_recovery.c admin_stops.c admin_network.c
             admin_explain.c admin_report.c admin_traffic.c recent_log.c trace_stream.c
             admin_imports.c admin_upgrade.c
             admin_call.c admin_process.c admin_request.c admin_routes.c

@@ -5,6 +5,7 @@
 #include "admin_holds.h"
 #include "admin_ids.h"
 #include "admin_json.h"
+#include "admin_network.h"
 #include "admin_problems.h"
 #include "admin_recovery.h"
 #include "admin_removal.h"
@@ -218,6 +219,7 @@ void admin_show_cluster(struct io *io, const struct admin *admin, struct exchang
         json_pack("{s:o, s:o, s:o, s:o, s:o}", "actions", admin_describe_actions(&report), "hosts",
                   list_hosts(io, admin->node), "data", data, "warning", text_or_null(warning),
                   "redundancy", admin_describe_health(&health, false));
+    (void)json_object_set_new(response, "network", admin_describe_network(io, admin->node));
     (void)json_object_set_new(response, "gateways", list_gateways(io, admin->node));
     (void)json_object_set_new(response, "fencing", admin_describe_fencing(io, admin->node));
     (void)json_object_update_new(response, admin_describe_problems(&report));

@@ -46,13 +46,14 @@ static json_t *describe_other(const struct other_drive *drive)
 {
     char id[2 * sizeof drive->id.bytes + 1];
     text_hex(slice_of(drive->id.bytes, sizeof drive->id.bytes), id);
-    return json_pack("{s:s, s:o, s:o, s:s, s:b, s:o, s:o, s:o, s:b, s:b}", "id", id, "host",
+    return json_pack("{s:s, s:o, s:o, s:s, s:b, s:o, s:o, s:o, s:b, s:b, s:b}", "id", id, "host",
                      admin_json_text(drive->host), "directory", admin_json_text(drive->directory),
                      "state", drive_state_text(drive->state), "slow", (int)drive->slow,
                      "total_bytes", admin_json_number(drive->total_bytes), "free_bytes",
                      admin_json_number(drive->free_bytes), "reserve_bytes",
                      admin_json_number(drive->reserve_bytes), "metadata_only",
-                     (int)drive->metadata_only, "saturated", (int)drive->saturated);
+                     (int)drive->metadata_only, "saturated", (int)drive->saturated, "unreachable",
+                     (int)drive->is_unreachable);
 }
 
 /* Of other hosts, as these told within the last seconds. */

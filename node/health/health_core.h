@@ -23,6 +23,9 @@ struct host_health {
     uint32_t outages;                  /* at the last step of PROBLEMS_TASK */
     uint64_t outage_ended_ns;          /* when their number last fell */
     _Atomic uint32_t stopped_services; /* for problems_stop */
+
+    uint64_t last_leader;   /* of the root, for AVOIDANCE_TASK */
+    uint32_t cut_off_steps; /* for which only others have reached it */
 };
 
 static inline struct health_services health_services(const struct host_health *self)
@@ -32,3 +35,5 @@ static inline struct health_services health_services(const struct host_health *s
 
 /* Announces this process's problems, and keeps problems_stop current. */
 extern const struct task_type PROBLEMS_TASK;
+/* In a cluster, moves leadership, reads and new data away from slow hosts. */
+extern const struct task_type AVOIDANCE_TASK;

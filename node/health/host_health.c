@@ -355,11 +355,14 @@ struct host_health *health_new(struct io *io, const struct health_sources *sourc
 enum err health_start(struct io *io, struct host_health *self)
 {
     TRY(task_start(io, &HEALTH_TASK, self, NULL));
+    if (self->of.cluster != NULL)
+        TRY(task_start(io, &AVOIDANCE_TASK, self, NULL));
     return task_start(io, &PROBLEMS_TASK, self, NULL);
 }
 
 void health_stop(struct io *io, struct host_health *self)
 {
+    task_stop(io, &AVOIDANCE_TASK, self);
     task_stop(io, &PROBLEMS_TASK, self);
     task_stop(io, &HEALTH_TASK, self);
 }

@@ -12,6 +12,7 @@ struct problem_facts {
     uint64_t degraded_blocks;
     struct host_state *hosts; /* the other members; never NULL */
     uint32_t host_count;
+    struct diagnosis *diagnosis; /* NULL if no host has any symptom */
 
     struct other_drive *drives;
     uint32_t drive_count, silent_hosts;
@@ -62,6 +63,13 @@ check_fn check_readiness, check_metadata_available, check_metadata_target, check
     check_failed_drives, check_full_drives, check_layout, check_gateways, check_clocks,
     check_transports, check_dispute, check_recovery_conflict, check_recovery_hold, check_held_space,
     check_objector;
+
+/* --- problem_checks_links.c --- */
+
+check_fn check_down_links, check_mtu_links, check_lossy_links, check_slow_links, check_slow_hosts,
+    check_slow_replicas;
+/* The host runs, and one of these checks reports why others cannot reach it. */
+bool check_blames_link_to(const struct check *check, uint64_t node_id);
 
 /* --- problem_checks_services.c --- */
 

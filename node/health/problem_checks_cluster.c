@@ -115,7 +115,8 @@ void check_hosts(struct io *io, struct check *check)
 {
     (void)io;
     for (uint32_t i = 0; i < check->facts->host_count; i++) {
-        if (!check->facts->hosts[i].here)
+        if (!check->facts->hosts[i].here &&
+            !check_blames_link_to(check, check->facts->hosts[i].node_id))
             check_report_host(check, check->facts->hosts[i].node_id);
     }
 }
@@ -143,7 +144,8 @@ static void report_drives(struct io *io, struct check *check, uint32_t states)
     }
     for (uint32_t i = 0; i < facts->drive_count; i++) {
         const struct other_drive *drive = &facts->drives[i];
-        if ((states & 1u << drive->state) != 0 && count_offline(facts, drive->host) == 0)
+        if ((states & 1u << drive->state) != 0 && !drive->is_unreachable &&
+            count_offline(facts, drive->host) == 0)
             check_report(check, "drive %s of host %s is %s", drive->directory, drive->host,
                          drive_state_text(drive->state));
     }
@@ -154,7 +156,12 @@ void check_failed_drives(struct io *io, struct check *check)
 {
     report_drives(io, check,
                   ~(1u << DRIVE_STATE_OK | 1u << DRIVE_STATE_DRAINING | 1u << DRIVE_STATE_FULL));
-    if (check->facts->silent_hosts > count_offline(check->facts, NULL))
+    const struct problem_facts *facts = check->facts;
+    bool is_unknown = facts->silent_hosts > count_offline(facts, NULL);
+    for (uint32_t i = 0; i < facts->drive_count; i++)
+        is_unknown |=
+            facts->drives[i].is_unreachable && count_offline(facts, facts->drives[i].host) == 0;
+    if (is_unknown)
         check_report_unknown(check);
 }
 

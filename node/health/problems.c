@@ -2,6 +2,7 @@
 #include "problems.h"
 
 #include "cluster/cluster.h"
+#include "cluster/diagnosis.h"
 #include "kms/manage.h"
 #include "problem_check.h"
 #include "rpc/gateway_id.h"
@@ -124,6 +125,7 @@ static void problem_facts_deinit(struct problem_facts *facts)
     event_target_list_free(facts->targets);
     mem_free(facts->drives);
     mem_free(facts->hosts);
+    diagnosis_free(facts->diagnosis);
 }
 
 static struct problem_facts facts_of(struct host_health *self, const struct node_health *health)
@@ -132,8 +134,10 @@ static struct problem_facts facts_of(struct host_health *self, const struct node
                                   .process = self->of.process_state(self->home, self->of.context)};
     const struct cluster *cluster = self->of.cluster;
     facts.hosts = mem_alloc_array(cluster != NULL ? CLUSTER_HOSTS_MAX : 1, sizeof *facts.hosts);
-    if (cluster != NULL)
+    if (cluster != NULL) {
         facts.host_count = connections_show(cluster_connections(cluster), facts.hosts);
+        facts.diagnosis = connections_diagnose(self->home, cluster_connections(cluster));
+    }
     return facts;
 }
 

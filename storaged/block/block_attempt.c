@@ -22,6 +22,7 @@ enum {
     ASSUMED_PARITY_SHARDS = 2,
 };
 #define LOOK_NS IO_NS_PER_S
+#define OFFLINE_LOOK_NS (250 * IO_NS_PER_MS)
 #define LAG_NS_MIN (2 * IO_NS_PER_S)
 
 enum slot_state {
@@ -254,7 +255,7 @@ static void seal(struct io *io, struct block_stripes *stripes)
 static enum err wait_for_progress(struct io *io, struct block_stripes *stripes, uint64_t until_ns)
 {
     uint64_t last_ns = until_ns != 0 ? until_ns : io_deadline(io);
-    uint64_t look_ns = io_now_ns(io) + LOOK_NS;
+    uint64_t look_ns = io_now_ns(io) + OFFLINE_LOOK_NS;
     bool looks = last_ns == 0 || look_ns < last_ns;
     enum err err = signal_wait(io, &stripes->progress, looks ? look_ns : last_ns);
     leave_out_offline(stripes);

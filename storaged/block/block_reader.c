@@ -308,8 +308,8 @@ static enum err wait_answer(struct io *io, struct block_reading *reading)
 
 static bool is_slow(const struct target *target)
 {
-    return atomic_load(&target->slow) || atomic_load(&target->late) > 0 ||
-           atomic_load(&target->overdue) > OVERDUE_MAX;
+    return atomic_load(&target->slow) || (target->host != 0 && atomic_load(&target->is_avoided)) ||
+           atomic_load(&target->late) > 0 || atomic_load(&target->overdue) > OVERDUE_MAX;
 }
 
 enum slot_rank { RANK_HEALTHY, RANK_SLOW, RANK_DOUBTFUL, RANK_COUNT };

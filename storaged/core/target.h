@@ -31,6 +31,8 @@ struct target {
     /* Of another host: when it last reported the drive online, and first after an outage. */
     _Atomic uint64_t served_ns, returned_ns;
 
+    _Atomic bool is_avoided, is_blocked; /* as its host is; see storaged/impaired_hosts.h */
+
     /* Of another host: the write window that it has granted last, and its use (wire.h). */
     _Atomic uint32_t window_bytes, window_used_bytes;
 

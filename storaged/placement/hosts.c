@@ -7,6 +7,7 @@
 #include "peer_inventory.h"
 #include "placement.h"
 #include "runtime/task.h"
+#include "storaged/impaired_hosts.h"
 #include <inttypes.h>
 
 enum { LOOK_MS = 1000, RESTART_POLL_MS = 50, DIGEST_SPACE_BITS = 8 };
@@ -27,12 +28,17 @@ struct host_ids {
     uint64_t of[META_HOSTS_MAX];
 };
 
-static bool has(const struct host_ids *hosts, uint64_t id)
+static bool is_among(const uint64_t *ids, uint32_t count, uint64_t id)
 {
-    for (uint32_t i = 0; i < hosts->count; i++)
-        if (hosts->of[i] == id)
+    for (uint32_t i = 0; i < count; i++)
+        if (ids[i] == id)
             return true;
     return false;
+}
+
+static bool has(const struct host_ids *hosts, uint64_t id)
+{
+    return is_among(hosts->of, hosts->count, id);
 }
 
 enum host_filter { ANY_HOST = 0, ONLINE = 1, STORES_SHARDS = 2 }; /* a set */
@@ -105,6 +111,8 @@ static void take_drive(struct io *io, struct target *target, const struct wire_d
     target->block_bytes_max = drive->block_bytes_max;
     target->heard_ns = io_now_ns(io);
     memcpy(target->directory, drive->name, sizeof target->directory);
+    if (atomic_load(&target->is_blocked))
+        return;
     if (drive->serves == atomic_load(&health->hangs))
         log_info("storage: a drive of another host is %s host=%s directory=%s",
                  drive->serves ? "online" : "offline", target->name, drive->name);
@@ -147,6 +155,18 @@ static enum err take_drives(struct io *io, struct storage *storage, uint64_t hos
         forget_unnamed(storage, host, now_ns);
     mem_free(drives);
     return err;
+}
+
+void storage_set_impaired_hosts(struct storage *storage, struct impaired_hosts hosts)
+{
+    for (uint32_t i = 0; i < atomic_load(&storage->target_count); i++) {
+        struct target *target = storage->targets[i];
+        uint64_t host = target->host != 0 ? target->host : storage->identity.node_id;
+        atomic_store(&target->is_avoided, is_among(hosts.avoided, hosts.avoided_count, host));
+        atomic_store(&target->is_blocked, is_among(hosts.blocked, hosts.blocked_count, host));
+        if (atomic_load(&target->is_blocked))
+            atomic_store(&target->told.hangs, true);
+    }
 }
 
 /* --- digests --- */

@@ -19,7 +19,7 @@ enum ladder_standing {
     LADDER_GOOD,
     LADDER_SLOW,   /* reads go around it, or its host is saturated */
     LADDER_SCARCE, /* more than LADDER_PERCENT_USED_MAX percent of it are used */
-    LADDER_TIGHT,  /* about to reach its reserve, while other drives have much more space */
+    LADDER_TIGHT,  /* about to reach its reserve long before the others, or on an avoided host */
     LADDER_FULL,   /* below its reserve: takes nothing new */
     LADDER_AWAY,   /* missing, failed, hanging, or to be emptied */
     LADDER_STANDINGS,

@@ -38,6 +38,8 @@ static uint64_t spare_bytes(const struct target *target)
  * ones, and other hosts learn of its free space a second late. */
 bool room_is_tight(const struct target *target, uint64_t tight_bytes)
 {
+    if (atomic_load(&target->is_avoided))
+        return tight_bytes > 0;
     uint64_t spare = spare_bytes(target);
     return spare < tight_bytes && spare < atomic_load(&target->health->space->reserve_bytes);
 }

@@ -25,7 +25,7 @@ struct redundancy room_profile(const struct storage *storage, uint8_t storage_cl
                                struct spread_pool pool);
 
 /* True if the drive is within one more reserve of its reserve, and has less than `tight_bytes` to
- * spare. From any reactor. */
+ * spare. The drives of an avoided host are used as sparingly, and count too. From any reactor. */
 bool room_is_tight(const struct target *target, uint64_t tight_bytes);
 
 /* Update what storage_lacks_space reports in a cluster. */

@@ -43,6 +43,7 @@ static void add_failed(struct listing *listing, uint64_t host, const struct wire
     memcpy(drive->directory, failed->name, sizeof drive->directory);
     peers->name(peers->context, host, drive->host);
     drive->state = DRIVE_STATE_MISSING;
+    drive->is_unreachable = false;
 }
 
 /* Earlier releases ignore the head of the request, and name the drives that they have opened. */
@@ -94,6 +95,7 @@ uint32_t storage_other_drives(struct io *io, const struct storage *storage, stru
         out[count] = (struct other_drive){
             .id = target->id,
             .state = state_of(target),
+            .is_unreachable = !target_is_ok(target),     /* unless its host says otherwise */
             .slow = atomic_load(&target->writes_slowly), /* `slow` may be its distance */
             .metadata_only = atomic_load(&target->metadata_only),
             .saturated = atomic_load(&target->penalty) > 0,

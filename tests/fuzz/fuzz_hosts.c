@@ -65,6 +65,8 @@ DEFINE_TRY(host_flags, host_flags)
 DEFINE_TRY(monitor_heartbeat, monitor_heartbeat)
 DEFINE_TRY(monitor_view, monitor_view)
 DEFINE_TRY(host_report, host_report)
+DEFINE_TRY(symptom_exchange, symptom_exchange)
+DEFINE_TRY(symptom_entry, symptom_entry)
 DEFINE_TRY(gateway_record, gateway_record)
 DEFINE_TRY(pack_flags, pack_flags)
 DEFINE_TRY(range_heartbeats, range_heartbeats)
@@ -87,18 +89,44 @@ static void try_envelope(struct slice input)
 
 typedef void try_fn(struct slice input);
 static try_fn *const kinds[] = {
-    try_hello,          try_members,          try_founding_word,
-    try_host_word,      try_remote_proposals, try_remote_results,
-    try_wire_shard,     try_wire_state,       try_wire_origin,
-    try_wire_write,     try_wire_drives,      try_wire_keys,
-    try_wire_report,    try_wire_pins,        try_wire_pinned,
-    try_job_report,     try_job_reply,        try_rebalance_status,
-    try_heartbeat,      try_host_flags,       try_monitor_heartbeat,
-    try_monitor_view,   try_host_report,      try_load_report,
-    try_load_penalties, try_remote_queries,   try_remote_query_results,
-    try_gateway_record, try_pack_flags,       try_range_heartbeats,
-    try_group_report,   try_host_load,        try_envelope,
-    try_record_request, try_record_page,      try_search_report,
+    try_hello,
+    try_members,
+    try_founding_word,
+    try_host_word,
+    try_remote_proposals,
+    try_remote_results,
+    try_wire_shard,
+    try_wire_state,
+    try_wire_origin,
+    try_wire_write,
+    try_wire_drives,
+    try_wire_keys,
+    try_wire_report,
+    try_wire_pins,
+    try_wire_pinned,
+    try_job_report,
+    try_job_reply,
+    try_rebalance_status,
+    try_heartbeat,
+    try_host_flags,
+    try_monitor_heartbeat,
+    try_monitor_view,
+    try_host_report,
+    try_load_report,
+    try_load_penalties,
+    try_remote_queries,
+    try_remote_query_results,
+    try_gateway_record,
+    try_pack_flags,
+    try_range_heartbeats,
+    try_group_report,
+    try_host_load,
+    try_envelope,
+    try_record_request,
+    try_record_page,
+    try_search_report,
+    try_symptom_exchange,
+    try_symptom_entry,
 };
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes)

@@ -45,6 +45,7 @@ struct host_state {
     uint64_t node_id;
     char address[HOST_ADDRESS_BYTES_MAX];
     bool here;        /* it answers */
+    bool is_cut_off;  /* a monitor reaches it; this host does not, and is not refused */
     bool is_observed; /* by this host itself, and not only by its monitors */
     uint64_t
         since_ms; /* 1970 UTC: here or away; of a host that never was here: since it is known */
@@ -133,3 +134,16 @@ struct process_ids {
  * among them. */
 struct process_ids connections_list_with(struct io *io, const struct connections *connections,
                                          enum host_problem problem);
+
+/* --- partial failures (cluster/diagnosis.h); on the home reactor --- */
+
+/* `directory` is copied, and empty if no metadata replica of this host is slow. */
+void connections_announce_slow_replica(struct connections *connections, const char *directory);
+/* From the reports of the last seconds. The caller frees it. NULL: no member has any symptom. */
+struct diagnosis *connections_diagnose(struct io *io, const struct connections *connections);
+/* The hosts to which large messages from here do not pass. */
+struct process_ids connections_list_blocked(const struct connections *connections);
+/* As in struct host_state. */
+bool connections_is_cut_off(const struct connections *connections, uint64_t node_id);
+/* One host is blocked, and large messages have also failed to another. */
+bool connections_suspect_own_network(const struct connections *connections);

@@ -11,7 +11,8 @@ struct other_drive {
     char directory[64]; /* the end of it */
     enum drive_state state;
     bool slow, saturated;
-    bool metadata_only; /* its host lacks the storage role */
+    bool is_unreachable; /* `state` is missing only because this host cannot reach the drive */
+    bool metadata_only;  /* its host lacks the storage role */
     uint64_t total_bytes, free_bytes, reserve_bytes;
 };
 /* The drives of other hosts: fills up to `max`, returns how many. The cluster forgets a failed

@@ -1,6 +1,7 @@
 shale_unit_test(clock_agreement USES cluster base)
 shale_unit_test(cluster LONG SEEDED USES cluster base PRIVATE cluster)
 shale_unit_test(connections SEEDED USES cluster base)
+shale_unit_test(diagnosis USES cluster base PRIVATE cluster)
 shale_unit_test(founding SEEDED USES cluster base)
 shale_unit_test(hello USES cluster base PRIVATE cluster)
 shale_unit_test(host_list USES cluster base)

@@ -1,0 +1,142 @@
+/* See cluster/diagnosis.h. */
+#include "cluster/diagnosis.h"
+
+#include "base/mem.h"
+
+#include <assert.h>
+
+enum { AVOIDED_SHARE = 10 };
+
+const char *link_state_name(enum link_state state)
+{
+    static const char *const names[] = {"ok", "slow", "lossy", "down", "mtu"};
+    static_assert(sizeof names / sizeof names[0] == LINK_MTU + 1);
+    return names[state];
+}
+
+bool symptoms_are_empty(const struct symptoms *symptoms)
+{
+    return !symptoms->is_slow && !symptoms->is_busy && symptoms->slow_replica[0] == '\0' &&
+           symptoms->link_count == 0;
+}
+
+void symptoms_walk(struct codec *codec, struct symptoms *symptoms)
+{
+    CODEC_FLAGS(codec, &symptoms->is_slow, &symptoms->is_busy);
+    codec_text(codec, symptoms->slow_replica, sizeof symptoms->slow_replica);
+    codec_count(codec, &symptoms->link_count, SYMPTOM_LINKS_MAX, sizeof(uint64_t) + 1);
+    for (uint32_t i = 0; i < symptoms->link_count; i++) {
+        codec_u64(codec, &symptoms->links[i].peer);
+        CODEC_NUMBER(codec, symptoms->links[i].state, LINK_MTU);
+    }
+}
+
+void diagnosis_free(struct diagnosis *diagnosis)
+{
+    mem_free(diagnosis);
+}
+
+const struct host_diagnosis *diagnosis_find(const struct diagnosis *diagnosis, uint64_t node_id)
+{
+    for (uint32_t i = 0; i < diagnosis->host_count; i++) {
+        if (diagnosis->hosts[i].node_id == node_id)
+            return &diagnosis->hosts[i];
+    }
+    return NULL;
+}
+
+const struct host_diagnosis *diagnosis_blame(const struct diagnosis *diagnosis,
+                                             const struct link_diagnosis *link)
+{
+    for (unsigned i = 0; i < 2; i++) {
+        if (diagnosis->hosts[link->ends[i]].network != LINK_OK)
+            return &diagnosis->hosts[link->ends[i]];
+    }
+    return NULL;
+}
+
+static void add_link(struct diagnosis *diagnosis, uint32_t from, struct link_symptom symptom)
+{
+    const struct host_diagnosis *peer = diagnosis_find(diagnosis, symptom.peer);
+    if (peer == NULL || peer == &diagnosis->hosts[from] ||
+        diagnosis->link_count == DIAGNOSIS_LINKS_MAX)
+        return;
+    if (symptom.state < LINK_DOWN &&
+        (peer->symptoms.is_slow || diagnosis->hosts[from].symptoms.is_slow))
+        return;
+    uint32_t to = (uint32_t)(peer - diagnosis->hosts);
+    struct link_diagnosis link = {{from < to ? from : to, from < to ? to : from}, symptom.state};
+    for (uint32_t i = 0; i < diagnosis->link_count; i++) {
+        if (memcmp(diagnosis->links[i].ends, link.ends, sizeof link.ends) == 0)
+            return;
+    }
+    diagnosis->links[diagnosis->link_count++] = link;
+    diagnosis->hosts[from].bad_links++;
+    diagnosis->hosts[to].bad_links++;
+}
+
+/* The report of one end suffices: the other may run an earlier release, or not be heard. */
+static void list_links(struct diagnosis *diagnosis, enum link_state state)
+{
+    for (uint32_t i = 0; i < diagnosis->host_count; i++) {
+        const struct symptoms *symptoms = &diagnosis->hosts[i].symptoms;
+        for (uint32_t j = 0; j < symptoms->link_count; j++) {
+            if (symptoms->links[j].state == state)
+                add_link(diagnosis, i, symptoms->links[j]);
+        }
+    }
+}
+
+/* A host is to blame if it has at least twice as many bad links as each of their other ends. */
+static enum link_state assess_network(const struct diagnosis *diagnosis, uint32_t host)
+{
+    enum link_state worst = LINK_OK;
+    for (uint32_t i = 0; i < diagnosis->link_count; i++) {
+        const struct link_diagnosis *link = &diagnosis->links[i];
+        if (link->ends[0] != host && link->ends[1] != host)
+            continue;
+        uint32_t other = link->ends[link->ends[0] == host];
+        if (2 * diagnosis->hosts[other].bad_links > diagnosis->hosts[host].bad_links)
+            return LINK_OK;
+        worst = link->state > worst ? link->state : worst;
+    }
+    return worst;
+}
+
+static void mark_broken_links(struct diagnosis *diagnosis)
+{
+    for (uint32_t i = 0; i < diagnosis->link_count && diagnosis->links[i].state >= LINK_DOWN; i++) {
+        const struct host_diagnosis *blamed = diagnosis_blame(diagnosis, &diagnosis->links[i]);
+        for (unsigned end = 0; end < 2; end++) {
+            struct host_diagnosis *host = &diagnosis->hosts[diagnosis->links[i].ends[end]];
+            host->has_broken_link |= blamed == NULL || blamed == host;
+        }
+    }
+}
+
+/* Links that a host fills by itself work, and those that are down delay nobody. */
+static bool delays_others(const struct host_diagnosis *host)
+{
+    bool is_degraded = host->network == LINK_SLOW || host->network == LINK_LOSSY;
+    return host->is_slow || host->network == LINK_MTU || (is_degraded && !host->symptoms.is_busy);
+}
+
+void diagnose(struct diagnosis *diagnosis)
+{
+    assert(diagnosis->link_count == 0);
+    for (enum link_state state = LINK_MTU; state != LINK_OK; state--)
+        list_links(diagnosis, state);
+    uint32_t slow = 0, delaying = 0;
+    for (uint32_t i = 0; i < diagnosis->host_count; i++)
+        slow += diagnosis->hosts[i].symptoms.is_slow;
+    for (uint32_t i = 0; i < diagnosis->host_count; i++) {
+        struct host_diagnosis *host = &diagnosis->hosts[i];
+        host->is_slow = host->symptoms.is_slow && 2 * slow <= diagnosis->host_count;
+        host->network = assess_network(diagnosis, i);
+        delaying += delays_others(host);
+    }
+    mark_broken_links(diagnosis);
+    bool are_few = delaying == 1 || delaying <= diagnosis->host_count / AVOIDED_SHARE;
+    for (uint32_t i = 0; i < diagnosis->host_count; i++)
+        diagnosis->hosts[i].is_avoided = are_few && delays_others(&diagnosis->hosts[i]);
+}

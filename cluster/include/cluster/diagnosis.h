@@ -1,0 +1,62 @@
+/* Finds the component behind a partial failure, from what each host has measured about itself and
+ * its links. Every host computes this from the same reports. Pure. */
+#pragma once
+#include "base/own.h"
+#include "cluster/members.h"
+
+/* If several apply, the last one explains the others. The numbers are sent in heartbeats. */
+enum link_state {
+    LINK_OK = 0,
+    LINK_SLOW = 1,
+    LINK_LOSSY = 2,
+    LINK_DOWN = 3, /* in either direction, between two hosts that are online */
+    LINK_MTU = 4,  /* only small packets pass */
+};
+/* "ok", "slow", "lossy", "down" or "mtu". */
+const char *link_state_name(enum link_state state);
+
+enum { SYMPTOM_LINKS_MAX = 16, SYMPTOM_DIRECTORY_BYTES = 64, DIAGNOSIS_LINKS_MAX = 256 };
+
+/* Only verdicts, because each change is sent to every host. Zeros: the host is healthy. */
+struct symptoms {
+    bool is_slow;                               /* its event loop runs late */
+    bool is_busy;                               /* its own transfers may be what fills its links */
+    char slow_replica[SYMPTOM_DIRECTORY_BYTES]; /* the end of a directory, or empty */
+    uint32_t link_count;
+    struct link_symptom {
+        uint64_t peer;
+        enum link_state state;
+    } links[SYMPTOM_LINKS_MAX]; /* the worst */
+};
+bool symptoms_are_empty(const struct symptoms *symptoms);
+/* Decoding is safe on any bytes. */
+void symptoms_walk(struct codec *codec, struct symptoms *symptoms);
+
+struct diagnosis {
+    uint32_t host_count;
+    struct host_diagnosis {
+        uint64_t node_id;         /* an input, */
+        struct symptoms symptoms; /* as is this */
+        bool is_slow;             /* unlike most hosts */
+        uint32_t bad_links;
+        enum link_state network; /* the worst state of its bad links, if it is to blame for them */
+        bool is_avoided;         /* for leadership, reads and new data */
+        bool has_broken_link;    /* for which the other end is not to blame */
+    } hosts[CLUSTER_HOSTS_MAX];
+    uint32_t link_count;
+    struct link_diagnosis {
+        uint32_t ends[2]; /* indexes of hosts, ascending */
+        enum link_state state;
+    } links[DIAGNOSIS_LINKS_MAX]; /* the worst first; without those that a slow host explains */
+};
+void diagnosis_free(struct diagnosis *diagnosis);
+DEFINE_AUTO(diagnosis, diagnosis_free)
+
+/* Fill in everything but the inputs, which is zero before. At most a tenth of the hosts, or one,
+ * are avoided (I492). */
+void diagnose(struct diagnosis *diagnosis);
+/* NULL: it is no member. */
+const struct host_diagnosis *diagnosis_find(const struct diagnosis *diagnosis, uint64_t node_id);
+/* The end whose own network is at fault, or NULL if only this link is. */
+const struct host_diagnosis *diagnosis_blame(const struct diagnosis *diagnosis,
+                                             const struct link_diagnosis *link);

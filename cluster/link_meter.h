@@ -1,0 +1,29 @@
+/* The state of the link to one host, and when to test it. Pure. */
+#pragma once
+#include "base/evidence.h"
+#include "cluster/diagnosis.h"
+#include "rpc/link_quality.h"
+
+/* Zeros: nothing is known against the link. */
+struct link_meter {
+    struct rpc_link_totals sampled;
+    uint64_t sampled_ns, tested_ns;
+    bool has_incident; /* since the last test */
+    bool is_suspect;   /* there is another reason for a test */
+    uint64_t cut_ns;   /* since when only others reach the host; 0: not so */
+    uint32_t large_failures, connect_failures; /* tests in a row */
+    struct evidence loss, delay;
+};
+
+void link_meter_note_totals(struct link_meter *meter, struct rpc_link_totals totals,
+                            uint64_t now_ns);
+void link_meter_note_test(struct link_meter *meter, struct rpc_link_test test, uint64_t now_ns);
+
+/* Whether a test is due besides the routine ones. */
+bool link_meter_wants_test(const struct link_meter *meter, uint32_t host_count, uint64_t now_ns);
+/* For rpc_peer_test_link. */
+uint64_t link_meter_patience_ns(const struct link_meter *meter);
+
+/* Shards do not pass. Requests need this sooner, and with less certainty, than an operator does. */
+bool link_meter_is_blocked(const struct link_meter *meter);
+enum link_state link_meter_state(const struct link_meter *meter, uint64_t now_ns);

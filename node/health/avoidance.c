@@ -1,0 +1,59 @@
+/* Applies the diagnosis of the cluster to this host's metadata and storage. */
+#include "cluster/cluster.h"
+#include "cluster/diagnosis.h"
+#include "health_core.h"
+#include "meta/slow_replicas.h"
+#include "runtime/task.h"
+#include "storaged/impaired_hosts.h"
+
+enum { AVOID_MS = 250, CUT_OFF_STEPS = 4 };
+static_assert((int)META_SLOW_DIRECTORY_BYTES <= (int)SYMPTOM_DIRECTORY_BYTES);
+
+/* Without a lease from the root's leader, the key ranges that are led here would stop for every
+ * host. That comes sooner than the diagnosis of the link. */
+static bool loses_lease(struct host_health *self, const struct process_ids *blocked)
+{
+    uint64_t leader = meta_group_leading_host(self->of.root);
+    self->last_leader = leader != 0 ? leader : self->last_leader;
+    bool is_cut_off =
+        connections_is_cut_off(cluster_connections(self->of.cluster), self->last_leader);
+    for (uint32_t i = 0; i < blocked->count; i++)
+        is_cut_off |= blocked->of[i] == self->last_leader;
+    self->cut_off_steps = is_cut_off ? self->cut_off_steps + 1 : 0;
+    return self->cut_off_steps > CUT_OFF_STEPS;
+}
+
+static enum err avoid(struct io *io, struct task *task)
+{
+    struct host_health *self = task->owner;
+    struct connections *connections = cluster_connections(self->of.cluster);
+    struct slow_replica slow = meta_group_find_slow_replica(self->of.root);
+    connections_announce_slow_replica(connections, slow.directory);
+
+    AUTO(diagnosis) diagnosis = connections_diagnose(io, connections);
+    struct process_ids avoided = {.count = 0};
+    uint64_t bad_leaders[META_AVOIDED_HOSTS_MAX] = {0};
+    uint64_t own_id = storage_identity_of(self->of.storage)->node_id;
+    struct process_ids blocked = connections_list_blocked(connections);
+    uint32_t count = 0;
+    meta_group_yield_ranges(self->of.root, loses_lease(self, &blocked));
+    if (connections_suspect_own_network(connections))
+        bad_leaders[count++] = own_id;
+    for (uint32_t i = 0; diagnosis != NULL && i < diagnosis->host_count; i++) {
+        const struct host_diagnosis *host = &diagnosis->hosts[i];
+        /* Here, the groups know which of their replicas is slow. */
+        bool has_slow_replica = host->symptoms.slow_replica[0] != '\0' && host->node_id != own_id;
+        if (host->is_avoided)
+            avoided.of[avoided.count++] = host->node_id;
+        if ((host->is_avoided || host->has_broken_link || has_slow_replica) &&
+            count < META_AVOIDED_HOSTS_MAX)
+            bad_leaders[count++] = host->node_id;
+    }
+    meta_group_avoid_hosts(self->of.root, bad_leaders);
+    storage_set_impaired_hosts(
+        self->of.storage,
+        (struct impaired_hosts){avoided.of, avoided.count, blocked.of, blocked.count});
+    return OK;
+}
+
+const struct task_type AVOIDANCE_TASK = TASK("slow-hosts", avoid, AVOID_MS);

@@ -1,0 +1,113 @@
+"""The status names a bad link, a slow host or a slow metadata drive. sim_diagnosis covers many more cases."""
+
+import json
+import os
+import shutil
+import signal
+import time
+from concurrent.futures import ThreadPoolExecutor
+
+import pytest
+from problems import SECONDS, assert_problems, status
+from server import run
+from test_network import Network, place
+from wire import eventually, request
+
+from cluster import Cluster
+
+pytestmark = pytest.mark.full
+
+
+@pytest.fixture
+def world(tmp_path):
+    if os.geteuid() != 0 or not all(map(shutil.which, ("ip", "tc", "nft"))):
+        pytest.skip("needs root, iproute2 and nftables")
+    network, cluster = Network(), Cluster(tmp_path, 3, 1)
+    try:
+        network.enter(network.hub)
+        for number in range(3):
+            run("ip", "link", "set", f"port{number}", "mtu", "9000")
+            run(*network.inside(number), "ip", "link", "set", "eth0", "mtu", "9000", "gso_max_segs", "1")
+        place(cluster, network)
+        cluster.start().wait_until_whole()
+        yield network, cluster.hosts
+    finally:
+        cluster.kill9()
+        network.close()
+
+
+def drop(network, receiver, senders, which=""):
+    sources = ", ".join(map(network.address, senders))
+    chain = f"chain input {{ type filter hook input priority 0; ip saddr {{ {sources} }} {which} drop; }}"
+    run(*network.inside(receiver), "nft", f"table ip faults {{ {chain}; }}")
+
+
+def await_first_problem(host, text):
+    def leads():
+        return any(text in one["message"] for one in json.loads(host.admin("/cluster", timeout=60)[1])["problems"][:1])
+
+    assert eventually(leads, SECONDS), status(host).stdout
+
+
+def test_a_broken_link_is_known_to_the_third_host(world):
+    network, hosts = world
+    drop(network, 1, [2])
+    assert_problems(hosts[0], "link_down")
+    await_first_problem(hosts[0], f"between {network.address(1)}:9100 and {network.address(2)}:9100")
+
+
+def test_a_wrong_mtu_is_not_a_missing_drive(world):
+    network, hosts = world
+    drop(network, 2, [0, 1], "meta length gt 1500")
+    assert_problems(hosts[0], "link_mtu")
+    await_first_problem(hosts[0], f"the network of host {network.address(2)}:9100")
+    assert ":9100 is missing" not in status(hosts[0]).stdout
+
+
+def test_packet_loss(world):
+    network, hosts = world
+    drop(network, 2, [0, 1], "numgen random mod 10 0")
+    assert_problems(hosts[0], "link_lossy")
+    await_first_problem(hosts[0], f"the network of host {network.address(2)}:9100")
+
+
+def test_a_narrow_link(world):
+    network, hosts = world
+    run(*network.inside(2), "ip", "link", "set", "eth0", "mtu", "1500")
+    run(*network.inside(2), "tc", *"qdisc add dev eth0 root tbf rate 200kbit burst 2k latency 5s".split())
+    assert_problems(hosts[0], "link_slow")
+    await_first_problem(hosts[0], f"the network of host {network.address(2)}:9100")
+
+
+def test_a_slow_leader_is_named_and_hands_over(new_cluster):
+    cluster = new_cluster(3, 1).start()
+    cluster.wait_until_whole()
+    *others, slow = sorted(cluster.hosts, key=lambda host: host.metrics()["shale_meta_leader"])
+    with ThreadPoolExecutor(1) as pool:
+        reported = pool.submit(lambda: assert_problems(others[0], "host_slow"))
+        while not reported.done():
+            os.kill(slow.pid, signal.SIGSTOP)
+            time.sleep(0.6)
+            os.kill(slow.pid, signal.SIGCONT)
+            time.sleep(0.03)
+        reported.result()
+    assert eventually(lambda: any(host.metrics()["shale_meta_leader"] for host in others), SECONDS)
+
+
+def test_a_slow_metadata_replica(loop_disk, new_server, tmp_path):
+    disk = loop_disk(1536)
+    server = new_server([tmp_path / "d0", tmp_path / "d1", disk.mount_point / "d2"]).start()
+    assert request(server, "PUT", "stalls").status == 200
+    with ThreadPoolExecutor(2) as pool:
+        reported = pool.submit(lambda: assert_problems(server, "metadata_slow"))
+        while not reported.done():
+            run("fsfreeze", "--freeze", disk.mount_point)
+            try:
+                put = pool.submit(request, server, "PUT", "stalls", "key", body=b"inline")
+                time.sleep(1.5)
+            finally:
+                run("fsfreeze", "--unfreeze", disk.mount_point)
+            assert put.result().status == 200
+        reported.result()
+    assert "/d2/meta of this host is slow" in status(server).stdout
+    server.stop()

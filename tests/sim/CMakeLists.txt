@@ -143,6 +143,7 @@ if(NOT SHALE_SANITIZE) # for the stage large-cluster of `./dev soak`
 endif()
 
 add_subdirectory(costs)
+add_subdirectory(diagnosis)
 add_subdirectory(disaster)
 add_subdirectory(drive_operator)
 add_subdirectory(hosts)

@@ -27,6 +27,7 @@ BUCKETS = ("test_split_buckets",)
 GROWTH = (*LIVES, "--growth", "--faults", "3")
 DISASTERS = ("sim_disaster", "--seeds", "100", "--base", "1")
 DRIVE_MISTAKES = ("sim_drive_operator", "--seeds", "100", "--base", "1")
+DIAGNOSIS = ("sim_diagnosis", "--seeds", "60", "--base", "1")
 HOSTS = ("sim_hosts", "--seeds", "90", "--base", "1")
 SITES = ("sim_sites", "--seeds", "60", "--base", "1")
 SITE_POINTS = ("sim_site_points", "--seeds", "60", "--base", "1")
@@ -52,6 +53,13 @@ def promise(scenarios: str, *more: str) -> tuple[str, ...]:
 
 
 MUTANTS = (
+    Mutant("can-stop-ignores-links", "node/stop_check.c", "if (worst == NULL)", "if (true)", DIAGNOSIS),
+    Mutant("link-test-is-small", "rpc/link_quality.c", "channel, RPC_LINK_TEST_BYTES,", "channel, 100,", DIAGNOSIS),
+    Mutant("unreachable-drive-is-missing", "storaged/repair/locate.c", ".is_unreachable = !target_is_ok(target)",
+           ".is_unreachable = false", DIAGNOSIS),
+    Mutant("slow-leader-stays", "meta/group/group_owner.c", "group_leave_slow_leader(server);", "", DIAGNOSIS),
+    Mutant("slow-host-gets-new-data", "storaged/placement/room.c", "if (atomic_load(&target->is_avoided))",
+           "if (false)", DIAGNOSIS),
     Mutant("reader-ignores-rename-lock", "meta/client_object.c", "if (object->has_rename_lock) {", "if (false) {",
            RENAMES),
     Mutant("writer-ignores-rename-lock", "meta/state/state_rename.c", "if (change->rename_lock.key.bytes > 0)",

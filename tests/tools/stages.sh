@@ -12,6 +12,7 @@ simulation_stages=(
     "sim-ranges       simulated clusters whose key ranges split, move and are recovered"
     "sim-snapshots    simulated clusters with snapshots and restores of buckets"
     "sim-recovery     simulated disasters and recoveries, and mistakes with hosts"
+    "sim-diagnosis    simulated clusters with one sick link, host or drive"
     "sim-sites        replication between two simulated clusters"
 )
 
@@ -360,9 +361,9 @@ stage_fuzz() { if is_soak; then fuzz 60; else fuzz 5; fi; }
 
 # The simulations run copies of the programs, because other stages rebuild build/release meanwhile.
 prepare_simulations() {
-    build sim_node sim_cluster sim_disaster sim_hosts sim_sites sim_site_loss sim_site_points
+    build sim_node sim_cluster sim_diagnosis sim_disaster sim_hosts sim_sites sim_site_loss sim_site_points
     install -D -t "build/$suite-simulators" \
-        build/release/tests/sim/sim_{node,cluster,disaster,hosts,sites,site_loss}
+        build/release/tests/sim/sim_{node,cluster,diagnosis,disaster,hosts,sites,site_loss,site_points}
 }
 
 # Each row is the number of seeds in `./dev full`, a program and its arguments.
@@ -431,3 +432,4 @@ stage_sim_snapshots() {
 
 stage_sim_recovery() { simulate "50 sim_disaster" "90 sim_hosts"; }
 stage_sim_sites() { simulate "50 sim_sites" "50 sim_site_loss" "50 sim_site_points"; }
+stage_sim_diagnosis() { simulate "300 sim_diagnosis"; }

@@ -1,0 +1,7 @@
+# One component is sick, and the status must name it. Longer runs: ./dev full sim-cluster.
+add_executable(sim_diagnosis clients.c faults.c main.c oracle.c)
+set_target_properties(sim_diagnosis PROPERTIES
+                      RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/tests/sim)
+target_link_libraries(sim_diagnosis PRIVATE sim_support PkgConfig::JANSSON)
+
+shale_sim_test(diagnosis_0 check sim_diagnosis --seeds 12 --base 1)

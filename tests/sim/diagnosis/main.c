@@ -1,0 +1,151 @@
+/* One component of a cluster is sick while clients use it. Within a minute, the first problem on
+ * every host must name it (I490), and no request through a healthy host may fail or take over five
+ * seconds. Consecutive seeds take the faults in turn.
+ *
+ * sim_diagnosis [--seeds N] [--base SEED] [--verbose] */
+#include "base/log.h"
+#include "base/mem.h"
+#include "run.h"
+#include "runtime/sim_hardware.h"
+#include "sim_seeds.h"
+#include "sim_story_ranges.h"
+
+#include <stdlib.h>
+
+enum { NAMED_S = 60, POLL_S = 4, STEADY_POLLS = 6, RECOVERY_POLLS = 60 };
+
+static void configure(struct host *host, struct node_options *options)
+{
+    const struct run *run = CONTAINER_OF(host->world, struct run, world);
+    options->directory_count = run->drive_counts[host - run->world.hosts];
+}
+
+static void await_health(struct run *run)
+{
+    for (uint32_t i = 0; i < run->world.host_count; i++) {
+        if (!run->world.hosts[i].running)
+            start(&run->world.hosts[i]);
+    }
+    for (unsigned i = 0; !oracle_all_are_healthy(run, i == RECOVERY_POLLS); i++) {
+        CHECK(&run->world, i < RECOVERY_POLLS);
+        run_pass_seconds(run, POLL_S);
+    }
+}
+
+static void start_cluster(struct run *run, uint64_t seed)
+{
+    static const uint32_t sizes[] = {3, 3, 3, 3, 4, 4, 5, 6};
+    enum { LARGE_SHARE = 25 }; /* of the seeds, which have monitors */
+    uint8_t draws[RUN_HOSTS_MAX + 16];
+    content_fill(draws, RUN_HOSTS_MAX + 8, seed << 32);
+    struct world *world = &run->world;
+    *world =
+        (struct world){.seed = seed,
+                       .story = run->fault->name,
+                       .host_count = seed % LARGE_SHARE == 0 ? RUN_HOSTS_MAX : sizes[draws[0] % 8],
+                       .drive_count = 2,
+                       .reactor_count = 1 + draws[1] % 2u,
+                       .configure = configure};
+    run->is_even = draws[2] % 2 == 0;
+    for (uint32_t i = 0; i < world->host_count; i++)
+        run->drive_counts[i] =
+            world->host_count == RUN_HOSTS_MAX ? 1 : 1 + draws[run->is_even ? 3 : 3 + i] % 3u;
+    world_begin(world, world->host_count);
+    bool is_split = run_between(run, 0, 3) == 0;
+    if (is_split) {
+        split_at(&world->hosts[0], "3");
+        settle_ranges(&world->hosts[0]);
+    }
+    await_health(run);
+    bool is_distant = run_between(run, 0, 2) == 0, has_hard_disks = run_between(run, 0, 2) == 0;
+    sim_set_network_model(world->sim, (struct sim_network_model){
+                                          .round_trip_ns = is_distant ? 20 * IO_NS_PER_MS : 0});
+    if (has_hard_disks)
+        sim_set_default_disk_model(world->sim, SIM_HARD_DISK);
+    log_info("fault: hosts=%u even=%d split=%d distant=%d hard_disks=%d", world->host_count,
+             run->is_even, is_split, is_distant, has_hard_disks);
+}
+
+static void choose_component(struct run *run)
+{
+    struct world *world = &run->world;
+    if (run->fault->scope == SCOPE_NONE)
+        return;
+    uint64_t index = run_between(run, 0, 2) == 0 ? (uint64_t)(run->leader - world->hosts)
+                                                 : run_between(run, 0, world->host_count - 1);
+    run->sick = &world->hosts[index];
+    if (run->fault->scope == SCOPE_LINK ||
+        (run->fault->scope == SCOPE_HOST_OR_LINK && run_between(run, 0, 2) == 0))
+        run->other =
+            &world->hosts[(index + run_between(run, 1, world->host_count - 1)) % world->host_count];
+    log_info("fault: sick=%s other=%s leader=%s", run->sick->name,
+             run->other != NULL ? run->other->name : "", run->leader->name);
+}
+
+static void expect_diagnosis(struct run *run)
+{
+    uint64_t end_ns = sim_now_ns(run->world.sim) + NAMED_S * SECOND_NS;
+    for (bool is_named = false; !is_named;) {
+        run_pass_seconds(run, POLL_S);
+        bool is_late = sim_now_ns(run->world.sim) > end_ns;
+        is_named = oracle_all_name_fault(run, is_late);
+        CHECK(&run->world, !is_late);
+    }
+}
+
+/* Neither the diagnosis nor the leadership flaps. */
+static void expect_steady_state(struct run *run, unsigned polls)
+{
+    run_pass_seconds(run, POLL_S + 2);
+    uint32_t elections = run->elections;
+    for (unsigned i = 0; i < polls; i++) {
+        run_pass_seconds(run, POLL_S);
+        CHECK(&run->world, oracle_all_name_fault(run, true));
+    }
+    CHECK(&run->world, run->elections == elections);
+    CHECK(&run->world,
+          !run->fault->loses_leadership || run->other != NULL || run->leader != run->sick);
+}
+
+static void run_seed(struct seed_options options, uint64_t *totals)
+{
+    if (options.is_verbose)
+        setenv("SIM_VERBOSE", "1", true);
+    struct run *run = mem_new(struct run);
+    run->fault = &faults[options.seed % FAULT_COUNT];
+    start_cluster(run, options.seed);
+    choose_component(run);
+    clients_start(run);
+    run_pass_seconds(run, (unsigned)run_between(run, 2, 5));
+    log_info("fault: %s begins", run->fault->name);
+    if (run->fault->begin != NULL)
+        run->fault->begin(run);
+    expect_diagnosis(run);
+    bool is_long = options.seed % 5 == 0;
+    expect_steady_state(run, is_long ? STEADY_POLLS : 1);
+    clients_stop(run);
+    if (run->other != NULL)
+        oracle_try_can_stop(run);
+    else if (run->fault->loses_data && run->is_even) /* otherwise the parity may need the host */
+        oracle_expect_avoidance(run);
+    log_info("fault: it ends");
+    faults_end(run);
+    if (is_long && !run->fault->is_lasting)
+        await_health(run);
+    totals[options.seed % FAULT_COUNT]++;
+    totals[FAULT_COUNT] += run->requests;
+    world_deinit(&run->world);
+    mem_free(run);
+}
+
+int main(int argc, char **argv)
+{
+    const char *names[FAULT_COUNT + 1] = {[FAULT_COUNT] = "timed_requests"};
+    for (uint32_t i = 0; i < FAULT_COUNT; i++)
+        names[i] = faults[i].name;
+    struct seeds_program program = {.name = "sim_diagnosis",
+                                    .total_names = names,
+                                    .total_count = FAULT_COUNT + 1,
+                                    .run_seed = run_seed};
+    return seeds_main(&program, argc, argv);
+}

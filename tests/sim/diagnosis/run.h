@@ -1,0 +1,78 @@
+/* One seed of sim_diagnosis: a cluster, its clients and one fault. */
+#pragma once
+#include "sim_story.h"
+
+enum { RUN_HOSTS_MAX = 16, CLIENTS_MAX = 5, CLIENT_KEYS = 6, FAULT_COUNT = 12 };
+
+struct client {
+    struct run *run;
+    struct host *host;
+    bool is_running;
+    struct stored_object {
+        uint64_t seed; /* 0: absent or unknown */
+        uint32_t bytes;
+    } objects[CLIENT_KEYS];
+};
+
+struct run {
+    struct world world;
+    uint32_t drive_counts[RUN_HOSTS_MAX];
+    bool is_even;
+
+    const struct fault *fault;
+    struct host *sick;  /* NULL: no host is */
+    struct host *other; /* if only one link of `sick` is at fault, its other end */
+    char directory[32]; /* if one is at fault */
+    uint64_t pause_ns;  /* of a slow host, between its short turns */
+
+    struct client clients[CLIENTS_MAX];
+    bool clients_stop;
+    uint64_t requests; /* through healthy hosts */
+
+    struct host *leader;
+    uint32_t elections;
+};
+
+static inline uint64_t run_between(struct run *run, uint64_t min, uint64_t max)
+{
+    return min + sim_draw(run->world.sim, max - min + 1);
+}
+
+static inline bool run_is_healthy(const struct run *run, const struct host *host)
+{
+    return host != run->sick && host != run->other;
+}
+
+/* --- faults.c --- */
+
+struct fault {
+    const char *name;
+    enum { SCOPE_NONE, SCOPE_HOST, SCOPE_LINK, SCOPE_HOST_OR_LINK, SCOPE_DRIVE } scope;
+    void (*begin)(struct run *run);
+    const char *codes[2]; /* one of which the first problem must have; none: nothing is to blame */
+    bool loses_leadership, loses_data; /* a sick host must not lead, or get new shards */
+    bool stops_host;                   /* which therefore has no client */
+    bool is_lasting;                   /* its problem outlasts faults_end */
+};
+extern const struct fault faults[FAULT_COUNT];
+void faults_end(struct run *run);
+/* The lines of sim_describe_disk. The caller frees them. */
+char *list_files(struct host *host);
+/* As pass_time, but slows a slow host and follows the leader. */
+void run_pass_seconds(struct run *run, unsigned seconds);
+
+/* --- clients.c --- */
+
+/* Each of their requests through a healthy host must succeed within five seconds. */
+void clients_start(struct run *run);
+void clients_stop(struct run *run);
+
+/* --- oracle.c --- */
+
+/* Whether the first problem on every host of the majority names the sick component, if any, and no other host. Fails the run if any problem blames a component that works. */
+bool oracle_all_name_fault(struct run *run, bool complains);
+bool oracle_all_are_healthy(struct run *run, bool complains);
+/* If a host can stop according to itself, stop it: the others must then serve. */
+void oracle_try_can_stop(struct run *run);
+/* Reads and new objects do not use the drives of the sick host. */
+void oracle_expect_avoidance(struct run *run);

@@ -249,7 +249,8 @@ static enum err read_cell_again(struct io *io, struct shard_reader *reader, uint
     if (!good && reader->given_up != NULL && *reader->given_up)
         return ERR_CANCELED;
     if (!good)
-        return cause_blame(ERR_CORRUPT, "drive %s: checksum mismatch", reader->drive->directory);
+        return cause_blame(ERR_CORRUPT, "drive %s: checksum mismatch segment=%" PRIu64,
+                           reader->drive->directory, place->segment);
     memcpy(out, buf->data, bytes);
     return OK;
 }

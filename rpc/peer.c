@@ -10,6 +10,9 @@
 #include <assert.h>
 #include <stdio.h>
 
+/* Half of the unit in which large objects are read and written. */
+enum { SHORT_BODY_BYTES_MAX = 128 << 10 };
+
 struct rpc_peer *rpc_peer_new(struct io *io, struct rpc *rpc, const char *address)
 {
     unsigned count = io_reactor_count(io);
@@ -21,7 +24,7 @@ struct rpc_peer *rpc_peer_new(struct io *io, struct rpc *rpc, const char *addres
     for (unsigned i = 0; i < count; i++) {
         for (unsigned j = 0; j < CHANNEL_COUNT; j++)
             channel_init(&peer->reactors[i].of[j], peer,
-                         j == RPC_BULK || j == CHANNEL_READS ? RPC_BULK : RPC_CONSENSUS);
+                         j == RPC_CONSENSUS || j == CHANNEL_TESTS ? RPC_CONSENSUS : RPC_BULK);
         peer->reactors[i].of[CHANNEL_TESTS].is_for_tests = true;
     }
     (void)atomic_fetch_add(&rpc->peer_count, 1);
@@ -58,20 +61,28 @@ void rpc_peer_connect(struct io *io, struct rpc_peer *peer, enum rpc_class class
     channel_connect(io, channel_of(io, peer, class));
 }
 
+static struct channel *channel_for_call(struct io *io, struct rpc_peer *peer,
+                                        const struct rpc_request *request)
+{
+    struct channel *channels = peer->reactors[io_reactor_index(io)].of;
+    if (request->class != RPC_BULK || request->body.bytes > SHORT_BODY_BYTES_MAX)
+        return channel_of(io, peer, request->class);
+    return &channels[request->into.bytes > SHORT_BODY_BYTES_MAX ? CHANNEL_READS : CHANNEL_SHORT];
+}
+
 enum err rpc_call(struct io *io, struct rpc_peer *peer, const struct rpc_request *request,
                   struct rpc_answer *out_answer)
 {
-    struct channel *channel = request->class == RPC_BULK && request->into.buf != NULL
-                                  ? &peer->reactors[io_reactor_index(io)].of[CHANNEL_READS]
-                                  : channel_of(io, peer, request->class);
-    return channel_call(io, channel, request, out_answer);
+    return channel_call(io, channel_for_call(io, peer, request), request, out_answer);
 }
 
 struct rpc_pending *rpc_call_begin(struct io *io, struct rpc_peer *peer,
-                                   const struct rpc_request *request)
+                                   const struct rpc_request *request, bool is_ordered)
 {
     assert(request->into.buf == NULL);
-    return channel_begin(io, channel_of(io, peer, request->class), request);
+    struct channel *channel =
+        is_ordered ? channel_of(io, peer, request->class) : channel_for_call(io, peer, request);
+    return channel_begin(io, channel, request);
 }
 
 void rpc_send(struct io *io, struct rpc_peer *peer, const struct rpc_request *request)

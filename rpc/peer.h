@@ -2,10 +2,14 @@
 #pragma once
 #include "channel.h"
 
-/* One for each class, and one of RPC_BULK for calls with `into`. Each connection then carries long
- * bodies in one direction only, so reads and writes do not queue behind each other. The last is
- * for rpc_peer_test_link. */
-enum { CHANNEL_READS = RPC_CLASS_COUNT, CHANNEL_TESTS, CHANNEL_COUNT };
+/* After one for each class. Long bodies travel in one direction of a connection only, so that
+ * reads, writes and short calls do not queue behind each other. */
+enum {
+    CHANNEL_READS = RPC_CLASS_COUNT, /* RPC_BULK with a long `into` */
+    CHANNEL_SHORT,                   /* RPC_BULK without a long body */
+    CHANNEL_TESTS,                   /* rpc_peer_test_link */
+    CHANNEL_COUNT
+};
 
 struct reactor_channels {
     struct channel of[CHANNEL_COUNT];

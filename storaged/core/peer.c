@@ -253,7 +253,8 @@ static enum err send_part(struct io *io, struct peer_writer *writer, bool is_las
     struct sent_part *part = &writer->sent[writer->write.part % WIRE_WINDOW_PARTS_MAX];
     part->window_bytes = unanswered(writer) > 0 ? bytes : 0;
     atomic_fetch_add(&target->window_used_bytes, part->window_bytes);
-    part->call = rpc_call_begin(io, peer, &request);
+    bool is_only_part = is_last && writer->write.part == 0;
+    part->call = rpc_call_begin(io, peer, &request, !is_only_part);
     writer->write.part++;
     drop_waiting(writer);
     return rpc_pending_is_done(part->call) ? await_all(io, writer) : OK;

@@ -6,9 +6,10 @@
 struct rpc_pending;
 
 /* Waits until the connection has taken the request, so that a pending call holds no body. The
- * request has no `into`. Errors are reported by rpc_pending_wait. */
+ * request has no `into`. Errors are reported by rpc_pending_wait. Requests with `is_ordered`
+ * begin in the order of these calls; a short one without it can pass them. */
 struct rpc_pending *rpc_call_begin(struct io *io, struct rpc_peer *peer,
-                                   const struct rpc_request *request);
+                                   const struct rpc_request *request, bool is_ordered);
 /* Whether rpc_pending_wait would return at once. */
 bool rpc_pending_is_done(const struct rpc_pending *pending);
 /* The result, as of rpc_call. At most once, from any fiber. */

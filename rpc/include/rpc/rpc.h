@@ -1,10 +1,10 @@
 /* Calls between hosts: a request goes to a handler of the other host, its answer comes back.
  *
  * A host has one `struct rpc`, which listens, and a `struct rpc_peer` for each host that it calls.
- * Requests go over connections of the caller's own, one for each reactor and class and one for bulk
- * calls with `into`, opened when first used. The first thing on a connection are the hellos: each
- * side shows the other its hello and the public key that it proved, and each side's judge lets the
- * other in or refuses it.
+ * Requests go over connections of the caller's own, opened when first used: for each reactor, one
+ * for consensus and three for bulk calls (peer.h). The first thing on a connection are the hellos:
+ * each side shows the other its hello and the public key that it proved, and each side's judge lets
+ * the other in or refuses it.
  *
  * An answer that did not come (ERR_CLOSED, ERR_TIMEOUT, ERR_CANCELED) says nothing about the
  * request: it may have been carried out, or may still be. A handler runs once at most for a

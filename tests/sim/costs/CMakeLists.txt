@@ -29,6 +29,7 @@ shale_sim_test(download_abandoned check sim_costs 1 1 a_long_download_earns_its_
 shale_sim_test(download_bad_drive full sim_costs 1 1 a_download_soon)
 shale_sim_test(download_copy full sim_costs 1 3 a_large_copy)
 shale_sim_test(queued_link check sim_costs 1 1 a_queue_on_one_link)
+shale_sim_test(small_beside_large check sim_costs 1 1 small_requests_pass)
 shale_sim_test(saturated_100_mbit full sim_costs 1 2 links_of_100_mbit)
 shale_sim_test(saturated_10_mbit full sim_costs 1 3 links_of_10_mbit)
 shale_sim_test(download_slow check sim_costs 1 1 a_download_does_not_wait)

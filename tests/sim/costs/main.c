@@ -73,6 +73,7 @@ int main(int argc, char **argv)
         STORY(a_queue_on_one_link_makes_no_drive_slow, 4, 1),
         STORY(links_of_100_mbit_are_only_slow, 4, 2),
         STORY(links_of_10_mbit_are_only_slow, 4, 2),
+        STORY(small_requests_pass_large_transfers, 4, 2),
         STORY(a_download_does_not_wait_for_a_slow_local_shard, 4, 1),
         STORY(a_download_replaces_a_corrupt_local_shard, 4, 1),
         STORY(a_large_upload_waits_for_few_round_trips, 4, 1),

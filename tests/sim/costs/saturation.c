@@ -187,7 +187,9 @@ static void saturate(struct world *world, uint64_t mbit_per_s, uint32_t object_b
         watch_seconds(&load, 1);
     }
     struct cost cost = cost_since(world, before);
+    rebuilt_bytes = sum_of(world, "shale_repair_bytes_total") - rebuilt_bytes;
     watch_seconds(&load, 5);
+    printf("%.1f MiB rebuilt during the load\n", rebuilt_bytes / MIB);
     printf("%.0f s, %.0f MiB sent, slowest small request %.1f s, %.0f hedged reads\n", cost.seconds,
            cost.bytes_sent / (double)MIB, (double)load.small_ns_max / SECOND_NS,
            sum_of(world, "shale_reads_hedged_total"));
@@ -197,12 +199,9 @@ static void saturate(struct world *world, uint64_t mbit_per_s, uint32_t object_b
     expect_at_most(world, "degraded writes", sum_of(world, "shale_blocks_degraded_written_total"),
                    0);
 
-    /* Controls: a link was full, the rebuild was under way, and a real outage is seen. */
+    /* Controls: a link was full, the rebuild went on, and a real outage is seen. */
     CHECK(world, cost.bytes_sent > cost.seconds * (double)network.bytes_per_s);
-    for (unsigned i = 0; sum_of(world, "shale_repair_bytes_total") <= rebuilt_bytes; i++) {
-        CHECK(world, i < PATIENCE_S);
-        pass_time(world, SECOND_NS);
-    }
+    CHECK(world, rebuilt_bytes > 0);
     struct host *leader = find_leader(world);
     isolate(leader, true);
     watch_seconds(&load, 10);
@@ -219,6 +218,33 @@ void links_of_100_mbit_are_only_slow(struct world *world)
 void links_of_10_mbit_are_only_slow(struct world *world)
 {
     saturate(world, 10, 8 * MIB);
+}
+
+void small_requests_pass_large_transfers(struct world *world)
+{
+    enum { OBJECT_BYTES = 16 * MIB, STREAMS = 4, MBIT_PER_S = 50 };
+    world_deinit(world);
+    world->configure = configure_host;
+    world_begin(world, world->host_count);
+    send_requests(&world->hosts[0], (struct requests){"PUT", 0, 1, OBJECT_BYTES, 1});
+    sim_set_network_model(world->sim,
+                          (struct sim_network_model){2 * IO_NS_PER_MS, MBIT_PER_S * 1000000 / 8});
+    AUTO(buf) content = buf_new(OBJECT_BYTES);
+    content_fill(content->data, OBJECT_BYTES, 0);
+    struct load load = {.world = world,
+                        .content = buf_slice(content, 0, OBJECT_BYTES),
+                        .running_count = STREAMS + 1};
+    struct client client = {&load, &world->hosts[0]};
+    for (unsigned i = 0; i <= STREAMS; i++)
+        CHECK(world, sim_spawn(client.host->machine, 0,
+                               i < STREAMS ? run_stream : run_small_requests, &client) == OK);
+    for (unsigned seconds = 0; load.running_count > 0; seconds++) {
+        CHECK(world, seconds < 1000);
+        pass_time(world, SECOND_NS);
+    }
+    CHECK(world, load.small_ns_max > 0 && load.failed_count == 0);
+    expect_at_most(world, "seconds for the slowest small request",
+                   (double)load.small_ns_max / SECOND_NS, 0.4);
 }
 
 /* Which hosts need the shards of `source` depends on the placement. */

@@ -86,6 +86,7 @@ void deleting_1000_keys_takes_ten_round_trips(struct world *world);
 void a_queue_on_one_link_makes_no_drive_slow(struct world *world);
 void links_of_100_mbit_are_only_slow(struct world *world);
 void links_of_10_mbit_are_only_slow(struct world *world);
+void small_requests_pass_large_transfers(struct world *world);
 
 /* status.c */
 void only_the_coordinator_asks_the_ranges_for_the_audit(struct world *world);

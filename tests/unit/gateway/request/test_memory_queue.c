@@ -14,7 +14,7 @@ enum { BUDGET = 100, WAITERS_MAX = 32, REQUESTS_MAX = 256, REACTORS = 3, PATIENT
 struct request {
     struct scene *scene;
     char flow;
-    size_t bytes;
+    size_t bytes, loan_bytes;
     uint64_t arrival_ms, hold_ms, patience_ms;
     enum err result;
     uint64_t waited_ms;
@@ -37,6 +37,18 @@ static struct request *add(struct scene *scene, unsigned count, struct request r
     return &scene->requests[scene->count - 1];
 }
 
+static void borrow(struct io *io, struct scene *scene, size_t bytes)
+{
+    AUTO_VALUE(memory_reservation) loan = {.queue = scene->queue, .is_loan = true};
+    assert_int_equal(memory_reserve(io, &loan, bytes, io_now_ns(io) + PATIENT_MS * IO_NS_PER_MS),
+                     OK);
+    scene->held_bytes += bytes;
+    if (scene->held_bytes > scene->peak_bytes)
+        scene->peak_bytes = scene->held_bytes;
+    assert_int_equal(io_sleep_ms(io, 10), OK);
+    scene->held_bytes -= bytes;
+}
+
 static void serve(struct io *io, void *argument)
 {
     struct request *request = argument;
@@ -54,6 +66,8 @@ static void serve(struct io *io, void *argument)
         if (scene->held_bytes > scene->peak_bytes)
             scene->peak_bytes = scene->held_bytes;
         assert_int_equal(io_sleep_ms(io, request->hold_ms), OK);
+        if (request->loan_bytes > 0)
+            borrow(io, scene, request->loan_bytes);
         scene->held_bytes -= request->bytes;
     }
     scene->ended_count++;
@@ -102,6 +116,23 @@ static void large_requests_of_few_flows_do_not_shut_out_another(void **state)
     play(&scene);
     assert_memory_equal(scene.order, "aabc", 4);
     assert_int_equal(scene.peak_bytes, 4 * 35);
+}
+
+/* More of them wait for a loan than a flow may have waiters. */
+static void holders_of_the_whole_budget_get_their_loans(void **state)
+{
+    enum { HOLDERS = 50, LOAN = 5 };
+    (void)state;
+    struct scene scene = {0};
+    for (int i = 0; i < HOLDERS; i++)
+        add(&scene, 1,
+            (struct request){.flow = (char)('0' + i),
+                             .bytes = BUDGET / HOLDERS,
+                             .loan_bytes = LOAN,
+                             .hold_ms = 1000});
+    play(&scene);
+    assert_int_equal(strlen(scene.order), HOLDERS);
+    assert_in_range(scene.peak_bytes, BUDGET + LOAN, BUDGET + BUDGET / 8 + LOAN);
 }
 
 static void waiting_flows_take_turns(void **state)
@@ -169,6 +200,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(one_flow_leaves_room_for_a_newcomer),
         cmocka_unit_test(large_requests_of_few_flows_do_not_shut_out_another),
+        cmocka_unit_test(holders_of_the_whole_budget_get_their_loans),
         cmocka_unit_test(waiting_flows_take_turns),
         cmocka_unit_test(small_requests_do_not_starve_one_beyond_the_budget),
         cmocka_unit_test(the_queue_and_the_wait_are_bounded),

@@ -47,6 +47,7 @@ static void divide_memory(struct io *io, struct gateway *gateway)
     uint32_t waiters_max = gateway->options.requests_max * io_reactor_count(io) / 2;
     if (waiters_max > WAITERS_MIN + (bytes >> 20))
         waiters_max = (uint32_t)(WAITERS_MIN + (bytes >> 20));
+    gauge_set(admission_refusal_gauge(gateway->options.metrics), 0);
     gateway->pool = buf_pool_new_unlimited(bytes / FREE_BUFFER_SHARE);
     gateway->small_memory = memory_queue_new(small_bytes, waiters_max, SMALL_FLOWS_PER_USER + 1);
     gateway->transfer_memory =

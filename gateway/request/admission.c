@@ -50,6 +50,12 @@ static size_t buffer_bytes(size_t piece_bytes, uint64_t remaining_bytes)
     return piece_bytes;
 }
 
+struct gauge *admission_refusal_gauge(struct metrics *metrics)
+{
+    return metrics_gauge(metrics, "shale_pool_refusal_timestamp_seconds", NULL,
+                         "When a request was last refused for lack of body memory, or 0.");
+}
+
 static enum s3_error reserve(struct io *io, struct context *context,
                              struct memory_reservation *reservation, size_t bytes)
 {
@@ -61,8 +67,12 @@ static enum s3_error reserve(struct io *io, struct context *context,
         return S3_OK;
     }
     uint64_t wait_s = is_small ? SMALL_WAIT_S_MAX : TRANSFER_WAIT_S_MAX;
-    if (memory_reserve(io, reservation, bytes, io_now_ns(io) + wait_s * IO_NS_PER_S) == OK)
+    enum err err = memory_reserve(io, reservation, bytes, io_now_ns(io) + wait_s * IO_NS_PER_S);
+    if (err == OK)
         return S3_OK;
+    if (err != ERR_CANCELED)
+        gauge_set(admission_refusal_gauge(context->gateway->options.metrics),
+                  (int64_t)(io_wall_ms(io) / 1000));
     return S3_FAIL_SAY(&context->failure, S3_SLOW_DOWN,
                        "The server has no memory for more requests. Please reduce your request "
                        "rate, or raise --memory or --body-memory.");

@@ -10,6 +10,9 @@
 
 enum { TRANSFER_PIECE_BYTES_MAX = 1 << 20, SMALL_FLOWS_PER_USER = 4, TRANSFER_FLOWS_PER_USER = 2 };
 
+/* When a request was last refused for lack of memory. */
+struct gauge *admission_refusal_gauge(struct metrics *metrics);
+
 /* Reserve, until the request ends, what writing `bytes` (UINT64_MAX: unknown) in this class needs.
  * Sets context->is_frugal. */
 enum s3_error admit_upload(struct io *io, struct context *context, uint8_t storage_class,

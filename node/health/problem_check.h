@@ -75,11 +75,11 @@ bool check_blames_link_to(const struct check *check, uint64_t node_id);
 
 /* Reports the problem if any series of its metric is positive. */
 check_fn check_metric;
-check_fn check_certificate_validity, check_certificate_expiry, check_tasks, check_master_keys,
-    check_key_change, check_vault_token, check_rewrap, check_seal_key, check_backup,
-    check_snapshots, check_schedules, check_replication_credentials, check_replication,
-    check_replication_lag, check_site, check_site_lag, check_imports, check_notifications,
-    check_notification_queues;
+check_fn check_certificate_validity, check_certificate_expiry, check_tasks, check_memory_refusals,
+    check_master_keys, check_key_change, check_vault_token, check_rewrap, check_seal_key,
+    check_backup, check_snapshots, check_schedules, check_replication_credentials,
+    check_replication, check_replication_lag, check_site, check_site_lag, check_imports,
+    check_notifications, check_notification_queues;
 
 /* host_health.c, which also reads this problem's bit in the reports of the other host. */
 enum { SHARED_METADATA_DRIVES_BIT = 22 };

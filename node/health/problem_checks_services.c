@@ -13,13 +13,21 @@
 #include <string.h>
 
 /* The summaries in the table repeat these. */
-enum { REPLICATION_LAG_S_MAX = 3600, SITE_LAG_S_MAX = 900 };
+enum { REPLICATION_LAG_S_MAX = 3600, SITE_LAG_S_MAX = 900, RECENT_REFUSAL_S = 300 };
 
 void check_metric(struct io *io, struct check *check)
 {
     (void)io;
     assert(check->problem->metric != NULL);
     check_report_if(check, metrics_range(check->self->of.metrics, check->problem->metric).max > 0);
+}
+
+void check_memory_refusals(struct io *io, struct check *check)
+{
+    int64_t time_s =
+        metrics_range(check->self->of.metrics, "shale_pool_refusal_timestamp_seconds").max;
+    int64_t age_s = (int64_t)(io_wall_ms(io) / 1000) - time_s;
+    check_report_if(check, time_s != 0 && age_s >= 0 && age_s < RECENT_REFUSAL_S);
 }
 
 /* Some tasks retry only after minutes. If an outage has ended since, they must fail once more. */

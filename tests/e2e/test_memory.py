@@ -5,6 +5,7 @@ import contextlib
 import os
 
 import pytest
+from problems import assert_problems, gauges
 from server import LEAVE_DISKS, try_run
 from test_users import add
 from wire import UNSIGNED, Connection, encode_path, eventually, request
@@ -109,3 +110,15 @@ def test_a_small_host_takes_the_shards_of_a_large_one(new_cluster, noise):
         assert request(large, "PUT", "bucket", "meanwhile", body=body).status == 200
         finish_uploads(uploads, body[3 * MIB :])
     assert all(request(cluster.hosts[1], "GET", "bucket", str(number)).body == body for number in range(40))
+
+
+@pytest.mark.full
+def test_refusals_for_memory_are_a_problem(new_server):
+    server = new_server(flags=["--body-memory", "32"]).start()
+    server.client().create_bucket(Bucket="bucket")
+    assert gauges(server)["memory_exhausted"] == 0
+    with contextlib.ExitStack() as stack:
+        for number in range(400):
+            start_upload(stack, server, f"stalled-{number}", bytes(4 * MIB))
+        assert eventually(lambda: server.metrics()["shale_pool_refusal_timestamp_seconds"] > 0, 120)
+    assert_problems(server, "memory_exhausted")

@@ -117,7 +117,7 @@ enum err __wrap_meta_version_find_since(struct io *io, struct meta_client *clien
                                         struct slice key, const struct version_ref *ref,
                                         bool inline_too, struct object **out_object)
 {
-    assert_true(point->group_boot != UNGUARDED_BOOT); /* I27 */
+    assert_true(point == NULL || point->group_boot != UNGUARDED_BOOT); /* I27 */
     TRY(inject(io, CALL_OBJECT_FIND));
     return __real_meta_version_find_since(io, client, point, bucket_id, key, ref, inline_too,
                                           out_object);

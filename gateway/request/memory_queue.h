@@ -34,7 +34,9 @@ struct memory_reservation {
     size_t bytes;
 };
 
-/* Wait for the turn of an empty reservation, and give it `bytes`. Unless it is a loan, the caller should hold no other, because requests that each hold a part of what they need would wait for each other.
+/* Wait for the turn of an empty reservation, and give it `bytes`. Unless it is a loan, the caller
+ * should hold no other, because requests that each hold a part of what they need would wait for
+ * each other.
  * ERR_BUSY (too many wait), ERR_TIMEOUT, ERR_CANCELED: it stays empty. */
 enum err memory_reserve(struct io *io, struct memory_reservation *reservation, size_t bytes,
                         uint64_t deadline_ns);

@@ -361,9 +361,9 @@ stage_fuzz() { if is_soak; then fuzz 60; else fuzz 5; fi; }
 
 # The simulations run copies of the programs, because other stages rebuild build/release meanwhile.
 prepare_simulations() {
-    build sim_node sim_cluster sim_diagnosis sim_disaster sim_hosts sim_sites sim_site_loss sim_site_points
-    install -D -t "build/$suite-simulators" \
-        build/release/tests/sim/sim_{node,cluster,diagnosis,disaster,hosts,sites,site_loss,site_points}
+    local programs=(sim_{node,cluster,diagnosis,disaster,hosts,sites,site_loss,site_points})
+    build "${programs[@]}"
+    install -D -t "build/$suite-simulators" "${programs[@]/#/build/release/tests/sim/}"
 }
 
 # Each row is the number of seeds in `./dev full`, a program and its arguments.

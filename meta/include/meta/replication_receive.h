@@ -41,8 +41,8 @@ struct received_change {
     uint64_t cut;
     bool records;                /* with a cut: the site has recovery points */
     struct change_causes causes; /* with a cut */
-    uint64_t
-        aside; /* with a cut: the generation after the newest point if that is set aside, or 0 */
+    /* With a cut: the generation after the newest point if that is set aside, or 0. */
+    uint64_t aside;
 };
 
 /* `contents` is NULL for a delete marker, a deletion, and a version that may be here already.

@@ -167,18 +167,22 @@ static enum err run_job(struct io *io, struct link_send *send, struct send_job *
     return dispatch(io, send->queue, job);
 }
 
-static void note_failure(struct io *io, struct link_queue *queue, const struct send_job *job,
+static void note_failure(struct io *io, const struct link_send *send, const struct send_job *job,
                          enum err err)
 {
+    struct link_queue *queue = send->queue;
     struct active_link *link = queue->link;
-    if (err == ERR_IO && queue->error.text[0] == '\0' && link->error.text[0] == '\0' &&
+    /* An error stays until a send succeeds, and in time has the cut replaced. A single failure must not do that to a long transfer. */
+    bool is_tolerant = send->item.cut >= CUT_FIRST;
+    bool is_first = is_tolerant ? queue->backoff_ms == 0 : queue->error.text[0] == '\0';
+    if (err == ERR_IO && is_first && link->error.text[0] == '\0' &&
         queue->resume_ns <= io_now_ns(io))
         log_warn("replication: cannot send; retrying with backoff bucket=%s target=%s cause=\"%s\"",
                  link->bucket.name, link->target.id, job->error.text);
-    if (err == ERR_IO || (job->error.text[0] != '\0' && queue->backoff_ms >= QUIET_BACKOFF_MS)) {
+    bool persists = job->error.text[0] != '\0' && queue->backoff_ms >= QUIET_BACKOFF_MS;
+    if (persists || (err == ERR_IO && !is_tolerant))
         queue->error = job->error;
-        link->endpoint->replicator->totals.link_failures++;
-    }
+    link->endpoint->replicator->totals.link_failures += persists || err == ERR_IO;
     if (err == ERR_IO || err == ERR_STALE)
         active_link_doubt(io, link);
     if (queue->resume_ns <= io_now_ns(io)) /* once for all sends that fail together */
@@ -194,9 +198,9 @@ static void take_outcome(struct io *io, struct link_send *send, const struct sen
     totals->sent_bytes += job->sent_bytes;
     totals->refusals += job->refusals;
     send->is_outdated |= err != OK;
-    if (err != OK && !io_canceled(io)) {
-        note_failure(io, queue, job, err);
-    } else if (job->sent_versions > 0) {
+    if (err != OK && !job->is_overtaken && !io_canceled(io)) {
+        note_failure(io, send, job, err);
+    } else if (job->sent_versions > 0 || job->is_overtaken) {
         queue->error = (struct explanation){0};
         queue->backoff_ms = 0;
         queue->link->confirmed += !item_is_large(&send->item);

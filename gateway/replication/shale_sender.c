@@ -74,12 +74,14 @@ static enum err probe(struct io *io, struct remote *remote, const struct replica
 /* What a request is to carry. Its response updates this for the next one. */
 struct demand {
     bool needs_data;
+    bool is_of_target;   /* otherwise the sender has guessed it */
     uint64_t known_runs; /* that the target is taken to have in a base */
 };
 
 struct shipment {
     struct send_job *job;
     const struct replication_item *item;
+    bool is_requested; /* by the target */
     struct version_source source;
     struct descriptor
         descriptor; /* borrows from the next four, and from the source until it is rewound */
@@ -282,6 +284,7 @@ static enum err take_response(struct shipment *shipment)
         return OK;
     if (slice_equal_text(result, WIRE_OTHER_CUT)) {
         job_drop(job, shipment->item);
+        job->is_overtaken = shipment->is_requested;
         job->error = explanation_of("the other site has gone on to another cut, or has yet to send "
                                     "its own state of a version; see `shale admin site status`");
         return ERR_BUSY;
@@ -582,6 +585,7 @@ static enum err ship(struct io *io, struct send_job *job, struct demand *demand)
     AUTO_VALUE(shipment)
     shipment = {.job = job,
                 .item = item,
+                .is_requested = demand->is_of_target,
                 .descriptor = {.is_version_2 = job->peer_version >= WIRE_VERSION,
                                .sender = job->origin,
                                .incarnation = job->peer.incarnation,
@@ -601,6 +605,7 @@ static enum err ship(struct io *io, struct send_job *job, struct demand *demand)
         err = OK;
     version_source_close(io, &shipment.source);
     *demand = shipment.next;
+    demand->is_of_target = true;
     return err;
 }
 

@@ -1,14 +1,19 @@
 """What cuts set aside, and what holds them back: docs/reference/sites.md."""
 
 import concurrent.futures
+import contextlib
 import itertools
 import json
+import os
 import threading
+import time
 
 import pytest
 from console_client import send
-from test_site import add, admin, catch_up, contents, fill, make_public, problems, status_of, up_to, wait
+from slow_line import SlowLine
+from test_site import CREDENTIALS, add, admin, catch_up, contents, fill, make_public, problems, status_of, up_to, wait
 from test_site_points import bucket_names, history, points
+from wire import eventually
 
 
 @pytest.fixture
@@ -176,3 +181,25 @@ def test_points_form_while_an_object_moves_through_short_lived_buckets(two):
         held = [contents(b, f"{name}-{point['name']}-s3alias") for name in names]
         assert point["exact"] and {"key": b"data"} in held and len(held) - held.count(None) <= 2
     assert {"key": b"data"} in [contents(b, name) for name in bucket_names(b)]
+
+
+@pytest.mark.full
+def test_a_long_transfer_ends_on_a_repaired_line_although_other_buckets_keep_changing(two):
+    a, b = two
+    fill(a, "large")
+    fill(a, "busy")
+    body = os.urandom(250_000)  # too small to be resumed
+    with contextlib.closing(SlowLine(b)) as line:
+        admin(a, "site", "add", line.url, "--own-url", a.url, "--allow-http", **CREDENTIALS)
+        wait(lambda: up_to(b), a, b)
+        line.bytes_per_second, line.drop_every_bytes = 200_000, 100_000
+        fill(a, "large", key=body)
+        assert eventually(lambda: time.sleep(2) or "cannot be sent" in str(summary(b)["waiting_for"]), 300)
+        line.bytes_per_second, line.drop_every_bytes = 30_000, 0
+
+        def has_point():
+            fill(a, "busy", key=b"data")
+            time.sleep(0.5)
+            return contents(b, f"large-{summary(b)['newest']['name']}-s3alias") == {"key": body}
+
+        wait(has_point, a, b)

@@ -188,8 +188,7 @@ static const struct flag flags[] = {
      FIELD(run.site.everything),
      .scope = SITE_PROMOTE,
      .help = "Make `site promote` keep every write that has arrived, even if the primary never had "
-             "that "
-             "state."},
+             "that state."},
     {.name = "merge",
      FIELD(run.site.merge),
      .scope = SITE_PROMOTE,

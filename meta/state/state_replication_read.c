@@ -345,7 +345,6 @@ static enum err narrow_to_link(struct lane *lane, struct state *state,
     struct row_key key = row_key_bucket_config(query->bucket_id, BUCKET_CONFIG_REPLICATION);
     AUTO_VALUE(bytes) value = {.max = ROW_VALUE_BYTES_MAX};
     struct slice config;
-
     if (cuts->stage == CUT_OFF)
         return OK;
     enum err err = read_row(lane, state, &key, &value);

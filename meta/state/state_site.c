@@ -181,7 +181,6 @@ enum err site_note_command(struct change *change, const struct command *command)
 
 enum err site_note_removal(struct change *change, uint64_t bucket_id)
 {
-
     struct site_fence fence;
     TRY(fence_read(change, &fence));
     if (fence.token == 0 || fence.primary[0] != '\0' ||

@@ -104,7 +104,6 @@ static bool has_versions(struct change *change, uint64_t bucket_id)
 enum err undo_record_version(struct change *change, uint64_t bucket_id, struct slice key,
                              uint64_t id)
 {
-
     if (undo_is_recorded(change, bucket_id, key, id))
         return change->broken;
     uint64_t generation = change->applied.cuts.recording;

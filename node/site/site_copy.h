@@ -10,8 +10,8 @@
 enum { SITE_PAGE_BYTES = 1 << 20 };
 
 struct site_page {
-    uint64_t
-        cut; /* set by the reader: the open cut whose buckets it wants, or 0 for the live ones */
+    /* Set by the reader: the open cut whose buckets it wants, or 0 for the live ones. */
+    uint64_t cut;
     json_t *items; /* objects by name. Their member "fixed" is used only to create them */
     char last[META_ACCESS_NAME_BYTES_MAX + 1]; /* `after` of the next page; empty: there is none */
 };

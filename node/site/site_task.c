@@ -30,7 +30,6 @@ enum {
     FORGET_S = 3600,
     WATCH_S = 15,
     URGENT_ROUND_MS = 20,
-
     STUCK_ROUNDS = 20,  /* with a problem, after which cuts no longer wait for all offers */
     ACCESS_CACHE_S = 5, /* other hosts can use a removed key for so long (I144) */
 };

@@ -137,6 +137,9 @@ static enum err find_generation(struct io *io, struct meta_client *client, uint6
     struct point_settings settings;
     struct site_cuts cuts;
     TRY(meta_point_list(io, client, &points));
+    TRY(meta_site_cuts_find(io, client, &cuts));
+    if (point_list_misses(&points, &cuts, time_ms))
+        return ERR_NOT_FOUND;
     const struct recovery_point *point = point_list_at(&points, time_ms);
     *out_generation = point_generation(point != NULL ? point->generation + 1 : time_ms);
     if (point != NULL) {
@@ -144,7 +147,6 @@ static enum err find_generation(struct io *io, struct meta_client *client, uint6
         TRY(meta_discarded_find(io, client, bucket_id, &discarded));
         return point_has_bucket(point, bucket_id, &discarded) ? OK : ERR_NOT_FOUND;
     }
-    TRY(meta_site_cuts_find(io, client, &cuts));
     TRY(meta_point_settings_find(io, client, &settings));
     bool has_copies = points.count > 0 ? points.of[0].ends_copies : cuts.pair_id == 0;
     return has_copies && settings.oldest_ms != 0 && time_ms >= settings.oldest_ms ? OK

@@ -58,6 +58,17 @@ const struct recovery_point *point_list_at(const struct point_list *list, uint64
     return NULL;
 }
 
+bool point_list_misses(const struct point_list *list, const struct site_cuts *cuts,
+                       uint64_t time_ms)
+{
+    const struct recovery_point *point = point_list_at(list, time_ms);
+    if (point == NULL || point->time_ms == time_ms)
+        return false;
+    if (point == &list->of[list->count - 1])
+        return !cuts->is_standby && time_ms > cuts->former.time_ms;
+    return point[1].primary_ms != 0 && time_ms > point[1].primary_ms;
+}
+
 enum err meta_point_find(struct io *io, struct meta_client *client, uint64_t generation,
                          struct recovery_point *out_point)
 {

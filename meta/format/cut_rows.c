@@ -26,7 +26,7 @@ void codec_recovery_point(struct codec *codec, struct recovery_point *point)
 {
     uint64_t *numbers[] = {&point->generation,  &point->time_ms,        &point->completed_ms,
                            &point->incarnation, &point->last_bucket_id, &point->version,
-                           &point->swept_from,  &point->promoted_ms};
+                           &point->swept_from,  &point->promoted_ms,    &point->primary_ms};
     codec_version(codec, POINT_VERSION);
     for (size_t i = 0; i < sizeof numbers / sizeof numbers[0]; i++)
         codec_number(codec, numbers[i], UINT64_MAX);

@@ -122,6 +122,7 @@ static enum err issue_role(struct site_run *run)
         .version = run->own.version,
         .swept_from = UINT64_MAX,
         .promoted_ms = cuts.is_standby ? old->superseded_ms : now_ms,
+        .primary_ms = was_primary ? old->former.time_ms : 0,
         .is_exact = was_primary && !old->is_entering && old->incarnation == run->own.incarnation,
         .is_pinned = run->record.phase == PHASE_STEPPING_DOWN,
         .begins_role = true};

@@ -45,6 +45,9 @@ static enum err check_time(struct site_run *run, const struct point_list *points
     if (points->count == 0)
         return site_refuse(run,
                            "this site has no recovery points yet; see `shale admin site status`");
+    if (point_list_misses(points, &run->cuts, time_ms))
+        return site_refuse(run, "this site was the primary at that time, so only the other site "
+                                "has its recovery points; run the command there");
     if (point_list_at(points, time_ms) != NULL || points->of[0].ends_copies)
         return OK;
     s3_date_format_extended(points->of[0].time_ms + 999, text);

@@ -13,6 +13,7 @@ struct recovery_point {
     uint64_t version;     /* SITE_ROW_VERSION, before the cut */
     uint64_t swept_from;  /* the point before it when the records between them were last thinned */
     uint64_t promoted_ms; /* if it is pinned: when the next history began, by its primary's clock */
+    uint64_t primary_ms;  /* if it ends a time as the primary: when that began */
     bool is_exact;
     bool is_pinned;
     bool begins_role; /* it is this site's own state, from before a change of roles */
@@ -31,6 +32,10 @@ void point_list_deinit(struct point_list *list);
 enum err meta_point_list(struct io *io, struct meta_client *client, struct point_list *list);
 /* The last point up to this time, or NULL. */
 const struct recovery_point *point_list_at(const struct point_list *list, uint64_t time_ms);
+struct site_cuts;
+/* Whether this site was the primary at that time, so that its last point lacks what clients had written since. */
+bool point_list_misses(const struct point_list *list, const struct site_cuts *cuts,
+                       uint64_t time_ms);
 /* ERR_NOT_FOUND. */
 enum err meta_point_find(struct io *io, struct meta_client *client, uint64_t generation,
                          struct recovery_point *out_point);

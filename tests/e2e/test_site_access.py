@@ -69,6 +69,6 @@ def test_a_part_that_is_copied_from_a_point_outlives_it(two):
         copied = s3.upload_part_copy(**target, PartNumber=number, CopySource=f"{alias}/key")
         parts.append({"PartNumber": number, "ETag": copied["CopyPartResult"]["ETag"]})
     admin(b, "site", "keep", "1s")
-    wait(lambda: not points(b)["points"] and not points(b)["buckets"], b)
+    wait(lambda: not summary(b)["newest"] and summary(b)["held_bytes"] == 0, b)
     s3.complete_multipart_upload(**target, MultipartUpload={"Parts": parts})
     wait(lambda: contents(a, "data") == contents(b, "data") == {"copy": 2 * body}, a, b)

@@ -33,6 +33,8 @@ static int show_status(const json_t *site, FILE *out)
 {
     if (has_role(site, "none")) {
         fputs("this site has no peer\n", out);
+        if (json_object_get(site, "recovery_points") != NULL)
+            site_show_retention(json_object_get(site, "recovery_points"), out);
         return 0;
     }
     const json_t *peer = json_object_get(site, "peer");

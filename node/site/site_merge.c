@@ -78,10 +78,16 @@ static enum err merge_key(const struct merge *merge, const struct list_entry *en
     enum err err = meta_version_find(io, meta, merge->bucket_id, entry->key, &ref, false, &latest);
     TRY(err == ERR_NOT_FOUND ? OK : err);
     const struct object *live = latest != NULL && !latest->is_marker ? latest : NULL;
-    if (aside->is_marker)
+    if (aside->is_marker) {
         *out_result = live != NULL ? "deletion" : NULL;
-    if (aside->is_marker || (live != NULL && is_same_object(aside, live)))
         return OK;
+    }
+    if (live != NULL && is_same_object(aside, live)) {
+        /* ACLs are not merged, so the operator must hear of a grant that may have been withdrawn. */
+        if (live->acl.bytes > 0 && !slice_equal(live->acl, aside->acl))
+            *out_result = "conflict";
+        return OK;
+    }
     bool has_conflict = false;
     TRY(find_conflict(merge, aside, latest, &has_conflict));
     if (has_conflict)
@@ -148,7 +154,9 @@ static enum err merge_bucket(struct site_run *run, const void *argument)
     struct bucket bucket;
     TRY(site_find_set_aside(run, query->point, &point));
     enum err err = meta_bucket_find(run->io, run->meta, query->bucket, &bucket);
-    TRY(err == ERR_NOT_FOUND ? site_refuse(run, "no such bucket") : err);
+    TRY(err == ERR_NOT_FOUND
+            ? site_refuse(run, "no such bucket; `shale admin site points` lists the removed ones")
+            : err);
     if (bucket_is_hidden(&bucket))
         return site_refuse(
             run, "the whole bucket is set aside; copy its objects with the root credentials");

@@ -73,9 +73,10 @@ enum err site_points_status(struct site_run *run, json_t *status)
 {
     struct point_settings settings;
     TRY(meta_point_settings_find(run->io, run->meta, &settings));
-    if (settings.oldest_ms != 0 || site_uses_cuts(run))
+    bool has_cuts = site_uses_cuts(run) || run->cuts.records;
+    if (settings.oldest_ms != 0 || has_cuts)
         site_set(status, "recovery_points", describe_settings(run, &settings));
-    if (site_uses_cuts(run))
+    if (has_cuts)
         TRY(site_cuts_status(run, json_object_get(status, "recovery_points")));
     if (site_restore_stage(run, &settings) == STAGE_WAITING)
         site_problem(run, "the return to a recovery point ends once the former primary has sent "

@@ -73,15 +73,20 @@ static enum err describe_pair(struct site_run *run, json_t *status)
 enum err site_status(struct io *io, struct site *site, json_t **out_status)
 {
     AUTO(site_run) run = NULL;
+    struct site_cuts cuts = {0};
     bool is_paired = false;
     TRY(site_is_paired(io, site, &is_paired));
-    if (is_paired)
+    if (!is_paired)
+        TRY(meta_site_cuts_find(io, site->options.meta, &cuts));
+    if (is_paired || cuts.records)
         TRY(site_run_new(io, site, &run));
     enum site_role role = is_paired ? site_role(&run->record) : SITE_NONE;
     json_auto_t *status = json_pack("{s:s, s:b}", "role", site_role_name(role), "settled",
                                     role == SITE_NONE || run->record.is_settled);
     if (role != SITE_NONE)
         TRY(describe_pair(run, status));
+    else if (run != NULL && run->cuts.records) /* points outlive the pair */
+        TRY(site_points_status(run, status));
     *out_status = json_incref(status);
     return OK;
 }

@@ -8,7 +8,7 @@ import pytest
 from botocore.exceptions import ClientError
 from test_site import add, admin, contents, fill, status_of, up_to, wait
 from test_site_cuts import merge, put_unsendable, summary
-from test_site_points import bucket_names, history, points
+from test_site_points import bucket_names, history, mark_point, points
 
 TOMORROW = datetime.datetime.now(datetime.UTC) + datetime.timedelta(days=1)
 LOCKED = {"ObjectLockMode": "COMPLIANCE", "ObjectLockRetainUntilDate": TOMORROW}
@@ -162,3 +162,38 @@ def test_a_merge_has_every_write_after_the_point_unless_clients_have_changed_its
     assert merge(a, name, "data") == arrived | {"unsent": "merged", "erased": "conflict", "late": "conflict"}
     assert merge(a, name, "locked") == {"arrived": "merged", "unsent": "merged"}
     assert contents(a, "data") == {"arrived": b"a", "replaced": b"a", "unsent": b"a"}
+
+
+def test_a_site_has_no_point_of_its_time_as_the_primary(two):
+    a, b = two
+    fill(a, "data", key=b"first")
+    pair(a, b)
+    _, as_standby = mark_point()
+    admin(a, "site", "switch")
+    fill(b, "data", key=b"second")
+    time, as_primary = mark_point()
+    assert contents(b, f"data-{as_primary}-s3alias") is None
+    wait(lambda: up_to(b) and not status_of(b)["problems"], a, b)
+    admin(b, "site", "switch")
+    wait(lambda: up_to(b), a, b)
+    assert contents(b, f"data-{as_primary}-s3alias") is None
+    assert contents(b, f"data-{as_standby}-s3alias") == {"key": b"first"}
+    assert "was the primary" in admin(b, "site", "promote", "--to", time, "--accept-loss", status=1)
+
+
+def test_a_merge_lists_a_withdrawn_grant_and_works_without_a_peer(two):
+    a, b = two
+    s3 = a.client()
+    s3.create_bucket(Bucket="data", ObjectOwnership="ObjectWriter")
+    s3.put_object(Bucket="data", Key="public", ACL="public-read")
+    pair(a, b)
+    b.stop()
+    s3.put_object_acl(Bucket="data", Key="public", ACL="private")
+    fill(a, "data", unsent=b"a")
+    with promoted(a, b):
+        pass
+    (point,) = summary(a)["set_aside"]
+    admin(a, "site", "remove")
+    assert f"set aside: {point['name']}" in admin(a, "site", "status")
+    assert "conflict  data/public" in admin(a, "site", "merge", point["name"])
+    assert contents(a, "data") == {"public": b"", "unsent": b"a"}

@@ -63,8 +63,12 @@ static void jump_clock(struct io *io, struct drill *drill, struct contents *cont
 static void wipe_former_primary(struct io *io, struct drill *drill, struct contents *contents)
 {
     AUTO(holdings) promoted = contents_survey(io, drill->primary, contents);
-    for (unsigned i = 0; i < contents->count; i++)
-        contents->of[i].is_given_up = !promoted->has_content[i];
+    for (unsigned i = 0; i < contents->count; i++) {
+        struct content *content = &contents->of[i];
+        /* The merged write to its former key rightly replaces one that was erased before. */
+        bool is_replaced = content->is_given_up && content->is_displaced;
+        content->is_given_up = is_replaced || !promoted->has_content[i];
+    }
     contents_wipe(io, site_peer(drill->primary), contents);
     run_sleep(io, NOTICE_MS);
 }

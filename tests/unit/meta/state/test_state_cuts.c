@@ -162,7 +162,9 @@ static void held_rows_are_released_only_after_their_cut(void **state)
     open_cut(CUT + 2);
     assert_true(item_of("key").is_deletion);
     EXPECT_OK(meta_bucket_delete(NULL, the.client, NAME));
-    assert_true(survey(CUT + 2).is_broken);
+    assert_false(survey(CUT + 2).is_broken); /* the bucket is hidden until the cut has sent it */
+    assert_int_equal(survey(CUT + 2).sending_count, 1);
+    assert_true(item_of("key").is_deletion);
     close_world();
 }
 

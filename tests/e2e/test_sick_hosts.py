@@ -20,8 +20,8 @@ pytestmark = pytest.mark.full
 
 @pytest.fixture
 def world(tmp_path):
-    if os.geteuid() != 0 or not all(map(shutil.which, ("ip", "tc", "nft"))):
-        pytest.skip("needs root, iproute2 and nftables")
+    if os.geteuid() != 0 or not all(map(shutil.which, ("ip", "tc"))):
+        pytest.skip("needs root and iproute2")
     network, cluster = Network(), Cluster(tmp_path, 3, 1)
     try:
         network.enter(network.hub)
@@ -36,10 +36,19 @@ def world(tmp_path):
         network.close()
 
 
-def drop(network, receiver, senders, which=""):
-    sources = ", ".join(map(network.address, senders))
-    chain = f"chain input {{ type filter hook input priority 0; ip saddr {{ {sources} }} {which} drop; }}"
-    run(*network.inside(receiver), "nft", f"table ip faults {{ {chain}; }}")
+def lose_packets(network, receiver, share):
+    """Of those from other hosts. Classic BPF, because not every kernel has netem."""
+    program = [
+        "48 0 0 29",  # load the last byte of the source address
+        "21 3 0 254",  # the client's: pass
+        "32 0 0 4294963256",  # load a random number
+        f"37 1 0 {int(share * 2**32)}",  # greater: pass
+        "6 0 0 2",  # drop
+        "6 0 0 0",  # pass
+    ]
+    run(*network.inside(receiver), *"tc qdisc add dev eth0 clsact".split())
+    command = "tc filter add dev eth0 ingress protocol ip bpf direct-action bytecode".split()
+    run(*network.inside(receiver), *command, ",".join([str(len(program)), *program]))
 
 
 def await_first_problem(host, text):
@@ -51,14 +60,14 @@ def await_first_problem(host, text):
 
 def test_a_broken_link_is_known_to_the_third_host(world):
     network, hosts = world
-    drop(network, 1, [2])
+    network.cut(2, 1)
     assert_problems(hosts[0], "link_down")
     await_first_problem(hosts[0], f"between {network.address(1)}:9100 and {network.address(2)}:9100")
 
 
 def test_a_wrong_mtu_is_not_a_missing_drive(world):
     network, hosts = world
-    drop(network, 2, [0, 1], "meta length gt 1500")
+    run("ip", "link", "set", "port2", "mtu", "1500")
     assert_problems(hosts[0], "link_mtu")
     await_first_problem(hosts[0], f"the network of host {network.address(2)}:9100")
     assert ":9100 is missing" not in status(hosts[0]).stdout
@@ -66,7 +75,7 @@ def test_a_wrong_mtu_is_not_a_missing_drive(world):
 
 def test_packet_loss(world):
     network, hosts = world
-    drop(network, 2, [0, 1], "numgen random mod 10 0")
+    lose_packets(network, 2, 0.1)
     assert_problems(hosts[0], "link_lossy")
     await_first_problem(hosts[0], f"the network of host {network.address(2)}:9100")
 

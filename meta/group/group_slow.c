@@ -124,3 +124,21 @@ void group_leave_slow_leader(struct meta_server *leader)
         return;
     }
 }
+
+void group_forward_stuck_proposals(struct meta_server *server, uint64_t now_ns)
+{
+    struct meta_group *group = server->group;
+    if (server != group->leader || group_replica_leads(server) ||
+        group_leading_host(group) == NULL ||
+        !(server_log_hangs(server, now_ns) || log_speed_is_suspect(&server->log_speed, now_ns)))
+        return;
+    LIST_EACH(struct call, call, &group->outstanding, node)
+    {
+        struct proposal *proposal = proposal_of(call);
+        if (proposal->forwarded)
+            continue;
+        group_take_out(group, proposal);
+        proposal->uncertain = true;
+        group_repeat(group, proposal);
+    }
+}

@@ -7,7 +7,7 @@
 
 enum { AVOIDED_SHARE = 10 };
 
-const char *link_state_name(enum link_state state)
+const char *link_health_name(enum link_health state)
 {
     static const char *const names[] = {"ok", "slow", "lossy", "down", "mtu"};
     static_assert(sizeof names / sizeof names[0] == LINK_MTU + 1);
@@ -76,7 +76,7 @@ static void add_link(struct diagnosis *diagnosis, uint32_t from, struct link_sym
 }
 
 /* The report of one end suffices: the other may run an earlier release, or not be heard. */
-static void list_links(struct diagnosis *diagnosis, enum link_state state)
+static void list_links(struct diagnosis *diagnosis, enum link_health state)
 {
     for (uint32_t i = 0; i < diagnosis->host_count; i++) {
         const struct symptoms *symptoms = &diagnosis->hosts[i].symptoms;
@@ -88,9 +88,9 @@ static void list_links(struct diagnosis *diagnosis, enum link_state state)
 }
 
 /* A host is to blame if it has at least twice as many bad links as each of their other ends. */
-static enum link_state assess_network(const struct diagnosis *diagnosis, uint32_t host)
+static enum link_health assess_network(const struct diagnosis *diagnosis, uint32_t host)
 {
-    enum link_state worst = LINK_OK;
+    enum link_health worst = LINK_OK;
     for (uint32_t i = 0; i < diagnosis->link_count; i++) {
         const struct link_diagnosis *link = &diagnosis->links[i];
         if (link->ends[0] != host && link->ends[1] != host)
@@ -124,14 +124,14 @@ static bool delays_others(const struct host_diagnosis *host)
 void diagnose(struct diagnosis *diagnosis)
 {
     assert(diagnosis->link_count == 0);
-    for (enum link_state state = LINK_MTU; state != LINK_OK; state--)
+    for (enum link_health state = LINK_MTU; state != LINK_OK; state--)
         list_links(diagnosis, state);
     uint32_t slow = 0, delaying = 0;
     for (uint32_t i = 0; i < diagnosis->host_count; i++)
         slow += diagnosis->hosts[i].symptoms.is_slow;
     for (uint32_t i = 0; i < diagnosis->host_count; i++) {
         struct host_diagnosis *host = &diagnosis->hosts[i];
-        host->is_slow = host->symptoms.is_slow && 2 * slow <= diagnosis->host_count;
+        host->is_slow = host->symptoms.is_slow && slow < diagnosis->host_count;
         host->network = assess_network(diagnosis, i);
         delaying += delays_others(host);
     }

@@ -89,7 +89,7 @@ bool link_meter_is_blocked(const struct link_meter *meter)
     return meter->large_failures >= BLOCKED_TESTS;
 }
 
-enum link_state link_meter_state(const struct link_meter *meter, uint64_t now_ns)
+enum link_health link_meter_state(const struct link_meter *meter, uint64_t now_ns)
 {
     if (meter->large_failures == MTU_TESTS)
         return LINK_MTU;

@@ -26,4 +26,4 @@ uint64_t link_meter_patience_ns(const struct link_meter *meter);
 
 /* Shards do not pass. Requests need this sooner, and with less certainty, than an operator does. */
 bool link_meter_is_blocked(const struct link_meter *meter);
-enum link_state link_meter_state(const struct link_meter *meter, uint64_t now_ns);
+enum link_health link_meter_state(const struct link_meter *meter, uint64_t now_ns);

@@ -24,7 +24,7 @@ struct sensed_link {
     uint64_t node_id;
     struct sensed_host host;
     struct link_meter meter;
-    enum link_state state;
+    enum link_health state;
     bool is_testing;
     struct gauge *gauge;
 };
@@ -107,7 +107,7 @@ static void measure_link(struct sensed_link *link, uint64_t now_ns)
         meter->cut_ns = 0;
     else if (meter->cut_ns == 0)
         meter->cut_ns = now_ns;
-    enum link_state state = link_meter_state(meter, now_ns);
+    enum link_health state = link_meter_state(meter, now_ns);
     /* A host whose connections are all blocked seems offline, but still responds to tests. */
     if (!is_online(link) && state != LINK_MTU)
         state = LINK_OK;
@@ -116,7 +116,7 @@ static void measure_link(struct sensed_link *link, uint64_t now_ns)
     if (state != LINK_OK || is_online(link))
         log_write(state == LINK_OK ? LOG_INFO : LOG_WARN,
                   "cluster: the link to a host has changed address=%s state=%s",
-                  link->host.state->address, link_state_name(state));
+                  link->host.state->address, link_health_name(state));
     link->state = state;
     gauge_set(link->gauge, state);
 }
@@ -124,7 +124,7 @@ static void measure_link(struct sensed_link *link, uint64_t now_ns)
 static void list_bad_links(const struct sensors *sensors, struct symptoms *out)
 {
     out->link_count = 0;
-    for (enum link_state state = LINK_MTU; state != LINK_OK; state--) {
+    for (enum link_health state = LINK_MTU; state != LINK_OK; state--) {
         for (uint32_t i = 0; i < sensors->link_count && out->link_count < SYMPTOM_LINKS_MAX; i++) {
             if (sensors->links[i].state == state)
                 out->links[out->link_count++] =

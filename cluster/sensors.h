@@ -1,7 +1,7 @@
 /* Measures this process and its links, for cluster/diagnosis.h.
  *
- * Ordinary traffic shows lost segments and late pings. Such links are tested at once, and the others
- * in turn, at a rate that does not depend on the size of the cluster.
+ * Ordinary traffic shows lost segments and late pings. Such links are tested at once, and the
+ * others in turn, at a rate that does not depend on the size of the cluster.
  *
  * Part of cluster/connections.h. All functions are called on its home reactor. */
 #pragma once

@@ -25,7 +25,7 @@ static json_t *list_links(const struct cluster *cluster, const struct diagnosis 
             list, json_pack("{s:o, s:o, s:s, s:o}", "a",
                             name_of(cluster, &diagnosis->hosts[link->ends[0]]), "b",
                             name_of(cluster, &diagnosis->hosts[link->ends[1]]), "state",
-                            link_state_name(link->state), "blamed",
+                            link_health_name(link->state), "blamed",
                             blamed != NULL ? name_of(cluster, blamed) : json_null()));
     }
     return list;

@@ -11,7 +11,7 @@ static const char *address_at(const struct check *check, uint32_t index)
     return address;
 }
 
-static void report_links(struct check *check, enum link_state state, const char *predicate)
+static void report_links(struct check *check, enum link_health state, const char *predicate)
 {
     const struct diagnosis *diagnosis = check->facts->diagnosis;
     if (diagnosis == NULL)

@@ -301,7 +301,7 @@ static enum err probe_soon(struct io *io, struct host *host, void *argument)
     return meta_group_probe(io, node_meta(host->node));
 }
 
-static void reads_bypass_a_stuck_root_replica_but_the_probe_does_not(struct world *world)
+static void a_host_with_a_stuck_root_replica_serves_through_the_leader(struct world *world)
 {
     struct host *leader = by_role(world, 0);
     struct host *stuck = by_role(world, 1);
@@ -312,14 +312,15 @@ static void reads_bypass_a_stuck_root_replica_but_the_probe_does_not(struct worl
         CHECK(world, put(leader, "/bucket/padding", 4, SMALL));
     CHECK(world, put(leader, "/later", 0, 0));
     CHECK(world, on(stuck, find_bucket_soon, (char[]){"later"}) == OK);
-    CHECK(world, on(stuck, probe_soon, NULL) == ERR_TIMEOUT);
+    CHECK(world, on(stuck, probe_soon, NULL) == OK);
+    CHECK(world, put(stuck, "/later/key", 5, SMALL) && has(stuck, "/later/key", 5, SMALL));
     sim_clear_faults(stuck->machine);
     pass_time(world, 60 * SECOND_NS);
     CHECK(world, on(stuck, probe_soon, NULL) == OK);
 }
 
 static const struct story stories[] = {
-    STORY(reads_bypass_a_stuck_root_replica_but_the_probe_does_not, 3, 1),
+    STORY(a_host_with_a_stuck_root_replica_serves_through_the_leader, 3, 1),
     STORY(reads_continue_while_both_followers_are_full, 3, 1),
     STORY(reads_continue_while_the_only_learner_is_full, 2, 1),
     STORY(every_host_lists_a_failed_drive_until_it_is_replaced, 4, 2),

@@ -5,7 +5,7 @@
 #include "cluster/members.h"
 
 /* If several apply, the last one explains the others. The numbers are sent in heartbeats. */
-enum link_state {
+enum link_health {
     LINK_OK = 0,
     LINK_SLOW = 1,
     LINK_LOSSY = 2,
@@ -13,7 +13,7 @@ enum link_state {
     LINK_MTU = 4,  /* only small packets pass */
 };
 /* "ok", "slow", "lossy", "down" or "mtu". */
-const char *link_state_name(enum link_state state);
+const char *link_health_name(enum link_health state);
 
 enum { SYMPTOM_LINKS_MAX = 16, SYMPTOM_DIRECTORY_BYTES = 64, DIAGNOSIS_LINKS_MAX = 256 };
 
@@ -25,7 +25,7 @@ struct symptoms {
     uint32_t link_count;
     struct link_symptom {
         uint64_t peer;
-        enum link_state state;
+        enum link_health state;
     } links[SYMPTOM_LINKS_MAX]; /* the worst */
 };
 bool symptoms_are_empty(const struct symptoms *symptoms);
@@ -37,16 +37,16 @@ struct diagnosis {
     struct host_diagnosis {
         uint64_t node_id;         /* an input, */
         struct symptoms symptoms; /* as is this */
-        bool is_slow;             /* unlike most hosts */
+        bool is_slow;             /* unless all hosts are */
         uint32_t bad_links;
-        enum link_state network; /* the worst state of its bad links, if it is to blame for them */
-        bool is_avoided;         /* for leadership, reads and new data */
-        bool has_broken_link;    /* for which the other end is not to blame */
+        enum link_health network; /* the worst state of its bad links, if it is to blame for them */
+        bool is_avoided;          /* for leadership, reads and new data */
+        bool has_broken_link;     /* for which the other end is not to blame */
     } hosts[CLUSTER_HOSTS_MAX];
     uint32_t link_count;
     struct link_diagnosis {
         uint32_t ends[2]; /* indexes of hosts, ascending */
-        enum link_state state;
+        enum link_health state;
     } links[DIAGNOSIS_LINKS_MAX]; /* the worst first; without those that a slow host explains */
 };
 void diagnosis_free(struct diagnosis *diagnosis);

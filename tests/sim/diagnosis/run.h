@@ -69,7 +69,8 @@ void clients_stop(struct run *run);
 
 /* --- oracle.c --- */
 
-/* Whether the first problem on every host of the majority names the sick component, if any, and no other host. Fails the run if any problem blames a component that works. */
+/* Whether the first problem on every host of the majority names the sick component, if any, and
+ * no other host. Fails the run if any problem blames a component that works. */
 bool oracle_all_name_fault(struct run *run, bool complains);
 bool oracle_all_are_healthy(struct run *run, bool complains);
 /* If a host can stop according to itself, stop it: the others must then serve. */

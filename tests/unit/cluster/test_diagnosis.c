@@ -16,7 +16,7 @@ static struct diagnosis *cluster_of(uint32_t count)
     return diagnosis;
 }
 
-static void report(struct diagnosis *diagnosis, uint32_t from, uint32_t to, enum link_state state)
+static void report(struct diagnosis *diagnosis, uint32_t from, uint32_t to, enum link_health state)
 {
     struct symptoms *symptoms = &diagnosis->hosts[from].symptoms;
     symptoms->links[symptoms->link_count++] = (struct link_symptom){to + 1, state};

@@ -11,6 +11,7 @@
 
 #include "base/mem.h"
 #include "group.h"
+#include "raft/urgent_transfer.h"
 #include "seeds.h"
 #include <cmocka.h>
 #include <inttypes.h>
@@ -351,6 +352,8 @@ static void transfer(struct run *run)
     struct replica *leader = any_replica(run);
     if (leader->raft == NULL || raft_transfer_leader(leader->raft, any_replica(run)->id) != OK)
         return;
+    if (raft_is_transferring(leader->raft) && chance(run, 50))
+        raft_urge_transfer(leader->raft);
     group_drain(run->group, leader);
 }
 

@@ -172,7 +172,8 @@ static void note_failure(struct io *io, const struct link_send *send, const stru
 {
     struct link_queue *queue = send->queue;
     struct active_link *link = queue->link;
-    /* An error stays until a send succeeds, and in time has the cut replaced. A single failure must not do that to a long transfer. */
+    /* An error stays until a send succeeds, and in time has the cut replaced. A single failure
+     * must not do that to a long transfer. */
     bool is_tolerant = send->item.cut >= CUT_FIRST;
     bool is_first = is_tolerant ? queue->backoff_ms == 0 : queue->error.text[0] == '\0';
     if (err == ERR_IO && is_first && link->error.text[0] == '\0' &&

@@ -34,7 +34,8 @@ struct send_job {
     const struct replication_item *items;
     uint32_t item_count;
     struct explanation error; /* of the link, see `send` */
-    /* The cut was replaced after the target had asked for the data. The link works, and must say so, or every further cut would be replaced too. */
+    /* The cut was replaced after the target had asked for the data. The link works, and must say
+     * so, or every further cut would be replaced too. */
     bool is_overtaken;
 
     /* For the functions below. */

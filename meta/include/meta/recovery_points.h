@@ -33,7 +33,7 @@ enum err meta_point_list(struct io *io, struct meta_client *client, struct point
 /* The last point up to this time, or NULL. */
 const struct recovery_point *point_list_at(const struct point_list *list, uint64_t time_ms);
 struct site_cuts;
-/* Whether this site was the primary at that time, so that its last point lacks what clients had written since. */
+/* Whether this site was the primary at that time, and therefore has no point of it. */
 bool point_list_misses(const struct point_list *list, const struct site_cuts *cuts,
                        uint64_t time_ms);
 /* ERR_NOT_FOUND. */

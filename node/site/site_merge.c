@@ -7,7 +7,7 @@
 #include "site_control.h"
 #include "site_generations.h"
 
-enum { MERGE_PAGE = 200 };
+enum { MERGE_PAGE = 200, LATER_RECORDS_MAX = 16 };
 
 struct merge {
     struct site_run *run;
@@ -42,19 +42,36 @@ static enum err copy_back(const struct merge *merge, const struct object *aside,
                             &(struct object_written){0});
 }
 
+/* Whether the key has a record after that of the point, other than those of later returns. */
+static enum err find_edit(const struct merge *merge, struct slice key, bool *out_has_any)
+{
+    struct site_run *run = merge->run;
+    struct retained_stamp stamp = {.time_ms = merge->point->generation + 2};
+    struct list_query list = {.bucket_id = merge->bucket_id,
+                              .after = key,
+                              .after_stamp = retained_stamp_encode(stamp) + 1,
+                              .max = LATER_RECORDS_MAX};
+    AUTO(list_page) page = NULL;
+    TRY(meta_preserved_list(run->io, run->site->options.meta, &list, &page));
+    *out_has_any = false;
+    for (uint32_t i = 0; i < page->count && !*out_has_any; i++) {
+        struct recovery_point before = {0};
+        if (!slice_equal(page->entries[i].key, key) ||
+            !retained_stamp_decode(page->entries[i].stamp, &stamp))
+            return OK;
+        enum err err = meta_point_find(run->io, run->meta, stamp.time_ms - 1, &before);
+        TRY(err == ERR_NOT_FOUND ? OK : err);
+        *out_has_any = !before.is_pinned;
+    }
+    *out_has_any |= page->truncated;
+    return OK;
+}
+
 /* Whether clients have changed the key since the promotion (I473). `latest` may be NULL. */
 static enum err find_conflict(const struct merge *merge, const struct object *aside,
                               const struct object *latest, bool *out_has_any)
 {
-    struct retained_stamp stamp = {.time_ms = merge->point->generation + 2};
-    struct list_query list = {.bucket_id = merge->bucket_id,
-                              .after = aside->key,
-                              .after_stamp = retained_stamp_encode(stamp) + 1,
-                              .max = 1};
-    AUTO(list_page) page = NULL;
-    TRY(meta_preserved_list(merge->run->io, merge->run->site->options.meta, &list, &page));
-    *out_has_any = page->count > 0 && slice_equal(page->entries[0].key, aside->key) &&
-                   retained_stamp_decode(page->entries[0].stamp, &stamp);
+    TRY(find_edit(merge, aside->key, out_has_any));
     if (latest == NULL || latest->replication.clocks.revivals > 0)
         return OK;
     /* A delete marker above nothing leaves no such record, and a restored site can have set aside
@@ -83,7 +100,7 @@ static enum err merge_key(const struct merge *merge, const struct list_entry *en
         return OK;
     }
     if (live != NULL && is_same_object(aside, live)) {
-        /* ACLs are not merged, so the operator must hear of a grant that may have been withdrawn. */
+        /* ACLs are not merged, so list a grant that may have been withdrawn. */
         if (live->acl.bytes > 0 && !slice_equal(live->acl, aside->acl))
             *out_result = "conflict";
         return OK;

@@ -35,7 +35,8 @@ static int show_status(const json_t *site, FILE *out)
         fputs("this site has no peer\n", out);
         if (json_object_get(site, "recovery_points") != NULL)
             site_show_retention(json_object_get(site, "recovery_points"), out);
-        return 0;
+        show_list(site, "problems", "problem_count", "problem", out);
+        return number_of(site, "problem_count") > 0 ? ADMIN_CARE : 0;
     }
     const json_t *peer = json_object_get(site, "peer");
     const json_t *backlog = json_object_get(site, "backlog");
@@ -85,6 +86,12 @@ static int show_outcome(const json_t *site, FILE *out)
     else
         fprintf(out, "this site is the %s of epoch %" PRIu64 ", and its peer is %s\n",
                 has_role(site, "standby") ? "standby" : "primary", number_of(site, "epoch"), url);
+    const json_t *problems = json_object_get(site, "problems");
+    for (size_t i = 0; i < json_array_size(problems); i++) {
+        const char *line = json_string_value(json_array_get(problems, i));
+        if (line != NULL && strstr(line, "admits only root") != NULL)
+            fprintf(out, "%s\n", line);
+    }
     return 0;
 }
 
@@ -287,6 +294,9 @@ int admin_site_resume(struct admin_run *run)
 
 int admin_site_remove(struct admin_run *run)
 {
+    json_auto_t *points = admin_try_get(run, "/site/points", &(unsigned){0});
+    if (json_array_size(json_object_get(json_object_get(points, "promotion"), "buckets")) > 0)
+        TRY(site_explain_promotion(run, points, stderr));
     return change(run, "/site/remove", "none");
 }
 

@@ -257,19 +257,25 @@ int site_explain_promotion(struct admin_run *run, const json_t *points, FILE *ou
                     text_of(point, "time"));
         return 0;
     }
-    fprintf(out, "This site returns to the recovery point %s (%" PRIu64 " s ago).\n",
-            text_of(point, "time"), number_of(promotion, "age_seconds"));
+    /* From the point of the upgrade, retained copies lead to earlier times. */
+    bool goes_further = run->site.to != NULL &&
+                        strcmp(text_of(points, "since"), text_of(point, "time")) < 0 &&
+                        has_changes(points);
+    fprintf(out, "This site returns to the recovery point %s (%" PRIu64 " s ago)%s.\n",
+            text_of(point, "time"), number_of(promotion, "age_seconds"),
+            goes_further ? ", which is that of the upgrade, and then further back" : "");
     if (!flag_of(point, "exact"))
         fputs("The point is inexact: it can have a write without an earlier one.\n", out);
     if (!flag_of(points, "complete"))
         fputs("A key range is unavailable. It is not counted, and the promotion waits for it.\n",
               out);
-    fputs(json_array_size(buckets) > 0 ? "These later changes are undone and set aside:\n"
-                                       : "It has no later changes to set aside.\n",
-          out);
+    if (json_array_size(buckets) > 0)
+        fputs("These later changes are undone and set aside:\n", out);
+    else if (!goes_further)
+        fputs("It has no later changes to set aside.\n", out);
     for (size_t i = 0; i < json_array_size(buckets); i++)
         show_fate(json_array_get(buckets, i), out);
     if (run->site.to != NULL)
         fputs("Lifecycle rules that expire objects are disabled.\n", out);
-    return 0;
+    return goes_further ? explain_restore(run, points, out) : 0;
 }

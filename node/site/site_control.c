@@ -168,9 +168,10 @@ enum err site_promote(struct io *io, struct site *site, struct site_promotion pr
 static enum err resume(struct site_run *run, const void *argument)
 {
     (void)argument;
-    TRY(require_pair(run));
-    if (run->own.role == SITE_PRIMARY && run->cuts.has_exposed && !site_must_enter(run))
+    if ((run->own.role == SITE_PRIMARY || run->own.role == SITE_NONE) && run->cuts.has_exposed &&
+        !site_must_enter(run))
         return site_release_exposed(run);
+    TRY(require_pair(run));
     if (site_role(&run->record) != SITE_STANDBY)
         return site_refuse(run, "this site is not the standby; run the command there");
     if (!site_flags(&run->record).needs_review)
@@ -210,6 +211,10 @@ static enum err leave(struct site_run *run, const void *argument)
     if (!has_remains || site_role(&run->record) == SITE_LEAVING)
         return OK;
     TRY(site_require_restored(run, STAGE_WAITING));
+    /* Clients can write afterwards, so the mixed state of a standby must not stay. */
+    if (site_role(&run->record) == SITE_STANDBY && site_uses_cuts(run))
+        TRY(site_return_request(run, (struct site_promotion){0},
+                                site_next_since_ms(&run->record, &run->own)));
     return apply_and_settle(run, ON_REMOVE, NULL);
 }
 

@@ -158,8 +158,11 @@ enum err site_enter_begin(struct site_run *run)
     err = meta_point_find(run->io, run->meta, former.generation, &former);
     if (err != ERR_NOT_FOUND)
         return err;
+    struct point_settings settings;
+    TRY(meta_point_settings_find(run->io, run->meta, &settings));
     if (site_is_returning(run))
-        former.is_pinned = !run->cuts.wanted.keeps_writes && site_return_may_undo(run);
+        former.is_pinned = !run->cuts.wanted.keeps_writes &&
+                           (site_is_restoring(run, &settings) || site_return_may_undo(run));
     return run->cuts.keeps_former || former.is_pinned
                ? meta_point_replace(run->io, run->meta, NULL, &former)
                : OK;
@@ -187,7 +190,7 @@ enum err site_enter_end(struct site_run *run)
     if (!site_must_enter(run))
         return OK;
     TRY(meta_cut_enter(run->io, run->site->options.meta, 0, entry_of(run, cuts.generation)));
-    if (site_is_returning(run))
+    if (!cuts.is_standby) /* the other site may have restricted them */
         TRY(site_find_exposed(run, &cuts.has_exposed));
     cuts.is_entering = false;
     cuts.wanted = (struct site_return){0};

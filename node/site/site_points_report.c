@@ -89,7 +89,7 @@ enum err site_points_status(struct site_run *run, json_t *status)
         site_problem(run,
                      "this site is almost full, and its recovery points hold their space for %s; "
                      "add drives, or check `shale admin site points` for unwanted changes before "
-                     "you shorten `shale admin site keep`",
+                     "you shorten `shale admin site keep` and run `shale admin replication skip`",
                      duration_format(points_keep_ms(&settings) / 1000).text);
     return OK;
 }

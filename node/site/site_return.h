@@ -10,7 +10,7 @@ static inline bool site_is_returning(const struct site_run *run)
 {
     return site_uses_cuts(run) && run->cuts.wanted.point != 0 &&
            run->cuts.wanted.role_ms == run->record.since_ms &&
-           site_role_leads(site_role(&run->record));
+           (site_role_leads(site_role(&run->record)) || site_role(&run->record) == SITE_LEAVING);
 }
 
 /* The point of this time, or for 0 the one that a promotion prefers. Its generation is 0 if that

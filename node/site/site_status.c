@@ -63,8 +63,6 @@ static enum err describe_pair(struct site_run *run, json_t *status)
              json_pack("{s:o, s:o, s:o}", "versions", number_json(report.lag.versions), "bytes",
                        number_json(report.lag.bytes), "failed", number_json(report.lag.failed)));
     site_set(status, "unsent_by_standby", number_json(report.lag.unsent));
-    site_set(status, "problems", site_problems_json(&run->problems));
-    site_set_number(status, "problem_count", run->problems.count);
     site_set(status, "replaced_settings", items != NULL ? json_incref(items) : json_array());
     site_set(status, "replaced_count", number_json(site_number(replaced, "count")));
     return OK;
@@ -87,6 +85,10 @@ enum err site_status(struct io *io, struct site *site, json_t **out_status)
         TRY(describe_pair(run, status));
     else if (run != NULL && run->cuts.records) /* points outlive the pair */
         TRY(site_points_status(run, status));
+    if (run != NULL) {
+        site_set(status, "problems", site_problems_json(&run->problems));
+        site_set_number(status, "problem_count", run->problems.count);
+    }
     *out_status = json_incref(status);
     return OK;
 }

@@ -5,9 +5,9 @@ import os
 
 import pytest
 from console_client import send
-from test_site import add, admin, client_of, contents, fill, make_public, new_key, refusal, up_to, wait
+from test_site import add, admin, client_of, contents, fill, make_public, new_key, problems, refusal, up_to, wait
 from test_site_cuts import summary
-from test_site_points import points
+from test_site_points import mark_point, points
 
 
 @pytest.fixture
@@ -72,3 +72,23 @@ def test_a_part_that_is_copied_from_a_point_outlives_it(two):
     wait(lambda: not summary(b)["newest"] and summary(b)["held_bytes"] == 0, b)
     s3.complete_multipart_upload(**target, MultipartUpload={"Parts": parts})
     wait(lambda: contents(a, "data") == contents(b, "data") == {"copy": 2 * body}, a, b)
+
+
+@pytest.mark.full
+@pytest.mark.parametrize("command", ["switch", "remove"])
+def test_a_restriction_after_a_return_can_be_lifted_in_another_role(two, command):
+    a, b = two
+    fill(a, "photos", key=b"data")
+    add(a, b)
+    wait(lambda: up_to(b), a, b)
+    time, _ = mark_point()
+    make_public(a)
+    wait(lambda: send(b.port, "GET", "/photos/key").status == 200, a, b)
+    assert "photos admits only root" in admin(b, "site", "promote", "--to", time, "--accept-loss")
+    wait(lambda: up_to(b), a, b)
+    admin(b, "site", command)
+    host = a if command == "switch" else b
+    wait(lambda: "photos admits only root" in problems(host), host)
+    assert send(host.port, "GET", "/photos/key").status == 403
+    admin(host, "site", "resume")
+    assert send(host.port, "GET", "/photos/key").status == 200

@@ -81,8 +81,11 @@ def test_unsent_writes_are_set_aside_and_merged_on_command(two):
     assert summary(a)["set_aside"] == []
 
 
-@pytest.mark.parametrize("skips", [False, pytest.param(True, marks=pytest.mark.full)])
-def test_a_failing_version_holds_the_point_back_but_no_data(two, skips):
+@pytest.mark.parametrize(
+    ("skips", "command"),
+    [(False, ["promote", "--accept-loss"]), pytest.param(True, ["remove"], marks=pytest.mark.full)],
+)
+def test_a_failing_version_holds_the_point_back_but_no_data(two, skips, command):
     a, b = two
     for bucket in ("old", "gone", "new"):
         fill(a, bucket, key=b"data")
@@ -105,7 +108,7 @@ def test_a_failing_version_holds_the_point_back_but_no_data(two, skips):
     plan = points(b)["promotion"]
     fates = {one["name"]: one["fate"] for one in plan["buckets"]}
     assert (plan["point"], fates) == (point, {"old": "kept", "gone": "restored", "later": "set_aside"})
-    admin(b, "site", "promote", "--accept-loss")
+    admin(b, "site", *command)
     assert bucket_names(b) == ["gone", "new", "old"]
     assert all(contents(b, bucket) == {"key": b"data"} for bucket in bucket_names(b))
     assert contents(b, f"old-{summary(b)['set_aside'][0]['name']}-s3alias") == {}

@@ -61,3 +61,22 @@ def test_everything_keeps_the_writes_that_have_arrived(standby):
     admin(standby, "site", "promote", "--everything", "--to", "1s", "--accept-loss", status=2)
     assert "keeps all that has arrived" in admin(standby, "site", "promote", "--everything", "--accept-loss")
     assert contents(standby, "log") == LATER | {"deleted": b"old"}, "it may have moved to the unsent object"
+
+
+def test_a_standby_that_leaves_its_pair_returns_to_its_point(standby):
+    assert "log: 4 changes" in admin(standby, "site", "remove")
+    assert contents(standby, "log") == BEFORE
+    (point,) = status_of(standby)["recovery_points"]["set_aside"]
+    admin(standby, "site", "merge", point["name"])
+    assert contents(standby, "log") == BEFORE | LATER
+
+
+@pytest.mark.full
+def test_a_second_return_is_no_conflict(standby):
+    time = status_of(standby)["recovery_points"]["newest"]["time"]
+    admin(standby, "site", "promote", "--accept-loss")
+    (point,) = status_of(standby)["recovery_points"]["set_aside"]
+    admin(standby, "site", "promote", "--to", time, "--accept-loss")
+    fill(standby, "log", contested=b"own")
+    counts = json.loads(admin(standby, "site", "merge", point["name"], "--json"))["counts"]
+    assert counts == {"merged": 2, "conflict": 1, "deletion": 1}

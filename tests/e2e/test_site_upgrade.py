@@ -94,3 +94,28 @@ def test_an_earlier_point_can_be_promoted_after_the_primary_and_then_the_standby
     admin(b, "site", "promote", "--to", point, "--accept-loss")
     assert_has(state_of(b), expected)
     fail_back(a, b)
+
+
+def test_a_return_beyond_the_upgrade_says_so_and_sets_the_present_aside(two):
+    a, b = two
+    for host in two:
+        host.wrapper = release(12)
+        host.start()
+    a.client().create_bucket(Bucket="versioned", ObjectLockEnabledForBucket=True)
+    change(a, 0)
+    add(a, b)
+    catch_up(a, b)
+    (point, _), expected = mark_point(), state_of(a)
+    change(a, 1)
+    catch_up(a, b)
+    for host in two:
+        host.stop()
+        host.wrapper = []
+        host.start()
+    wait(lambda: (status_of(b)["recovery_points"].get("newest") or {}).get("exact"), a, b)
+    present = state_of(b)
+    assert "plain: 2 keys" in admin(b, "site", "promote", "--to", point, "--dry-run")
+    admin(b, "site", "promote", "--to", point, "--accept-loss")
+    assert_has(state_of(b), expected)
+    (aside,) = status_of(b)["recovery_points"]["set_aside"]
+    assert state_of(b, aside["name"]) == present

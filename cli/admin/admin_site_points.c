@@ -156,7 +156,7 @@ static int read_changes(struct admin_run *run, const char *since, json_t *bucket
 
 static int show_changes(const json_t *bucket, FILE *out)
 {
-    static const char *const titles[] = {"UNTIL", "KIND", "SIZE", "ALIAS", "VERSION", "KEY"};
+    static const char *const titles[] = {"UNTIL", "KIND", "SIZE", "VERSION", "ALIAS", "KEY"};
     const json_t *changes = json_object_get(bucket, "changes");
     AUTO_VALUE(table) table = {.columns = sizeof titles / sizeof titles[0]};
     char size[TABLE_SIZE_BYTES];
@@ -168,9 +168,9 @@ static int show_changes(const json_t *bucket, FILE *out)
         table_add(&table, "%s", text_of(change, "time"));
         table_add(&table, "%s", text_of(change, "kind"));
         table_add(&table, "%s", table_size(number_of(change, "bytes"), size));
-        table_add(&table, "%s", alias[0] != '\0' ? alias : "-");
         const char *id = text_of(change, "version_id");
         table_add(&table, "%s", id[0] != '\0' ? id : "-");
+        table_add(&table, "%s", alias[0] != '\0' ? alias : "-");
         table_add(&table, "%s", text_of(change, "key"));
     }
     table_print(&table, out);

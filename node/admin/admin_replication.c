@@ -7,6 +7,7 @@
 #include "base/mem.h"
 #include "gateway/replication_setup.h"
 #include "replication_status.h"
+#include "site.h"
 
 enum {
     BODY_BYTES_MAX = 64 << 10,
@@ -16,6 +17,7 @@ enum {
 };
 
 struct call {
+    struct site *site;
     struct gateway *gateway;
     struct meta_client *meta;
     struct exchange *exchange;
@@ -55,7 +57,10 @@ static enum err show_bucket(struct io *io, struct call *call)
     json_t *targets = json_array();
     call->response = json_pack("{s:o, s:n}", "targets", targets, "next");
     TRY(meta_bucket_find(io, call->meta, call->bucket, &bucket));
-    return replication_status_describe(io, call->meta, &bucket, FAILURES_OF_BUCKET_MAX, targets);
+    uint64_t site_ms_max = 0;
+    TRY(site_link_time_max(io, call->site, &site_ms_max));
+    return replication_status_describe(io, call->meta, &bucket, FAILURES_OF_BUCKET_MAX, site_ms_max,
+                                       targets);
 }
 
 static enum err show(struct io *io, struct call *call)
@@ -65,6 +70,8 @@ static enum err show(struct io *io, struct call *call)
         return refuse(call, "`after` must be the `next` of a response about all buckets");
     if (call->bucket.bytes > 0)
         return show_bucket(io, call);
+    uint64_t site_ms_max = 0;
+    TRY(site_link_time_max(io, call->site, &site_ms_max));
     AUTO(bucket_page) page = NULL;
     TRY(meta_bucket_list(io, call->meta, slice_of(NULL, 0), after, BUCKETS_PAGE, &page));
     json_t *targets = json_array();
@@ -73,7 +80,7 @@ static enum err show(struct io *io, struct call *call)
                   page->truncated && page->count > 0 ? page->buckets[page->count - 1].name : NULL);
     for (uint32_t i = 0; i < page->count; i++)
         TRY(replication_status_describe(io, call->meta, &page->buckets[i], FAILURES_IN_LIST_MAX,
-                                        targets));
+                                        site_ms_max, targets));
     return OK;
 }
 
@@ -219,6 +226,7 @@ static struct admin_result serve(struct io *io, const struct admin_call *outer, 
 {
     AUTO_VALUE(call)
     call = {.gateway = node_gateway(outer->node),
+            .site = node_site(outer->node),
             .meta = outer->meta,
             .exchange = outer->exchange,
             .route = outer->route,

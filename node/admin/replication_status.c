@@ -102,7 +102,7 @@ static json_t *describe_link(const struct bucket *bucket, const struct replicati
 
 enum err replication_status_describe(struct io *io, struct meta_client *meta,
                                      const struct bucket *bucket, uint32_t failures_max,
-                                     json_t *targets)
+                                     uint64_t site_ms_max, json_t *targets)
 {
     AUTO(replication_draft) draft = NULL;
     struct link_status statuses[REPLICATION_LINKS_MAX];
@@ -112,6 +112,9 @@ enum err replication_status_describe(struct io *io, struct meta_client *meta,
     for (uint32_t i = 0; i < config->link_count; i++) {
         if (replication_link_is_awaited(&config->links[i]))
             continue;
+        if (config->links[i].is_site && !statuses[i].is_drained &&
+            statuses[i].up_to_ms > site_ms_max)
+            statuses[i].up_to_ms = site_ms_max;
         json_t *target =
             describe_link(bucket, config, &config->links[i], &statuses[i], io_wall_ms(io));
         (void)json_array_append_new(targets, target);

@@ -39,6 +39,9 @@ bool site_serve(struct io *io, struct site *site, struct exchange *exchange);
 
 /* The response of GET /site (docs/reference/admin-api.json). Errors: meta/client.h. */
 enum err site_status(struct io *io, struct site *site, json_t **out_status);
+/* The latest "replicated up to" of a site link that has a backlog; UINT64_MAX without cuts. With
+ * them its queue is not ordered by time, so only the time of the pair is certain. Accepts NULL. */
+enum err site_link_time_max(struct io *io, struct site *site, uint64_t *out_ms);
 
 /* --- unreadable versions (I268), on the coordinator --- */
 

@@ -92,3 +92,24 @@ enum err site_status(struct io *io, struct site *site, json_t **out_status)
     *out_status = json_incref(status);
     return OK;
 }
+
+enum err site_link_time_max(struct io *io, struct site *site, uint64_t *out_ms)
+{
+    AUTO(site_run) run = NULL;
+    struct site_report report;
+    bool is_paired = false;
+    if (site == NULL) {
+        *out_ms = 0;
+        return OK;
+    }
+    TRY(site_is_paired(io, site, &is_paired));
+    if (is_paired)
+        TRY(site_run_new(io, site, &run));
+    if (!is_paired || !site_uses_cuts(run)) {
+        *out_ms = UINT64_MAX;
+        return OK;
+    }
+    TRY(site_report_load(run, &report));
+    *out_ms = site_role_leads(run->own.role) ? report.lag.up_to_ms : 0;
+    return OK;
+}

@@ -14,6 +14,7 @@ endforeach()
 
 shale_sim_test(sites_0 test sim_sites --seeds 1 --base 4)
 shale_sim_test(sites_1 check sim_sites --seeds 6 --base 5)
+shale_sim_test(sites_2 check sim_sites --seeds 1 --base 86100) # a write during the first pass
 shale_sim_test(site_loss_0 test sim_site_loss --seeds 1 --base 1)
 shale_sim_test(site_loss_1 check sim_site_loss --seeds 8 --base 2)
 shale_sim_test(site_points_0 test sim_site_points --seeds 1 --base 2)

@@ -8,6 +8,7 @@
 #include "rename_round.h"
 #include "run.h"
 #include "s3_calls.h"
+#include "site.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -92,7 +93,12 @@ static enum err read_status(struct io *io, struct host *host, void *argument)
     if (draft->config.link_count == 0)
         return ERR_NOT_FOUND;
     TRY(meta_replication_status(io, meta, bucket.id, &draft->config, statuses));
+    uint64_t ms_max = UINT64_MAX; /* as in GET /replication */
+    if (draft->config.links[0].is_site && !statuses[0].is_drained)
+        TRY(site_link_time_max(io, node_site(host->node), &ms_max));
     query->status = statuses[0];
+    if (query->status.up_to_ms > ms_max)
+        query->status.up_to_ms = ms_max;
     return OK;
 }
 

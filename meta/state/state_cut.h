@@ -22,6 +22,10 @@ static inline bool position_is_due(struct queue_position position, uint64_t cut)
     return !position_has_generation(position) || position.queued_ms - QUEUE_CUT < cut;
 }
 
+/* The peer's incarnation in a link that has received versions before its first heartbeat. They have
+ * no marks, so a promoted site must compare them with whichever bucket it then finds. */
+enum { INCARNATION_UNSEEN = 2 };
+
 /* The bucket's site link, if the range uses cuts. Otherwise NULL. */
 struct link_state *cut_link(struct links *links);
 

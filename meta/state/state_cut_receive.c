@@ -83,9 +83,13 @@ static enum err assign(struct receipt *receipt, const struct command_receive *co
 static enum err admit(struct receipt *receipt)
 {
     TRY(cut_admit(receipt->change, receipt->sent->cut, receipt->sent->records));
-    const struct link_state *link = cut_link(receipt->pending->links);
+    struct link_state *link = cut_link(receipt->pending->links);
     if (link != NULL && !has_state(receipt) && pending_find(receipt->pending, link->id) != NULL)
         return FAIL(ERR_FENCED, "the version has not been offered yet");
+    if (link != NULL && link->peer.incarnation == 0) {
+        link->peer.incarnation = INCARNATION_UNSEEN;
+        receipt->pending->links->is_changed = true;
+    }
     return OK;
 }
 

@@ -415,7 +415,10 @@ static enum err apply_report(struct change *change, const struct replication_rep
         link->error_ms = report->error.bytes > 0 ? change->wall_ms : 0;
     link->error = report->error;
     if (report->peer.incarnation != 0) {
-        if (link->peer.incarnation != 0 && link->peer.incarnation != report->peer.incarnation)
+        bool is_first =
+            link->peer.incarnation == 0 || (link->peer.incarnation == INCARNATION_UNSEEN &&
+                                            change->applied.cuts.stage == CUT_RECEIVING);
+        if (!is_first && link->peer.incarnation != report->peer.incarnation)
             link_begin_pass(&links, link);
         link->peer = report->peer;
     }

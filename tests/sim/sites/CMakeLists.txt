@@ -19,3 +19,5 @@ shale_sim_test(site_loss_0 test sim_site_loss --seeds 1 --base 1)
 shale_sim_test(site_loss_1 check sim_site_loss --seeds 8 --base 2)
 shale_sim_test(site_points_0 test sim_site_points --seeds 1 --base 2)
 shale_sim_test(site_points_1 check sim_site_points --seeds 3 --base 5)
+# The promoted site has a bucket that the primary had deleted before the link had seen it.
+shale_sim_test(site_points_2 check sim_site_points --seeds 1 --base 863395)

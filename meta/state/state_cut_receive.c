@@ -200,8 +200,11 @@ static enum err take_offer(struct receipt *receipt, const struct command_receive
     bool merges =
         (sent->cut == CUT_OFFER_LOST || (sent->cut == CUT_OFFER_MERGE && !replaces_own)) &&
         !sent->is_void && !is_deleted;
-    bool keeps = is_compliance(change, lock) || (sent->cut != CUT_OFFER && !is_deleted &&
-                                                 object_lock_holds(lock, change->wall_ms));
+    /* A return may have removed it before its lock arrived. Only a client's deletion prevails. */
+    bool is_undone = pending->row.causes.is_undone && !pending->row.causes.is_edited;
+    bool keeps =
+        is_compliance(change, lock) || (sent->cut != CUT_OFFER && (!is_deleted || is_undone) &&
+                                        object_lock_holds(lock, change->wall_ms));
     if (sent->is_deletion || (!merges && !keeps))
         return mark_own_state(receipt);
     if (receipt_check_bucket(change, sent) != OK)

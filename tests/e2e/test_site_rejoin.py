@@ -197,3 +197,20 @@ def test_a_merge_lists_a_withdrawn_grant_and_works_without_a_peer(two):
     assert f"set aside: {point['name']}" in admin(a, "site", "status")
     assert "conflict  data/public" in admin(a, "site", "merge", point["name"])
     assert contents(a, "data") == {"public": b"", "unsent": b"a"}
+
+
+def test_a_version_that_a_return_has_removed_comes_back_for_its_unsent_legal_hold(two):
+    a, b = two
+    s3 = a.client()
+    s3.create_bucket(Bucket="locked", ObjectLockEnabledForBucket=True)
+    pair(a, b)
+    time, _ = mark_point()
+    version = s3.put_object(Bucket="locked", Key="key", Body=b"held")["VersionId"]
+    wait(lambda: contents(b, "locked"), a, b)
+    b.stop()
+    s3.put_object_legal_hold(Bucket="locked", Key="key", VersionId=version, LegalHold={"Status": "ON"})
+    with promoted(a, b, "--to", time):
+        pass
+    for host in two:
+        assert contents(host, "locked") == {}
+        assert read(host, "locked", "key", version) == b"held"

@@ -85,6 +85,7 @@ static enum err read_status(struct io *io, struct host *host, void *argument)
 {
     struct link_query *query = argument;
     struct meta_client *meta = node_meta_client(host->node);
+    struct site *site = node_site(host->node);
     struct link_status statuses[REPLICATION_LINKS_MAX];
     AUTO(replication_draft) draft = NULL;
     struct bucket bucket;
@@ -95,7 +96,7 @@ static enum err read_status(struct io *io, struct host *host, void *argument)
     TRY(meta_replication_status(io, meta, bucket.id, &draft->config, statuses));
     uint64_t ms_max = UINT64_MAX; /* as in GET /replication */
     if (draft->config.links[0].is_site && !statuses[0].is_drained)
-        TRY(site_link_time_max(io, node_site(host->node), &ms_max));
+        TRY(site_link_time_max(io, site, &ms_max));
     query->status = statuses[0];
     if (query->status.up_to_ms > ms_max)
         query->status.up_to_ms = ms_max;

@@ -283,7 +283,7 @@ static void show_rebalance_step(const json_t *cluster, const json_t *rebalance, 
 /* --- drives --- */
 
 struct drives_sum {
-    uint64_t count, ok, total_bytes, free_bytes;
+    uint64_t count, ok, with_errors, total_bytes, free_bytes;
 };
 
 enum { DRIVE_COLUMNS = 10 };
@@ -316,6 +316,7 @@ static void add_drives(const json_t *list, const char *host, struct table *table
         uint64_t left = number_of(drive, "free_bytes");
         const char *state = text_of(drive, "state");
         sum->count++;
+        sum->with_errors += number_of(drive, "unacknowledged_errors") > 0;
         sum->ok += strcmp(state, "ok") == 0 || strcmp(state, "draining") == 0;
         bool metadata_only = is_set(drive, "metadata_only");
         sum->total_bytes += metadata_only ? 0 : total;
@@ -573,7 +574,10 @@ static int show_summary(const json_t *answer, FILE *out)
     if (!has_text(json_array_get(json_object_get(cluster, "hosts"), 0), "address", ""))
         show_hosts_in_short(cluster, out);
     fill_drives(drives, &table, &sum);
-    fprintf(out, "drives  %" PRIu64 " of %" PRIu64 " ok, %.0f %% of %s used\n", sum.ok, sum.count,
+    fprintf(out, "drives  %" PRIu64 " of %" PRIu64 " ok, ", sum.ok, sum.count);
+    if (sum.with_errors > 0)
+        fprintf(out, "%" PRIu64 " with new errors, ", sum.with_errors);
+    fprintf(out, "%.0f %% of %s used\n",
             sum.total_bytes == 0 ? 0 : 100 - 100 * (double)sum.free_bytes / (double)sum.total_bytes,
             table_size(sum.total_bytes, size));
     int legacy_status = sum.ok != sum.count;

@@ -30,7 +30,9 @@ static enum err avoid(struct io *io, struct task *task)
     struct slow_replica slow = meta_group_find_slow_replica(self->of.root);
     connections_announce_slow_replica(connections, slow.directory);
 
-    AUTO(diagnosis) diagnosis = connections_diagnose(io, connections);
+    diagnosis_free(self->diagnosis);
+    self->diagnosis = connections_diagnose(io, connections);
+    const struct diagnosis *diagnosis = self->diagnosis;
     struct process_ids avoided = {.count = 0};
     uint64_t bad_leaders[META_AVOIDED_HOSTS_MAX] = {0};
     uint64_t own_id = storage_identity_of(self->of.storage)->node_id;

@@ -24,8 +24,9 @@ struct host_health {
     uint64_t outage_ended_ns;          /* when their number last fell */
     _Atomic uint32_t stopped_services; /* for problems_stop */
 
-    uint64_t last_leader;   /* of the root, for AVOIDANCE_TASK */
-    uint32_t cut_off_steps; /* for which only others have reached it */
+    struct diagnosis *diagnosis; /* at the last step of AVOIDANCE_TASK; NULL: no symptoms */
+    uint64_t last_leader;        /* of the root, for AVOIDANCE_TASK */
+    uint32_t cut_off_steps;      /* for which only others have reached it */
 };
 
 static inline struct health_services health_services(const struct host_health *self)

@@ -3,6 +3,7 @@
 
 #include "base/mem.h"
 #include "cluster/cluster.h"
+#include "cluster/diagnosis.h"
 #include "meta/voters.h"
 #include "problem_check.h"
 #include "runtime/budget.h"
@@ -58,6 +59,40 @@ static bool only_reads(const struct meta_voter_set *voters)
     return running > voters->count / 2 && running - count_full(voters) <= voters->count / 2;
 }
 
+static struct fragment *find_good_voter(const struct host_health *self, uint64_t node_id,
+                                        struct fragment *voters, uint32_t count)
+{
+    uint64_t host = node_id == storage_identity_of(self->of.storage)->node_id ? 0 : node_id;
+    for (uint32_t i = 0; i < count; i++) {
+        if (voters[i].host == host && voters[i].state == FRAGMENT_GOOD)
+            return &voters[i];
+    }
+    return NULL;
+}
+
+/* Two voters that cannot reach each other count as one. That never makes the group unavailable,
+ * because a third can lead both. */
+static void discount_broken_links(const struct host_health *self, struct fragment *voters,
+                                  uint32_t count)
+{
+    const struct diagnosis *diagnosis = self->diagnosis;
+    uint32_t good = 0;
+    for (uint32_t i = 0; i < count; i++)
+        good += voters[i].state == FRAGMENT_GOOD;
+    for (uint32_t i = 0; diagnosis != NULL && i < diagnosis->link_count && good > count / 2 + 1;
+         i++) {
+        const struct link_diagnosis *link = &diagnosis->links[i];
+        const struct host_diagnosis *a = &diagnosis->hosts[link->ends[0]];
+        const struct host_diagnosis *b = &diagnosis->hosts[link->ends[1]];
+        struct fragment *ends[] = {find_good_voter(self, a->node_id, voters, count),
+                                   find_good_voter(self, b->node_id, voters, count)};
+        if (link->state < LINK_DOWN || ends[0] == NULL || ends[1] == NULL)
+            continue;
+        ends[b->bad_links > a->bad_links]->state = FRAGMENT_OFFLINE;
+        good--;
+    }
+}
+
 static struct assessment assess_voters(struct host_health *self,
                                        const struct meta_voter_set *voters,
                                        const struct tolerance_layout *layout,
@@ -72,6 +107,7 @@ static struct assessment assess_voters(struct host_health *self,
         if (voter->is_full)
             fragments[i].state = FRAGMENT_MISSING;
     }
+    discount_broken_links(self, fragments, voters->count);
     struct assessment result =
         assessment_of(fragments, voters->count, voters->count / 2 + 1, layout, target);
     if (only_reads(voters)) /* it is below its target, but needs space and not a recovery */
@@ -369,6 +405,9 @@ void health_stop(struct io *io, struct host_health *self)
 
 void health_free(struct host_health *self)
 {
+    if (self == NULL)
+        return;
+    diagnosis_free(self->diagnosis);
     mem_free(self);
 }
 

@@ -72,6 +72,8 @@ def assert_problems(host, *codes, signed_in=None):
         assert labels[code] in ("result", "warning" if code in warnings else "action")
     if codes == ("gateway_missing",):
         return  # only gateways serve the console
+    if not host.address.startswith("127."):
+        return  # the console's clients cannot reach another network namespace
     with contextlib.nullcontext(signed_in) if signed_in else console(host) as page:
         if browser.missing():
             listed = page.ok("GET", "api/admin/problems")["problems"]

@@ -61,7 +61,7 @@ def await_first_problem(host, text):
 def test_a_broken_link_is_known_to_the_third_host(world):
     network, hosts = world
     network.cut(2, 1)
-    assert_problems(hosts[0], "link_down")
+    assert_problems(hosts[0], "link_down", "metadata_below_target")
     await_first_problem(hosts[0], f"between {network.address(1)}:9100 and {network.address(2)}:9100")
 
 

@@ -84,6 +84,11 @@ uint64_t link_meter_patience_ns(const struct link_meter *meter)
     return expects_delay || link_meter_is_blocked(meter) ? THOROUGH_TEST_NS : QUICK_TEST_NS;
 }
 
+bool link_meter_warns(const struct link_meter *meter)
+{
+    return meter->has_incident || (meter->large_failures > 0 && meter->large_failures < MTU_TESTS);
+}
+
 bool link_meter_is_blocked(const struct link_meter *meter)
 {
     return meter->large_failures >= BLOCKED_TESTS;

@@ -23,6 +23,8 @@ void link_meter_note_test(struct link_meter *meter, struct rpc_link_test test, u
 bool link_meter_wants_test(const struct link_meter *meter, uint32_t host_count, uint64_t now_ns);
 /* For rpc_peer_test_link. */
 uint64_t link_meter_patience_ns(const struct link_meter *meter);
+/* Whether the other end should test the link too. */
+bool link_meter_warns(const struct link_meter *meter);
 
 /* Shards do not pass. Requests need this sooner, and with less certainty, than an operator does. */
 bool link_meter_is_blocked(const struct link_meter *meter);

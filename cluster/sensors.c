@@ -167,7 +167,7 @@ static void test_fiber(struct io *io, void *argument)
     link->is_testing = true;
     order.sensors->test_count++;
     struct rpc_link_test test = rpc_peer_test_link(
-        io, link->host.peer, link_meter_patience_ns(&link->meter), link->meter.has_incident);
+        io, link->host.peer, link_meter_patience_ns(&link->meter), link_meter_warns(&link->meter));
     order.sensors->test_count--;
     link = find_link(order.sensors, order.node_id);
     if (link == NULL)

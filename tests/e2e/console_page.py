@@ -124,8 +124,13 @@ class ConsolePage(Browser):
     def pick(self, label, value):
         """For lists and date fields, whose pop-ups are not part of the page."""
         found = self.until("control('select, input', arguments[0])", label)
-        self.until("(arguments[0].value = arguments[1], arguments[0].value === arguments[1])", found, value)
-        self.run("for (const type of ['input', 'change']) arguments[0].dispatchEvent(new Event(type))", found)
+        # In one script, because a render between the assignment and its events restores the former value.
+        self.until(
+            "(arguments[0].value = arguments[1], arguments[0].value === arguments[1]) &&"
+            " ['input', 'change'].every(type => arguments[0].dispatchEvent(new Event(type)))",
+            found,
+            value,
+        )
 
     def press(self, *keys):
         actions = [{"type": kind, "value": KEYS[key]} for key in keys for kind in ("keyDown", "keyUp")]

@@ -38,6 +38,8 @@ EXPECTED = {
     "the shared server is a cluster": lambda: os.environ.get("SHALE_E2E_ROLES") == "1",
     "no promtool here": always,  # the stage `apps` provides it
     "no systemd here": always,
+    "no cachestat": always,  # before Linux 6.5, or under a seccomp filter
+    "keeps its files in memory": is_confined,  # otherwise ./dev mounts a real file system
     "does not count rings as locked memory": always,  # it depends on the kernel's version
     "the count ended before the leader could be killed": always,  # all checks have passed by then
 }

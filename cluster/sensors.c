@@ -19,6 +19,11 @@ enum {
     BUSY_BYTES = 512 << 10, /* in a sample */
 };
 
+#define PROMPT_PING_NS (100 * IO_NS_PER_MS)
+#define SLOW_PING_NS (250 * IO_NS_PER_MS)
+/* Short, so that the leadership does not keep circling when the links of all hosts slow down. */
+#define ONSET_NS (4 * IO_NS_PER_S)
+
 struct sensed_link {
     uint64_t distance; /* from this host on the ring of node ids; the sort key */
     uint64_t node_id;
@@ -26,6 +31,7 @@ struct sensed_link {
     struct link_meter meter;
     enum link_health state;
     bool is_testing;
+    uint64_t prompt_ns; /* when its latest ping was last a prompt one */
     struct gauge *gauge;
 };
 
@@ -43,6 +49,8 @@ struct sensors {
     uint64_t sampled_ns, late_ns, body_bytes; /* of the sample that is being taken */
     struct evidence lateness, traffic;
     struct histogram *delays;
+    uint64_t loaded_ns; /* when this process was last late or busy, which also delays pings */
+    bool has_onset;     /* see detect_onset */
 };
 
 static struct sensed_link *find_link(const struct sensors *sensors, uint64_t node_id)
@@ -79,9 +87,11 @@ static void measure_process(struct sensors *sensors, uint64_t now_ns)
     histogram_record_ns(sensors->delays, late_ns);
     sensors->late_ns += late_ns;
     uint64_t elapsed_ns = now_ns - sensors->sampled_ns;
+    uint64_t body_bytes = rpc_body_bytes(sensors->rpc);
+    if (late_ns > PROMPT_PING_NS || body_bytes - sensors->body_bytes >= BUSY_BYTES)
+        sensors->loaded_ns = now_ns;
     if (elapsed_ns < IO_NS_PER_S)
         return;
-    uint64_t body_bytes = rpc_body_bytes(sensors->rpc);
     evidence_add(&sensors->lateness, sensors->late_ns > elapsed_ns / 100 * LATE_PERCENT,
                  SLOW_SAMPLES);
     evidence_add(&sensors->traffic,
@@ -121,6 +131,25 @@ static void measure_link(struct sensed_link *link, uint64_t now_ns)
     gauge_set(link->gauge, state);
 }
 
+/* Whether the pings to all connected hosts have just become slow. A request needs a dozen round
+ * trips through the leader, so that host cannot wait for the verdict of the tests. */
+static bool detect_onset(struct sensors *sensors, uint64_t now_ns)
+{
+    uint32_t connected = 0, slowed = 0;
+    for (uint32_t i = 0; i < sensors->link_count; i++) {
+        struct sensed_link *link = &sensors->links[i];
+        struct rpc_peer_state peer;
+        rpc_peer_get_state(link->host.peer, &peer);
+        if (peer.connections == 0 || peer.latency_ns == 0)
+            continue;
+        if (peer.latency_ns < PROMPT_PING_NS)
+            link->prompt_ns = now_ns;
+        connected++;
+        slowed += peer.latency_ns > SLOW_PING_NS && now_ns - link->prompt_ns < ONSET_NS;
+    }
+    return slowed > 1 && slowed == connected && now_ns - sensors->loaded_ns > ONSET_NS;
+}
+
 static void list_bad_links(const struct sensors *sensors, struct symptoms *out)
 {
     out->link_count = 0;
@@ -150,7 +179,7 @@ bool sensors_suspect_own_network(const struct sensors *sensors)
         failing += sensors->links[i].meter.large_failures > 0;
         blocked += link_meter_is_blocked(&sensors->links[i].meter);
     }
-    return blocked > 0 && failing > 1;
+    return (blocked > 0 && failing > 1) || sensors->has_onset;
 }
 
 /* --- tests --- */
@@ -215,6 +244,7 @@ static enum err tick(struct io *io, struct task *task)
     for (uint32_t i = 0; i < sensors->link_count; i++)
         measure_link(&sensors->links[i], now_ns);
     list_bad_links(sensors, sensors->symptoms);
+    sensors->has_onset = detect_onset(sensors, now_ns);
     if (task->steps % ROUTINE_TICKS == 0)
         schedule_routine_test(sensors, task->steps / ROUTINE_TICKS);
     struct sensed_link *warned = find_link(sensors, rpc_take_link_warning(sensors->rpc));

@@ -145,5 +145,5 @@ struct diagnosis *connections_diagnose(struct io *io, const struct connections *
 struct process_ids connections_list_blocked(const struct connections *connections);
 /* As in struct host_state. */
 bool connections_is_cut_off(const struct connections *connections, uint64_t node_id);
-/* One host is blocked, and large messages have also failed to another. */
+/* Large messages fail on two links, or the pings on all links have just become slow. */
 bool connections_suspect_own_network(const struct connections *connections);

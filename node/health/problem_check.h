@@ -67,7 +67,7 @@ check_fn check_readiness, check_metadata_available, check_metadata_target, check
 /* --- problem_checks_links.c --- */
 
 check_fn check_down_links, check_mtu_links, check_lossy_links, check_slow_links, check_slow_hosts,
-    check_slow_replicas;
+    check_slow_replicas, check_gateway_links;
 /* The host runs, and one of these checks reports why others cannot reach it. */
 bool check_blames_link_to(const struct check *check, uint64_t node_id);
 

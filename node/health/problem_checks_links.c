@@ -3,6 +3,8 @@
 
 #include "cluster/diagnosis.h"
 #include "meta/slow_replicas.h"
+#include "rpc/gateway_id.h"
+#include "runtime/metric_range.h"
 
 static const char *address_at(const struct check *check, uint32_t index)
 {
@@ -54,6 +56,15 @@ void check_slow_links(struct io *io, struct check *check)
 {
     (void)io;
     report_links(check, LINK_SLOW, "is saturated or slow");
+}
+
+/* The diagnosis covers only members. */
+void check_gateway_links(struct io *io, struct check *check)
+{
+    (void)io;
+    const struct host_health *self = check->self;
+    check_report_if(check, node_id_is_gateway(storage_identity_of(self->of.storage)->node_id) &&
+                               metrics_range(self->of.metrics, "shale_link_state").max > LINK_OK);
 }
 
 void check_slow_hosts(struct io *io, struct check *check)

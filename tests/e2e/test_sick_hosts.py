@@ -22,7 +22,7 @@ pytestmark = pytest.mark.full
 def world(tmp_path):
     if os.geteuid() != 0 or not all(map(shutil.which, ("ip", "tc"))):
         pytest.skip("needs root and iproute2")
-    network, cluster = Network(), Cluster(tmp_path, 3, 1)
+    network, cluster = Network(4), Cluster(tmp_path, 3, 1)
     try:
         network.enter(network.hub)
         for number in range(3):
@@ -63,6 +63,19 @@ def test_a_broken_link_is_known_to_the_third_host(world):
     network.cut(2, 1)
     assert_problems(hosts[0], "link_down", "metadata_below_target")
     await_first_problem(hosts[0], f"between {network.address(1)}:9100 and {network.address(2)}:9100")
+
+
+def test_the_members_report_the_broken_link_of_a_gateway(world, new_server):
+    network, hosts = world
+    gateway = new_server([], hosts[0].flags[:2])
+    gateway.role, gateway.environment = "gateway", hosts[0].environment
+    gateway.address, gateway.wrapper = network.address(3), network.inside(3)
+    gateway.start()
+    assert "gateway_link_faulty" not in status(hosts[0]).stdout
+    network.cut(3, 1)
+    assert_problems(hosts[0], "gateway_link_faulty")
+    network.heal()
+    assert eventually(lambda: "gateway_link_faulty" not in status(hosts[0]).stdout, SECONDS)
 
 
 def test_a_wrong_mtu_is_not_a_missing_drive(world):

@@ -211,6 +211,8 @@ static void place_drive(const struct roster_found *found, uint32_t count, uint32
     if (superblock->parity_floor > roster->parity_floor &&
         superblock->table_version == roster->table_version)
         roster->parity_floor = superblock->parity_floor;
+    if (superblock->parity_floor > roster->returned_floor)
+        roster->returned_floor = superblock->parity_floor;
     if (is_outdated) /* the table that knows it is about to be overwritten */
         known->entry.mount_counter = counter_recorded(found, count, &superblock->drive);
     known->found = index;
@@ -249,8 +251,6 @@ static void place_returned(const struct roster_found *found, uint32_t count, uin
         known->entry = own;
     }
     known->has_returned = true;
-    if (found[index].superblock->parity_floor > roster->returned_floor)
-        roster->returned_floor = found[index].superblock->parity_floor;
     place_drive(found, count, index, known, roster);
 }
 

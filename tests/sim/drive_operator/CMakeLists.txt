@@ -5,3 +5,5 @@ target_link_libraries(sim_drive_operator PRIVATE sim_support)
 
 shale_sim_test(drive_operator_0 check sim_drive_operator --seeds 8 --base 1)
 shale_sim_test(drive_operator full sim_drive_operator --seeds 200 --base 9)
+# One of three missing drives returns after a start with --accept-loss.
+shale_sim_test(drive_operator_return check sim_drive_operator --seeds 1 --base 52070)

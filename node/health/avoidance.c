@@ -47,7 +47,9 @@ static enum err avoid(struct io *io, struct task *task)
         bool has_slow_replica = host->symptoms.slow_replica[0] != '\0' && host->node_id != own_id;
         if (host->is_avoided)
             avoided.of[avoided.count++] = host->node_id;
-        if ((host->is_avoided || host->has_broken_link || has_slow_replica) &&
+        /* Even if its own transfers cause the losses: each one stalls all requests for a moment. */
+        bool is_lossy = host->network == LINK_LOSSY;
+        if ((host->is_avoided || host->has_broken_link || has_slow_replica || is_lossy) &&
             count < META_AVOIDED_HOSTS_MAX)
             bad_leaders[count++] = host->node_id;
     }

@@ -6,3 +6,4 @@ target_link_libraries(sim_diagnosis PRIVATE sim_support PkgConfig::JANSSON)
 
 shale_sim_test(diagnosis_0 check sim_diagnosis --seeds 12 --base 1)
 shale_sim_test(diagnosis_saturated_leader check sim_diagnosis --seeds 1 --base 7193)
+shale_sim_test(diagnosis_lossy_leader full sim_diagnosis --seeds 1 --base 9100)

@@ -281,7 +281,7 @@ static void explain_absent(struct node *node, struct stop_check *check)
 {
     static const char *const words[ABSENCE_NONE][2] = {
         {"offline", "offline already"},
-        {"restarting", "starting or shutting down"},
+        {"restarting", "starting, shutting down or slow to respond"},
         {"announced", "announced to stop"},
         {"link", "has a broken link to a remaining host (see `shale admin status`)"}};
     const struct members *members = cluster_members(node_cluster(node));

@@ -65,9 +65,12 @@ static bool gateway_is_ready(void *context)
 {
     const struct node *node = context;
     const struct meta_group *group = node->metadata.group;
-    return (node->reads_only || node->cluster.cluster != NULL || meta_group_ready(group) ||
-            meta_group_may_wait(group)) &&
-           readiness_admits_requests(node->readiness);
+    bool is_ready = (node->reads_only || node->cluster.cluster != NULL || meta_group_ready(group) ||
+                     meta_group_may_wait(group)) &&
+                    readiness_admits_requests(node->readiness);
+    if (!is_ready)
+        readiness_note_refusal(node->readiness);
+    return is_ready;
 }
 
 static bool time_is_confirmed(void *context)

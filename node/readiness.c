@@ -3,13 +3,16 @@
 
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/request_notes.h"
 #include "cluster/clock_agreement.h"
 #include "meta/availability.h"
 #include "node_register.h"
 #include "runtime/task.h"
 #include "storaged/topology.h"
 
+#include <assert.h>
 #include <inttypes.h>
+#include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -38,6 +41,9 @@ struct readiness {
     uint64_t cut_off_ns;  /* since when; 0: it is not */
     uint64_t log_next_ns; /* 0: the host is ready */
     bool is_logged;
+
+    pthread_mutex_t mutex;
+    struct cause_text cause; /* the reason, for other threads */
 };
 
 /* --- the other hosts --- */
@@ -240,6 +246,10 @@ static void check(struct io *io, struct readiness *readiness)
     find_reason(readiness, now_ns, &reason);
     (void)snprintf(readiness->report->reason, READINESS_REASON_BYTES, "%.*s",
                    SLICE_PRINT(bytes_slice(&reason))); /* a long list of hosts is cut off */
+    pthread_mutex_lock(&readiness->mutex);
+    (void)snprintf(readiness->cause.text, CAUSE_BYTES, "%.*s",
+                   SLICE_PRINT(bytes_slice(&reason))); /* likewise */
+    pthread_mutex_unlock(&readiness->mutex);
     log_reason(readiness, now_ns);
 }
 
@@ -277,6 +287,8 @@ struct readiness *readiness_new(const struct node_cluster *cluster, struct readi
     readiness->cluster = cluster;
     readiness->report = report != NULL ? report : &readiness->own_report;
     readiness->admits_requests = true;
+    int result = pthread_mutex_init(&readiness->mutex, NULL);
+    assert(result == 0);
     return readiness;
 }
 
@@ -326,7 +338,17 @@ void readiness_stop(struct io *io, struct readiness *readiness)
 
 void readiness_free(struct readiness *readiness)
 {
+    if (readiness != NULL)
+        pthread_mutex_destroy(&readiness->mutex);
     mem_free(readiness);
+}
+
+void readiness_note_refusal(struct readiness *readiness)
+{
+    pthread_mutex_lock(&readiness->mutex);
+    struct cause_text cause = readiness->cause;
+    pthread_mutex_unlock(&readiness->mutex);
+    request_note_fault(&cause);
 }
 
 bool readiness_checks_pass(const struct readiness *readiness)

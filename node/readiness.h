@@ -44,3 +44,5 @@ bool readiness_checks_pass(const struct readiness *readiness);
 
 /* False: a request would hang or use a wrong time, and must be refused. From any thread. */
 bool readiness_admits_requests(const struct readiness *readiness);
+/* Give the running request the reason as the cause of its failure. From any thread. */
+void readiness_note_refusal(struct readiness *readiness);

@@ -74,3 +74,15 @@ def test_a_wait_for_the_metadata_is_named(hosts):
 
     server.kill9()
     assert "metadata" in logged_cause(gateway, request(gateway, "GET", "data", "key"))
+
+
+@pytest.mark.full
+def test_a_host_that_is_not_ready_says_why(hosts):
+    server, gateway = hosts
+    server.kill9()
+
+    def names_the_server():
+        line = logged_cause(gateway, request(gateway, "GET", "data", "key"))
+        return "not ready" in line and f"unreachable: {address(server)}" in line
+
+    assert eventually(names_the_server, 120)

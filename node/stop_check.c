@@ -3,6 +3,7 @@
 
 #include "base/host_role.h"
 #include "base/mem.h"
+#include "cluster/diagnosis.h"
 #include "meta/current_voters.h"
 #include "meta/ranges.h"
 #include "meta/storage_class.h"
@@ -178,12 +179,40 @@ static void ask_steady(struct io *io, uint32_t index, void *context)
 
 /* --- broken links --- */
 
-static uint32_t count_broken_links(const struct stop_check *check, uint32_t host)
+/* 0 if it reaches all remaining hosts. Links to stopping hosts break a tie, because they show which
+ * end is at fault. */
+static uint32_t weigh_broken_links(const struct stop_check *check, uint32_t host)
 {
-    uint32_t count = 0;
-    for (uint32_t i = 0; i < check->hosts.count && !check->hosts.of[host].stops; i++)
-        count += check->is_broken[host][i] && !check->hosts.of[i].stops;
-    return count;
+    uint32_t remaining = 0, all = 0;
+    for (uint32_t i = 0; i < check->hosts.count && !check->hosts.of[host].stops; i++) {
+        remaining += check->is_broken[host][i] && !check->hosts.of[i].stops;
+        all += check->is_broken[host][i];
+    }
+    return remaining > 0 ? remaining * META_HOSTS_MAX + all : 0;
+}
+
+/* A lossy link or a very slow host passes some questions, but a quorum cannot depend on it. */
+static void apply_diagnosis(struct io *io, struct node *node, struct stop_check *check)
+{
+    AUTO(diagnosis) diagnosis = connections_diagnose(io, cluster_connections(node_cluster(node)));
+    if (diagnosis == NULL)
+        return;
+    for (uint32_t i = 0; i < check->hosts.count; i++) {
+        const struct host_diagnosis *host = diagnosis_find(diagnosis, check->hosts.of[i].id);
+        if (host != NULL && host->is_slow && !check->hosts.of[i].stops)
+            note_unsteady(check, &check->hosts.of[i]);
+    }
+    for (uint32_t i = 0; i < diagnosis->link_count; i++) {
+        const struct link_diagnosis *link = &diagnosis->links[i];
+        const struct impact_host *a =
+            impact_find(&check->hosts, diagnosis->hosts[link->ends[0]].node_id);
+        const struct impact_host *b =
+            impact_find(&check->hosts, diagnosis->hosts[link->ends[1]].node_id);
+        if (link->state != LINK_LOSSY || a == NULL || b == NULL)
+            continue;
+        check->is_broken[a - check->hosts.of][b - check->hosts.of] = true;
+        check->is_broken[b - check->hosts.of][a - check->hosts.of] = true;
+    }
 }
 
 /* I491: rely only on hosts that all reach each other. One end of each broken link therefore counts
@@ -194,11 +223,11 @@ static void exclude_cut_off(struct stop_check *check)
         struct impact_host *worst = NULL;
         uint32_t most = 0;
         for (uint32_t i = 0; i < check->hosts.count; i++) {
-            uint32_t count = count_broken_links(check, i);
-            if (count > most ||
-                (count == most && worst != NULL && check->hosts.of[i].id < worst->id)) {
+            uint32_t weight = weigh_broken_links(check, i);
+            if (weight > most ||
+                (weight == most && worst != NULL && check->hosts.of[i].id < worst->id)) {
                 worst = &check->hosts.of[i];
-                most = count;
+                most = weight;
             }
         }
         if (worst == NULL)
@@ -283,7 +312,7 @@ static void explain_absent(struct node *node, struct stop_check *check)
         {"offline", "offline already"},
         {"restarting", "starting, shutting down or slow to respond"},
         {"announced", "announced to stop"},
-        {"link", "has a broken link to a remaining host (see `shale admin status`)"}};
+        {"link", "has a lossy or broken link to a remaining host (see `shale admin status`)"}};
     const struct members *members = cluster_members(node_cluster(node));
     for (unsigned absence = 0; absence < ABSENCE_NONE; absence++) {
         AUTO_VALUE(bytes) list = {.max = sizeof *members};
@@ -418,6 +447,7 @@ static enum err find_obstacles(struct io *io, struct node *node, struct stop_che
     /* First, so that the drives of a steady host are reported as they were after its start. */
     TRY(fan_out(io, check->hosts.count, META_HOSTS_MAX, ask_steady,
                 &(struct steady_round){node, check}));
+    apply_diagnosis(io, node, check);
     exclude_cut_off(check);
     SCOPED_TIMEOUT(io, CHECK_NS);
     struct storage_impact impact;

@@ -9,7 +9,8 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from problems import SECONDS, assert_problems, status
-from server import run
+from server import ACCESS_KEY, SECRET_KEY, run
+from test_admin_command import admin
 from test_network import Network, place
 from wire import eventually, request
 
@@ -86,11 +87,16 @@ def test_a_wrong_mtu_is_not_a_missing_drive(world):
     assert ":9100 is missing" not in status(hosts[0]).stdout
 
 
-def test_packet_loss(world):
+def test_packet_loss(world, monkeypatch):
+    monkeypatch.setenv("SHALE_ROOT_USER", ACCESS_KEY)
+    monkeypatch.setenv("SHALE_ROOT_PASSWORD", SECRET_KEY)
     network, hosts = world
     lose_packets(network, 2, 0.1)
     assert_problems(hosts[0], "link_lossy")
     await_first_problem(hosts[0], f"the network of host {network.address(2)}:9100")
+    for _ in range(3):
+        assert network.address(2) in admin(hosts[0], "hosts", "can-stop", f"{network.address(1)}:9100", status=1)
+    assert "safe" in admin(hosts[0], "hosts", "can-stop", f"{network.address(2)}:9100")
 
 
 def test_a_narrow_link(world):

@@ -74,7 +74,8 @@ static enum err seal_range(struct io *io, struct meta_client *client, const stru
 
 enum err meta_cut_open(struct io *io, struct meta_client *client, uint64_t cut, bool *out_is_whole)
 {
-    struct cut_sweep sweep = {.command = {.entry = {cut, CUT_OPEN}, .announces = true}};
+    struct cut_sweep sweep = {
+        .command = {.entry = {.generation = cut, .stage = CUT_OPEN}, .announces = true}};
     TRY(sweep_ranges(io, client, CLUSTER_SCOPE, announce_range, &sweep));
     sweep.command.announces = false;
     TRY(propose(io, client, META_ROOT_GROUP, &sweep));

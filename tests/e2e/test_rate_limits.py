@@ -5,6 +5,7 @@ test_rate_limiter.c checks the accuracy in simulated time.
 """
 
 import contextlib
+import functools
 import json
 import time
 
@@ -52,17 +53,17 @@ def lasting_at_least(seconds):
 def test_every_protocol_refuses_excess_requests(site, protocol, kind):
     adapter = ADAPTERS[protocol](site)
     for action in (
-        lambda n: adapter.read(user, bucket, f"d/{n}", "text"),
-        lambda n: adapter.list(user, bucket, "d/"),
-        lambda n: adapter.delete(user, bucket, f"d/{n}"),
-        lambda n: adapter.rename(user, bucket, f"d/{n}", f"d/new{n}"),
-        lambda n: adapter.write(user, bucket, f"d/{n}", "new"),
+        lambda user, bucket, n: adapter.read(user, bucket, f"d/{n}", "text"),
+        lambda user, bucket, n: adapter.list(user, bucket, "d/"),
+        lambda user, bucket, n: adapter.delete(user, bucket, f"d/{n}"),
+        lambda user, bucket, n: adapter.rename(user, bucket, f"d/{n}", f"d/new{n}"),
+        lambda user, bucket, n: adapter.write(user, bucket, f"d/{n}", "new"),
     ):
         bucket, user = site.bucket(), site.user(allow("*")) if kind == "user" else site.root
         for number in range(ATTEMPTS):
             site.root.must("PUT", bucket, f"d/{number}", body="text")
         limit(site, kind, user.name or bucket, requests=1)
-        outcomes = assert_one_per_second(action)
+        outcomes = assert_one_per_second(functools.partial(action, user, bucket))
         limit(site, "bucket", bucket)
         for number, outcome in enumerate(outcomes):
             assert outcome == OK or site.root.must("GET", bucket, f"d/{number}").body == b"text"

@@ -601,8 +601,8 @@ MUTANTS = (
            "status->sum.oldest_ms < begun_ms ? status->sum.oldest_ms : begun_ms", "begun_ms", SITES),
     Mutant("p4-earlier-send-completes-a-change", "meta/state/state_replication.c",
            "mark != NULL && mark->counter != result->counter", "false", SITES),
-    Mutant("p5-tombstone-accepts-its-version", "meta/state/state_receive.c", "if (receipt_is_buried(receipt)) /* rule 10 */",
-           "if (false)", SITES),
+    Mutant("p5-tombstone-accepts-its-version", "meta/state/state_receive.c",
+           "if (receipt_is_buried(receipt)) /* rule 10 */", "if (false)", SITES),
     Mutant("p6-removal-asks-the-target", "gateway/replication/replication_setup.c",
            "    replication_draft_remove_link(draft, link->id);\n",
            "    struct link_edit probe = *edit;\n"

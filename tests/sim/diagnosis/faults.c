@@ -114,16 +114,31 @@ char *list_files(struct host *host)
     return mem_format("%.*s", SLICE_PRINT(bytes_slice(&disk)));
 }
 
-static void delay_log(struct run *run, uint64_t ns)
+/* The root's replica on the sick host, or else that of a key range. False: it has none. */
+static bool choose_replica(struct run *run)
 {
     AUTO_STRING files = list_files(run->sick);
-    if (strstr(files, "/meta/log/") == NULL) { /* it has no replica */
-        run->sick = run->leader;
-        mem_free(files);
-        files = list_files(run->sick);
+    bool has_any = false;
+    char *rest = NULL;
+    for (char *word = strtok_r(files, " \n", &rest); word != NULL;
+         word = strtok_r(NULL, " \n", &rest)) {
+        const char *log = strstr(word, "/meta/log/");
+        if (log == NULL)
+            continue;
+        snprintf(run->directory, sizeof run->directory, "%.*s/meta", (int)(log - word), word);
+        if (strstr(word, "/ranges/") == NULL)
+            return true;
+        has_any = true;
     }
-    const char *log = strstr(files, "/meta/log/");
-    snprintf(run->directory, sizeof run->directory, "/d%c/meta", log[-1]);
+    return has_any;
+}
+
+static void delay_log(struct run *run, uint64_t ns)
+{
+    if (!choose_replica(run)) {
+        run->sick = run->leader;
+        CHECK(&run->world, choose_replica(run));
+    }
     sim_set_fault(run->sick->machine,
                   &(struct sim_fault){.prefix = run->directory, .sync_latency_ns = ns});
 }

@@ -22,7 +22,7 @@ struct run {
     const struct fault *fault;
     struct host *sick;  /* NULL: no host is */
     struct host *other; /* if only one link of `sick` is at fault, its other end */
-    char directory[32]; /* if one is at fault */
+    char directory[64]; /* if one is at fault */
     uint64_t pause_ns;  /* of a slow host, between its short turns */
 
     struct client clients[CLIENTS_MAX];

@@ -54,7 +54,7 @@ enum err site_cuts_status(struct site_run *run, json_t *summary)
         site_problem(run, "the return to a recovery point is not complete, so buckets can refuse "
                           "requests; if that lasts, see `shale admin tasks` on the leader");
     if (run->cuts.has_exposed && !run->cuts.is_standby)
-        TRY(site_find_exposed(run, &(bool){false}));
+        TRY(site_report_exposed(run));
     return summarize(run, &points, summary);
 }
 

@@ -114,14 +114,23 @@ enum err site_restrict_if_exposed(struct io *io, struct site_run *run, const str
     return store(io, run, bucket, &policy);
 }
 
-static enum err report(struct io *io, struct site_run *run, const struct bucket *bucket,
-                       void *has_any)
+static enum err find(struct io *io, struct site_run *run, const struct bucket *bucket,
+                     void *has_any)
 {
     AUTO_VALUE(stored_policy) policy;
     enum err err = load(io, run, bucket, &policy);
-    if (err != OK || policy.own == SIZE_MAX)
-        return err == ERR_CORRUPT ? OK : err;
-    *(bool *)has_any = true;
+    *(bool *)has_any |= err == OK && policy.own != SIZE_MAX;
+    return err == ERR_CORRUPT ? OK : err;
+}
+
+static enum err report(struct io *io, struct site_run *run, const struct bucket *bucket,
+                       void *context)
+{
+    (void)context;
+    bool is_restricted = false;
+    TRY(find(io, run, bucket, &is_restricted));
+    if (!is_restricted)
+        return OK;
     site_problem(
         run,
         "bucket %s admits only root, because its objects have returned to a time with other access "
@@ -133,7 +142,12 @@ static enum err report(struct io *io, struct site_run *run, const struct bucket 
 enum err site_find_exposed(struct site_run *run, bool *out_has_any)
 {
     *out_has_any = false;
-    return site_visit_all(run, report, out_has_any);
+    return site_visit_all(run, find, out_has_any);
+}
+
+enum err site_report_exposed(struct site_run *run)
+{
+    return site_visit_all(run, report, NULL);
 }
 
 static enum err release(struct io *io, struct site_run *run, const struct bucket *bucket,

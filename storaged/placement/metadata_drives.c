@@ -161,6 +161,12 @@ static enum err record_standing(struct io *io, struct storage *storage,
     return err;
 }
 
+static bool is_drained(struct storage *storage, const struct known_drive *known)
+{
+    return drives_state(known) == DRIVE_STATE_DRAINING &&
+           volumes_slots_on(storage, &known->entry.id) == 0;
+}
+
 enum err drive_record_drain(struct io *io, struct storage *storage, struct drive *drive)
 {
     const struct drive_id *id = &drive->superblock->drive;
@@ -168,15 +174,16 @@ enum err drive_record_drain(struct io *io, struct storage *storage, struct drive
     if (known == NULL || known->entry.for_metadata || known->drive != drive || !drive_is_ok(drive))
         return OK;
     bool was_empty = known->entry.vacated;
-    bool is_empty = drives_state(known) == DRIVE_STATE_DRAINING &&
-                    volumes_slots_on(storage, id) == 0 && !may_hold_replica(io, drive);
+    bool is_empty = is_drained(storage, known) && !may_hold_replica(io, drive);
     if (is_empty == was_empty)
         return OK;
     TRY(fiber_mutex_lock(io, &storage->membership));
-    known = drives_find_known(storage, id); /* the table may have moved */
-    enum err err = known != NULL && known->drive == drive
-                       ? record_standing(io, storage, &known->entry, false, is_empty)
-                       : OK;
+    /* The table may have moved, and the drain may have been cancelled. */
+    known = drives_find_known(storage, id);
+    enum err err = OK;
+    if (known != NULL && known->drive == drive)
+        err = record_standing(io, storage, &known->entry, false,
+                              is_empty && is_drained(storage, known));
     fiber_mutex_unlock(io, &storage->membership);
     return err;
 }

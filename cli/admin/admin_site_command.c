@@ -236,8 +236,8 @@ static void warn_of_promotion(const struct admin_run *run, const json_t *site, F
     bool sets_aside = !run->site.merge && json_object_get(json_object_get(site, "recovery_points"),
                                                           "set_aside") != NULL;
     if (up_to[0] != '\0')
-        fprintf(out, "This site has every change that the primary acknowledged before %s.\n",
-                up_to);
+        fprintf(out, "This site has every change%s that the primary acknowledged before %s.\n",
+                run->site.to != NULL ? " of users and settings" : "", up_to);
     else
         fputs("This site is not known to be complete: any object, user or setting of the primary "
               "may be missing.\n",
@@ -308,6 +308,12 @@ int admin_site_remove(struct admin_run *run)
     json_auto_t *points = admin_try_get(run, "/site/points", &(unsigned){0});
     if (json_array_size(json_object_get(json_object_get(points, "promotion"), "buckets")) > 0)
         TRY(site_explain_promotion(run, points, stderr));
+    json_auto_t *site =
+        site_lacks_point(points) ? admin_try_get(run, "/site", &(unsigned){0}) : NULL;
+    if (has_role(site, "standby"))
+        fputs("This site has no recovery point. It keeps all that has arrived, so it can have a "
+              "write without an earlier one.\n",
+              stderr);
     return change(run, "/site/remove", "none");
 }
 

@@ -259,6 +259,12 @@ static bool is_set_aside(const json_t *points, const json_t *point)
     return false;
 }
 
+bool site_lacks_point(const json_t *points)
+{
+    const json_t *promotion = json_object_get(points, "promotion");
+    return promotion != NULL && !json_is_object(json_object_get(promotion, "point"));
+}
+
 int site_explain_promotion(struct admin_run *run, const json_t *points, FILE *out)
 {
     const json_t *promotion = json_object_get(points, "promotion");
@@ -267,6 +273,11 @@ int site_explain_promotion(struct admin_run *run, const json_t *points, FILE *ou
     show_unreadable(points, out);
     if (!json_is_object(point) && run->site.to != NULL)
         return explain_restore(run, points, out);
+    if (site_lacks_point(points) && !run->site.everything) {
+        fputs("This site has no recovery point, so it can be promoted only with --everything.\n",
+              out);
+        return 0;
+    }
     if (!json_is_object(point) || run->site.everything) {
         fputs("This site keeps all that has arrived, so it can have a write without an earlier "
               "one.\n",

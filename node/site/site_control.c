@@ -140,13 +140,29 @@ static enum err apply_and_settle(struct site_run *run, enum site_event event,
     return OK;
 }
 
+/* The live buckets of a standby mix changes of different times. */
+static enum err require_point(struct site_run *run, struct site_promotion promotion)
+{
+    struct recovery_point point;
+    if (site_role(&run->record) != SITE_STANDBY || promotion.keeps_everything)
+        return OK;
+    TRY(site_choose_point(run, promotion.point_ms, &point));
+    if (point.generation != 0)
+        return OK;
+    return site_refuse(run, "this site has no recovery point, so it can have a write without an "
+                            "earlier one; wait until `shale admin site status` shows a point, or "
+                            "add --everything to keep all that has arrived");
+}
+
 static enum err request_return(struct site_run *run, struct site_promotion promotion,
                                uint64_t since_ms)
 {
     if (promotion.keeps_everything && promotion.point_ms != 0)
         return site_refuse(run, "--everything and --to exclude each other");
-    return site_uses_cuts(run) ? site_return_request(run, promotion, since_ms)
-                               : site_restore_request(run, promotion.point_ms, since_ms);
+    if (!site_uses_cuts(run))
+        return site_restore_request(run, promotion.point_ms, since_ms);
+    TRY(require_point(run, promotion));
+    return site_return_request(run, promotion, since_ms);
 }
 
 static enum err promote(struct site_run *run, const void *argument)

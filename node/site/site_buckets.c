@@ -7,6 +7,7 @@
 #include "s3/name.h"
 #include "site_bucket_settings.h"
 #include "site_cut_buckets.h"
+#include "site_exposure.h"
 #include "site_removal.h"
 
 /* Of a bucket that the primary has created for the standby. No access key has a '/'. */
@@ -181,37 +182,46 @@ static enum err create_bucket(struct site_run *run, const struct site_item *item
     return err == ERR_EXISTS ? ERR_WOULD_BLOCK : err;
 }
 
-/* A recovered primary may lack any version, and the link may not have noticed the recovery yet. */
-enum err site_primary_may_lack(const struct site_copy *copy, const struct bucket *bucket,
-                               bool *out_may_lack)
+/* Whether the primary may lack a change of the bucket's access settings, or versions that were
+ * written under them. A recovered primary may lack anything. */
+static enum err find_missed(const struct site_copy *copy, const struct bucket *bucket,
+                            bool *out_has_any)
 {
-    return copy->follows_recovery ? site_find_contents(copy->run, bucket, out_may_lack)
-                                  : site_find_unsent(copy->run, bucket, out_may_lack);
+    struct site_run *run = copy->run;
+    uint64_t copied = run->record.copied_version;
+    bool is_rejoining = site_flags(&run->record).is_rejoining;
+    bool has_any = copy->follows_recovery || (is_rejoining && copied == SITE_VERSION_UNKNOWN);
+    if (!has_any && is_rejoining)
+        TRY(site_access_changed_after(run->io, run, bucket, copied, &has_any));
+    if (!has_any)
+        TRY(site_find_unsent(run, bucket, &has_any));
+    *out_has_any = has_any;
+    return OK;
 }
 
-/* Versions that the primary lacks were written under this site's access settings, so neither site
- * may serve them under others until an operator agrees (I275). */
+/* The primary's access settings may be wider than those that it has missed, so they replace this
+ * site's only if an operator agrees (I275). */
 static enum err hold_if_access_differs(struct site_copy *copy, const struct bucket *bucket,
                                        struct site_link link, const json_t *own,
                                        const json_t *wanted)
 {
     struct site_run *run = copy->run;
     AUTO_VALUE(bytes) policy = {.max = META_BUCKET_CONFIG_BYTES_MAX};
-    bool has_unsent = link.is_held;
+    bool has_missed = link.is_held;
     TRY(site_bytes(wanted, "policy", &policy));
     if (!site_access_differs(own, wanted) || site_policy_is_restricted(bytes_slice(&policy)) ||
         (link.is_held && !link.is_paused))
         return OK;
-    if (!has_unsent)
-        TRY(site_primary_may_lack(copy, bucket, &has_unsent));
-    if (!has_unsent)
+    if (!has_missed)
+        TRY(find_missed(copy, bucket, &has_missed));
+    if (!has_missed)
         return OK;
     if (!link.is_held)
         TRY(site_link_hold(run, bucket, link.id));
     site_problem(run,
-                 "the primary may lack versions of bucket %s, and has another policy or other "
-                 "access settings; repeat the change there if it is wanted, then run `shale admin "
-                 "replication set %s --resume` at the standby",
+                 "the primary may have missed changes of bucket %s, and has another policy or "
+                 "other access settings; repeat the change there if it is wanted, then run `shale "
+                 "admin replication set %s --resume` at the standby",
                  bucket->name, bucket->name);
     return ERR_EXISTS;
 }

@@ -160,7 +160,8 @@ static void note_if_wider(struct site_copy *copy, const struct site_section *sec
                           const struct site_item *item)
 {
     bool is_wider = (section->grants && json_object_size(item->wanted) > 0) ||
-                    (section->restricts && item->own != NULL);
+                    (section->restricts && item->own != NULL) ||
+                    (section->disables && site_flag(item->own, "disabled"));
     if (!is_wider)
         return;
     json_auto_t *line = describe_change(section, item);
@@ -263,7 +264,7 @@ enum err site_compare_access(struct site_copy *copy)
 {
     assert(copy->wider != NULL);
     for (size_t i = 0; i < SECTION_COUNT; i++) {
-        if (SECTIONS[i]->grants || SECTIONS[i]->restricts)
+        if (SECTIONS[i]->grants || SECTIONS[i]->restricts || SECTIONS[i]->disables)
             TRY(copy_section(copy, SECTIONS[i]));
     }
     return OK;

@@ -60,6 +60,7 @@ struct site_section {
     enum err (*apply)(struct site_copy *copy, const struct site_section *section,
                       const struct site_item *item);
     bool grants, restricts; /* what an item can do to a user's access */
+    bool disables;          /* an item withdraws access only while its member "disabled" is set */
 };
 
 extern const struct site_section SITE_CLASSES, SITE_KMS_KEYS, SITE_TARGETS; /* site_services.c */
@@ -74,10 +75,6 @@ enum err site_page_add(struct site_page *page, struct slice name, json_t *item);
  * a crash hides none. */
 enum err site_note_replaced(struct site_copy *copy, const struct site_section *section,
                             const struct site_item *item);
-
-/* Whether the primary may lack versions that this site has. Errors: site_find_unsent. */
-enum err site_primary_may_lack(const struct site_copy *copy, const struct bucket *bucket,
-                               bool *out_may_lack);
 
 /* At the standby. An error ends the copy early. */
 enum err site_copy_all(struct site_copy *copy);

@@ -89,15 +89,23 @@ static enum err find_tag_tests(struct io *io, struct site_run *run, enum access_
     return OK;
 }
 
+enum err site_access_changed_after(struct io *io, struct site_run *run, const struct bucket *bucket,
+                                   uint64_t version, bool *out_has_changed)
+{
+    AUTO_VALUE(bytes) changed = {.max = META_SETTING_BYTES_MAX};
+    enum err err = meta_setting_find(io, run->meta, SETTING_SITE_ACCESS, bucket->id, &changed);
+    TRY(err == ERR_NOT_FOUND ? OK : err);
+    *out_has_changed = changed.bytes == sizeof(uint64_t) && load_u64(changed.data) > version;
+    return OK;
+}
+
 enum err site_restrict_if_exposed(struct io *io, struct site_run *run, const struct bucket *bucket,
                                   const struct recovery_point *point, bool undoes_tags)
 {
-    AUTO_VALUE(bytes) changed = {.max = META_SETTING_BYTES_MAX};
     AUTO_VALUE(stored_policy) policy;
+    bool is_exposed = false;
     TRY(load(io, run, bucket, &policy));
-    enum err err = meta_setting_find(io, run->meta, SETTING_SITE_ACCESS, bucket->id, &changed);
-    TRY(err == ERR_NOT_FOUND ? OK : err);
-    bool is_exposed = changed.bytes == sizeof(uint64_t) && load_u64(changed.data) > point->version;
+    TRY(site_access_changed_after(io, run, bucket, point->version, &is_exposed));
     if (undoes_tags) {
         is_exposed |= tests_tags(bytes_slice(&policy.stored));
         TRY(find_tag_tests(io, run, ACCESS_POLICY, &is_exposed));

@@ -6,6 +6,9 @@
 #pragma once
 #include "site_run.h"
 
+/* Whether the bucket's access settings have changed after this SITE_ROW_VERSION. */
+enum err site_access_changed_after(struct io *io, struct site_run *run, const struct bucket *bucket,
+                                   uint64_t version, bool *out_has_changed);
 /* Before the bucket's changes are undone. */
 enum err site_restrict_if_exposed(struct io *io, struct site_run *run, const struct bucket *bucket,
                                   const struct recovery_point *point, bool undoes_tags);

@@ -3,23 +3,6 @@
 
 #include "site_copy.h"
 
-struct search {
-    const struct site_copy *copy;
-    bool has_found;
-};
-
-static enum err find_lacking(struct io *io, struct site_run *run, const struct bucket *bucket,
-                             void *context)
-{
-    (void)io, (void)run; /* the copy has both */
-    struct search *search = context;
-    bool may_lack = false;
-    if (!search->has_found)
-        TRY(site_primary_may_lack(search->copy, bucket, &may_lack));
-    search->has_found |= may_lack;
-    return OK;
-}
-
 static void list_differences(struct site_run *run, const struct site_copy *copy)
 {
     site_problem(
@@ -52,21 +35,12 @@ enum err site_review(struct site_run *run, const struct site_view *peer, struct 
                              .follows_recovery = record->peer_root != peer->root,
                              .wider = wider,
                              .logs_wider = !site_review_is_reported(record, report)};
-    struct search search = {.copy = &copy};
     /* If the primary has missed nothing, every difference is its own change. */
     if (copy.follows_recovery || record->copied_version != run->own.version)
         TRY(site_compare_access(&copy));
-    enum err err = copy.wider_count > 0 ? site_visit_all(run, find_lacking, &search) : OK;
-    if (search.has_found) {
-        list_differences(run, &copy);
-        report->review = review_id(record);
-        return OK;
-    }
-    if (err == ERR_WOULD_BLOCK) {
-        site_problem(run, "nothing is copied until every key range of the standby can tell whether "
-                          "it has unsent versions");
-        return OK;
-    }
-    TRY(err);
-    return site_run_apply(run, ON_REVIEWED, NULL);
+    if (copy.wider_count == 0)
+        return site_run_apply(run, ON_REVIEWED, NULL);
+    list_differences(run, &copy);
+    report->review = review_id(record);
+    return OK;
 }

@@ -1,8 +1,8 @@
 /* The standby's review of the users of a promoted primary.
  *
- * That primary may have missed the removal of a user, a key or a permission, and may lack versions
- * that were written afterwards. If so, the sites exchange nothing until the removals are repeated
- * there or an operator agrees (I275). */
+ * That primary may have missed the removal of a user, a key or a permission, and a copy of its
+ * settings would erase the only record of that. The sites therefore exchange nothing until the
+ * removals are repeated there or an operator agrees (I275). */
 #pragma once
 #include "site_run.h"
 

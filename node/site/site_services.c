@@ -72,7 +72,7 @@ static enum err apply_kms_key(struct site_copy *copy, const struct site_section 
 }
 
 const struct site_section SITE_KMS_KEYS = {
-    .name = "encryption key", .read = read_kms_keys, .apply = apply_kms_key};
+    .name = "encryption key", .read = read_kms_keys, .apply = apply_kms_key, .disables = true};
 
 /* --- notification targets --- */
 

@@ -641,7 +641,7 @@ MUTANTS = (
            SITE_LOSS),
     Mutant("site-object-overtakes-users", "gateway/replication/access_gate.c", "job->gate->copied >= changes", "true",
            SITE_LOSS),
-    Mutant("site-review-finds-nothing", "node/site/site_review.c", "if (search.has_found)", "if (false)", SITE_LOSS),
+    Mutant("site-review-finds-nothing", "node/site/site_review.c", "copy.wider_count == 0", "true", SITE_LOSS),
     Mutant("site-replaces-a-stricter-policy", "node/site/site_buckets.c", "!site_access_differs(own, wanted)",
            "own != NULL", SITE_LOSS),
     Mutant("site-fast-clock-stops-the-link", "gateway/replication/wire_check.c", "REPLICATION_AHEAD_MS_MAX",

@@ -32,7 +32,6 @@ void drill_promote(struct io *io, struct drill *drill, const char *target)
     drill->primary = site_peer(drill->primary);
     if (pair_post(io, drill->primary, target, NULL) != 200)
         run_fail(drill->run, "%s cannot be promoted", drill->primary->name);
-    drill->replaced = 0;
     drill->run->totals[TOTAL_PROMOTIONS]++;
 }
 
@@ -67,17 +66,6 @@ static void follow_advice(struct io *io, struct drill *drill, const char *proble
     }
 }
 
-/* Returns whether the standby's status lists settings that it has lost since the last call. */
-static bool repeat_replaced(struct io *io, struct drill *drill, const struct pair_status *standby)
-{
-    if (standby->replaced <= drill->replaced)
-        return false;
-    drill->replaced = standby->replaced;
-    readers_repeat_removals(io, drill->primary, &drill->readers);
-    readers_put_policy(io, drill->primary, &drill->readers);
-    return true;
-}
-
 void drill_settle(struct io *io, struct drill *drill, const char *violation)
 {
     struct run *run = drill->run;
@@ -92,11 +80,8 @@ void drill_settle(struct io *io, struct drill *drill, const char *violation)
         if (second.unsent > 0 || !second.is_standby)
             second.is_quiet = false;
         if (first.is_primary && first.is_quiet && first.backlog == 0 && second.is_quiet &&
-            first.up_to_ms > begun_ms) {
-            if (!repeat_replaced(io, drill, &second))
-                break;
-            begun_ms = io_wall_ms(io);
-        }
+            first.up_to_ms > begun_ms)
+            break;
         if (io_wall_ms(io) > begun_ms + 4 * (uint64_t)PATIENCE_MS)
             run_fail(run, "%s; the pair does not settle: %s; %s", violation, first.problem,
                      second.problem);

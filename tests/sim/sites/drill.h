@@ -6,8 +6,7 @@ struct drill {
     struct run *run;
     struct sim_site *primary;
     struct readers readers;
-    uint64_t replaced; /* settings of the standby's status that the operator has dealt with */
-    unsigned serial;   /* for the names of directories */
+    unsigned serial; /* for the names of directories */
 };
 
 /* Force the promotion of the standby. */

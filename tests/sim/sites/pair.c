@@ -87,7 +87,6 @@ struct pair_status pair_status_of(struct io *io, struct sim_site *site)
     status.backlog =
         (uint64_t)json_integer_value(json_object_get(json_object_get(body, "backlog"), "versions"));
     status.unsent = (uint64_t)json_integer_value(json_object_get(body, "unsent_by_standby"));
-    status.replaced = (uint64_t)json_integer_value(json_object_get(body, "replaced_count"));
     status.is_primary = slice_equal_text(role, "primary");
     status.is_standby = slice_equal_text(role, "standby");
     status.is_settled = json_is_true(json_object_get(body, "settled"));

@@ -18,7 +18,7 @@ struct pair_status {
     bool is_primary, is_standby; /* neither during a switch */
     bool is_settled;
     bool is_quiet; /* it is settled, and has a time and no problem */
-    uint64_t up_to_ms, backlog, unsent, replaced;
+    uint64_t up_to_ms, backlog, unsent;
     char problem[400];
 };
 

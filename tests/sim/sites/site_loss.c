@@ -111,7 +111,6 @@ static void undo_mistake(struct io *io, struct drill *drill, struct contents *co
     run_sleep(io, run_choose(run, 4 * NOTICE_MS));
     network_set_routes(run, run_choose(run, 2) == 0 ? ROUTE_DOWN : ROUTE_OPEN);
     drill->primary = site_peer(former);
-    drill->replaced = 0;
     pair_insist(io, drill->primary, target, NULL);
     if (run_choose(run, 3) == 0) {
         run_sleep(io, run_choose(run, POLL_MS));

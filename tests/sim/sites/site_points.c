@@ -185,7 +185,6 @@ static struct survey *promote(struct io *io, struct trial *trial)
     uint64_t begun_ms = io_wall_ms(io);
     pair_insist(io, site, target, NULL);
     trial->drill.primary = site;
-    trial->drill.replaced = 0;
     run->totals[TOTAL_PROMOTIONS]++;
     if (run_choose(run, 3) == 0) {
         run_sleep(io, run_choose(run, 4 * POLL_MS));

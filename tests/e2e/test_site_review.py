@@ -1,0 +1,122 @@
+"""A promoted site lacks a withdrawal of access, or any recovery point: docs/reference/sites.md#forced-promotion."""
+
+import json
+
+import pytest
+from console_client import send
+from test_site import (
+    WITHDRAWALS,
+    add,
+    admin,
+    can_read,
+    catch_up,
+    contents,
+    fill,
+    make_public,
+    new_key,
+    problems,
+    status_of,
+    up_to,
+    wait,
+)
+from test_site_cuts import put_unsendable, summary
+
+
+@pytest.fixture
+def two(new_server):
+    return [new_server(flags=["--reactors", "1"]).start() for _ in range(2)]
+
+
+def pair_and_stop_the_standby(a, b):
+    add(a, b)
+    catch_up(a, b)
+    b.stop()
+
+
+def fail_over(a, b):
+    a.kill9()
+    b.start()
+    admin(b, "site", "promote", "--accept-loss")
+
+
+def wait_until_healthy(a, b):
+    wait(lambda: up_to(a) and not any(status_of(host)["problems"] for host in (a, b)), a, b)
+
+
+@pytest.mark.parametrize(
+    "withdrawal", ["user", *(pytest.param(name, marks=pytest.mark.full) for name in ("key", "permission"))]
+)
+def test_a_missed_withdrawal_holds_the_copy_even_if_no_version_is_unsent(two, withdrawal):
+    a, b = two
+    key = new_key(a, "ann")
+    fill(a, "data", old=b"old")
+    pair_and_stop_the_standby(a, b)
+    admin(a, *WITHDRAWALS[withdrawal](key))
+    fail_over(a, b)
+    a.start()
+    wait(lambda: all("site resume" in problems(host) for host in two), a, b)
+    assert not can_read(a, key, "old")
+    assert "site resume" in json.loads(b.admin("/site/unshared")[1])["refusal"]
+
+    admin(b, *WITHDRAWALS[withdrawal](key))
+    wait_until_healthy(a, b)
+    assert not any(can_read(host, key, "old") for host in two)
+
+
+@pytest.mark.full
+def test_a_missed_disabling_of_an_encryption_key_holds_the_copy(two):
+    a, b = two
+    admin(a, "kms", "key", "create", "payroll")
+    pair_and_stop_the_standby(a, b)
+    admin(a, "kms", "key", "disable", "payroll")
+    fail_over(a, b)
+    a.start()
+    wait(lambda: "encryption key payroll" in problems(b), a, b)
+    admin(b, "kms", "key", "disable", "payroll")
+    wait_until_healthy(a, b)
+
+
+@pytest.mark.parametrize("repeats", [True, pytest.param(False, marks=pytest.mark.full)])
+def test_a_missed_removal_of_a_policy_holds_only_its_bucket(two, repeats):
+    a, b = two
+    fill(a, "photos", old=b"old")
+    fill(a, "other")
+    make_public(a)
+    pair_and_stop_the_standby(a, b)
+    a.client().delete_bucket_policy(Bucket="photos")
+    fail_over(a, b)
+    grant = {"Effect": "Allow", "Principal": "*", "Action": "s3:GetObject", "Resource": "arn:aws:s3:::other/*"}
+    b.client().put_bucket_policy(Bucket="other", Policy=json.dumps({"Statement": [grant]}))
+    fill(b, "other", later=b"later")
+    a.start()
+    wait(lambda: all("replication set photos --resume" in problems(host) for host in two), a, b)
+    wait(lambda: send(a.port, "GET", "/other/later").status == 200, a, b)
+    a.kill9()
+    a.start()
+    assert send(a.port, "GET", "/photos/old").status == 403
+
+    if repeats:
+        b.client().delete_bucket_policy(Bucket="photos")
+    admin(a, "replication", "set", "photos", "--resume")
+    wait_until_healthy(a, b)
+    assert [send(host.port, "GET", "/photos/old").status for host in two] == [403 if repeats else 200] * 2
+
+
+@pytest.mark.parametrize(
+    "command", [["promote", "--accept-loss", "--everything"], pytest.param(["remove"], marks=pytest.mark.full)]
+)
+def test_a_standby_without_a_point_becomes_writable_only_with_a_warning(two, command):
+    a, b = two
+    fill(a, "data", index=b"names the data file")
+    put_unsendable(a, "data", "file")
+    add(a, b)
+    wait(lambda: contents(b, "data") == {"index": b"names the data file"}, a, b)
+    a.kill9()
+    assert summary(b)["newest"] is None
+    assert "only with --everything" in admin(b, "site", "promote", "--dry-run")
+    assert "add --everything" in admin(b, "site", "promote", "--accept-loss", status=1)
+    assert status_of(b)["role"] == "standby"
+
+    assert "without an earlier one" in admin(b, "site", *command)
+    fill(b, "data", later=b"later")
+    assert sorted(contents(b, "data")) == ["index", "later"]

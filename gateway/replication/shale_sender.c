@@ -552,7 +552,9 @@ static enum err describe_version(struct io *io, struct shipment *shipment, struc
     if (sse_envelope_settings(object->encryption, &descriptor->encryption) != OK)
         return ERR_CORRUPT;
     enum sse_mode mode = descriptor->encryption.mode;
-    if ((mode == SSE_S3 || mode == SSE_KMS) && !job->target->https) {
+    /* A former primary's offer has no key, and a refusal would keep it from ever rejoining. */
+    bool is_bare_offer = shipment->item->cut == CUT_OFFER && !with_data;
+    if ((mode == SSE_S3 || mode == SSE_KMS) && !job->target->https && !is_bare_offer) {
         refuse(shipment,
                explanation_of("it is encrypted, and its data key is sent only over HTTPS; %s",
                               job->is_site ? "repeat `shale admin site add` with https:// URLs"

@@ -64,8 +64,11 @@ static int show_status(const json_t *site, FILE *out)
     if (number_of(site, "unsent_by_standby") > 0)
         fprintf(out, "the standby has yet to send %" PRIu64 " versions\n",
                 number_of(site, "unsent_by_standby"));
-    if (json_object_get(site, "recovery_points") != NULL)
-        site_show_retention(json_object_get(site, "recovery_points"), out);
+    const json_t *points = json_object_get(site, "recovery_points");
+    if (points != NULL)
+        site_show_retention(points, out);
+    if (has_role(site, "standby") && json_is_null(json_object_get(points, "newest")))
+        fputs("newest point: none yet, so a promotion needs --everything\n", out);
     show_list(site, "replaced_settings", "replaced_count", "taken from the primary", out);
     show_list(site, "problems", "problem_count", "problem", out);
     return number_of(site, "problem_count") > 0 || up_to[0] == '\0' ? ADMIN_CARE : 0;

@@ -47,6 +47,11 @@ bool revocation_record_lists(struct slice record, struct slice session)
     return false;
 }
 
+static bool is_needed(const uint8_t *entry, uint64_t now_ms)
+{
+    return load_u64(entry + AT_EXPIRY) + CLOCK_MARGIN_MS > now_ms;
+}
+
 /* The entries of `record` that are still needed, and the new one. */
 static enum err extend(struct slice record, const struct revocation *revocation, uint64_t now_ms,
                        struct bytes *out)
@@ -56,7 +61,7 @@ static enum err extend(struct slice record, const struct revocation *revocation,
     uint32_t of_user = 0;
     for (size_t at = 0; at < record.bytes; at += ENTRY_BYTES) {
         const uint8_t *entry = record.data + at;
-        if (load_u64(entry + AT_EXPIRY) + CLOCK_MARGIN_MS <= now_ms)
+        if (!is_needed(entry, now_ms))
             continue;
         bytes_append(out, slice_of(entry, ENTRY_BYTES));
         of_user += load_u64(entry + AT_USER) == user;
@@ -117,10 +122,21 @@ static void add_entries(struct slice record, uint64_t now_ms, struct bytes *out)
 {
     for (size_t at = 0; at < record.bytes; at += ENTRY_BYTES) {
         const uint8_t *entry = record.data + at;
-        if (load_u64(entry + AT_EXPIRY) + CLOCK_MARGIN_MS > now_ms &&
-            !has_entry(bytes_slice(out), entry))
+        if (is_needed(entry, now_ms) && !has_entry(bytes_slice(out), entry))
             bytes_append(out, slice_of(entry, ENTRY_BYTES));
     }
+}
+
+bool revocation_record_covers(struct slice other, struct slice record, uint64_t now_ms)
+{
+    if (other.bytes % ENTRY_BYTES != 0 || record.bytes % ENTRY_BYTES != 0)
+        return false;
+    for (size_t at = 0; at < record.bytes; at += ENTRY_BYTES) {
+        const uint8_t *entry = record.data + at;
+        if (is_needed(entry, now_ms) && !has_entry(other, entry))
+            return false;
+    }
+    return true;
 }
 
 enum err revocation_record_merge(struct io *io, struct meta_client *meta, struct slice name,

@@ -157,6 +157,17 @@ static enum err apply_revocations(struct site_copy *copy, const struct site_sect
     return err == ERR_PRECONDITION ? ERR_WOULD_BLOCK : err;
 }
 
+/* A revocation that is repeated at the other site has another expiry there. */
+static bool lacks_revocations(const struct site_run *run, const struct site_item *item)
+{
+    AUTO_VALUE(bytes) own = {.max = META_ACCESS_VALUE_BYTES_MAX};
+    AUTO_VALUE(bytes) wanted = {.max = META_ACCESS_VALUE_BYTES_MAX};
+    if (site_bytes(item->own, "value", &own) != OK ||
+        site_bytes(item->wanted, "value", &wanted) != OK)
+        return true;
+    return !revocation_record_covers(bytes_slice(&wanted), bytes_slice(&own), io_wall_ms(run->io));
+}
+
 const struct site_section SITE_POLICIES = {"policy", ACCESS_POLICY, read_records, apply_record,
                                            .grants = true};
 /* Its policies may deny what a member's own allow. */
@@ -168,8 +179,9 @@ const struct site_section SITE_KEYS = {"access key", ACCESS_KEY, read_records, a
                                        .grants = true};
 const struct site_section SITE_TENANCY = {"tenant record", ACCESS_TENANCY, read_records,
                                           .apply = apply_record};
-const struct site_section SITE_REVOCATIONS = {"revoked sessions", ACCESS_REVOCATIONS, read_records,
-                                              apply_revocations, .restricts = true};
+const struct site_section SITE_REVOCATIONS = {"revoked sessions", ACCESS_REVOCATIONS,
+                                              read_records,       apply_revocations,
+                                              .restricts = true,  .may_widen = lacks_revocations};
 
 /* --- what the standby has of them (gateway/replication/access_gate.h) --- */
 

@@ -156,13 +156,19 @@ enum err site_note_replaced(struct site_copy *copy, const struct site_section *s
 }
 
 /* An empty item stands for a key that cannot be used. */
+static bool may_widen(const struct site_run *run, const struct site_section *section,
+                      const struct site_item *item)
+{
+    if (section->may_widen != NULL)
+        return section->may_widen(run, item);
+    return (section->grants && json_object_size(item->wanted) > 0) ||
+           (section->restricts && item->own != NULL);
+}
+
 static void note_if_wider(struct site_copy *copy, const struct site_section *section,
                           const struct site_item *item)
 {
-    bool is_wider = (section->grants && json_object_size(item->wanted) > 0) ||
-                    (section->restricts && item->own != NULL) ||
-                    (section->disables && site_flag(item->own, "disabled"));
-    if (!is_wider)
+    if (!may_widen(copy->run, section, item))
         return;
     json_auto_t *line = describe_change(section, item);
     if (copy->logs_wider)
@@ -264,7 +270,7 @@ enum err site_compare_access(struct site_copy *copy)
 {
     assert(copy->wider != NULL);
     for (size_t i = 0; i < SECTION_COUNT; i++) {
-        if (SECTIONS[i]->grants || SECTIONS[i]->restricts || SECTIONS[i]->disables)
+        if (SECTIONS[i]->grants || SECTIONS[i]->restricts || SECTIONS[i]->may_widen != NULL)
             TRY(copy_section(copy, SECTIONS[i]));
     }
     return OK;

@@ -60,7 +60,8 @@ struct site_section {
     enum err (*apply)(struct site_copy *copy, const struct site_section *section,
                       const struct site_item *item);
     bool grants, restricts; /* what an item can do to a user's access */
-    bool disables;          /* an item withdraws access only while its member "disabled" is set */
+    /* Whether the wanted item may grant more than the own one, if those two flags cannot tell. */
+    bool (*may_widen)(const struct site_run *run, const struct site_item *item);
 };
 
 extern const struct site_section SITE_CLASSES, SITE_KMS_KEYS, SITE_TARGETS; /* site_services.c */

@@ -31,7 +31,10 @@ static enum err describe_link(struct io *io, struct site_run *run, const struct 
         TRY(site_extras_find(io, run, bucket, link.id, &has_extras));
     if (has_extras)
         site_set(item, "extras", json_true());
-    const char *error = status.has_skipped ? "a key range is unavailable" : status.sum.error;
+    /* A link that the site has paused keeps its last error, whose cause may be gone. */
+    const char *error = site_pauses_links(run) ? "" : status.sum.error;
+    if (status.has_skipped)
+        error = "a key range is unavailable";
     if (error[0] != '\0' && !status.is_drained)
         site_set(item, "error", site_message_json(error, REPLICATION_REASON_BYTES_MAX));
     return OK;

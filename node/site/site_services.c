@@ -71,8 +71,16 @@ static enum err apply_kms_key(struct site_copy *copy, const struct site_section 
     return failure.message[0] != '\0' ? site_refuse(run, "%s", failure.message) : err;
 }
 
-const struct site_section SITE_KMS_KEYS = {
-    .name = "encryption key", .read = read_kms_keys, .apply = apply_kms_key, .disables = true};
+static bool enables_kms_key(const struct site_run *run, const struct site_item *item)
+{
+    (void)run;
+    return site_flag(item->own, "disabled") && !site_flag(item->wanted, "disabled");
+}
+
+const struct site_section SITE_KMS_KEYS = {.name = "encryption key",
+                                           .read = read_kms_keys,
+                                           .apply = apply_kms_key,
+                                           .may_widen = enables_kms_key};
 
 /* --- notification targets --- */
 

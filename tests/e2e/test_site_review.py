@@ -15,6 +15,7 @@ from test_site import (
     make_public,
     new_key,
     problems,
+    session_of,
     status_of,
     up_to,
     wait,
@@ -53,8 +54,10 @@ def test_a_missed_withdrawal_holds_the_copy_even_if_no_version_is_unsent(two, wi
     pair_and_stop_the_standby(a, b)
     admin(a, *WITHDRAWALS[withdrawal](key))
     fail_over(a, b)
+    fill(b, "data", later=b"later")
     a.start()
     wait(lambda: all("site resume" in problems(host) for host in two), a, b)
+    wait(lambda: "connect" not in problems(a) + problems(b), a, b)
     assert not can_read(a, key, "old")
     assert "site resume" in json.loads(b.admin("/site/unshared")[1])["refusal"]
 
@@ -74,6 +77,36 @@ def test_a_missed_disabling_of_an_encryption_key_holds_the_copy(two):
     wait(lambda: "encryption key payroll" in problems(b), a, b)
     admin(b, "kms", "key", "disable", "payroll")
     wait_until_healthy(a, b)
+
+
+@pytest.mark.full
+def test_repeating_a_missed_revocation_of_a_session_ends_the_review(two):
+    a, b = two
+    session = session_of(a)
+    fill(a, "data", old=b"old")
+    pair_and_stop_the_standby(a, b)
+    admin(a, "session", "revoke", session["access_key"])
+    fail_over(a, b)
+    a.start()
+    wait(lambda: "revoked sessions" in problems(b), a, b)
+    assert can_read(b, session, "old")
+    admin(b, "session", "revoke", session["access_key"])
+    wait_until_healthy(a, b)
+    assert not any(can_read(host, session, "old") for host in two)
+
+
+@pytest.mark.full
+def test_a_version_that_http_cannot_carry_is_set_aside_like_any_other(two):
+    a, b = two
+    fill(a, "data", old=b"old")
+    pair_and_stop_the_standby(a, b)
+    put_unsendable(a, "data", "encrypted")
+    fail_over(a, b)
+    a.start()
+    wait_until_healthy(a, b)
+    assert contents(a, "data") == contents(b, "data") == {"old": b"old"}
+    assert contents(a, f"data-{summary(a)['set_aside'][0]['name']}-s3alias")["encrypted"] == b"data"
+    admin(b, "site", "switch")
 
 
 @pytest.mark.parametrize("repeats", [True, pytest.param(False, marks=pytest.mark.full)])
@@ -112,7 +145,7 @@ def test_a_standby_without_a_point_becomes_writable_only_with_a_warning(two, com
     add(a, b)
     wait(lambda: contents(b, "data") == {"index": b"names the data file"}, a, b)
     a.kill9()
-    assert summary(b)["newest"] is None
+    assert "newest point: none" in admin(b, "site", "status", status=1)
     assert "only with --everything" in admin(b, "site", "promote", "--dry-run")
     assert "add --everything" in admin(b, "site", "promote", "--accept-loss", status=1)
     assert status_of(b)["role"] == "standby"

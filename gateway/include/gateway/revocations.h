@@ -30,6 +30,9 @@ enum err revocation_add(struct io *io, struct meta_client *meta,
 enum err revocation_record_merge(struct io *io, struct meta_client *meta, struct slice name,
                                  struct slice other);
 
+/* Whether `other` lists every session of `record` that has not expired. Safe on any bytes. */
+bool revocation_record_covers(struct slice other, struct slice record, uint64_t now_ms);
+
 /* The number of the record that would list `session`. */
 unsigned revocation_record_of(struct slice session);
 /* Read that record into `out_record`, which is zero. */

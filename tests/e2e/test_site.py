@@ -409,6 +409,8 @@ def test_a_deleted_bucket_with_unsent_versions_is_kept(two):
     refusal(client_of(b, key).get_object, Bucket="gone", Key="unsent")
     assert contents(a, "gone") == contents(a, "taken") == everything
     assert not {"bucket gone: removed", "bucket plain: replaced"} & set(status_of(a)["replaced_settings"])
+    assert "plain has versioning only at the standby" in problems(b)
+    b.client().put_bucket_versioning(Bucket="plain", VersioningConfiguration={"Status": "Enabled"})
     assert "discard taken" in admin(b, "site", "switch", status=1)
     fill(b, "taken", still=b"writable")
 
@@ -630,7 +632,8 @@ def test_a_site_that_is_restored_to_an_earlier_epoch_is_reviewed(two, tmp_path, 
     restore_without_catalog(a, backups)
     if has_contact:
         wait(lambda: "both sites are standbys" in problems(a) and is_deferred(b), a, b)
-    admin(a, "site", "promote", "--accept-loss")
+    assert "add --everything" in admin(a, "site", "promote", "--accept-loss", status=1)  # it is a restored standby
+    admin(a, "site", "promote", "--accept-loss", "--everything")
     if not has_contact:
         b.start()
     wait(lambda: "user ann: added" in problems(b), a, b)

@@ -525,7 +525,9 @@ static enum err run_round(struct site_run *run, struct tenure *tenure, struct si
         tenure->report.lag.up_to_ms = 0;
     tenure->report.incarnation = run->own.incarnation;
     enum err err = run->record.is_settled ? OK : site_settle(run);
-    if (err == ERR_FENCED || err == ERR_CANCELED || (err != OK && run->record.is_settled))
+    /* After a race with a command, clients must not wait for a request to a peer that is lost. */
+    if (err == ERR_FENCED || err == ERR_PRECONDITION || err == ERR_CANCELED ||
+        (err != OK && run->record.is_settled))
         return err;
     if (err != OK) /* its steps are the same under one token, so they may arrive late */
         site_problem(run, "cannot change the role of every bucket yet: %s", err_text(err));

@@ -136,18 +136,34 @@ struct plan {
     struct discarded_bucket discarded;
 };
 
+/* A copied bucket gets its link last, so without one it may lack the primary's settings. */
+static enum err find_unfinished(struct io *io, struct site_run *run, const struct bucket *bucket,
+                                bool *out_is_unfinished)
+{
+    struct site_link link;
+    bool has_contents = true;
+    TRY(site_link_read(io, run, bucket, &link, NULL));
+    if (link.state == LINK_ABSENT)
+        TRY(site_find_contents(run, bucket, &has_contents));
+    *out_is_unfinished = !has_contents;
+    return OK;
+}
+
 /* Clients can create buckets as soon as the site is promoted. */
 static enum err plan_bucket(struct io *io, struct site_run *run, const struct bucket *bucket,
                             struct plan *plan)
 {
     TRY(site_discarded_find(io, run, bucket, &plan->discarded));
     bool is_live = plan->discarded.time_ms == 0;
-    bool stays = run->cuts.is_entering &&
-                 (run->cuts.wanted.keeps_writes || bucket->id > run->cuts.former.last_bucket_id);
-    if (point_has_bucket(&plan->point, bucket->id, &plan->discarded))
+    if (point_has_bucket(&plan->point, bucket->id, &plan->discarded)) {
         plan->fate = is_live ? FATE_KEPT : FATE_RESTORED;
-    else
-        plan->fate = is_live && !stays ? FATE_SET_ASIDE : FATE_UNTOUCHED;
+        return OK;
+    }
+    bool is_entering = run->cuts.is_entering;
+    bool goes = is_live && !(is_entering && bucket->id > run->cuts.former.last_bucket_id);
+    if (goes && is_entering && run->cuts.wanted.keeps_writes)
+        TRY(find_unfinished(io, run, bucket, &goes));
+    plan->fate = goes ? FATE_SET_ASIDE : FATE_UNTOUCHED;
     return OK;
 }
 

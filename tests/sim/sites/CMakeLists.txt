@@ -15,8 +15,12 @@ endforeach()
 shale_sim_test(sites_0 test sim_sites --seeds 1 --base 4)
 shale_sim_test(sites_1 check sim_sites --seeds 6 --base 5)
 shale_sim_test(sites_2 check sim_sites --seeds 1 --base 86100) # a write during the first pass
+# The task takes over from the command that promotes, while requests to the peer hang.
+shale_sim_test(sites_3 check sim_sites --seeds 1 --base 492190032)
 shale_sim_test(site_loss_0 test sim_site_loss --seeds 1 --base 1)
 shale_sim_test(site_loss_1 check sim_site_loss --seeds 8 --base 2)
+# The promotion comes while the standby is creating a bucket.
+shale_sim_test(site_loss_2 check sim_site_loss --seeds 1 --base 492190006)
 shale_sim_test(site_points_0 test sim_site_points --seeds 1 --base 2)
 shale_sim_test(site_points_1 check sim_site_points --seeds 4 --base 5)
 # The promoted site has a bucket that the primary had deleted before the link had seen it.

@@ -337,7 +337,8 @@ static int show_released(const json_t *site, FILE *out)
 int admin_site_discard(struct admin_run *run)
 {
     if ((run->words[2] == NULL) == (run->site.point == NULL)) {
-        run->usage_error = "specify either BUCKET or --point";
+        run->usage_error = run->words[2] == NULL ? "missing BUCKET or --point"
+                                                 : "specify either BUCKET or --point";
         return ADMIN_USAGE;
     }
     AUTO_STRING url = ADMIN_URL("/site/discard", "accept_loss", run->accept_loss ? "true" : "false",

@@ -54,8 +54,9 @@ def test_only_the_changed_public_access_flags_are_saved(page, s3, bucket):
 def test_rate_limits_keep_the_change_of_another_administrator(page, admin, s3):
     s3.create_bucket(Bucket="limited")
     admin.ok("POST", "api/admin/access/user?name=limited")
-    for kind, path in (("bucket", ("buckets", "limited", "settings")), ("user", ("users", "limited"))):
-        page.go(*path)
+    pages = (("bucket", ("buckets", "limited", "settings"), {}), ("user", ("users",), {"name": "limited"}))
+    for kind, path, query in pages:
+        page.go(*path, **query)
         page.shows("Unlimited")
         page.click("Set rate limits")
         page.fill({"Bandwidth in MiB per second": "1.5"})

@@ -22,13 +22,13 @@ COUNTED = 150
 
 @contextlib.contextmanager
 def starved(host):
-    """The process runs for a twentieth of the time. Its pauses are too short for it to count as offline."""
+    """The process runs for a fourteenth of the time. Pauses of over 150 ms would make it `host_slow` instead."""
     done = threading.Event()
 
     def interrupt():
-        while not done.wait(0.02):
+        while not done.wait(0.01):
             host.process.send_signal(signal.SIGSTOP)
-            time.sleep(0.4)
+            time.sleep(0.13)
             host.process.send_signal(signal.SIGCONT)
 
     thread = threading.Thread(target=interrupt)

@@ -494,6 +494,15 @@ static enum err describe_key(struct io *io, struct shipment *shipment)
         descriptor->key = stored;
         return OK;
     }
+    if (!shipment->job->target->https) {
+        refuse(shipment,
+               explanation_of("it is encrypted, and its data key is sent only over HTTPS; %s",
+                              shipment->job->is_site
+                                  ? "repeat `shale admin site add` with https:// URLs"
+                                  : "add the target with an https:// URL, and remove "
+                                    "this one"));
+        return OK;
+    }
     struct kms_envelope envelope;
     struct kms_failure failure = {0};
     if (kms_envelope_decode(stored, &envelope) != OK)
@@ -551,17 +560,6 @@ static enum err describe_version(struct io *io, struct shipment *shipment, struc
         return OK;
     if (sse_envelope_settings(object->encryption, &descriptor->encryption) != OK)
         return ERR_CORRUPT;
-    enum sse_mode mode = descriptor->encryption.mode;
-    /* A former primary's offer has no key, and a refusal would keep it from ever rejoining. */
-    bool is_bare_offer = shipment->item->cut == CUT_OFFER && !with_data;
-    if ((mode == SSE_S3 || mode == SSE_KMS) && !job->target->https && !is_bare_offer) {
-        refuse(shipment,
-               explanation_of("it is encrypted, and its data key is sent only over HTTPS; %s",
-                              job->is_site ? "repeat `shale admin site add` with https:// URLs"
-                                           : "add the target with an https:// URL, and remove "
-                                             "this one"));
-        return OK;
-    }
     if (with_data) {
         TRY(describe_data(io, shipment, demand.known_runs));
         TRY(describe_key(io, shipment));

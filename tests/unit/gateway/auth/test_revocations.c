@@ -68,10 +68,46 @@ static void revocations_are_bounded_and_dropped_after_their_sessions_expire(void
     service_run(service, check_bounds, service);
 }
 
+static void check_covering(struct io *io, void *service)
+{
+    struct meta_client *meta = service_meta(service);
+    AUTO_VALUE(bytes) first = {0};
+    AUTO_VALUE(bytes) both = {0};
+    char name[NAME_BYTES];
+    unsigned counter = 0;
+    uint64_t now_ms = io_wall_ms(io);
+    struct revocation lasting = {.session = next_session(&counter, name)};
+    assert_int_equal(revocation_add(io, meta, &lasting), OK);
+    assert_int_equal(revocation_record_load(io, meta, 0, &first), OK);
+    struct revocation brief = {next_session(&counter, name), now_ms + HOUR_MS, NULL};
+    assert_int_equal(revocation_add(io, meta, &brief), OK);
+    assert_int_equal(revocation_record_load(io, meta, 0, &both), OK);
+
+    struct slice one = bytes_slice(&first), two = bytes_slice(&both), none = {0};
+    assert_true(revocation_record_covers(two, one, now_ms));
+    assert_true(revocation_record_covers(none, none, now_ms));
+    assert_false(revocation_record_covers(one, two, now_ms));
+    assert_false(revocation_record_covers(one, two, now_ms + HOUR_MS)); /* clocks can be behind */
+    assert_true(revocation_record_covers(one, two, now_ms + HOUR_MS + HOUR_MS));
+    assert_false(revocation_record_covers(none, one, now_ms + HOUR_MS + HOUR_MS));
+
+    struct slice truncated = slice_of(two.data, two.bytes - 1);
+    assert_false(revocation_record_covers(truncated, one, now_ms));
+    assert_false(revocation_record_covers(two, truncated, now_ms));
+}
+
+static void a_record_covers_another_if_it_lists_its_unexpired_sessions(void **state)
+{
+    (void)state;
+    AUTO(service) service = service_new();
+    service_run(service, check_covering, service);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(revocations_are_bounded_and_dropped_after_their_sessions_expire),
+        cmocka_unit_test(a_record_covers_another_if_it_lists_its_unexpired_sessions),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

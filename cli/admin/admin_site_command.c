@@ -67,8 +67,8 @@ static int show_status(const json_t *site, FILE *out)
     const json_t *points = json_object_get(site, "recovery_points");
     if (points != NULL)
         site_show_retention(points, out);
-    if (has_role(site, "standby") && json_is_null(json_object_get(points, "newest")))
-        fputs("newest point: none yet, so a promotion needs --everything\n", out);
+    if (flag_of(points, "needs_everything"))
+        fputs("there is no point to return to yet, so a promotion needs --everything\n", out);
     show_list(site, "replaced_settings", "replaced_count", "taken from the primary", out);
     show_list(site, "problems", "problem_count", "problem", out);
     return number_of(site, "problem_count") > 0 || up_to[0] == '\0' ? ADMIN_CARE : 0;
@@ -309,14 +309,11 @@ int admin_site_resume(struct admin_run *run)
 int admin_site_remove(struct admin_run *run)
 {
     json_auto_t *points = admin_try_get(run, "/site/points", &(unsigned){0});
-    if (json_array_size(json_object_get(json_object_get(points, "promotion"), "buckets")) > 0)
+    const json_t *undone = json_object_get(json_object_get(points, "promotion"), "buckets");
+    /* A standby that leaves the pair is promoted, if necessary with all that has arrived. */
+    run->site.everything = flag_of(points, "needs_everything");
+    if (run->site.everything || json_array_size(undone) > 0)
         TRY(site_explain_promotion(run, points, stderr));
-    json_auto_t *site =
-        site_lacks_point(points) ? admin_try_get(run, "/site", &(unsigned){0}) : NULL;
-    if (has_role(site, "standby"))
-        fputs("This site has no recovery point. It keeps all that has arrived, so it can have a "
-              "write without an earlier one.\n",
-              stderr);
     return change(run, "/site/remove", "none");
 }
 

@@ -19,8 +19,6 @@ int admin_site_keep(struct admin_run *run);
 void site_show_retention(const json_t *points, FILE *out);
 /* GET /site/points. `since` may be NULL. */
 int site_ask_points(struct admin_run *run, const char *since, json_t **out_points);
-/* Whether that response offers no point to a promotion. False for a pair without cuts. */
-bool site_lacks_point(const json_t *points);
 /* Print what a promotion would undo, from the response for the time of --to. */
 int site_explain_promotion(struct admin_run *run, const json_t *points, FILE *out);
 

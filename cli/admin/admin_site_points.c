@@ -259,12 +259,6 @@ static bool is_set_aside(const json_t *points, const json_t *point)
     return false;
 }
 
-bool site_lacks_point(const json_t *points)
-{
-    const json_t *promotion = json_object_get(points, "promotion");
-    return promotion != NULL && !json_is_object(json_object_get(promotion, "point"));
-}
-
 int site_explain_promotion(struct admin_run *run, const json_t *points, FILE *out)
 {
     const json_t *promotion = json_object_get(points, "promotion");
@@ -273,9 +267,8 @@ int site_explain_promotion(struct admin_run *run, const json_t *points, FILE *ou
     show_unreadable(points, out);
     if (!json_is_object(point) && run->site.to != NULL)
         return explain_restore(run, points, out);
-    if (site_lacks_point(points) && !run->site.everything) {
-        fputs("This site has no recovery point, so it can be promoted only with --everything.\n",
-              out);
+    if (flag_of(points, "needs_everything") && run->site.to == NULL && !run->site.everything) {
+        fputs("There is no point to return to, so a promotion needs --everything.\n", out);
         return 0;
     }
     if (!json_is_object(point) || run->site.everything) {

@@ -149,9 +149,9 @@ static enum err require_point(struct site_run *run, struct site_promotion promot
     TRY(site_choose_point(run, promotion.point_ms, &point));
     if (point.generation != 0)
         return OK;
-    return site_refuse(run, "this site has no recovery point, so it can have a write without an "
-                            "earlier one; wait until `shale admin site status` shows a point, or "
-                            "add --everything to keep all that has arrived");
+    return site_refuse(run, "this site has no recovery point to return to; wait until it has "
+                            "caught up, or add --everything to keep all that has arrived, which "
+                            "can include a write without an earlier one");
 }
 
 static enum err request_return(struct site_run *run, struct site_promotion promotion,

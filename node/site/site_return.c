@@ -14,8 +14,8 @@
 /* --- choosing --- */
 
 /* The points of earlier roles lack what this site has written since. */
-static const struct recovery_point *preferred_point(const struct site_run *run,
-                                                    const struct point_list *points)
+const struct recovery_point *site_preferred_point(const struct site_run *run,
+                                                  const struct point_list *points)
 {
     const struct recovery_point *inexact = NULL;
     if (run->own.role != SITE_STANDBY || site_must_enter(run))
@@ -58,7 +58,7 @@ enum err site_choose_point(struct site_run *run, uint64_t time_ms, struct recove
 {
     AUTO_VALUE(point_list) points = {0};
     TRY(meta_point_list(run->io, run->meta, &points));
-    const struct recovery_point *point = preferred_point(run, &points);
+    const struct recovery_point *point = site_preferred_point(run, &points);
     if (time_ms != 0) {
         TRY(check_time(run, &points, time_ms));
         point = point_list_at(&points, time_ms);

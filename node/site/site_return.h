@@ -13,8 +13,11 @@ static inline bool site_is_returning(const struct site_run *run)
            (site_role_leads(site_role(&run->record)) || site_role(&run->record) == SITE_LEAVING);
 }
 
-/* The point of this time, or for 0 the one that a promotion prefers. Its generation is 0 if that
- * would keep the live rows. ERR_INVALID. */
+/* The point to which a promotion returns by default, or NULL if it could only keep the live rows. */
+const struct recovery_point *site_preferred_point(const struct site_run *run,
+                                                  const struct point_list *points);
+/* The point of this time, or for 0 the preferred one. Its generation is 0 if there is none.
+ * ERR_INVALID. */
 enum err site_choose_point(struct site_run *run, uint64_t time_ms,
                            struct recovery_point *out_point);
 /* Before the role of `since_ms` is stored, or at a primary with its own. ERR_INVALID. */

@@ -8,6 +8,7 @@ from test_site import (
     WITHDRAWALS,
     add,
     admin,
+    back_up,
     can_read,
     catch_up,
     contents,
@@ -15,6 +16,7 @@ from test_site import (
     make_public,
     new_key,
     problems,
+    restore_without_catalog,
     session_of,
     status_of,
     up_to,
@@ -135,6 +137,57 @@ def test_a_missed_removal_of_a_policy_holds_only_its_bucket(two, repeats):
     assert [send(host.port, "GET", "/photos/old").status for host in two] == [403 if repeats else 200] * 2
 
 
+BLOCK = {"IgnorePublicAcls": True}
+OWNERSHIP = {"Rules": [{"ObjectOwnership": "BucketOwnerEnforced"}]}
+RESTRICTIONS = {
+    "acl": lambda s3: s3.put_bucket_acl(Bucket="photos", ACL="private"),
+    "ownership": lambda s3: s3.put_bucket_ownership_controls(Bucket="photos", OwnershipControls=OWNERSHIP),
+    "block": lambda s3: s3.put_public_access_block(Bucket="photos", PublicAccessBlockConfiguration=BLOCK),
+}
+
+
+@pytest.mark.full
+@pytest.mark.parametrize("restriction", RESTRICTIONS)
+def test_a_missed_restriction_of_acls_holds_the_bucket(two, restriction):
+    a, b = two
+    s3, path = a.client(), "/photos" if restriction == "acl" else "/photos/old"
+    s3.create_bucket(Bucket="photos", ObjectOwnership="ObjectWriter")
+    s3.delete_public_access_block(Bucket="photos")
+    s3.put_object(Bucket="photos", Key="old", Body=b"old", ACL="public-read")
+    if restriction == "acl":
+        s3.put_bucket_acl(Bucket="photos", ACL="public-read")
+    pair_and_stop_the_standby(a, b)
+    RESTRICTIONS[restriction](s3)
+    fail_over(a, b)
+    a.start()
+    wait(lambda: all("replication set photos --resume" in problems(host) for host in two), a, b)
+    assert [send(host.port, "GET", path).status for host in two] == [403, 200]
+
+    RESTRICTIONS[restriction](b.client())
+    admin(a, "replication", "set", "photos", "--resume")
+    wait_until_healthy(a, b)
+    assert [send(host.port, "GET", path).status for host in two] == [403, 403]
+
+
+@pytest.mark.full
+def test_a_dry_run_of_the_merge_lists_missed_withdrawals_from_objects(two):
+    a, b = two
+    s3 = a.client()
+    s3.create_bucket(Bucket="photos", ObjectOwnership="ObjectWriter")
+    s3.delete_public_access_block(Bucket="photos")
+    for key in ("deleted", "private", "tagged", "untouched"):
+        s3.put_object(Bucket="photos", Key=key, Body=b"old", ACL="public-read")
+    pair_and_stop_the_standby(a, b)
+    s3.delete_object(Bucket="photos", Key="deleted")
+    s3.put_object_acl(Bucket="photos", Key="private", ACL="private")
+    s3.put_object_tagging(Bucket="photos", Key="tagged", Tagging={"TagSet": [{"Key": "secret", "Value": "yes"}]})
+    fail_over(a, b)
+    a.start()
+    wait_until_healthy(a, b)
+    listed = admin(a, "site", "merge", summary(a)["set_aside"][0]["name"], "--dry-run")
+    assert all(key in listed for key in ("deleted", "private", "tagged")) and "untouched" not in listed
+
+
 @pytest.mark.parametrize(
     "command", [["promote", "--accept-loss", "--everything"], pytest.param(["remove"], marks=pytest.mark.full)]
 )
@@ -145,11 +198,31 @@ def test_a_standby_without_a_point_becomes_writable_only_with_a_warning(two, com
     add(a, b)
     wait(lambda: contents(b, "data") == {"index": b"names the data file"}, a, b)
     a.kill9()
-    assert "newest point: none" in admin(b, "site", "status", status=1)
-    assert "only with --everything" in admin(b, "site", "promote", "--dry-run")
+    assert "needs --everything" in admin(b, "site", "status", status=1)
+    assert "needs --everything" in admin(b, "site", "promote", "--dry-run")
     assert "add --everything" in admin(b, "site", "promote", "--accept-loss", status=1)
     assert status_of(b)["role"] == "standby"
 
     assert "without an earlier one" in admin(b, "site", *command)
     fill(b, "data", later=b"later")
     assert sorted(contents(b, "data")) == ["index", "later"]
+
+
+@pytest.mark.full
+def test_the_status_of_a_restored_standby_agrees_with_its_promotion(two, tmp_path):
+    a, b = two
+    fill(a, "data", old=b"old")
+    add(a, b)
+    catch_up(a, b)
+    wait(lambda: summary(b)["newest"], a, b)
+    assert not summary(b)["needs_everything"] and not summary(a)["needs_everything"]
+    backups = back_up(b, tmp_path)
+    a.kill9()
+    restore_without_catalog(b, backups)
+    assert summary(b)["newest"] and summary(b)["needs_everything"]
+    assert "needs --everything" in admin(b, "site", "status", status=1)
+    assert "add --everything" in admin(b, "site", "promote", "--accept-loss", status=1)
+
+    a.start()
+    wait(lambda: not summary(b)["needs_everything"], a, b)
+    assert "returns to the recovery point" in admin(b, "site", "promote", "--dry-run")

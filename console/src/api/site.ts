@@ -25,7 +25,12 @@ export interface PairedSite {
   backlog: { versions: number; bytes: number; failed: number };
   unsent_by_standby: number;
   /** The fields are absent until both sites have format version 13. */
-  recovery_points?: { newest?: RecoveryPoint | null; set_aside?: RecoveryPoint[]; waiting_for?: string | null };
+  recovery_points?: {
+    newest?: RecoveryPoint | null;
+    needs_everything?: boolean;
+    set_aside?: RecoveryPoint[];
+    waiting_for?: string | null;
+  };
   /** These two lists have only the first entries. */
   problems: string[];
   replaced_settings: string[];

@@ -71,7 +71,7 @@ function backlogLine({ backlog: { versions, bytes }, replicated_up_to }: PairedS
 
 function StatusCard({ site }: { site: PairedSite }) {
   const { peer, lag_seconds, backlog, unsent_by_standby } = site;
-  const { newest, set_aside = [], waiting_for } = site.recovery_points ?? {};
+  const { newest, needs_everything = false, set_aside = [], waiting_for } = site.recovery_points ?? {};
   const upTo = (
     <>
       <UpTo time={site.replicated_up_to} />
@@ -88,6 +88,7 @@ function StatusCard({ site }: { site: PairedSite }) {
           ["Last contact", peer.last_contact ? `${exact(peer.last_contact)}${peerRole ?? ""}` : "None yet"],
           ["Replicated up to", upTo],
           !!newest && ["Newest recovery point", `${exact(newest.time)}${newest.exact ? "" : " (inexact)"}`],
+          needs_everything && ["Promotion", "Needs --everything, because there is no point to return to yet"],
           !!waiting_for && ["The next point waits for", waiting_for],
           set_aside.length > 0 && ["Set aside", set_aside.map(({ name }) => name).join(", ")],
           ["Buckets", site.buckets.toLocaleString()],

@@ -34,7 +34,7 @@ def tries_to_start(host):
     return True
 
 
-def test_one_of_two_concurrent_recoveries_wins_and_the_other_joins_it(new_cluster):
+def test_one_of_two_concurrent_recoveries_wins_and_the_other_joins_it(new_cluster, monkeypatch):
     cluster = wait_until_fenced(new_cluster(7, 1, FLAGS).start())
     (bystander, *rivals), _ = wait_for_voters(cluster.hosts, 5)
     rivals = rivals[:2]
@@ -49,6 +49,7 @@ def test_one_of_two_concurrent_recoveries_wins_and_the_other_joins_it(new_cluste
     for host in rivals:
         said = recover(host, "--accept-loss")
         assert "needs 4 of the 7 acceptors" in said and "fenced only when they meet" not in said
+    monkeypatch.setattr("server.START_SECONDS_MAX", 75)  # two starts, and 15 s for the old leases to end
     with concurrent.futures.ThreadPoolExecutor(7) as pool:
         outcomes = dict(zip(cluster.hosts, pool.map(tries_to_start, cluster.hosts), strict=True))
     started = [outcomes.pop(host) for host in rivals]

@@ -147,6 +147,8 @@ enum s3_error replica_base_find(struct io *io, struct replica_contents *contents
     struct encryption *encryption = &contents->encryption;
     for (uint32_t i = bases->count; contents->base == NULL && i-- > 0;) {
         enum err err = try_base(io, contents, &bases->of[i]);
+        if (err == ERR_STALE) /* it may just have become an undo record */
+            err = try_base(io, contents, &bases->of[i]);
         TRY(s3_error_from(err == ERR_NOT_FOUND || err == ERR_STALE ? OK : err, "replica base"));
     }
     if (contents->base == NULL || contents->descriptor->encryption.mode != SSE_NONE ||

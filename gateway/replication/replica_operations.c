@@ -454,20 +454,21 @@ static enum s3_error receive_on_base(struct io *io, struct arrival *arrival)
     TRY(replica_base_find(io, contents));
     if (contents->base_runs != arrival->descriptor.omitted_runs)
         return S3_OK;
+    uint64_t stamp = contents->base->stamp;
     TRY(replica_contents_receive(io, contents));
     TRY(commit_contents(io, arrival));
-    if (arrival->needs_data && arrival->cut >= CUT_FIRST &&
-        !contents->copy.has_parts) { /* it may have become an undo record */
-        object_free(TAKE(contents->base));
-        TRY(replica_base_find(io, contents));
-        if (contents->base == NULL || contents->base_runs != arrival->descriptor.omitted_runs)
-            return S3_OK;
-        contents->copy.put.encryption = bytes_slice(&contents->encryption.envelope);
+    if (arrival->needs_data && replica_contents_copy_base(io, contents) == S3_OK)
         TRY(commit_contents(io, arrival));
-    }
-    if (!arrival->needs_data || replica_contents_copy_base(io, contents) != S3_OK)
+    if (!arrival->needs_data)
         return S3_OK;
-    return commit_contents(io, arrival);
+
+    /* The deletion of a rename's source may have overtaken this request and left an undo record.
+     * The response then offers that record as the base for another attempt. */
+    assert(contents->base == NULL);
+    TRY(replica_base_find(io, contents));
+    if (contents->base != NULL && contents->base->stamp == stamp)
+        object_free(TAKE(contents->base));
+    return S3_OK;
 }
 
 static enum s3_error receive(struct io *io, struct arrival *arrival)

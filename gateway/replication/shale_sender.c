@@ -600,6 +600,9 @@ static enum err ship(struct io *io, struct send_job *job, struct demand *demand)
     return err;
 }
 
+/* The target can offer a live version as the base, and then its undo record. */
+enum { BASE_OFFERS_MAX = 2 };
+
 static enum err send_item(struct io *io, struct send_job *job)
 {
     const struct replication_item *item = &job->items[0];
@@ -612,7 +615,7 @@ static enum err send_item(struct io *io, struct send_job *job)
     if (item->bases.count > 0 && item->bytes > 0 && job->peer_version >= WIRE_VERSION)
         demand = (struct demand){.needs_data = true, .known_runs = META_PARTS_MAX};
     TRY(ship(io, job, &demand));
-    if (demand.known_runs > 0)
+    for (unsigned i = 0; i < BASE_OFFERS_MAX && demand.known_runs > 0; i++)
         TRY(ship(io, job, &demand));
     demand.known_runs = 0;
     return demand.needs_data ? ship(io, job, &demand) : OK;

@@ -258,6 +258,20 @@ def test_a_rename_between_key_ranges_sends_no_data(new_cluster, noise, flags):
                 pair.append(bucket, key, b"more")
         await_drained(pair.primary, bucket)
         assert pair.line.carried - before < MIB / 2
+
+        # With many renames, some deletions of their sources overtake the versions that need them.
+        keys = [f"{folder}/{number}" for folder in "cy" for number in range(20)]
+        test_site.fill(pair.primary, bucket, **dict.fromkeys(keys, noise[: 256 * KIB]))
+        await_drained(pair.primary, bucket)
+        before = sum(map(sent_bytes, clusters[0].hosts))
+        with pair.paused(bucket):
+            for number, key in enumerate(keys):
+                name = f"{key}-new" if number % 4 < 2 else f"{'x' if key < 'm' else 'd'}/{number}"
+                rename(pair.s3, bucket, key, name)
+                if number % 2:
+                    pair.append(bucket, name, b"more")
+        await_drained(pair.primary, bucket)
+        assert sum(map(sent_bytes, clusters[0].hosts)) - before < KIB
         assert contents(pair.standby, bucket) == contents(pair.primary, bucket)
 
 

@@ -60,6 +60,17 @@ static enum err parse_url(struct site_run *run, const char *text, const char *ca
     return OK;
 }
 
+static const char *remedy_for(const struct reached *other, const char *access_key)
+{
+    if (other->peer->remote.status == 0 && other->target.https)
+        return "check the URL, and name the CA of a private certificate with --target-ca for the "
+               "standby or --own-ca for the primary";
+    if (other->peer->remote.status == 403 && site_key_id(slice_of_text(access_key)) != 0)
+        return "check whether it leads to another cluster";
+    return "it must be the S3 listener of a Shale with format version 11, and the credentials must "
+           "be its root's";
+}
+
 static enum err reach(struct site_run *run, const char *failure, const char *access_key,
                       const char *secret_key, struct reached *other)
 {
@@ -71,11 +82,7 @@ static enum err reach(struct site_run *run, const char *failure, const char *acc
                       &other->peer));
     if (site_peer_call(run->io, other->peer, "identify", request, &other->identity) != OK)
         return site_refuse(run, "%s: %s; %s", failure, other->peer->remote.cause,
-                           other->peer->remote.status == 403 &&
-                                   site_key_id(slice_of_text(access_key)) != 0
-                               ? "check whether it leads to another cluster"
-                               : "it must be the S3 listener of a Shale with format version 11, "
-                                 "and the credentials must be its root's");
+                           remedy_for(other, access_key));
     const char *region = site_text(other->identity, "region");
     if (strlen(site_text(other->identity, "cluster")) != SITE_CLUSTER_CHARS || region[0] == '\0' ||
         strlen(region) >= sizeof other->target.region)

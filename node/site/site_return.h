@@ -13,7 +13,7 @@ static inline bool site_is_returning(const struct site_run *run)
            (site_role_leads(site_role(&run->record)) || site_role(&run->record) == SITE_LEAVING);
 }
 
-/* The point to which a promotion returns by default, or NULL if it could only keep the live rows. */
+/* The point to which a promotion returns by default. NULL: it could only keep the live rows. */
 const struct recovery_point *site_preferred_point(const struct site_run *run,
                                                   const struct point_list *points);
 /* The point of this time, or for 0 the preferred one. Its generation is 0 if there is none.

@@ -488,7 +488,8 @@ def test_many_settings_and_encrypted_objects_over_https(new_server, tmp_path):
     )
     admin(a, "kms", "key", "create", "books")
     s3.put_object(Bucket="name-100", Key="z", Body=b"secret", ServerSideEncryption="aws:kms", SSEKMSKeyId="books")
-    assert "certificate" in add(a, b, "--json", status=1)
+    refusal = add(a, b, "--json", status=1)
+    assert "certificate" in refusal and "--target-ca" in refusal
     add(a, b, "--target-ca", authority.certificate, "--own-ca", authority.certificate)
     wait(lambda: up_to(b) > 0, a, b)
     assert users(b) == names

@@ -175,12 +175,19 @@ static void lower_penalty_if_due(struct saturation_host *host, uint64_t now_s)
     host->changed_s = host->clean_since_s = now_s;
 }
 
+/* A slow host also slows its writers, so do not wait for shards that cannot change the verdict. */
+static bool is_conclusive(const struct saturation_host *host)
+{
+    return host->shards >= WINDOW_SHARDS_MIN || 2 * host->lagging >= WINDOW_SHARDS_MIN;
+}
+
 /* Between a quarter and half of lagging shards, nothing changes. A window without shards is clean,
  * so that an idle cluster forgets its penalties. */
 static void judge_window(struct saturation_host *host, bool may_saturate, uint64_t now_s)
 {
-    uint64_t shards_min = host->penalty > 0 ? PENALIZED_SHARDS_MIN : WINDOW_SHARDS_MIN;
-    bool has_lagged = host->shards >= shards_min && 2 * host->lagging >= host->shards;
+    bool has_samples =
+        host->penalty > 0 ? host->shards >= PENALIZED_SHARDS_MIN : is_conclusive(host);
+    bool has_lagged = has_samples && 2 * host->lagging >= host->shards;
     bool is_clean = 4 * host->lagging <= host->shards;
     /* A single stall, such as a log compaction, does not span two windows. */
     if (has_lagged && (host->penalty > 0 || (host->has_lagged && may_saturate)))
@@ -196,7 +203,7 @@ static void judge_window(struct saturation_host *host, bool may_saturate, uint64
 
 static bool window_has_ended(const struct saturation_host *host, uint64_t now_s)
 {
-    return now_s - host->window_s >= (host->shards >= WINDOW_SHARDS_MIN ? WINDOW_S : WINDOW_S_MAX);
+    return now_s - host->window_s >= (is_conclusive(host) ? WINDOW_S : WINDOW_S_MAX);
 }
 
 static uint32_t count_saturated(const struct saturation *saturation)

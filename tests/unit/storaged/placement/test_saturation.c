@@ -115,6 +115,17 @@ static void a_saturated_host_loses_its_share_and_regains_it(void **state)
     mem_free(model);
 }
 
+static void few_shards_suffice_if_all_of_them_lag(void **state)
+{
+    (void)state;
+    struct model *model = model_new();
+    model->demand = 1;
+    model->capacities[0] = 0;
+    run(model, 10);
+    assert_int_equal(model->changes, 1);
+    mem_free(model);
+}
+
 static void short_stalls_change_nothing(void **state)
 {
     (void)state;
@@ -217,6 +228,7 @@ int main(void)
         cmocka_unit_test(a_shard_lags_only_far_behind_the_other_hosts),
         cmocka_unit_test(each_step_of_the_penalty_halves_the_eligible_blocks),
         cmocka_unit_test(a_saturated_host_loses_its_share_and_regains_it),
+        cmocka_unit_test(few_shards_suffice_if_all_of_them_lag),
         cmocka_unit_test(short_stalls_change_nothing),
         cmocka_unit_test(a_weak_host_settles_near_what_it_can_take),
         cmocka_unit_test(at_most_a_quarter_of_the_hosts_are_avoided),

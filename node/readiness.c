@@ -7,6 +7,7 @@
 #include "cluster/clock_agreement.h"
 #include "meta/availability.h"
 #include "node_register.h"
+#include "rpc/congestion.h"
 #include "runtime/task.h"
 #include "storaged/topology.h"
 
@@ -19,6 +20,8 @@
 enum { CHECK_MS = 250, PROBE_MS = 1000 };
 /* Since the last successful read: longer than an election, and reported within 5 s. */
 #define NOT_READY_NS (3500 * IO_NS_PER_MS)
+/* A read takes several turns in the queue of a full link, and the other hosts would do no better. */
+#define NOT_READY_CONGESTED_NS (2 * NOT_READY_NS)
 #define REFUSE_NS (10 * IO_NS_PER_S)
 /* Hosts that have just started are connected within this time. */
 #define CUT_OFF_NS (1500 * IO_NS_PER_MS)
@@ -87,6 +90,18 @@ static void append_unreachable(const struct peers *peers, struct bytes *out)
         bytes_append_text(out, peers->hosts[i].address);
         separator = ", ";
     }
+}
+
+static bool has_full_link(struct io *io, const struct readiness *readiness,
+                          const struct peers *peers)
+{
+    const struct connections *connections = cluster_connections(readiness->cluster->cluster);
+    for (uint32_t i = 0; i < peers->count; i++) {
+        const struct rpc_peer *peer = connections_find(io, connections, peers->hosts[i].node_id);
+        if (peer != NULL && rpc_peer_is_congested(io, peer))
+            return true;
+    }
+    return false;
 }
 
 /* 0: this process. */
@@ -163,8 +178,8 @@ static bool lacks_lease(const struct readiness *readiness)
     return readiness->lease != NULL && !gateway_lease_is_held(readiness->lease);
 }
 
-static bool check_cluster(struct readiness *readiness, const struct peers *peers, uint64_t now_ns,
-                          struct bytes *out)
+static bool check_cluster(struct io *io, struct readiness *readiness, const struct peers *peers,
+                          uint64_t now_ns, struct bytes *out)
 {
     const struct cluster_clock *clock = readiness->cluster->clock;
     uint64_t unread_ns = now_ns - readiness->probed_ns;
@@ -177,7 +192,8 @@ static bool check_cluster(struct readiness *readiness, const struct peers *peers
         bytes_append_text(out, "stopping: this host conflicts with the cluster; see its log");
         return false;
     }
-    if (unread_ns >= NOT_READY_NS) {
+    if (unread_ns >= NOT_READY_CONGESTED_NS ||
+        (unread_ns >= NOT_READY_NS && !has_full_link(io, readiness, peers))) {
         const char *obstacle = node_register_obstacle(readiness->reg);
         if (obstacle == NULL)
             obstacle = obstacle_text(meta_group_obstacle(readiness->group));
@@ -196,15 +212,16 @@ static bool check_cluster(struct readiness *readiness, const struct peers *peers
     return check_clock(clock, out);
 }
 
-static void find_reason(struct readiness *readiness, uint64_t now_ns, struct bytes *out)
+static void find_reason(struct io *io, struct readiness *readiness, uint64_t now_ns,
+                        struct bytes *out)
 {
     struct peers peers;
     list_peers(readiness, &peers);
     if (readiness->group == NULL) {
         bytes_append_format(out, "starting: %s", readiness->step);
     } else {
-        bool passes =
-            readiness->cluster->cluster == NULL || check_cluster(readiness, &peers, now_ns, out);
+        bool passes = readiness->cluster->cluster == NULL ||
+                      check_cluster(io, readiness, &peers, now_ns, out);
         atomic_store(&readiness->checks_pass, passes);
         /* node_ready looks at these two itself, without the delay of a background check. */
         if (passes && !meta_group_ready(readiness->group))
@@ -243,7 +260,7 @@ static void check(struct io *io, struct readiness *readiness)
 {
     AUTO_VALUE(bytes) reason = {.max = (size_t)CLUSTER_HOSTS_MAX * READINESS_REASON_BYTES};
     uint64_t now_ns = io_now_ns(io);
-    find_reason(readiness, now_ns, &reason);
+    find_reason(io, readiness, now_ns, &reason);
     (void)snprintf(readiness->report->reason, READINESS_REASON_BYTES, "%.*s",
                    SLICE_PRINT(bytes_slice(&reason))); /* a long list of hosts is cut off */
     pthread_mutex_lock(&readiness->mutex);

@@ -4,6 +4,7 @@
 
 #include "base/log.h"
 #include "base/mem.h"
+#include "storaged/write_state.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -17,9 +18,6 @@ struct load {
     uint32_t started_count, running_count, failed_count;
     uint32_t outage_count, election_count;
     uint32_t avoided_count; /* reports of slow drives of other hosts */
-    /* The restart before the load may be noticed late, but sooner than a new outage could be. */
-    const char *restart_report;
-    uint64_t restart_known_ns;
     const struct host *leader;
     uint64_t small_ns_max;
 };
@@ -30,9 +28,7 @@ static void watch_log(void *context, enum log_level level, const char *line)
                                           "not ready", "slow drive", "very slowly"};
     struct load *load = context;
     (void)level;
-    bool is_restart = sim_now_ns(load->world->sim) < load->restart_known_ns &&
-                      strstr(line, load->restart_report) != NULL;
-    for (size_t i = 0; i < sizeof outages / sizeof outages[0] && !is_restart; i++)
+    for (size_t i = 0; i < sizeof outages / sizeof outages[0]; i++)
         load->outage_count += strstr(line, outages[i]) != NULL;
     load->avoided_count += strstr(line, "reads will avoid it directory=h") != NULL;
     if (getenv("SIM_VERBOSE") != NULL)
@@ -132,6 +128,20 @@ static bool is_rebuilding(void *world)
     return sum_of(world, "shale_repair_bytes_total") > 0;
 }
 
+static enum err await_all_drives(struct io *io, struct host *host, void *argument)
+{
+    (void)argument;
+    const struct world *world = host->world;
+    for (unsigned polls = 0; polls < 10 * PATIENCE_S; polls++) {
+        struct write_state writes = storage_write_state(io, node_storage(host->node));
+        if (writes.drives == world->host_count * world->drive_count && writes.offline_drives == 0)
+            return OK;
+        TRY(io_sleep_ms(io, 100));
+    }
+    return ERR_TIMEOUT;
+}
+
+/* Returns once all hosts have noticed the restart, so that any later report is due to the load. */
 static void start_rebuild(struct world *world, struct host *host)
 {
     host->stopping = true;
@@ -140,7 +150,8 @@ static void start_rebuild(struct world *world, struct host *host)
     start(host);
     wait_until(world, is_united, world);
     wait_until(world, is_rebuilding, world);
-    pass_time(world, SECOND_NS);
+    for (uint32_t i = 0; i < world->host_count; i++)
+        CHECK(world, on(&world->hosts[i], await_all_drives, NULL) == OK);
 }
 
 static void configure_host(struct host *host, struct node_options *options)
@@ -158,9 +169,7 @@ static void saturate(struct world *world, uint64_t mbit_per_s, uint32_t object_b
     send_requests(&world->hosts[0], (struct requests){"PUT", 0, STORED_OBJECTS, object_bytes, 1});
     struct sim_network_model network = {2 * IO_NS_PER_MS, mbit_per_s * 1000000 / 8};
     sim_set_network_model(world->sim, network);
-    unsigned restarted = find_leader(world) == &world->hosts[0];
-    start_rebuild(world, &world->hosts[restarted]);
-    AUTO_STRING restart_report = mem_format("is online host=h%u:", restarted + 1);
+    start_rebuild(world, &world->hosts[find_leader(world) == &world->hosts[0]]);
     double rebuilt_bytes = sum_of(world, "shale_repair_bytes_total");
 
     AUTO(buf) content = buf_new(object_bytes);
@@ -168,8 +177,6 @@ static void saturate(struct world *world, uint64_t mbit_per_s, uint32_t object_b
     struct load load = {.world = world,
                         .content = buf_slice(content, 0, object_bytes),
                         .running_count = world->host_count * STREAMS_PER_HOST + 1,
-                        .restart_report = restart_report,
-                        .restart_known_ns = sim_now_ns(world->sim) + 2 * SECOND_NS,
                         .leader = find_leader(world)};
     struct client clients[HOSTS_MAX];
     struct cost before = cost_so_far(world);

@@ -83,6 +83,9 @@ def test_the_backup_is_preferred_to_a_corrupt_replica(new_cluster, tmp_path):
 def test_damaged_logs_are_combined(new_cluster, is_flushed):
     cluster = split_cluster(new_cluster, 3)
     first, bodies = cluster.hosts[0], BODIES | INLINE
+    # A log leaves its first segment once a spare is ready, and a flush then drops that segment.
+    logs = [log for host in cluster.hosts for log in host.directories[0].glob("**/meta/log")]
+    assert len(logs) == 6 and eventually(lambda: all(len(list(log.iterdir())) >= 3 for log in logs), 60)
     for number in range(6):
         put(first, bodies, f"c/late-{number}", f"p/late-{number}")
         for host in cluster.hosts:

@@ -20,7 +20,7 @@
 enum { CHECK_MS = 250, PROBE_MS = 1000 };
 /* Since the last successful read: longer than an election, and reported within 5 s. */
 #define NOT_READY_NS (3500 * IO_NS_PER_MS)
-/* A read takes several turns in the queue of a full link, and the other hosts would do no better. */
+/* A read waits several times in the queue of a full link, as it would on any other host. */
 #define NOT_READY_CONGESTED_NS (2 * NOT_READY_NS)
 #define REFUSE_NS (10 * IO_NS_PER_S)
 /* Hosts that have just started are connected within this time. */

@@ -78,10 +78,23 @@ static int merge_bucket(struct admin_run *run, const char *bucket, json_t *repor
     return 0;
 }
 
+static bool is_catching_up(const json_t *site)
+{
+    const json_t *newest = json_object_get(json_object_get(site, "recovery_points"), "newest");
+    return strcmp(text_of(site, "role"), "standby") == 0 && flag_of(newest, "set_aside");
+}
+
 static int ask_changed_buckets(struct admin_run *run, json_t **out_points)
 {
     json_auto_t *site = NULL;
     TRY(admin_ask(run, "GET", "/site", &site));
+    /* The server refuses too, but it is asked only for the buckets that are listed as changed. */
+    if (is_catching_up(site)) {
+        fputs("shale: cannot merge: this site has not caught up with the primary, so it does not "
+              "know yet which objects differ; see `shale admin site status`\n",
+              stderr);
+        return ADMIN_CARE;
+    }
     for (size_t i = 0; i < json_array_size(set_aside_of(site)); i++) {
         const json_t *point = json_array_get(set_aside_of(site), i);
         if (strcmp(text_of(point, "name"), run->words[2]) == 0)

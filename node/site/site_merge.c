@@ -164,6 +164,19 @@ static enum err merge_page(const struct merge *merge, const struct site_query *q
                : OK;
 }
 
+/* A former primary learns which keys differ from the first cut that it completes as the standby. */
+static enum err check_compared(struct site_run *run)
+{
+    AUTO_VALUE(point_list) points = {0};
+    if (run->own.role != SITE_STANDBY)
+        return OK;
+    TRY(meta_point_list(run->io, run->meta, &points));
+    if (points.count == 0 || !points.of[points.count - 1].is_pinned)
+        return OK;
+    return site_refuse(run, "this site has not caught up with the primary, so it does not know yet "
+                            "which objects differ; see `shale admin site status`");
+}
+
 static enum err merge_bucket(struct site_run *run, const void *argument)
 {
     const struct site_query *query = argument;
@@ -180,6 +193,7 @@ static enum err merge_bucket(struct site_run *run, const void *argument)
     if (!query->is_dry_run && (bucket.is_read_only || site_must_enter(run)))
         return site_refuse(run, "this site is read-only; make it the primary with `shale admin "
                                 "site switch`, or copy the objects from the alias of the point");
+    TRY(check_compared(run));
     struct merge merge = {run, bucket.id, &point, query->is_dry_run, json_array()};
     site_set(query->response, "changes", merge.changes);
     site_set(query->response, "dry_run", json_boolean(query->is_dry_run));

@@ -43,6 +43,7 @@ def fail_over(a, b):
 
 
 def wait_until_healthy(a, b):
+    wait(lambda: status_of(a)["role"] == "standby", a, b)  # until then, it reports the time from before its failure
     wait(lambda: up_to(a) and not any(status_of(host)["problems"] for host in (a, b)), a, b)
 
 
@@ -167,6 +168,26 @@ def test_a_missed_restriction_of_acls_holds_the_bucket(two, restriction):
     admin(a, "replication", "set", "photos", "--resume")
     wait_until_healthy(a, b)
     assert [send(host.port, "GET", path).status for host in two] == [403, 403]
+
+
+def test_a_dry_run_of_the_merge_is_refused_until_the_former_primary_has_caught_up(two):
+    a, b = two
+    key = new_key(a, "ann")
+    fill(a, "data", old=b"old")
+    pair_and_stop_the_standby(a, b)
+    admin(a, *WITHDRAWALS["user"](key))  # the review holds the copy
+    fill(a, "data", unsent=b"unsent")
+    fail_over(a, b)
+    a.start()
+    wait(lambda: "site resume" in problems(a) and summary(a)["set_aside"], a, b)
+    name = summary(a)["set_aside"][0]["name"]
+    assert "has not caught up" in admin(a, "site", "merge", name, "--dry-run", status=1)
+    status, text = a.admin(f"/site/merge?point={name}&bucket=data&dry_run=true", "POST")
+    assert status == 409 and "has not caught up" in text
+
+    admin(b, *WITHDRAWALS["user"](key))
+    wait_until_healthy(a, b)
+    assert "merged    data/unsent" in admin(a, "site", "merge", name, "--dry-run")
 
 
 @pytest.mark.full

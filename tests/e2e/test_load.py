@@ -13,7 +13,7 @@ from ledger import content
 from server import BINARY
 from wire import eventually
 
-pytestmark = pytest.mark.full
+pytestmark = [pytest.mark.full, pytest.mark.alone]  # other tests would lengthen the pauses of starved()
 
 BLOCK_BYTES = 20_000
 WIDTH = 6  # 4+2, which three of the four storage hosts can hold

@@ -674,6 +674,7 @@ void raft_urge_transfer(struct raft *raft)
 {
     assert(raft_is_transferring(raft));
     const struct raft_peer *peer = raft_peer_find(raft, raft->transfer_target);
+    assert(peer != NULL); /* raft_transfer_leader has just found it */
     if (peer->match < raft->log.last_index && peer->next > raft->log.last_index)
         raft_send(raft, (struct raft_message){.type = RAFT_TIMEOUT_NOW, .to = peer->id});
 }

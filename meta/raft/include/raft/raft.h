@@ -246,9 +246,9 @@ void raft_announce(struct raft *raft, uint64_t index);
 enum err raft_transfer_leader(struct raft *raft, uint64_t target);
 /* True while that goes on. */
 bool raft_is_transferring(const struct raft *raft);
-/* After raft_transfer_leader: if every entry has been sent to the target, let it campaign without
- * waiting for its acknowledgement. That is safe, because it needs a majority like any candidate. If
- * it lacks entries, an ordinary election follows. */
+/* Directly after raft_transfer_leader: if every entry has been sent to the target, let it campaign
+ * without waiting for its acknowledgement. That is safe, because it needs a majority like any
+ * candidate. If it lacks entries, an ordinary election follows. */
 void raft_urge_transfer(struct raft *raft);
 /* A follower campaigns as if its leader had transferred the leadership to it. Nothing relies on the
  * leader's consent. False: it knows no leader, lacks committed entries or may not campaign. */

@@ -17,7 +17,8 @@ from server import BINARY, NotStarted, Server
 from wire import Connection, encode_path, eventually, receive_stream, request
 
 MIB = 1 << 20
-MEMORY_SPREAD_KIB_MAX = 32 << 10
+MEMORY_SPREAD_KIB_MAX = 16 << 10
+READ_AHEAD_KIB_MAX = 32 << 10
 PIECE = hashlib.sha512(b"piece").digest() * (MIB // 64)
 SUPERBLOCK_COPIES = 4
 SUPERBLOCK_COPY_BYTES = 32 << 10
@@ -26,8 +27,8 @@ SUPERBLOCK_COPY_BYTES = 32 << 10
 # Memory
 
 
-def peak_kib(server, mebibytes):
-    """VmHWM of a fresh server after one PUT and one GET of that size."""
+def peaks_kib(server, mebibytes):
+    """VmHWM of a fresh server after one PUT of that size, and after one GET of it."""
     server.start()
     assert request(server, "PUT", "bucket").status == 200
     with Connection(server, timeout=300) as connection:
@@ -35,6 +36,7 @@ def peak_kib(server, mebibytes):
         body = (PIECE for _ in range(mebibytes))
         answer = connection.request("PUT", encode_path("bucket", "k"), (), headers, body, wire.UNSIGNED)
         assert answer.status == 200, answer
+    put_peak = server.status_kib("VmHWM")
     received = 0
 
     def take(piece):
@@ -43,16 +45,19 @@ def peak_kib(server, mebibytes):
 
     assert receive_stream(server, "bucket", "k", take) == 200
     assert received == mebibytes * MIB
-    peak = server.status_kib("VmHWM")
+    get_peak = server.status_kib("VmHWM")
     assert request(server, "DELETE", "bucket", "k").status == 204
     server.stop()
-    return peak
+    return put_peak, get_peak
 
 
 def check_memory(new_server, large_mib):
-    small = peak_kib(new_server(), 64)
-    large = peak_kib(new_server(), large_mib)
-    assert large - small <= MEMORY_SPREAD_KIB_MAX, f"64 MiB: {small} KiB, {large_mib} MiB: {large} KiB"
+    """A GET is no baseline, because it reads far ahead only if the drive happens to stall."""
+    small, _ = peaks_kib(new_server(), 64)
+    put, get = peaks_kib(new_server(), large_mib)
+    print(f"PUT of 64 MiB: {small} KiB; PUT of {large_mib} MiB: {put} KiB; its GET: {get} KiB")
+    assert put - small <= MEMORY_SPREAD_KIB_MAX
+    assert get - small <= MEMORY_SPREAD_KIB_MAX + READ_AHEAD_KIB_MAX
 
 
 @pytest.mark.alone

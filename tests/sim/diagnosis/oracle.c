@@ -278,10 +278,41 @@ static uint64_t count_drive_bytes(struct host *host)
     return bytes;
 }
 
+static bool has_shard_on_sick_host(struct run *run, struct host *asked, const char *key)
+{
+    AUTO_STRING target = mem_format("/where?bucket=bucket&key=%s", key);
+    AUTO_STRING address = mem_format("%s:9100", run->sick->name);
+    struct question question = {.target = target};
+    CHECK(&run->world, on(asked, ask_here, &question) == OK);
+    const json_t *block = json_array_get(json_object_get(question.response.body, "places"), 0);
+    const json_t *shards = json_object_get(block, "shards");
+    CHECK(&run->world, json_array_size(shards) > 0);
+    bool has_shard = false;
+    for (size_t i = 0; i < json_array_size(shards); i++)
+        has_shard |= strcmp(text_of(json_array_get(shards, i), "host"), address) == 0;
+    admin_response_deinit(&question.response);
+    return has_shard;
+}
+
+/* A host that is merely saturated keeps a small share of new blocks, so this needs many. */
+static void expect_no_new_shards(struct run *run)
+{
+    enum { OBJECTS = 32 };
+    struct host *writer = &run->world.hosts[run->sick == run->world.hosts];
+    for (uint32_t i = 0; i < OBJECTS; i++) {
+        AUTO_STRING key = mem_format("placed-%u", i);
+        AUTO_STRING target = mem_format("/bucket/%s", key);
+        CHECK(&run->world, put(writer, target, i, LARGE));
+        CHECK(&run->world, !has_shard_on_sick_host(run, writer, key));
+        run_pass_seconds(run, 1); /* a slow host is paused only here, and would recover */
+    }
+}
+
 void oracle_expect_avoidance(struct run *run)
 {
     enum { ROUNDS = 4, TRIES = 3 }; /* background work uses the drives too */
     struct world *world = &run->world;
+    expect_no_new_shards(run);
     for (unsigned attempt = 0; attempt < TRIES; attempt++) {
         uint64_t before = count_drive_bytes(run->sick);
         for (uint32_t i = 0; i < ROUNDS; i++) {

@@ -196,7 +196,7 @@ static void saturate(struct world *world, uint64_t mbit_per_s, uint32_t object_b
     struct cost cost = cost_since(world, before);
     rebuilt_bytes = sum_of(world, "shale_repair_bytes_total") - rebuilt_bytes;
     watch_seconds(&load, 5);
-    printf("%.1f MiB rebuilt during the load\n", rebuilt_bytes / MIB);
+    printf("%.1f MiB rebuilt during the load\n", rebuilt_bytes / (double)MIB);
     printf("%.0f s, %.0f MiB sent, slowest small request %.1f s, %.0f hedged reads\n", cost.seconds,
            cost.bytes_sent / (double)MIB, (double)load.small_ns_max / SECOND_NS,
            sum_of(world, "shale_reads_hedged_total"));

@@ -102,7 +102,7 @@ static void find_bad_bytes(struct io *io, struct node *node)
 static void only_a_shard_that_is_relied_on_is_damaged(void **state)
 {
     (void)state;
-    for (unsigned i = 0; i < FINDERS * HISTORIES; i++) {
+    for (unsigned i = 0; i < (unsigned)FINDERS * HISTORIES; i++) {
         struct many *many = many_new(1 + i, 4);
         many->count = i;
         alarms = 0;

@@ -1,6 +1,7 @@
 """Every version as a server returns it, and the differences that docs/reference/import.md does not permit."""
 
 import hashlib
+import itertools
 import math
 from datetime import datetime
 from email.utils import parsedate_to_datetime
@@ -28,11 +29,21 @@ def name_of(element):
 def versions(root, bucket):
     response = must(root.s3("GET", bucket, None, "versions"))
     assert response.text("IsTruncated") == "false", response.body
-    return [
+    entries = [
         {"kind": name_of(entry)} | {name_of(field): field.text for field in entry}
         for entry in ElementTree.fromstring(response.body)
         if name_of(entry) in ("Version", "DeleteMarker")
     ]
+    return list(newest_first(entries)) if response.headers["server"].startswith("MinIO") else entries
+
+
+def newest_first(entries):
+    """If a key has versions in two pools, MinIO can list an older one as the latest, but a GET returns the newest."""
+    for _, group in itertools.groupby(entries, lambda entry: entry["Key"]):
+        listed = list(group)
+        ordered = sorted(listed, key=lambda entry: datetime.fromisoformat(entry["LastModified"]), reverse=True)
+        for entry, replaced in zip(ordered, listed, strict=True):
+            yield entry | {"IsLatest": replaced["IsLatest"]}
 
 
 def describe(root, bucket, entry):
@@ -51,8 +62,11 @@ def describe(root, bucket, entry):
         facts["x-amz-object-lock-retain-until-date"] = math.ceil(datetime.fromisoformat(date).timestamp())
     if arn := facts.get(f"{SSE}-aws-kms-key-id"):
         facts[f"{SSE}-aws-kms-key-id"] = arn.replace("/", ":").rpartition(":")[2]
-    tags = must(root.s3("GET", bucket, key, version | {"tagging": ""}))
-    facts["tags"] = dict(zip(tags.all("TagSet/Tag/Key"), tags.all("TagSet/Tag/Value"), strict=True))
+    tags = root.s3("GET", bucket, key, version | {"tagging": ""})
+    # If a key has versions in two pools, MinIO serves them all but does not find the tags of some.
+    if tags.status == 404:
+        return facts | {"tags": int(response.headers.get("x-amz-tagging-count", 0))}
+    facts["tags"] = dict(zip(must(tags).all("TagSet/Tag/Key"), tags.all("TagSet/Tag/Value"), strict=True))
     return facts
 
 
@@ -104,6 +118,8 @@ def compare_bucket(minio, shale, bucket, before, report, counts):
             counts["bytes"] += old.get("listed size", 0)
             counts["encrypted versions"] += SSE in old
             counts["attributes"] += len(old)
+            if isinstance(old.get("tags"), int):  # only their number is known
+                new["tags"] = len(new["tags"])
             names = [name for name in old | new if old.get(name) != new.get(name) and not may_differ(name, old)]
             # A copy can inherit a lock into a bucket without object lock, where Shale cannot store it.
             if not has_locks and any(line.startswith(f"{bucket}/{key}:") and "lock" in line for line in report):

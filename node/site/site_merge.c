@@ -164,8 +164,9 @@ static enum err merge_page(const struct merge *merge, const struct site_query *q
                : OK;
 }
 
-/* A former primary learns which keys differ from the first cut that it completes as the standby. */
-static enum err check_compared(struct site_run *run)
+/* A former primary knows which of its keys differ only once it has completed a cut as the standby.
+ * Until then, its newest point is the one that it set aside. */
+static enum err check_caught_up(struct site_run *run)
 {
     AUTO_VALUE(point_list) points = {0};
     if (run->own.role != SITE_STANDBY)
@@ -193,7 +194,7 @@ static enum err merge_bucket(struct site_run *run, const void *argument)
     if (!query->is_dry_run && (bucket.is_read_only || site_must_enter(run)))
         return site_refuse(run, "this site is read-only; make it the primary with `shale admin "
                                 "site switch`, or copy the objects from the alias of the point");
-    TRY(check_compared(run));
+    TRY(check_caught_up(run));
     struct merge merge = {run, bucket.id, &point, query->is_dry_run, json_array()};
     site_set(query->response, "changes", merge.changes);
     site_set(query->response, "dry_run", json_boolean(query->is_dry_run));

@@ -290,6 +290,8 @@ static void restore_recent_snapshots(struct run *run)
         oracle_use(run, last_member(run), true);
         machine_end(run, run->members[i]);
         run->members[i] = originals[i];
+        /* The copy has voted in its place, so the oracle must accept no vote from its state. */
+        memset(originals[i]->responses, 0, sizeof originals[i]->responses);
         oracle_expect_refusal(run, originals[i]);
         start_accepting_loss(run, originals[i]);
     }

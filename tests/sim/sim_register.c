@@ -506,7 +506,10 @@ static void a_leader_without_the_acceptors_gives_way(struct world *world)
         sim_set_link(world->hosts[leader].machine, first_of(world, rest)->machine, &cut);
         sim_set_link(first_of(world, rest)->machine, world->hosts[leader].machine, &cut);
     }
-    pass_time(world, 20 * SECOND_NS);
+    /* Its lease lasts 10 s. The diagnosis of links also moves the leader, but only by then. */
+    pass_time(world, 8 * SECOND_NS);
+    CHECK(world, gauge_of(&world->hosts[leader], "shale_meta_leader") == 0);
+    pass_time(world, 12 * SECOND_NS);
     CHECK(world, acknowledges(first_of(world, voters & ~bit(leader)), "/bucket/new", 10));
 }
 

@@ -604,6 +604,12 @@ static void a_joining_host_does_not_spread_the_claim_of_a_replaced_one(void **st
     }
 }
 
+static bool second_lists_itself(void *context)
+{
+    const struct host *second = &((const struct world *)context)->hosts[1];
+    return lists(second, second->drives.node_id);
+}
+
 /* Two hosts are replaced, and the faster one passes the table on to the other. That one accepts it
  * because an interrupted start has already written the cluster's id to its drives. */
 static void an_empty_host_that_is_sent_a_table_before_it_joins_takes_its_seat(void **state)
@@ -615,6 +621,8 @@ static void an_empty_host_that_is_sent_a_table_before_it_joins_takes_its_seat(vo
         start(&world->hosts[i]);
     run_until(world, is_whole, 60);
     restart_with(slow, &(struct drives){0}); /* a seat's first holder would yield to any claim */
+    struct members before = *cluster_members(slow->cluster);
+    const struct member *predecessor = members_find(&before, slow->drives.node_id);
     slow->is_held = true;
     struct drives formatted = {.node_id = slow->drives.node_id + 1};
     memcpy(formatted.cluster_id, slow->drives.cluster_id, CLUSTER_ID_BYTES);
@@ -622,6 +630,11 @@ static void an_empty_host_that_is_sent_a_table_before_it_joins_takes_its_seat(vo
     restart_with(&world->hosts[2], &(struct drives){0});
     assert_true(cluster_members(slow->cluster)->count > 0);
     slow->is_held = false;
+
+    /* A host that took itself for a former member would enter behind its predecessor. */
+    run_until(world, second_lists_itself, 10);
+    struct members joined = *cluster_members(slow->cluster);
+    assert_true(member_precedes(predecessor, members_find(&joined, slow->drives.node_id)));
     run_for(world, 10 * IO_NS_PER_S);
     assert_false(cluster_is_displaced(slow->cluster));
     assert_true(lists(&world->hosts[0], slow->drives.node_id));

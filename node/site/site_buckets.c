@@ -33,12 +33,14 @@ static enum err add_bucket(struct io *io, struct site_run *run, const struct buc
     if (link.state == LINK_DISCARDED)
         return OK;
     TRY(site_settings_read(io, run, reading->names, stored, &settings));
-    return site_page_add(
-        reading->page, slice_of_text(bucket->name),
-        json_pack("{s:o, s:b, s:o, s:{s:o, s:s, s:b}}", "id", site_id_json(link.id), "linked",
-                  link.state == LINK_ACTIVE && !link.is_awaited, "settings", settings, "fixed",
-                  "owner", site_bytes_json(slice_of_text(bucket->owner)), "region", bucket->region,
-                  "deleted", bucket != stored));
+    /* A held bucket differs from the primary's even with equal settings, so that it is released. */
+    bool is_linked = link.state == LINK_ACTIVE && !link.is_awaited &&
+                     !(link.is_held && run->own.role == SITE_STANDBY);
+    return site_page_add(reading->page, slice_of_text(bucket->name),
+                         json_pack("{s:o, s:b, s:o, s:{s:o, s:s, s:b}}", "id",
+                                   site_id_json(link.id), "linked", is_linked, "settings", settings,
+                                   "fixed", "owner", site_bytes_json(slice_of_text(bucket->owner)),
+                                   "region", bucket->region, "deleted", bucket != stored));
 }
 
 static enum err read_bucket(struct io *io, struct site_run *run, const struct bucket *bucket,
@@ -200,7 +202,7 @@ static enum err find_missed(const struct site_copy *copy, const struct bucket *b
 }
 
 /* The primary's access settings may be wider than those that it has missed, so they replace this
- * site's only if an operator agrees (I275). */
+ * site's only if an operator agrees (I275). Equal settings leave nothing to agree to. */
 static enum err hold_if_access_differs(struct site_copy *copy, const struct bucket *bucket,
                                        struct site_link link, const json_t *own,
                                        const json_t *wanted)
@@ -208,9 +210,10 @@ static enum err hold_if_access_differs(struct site_copy *copy, const struct buck
     struct site_run *run = copy->run;
     AUTO_VALUE(bytes) policy = {.max = META_BUCKET_CONFIG_BYTES_MAX};
     bool has_missed = link.is_held;
+    if (!site_access_differs(own, wanted))
+        return link.is_held ? site_link_release(run, bucket, link.id) : OK;
     TRY(site_bytes(wanted, "policy", &policy));
-    if (!site_access_differs(own, wanted) || site_policy_is_restricted(bytes_slice(&policy)) ||
-        (link.is_held && !link.is_paused))
+    if (site_policy_is_restricted(bytes_slice(&policy)) || (link.is_held && !link.is_paused))
         return OK;
     if (!has_missed)
         TRY(find_missed(copy, bucket, &has_missed));
@@ -220,8 +223,8 @@ static enum err hold_if_access_differs(struct site_copy *copy, const struct buck
         TRY(site_link_hold(run, bucket, link.id));
     site_problem(run,
                  "the primary may have missed changes of bucket %s, and has another policy or "
-                 "other access settings; repeat the change there if it is wanted, then run `shale "
-                 "admin replication set %s --resume` at the standby",
+                 "other access settings; repeat the change there, or accept its settings with "
+                 "`shale admin replication set %s --resume` at the standby",
                  bucket->name, bucket->name);
     return ERR_EXISTS;
 }

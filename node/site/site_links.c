@@ -85,8 +85,14 @@ static void describe_target(struct io *io, struct site_run *run, const struct bu
     target->credentials = bytes_slice(sealed);
 }
 
+struct link_change {
+    enum site_link_state state;
+    uint64_t id;
+    enum { HOLD_STAYS, HOLD_BEGINS, HOLD_ENDS } hold;
+};
+
 static enum err edit(struct io *io, struct site_run *run, const struct bucket *bucket,
-                     struct site_link wanted, struct replication_draft *draft)
+                     struct link_change wanted, struct replication_draft *draft)
 {
     struct replication_config *config = &draft->config;
     struct replication_link *link = find_link(config);
@@ -101,7 +107,8 @@ static enum err edit(struct io *io, struct site_run *run, const struct bucket *b
         wanted.state == LINK_DISCARDED || (link != NULL && replication_link_is_awaited(link));
     struct replication_target target;
     describe_target(io, run, bucket, link, &sealed, &target);
-    target.is_held |= wanted.is_held;
+    if (wanted.hold != HOLD_STAYS)
+        target.is_held = target.is_paused = wanted.hold == HOLD_BEGINS;
     target.is_paused |= target.is_held || site_pauses_links(run) || wanted.state == LINK_DISCARDED;
     TRY(link == NULL ? replication_draft_add_link(io, draft, &target, &link)
                      : replication_draft_set_target(draft, link, &target));
@@ -135,7 +142,7 @@ static enum err store_draft(struct io *io, struct site_run *run, const struct bu
 }
 
 static enum err write_link(struct io *io, struct site_run *run, const struct bucket *bucket,
-                           struct site_link wanted)
+                           struct link_change wanted)
 {
     AUTO(replication_draft) draft = NULL;
     TRY(replication_draft_load(io, run->meta, bucket->id, &draft));
@@ -158,13 +165,17 @@ enum err site_link_resync(struct io *io, struct site_run *run, const struct buck
 enum err site_link_write(struct io *io, struct site_run *run, const struct bucket *bucket,
                          enum site_link_state state, uint64_t id)
 {
-    return write_link(io, run, bucket, (struct site_link){.state = state, .id = id});
+    return write_link(io, run, bucket, (struct link_change){state, id, HOLD_STAYS});
 }
 
 enum err site_link_hold(struct site_run *run, const struct bucket *bucket, uint64_t id)
 {
-    return write_link(run->io, run, bucket,
-                      (struct site_link){.state = LINK_ACTIVE, .id = id, .is_held = true});
+    return write_link(run->io, run, bucket, (struct link_change){LINK_ACTIVE, id, HOLD_BEGINS});
+}
+
+enum err site_link_release(struct site_run *run, const struct bucket *bucket, uint64_t id)
+{
+    return write_link(run->io, run, bucket, (struct link_change){LINK_ACTIVE, id, HOLD_ENDS});
 }
 
 enum err site_link_status(struct io *io, struct site_run *run, const struct bucket *bucket,

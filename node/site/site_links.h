@@ -32,8 +32,9 @@ static inline bool site_pauses_links(const struct site_run *run)
 enum err site_link_write(struct io *io, struct site_run *run, const struct bucket *bucket,
                          enum site_link_state state, uint64_t id);
 
-/* Link the bucket, and pause the link until an operator resumes it. */
+/* Link the bucket, and pause the link until an operator resumes it or it is released. */
 enum err site_link_hold(struct site_run *run, const struct bucket *bucket, uint64_t id);
+enum err site_link_release(struct site_run *run, const struct bucket *bucket, uint64_t id);
 /* Begin a pass, if the bucket has a link. */
 enum err site_link_resync(struct io *io, struct site_run *run, const struct bucket *bucket);
 /* The state of a link that `draft` has, in all ranges. */

@@ -133,9 +133,15 @@ def test_a_missed_removal_of_a_policy_holds_only_its_bucket(two, repeats):
 
     if repeats:
         b.client().delete_bucket_policy(Bucket="photos")
-    admin(a, "replication", "set", "photos", "--resume")
+    else:
+        admin(a, "replication", "set", "photos", "--resume")
     wait_until_healthy(a, b)
     assert [send(host.port, "GET", "/photos/old").status for host in two] == [403 if repeats else 200] * 2
+
+    # No pause may remain, or the bucket would be unprotected once this site is the primary again.
+    admin(b, "site", "switch")
+    fill(a, "photos", new=b"new")
+    wait(lambda: "new" in contents(b, "photos"), a, b)
 
 
 BLOCK = {"IgnorePublicAcls": True}

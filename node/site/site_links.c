@@ -73,7 +73,9 @@ static void describe_target(struct io *io, struct site_run *run, const struct bu
     target->ca = bytes_slice(&run->peer_ca);
     if (link != NULL && replication_target_decode(link->target, &former) == OK) {
         target->bytes_per_second = former.bytes_per_second;
-        target->is_held = former.is_held && former.is_paused;
+        /* A hold ends with a promotion, after which this site's settings count. */
+        target->is_held =
+            former.is_held && former.is_paused && site_role(&run->record) == SITE_STANDBY;
         target->is_paused = former.is_paused && run->record.is_renewing;
         target->credentials = former.credentials;
         if (replication_credentials_open(run->meta, target, &stored) == OK &&

@@ -12,8 +12,10 @@ static enum err describe_link(struct io *io, struct site_run *run, const struct 
 {
     struct link_status status;
     TRY(site_link_status(io, run, bucket, draft, link.id, &status));
-    if (link.is_paused && status.sum.backlog.versions > 0 && run->record.is_settled &&
-        !site_pauses_links(run))
+    /* A hold has its own problem, which says what resuming means. */
+    bool is_explained = link.is_held && site_role(&run->record) == SITE_STANDBY;
+    if (link.is_paused && !is_explained && status.sum.backlog.versions > 0 &&
+        run->record.is_settled && !site_pauses_links(run))
         site_set(item, "paused", json_true());
     site_set_number(item, "up_to_ms", status.up_to_ms);
     site_set(item, "ahead", json_boolean(status.sum.is_ahead || status.has_skipped));

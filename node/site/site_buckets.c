@@ -7,6 +7,7 @@
 #include "s3/name.h"
 #include "site_bucket_settings.h"
 #include "site_cut_buckets.h"
+#include "site_cuts.h"
 #include "site_exposure.h"
 #include "site_removal.h"
 
@@ -34,8 +35,7 @@ static enum err add_bucket(struct io *io, struct site_run *run, const struct buc
         return OK;
     TRY(site_settings_read(io, run, reading->names, stored, &settings));
     /* A held bucket differs from the primary's even with equal settings, so that it is released. */
-    bool is_linked = link.state == LINK_ACTIVE && !link.is_awaited &&
-                     !(link.is_held && run->own.role == SITE_STANDBY);
+    bool is_linked = link.state == LINK_ACTIVE && !link.is_awaited && !link.is_held;
     return site_page_add(reading->page, slice_of_text(bucket->name),
                          json_pack("{s:o, s:b, s:o, s:{s:o, s:s, s:b}}", "id",
                                    site_id_json(link.id), "linked", is_linked, "settings", settings,
@@ -184,6 +184,22 @@ static enum err create_bucket(struct site_run *run, const struct site_item *item
     return err == ERR_EXISTS ? ERR_WOULD_BLOCK : err;
 }
 
+/* Unsent versions leave the backlog once they are offered, but the bucket only with a later cut. */
+static enum err find_live_set_aside(struct site_run *run, const struct bucket *bucket,
+                                    bool *out_has_any)
+{
+    uint64_t generation = run->cuts.former.generation;
+    struct undo_request unsent = {
+        .bucket_id = bucket->id, .from = generation, .to = generation + 1};
+    struct undo_count count = {0};
+    bool is_catching_up = false;
+    TRY(site_find_catching_up(run, &is_catching_up));
+    if (is_catching_up)
+        TRY(meta_undo_count(run->io, run->site->options.meta, &unsent, 1, &count));
+    *out_has_any = count.records > 0;
+    return OK;
+}
+
 /* Whether the primary may lack a change of the bucket's access settings, or versions that were
  * written under them. A recovered primary may lack anything. */
 static enum err find_missed(const struct site_copy *copy, const struct bucket *bucket,
@@ -197,6 +213,8 @@ static enum err find_missed(const struct site_copy *copy, const struct bucket *b
         TRY(site_access_changed_after(run->io, run, bucket, copied, &has_any));
     if (!has_any)
         TRY(site_find_unsent(run, bucket, &has_any));
+    if (!has_any)
+        TRY(find_live_set_aside(run, bucket, &has_any));
     *out_has_any = has_any;
     return OK;
 }
@@ -222,9 +240,9 @@ static enum err hold_if_access_differs(struct site_copy *copy, const struct buck
     if (!link.is_held)
         TRY(site_link_hold(run, bucket, link.id));
     site_problem(run,
-                 "the primary may have missed changes of bucket %s, and has another policy or "
-                 "other access settings; repeat the change there, or accept its settings with "
-                 "`shale admin replication set %s --resume` at the standby",
+                 "the primary may have missed changes of bucket %s, and has other access settings; "
+                 "repeat the change there, or run `shale admin replication set %s --resume` at the "
+                 "standby to accept them, even for unsent objects",
                  bucket->name, bucket->name);
     return ERR_EXISTS;
 }

@@ -67,3 +67,6 @@ enum err site_cuts_list(struct site_run *run, uint64_t since_ms, json_t *respons
 /* ERR_INVALID unless a point with this name is set aside. */
 enum err site_find_set_aside(struct site_run *run, struct slice name,
                              struct recovery_point *out_point);
+/* Whether this is a former primary that has yet to complete a cut as the standby. Its live buckets
+ * can still have the versions that it set aside. */
+enum err site_find_catching_up(struct site_run *run, bool *out_is_catching_up);

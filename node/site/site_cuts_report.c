@@ -111,3 +111,12 @@ enum err site_find_set_aside(struct site_run *run, struct slice name,
     return site_refuse(run,
                        "no point of that name is set aside; `shale admin site points` lists them");
 }
+
+enum err site_find_catching_up(struct site_run *run, bool *out_is_catching_up)
+{
+    AUTO_VALUE(point_list) points = {0};
+    if (run->own.role == SITE_STANDBY)
+        TRY(meta_point_list(run->io, run->meta, &points));
+    *out_is_catching_up = points.count > 0 && points.of[points.count - 1].is_pinned;
+    return OK;
+}

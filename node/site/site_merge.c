@@ -164,15 +164,12 @@ static enum err merge_page(const struct merge *merge, const struct site_query *q
                : OK;
 }
 
-/* A former primary knows which of its keys differ only once it has completed a cut as the standby.
- * Until then, its newest point is the one that it set aside. */
+/* A former primary knows which of its keys differ only once it has caught up. */
 static enum err check_caught_up(struct site_run *run)
 {
-    AUTO_VALUE(point_list) points = {0};
-    if (run->own.role != SITE_STANDBY)
-        return OK;
-    TRY(meta_point_list(run->io, run->meta, &points));
-    if (points.count == 0 || !points.of[points.count - 1].is_pinned)
+    bool is_catching_up = false;
+    TRY(site_find_catching_up(run, &is_catching_up));
+    if (!is_catching_up)
         return OK;
     return site_refuse(run, "this site has not caught up with the primary, so it does not know yet "
                             "which objects differ; see `shale admin site status`");

@@ -144,6 +144,43 @@ def test_a_missed_removal_of_a_policy_holds_only_its_bucket(two, repeats):
     wait(lambda: "new" in contents(b, "photos"), a, b)
 
 
+def test_unsent_objects_keep_their_access_settings_until_the_site_has_caught_up(two):
+    a, b = two
+    fill(a, "photos", old=b"old")
+    pair_and_stop_the_standby(a, b)
+    fill(a, "photos", secret=b"private")
+    fail_over(a, b)
+    put_unsendable(b, "photos", "secret")  # so that it does not replace the unsent object
+    a.start()
+    wait(lambda: "cannot be sent" in (summary(a).get("waiting_for") or ""), a, b)
+    make_public(b)
+    wait(lambda: "set photos --resume" in problems(a) or send(a.port, "GET", "/photos/old").status == 200, a, b)
+    assert send(a.port, "GET", "/photos/secret").status == 403
+    assert contents(a, "photos")["secret"] == b"private"
+
+
+@pytest.mark.full
+def test_a_promotion_ends_the_hold_of_a_bucket(two):
+    a, b = two
+    fill(a, "photos", old=b"old")
+    make_public(a)
+    pair_and_stop_the_standby(a, b)
+    a.client().delete_bucket_policy(Bucket="photos")
+    fill(a, "photos", secret=b"private")
+    fail_over(a, b)
+    a.start()
+    wait(lambda: "set photos --resume" in problems(a) and status_of(a)["unsent_by_standby"], a, b)
+    assert "its link is paused" not in problems(a)
+    b.kill9()
+    admin(a, "site", "promote", "--accept-loss")
+    fill(a, "photos", new=b"new")
+    b.start()
+    wait(lambda: "set photos --resume` at the standby" in problems(b) or "new" in contents(b, "photos"), a, b)
+    admin(b, "replication", "set", "photos", "--resume")
+    wait(lambda: "new" in contents(b, "photos"), a, b)
+    assert [send(host.port, "GET", "/photos/new").status for host in two] == [403, 403]
+
+
 BLOCK = {"IgnorePublicAcls": True}
 OWNERSHIP = {"Rules": [{"ObjectOwnership": "BucketOwnerEnforced"}]}
 RESTRICTIONS = {

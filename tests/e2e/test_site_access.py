@@ -5,7 +5,20 @@ import os
 
 import pytest
 from console_client import send
-from test_site import add, admin, client_of, contents, fill, make_public, new_key, problems, refusal, up_to, wait
+from test_site import (
+    add,
+    admin,
+    catch_up,
+    client_of,
+    contents,
+    fill,
+    make_public,
+    new_key,
+    problems,
+    refusal,
+    up_to,
+    wait,
+)
 from test_site_cuts import summary
 from test_site_points import mark_point, points
 
@@ -83,7 +96,8 @@ def test_a_restriction_after_a_return_can_be_lifted_in_another_role(two, command
     wait(lambda: up_to(b), a, b)
     time, _ = mark_point()
     make_public(a)
-    wait(lambda: send(b.port, "GET", "/photos/key").status == 200, a, b)
+    catch_up(a, b)  # a former primary holds the bucket unless it knows that the policy had arrived
+    assert send(b.port, "GET", "/photos/key").status == 200
     assert "photos admits only root" in admin(b, "site", "promote", "--to", time, "--accept-loss")
     wait(lambda: up_to(b), a, b)
     admin(b, "site", command)

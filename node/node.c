@@ -670,7 +670,10 @@ enum err node_start(struct io *io, const struct node_options *options, struct no
         }
         known = node->fence.newest;
         bool was_removed = node_was_removed(node);
+        bool missed_recovery = atomic_load(&node->fence.superseded);
         node_stop(io, node);
+        if (missed_recovery)
+            node_register_withdraw_reset(io, options->directories, options->directory_count);
         if (was_removed)
             return refuse_removed(options);
         if (!superseded)

@@ -47,6 +47,21 @@ enum err node_register_reset(struct io *io, const char *const *directories, uint
     return dry_run ? OK : register_drives_store(io, directories, count, &file);
 }
 
+void node_register_withdraw_reset(struct io *io, const char *const *directories, uint32_t count)
+{
+    struct register_file file;
+    uint64_t host = 0;
+    if (count == 0 || load_file(io, directories, count, &file, &host) != OK || !file.is_reset)
+        return;
+    file.is_reset = false;
+    enum err err = register_drives_store(io, directories, count, &file);
+    if (err == OK)
+        log_warn("register: not resetting the register, because a recovery has replaced this "
+                 "host's metadata; repeat `shale meta reset-register` if it is still needed");
+    else
+        log_error("register: cannot withdraw an outdated reset of the register: %s", err_text(err));
+}
+
 /* --- starting --- */
 
 struct drive_locks {

@@ -31,6 +31,9 @@ void node_register_allow_maintenance(struct node_register *reg);
 /* The start is almost complete. A new host may replace one whose acceptor is lost, and waits for
  * that to be repaired before it reports ready. */
 enum err node_register_settle(struct io *io, struct node_register *reg, bool is_new_host);
+/* Between two attempts to start, after a recovery has superseded this host's metadata. A pending
+ * reset was meant for that metadata, and would otherwise drop the register of the recovered one. */
+void node_register_withdraw_reset(struct io *io, const char *const *directories, uint32_t count);
 /* For storage_options.drives_changed. */
 void node_register_drives_changed(struct node_register *reg);
 

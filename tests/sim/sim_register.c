@@ -328,6 +328,29 @@ static void a_recovery_without_the_acceptors_waits_for_a_reset(struct world *wor
     CHECK(world, has(other, "/bucket/new", 10, SMALL));
 }
 
+/* The operator resets the register on a host that stays off, and then recovers another host. */
+static void a_reset_does_not_outlast_the_metadata_it_was_meant_for(struct world *world)
+{
+    await_register(&world->hosts[0], 7);
+    uint32_t pair = draw_hosts(world, voter_hosts(world), 2);
+    struct host *absent = first_of(world, pair);
+    struct host *successor = first_of(world, pair & (pair - 1));
+    uint64_t id = register_id(successor);
+    cut_power(absent);
+    CHECK(world, on(absent, reset_register, NULL) == OK);
+    cut_power(successor);
+    CHECK(world, on(successor, recover, NULL) == OK);
+    start(successor);
+    CHECK(world, put(successor, "/bucket/new", 10, SMALL) && register_id(successor) == id);
+    for (unsigned i = 0; i < 2; i++) { /* the second start reads the withdrawal from the drives */
+        cut_power(absent);
+        start(absent);
+        wait_until(world, is_united, world);
+        await_register(successor, 7);
+        CHECK(world, register_id(successor) == id);
+    }
+}
+
 static enum err forget_register(struct io *io, struct host *host, void *argument)
 {
     (void)host, (void)argument;
@@ -676,6 +699,7 @@ static const struct story stories[] = {
     STORY(a_seal_stops_a_majority_that_reaches_the_acceptors, 7, 1),
     STORY(one_of_two_concurrent_recoveries_wins, 9, 1),
     STORY(a_recovery_without_the_acceptors_waits_for_a_reset, 7, 1),
+    STORY(a_reset_does_not_outlast_the_metadata_it_was_meant_for, 7, 1),
     STORY(a_host_that_had_not_stored_the_register_is_fenced_too, 7, 1),
     STORY(one_of_three_servers_is_recovered_without_a_register, 3, 1),
     STORY(one_of_six_servers_is_recovered_without_a_register, 6, 1),

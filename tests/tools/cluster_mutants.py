@@ -459,6 +459,8 @@ MUTANTS = (
            "io_now_ns(io)", ("test_recovery_register",)),
     Mutant("recovery-shows-itself-first", "node/node_register.c", "if (!takeover_is_due(io, &takeover))",
            "if (true)", ("sim_register", "1", "2", "one_of_two")),
+    Mutant("reset-outlasts-its-metadata", "node/node.c", "if (missed_recovery)", "if (false && missed_recovery)",
+           ("sim_register", "1", "2", "a_reset_does_not")),
     Mutant("recovery-seals-the-winner", "meta/register/succession.c",
            "if (succession->predecessors[i] == incarnation)", "if (incarnation != succession->incarnation)",
            ("test_recovery_register",)),

@@ -38,6 +38,16 @@ bool recover_takes_step(const struct recover_options *options, const struct reco
            (options->abandons && step->group != META_ROOT_GROUP);
 }
 
+bool recover_may_lose_changes(const struct recover_plan *plan,
+                              const struct recover_options *options)
+{
+    for (uint32_t i = 0; i < plan->step_count; i++) {
+        if (recover_takes_step(options, &plan->steps[i]) && !plan->steps[i].is_lossless)
+            return true;
+    }
+    return false;
+}
+
 static const char *find_bucket(const struct recover_session *session, uint64_t id)
 {
     for (uint32_t i = 0; i < session->host_count; i++) {
@@ -168,6 +178,20 @@ static void report_former_roots(const struct recover_session *session)
     }
 }
 
+/* A host that has failed to start, for example with full drives, looks like one that is lost. */
+static void report_missing_hosts(const struct recover_session *session)
+{
+    uint32_t missing = 0;
+    for (uint32_t i = 0; i < session->host_count; i++)
+        missing += session->hosts[i].phase == HOST_UNREACHABLE;
+    if (missing > 0 && recover_may_lose_changes(&session->plan, session->options))
+        SAY(session,
+            "warning: the unreachable host%s may have the changes that this plan loses; if any of "
+            "%s drives have survived, start %s first",
+            missing == 1 ? "" : "s", missing == 1 ? "its" : "their",
+            missing == 1 ? "it" : "those hosts");
+}
+
 void recover_report_plan(const struct recover_session *session)
 {
     const struct recover_plan *plan = &session->plan;
@@ -177,6 +201,7 @@ void recover_report_plan(const struct recover_session *session)
             report_step(session, &plan->steps[i]);
     }
     report_former_roots(session);
+    report_missing_hosts(session);
     if (kept > 0)
         SAY(session, "unchanged: %" PRIu32 " range%s with a majority", kept, kept == 1 ? "" : "s");
     bool has_old_format = false;

@@ -115,15 +115,6 @@ static enum err plan_verified(struct io *io, struct recover_session *session, ui
     return verification.err;
 }
 
-static bool may_lose_changes(const struct recover_plan *plan, const struct recover_options *options)
-{
-    for (uint32_t i = 0; i < plan->step_count; i++) {
-        if (recover_takes_step(options, &plan->steps[i]) && !plan->steps[i].is_lossless)
-            return true;
-    }
-    return false;
-}
-
 static bool has_range(const struct recover_plan *plan, uint64_t group)
 {
     for (uint32_t i = 0; i < plan->step_count; i++) {
@@ -160,7 +151,7 @@ static enum err check_feasible(const struct recover_session *session)
 static enum err check_consent(const struct recover_session *session)
 {
     const struct recover_options *options = session->options;
-    if (may_lose_changes(&session->plan, options) && !options->accepts_loss)
+    if (recover_may_lose_changes(&session->plan, options) && !options->accepts_loss)
         return REPORT(session->options, ERR_PRECONDITION,
                       "cannot recover without --accept-loss: changes may be lost. If the "
                       "missing hosts or drives can be brought back, do that instead");
@@ -180,7 +171,7 @@ static enum err survey_and_plan(struct io *io, struct recover_session *session)
     recover_report_hosts(session);
     if (options->backup_location != NULL || session->plan.lacks_seal_key ||
         session->plan.steps[0].action == ACTION_NO_SOURCE ||
-        may_lose_changes(&session->plan, &all)) {
+        recover_may_lose_changes(&session->plan, &all)) {
         TRY(recover_find_backup(io, session));
         make_plan(session);
     }

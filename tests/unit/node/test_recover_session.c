@@ -19,7 +19,7 @@ struct script {
     uint64_t unreadable;
     enum err range_err;         /* OK: no range is down */
     uint64_t former_root_index; /* not 0: the root is down, and the first host has set one aside */
-    bool is_dry, lacks_consent, lacks_range_replicas;
+    bool is_dry, lacks_consent, lacks_range_replicas, lacks_second_host;
     unsigned surveys_missed; /* by the second host, which restarts after the first survey */
     unsigned surveys;        /* of the second host */
     struct bytes said;
@@ -67,6 +67,8 @@ static enum err respond(struct io *io, struct recover_session *session, uint32_t
 {
     struct script *script = CONTAINER_OF(session, struct script, session);
     (void)io;
+    if (host == 1 && script->lacks_second_host)
+        return ERR_CLOSED;
     if (request->operation == RECOVER_SURVEY && host == 1) {
         unsigned earlier = script->surveys++;
         if (earlier > 0 && earlier <= script->surveys_missed)
@@ -245,6 +247,19 @@ static void the_plan_waits_for_a_host_that_restarts_after_it_has_responded(void 
     assert_true(script->surveys > 1 + script->surveys_missed);
 }
 
+static void a_plan_that_loses_changes_warns_of_an_unreachable_host(void **state)
+{
+    (void)state;
+    for (unsigned variant = 0; variant < 4; variant++) {
+        AUTO(script) script = mem_new(struct script);
+        script->is_dry = true;
+        script->lacks_second_host = variant % 2 == 1;
+        script->range_err = variant >= 2 ? ERR_IO : OK;
+        assert_int_equal(run(script), OK);
+        assert_int_equal(has_said(script, "warning: the unreachable host may have"), variant == 3);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -256,6 +271,7 @@ int main(void)
         cmocka_unit_test(the_plan_says_what_a_recovered_root_undoes),
         cmocka_unit_test(a_newer_root_that_was_set_aside_is_named),
         cmocka_unit_test(the_plan_waits_for_a_host_that_restarts_after_it_has_responded),
+        cmocka_unit_test(a_plan_that_loses_changes_warns_of_an_unreachable_host),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -2,6 +2,7 @@
 #include "operator.h"
 
 #include "base/log.h"
+#include "base/mem.h"
 #include "node/recover.h"
 #include "node/restore.h"
 
@@ -11,6 +12,9 @@ enum { STEP_S_MAX = 200, RECOVERY_S_MAX = 5 * STEP_S_MAX, COLLECTION_ROUNDS = 2,
 
 struct command {
     struct run *run;
+    bool is_dry;
+    uint32_t unreachable; /* the hosts that the output lists as such */
+    bool warns_of_unreachable;
     char error[512];
 };
 
@@ -18,6 +22,11 @@ static void report(void *context, bool is_error, const char *line)
 {
     struct command *command = context;
     log_info("operator: %s", line);
+    for (unsigned i = 0; i < command->run->world.host_count; i++) {
+        AUTO_STRING prefix = mem_format("%s:9100: unreachable", command->run->world.hosts[i].name);
+        command->unreachable |= (uint32_t)(strstr(line, prefix) == line) << i;
+    }
+    command->warns_of_unreachable |= strstr(line, "warning: the unreachable host") == line;
     if (is_error)
         snprintf(command->error, sizeof command->error, "%s", line);
 }
@@ -98,6 +107,7 @@ static enum err run_recover(struct io *io, struct host *workstation, void *argum
                                       .backup_location =
                                           command->run->history.has_backup ? BACKUPS : NULL,
                                       .find_backup_access = find_backup_access,
+                                      .dry_run = command->is_dry,
                                       .accepts_loss = true,
                                       .abandons = true,
                                       .resets_register = true,
@@ -114,20 +124,32 @@ static bool is_done(void *task)
     return ((const struct task *)task)->done;
 }
 
+/* False: it was interrupted after `ms`. */
+static bool ends_within(struct command *command, uint64_t ms, enum err *out_err)
+{
+    struct sim *sim = command->run->world.sim;
+    struct task task = {
+        .host = run_workstation(command->run), .run = run_recover, .argument = command};
+    log_info("operator: shale recover%s", command->is_dry ? " --dry-run" : "");
+    task_begin(&task);
+    if (!sim_run(sim, is_done, &task, sim_now_ns(sim) + ms * IO_NS_PER_MS)) {
+        cut_power(task.host);
+        return false;
+    }
+    *out_err = task.err;
+    return true;
+}
+
 /* False: it was interrupted after `ms`, or has failed as it may. */
 static bool recover_within(struct run *run, uint64_t ms, bool may_fail)
 {
     struct command command = {.run = run};
-    struct task task = {.host = run_workstation(run), .run = run_recover, .argument = &command};
-    log_info("operator: shale recover");
-    task_begin(&task);
-    if (!sim_run(run->world.sim, is_done, &task, sim_now_ns(run->world.sim) + ms * IO_NS_PER_MS)) {
-        cut_power(task.host);
+    enum err err = OK;
+    if (!ends_within(&command, ms, &err))
         return false;
-    }
-    if (task.err != OK && !may_fail)
-        run_fail(run, "shale recover fails (%s): %s", err_text(task.err), command.error);
-    return task.err == OK;
+    if (err != OK && !may_fail)
+        run_fail(run, "shale recover fails (%s): %s", err_text(err), command.error);
+    return err == OK;
 }
 
 static void recover_fully(struct run *run)
@@ -136,7 +158,19 @@ static void recover_fully(struct run *run)
         run_fail(run, "shale recover does not end");
 }
 
-/* The operator notices only after an attempt, which may fail but must lose nothing. */
+/* The manual has the operator read the plan first. False: there is none in time, or it warns that
+ * this host is missing. */
+static bool approves_plan(struct run *run, const struct host *host)
+{
+    struct command command = {.run = run, .is_dry = true};
+    enum err err = OK;
+    return ends_within(&command, FULL_S * UINT64_C(1000), &err) &&
+           !(command.warns_of_unreachable &&
+             set_has(command.unreachable, (unsigned)(host - run->world.hosts)));
+}
+
+/* Unless the host cannot even start, the operator notices only after an attempt, which may fail but
+ * must lose nothing. */
 static void recover_with_full_survivor(struct run *run)
 {
     struct host *host =
@@ -144,7 +178,11 @@ static void recover_with_full_survivor(struct run *run)
     log_info("disaster: the drives of %s are full", host->name);
     sim_set_fault(host->machine, &(struct sim_fault){.prefix = "/d", .full = true});
     host->may_fail = true;
-    (void)recover_within(run, FULL_S * UINT64_C(1000), true); /* it is repeated in any case */
+    uint64_t noticed_ns = sim_now_ns(run->world.sim) + FULL_S * SECOND_NS;
+    if (approves_plan(run, host)) {
+        uint64_t left_ms = (noticed_ns - sim_now_ns(run->world.sim)) / IO_NS_PER_MS;
+        (void)recover_within(run, left_ms, true); /* it is repeated in any case */
+    }
     log_info("operator: frees space on %s", host->name);
     sim_clear_faults(host->machine);
     pass_time(&run->world, 5 * SECOND_NS);

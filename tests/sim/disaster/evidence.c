@@ -161,6 +161,18 @@ static bool is_version_beyond_parity(const struct run *run, struct version_block
     return is_block_beyond_parity(run, blocks.first) || is_block_beyond_parity(run, blocks.second);
 }
 
+/* A recovery can replay the log of the range from which this one was split, and so reach rows that
+ * the surviving replicas of that range have already deleted. */
+static bool survives_in_a_log(const struct evidence *evidence, const struct found_replica *replica)
+{
+    for (unsigned i = 0; i < evidence->replica_count; i++) {
+        const struct found_replica *parent = &evidence->replicas[i];
+        if (evidence_survives(parent) && parent->range.next_group == replica->group)
+            return true;
+    }
+    return false;
+}
+
 bool evidence_is_beyond_parity(const struct run *run, unsigned change)
 {
     const struct evidence *evidence = &run->evidence;
@@ -168,7 +180,8 @@ bool evidence_is_beyond_parity(const struct run *run, unsigned change)
         return true;
     for (unsigned i = 0; i < evidence->replica_count; i++) {
         const struct found_replica *replica = &evidence->replicas[i];
-        if (evidence_survives(replica) && is_version_beyond_parity(run, replica->blocks[change]))
+        if ((evidence_survives(replica) || survives_in_a_log(evidence, replica)) &&
+            is_version_beyond_parity(run, replica->blocks[change]))
             return true;
     }
     return is_version_beyond_parity(run, evidence->backup_blocks[change]);

@@ -79,6 +79,6 @@ struct shard_list shard_list_read(const struct run *run, uint32_t hosts);
 void shard_list_deinit(struct shard_list *list);
 /* Whether the shards suffice for the blocks in which some replica has the version. */
 bool evidence_can_restore(const struct run *run, const struct shard_list *shards, unsigned change);
-/* Whether the loss of drives has left too few shards of a block in which a surviving replica or the
- * backup has the version. A block that the cluster itself has deleted does not count. */
+/* Whether the loss of drives has left too few shards of a block in which a surviving replica, a log
+ * or the backup has the version. A block that the cluster itself has deleted does not count. */
 bool evidence_is_beyond_parity(const struct run *run, unsigned change);

@@ -158,11 +158,13 @@ static bool awaits_retry(const struct reclaimer *reclaimer)
 void server_reclaim_fiber(struct io *io, void *argument)
 {
     struct meta_server *server = argument;
+    /* Objects may have been deleted before the start, unless the store began empty. */
+    bool is_new = server->flushed == 0;
     struct reclaimer reclaimer = {
         .server = server,
         .deletes_seen = count_deletes(server),
-        .inline_deletes = UINT64_MAX,
-        .retry_ticks = PATIENT_TICKS, /* objects may have been deleted before the start */
+        .inline_deletes = is_new ? 0 : UINT64_MAX,
+        .retry_ticks = is_new ? 0 : PATIENT_TICKS,
     };
     for (;;) {
         uint64_t until_ns = io_lazy_ns(io, io_now_ns(io) + TICK_MS * IO_NS_PER_MS);

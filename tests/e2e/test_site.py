@@ -648,7 +648,7 @@ def test_objects_do_not_bypass_a_removal_at_a_restored_primary(two, tmp_path):
     key = new_key(a, "ann")
     fill(a, "data", old=b"old")
     add(a, b)
-    wait(lambda: can_read(b, key, "old"), a, b)
+    wait(lambda: can_read(b, key, "old") and status_of(b)["recovery_points"].get("newest"), a, b)
     restore_without_catalog(a, back_up(a, tmp_path))
     wait(
         lambda: "recovered or restored" in problems(b) and status_of(a)["peer"]["role"] and status_of(a)["settled"],

@@ -256,7 +256,9 @@ def test_a_version_waits_for_its_key_at_the_target(secure):
     assert_same(source, bucket, target)
 
 
-def test_data_keys_are_not_sent_over_http(source, target):
+def test_data_keys_are_not_sent_over_http(source, new_server):
+    # This target would accept the key, so only the source can refuse, in a retry too.
+    target = new_server(flags=["--allow-sse-c-over-http"]).start()
     s3, bucket = source.client(), new_bucket(source)
     add(source, bucket, target)
     s3.put_object(Bucket=bucket, Key="secret", Body=b"x", ServerSideEncryption="AES256")

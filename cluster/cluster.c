@@ -282,8 +282,8 @@ static enum err compare(struct io *io, struct cluster *cluster)
     fiber_group_wait(io, &cluster->fibers);
     if (cluster->foreign == 0 || cluster->same > 0)
         return OK;
-    log_error("cluster: cannot join: this host's drives hold data of a different cluster; a "
-              "joining host must have empty drives");
+    log_error("cluster: cannot join: this host's drives hold data of a different cluster; "
+              "check --cluster, and that each host has its own volumes mounted");
     return FAIL(ERR_MISMATCH, "drives belong to another cluster");
 }
 
@@ -316,7 +316,7 @@ static enum err find_cluster(struct io *io, struct cluster *cluster)
     if (cluster_id_is_set(cluster->hello.cluster_id) && cluster_id_is_set(own_id) &&
         memcmp(cluster->hello.cluster_id, own_id, CLUSTER_ID_BYTES) != 0) {
         log_error("cluster: cannot join: this host's drives were initialized for a different "
-                  "cluster and hold no data yet; empty them and restart");
+                  "cluster; check --cluster, and that each host has its own volumes mounted");
         return FAIL(ERR_MISMATCH, "drives belong to another cluster");
     }
     if (!cluster_id_is_set(own_id))

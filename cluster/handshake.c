@@ -30,10 +30,11 @@ static void judge_incarnation(struct io *io, struct judgement *judgement, const 
                               bool *member)
 {
     struct cluster *cluster = judgement->cluster;
-    if (cluster->admit == NULL || !is_of_this_cluster(cluster, hello))
+    if (cluster->admit == NULL)
         return;
     bool is_listed = members_find(&cluster->members, hello->node_id) != NULL;
-    struct cluster_visitor visitor = {.member = is_listed ? hello->node_id : 0,
+    struct cluster_visitor visitor = {.is_of_cluster = is_of_this_cluster(cluster, hello),
+                                      .member = is_listed ? hello->node_id : 0,
                                       .address = judgement->peer->address,
                                       .incarnation = hello->incarnation,
                                       .format_version =

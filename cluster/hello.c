@@ -119,8 +119,8 @@ enum err hello_judge(const struct hello *own, const struct members *members, str
     if (!cluster_id_is_set(own->cluster_id) || !cluster_id_is_set(hello->cluster_id))
         return OK;
     if (memcmp(own->cluster_id, hello->cluster_id, CLUSTER_ID_BYTES) != 0)
-        return refuse(out_reason, "the hosts belong to different clusters: to join, a host must "
-                                  "have empty drives");
+        return refuse(out_reason, "the hosts belong to different clusters; check their --cluster "
+                                  "lists and their volumes");
     *out_member = true;
     return judge_member(own, members, hello, key, out_reason);
 }

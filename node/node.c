@@ -644,10 +644,9 @@ static struct node *node_new(struct io *io, const struct node_options *options,
     return node;
 }
 
-static enum err refuse_removed(const struct node_options *options)
+static enum err refuse_removed(struct io *io, const struct node_options *options)
 {
-    log_error("node: cannot start: this host was removed from its cluster, and its drives hold no "
-              "current data; to add the machine as a new host, empty all its drives first");
+    removal_marker_explain(io, options);
     if (options->readiness_report != NULL)
         options->readiness_report->was_removed = true;
     return ERR_FENCED;
@@ -675,7 +674,7 @@ enum err node_start(struct io *io, const struct node_options *options, struct no
         if (missed_recovery)
             node_register_withdraw_reset(io, options->directories, options->directory_count);
         if (was_removed)
-            return refuse_removed(options);
+            return refuse_removed(io, options);
         if (!superseded)
             return err;
         if (io_canceled(io))

@@ -120,6 +120,8 @@ enum err node_fence_admit(struct io *io, void *context, const struct cluster_vis
     struct node_fence *fence = context;
     struct meta_incarnation other;
     uint32_t required = required_format_version(fence);
+    /* A release that cannot read its own drives shows no cluster id. If it were told this one, it
+     * would take its drives for those of a different cluster. */
     if (visitor->format_version < required) {
         bytes_append_format(out_reason,
                             "the cluster uses format version %u: upgrade the host that "
@@ -127,6 +129,8 @@ enum err node_fence_admit(struct io *io, void *context, const struct cluster_vis
                             required, visitor->format_version);
         return ERR_UNSUPPORTED;
     }
+    if (!visitor->is_of_cluster)
+        return OK;
     if (meta_incarnation_decode(visitor->incarnation, &other) != OK) {
         bytes_append_text(out_reason, "the incarnation in the handshake is malformed");
         return ERR_CORRUPT;

@@ -54,8 +54,6 @@ static enum err discard_on_drives(struct io *io, const struct node_options *opti
     for (uint32_t i = 0; i < options->directory_count; i++) {
         struct storage_identity found;
         is_drive[i] = storage_identify(io, &options->directories[i], 1, &found) == OK;
-        if (is_drive[i] && found.node_id != own.node_id)
-            return FAIL(ERR_MISMATCH, "drives of several hosts");
     }
     uint64_t counter = io_wall_ms(io); /* more than any other copy can have counted */
     enum err result = ERR_NOT_FOUND;

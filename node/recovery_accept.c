@@ -67,12 +67,12 @@ static enum err find_objection(struct io *io, struct node *node, char **out_obje
     if (rescue.is_pending)
         return await_work(out_objection, "the search for lost objects");
     if (rescue.no_space > 0)
-        return object(
-            ERR_STALE, out_objection,
-            mem_format("%" PRIu64 " lost objects could not be written to the lost-and-found "
-                       "bucket; add drives or replace the lost hosts, or give the objects up with "
-                       "`shale admin recovery accept force`",
-                       rescue.no_space));
+        return object(ERR_STALE, out_objection,
+                      mem_format("%" PRIu64
+                                 " lost objects could not be written to the lost-and-found "
+                                 "bucket; add drives or hosts, or give the objects up with "
+                                 "`shale admin recovery accept force`",
+                                 rescue.no_space));
     return OK;
 }
 

@@ -220,9 +220,9 @@ static enum err check_readable(struct io *io, struct node *node, const struct ro
     if (!has_unreadable)
         return OK;
     return refuse(ERR_INVALID, out_text,
-                  "%s is offline and some objects are unreadable; start the host, or delete the "
-                  "objects that `shale admin unreadable` lists and the snapshots that keep them; "
-                  "if a lock prevents that, replace the host by an empty one at its address",
+                  "%s is offline and some objects are unreadable; start the host. If it is gone "
+                  "for good, delete the objects that `shale admin unreadable` lists and the "
+                  "snapshots that keep them, or if a lock prevents that, replace the host",
                   offline);
 }
 
@@ -348,7 +348,7 @@ static enum err try_cancel(struct io *io, struct meta_client *meta, struct slice
                       SLICE_PRINT(shown(name)));
     if (found->stopping)
         return refuse(ERR_INVALID, out_text,
-                      "%s is already drained and stopping; empty its drives and add it again",
+                      "%s is already drained and stopping; add it again once it has been removed",
                       found->host.address);
     *wanted = *current;
     wanted->of[found - current->of] = current->of[--wanted->count];

@@ -1,6 +1,7 @@
 /* See removal_files.h. */
 #include "removal_files.h"
 
+#include "base/log.h"
 #include "base/mem.h"
 #include "storaged/drive_file.h"
 
@@ -43,6 +44,22 @@ bool removal_marker_exists(struct io *io, const struct node_options *options)
             return true;
     }
     return false;
+}
+
+void removal_marker_explain(struct io *io, const struct node_options *options)
+{
+    bool is_marked = false;
+    for (uint32_t i = 0; i < options->directory_count; i++) {
+        if (!exists(io, options->directories[i], MARKER_NAME))
+            continue;
+        is_marked = true;
+        log_error("node: cannot start: the host of this drive was removed from its cluster, so it "
+                  "holds no current data; empty it to use it again directory=%s",
+                  options->directories[i]);
+    }
+    if (!is_marked) /* the other hosts have said so of the identity that all its drives have */
+        log_error("node: cannot start: this host was removed from its cluster, so its drives hold "
+                  "no current data; empty them to add the machine as a new host");
 }
 
 bool removal_tombstones_save(struct io *io, const struct node_options *options,

@@ -9,6 +9,8 @@
 void removal_marker_write(struct io *io, const struct node_options *options);
 /* True if any drive has that record. */
 bool removal_marker_exists(struct io *io, const struct node_options *options);
+/* Log which drives can be emptied. They may have been attached to a host that is still a member. */
+void removal_marker_explain(struct io *io, const struct node_options *options);
 
 /* False: no drive took them. `tombstones` is read before the first wait. */
 bool removal_tombstones_save(struct io *io, const struct node_options *options,

@@ -61,7 +61,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }}: the scrub found damage"
-          description: Damaged shards are rebuilt from other drives. Replace the drive if the damage recurs.
+          description: Damaged shards are rebuilt from other drives. If the damage recurs, `shale admin status` says whether the drive can be replaced.
       - alert: ShaleNotificationQueueFilling
         expr: max by (job, target) (shale_notification_queue_events / shale_notification_queue_limit_events) > 0.8
         for: 1m
@@ -123,7 +123,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $value }} blocks have been degraded for an hour"
-          description: "`shale admin repair` shows the progress. Add or replace drives if the repair is stalled."
+          description: "`shale admin repair` shows the progress. Bring back or add drives if the repair is stalled."
       - alert: ShaleWritesRefused
         expr: max by (instance) (shale_writes_state) >= 3
         for: 1m
@@ -143,7 +143,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }}: drive {{ $labels.directory }} is out of service"
-          description: "Its data is rebuilt on other drives. Replace the drive; see docs/operate/drives.md."
+          description: "`shale admin status` says whether it can be replaced; see docs/operate/drives.md."
       - alert: ShaleDriveMissing
         expr: shale_drive_state == 4 or shale_drive_state == 7
         for: 5m

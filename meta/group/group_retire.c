@@ -126,7 +126,7 @@ static enum err rename_replica(struct io *io, const struct range_group *range,
     AUTO_STRING aside = group_aside_path(place, ASIDE_SUPERSEDED, group_new_replica_id(io));
     TRY(io_rename(io, place, aside));
     log_warn("meta: set aside the replica of a key range that a recovery or restore has replaced; "
-             "delete it when it is no longer needed%s directory=%s",
+             "it may have changes that were lost%s directory=%s",
              range->label, aside);
     return io_sync_parent(io, aside);
 }

@@ -249,7 +249,7 @@ struct admin_result admin_acknowledge_drive(struct io *io, const struct admin_ca
     if (err == ERR_NOT_FOUND)
         return admin_error(404, "no attached drive has this ID");
     if (err == ERR_FENCED)
-        return admin_failure(409, action, "the drive is offline; bring it back or replace it");
+        return admin_failure(409, action, "the drive is offline; see `shale admin status`");
     if (err == ERR_UNSUPPORTED)
         return admin_failure(409, action, "the drive's host does not count errors; upgrade it");
     if (err != OK)

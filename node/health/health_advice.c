@@ -1,6 +1,7 @@
 /* See health_advice.h. */
 #include "health_advice.h"
 
+#include <assert.h>
 #include <stddef.h>
 
 static bool is_unavailable(const struct assessment *part)
@@ -74,10 +75,10 @@ const char *metadata_advice(const struct metadata_parts *parts)
     if (has_failed_member(&parts->root))
         return assessment_metadata_advice(&parts->root);
     if (has_failed_member(&parts->ranges))
-        return "bring back or replace the offline hosts or drives that hold voters of key ranges "
+        return "bring back the offline hosts or drives that hold voters of key ranges "
                "(shale admin ranges, shale admin hosts, shale admin drives)";
     if (has_failed_member(&parts->acceptors))
-        return "bring back or replace the offline hosts or drives that hold the register's "
+        return "bring back the offline hosts or drives that hold the register's "
                "acceptors (shale admin recovery)";
     if (parts->root.shortfalls != 0)
         return assessment_metadata_advice(&parts->root);
@@ -95,4 +96,25 @@ const char *metadata_data_advice(const struct metadata_parts *parts, const struc
     if (!data->known && outage_advice(parts) != NULL)
         return "check the data again once the metadata is available";
     return assessment_data_advice(data);
+}
+
+/* The audit may have reached a part that this host cannot reach. An offline part is therefore
+ * dispensable only if the audit did without something, or could do without any one drive. */
+static bool is_kept_without(enum faulty_part part, const struct assessment *assessment)
+{
+    if (!assessment->known || is_unavailable(assessment))
+        return false;
+    return assessment->empty || assessment->tolerates.drives > 0 ||
+           (part == PART_OFFLINE && (assessment->shortfalls & SHORTFALL_OFFLINE) != 0);
+}
+
+const char *replacement_advice(enum faulty_part part, const struct assessment *data,
+                               const struct assessment *metadata, bool has_recovery_hold)
+{
+    assert(part != PART_NONE);
+    if (has_recovery_hold || !is_kept_without(part, data) || !is_kept_without(part, metadata))
+        return "Do not empty it: it may hold the only copy of some data";
+    return part == PART_OFFLINE ? "The others have all its data, so it can also be replaced"
+                                : "The others have all its data, so it can be replaced, one drive "
+                                  "at a time";
 }

@@ -24,3 +24,12 @@ const char *metadata_advice(const struct metadata_parts *parts);
 
 /* As assessment_data_advice, unless it is the metadata that keeps the data from being assessed. */
 const char *metadata_data_advice(const struct metadata_parts *parts, const struct assessment *data);
+
+/* What a problem is about, if the operator might replace it. */
+enum faulty_part { PART_NONE, PART_OFFLINE /* a host or a drive */, PART_SERVING_DRIVE };
+
+/* Whether the part can be replaced, as a sentence without its full stop. No other message advises
+ * replacing or emptying a drive or host. The assessments must be later than the fault. Until a
+ * recovery is accepted, an offline part can have what it has lost. */
+const char *replacement_advice(enum faulty_part part, const struct assessment *data,
+                               const struct assessment *metadata, bool has_recovery_hold);

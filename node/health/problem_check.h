@@ -9,6 +9,7 @@
 /* Read once for several checks. A pointer is NULL if it was not wanted or could not be read. */
 struct problem_facts {
     struct node_health health;
+    bool is_audited; /* `health` was made for this report */
     struct process_state process;
     uint64_t degraded_blocks;
     struct host_state *hosts; /* the other members; never NULL */

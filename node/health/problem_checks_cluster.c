@@ -97,8 +97,7 @@ void check_writes_accepted(struct io *io, struct check *check)
         check_report(check, "new objects are refused because too many drives are full");
     } else if (writes.is_refused) {
         check->follows = FAULT_OUTAGE;
-        check->remedy =
-            writes.remedy != NULL ? writes.remedy : "bring back, replace or add drives or hosts";
+        check->remedy = writes.remedy != NULL ? writes.remedy : "bring back or add drives or hosts";
         check_report(check, "new objects are refused because too few drives are online");
     }
 }

@@ -33,7 +33,7 @@ const struct problem PROBLEMS[] = {
      BIT(25), PER_HOST, EFFECT("acknowledged changes can be missing")},
     {"metadata_below_target", SEVERITY_ERROR, check_metadata_target,
      "the metadata tolerates fewer failures than it should",
-     .remedy = "bring back or replace the offline hosts or drives, and free space on full ones",
+     .remedy = "bring back the offline hosts or drives, and free space on full ones",
      EFFECT("fewer further failures would stop requests"),
      .follows = FAULT_OUTAGE | FAULT_SPACE | FAULT_SLOW},
     {"metadata_diverged", SEVERITY_WARNING, check_metric,
@@ -43,7 +43,7 @@ const struct problem PROBLEMS[] = {
 
     /* --- hosts and drives --- */
     {"host_offline", SEVERITY_ERROR, check_hosts, "is offline",
-     "start it, or replace or remove it; `shale admin hosts` shows the cause", PER_HOST,
+     "start it; `shale admin hosts` shows the cause", PER_HOST, .part = PART_OFFLINE,
      EFFECT("clients must use the other hosts"), .explains = FAULT_OUTAGE},
     {"link_mtu", SEVERITY_ERROR, check_mtu_links, "a link between hosts drops large packets",
      "set the same MTU on the hosts and the switches between them; test it with `ping -M do -s "
@@ -70,7 +70,7 @@ const struct problem PROBLEMS[] = {
      EFFECT("requests through that gateway can wait or fail with 503")},
     {"metadata_slow", SEVERITY_WARNING, check_slow_replicas,
      "a drive with a metadata replica is slow",
-     "check or replace the drive, or give the metadata a drive of its own",
+     "check the drive, or give the metadata a drive of its own",
      EFFECT("writes would wait for that drive if another replica failed"), .explains = FAULT_SLOW},
     {"clock_wrong", SEVERITY_ERROR, check_clocks, "a host's clock is more than five minutes off",
      "`/health/ready` on that host shows the offset", ACTION,
@@ -81,28 +81,29 @@ const struct problem PROBLEMS[] = {
      .follows = FAULT_CLOCK | FAULT_METADATA | FAULT_OUTAGE | FAULT_SPACE | FAULT_SLOW},
     {"drive_failed", SEVERITY_ERROR, check_failed_drives,
      "has a drive that is missing, fenced, hanging, indexing or quarantined",
-     "mount or replace the drive, unless its host is indexing it; see `shale admin drives` and "
+     "mount or repair the drive, unless its host is indexing it; see `shale admin drives` and "
      "the host's log",
-     BIT(8), PER_HOST, EFFECT("reads must reconstruct the drive's shards from the others"),
-     .explains = FAULT_OUTAGE},
+     .part = PART_OFFLINE, BIT(8), PER_HOST,
+     EFFECT("reads must reconstruct the drive's shards from the others"), .explains = FAULT_OUTAGE},
     {"drive_full", SEVERITY_ERROR, check_full_drives, "has a full drive",
      "add drives, or delete objects or snapshots; `shale admin usage` shows what takes the space",
      BIT(9), PER_HOST, EFFECT("new objects must fit on the other drives"), .explains = FAULT_SPACE},
     {"drive_failing", SEVERITY_ERROR, check_drive_errors,
      "has a drive with 100 or more new damaged shards or I/O errors",
-     "replace the drive that `shale admin drives` marks; if the cause was elsewhere, run `shale "
+     "check the drive that `shale admin drives` marks; if the cause was elsewhere, run `shale "
      "admin drives acknowledge`",
-     .metric = "shale_drives_failing", BIT(DRIVE_FAILING_BIT), PER_HOST,
+     .part = PART_SERVING_DRIVE, .metric = "shale_drives_failing", BIT(DRIVE_FAILING_BIT), PER_HOST,
      EFFECT("reads must reconstruct the damaged shards from the others"), .explains = FAULT_DAMAGE},
     {"drive_errors", SEVERITY_WARNING, check_drive_errors,
      "has a drive with new damaged shards or I/O errors",
-     "check the drive that `shale admin drives` marks, then replace it or run `shale admin drives "
+     "check the drive that `shale admin drives` marks; to keep it, run `shale admin drives "
      "acknowledge`",
-     .metric = "shale_drives_with_errors", BIT(DRIVE_ERRORS_BIT), PER_HOST,
-     EFFECT("reads must reconstruct the damaged shards from the others"), .explains = FAULT_DAMAGE},
+     .part = PART_SERVING_DRIVE, .metric = "shale_drives_with_errors", BIT(DRIVE_ERRORS_BIT),
+     PER_HOST, EFFECT("reads must reconstruct the damaged shards from the others"),
+     .explains = FAULT_DAMAGE},
     {"drive_slow", SEVERITY_WARNING, check_slow_drives,
      "has a drive that writes much more slowly than the others",
-     "check or replace the drive that `shale admin drives` marks as slow",
+     "check the drive that `shale admin drives` marks as slow", .part = PART_SERVING_DRIVE,
      .metric = "shale_drives_slow", BIT(21), PER_HOST,
      EFFECT("writes that cannot avoid the drive take longer"), .explains = FAULT_SLOW},
     {"metadata_drives_shared", SEVERITY_WARNING, check_metadata_drives_apart,
@@ -120,11 +121,11 @@ const struct problem PROBLEMS[] = {
      .follows = FAULT_KEYS | FAULT_OUTAGE | FAULT_DAMAGE},
     {"writes_refused", SEVERITY_CRITICAL, check_writes_accepted,
      "new objects are refused because drives are full or offline",
-     "free space, or bring back, replace or add drives", .stops = SERVICE_WRITES,
+     "free space, or bring back or add drives", .stops = SERVICE_WRITES,
      EFFECT("uploads fail with 503 or 507"), .follows = FAULT_OUTAGE | FAULT_SPACE},
     {"data_below_target", SEVERITY_ERROR, check_data_target,
      "some objects tolerate fewer failures than they should",
-     .remedy = "bring back or replace any offline drives; `shale admin repair` and `shale admin "
+     .remedy = "bring back any offline drives; `shale admin repair` and `shale admin "
                "rebalance` show the progress",
      EFFECT("fewer further failures would make objects unreadable"),
      .follows = FAULT_OUTAGE | FAULT_DAMAGE | FAULT_TIMEOUTS | FAULT_SLOW},
@@ -143,8 +144,8 @@ const struct problem PROBLEMS[] = {
      "space from before a recovery is not reclaimed", "see `shale admin recovery`", ACTION,
      EFFECT("deleting older objects frees no space")},
     {"space_held", SEVERITY_ERROR, check_held_space, "space is held for a lagging metadata replica",
-     "bring back, replace or remove its host or drive, or run `shale admin holds release`", ACTION,
-     EFFECT("deleting objects can free less space")},
+     "bring back its host or drive; if that is gone for good, run `shale admin holds release`",
+     ACTION, EFFECT("deleting objects can free less space")},
 
     /* --- listeners --- */
     {"certificate_invalid", SEVERITY_CRITICAL, check_certificate_validity,

@@ -35,6 +35,23 @@ void problem_report_deinit(struct problem_report *report)
     mem_free(report->findings);
 }
 
+static char *remedy_of(const struct check *check, bool is_unknown)
+{
+    const struct problem_facts *facts = check->facts;
+    if (is_unknown)
+        return check->remedy != NULL ? mem_format("%s", check->remedy) : NULL;
+    const char *remedy = check->remedy != NULL ? check->remedy : check->problem->remedy;
+    if (check->problem->part == PART_NONE)
+        return mem_format("%s", remedy);
+    /* An earlier audit can have counted on the part that has failed since. */
+    if (!facts->is_audited)
+        return mem_format("%s. `shale admin status` says whether it can be replaced", remedy);
+    return mem_format("%s. %s", remedy,
+                      replacement_advice(check->problem->part, &facts->health.data,
+                                         &facts->health.metadata,
+                                         facts->process.has_recovery_hold));
+}
+
 static void add_finding(struct check *check, bool is_unknown, const char *message)
 {
     const struct problem *problem = check->problem;
@@ -52,9 +69,8 @@ static void add_finding(struct check *check, bool is_unknown, const char *messag
         return;
     if (check->count++ == PROBLEM_FINDINGS_MAX)
         message = "further cases are not listed";
-    const char *remedy = check->remedy != NULL || is_unknown ? check->remedy : problem->remedy;
     finding.message = mem_format("%s", message);
-    finding.remedy = remedy != NULL ? mem_format("%s", remedy) : NULL;
+    finding.remedy = remedy_of(check, is_unknown);
     report->findings[report->count++] = finding;
 }
 
@@ -216,6 +232,7 @@ struct problem_report problems_find(struct io *io, struct host_health *self,
                                     const struct node_health *health, uint64_t degraded_blocks)
 {
     AUTO_VALUE(problem_facts) facts = facts_of(self, health);
+    facts.is_audited = true;
     facts.degraded_blocks = degraded_blocks;
     if (facts.host_count > 0) {
         uint32_t max = facts.host_count * STORAGE_DRIVES_MAX;

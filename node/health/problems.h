@@ -41,6 +41,7 @@ struct problem {
     enum severity severity;
     void (*check)(struct io *io, struct check *check);
     const char *summary, *remedy; /* unless the check has more specific ones */
+    enum faulty_part part;        /* unless PART_NONE, replacement_advice follows the remedy */
     const char *effect;           /* on clients, or NULL; no other problem can make it false */
     uint32_t explains, follows; /* enum fault: what it is, and what can cause it; without cycles */
 

@@ -144,8 +144,8 @@ static void log_blocker(struct upgrade *upgrade, const struct host_state *host, 
     else if (err == ERR_PRECONDITION)
         log_info("upgrade: held by a host with --hold-upgrade host=%s", host->address);
     else
-        log_info("upgrade: waiting for an unreachable host; start it, replace it, or remove it "
-                 "from --cluster host=%s cause=%s",
+        log_info("upgrade: waiting for an unreachable host; start it, or leave it out of "
+                 "--cluster host=%s cause=%s",
                  host->address, err_text(err));
 }
 

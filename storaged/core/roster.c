@@ -77,8 +77,7 @@ static enum err check_each(const struct roster_found *found, uint32_t count, str
 {
     for (uint32_t i = 0; i < count; i++) {
         enum err err = found[i].err;
-        if (err == ERR_LOCKED || err == ERR_UNSUPPORTED || err == ERR_CANCELED ||
-            err == ERR_INVALID)
+        if (err == ERR_LOCKED || err == ERR_CANCELED || err == ERR_INVALID)
             return refuse(roster, err, "%s: %s", found[i].directory, error_of(&found[i]));
         if (err == OK && found[i].kind == DRIVE_FOREIGN && found[i].unfit != NULL)
             return refuse(roster, ERR_EXISTS, "cannot use %s: %s", found[i].directory,
@@ -112,6 +111,35 @@ static enum err check_pair(const struct roster_found *a, const struct roster_fou
         return refuse(roster, ERR_MISMATCH, "%s and %s are copies of the same drive", a->directory,
                       b->directory);
     return OK;
+}
+
+static enum err check_one_host(const struct roster_found *found, uint32_t count,
+                               struct roster *roster)
+{
+    for (uint32_t i = 0; i < count; i++) {
+        if (found[i].err == ERR_UNSUPPORTED)
+            return refuse(roster, ERR_UNSUPPORTED,
+                          "the format version of %s is not supported; run the newer release that "
+                          "has used it",
+                          found[i].directory);
+        for (uint32_t j = i + 1; j < count; j++)
+            TRY(check_pair(&found[i], &found[j], roster));
+    }
+    return OK;
+}
+
+enum err roster_identify(const struct roster_found *found, uint32_t count,
+                         struct roster *out_roster)
+{
+    memset(out_roster, 0, sizeof *out_roster);
+    TRY(check_one_host(found, count, out_roster));
+    for (uint32_t i = 0; i < count; i++) {
+        if (is_shale(&found[i])) {
+            out_roster->node = found[i].superblock->node;
+            return OK;
+        }
+    }
+    return ERR_NOT_FOUND;
 }
 
 /* --- the drives of the node --- */
@@ -350,7 +378,7 @@ bool roster_bears_absent(struct roster *roster)
     }
     (void)snprintf(roster->reason, sizeof roster->reason,
                    "%u of %u drives are unavailable, but the redundancy tolerates %u: %s; reattach "
-                   "them, or accept the loss with --accept-loss",
+                   "them, or if they are gone for good, accept the loss with --accept-loss",
                    absent, roster->known_count, roster->parity_floor, names);
     return false;
 }
@@ -505,10 +533,7 @@ enum err roster_decide(const struct roster_found *found, uint32_t count, bool ac
     assert(count <= STORAGE_DRIVES_MAX);
     memset(out_roster, 0, sizeof *out_roster);
     TRY(check_each(found, count, out_roster));
-    for (uint32_t i = 0; i < count; i++) {
-        for (uint32_t j = i + 1; j < count; j++)
-            TRY(check_pair(&found[i], &found[j], out_roster));
-    }
+    TRY(check_one_host(found, count, out_roster));
     const struct superblock *newest = newest_table(found, count);
     if (newest == NULL)
         return decide_new(found, count, out_roster);

@@ -76,6 +76,10 @@ enum err roster_decide(const struct roster_found *found, uint32_t count, bool ac
 uint32_t roster_absent(const struct roster *roster);
 /* Whether the parity floor bears what is absent; else the reason is filled. */
 bool roster_bears_absent(struct roster *roster);
+/* Sets only `node`, or `reason` if the drives are not of one host and of a known format.
+ * ERR_NOT_FOUND: there is no drive. */
+enum err roster_identify(const struct roster_found *found, uint32_t count,
+                         struct roster *out_roster);
 /* What a drive's table says about the drive itself. Its counter is 0 until the first use. */
 struct superblock_drive roster_own_entry(const struct superblock *superblock);
 /* Whether the drive's mount point is bare, so that `found` is whatever the mount used to hide. */

@@ -189,6 +189,7 @@ struct storage {
     _Atomic enum metadata_space metadata_space;
     _Atomic uint32_t member_count; /* drives of the node, absent ones too */
     enum storage_writes writes;    /* as told last; home reactor */
+    uint64_t meeting_until_ns;     /* offline drives are not logged before; home reactor */
     struct gauge *writes_gauge;
 
     _Atomic uint64_t space_until_ns; /* space of deleted objects may come back until then */

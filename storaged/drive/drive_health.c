@@ -89,7 +89,8 @@ void drive_fence(struct drive *drive, const char *why, enum err cause)
         atomic_store(&drive->had_io_error, true);
     if (atomic_exchange(&drive->health.fenced, true))
         return;
-    log_error("drive: fenced, no reads or writes until it is replaced, or repaired and "
-              "reopened with `shale admin drives add` directory=%s during=\"%s\" cause=\"%s\"",
+    log_error("drive: fenced, no reads or writes until it is repaired and reopened with `shale "
+              "admin drives add`; `shale admin status` says whether it can be replaced "
+              "directory=%s during=\"%s\" cause=\"%s\"",
               drive->directory, why, err_text(cause));
 }

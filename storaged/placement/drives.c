@@ -78,16 +78,19 @@ void drives_free_found(const struct roster_found *found)
 enum err storage_identify(struct io *io, const char *const *directories, uint32_t count,
                           struct storage_identity *out_identity)
 {
-    struct superblock *superblock = mem_new(struct superblock);
-    enum err err = ERR_NOT_FOUND;
-    for (uint32_t i = 0; i < count && err != OK; i++) {
-        enum drive_kind kind = DRIVE_EMPTY;
-        if (drive_probe(io, directories[i], &kind, superblock) != OK || kind != DRIVE_SHALE)
-            continue;
-        *out_identity = superblock->node;
-        err = OK;
-    }
-    mem_free(superblock);
+    struct roster_found found[STORAGE_DRIVES_MAX];
+    assert(count <= STORAGE_DRIVES_MAX);
+    for (uint32_t i = 0; i < count; i++)
+        drives_look(io, directories[i], &found[i]);
+    struct roster *roster = mem_new(struct roster);
+    enum err err = roster_identify(found, count, roster);
+    if (err == OK)
+        *out_identity = roster->node;
+    else if (err != ERR_NOT_FOUND)
+        log_error("storage: cannot start: %s", roster->reason);
+    mem_free(roster);
+    for (uint32_t i = 0; i < count; i++)
+        drives_free_found(&found[i]);
     return io_canceled(io) ? ERR_CANCELED : err;
 }
 

@@ -91,8 +91,8 @@ static enum err check_path(struct io *io, const struct adding *adding)
     if (drives_is_given(storage, adding->result->path))
         return OK;
     if (storage->options.directory_count == STORAGE_DRIVES_MAX)
-        return refuse(adding,
-                      "this host has as many directories as it can use; replace a drive instead");
+        return refuse(
+            adding, "this host has as many directories as it can use; drain and remove one first");
     for (uint32_t i = 0; i < storage->options.directory_count; i++) {
         if (is_within(io, adding->result->path, storage->directories[i]))
             return refuse(
@@ -122,7 +122,8 @@ static enum err check_table_room(const struct adding *adding)
         TRY(check_large_table(adding));
     return count < STORAGE_DRIVES_MAX
                ? OK
-               : refuse(adding, "this host has as many drives as it can use; replace one instead");
+               : refuse(adding,
+                        "this host has as many drives as it can use; drain and remove one first");
 }
 
 static uint32_t occupant_index(const struct adding *adding)

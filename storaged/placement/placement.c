@@ -346,8 +346,8 @@ static enum err register_drive(struct io *io, struct storage *storage, struct ta
         target->registered = true;
     if (err != ERR_STALE)
         return err;
-    log_error("storage: ignoring an outdated copy of a drive; empty the directory to add it as a "
-              "new drive directory=%s",
+    log_error("storage: ignoring an outdated copy of a drive; attach the current drive, or see "
+              "`shale admin status` directory=%s",
               target->name);
     atomic_store(&target->drive->rolled_back, true);
     drive_fence(target->drive, "registration: the metadata records a newer state of this drive",

@@ -232,7 +232,7 @@ static const char *text_of(enum storage_writes writes)
                "delete objects, free space or add drives";
     case STORAGE_WRITES_NO_DRIVES:
         return "too few drives are online for the committed parity: new objects get less parity or "
-               "are rejected (503); reattach or replace drives";
+               "are rejected (503); see `shale admin status`";
     }
     return "unknown";
 }
@@ -271,8 +271,8 @@ static struct explanation explain_writes(const struct storage *storage, enum sto
     if (storage->topology->layout.host_count == 2 && hosts.known == 2 && hosts.here == 1)
         return (struct explanation){
             "cannot store new objects (503): they need drives on both hosts",
-            "bring the other host back or start an empty one at its address. If it is gone for "
-            "good, restart this host without --cluster and once with --accept-loss "
+            "bring the other host back. If it is gone for good, start an empty one at its "
+            "address, or restart this host without --cluster and once with --accept-loss "
             "(docs/operate/recovery.md)"};
     return (struct explanation){.text = text_of(writes)};
 }
@@ -379,6 +379,8 @@ bool storage_space_is_scarce(const struct storage *storage)
 
 /* --- telling --- */
 
+#define MEETING_NS (10 * IO_NS_PER_S)
+
 static void tell_drive(struct known_drive *known)
 {
     if (known->state != ROSTER_HERE || !drive_is_ok(known->drive))
@@ -397,6 +399,18 @@ static void tell_drive(struct known_drive *known)
         known->said_scarce = false;
 }
 
+/* The drives of the other hosts count as offline until this one has first heard of them. */
+static bool is_meeting_drives(struct storage *storage, enum storage_writes writes)
+{
+    if (storage->peers.find == NULL || storage->writes != 0 ||
+        (writes != STORAGE_WRITES_NARROW && writes != STORAGE_WRITES_NO_DRIVES))
+        return false;
+    uint64_t now_ns = io_now_ns(storage->home);
+    if (storage->meeting_until_ns == 0)
+        storage->meeting_until_ns = now_ns + MEETING_NS;
+    return now_ns < storage->meeting_until_ns;
+}
+
 void room_tell(struct storage *storage)
 {
     char text[STORAGE_WRITES_TEXT_BYTES];
@@ -409,7 +423,8 @@ void room_tell(struct storage *storage)
         tell_drive(&storage->known[i]);
     enum storage_writes writes = storage_writes(storage->home, storage, text);
     gauge_set(storage->writes_gauge, (int)writes);
-    if (writes == storage->writes || topology_is_incomplete(storage))
+    if (writes == storage->writes || topology_is_incomplete(storage) ||
+        is_meeting_drives(storage, writes))
         return;
     /* Writes still wait, and may never be rejected. */
     if (writes == STORAGE_WRITES_NO_SPACE &&

@@ -228,9 +228,9 @@ const char *assessment_data_advice(const struct assessment *data)
         break;
     }
     if ((data->shortfalls & SHORTFALL_OFFLINE) != 0)
-        return "bring back or replace the offline drives or hosts (shale admin drives); shale "
-               "admin repair shows the rebuild; without replacements, set a narrower profile or, "
-               "in a cluster, remove the lost hosts (shale admin hosts remove)";
+        return "bring back the offline drives or hosts (shale admin drives); shale admin repair "
+               "shows the rebuild; if they are gone for good, replace them, set a narrower profile "
+               "or, in a cluster, remove the lost hosts (shale admin hosts remove)";
     if ((data->shortfalls & SHORTFALL_MISSING) != 0)
         return "wait for missing shards to be repaired (shale admin repair); free space if their "
                "drives are full";
@@ -256,7 +256,7 @@ const char *assessment_metadata_advice(const struct assessment *metadata)
         break;
     }
     if ((metadata->shortfalls & (SHORTFALL_OFFLINE | SHORTFALL_MISSING)) != 0)
-        return "bring back or replace the offline hosts or drives that hold metadata voters (shale "
+        return "bring back the offline hosts or drives that hold metadata voters (shale "
                "admin hosts, shale admin drives)";
     return "wait for metadata voters to be added or moved; this needs the hosts and drives to be "
            "online and to have free space";

@@ -41,13 +41,13 @@ static void explain_cause(const struct plan_obstacle *obstacle, char *out, size_
                        k, k + m, obstacle->drives);
     else if (obstacle->kind == OBSTACLE_STRANDED)
         (void)snprintf(out, bytes,
-                       "it holds blocks that could not be read; upload again or delete the objects "
-                       "that shale admin unreadable and shale admin affected list, and delete the "
-                       "snapshots that keep them");
+                       "it holds blocks that could not be read; if no drive can come back, upload "
+                       "again or delete the objects that shale admin unreadable and shale admin "
+                       "affected list, and delete the snapshots that keep them");
     else if (obstacle->kind == OBSTACLE_NARROWER)
         (void)snprintf(out, bytes,
                        "its profile needs %u suitable drives, and too few remain; bring back or "
-                       "replace the lost drives, or re-encode to %u+%u with shale admin hosts "
+                       "add drives, or re-encode to %u+%u with shale admin hosts "
                        "remove or shale admin redundancy set %u+%u",
                        obstacle->drives, k, m, k, m);
     else if (obstacle->kind == OBSTACLE_DRIVES)
@@ -75,7 +75,7 @@ void plan_explain(const struct plan_obstacle *obstacle, char out_text[BACKLOG_TE
         return;
     if (obstacle->kind == OBSTACLE_DEGRADED) {
         (void)snprintf(out_text, BACKLOG_TEXT_BYTES, /* it fits */
-                       "cannot balance the drives: some data is degraded; bring back or replace "
+                       "cannot balance the drives: some data is degraded; bring back "
                        "the offline drives (shale admin drives)");
         return;
     }

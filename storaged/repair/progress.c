@@ -34,10 +34,9 @@ static void explain_stall(const struct job_progress *job, char out[BACKLOG_TEXT_
     (void)snprintf(out, BACKLOG_TEXT_BYTES, "cannot move placement group %" PRIu64 ": %s; %s",
                    job->volume, unreadable ? "some blocks are unreadable" : err_text(job->err),
                    unreadable
-                       ? "attach any missing or replaced drives "
-                         "(a replaced host needs a new address), or "
-                         "delete the objects that `shale admin unreadable` lists and the snapshots "
-                         "that keep them"
+                       ? "attach any missing or replaced drives (a replaced host needs a new "
+                         "address); if none is left, delete the objects that `shale admin "
+                         "unreadable` lists and the snapshots that keep them"
                        : "check the log of the host that runs the job"); /* it fits */
 }
 

@@ -4,6 +4,7 @@ import concurrent.futures
 import json
 
 import pytest
+from problems import status
 from server import NotStarted
 from test_clients import Aws, Boto3, S3cmd
 from wire import eventually
@@ -27,6 +28,7 @@ def test_hosts_started_in_any_order_are_one_cluster(new_cluster, noise, order, p
         host.stop()
     cluster.start(order[::-1])
     assert [len(host.client().list_buckets()["Buckets"]) for host in cluster.hosts] == [1, 1, 1]
+    assert [line for host in cluster.hosts for line in host.log().splitlines() if "Z error " in line] == []
 
 
 @pytest.mark.parametrize("roles", [["server"], ["server", "meta", "meta"]], ids="-".join)
@@ -83,6 +85,42 @@ def test_people_use_any_host_and_see_who_is_away(new_cluster, noise, tmp_path):
         assert eventually(lambda host=host: states(host)[0] == away and len(states(host)[1]) == 1, 10), states(host)
 
 
+def test_replacing_a_host_is_advised_only_while_the_others_have_its_data(new_cluster, noise):
+    cluster = new_cluster(3).start()
+    write_and_read_everywhere(cluster, "advice", noise)
+    cluster.wait_until_whole()
+    first, second, third = cluster.hosts
+
+    def advice():
+        problems = json.loads(first.admin("/cluster")[1])["problems"]
+        return [one["remedy"] for one in problems if one["code"] == "host_offline"]
+
+    third.kill9()
+    assert eventually(lambda: ["can also be replaced" in one for one in advice()] == [True], 30), advice()
+    second.kill9()
+    assert eventually(lambda: len(advice()) == 2, 30), advice()
+    assert all("Do not empty it" in one for one in advice())
+    assert "replace" not in status(first).stdout
+
+
+def test_a_stray_drive_is_named_and_does_not_lend_the_host_its_identity(new_cluster):
+    cluster = new_cluster(3).start()
+    host, other, _ = cluster.hosts
+    host.stop()
+    other.stop()
+    own, stray = host.directories, other.directories[0]
+    host.directories = [stray, *own]
+    with pytest.raises(NotStarted, match="belongs to a different cluster or host than"):
+        host.start()
+    (stray / "removed").write_text("")
+    with pytest.raises(NotStarted) as refusal:
+        host.start()
+    advice = [line for line in str(refusal.value).splitlines() if "empty" in line]
+    assert [line.rpartition("directory=")[2] for line in advice] == [str(stray)]
+    host.directories = own
+    host.start()
+
+
 def test_strangers_are_refused_with_the_reason(new_cluster):
     cluster = new_cluster(3).start()
     other = new_cluster(1).start()
@@ -91,7 +129,7 @@ def test_strangers_are_refused_with_the_reason(new_cluster):
     stranger.flags[1] = cluster.list  # its drives hold data of a different cluster
     with pytest.raises(NotStarted):
         stranger.start()
-    assert "hold data of a different cluster" in stranger.log()
+    assert "hold data of a different cluster" in stranger.log() and "empty" not in stranger.log()
     wrong = cluster.hosts[2]
     wrong.stop()
     wrong.environment = {"SHALE_CLUSTER_SECRET": "another-secret-that-is-long-enough-too"}

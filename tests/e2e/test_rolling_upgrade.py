@@ -356,3 +356,15 @@ def test_an_emptied_host_gets_the_seal_key_from_either_release(new_cluster, prev
     assert "sending a key in the legacy format" in rejoin(first, previous)
     switch(first, [])
     assert "legacy format" not in rejoin(second, [])
+
+
+def test_a_rollback_past_a_completed_upgrade_is_refused_as_a_matter_of_versions(new_cluster):
+    cluster = new_cluster(3).start()
+    host = cluster.hosts[2]
+    host.client().create_bucket(Bucket="kept")
+    with pytest.raises(NotStarted) as refusal:
+        switch(host, release(LATEST - 1))
+    assert f"the cluster uses format version {LATEST}" in str(refusal.value)
+    assert "different cluster" not in str(refusal.value) and "empty" not in str(refusal.value)
+    host.wrapper = []
+    host.start().client().put_object(Bucket="kept", Key="key", Body=b"data")

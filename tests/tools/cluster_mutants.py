@@ -491,7 +491,7 @@ MUTANTS = (
            ("sim_register", "1", "2", "every_host")),
     # Broken promises, which the oracle must find by itself.
     Mutant("promise-recovery-fences", "cluster/handshake.c",
-           "if (cluster->admit == NULL || !is_of_this_cluster(cluster, hello))", "if (true)",
+           "if (cluster->admit == NULL)", "if (true)",
            promise("recover", "--hosts", "2")),
     Mutant("promise-superseded-replica-stays-closed", "meta/format/incarnation.c",
            "return last_term < incarnation->lineage[0].term;", "return false;", promise("recover", "--hosts", "2")),

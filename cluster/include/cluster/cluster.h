@@ -25,9 +25,10 @@ enum {
 
 #define CLUSTER_CONFLICT_FILE "history-conflict"
 
-/* What another host of the same cluster says about its metadata and its release. */
+/* What another host says about its metadata and its release. */
 struct cluster_visitor {
-    uint64_t member; /* its node id if it is in the member table, otherwise 0 */
+    bool is_of_cluster; /* otherwise only its release is to be judged */
+    uint64_t member;    /* its node id if it is in the member table, otherwise 0 */
     const char *address;
     struct slice incarnation; /* as in its cluster_options; not validated */
     uint32_t format_version;  /* the latest that its release supports */

@@ -89,8 +89,8 @@ struct storage_options {
     void *context;
 };
 
-/* Whose drives lie in the directories. ERR_NOT_FOUND: nobody's yet; whatever else is wrong
- * storage_open says. */
+/* Whose drives lie in the directories. ERR_NOT_FOUND: nobody's yet. Drives of several hosts or of
+ * a newer format are refused and logged; whatever else is wrong storage_open says. */
 enum err storage_identify(struct io *io, const char *const *directories, uint32_t count,
                           struct storage_identity *out_identity);
 /* Take the directories (storaged/core/roster.h): open the drives of the node, lock and recover

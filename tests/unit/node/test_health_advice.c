@@ -106,12 +106,44 @@ static void unknown_data_is_blamed_on_the_leader_only_while_the_metadata_serves(
                         assessment_data_advice(&degraded));
 }
 
+static void replacement_is_advised_only_if_the_others_have_everything(void **state)
+{
+    (void)state;
+    static const struct {
+        enum faulty_part part;
+        char data, metadata;
+        bool has_recovery_hold, is_advised;
+    } cases[] = {
+        {PART_OFFLINE, 'd', 'd', false, true},
+        {PART_OFFLINE, 'o', 'o', false, true}, /* it has been rebuilt elsewhere */
+        {PART_OFFLINE, '-', 'd', false, true},
+        {PART_OFFLINE, 'l', 'd', false, false},
+        {PART_OFFLINE, 'd', 'l', false, false},
+        {PART_OFFLINE, '?', 'd', false, false},
+        {PART_OFFLINE, 'd', '?', false, false},
+        {PART_OFFLINE, 't', 'd', false, false}, /* the audit has counted on its only copy */
+        {PART_OFFLINE, 'd', 'd', true, false},
+        {PART_SERVING_DRIVE, 'o', 'o', false, true},
+        {PART_SERVING_DRIVE, 'd', 'o', false, false},
+        {PART_SERVING_DRIVE, 'o', 'd', false, false},
+        {PART_SERVING_DRIVE, 't', 'o', false, false},
+        {PART_SERVING_DRIVE, '-', 't', false, false},
+    };
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        struct assessment data = part(cases[i].data), metadata = part(cases[i].metadata);
+        const char *advice =
+            replacement_advice(cases[i].part, &data, &metadata, cases[i].has_recovery_hold);
+        assert_int_equal(strstr(advice, "replaced") != NULL, cases[i].is_advised);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_advice_names_the_part_at_fault),
         cmocka_unit_test(the_whole_is_no_safer_than_any_part),
         cmocka_unit_test(unknown_data_is_blamed_on_the_leader_only_while_the_metadata_serves),
+        cmocka_unit_test(replacement_is_advised_only_if_the_others_have_everything),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

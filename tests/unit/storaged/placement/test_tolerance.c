@@ -158,11 +158,11 @@ static void a_shortfall_names_its_cause_and_the_next_step(void **state)
     } cases[] = {
         {"abcdef", 4, REDUNDANCY_OK, 0, NULL},
         {"abcdeF", 3, REDUNDANCY_OK, 0, NULL},
-        {"abcdeF", 4, REDUNDANCY_BELOW_TARGET, OFFLINE, "bring back or replace"},
+        {"abcdeF", 4, REDUNDANCY_BELOW_TARGET, OFFLINE, "bring back the offline"},
         {"abcdef!", 4, REDUNDANCY_BELOW_TARGET, MISSING, "to be repaired"},
         {"aabbcc", 4, REDUNDANCY_BELOW_TARGET, SHORTFALL_PLACEMENT, "spread over more hosts"},
         {"a", 1, REDUNDANCY_BELOW_TARGET, SHORTFALL_PROFILE, "re-encoded"},
-        {"abC", 2, REDUNDANCY_BELOW_TARGET, OFFLINE | SHORTFALL_PROFILE, "bring back or replace"},
+        {"abC", 2, REDUNDANCY_BELOW_TARGET, OFFLINE | SHORTFALL_PROFILE, "bring back the offline"},
         {"abcd!EF", 4, REDUNDANCY_UNAVAILABLE, OFFLINE | MISSING, "shale admin unreadable"},
     };
     for (unsigned i = 0; i < sizeof cases / sizeof cases[0]; i++) {

@@ -2,8 +2,9 @@
 #include "sim_segment.h"
 
 #include "base/mem.h"
+#include "base/text_list.h"
 #include "segment.h"
-#include "sim_file.h"
+#include "sim_machine.h"
 
 /* The record borrows from `bytes`. */
 static bool read_record(const struct sim_file *file, const struct segment_identity *identity,
@@ -52,4 +53,26 @@ void stored_records_read(const struct sim_file *file, struct stored_record **rec
             .parity_shards = record.parity_shards,
         };
     }
+}
+
+struct segment_space segment_space_of(struct sim_machine *machine, const char *drive)
+{
+    struct segment_space space = {.disk_bytes = machine->sim->options.disk_bytes};
+    AUTO_STRING directory = mem_format("%s/segments", drive);
+    AUTO_VALUE(bytes) names = {.max = 1 << 20};
+    (void)sim_disk_list(machine->disk, directory, &names); /* no directory, no segments */
+    TEXT_LIST_EACH (name, &names) {
+        AUTO_STRING path = mem_format("%s/%s", directory, name);
+        AUTO(sim_node) node = NULL;
+        if (sim_disk_open(machine->disk, path, 0, &node) != OK)
+            continue;
+        const struct sim_file *file = sim_node_file(node);
+        for (uint64_t offset = sim_file_next_data(file, SEGMENT_HEADER_BYTES);
+             offset < sim_file_bytes(file);
+             offset = sim_file_next_data(file, offset + SIM_PAGE_BYTES))
+            space.written_bytes += SIM_PAGE_BYTES;
+        if (sim_file_allocated_bytes(file) > SEGMENT_HEADER_BYTES)
+            space.allocated_bytes += sim_file_allocated_bytes(file) - SEGMENT_HEADER_BYTES;
+    }
+    return space;
 }

@@ -3,6 +3,7 @@
 #include "meta/types.h"
 
 struct sim_file;
+struct sim_machine;
 
 /* A finished record: one-shot, or streamed with its footer. */
 struct stored_record {
@@ -17,3 +18,10 @@ struct stored_record {
 /* Append the file's records to an array that the caller frees with mem_free. */
 void stored_records_read(const struct sim_file *file, struct stored_record **records,
                          uint32_t *count);
+
+/* What the segments of a drive take, without their headers. */
+struct segment_space {
+    uint64_t written_bytes, allocated_bytes;
+    uint64_t disk_bytes; /* the size of the disk */
+};
+struct segment_space segment_space_of(struct sim_machine *machine, const char *drive);

@@ -7,6 +7,7 @@
 #include "cluster/host_list.h"
 #include "meta/recovery.h"
 #include "node/fencing.h"
+#include "sim_ending.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -45,6 +46,8 @@ static void host_fiber(struct io *io, void *argument)
         sim_make_gateway(&options, &list, host->name);
     if (world->configure != NULL)
         world->configure(host, &options);
+    host->directories = options.directories;
+    host->directory_count = options.directory_count;
     (void)io_set_deadline(io, UINT64_MAX);
     while (!host->stopping && !io_canceled(io)) {
         struct node *node = NULL;
@@ -309,6 +312,70 @@ bool has_run_out(void *context)
     const struct countdown *countdown = context;
     return countdown->task->done ||
            sim_event_count(countdown->task->host->world->sim) >= countdown->until_event;
+}
+
+/* --- the ending --- */
+
+static void stop_for_ending(void *context, bool is_clean)
+{
+    struct host *host = context;
+    host->stopping = true;
+    if (is_clean && host->node != NULL)
+        wait_until(host->world, has_ended, host);
+    else
+        cut_power(host);
+}
+
+static void start_for_ending(void *host)
+{
+    start(host);
+}
+
+static struct node *acquire_node(struct io *io, void *context)
+{
+    struct host *host = context;
+    (void)io;
+    host->busy = host->node != NULL;
+    if (host->busy)
+        fiber_group_enter(&host->tasks);
+    return host->node;
+}
+
+static void release_node(struct io *io, void *context)
+{
+    struct host *host = context;
+    fiber_group_leave(io, &host->tasks);
+    host->busy = false;
+}
+
+void world_end(struct world *world, void (*verify)(void *context), void *context)
+{
+    struct ending_host hosts[HOSTS_MAX + GATEWAYS_MAX];
+    struct ending ending = {.sim = world->sim,
+                            .story = world->story,
+                            .seed = world->seed,
+                            .hosts = hosts,
+                            .has_lost_data = world->has_lost_data,
+                            .stop = stop_for_ending,
+                            .start = start_for_ending,
+                            .acquire = acquire_node,
+                            .release = release_node,
+                            .verify = verify,
+                            .context = context};
+    for (uint32_t i = 0; i < world->machine_count + GATEWAYS_MAX; i++) {
+        struct host *host = i < world->machine_count ? &world->hosts[i]
+                                                     : &world->gateways[i - world->machine_count];
+        if (host->running && !host->stopping)
+            hosts[ending.host_count++] =
+                (struct ending_host){.context = host,
+                                     .machine = host->machine,
+                                     .metrics = host->metrics,
+                                     .node = &host->node,
+                                     .directories = host->directories,
+                                     .directory_count = host->directory_count};
+    }
+    CHECK(world, ending.host_count > 0);
+    ending_run(&ending);
 }
 
 /* --- the world --- */

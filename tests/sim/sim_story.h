@@ -25,6 +25,8 @@ struct host {
     bool may_fail;            /* to start; the server then ends */
     struct fiber_group tasks; /* outlast a power cut for a moment */
     unsigned restarts;
+    const char *const *directories; /* of its latest start */
+    uint32_t directory_count;
 };
 
 struct world {
@@ -36,6 +38,7 @@ struct world {
     struct pack_options pack; /* of each later start */
     uint64_t day_ms;          /* likewise, of lifecycle rules; 0: a day */
     bool abandons_seal_key;   /* likewise */
+    bool has_lost_data;       /* as in struct ending */
     struct host hosts[HOSTS_MAX];
     struct host gateways[GATEWAYS_MAX]; /* run only if the story starts them */
     /* Changes the options of a host at each start. May be NULL. */
@@ -79,6 +82,9 @@ int stories_main(int argc, char **argv, const struct story *stories, size_t stor
 void world_init(struct world *world, uint32_t machine_count);
 /* The same, then start the hosts and write what each story begins with. */
 void world_begin(struct world *world, uint32_t machine_count);
+/* The common ending (sim_ending.h), with the hosts and gateways whose servers are running. Repair
+ * the faults and start all members first. `verify` is as in struct ending. */
+void world_end(struct world *world, void (*verify)(void *context), void *context);
 /* Stop the servers and release everything. */
 void world_deinit(struct world *world);
 

@@ -170,6 +170,7 @@ static void require_replica(struct run *run)
 static void delay_log(struct run *run, uint64_t ns)
 {
     require_replica(run);
+    run->sync_ns = ns;
     sim_set_fault(run->sick->machine,
                   &(struct sim_fault){.prefix = run->directory, .sync_latency_ns = ns});
 }
@@ -189,8 +190,9 @@ static void freeze_drive(struct run *run)
     require_replica(run);
     AUTO_STRING drive =
         mem_format("%.*s", 1 + (int)strcspn(run->directory + 1, "/"), run->directory);
+    run->sync_ns = 100 * SECOND_NS;
     sim_set_fault(run->sick->machine,
-                  &(struct sim_fault){.prefix = drive, .sync_latency_ns = 100 * SECOND_NS});
+                  &(struct sim_fault){.prefix = drive, .sync_latency_ns = run->sync_ns});
     snprintf(run->directory, sizeof run->directory, " is hanging");
 }
 

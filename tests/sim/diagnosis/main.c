@@ -20,12 +20,16 @@ static void configure(struct host *host, struct node_options *options)
     options->directory_count = run->drive_counts[host - run->world.hosts];
 }
 
-static void await_health(struct run *run)
+static void start_stopped_hosts(struct run *run)
 {
     for (uint32_t i = 0; i < run->world.host_count; i++) {
         if (!run->world.hosts[i].running)
             start(&run->world.hosts[i]);
     }
+}
+
+static void await_health(struct run *run)
+{
     for (unsigned i = 0; !oracle_all_are_healthy(run, i == RECOVERY_POLLS); i++) {
         CHECK(&run->world, i < RECOVERY_POLLS);
         run_pass_seconds(run, POLL_S);
@@ -146,10 +150,13 @@ static void run_seed(struct seed_options options, uint64_t *totals)
         oracle_expect_avoidance(run);
     log_info("fault: it ends");
     faults_end(run);
+    start_stopped_hosts(run);
     if (is_long && !run->fault->is_lasting)
         await_health(run);
     totals[options.seed % FAULT_COUNT]++;
     totals[FAULT_COUNT] += run->requests;
+    pass_time(&run->world, run->sync_ns);
+    world_end(&run->world, NULL, NULL);
     world_deinit(&run->world);
     mem_free(run);
 }

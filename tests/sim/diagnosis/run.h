@@ -24,6 +24,7 @@ struct run {
     struct host *other; /* if only one link of `sick` is at fault, its other end */
     char directory[64]; /* if one is at fault: what the problem must say of it */
     uint64_t pause_ns;  /* of a slow host, between its short turns */
+    uint64_t sync_ns;   /* of a slow drive; one that has begun outlasts faults_end */
     bool is_named;      /* by every host of the majority */
     char failure[1024]; /* the last log line about a failed request */
 

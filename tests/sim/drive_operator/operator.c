@@ -296,6 +296,11 @@ static void make_and_undo(struct run *run)
     }
 }
 
+static void verify(void *site)
+{
+    CHECK(&((struct site *)site)->world, oracle_check_reads(site) == 0);
+}
+
 static void run_seed(struct seed_options options, uint64_t *totals)
 {
     struct run *run = mem_new(struct run);
@@ -323,9 +328,9 @@ static void run_seed(struct seed_options options, uint64_t *totals)
         reattach_temporary_drives(run);
     CHECK(&site->world, heals(run));
     wait_until(&site->world, is_united, &site->world);
-    CHECK(&site->world, oracle_check_reads(site) == 0);
     CHECK(&site->world, profile_of(run).data_shards >= run->profile.data_shards);
     CHECK(&site->world, profile_of(run).parity_shards >= run->profile.parity_shards);
+    world_end(&site->world, verify, site);
     world_deinit(&site->world);
     mem_free(run);
 }

@@ -20,6 +20,11 @@ static void shuffle_members(struct run *run)
     }
 }
 
+static void verify(void *run)
+{
+    oracle_expect_health(run);
+}
+
 static void run_seed(struct seed_options options, uint64_t *totals)
 {
     if (options.is_verbose)
@@ -43,6 +48,7 @@ static void run_seed(struct seed_options options, uint64_t *totals)
         run->guards_members = false;
         totals[index]++;
     }
+    world_end(&run->world, verify, run);
     run_free(run);
 }
 

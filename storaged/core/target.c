@@ -192,10 +192,13 @@ enum err shard_writer_open(struct io *io, struct storage *storage, struct target
                            const struct shard_options *options, struct shard_writer **out_writer)
 {
     struct shard_writer opened = {.target = target};
+    struct shard_options local = *options;
+    local.space_comes = storage_space_comes;
+    local.storage = storage;
     if (target->drive == NULL)
         opened.peer = peer_writer_new(io, target, options);
     else
-        TRY(shard_open(io, storage_appender(io, storage, target->drive), options, &opened.shard));
+        TRY(shard_open(io, storage_appender(io, storage, target->drive), &local, &opened.shard));
     struct shard_writer *writer = mem_new(struct shard_writer);
     *writer = opened;
     atomic_fetch_add(&target->load, 1);

@@ -45,6 +45,17 @@ static uint64_t bytes_ahead(struct io *io, const struct appender *appender, enum
     return (step < share ? step : share) / RECORD_ALIGN_BYTES * RECORD_ALIGN_BYTES;
 }
 
+enum err appender_allocate(struct io *io, struct appender *appender, struct file *file,
+                           uint64_t offset, uint64_t bytes)
+{
+    enum err err = io_allocate(io, file, offset, bytes);
+    if (err == ERR_IO)
+        drive_fence(appender->drive, "allocation", err);
+    if (err == ERR_NO_SPACE)
+        budget_note_denied(io, appender->drive->health.space);
+    return err == ERR_UNSUPPORTED ? OK : err;
+}
+
 /* Blocks for this append and some more. The file has its length then, so writes to it go on beside
  * each other.
  *
@@ -52,22 +63,20 @@ static uint64_t bytes_ahead(struct io *io, const struct appender *appender, enum
  * share one: a long record gets its own, which also keeps writeback from merging it with its
  * neighbours, and a short one gets its extent from its direct write. */
 static enum err allocate_ahead(struct io *io, struct appender *appender, enum append_mode mode,
-                               uint64_t end)
+                               uint64_t offset, uint64_t end)
 {
     const struct drive *drive = appender->drive;
     uint64_t from = appender->open[mode].allocated_end;
+    from = from > offset ? from : offset; /* a sparse extent lies between them */
     bool exact = atomic_load(&drive->health.space->frees_whole_extents);
     if (end <= from || (exact && mode == APPEND_SHORT))
         return OK;
     uint64_t to = from + bytes_ahead(io, appender, mode);
     to = to < drive->segment_bytes ? to : drive->segment_bytes;
     to = to > end && !exact ? to : end;
-    enum err err = io_allocate(io, appender->open[mode].file, from, to - from);
-    if (err == OK || err == ERR_UNSUPPORTED)
-        appender->open[mode].allocated_end = to;
-    else if (err == ERR_IO)
-        drive_fence(appender->drive, "allocation", err);
-    return err == ERR_UNSUPPORTED ? OK : err;
+    TRY(appender_allocate(io, appender, appender->open[mode].file, from, to - from));
+    appender->open[mode].allocated_end = to;
+    return OK;
 }
 
 /* --- open segments --- */
@@ -99,7 +108,7 @@ static enum err rotate(struct io *io, struct appender *appender, enum append_mod
 
 /* With the rotate mutex held. */
 static enum err reserve_slowly(struct io *io, struct appender *appender, enum append_mode mode,
-                               uint64_t bytes, struct reservation *out)
+                               uint64_t bytes, bool is_sparse, struct reservation *out)
 {
     for (;;) {
         struct segment_file *segment = appender->open[mode].segment;
@@ -112,7 +121,8 @@ static enum err reserve_slowly(struct io *io, struct appender *appender, enum ap
         TRY(rotate(io, appender, mode));
     }
     drive_segment_use(appender->drive, out->segment);
-    enum err err = allocate_ahead(io, appender, mode, out->offset + bytes);
+    enum err err =
+        is_sparse ? OK : allocate_ahead(io, appender, mode, out->offset, out->offset + bytes);
     if (err != OK) {
         drive_extent_abandon(appender->drive, out->segment, out->offset, false);
         drive_segment_release(appender->drive, out->segment);
@@ -121,12 +131,12 @@ static enum err reserve_slowly(struct io *io, struct appender *appender, enum ap
 }
 
 enum err appender_reserve(struct io *io, struct appender *appender, enum append_mode mode,
-                          uint64_t bytes, struct reservation *out)
+                          uint64_t bytes, bool is_sparse, struct reservation *out)
 {
     if (bytes > appender->drive->segment_bytes - SEGMENT_HEADER_BYTES)
         return FAIL(ERR_LIMIT, "record larger than a segment");
     TRY(fiber_mutex_lock(io, &appender->rotate));
-    enum err err = reserve_slowly(io, appender, mode, bytes, out);
+    enum err err = reserve_slowly(io, appender, mode, bytes, is_sparse, out);
     fiber_mutex_unlock(io, &appender->rotate);
     if (err == ERR_NO_SPACE)
         budget_note_denied(io, appender->drive->health.space);

@@ -3,7 +3,7 @@
  * Each reactor has an open segment on a drive for each append mode. A short record is one-shot:
  * header and payload in one write. Of a streamed one the whole extent is reserved first, so that
  * streams do not mix; header, payload and footer are written as bytes arrive and what was not
- * needed at the end is given back.
+ * needed at the end is given back. The extent of a stream of unknown length is sparse.
  *
  * A one-shot O_DIRECT write is durable by itself (RWF_DSYNC): with several in flight the kernel
  * merges the flushes. Every other record is made durable by a sync after its last write, which
@@ -57,6 +57,7 @@ void appender_init(struct appender *appender, struct drive *drive, struct fiber_
 void appender_deinit(struct appender *appender);
 
 struct shard;
+struct storage;
 struct shard_options {
     struct shard_key key;
     uint64_t epoch;
@@ -67,6 +68,9 @@ struct shard_options {
     struct buf_pool *pool; /* for bytes that must be copied */
     bool replaces;         /* a record of this shard that is here already */
     bool uses_reserve;     /* a copy that frees more than it takes */
+    /* Waits a moment if the space that a stream lacks may return; NULL: it is refused at once. */
+    bool (*space_comes)(struct io *io, struct storage *storage, uint64_t since_ns);
+    struct storage *storage;
 };
 /* Begin a record. ERR_NO_SPACE, ERR_FENCED, ERR_BUSY. */
 enum err shard_open(struct io *io, struct appender *appender, const struct shard_options *options,

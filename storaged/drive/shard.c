@@ -22,12 +22,13 @@ enum {
     /* Beyond so many parts everything is copied, in large pieces, so that PARTS_MAX is enough. */
     ZERO_COPY_PARTS_MAX = PARTS_MAX - 3,
 };
+/* Well below the time after which another host gives up on an append. */
+#define SPACE_WAIT_NS_MAX (5 * IO_NS_PER_S)
 
 /* A record being written. Stays on its reactor. */
 struct shard {
     uint32_t references; /* the writer's and one for each write under way */
     struct appender *appender;
-    bool is_capped; /* its maximum was lowered to what the drive has */
     struct shard_options options;
     struct record record;
     uint8_t *hint_memory;
@@ -44,6 +45,7 @@ struct shard {
     uint32_t summed_bytes;    /* of payload; their cell CRCs came with them */
     uint32_t submitted_bytes; /* of payload */
     uint64_t extent_bytes;
+    uint64_t allocated_bytes; /* of the extent, if the stream's length is unknown */
     unsigned writes;
     uint64_t bytes_in_flight; /* of these writes */
     uint64_t bytes_held;      /* of these, in our buffers */
@@ -118,17 +120,6 @@ static enum budget_class class_of(const struct shard_options *options)
                                  : BUDGET_DATA;
 }
 
-/* A shard of unknown length reserves its maximum, which a small drive may never have. There it
- * takes
- * most of what is available, and fails if it outgrows that. */
-static uint32_t affordable_bytes(const struct budget *space, const struct shard_options *options)
-{
-    uint64_t chunks = budget_available_bytes(space, class_of(options)) / 4 * 3 / SHARD_CHUNK_BYTES;
-    uint64_t bytes = (chunks + 1) * SHARD_CHUNK_BYTES;
-    uint32_t bytes_max = options->payload_bytes_max;
-    return bytes_max > space->reserve_bytes && bytes_max > bytes ? (uint32_t)bytes : bytes_max;
-}
-
 enum err shard_open(struct io *io, struct appender *appender, const struct shard_options *options,
                     struct shard **out_shard)
 {
@@ -142,9 +133,6 @@ enum err shard_open(struct io *io, struct appender *appender, const struct shard
     shard->appender = appender;
     shard->options = *options;
     shard->options.hint = NULL;
-    if (options->payload_bytes_expected == 0)
-        shard->options.payload_bytes_max = affordable_bytes(appender->drive->health.space, options);
-    shard->is_capped = shard->options.payload_bytes_max < options->payload_bytes_max;
     shard->record.block = options->key.block;
     shard->record.slot = options->key.slot;
     shard->record.data_shards = options->geometry.data_shards;
@@ -434,10 +422,15 @@ void shard_written(struct io *io, struct write_op *op, enum err err)
     unref(shard);
 }
 
+static bool is_sparse(const struct shard *shard)
+{
+    return shard->streamed && shard->options.payload_bytes_expected == 0;
+}
+
 static enum err reserve(struct io *io, struct shard *shard, enum append_mode mode, uint64_t bytes)
 {
     struct reservation place;
-    TRY(appender_reserve(io, shard->appender, mode, bytes, &place));
+    TRY(appender_reserve(io, shard->appender, mode, bytes, is_sparse(shard), &place));
     shard->place = place;
     shard->reserved = true;
     shard->failed_syncs = shard->appender->failed_syncs;
@@ -450,22 +443,52 @@ static enum err reserve(struct io *io, struct shard *shard, enum append_mode mod
 /* More than a one-shot record takes: reserve for the declared length, or for the largest block. */
 static enum err begin_stream(struct io *io, struct shard *shard)
 {
-    uint32_t bytes = shard->options.payload_bytes_expected;
-    if (bytes == 0) {
-        bytes = shard->options.payload_bytes_max;
-        TRY(budget_take(io, shard->appender->drive->health.space, class_of(&shard->options),
-                        bytes));
-    }
+    uint32_t bytes = declared_bytes(shard);
     shard->streamed = true;
     shard->needs_sync = true;
     return reserve(io, shard, is_uncached(shard) ? APPEND_UNCACHED : APPEND_CACHED,
                    record_total_bytes(RECORD_STREAMED, bytes, &shard->record.hint));
 }
 
+/* A stream that is refused cannot begin again, so it waits here for space that is on its way. */
+static enum err take_space(struct io *io, const struct shard *shard, uint64_t bytes)
+{
+    const struct shard_options *options = &shard->options;
+    uint64_t since_ns = io_now_ns(io);
+    for (;;) {
+        enum err err =
+            budget_take(io, shard->appender->drive->health.space, class_of(options), bytes);
+        if (err == OK || options->space_comes == NULL ||
+            io_now_ns(io) - since_ns > SPACE_WAIT_NS_MAX ||
+            !options->space_comes(io, options->storage, since_ns))
+            return err;
+    }
+}
+
+/* Most streams of unknown length end long before their maximum, so their extent gets its space as
+ * they grow. Doubling keeps the pieces few, and never holds more than the stream has written. */
+static enum err allocate_to(struct io *io, struct shard *shard, uint64_t end, bool is_last)
+{
+    uint64_t from = shard->allocated_bytes;
+    if (!is_sparse(shard) || end <= from)
+        return OK;
+    assert(end <= shard->extent_bytes);
+    uint64_t to = 2 * end < shard->extent_bytes ? 2 * end : shard->extent_bytes;
+    const struct budget *space = shard->appender->drive->health.space;
+    if (is_last || 2 * (to - from) > budget_available_bytes(space, class_of(&shard->options)))
+        to = end;
+    TRY(take_space(io, shard, to - from));
+    TRY(appender_allocate(io, shard->appender, shard->place.file, shard->place.offset + from,
+                          to - from));
+    shard->allocated_bytes = to;
+    return shard->err;
+}
+
 static enum err flush_chunk(struct io *io, struct shard *shard)
 {
     if (!shard->reserved)
         TRY(begin_stream(io, shard));
+    TRY(allocate_to(io, shard, RECORD_HEADER_BYTES + shard->record.payload_bytes, false));
     TRY(submit(io, shard, new_write(shard, declared_bytes(shard), 0)));
     while (shard->err == OK &&
            (shard->bytes_held >= CHUNKS_HELD_MAX * chunk_bytes(shard) ||
@@ -480,8 +503,7 @@ enum err shard_append(struct io *io, struct shard *shard, struct buf *buf, size_
     assert(!shard->finished);
     TRY(shard->err);
     if (bytes > declared_bytes(shard) - shard->record.payload_bytes)
-        return FAIL(shard->is_capped ? ERR_NO_SPACE : ERR_LIMIT,
-                    "payload exceeds the declared size");
+        return FAIL(ERR_LIMIT, "payload exceeds the declared size");
     while (bytes > 0) {
         /* A full first chunk may be all there is: only more bytes make it a stream. */
         if (shard->parts_bytes == chunk_bytes(shard))
@@ -558,6 +580,7 @@ static enum err finish_record(struct io *io, struct shard *shard)
         TRY(reserve(io, shard,
                     total <= DIRECT_BYTES_MAX && !is_repair(shard) ? APPEND_SHORT : APPEND_CACHED,
                     total));
+    TRY(allocate_to(io, shard, total, true));
     record->kind = shard->streamed ? RECORD_STREAMED : RECORD_ONE_SHOT;
     drive_extent_trim(shard->appender->drive, shard->place.segment, shard->place.offset, total);
     shard->extent_bytes = total;

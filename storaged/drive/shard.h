@@ -8,9 +8,13 @@ struct reservation {
     uint64_t offset;
     uint64_t durable_offset;
 };
-/* Room for a record of `bytes`; begins a new segment when needed. */
+/* Room for a record of `bytes`; begins a new segment when needed.
+ * is_sparse  the extent gets no blocks yet; its writer calls appender_allocate as it goes. */
 enum err appender_reserve(struct io *io, struct appender *appender, enum append_mode mode,
-                          uint64_t bytes, struct reservation *out);
+                          uint64_t bytes, bool is_sparse, struct reservation *out);
+/* Blocks for a part of a reserved extent, where the file system can allocate them in advance. */
+enum err appender_allocate(struct io *io, struct appender *appender, struct file *file,
+                           uint64_t offset, uint64_t bytes);
 
 /* One piece of a record on its way to the drive. */
 struct write_op {

@@ -1,15 +1,17 @@
 """A file system of 64 MiB is a usable drive, and an empty store is small: docs/internals/drive-space.md."""
 
+import concurrent.futures
 import itertools
 import os
 import random
+import threading
 
 import pytest
 from ledger import Crowd
 from server import run
 from test_durability import cut_and_check
 from test_space import Filler
-from test_unknown_length import stream
+from test_unknown_length import begin, chunk, stream, stream_until_refused
 from wire import Connection, allocated_bytes, eventually, request
 
 MIB = 1 << 20
@@ -74,6 +76,40 @@ def test_a_stream_of_unknown_length_fits(small):
     assert stream(server, "bucket", "key", body).status == 200
     server.kill9()
     assert request(server.start(), "GET", "bucket", "key").body == body
+
+
+def test_streams_wait_for_the_space_of_those_that_they_replaced(small):
+    _, server = small
+    body = os.urandom(3 * MIB)
+    assert [stream(server, "bucket", "key", body).status for _ in range(30)] == [200] * 30
+    assert request(server, "GET", "bucket", "key").body == body
+
+
+def test_open_streams_take_space_in_proportion_to_their_bytes(small):
+    _, server = small
+    half, count = os.urandom(2 * MIB), 6
+    all_are_open = threading.Barrier(count)
+
+    def upload(number):
+        with Connection(server) as connection:
+            begin(connection, "bucket", str(number))
+            connection.send(chunk(half))
+            all_are_open.wait(60)
+            connection.send(chunk(half) + chunk(b""))
+            return connection.read_answer("PUT").status
+
+    with concurrent.futures.ThreadPoolExecutor(count) as pool:
+        assert list(pool.map(upload, range(count))) == [200] * count
+    server.kill9()
+    server.start()
+    assert all(request(server, "GET", "bucket", str(number)).body == 2 * half for number in range(count))
+
+
+@pytest.mark.full
+def test_a_stream_that_outgrows_the_drive_is_refused_and_leaves_nothing(small):
+    _, server = small
+    assert stream_until_refused(server, "bucket", 128)[0].status == 507
+    assert eventually(lambda: stream(server, "bucket", "key", bytes(32 * MIB)).status == 200, 30)
 
 
 @pytest.mark.full

@@ -136,14 +136,14 @@ def test_concurrent_streams_give_back_the_space_that_they_reserved(new_server, n
         with Connection(server) as connection:
             begin(connection, "bucket", f"k{number}")
             connection.send(chunk(noise[: 3 * MIB]))
-            assert eventually(lambda: segment_bytes(server) >= 8 * 64 * MIB)
+            assert eventually(lambda: segment_bytes(server) >= 8 * 2 * MIB)
             together.wait(30)
             connection.send(chunk(b""))
             return connection.read_answer("PUT").status
 
     with concurrent.futures.ThreadPoolExecutor(8) as pool:
         assert list(pool.map(upload, range(8))) == [200] * 8
-    assert eventually(lambda: segment_bytes(server) < 200 * MIB, 60), segment_bytes(server)  # with preallocation
+    assert eventually(lambda: segment_bytes(server) < 8 * 4 * MIB + 8 * MIB, 60), segment_bytes(server)
     server.kill9()
     server.start()
     for number in range(8):

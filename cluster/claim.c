@@ -1,6 +1,8 @@
 /* Before a starting host writes anything, it asks every address that it knows whether its node id
  * or seat is in use, outdated or removed (I430). An objection stops it. Silence does not, so that
- * hosts can move, and can start after a power failure. */
+ * hosts can move, and can start after a power failure.
+ *
+ * A running host asks in the same way before it takes its seat back from a replacement (I138). */
 #include "base/log.h"
 #include "base/mem.h"
 #include "cluster_core.h"
@@ -13,6 +15,7 @@ enum {
     QUORUM_POLL_MS = 1000,
     QUORUM_POLLS_MIN = 5, /* in a row: a leader notices within that time that it has no majority */
     QUORUM_POLLS_MAX = 20,
+    RETURN_POLLS_MAX = 3,                      /* a single probe may time out */
     WITNESSES_MAX = 3 * CLUSTER_HOSTS_MAX + 1, /* listed, stored, endpoints, and its own */
 };
 #define CLAIM_NS ((INQUIRY_ROUNDS_MAX + 1) * PROBE_NS)
@@ -29,6 +32,12 @@ struct verdict {
     uint64_t starts, life;              /* the last start known of this node id; zeros: none */
     char rival[HOST_ADDRESS_BYTES_MAX]; /* of the running incumbent; empty: there is none */
     bool has_quorum;
+};
+
+enum return_ruling {
+    RETURN_NEEDLESS, /* no other member has the claimant's address */
+    RETURN_ADMITTED,
+    RETURN_DENIED,
 };
 
 static void walk_claim(struct codec *codec, struct claim *claim)
@@ -51,16 +60,52 @@ static void walk_verdict(struct codec *codec, struct verdict *verdict)
 
 /* --- the witness --- */
 
-enum err cluster_judge_claim(struct io *io, struct cluster *cluster, struct slice request,
-                             struct bytes *out_response)
+static enum err read_claim(const struct cluster *cluster, struct slice request, struct claim *claim)
+{
+    struct codec codec = codec_reader(request);
+    walk_claim(&codec, claim);
+    TRY(codec_finish(&codec, "claim"));
+    bool is_ours = memcmp(claim->cluster_id, cluster->hello.cluster_id, CLUSTER_ID_BYTES) == 0;
+    return is_ours ? OK : ERR_MISMATCH;
+}
+
+static bool wants_place_of_another(struct cluster *cluster, const struct claim *claim)
+{
+    return members_find(&cluster->members, claim->node_id) == NULL &&
+           members_find_address(&cluster->members, claim->address) != NULL;
+}
+
+enum err cluster_judge_return(struct io *io, struct cluster *cluster,
+                              const struct rpc_arrival *arrival, struct bytes *out_response)
+{
+    struct claim claim = {0};
+    TRY(read_claim(cluster, arrival->head, &claim));
+    enum return_ruling ruling = RETURN_NEEDLESS;
+    if (wants_place_of_another(cluster, &claim)) {
+        struct probe probe;
+        bool is_reached =
+            probe_open(io, cluster, claim.address, &probe) == OK && probe.hello.life == claim.life;
+        probe_close(io, cluster, &probe);
+        ruling =
+            cluster_admits_return(cluster, claim.node_id, claim.life, claim.address, is_reached)
+                ? RETURN_ADMITTED
+                : RETURN_DENIED;
+    }
+    if (ruling == RETURN_DENIED) /* this host may have joined after the replacement */
+        sightings_note_replaced(io, cluster, claim.node_id, claim.address, arrival->peer->address);
+    encode_u8(out_response, ruling);
+    return OK;
+}
+
+enum err cluster_judge_claim(struct io *io, struct cluster *cluster,
+                             const struct rpc_arrival *arrival, struct bytes *out_response)
 {
     struct claim claim = {0};
     struct verdict verdict = {0};
-    struct codec codec = codec_reader(request);
-    walk_claim(&codec, &claim);
-    TRY(codec_finish(&codec, "claim"));
-    if (memcmp(claim.cluster_id, cluster->hello.cluster_id, CLUSTER_ID_BYTES) != 0)
-        return ERR_MISMATCH;
+    TRY(read_claim(cluster, arrival->head, &claim));
+    if (wants_place_of_another(cluster, &claim) &&
+        members_find(&cluster->replaced, claim.node_id) != NULL)
+        sightings_note_replaced(io, cluster, claim.node_id, claim.address, arrival->peer->address);
     const struct member *known = cluster_last_start(cluster, claim.node_id);
     if (known != NULL)
         verdict = (struct verdict){.starts = known->starts, .life = known->life};
@@ -76,7 +121,7 @@ enum err cluster_judge_claim(struct io *io, struct cluster *cluster, struct slic
     if (claim.stays_out && verdict.rival[0] == '\0')
         cluster->withdrawn_life = verdict.life;
     verdict.has_quorum = cluster->has_quorum != NULL && cluster->has_quorum(cluster->context);
-    codec = codec_writer(out_response);
+    struct codec codec = codec_writer(out_response);
     walk_verdict(&codec, &verdict);
     return OK;
 }
@@ -95,22 +140,44 @@ struct poll {
     uint64_t missed_start; /* the latest that the drives do not know of; 0: none */
     const char *objector;  /* has recorded it */
     bool has_quorum;       /* according to any witness */
+    bool may_return;       /* likewise */
+    const char *denier;    /* of its return; NULL: none */
     uint32_t count;
     struct witness witnesses[WITNESSES_MAX];
 };
 
+static enum err send_claim(struct io *io, struct poll *poll, struct rpc_peer *peer, uint16_t kind,
+                           struct rpc_answer *out_answer)
+{
+    AUTO_VALUE(bytes) head = {.max = RPC_HEAD_BYTES_MAX};
+    struct codec codec = codec_writer(&head);
+    walk_claim(&codec, &poll->claim);
+    struct rpc_request request = {.kind = kind, .head = bytes_slice(&head)};
+    return WITH_DETACHED_TIMEOUT(io, CLAIM_NS, rpc_call(io, peer, &request, out_answer));
+}
+
+static void ask_ruling(struct io *io, const struct witness *witness, struct rpc_peer *peer)
+{
+    struct poll *poll = witness->poll;
+    AUTO_VALUE(rpc_answer) answer = {0};
+    enum err err = send_claim(io, poll, peer, KIND_RETURN, &answer);
+    uint8_t ruling = err == OK && answer.head.bytes == 1 ? answer.head.data[0] : RETURN_NEEDLESS;
+    /* An earlier release checks only that the replacement does not run. */
+    poll->may_return |=
+        ruling == RETURN_ADMITTED || (err == ERR_UNSUPPORTED && poll->rival[0] == '\0');
+    bool is_replacement = strcmp(witness->address, poll->claim.address) == 0;
+    if (ruling == RETURN_DENIED && (poll->denier == NULL || !is_replacement)) /* for the message */
+        poll->denier = witness->address;
+}
+
 static void ask_verdict(struct io *io, const struct witness *witness, struct rpc_peer *peer)
 {
     struct poll *poll = witness->poll;
-    AUTO_VALUE(bytes) head = {.max = RPC_HEAD_BYTES_MAX};
     AUTO_VALUE(rpc_answer) answer = {0};
     struct verdict verdict = {0};
-    struct codec codec = codec_writer(&head);
-    walk_claim(&codec, &poll->claim);
-    struct rpc_request request = {.kind = KIND_CLAIM, .head = bytes_slice(&head)};
-    if (WITH_DETACHED_TIMEOUT(io, CLAIM_NS, rpc_call(io, peer, &request, &answer)) != OK)
+    if (send_claim(io, poll, peer, KIND_CLAIM, &answer) != OK)
         return; /* as from a release before format version 13 */
-    codec = codec_reader(bytes_slice(&answer.head));
+    struct codec codec = codec_reader(bytes_slice(&answer.head));
     walk_verdict(&codec, &verdict);
     if (codec_finish(&codec, "verdict on a claim") != OK)
         return;
@@ -139,6 +206,8 @@ static void ask_fiber(struct io *io, void *argument)
         if (poll->claim.node_id != 0 && probe.hello.node_id == poll->claim.node_id)
             memcpy(poll->rival, witness->address, sizeof poll->rival);
         ask_verdict(io, witness, probe.peer);
+        if (cluster->was_member || cluster->has_met)
+            ask_ruling(io, witness, probe.peer);
         cluster_ask_if_removed(io, cluster, probe.peer);
     }
     probe_close(io, cluster, &probe);
@@ -178,10 +247,29 @@ static enum err ask_witnesses(struct io *io, struct poll *poll)
     return io_canceled(io) ? ERR_CANCELED : err;
 }
 
+static enum err ask_until_admitted(struct io *io, struct poll *poll)
+{
+    TRY(ask_witnesses(io, poll));
+    for (uint32_t i = 1; i < RETURN_POLLS_MAX && poll->denier != NULL && poll->rival[0] == '\0';
+         i++) {
+        poll->denier = NULL;
+        TRY(io_sleep_ms(io, QUORUM_POLL_MS));
+        TRY(ask_witnesses(io, poll));
+    }
+    return OK;
+}
+
 static enum err check_objections(const struct poll *poll)
 {
     if (poll->cluster->was_removed)
         return ERR_FENCED;
+    if (poll->denier != NULL) {
+        log_error("cluster: cannot join: this host was replaced, and %s does not find it at %s; "
+                  "keep it stopped. To undo that, stop the replacement and give this machine "
+                  "the name. To run both, start this one at a new address",
+                  poll->denier, poll->claim.address);
+        return ERR_MISMATCH;
+    }
     if (poll->rival[0] != '\0') {
         log_error("cluster: cannot join: this host is already running at %s; stop that server "
                   "first if this one is to take its place. Copies for a restore drill need "
@@ -244,7 +332,7 @@ static enum err conclude(struct io *io, struct poll *poll)
     return OK;
 }
 
-enum err cluster_claim(struct io *io, struct cluster *cluster, uint64_t node_id)
+static struct poll *poll_new(struct cluster *cluster, uint64_t node_id)
 {
     struct poll *poll = mem_new(struct poll);
     poll->cluster = cluster;
@@ -255,9 +343,41 @@ enum err cluster_claim(struct io *io, struct cluster *cluster, uint64_t node_id)
     memcpy(poll->claim.cluster_id,
            node_id != 0 ? cluster->hello.cluster_id : cluster_id_of(cluster), CLUSTER_ID_BYTES);
     memcpy(poll->claim.address, cluster->list.own_address, sizeof poll->claim.address);
-    enum err err = ask_witnesses(io, poll);
+    return poll;
+}
+
+enum err cluster_claim(struct io *io, struct cluster *cluster, uint64_t node_id)
+{
+    struct poll *poll = poll_new(cluster, node_id);
+    enum err err = ask_until_admitted(io, poll);
     if (err == OK)
         err = conclude(io, poll);
     mem_free(poll);
     return err;
+}
+
+/* A restart ends in a refusal, so that no member that has missed the replacement keeps this host.
+ * At an IP address it would pass for the operator's wish, so there the process stays. */
+static void give_up_seat(struct cluster *cluster)
+{
+    cluster->has_lost_seat = true;
+    if (host_address_is_number(cluster->list.own_address))
+        log_error("cluster: this host was replaced while it was running, and stays out; turn this "
+                  "machine off. To undo that, stop the replacement and restart this server");
+    else
+        cluster->is_displaced = true;
+}
+
+void cluster_contest_seat(struct io *io, struct cluster *cluster)
+{
+    if (!cluster->is_seat_contested || cluster->has_lost_seat)
+        return;
+    struct poll *poll = poll_new(cluster, cluster->hello.node_id);
+    enum err err = ask_until_admitted(io, poll);
+    if (err == OK && poll->denier != NULL)
+        give_up_seat(cluster);
+    else if (err == OK && poll->may_return)
+        cluster_take_seat_back(io, cluster);
+    cluster->is_seat_contested = false; /* without a ruling, the next table raises it again */
+    mem_free(poll);
 }

@@ -54,29 +54,36 @@ struct question {
     struct cluster *cluster;
     const struct rpc_arrival *arrival;
     struct rpc_answer *answer;
+    cluster_respond_fn *respond;
     enum err result;
 };
 
-static enum err bring_home(struct io *io, void *context, const struct rpc_arrival *arrival,
-                           struct rpc_answer *answer, fiber_fn *fn)
+static void respond_at_home(struct io *io, void *argument)
 {
-    struct question question = {.cluster = context, .arrival = arrival, .answer = answer};
-    io_call(io, question.cluster->home, fn, &question);
+    struct question *question = argument;
+    question->result =
+        question->respond(io, question->cluster, question->arrival, &question->answer->head);
+}
+
+static enum err bring_home(struct io *io, void *context, const struct rpc_arrival *arrival,
+                           struct rpc_answer *answer, cluster_respond_fn *respond)
+{
+    struct question question = {
+        .cluster = context, .arrival = arrival, .answer = answer, .respond = respond};
+    io_call(io, question.cluster->home, respond_at_home, &question);
     return question.result;
 }
 
-static void say_founding(struct io *io, void *argument)
+static enum err say_founding(struct io *io, struct cluster *cluster,
+                             const struct rpc_arrival *arrival, struct bytes *out_response)
 {
-    struct question *question = argument;
-    struct slice head = question->arrival->head;
     (void)io; /* it is the home */
-    if (head.bytes != 1) {
-        question->result = FAIL(ERR_INVALID, "malformed request bytes=%zu", head.bytes);
-        return;
-    }
-    struct founding_word word = founding_answer(&question->cluster->founding, head.data[0] != 0);
-    struct codec codec = codec_writer(&question->answer->head);
+    if (arrival->head.bytes != 1)
+        return FAIL(ERR_INVALID, "malformed request bytes=%zu", arrival->head.bytes);
+    struct founding_word word = founding_answer(&cluster->founding, arrival->head.data[0] != 0);
+    struct codec codec = codec_writer(out_response);
     founding_word_walk(&codec, &word);
+    return OK;
 }
 
 static enum err handle_founding(struct io *io, void *context, const struct rpc_arrival *arrival,
@@ -91,13 +98,13 @@ static void write_members(struct cluster *cluster, struct bytes *out)
     members_walk(&codec, &cluster->members);
 }
 
-static void say_members(struct io *io, void *argument)
+static enum err say_members(struct io *io, struct cluster *cluster,
+                            const struct rpc_arrival *arrival, struct bytes *out_response)
 {
-    struct question *question = argument;
-    question->result = cluster_take_members(io, question->cluster, question->arrival->head,
-                                            question->arrival->peer->id);
-    if (question->result == OK)
-        write_members(question->cluster, &question->answer->head);
+    TRY(cluster_take_members(io, cluster, arrival->head, arrival->peer->id,
+                             arrival->peer->address));
+    write_members(cluster, out_response);
+    return OK;
 }
 
 static enum err handle_members(struct io *io, void *context, const struct rpc_arrival *arrival,
@@ -109,29 +116,34 @@ static enum err handle_members(struct io *io, void *context, const struct rpc_ar
     return bring_home(io, context, arrival, answer, say_members);
 }
 
-static void say_verdict(struct io *io, void *argument)
-{
-    struct question *question = argument;
-    question->result = cluster_judge_claim(io, question->cluster, question->arrival->head,
-                                           &question->answer->head);
-}
-
 static enum err handle_claim(struct io *io, void *context, const struct rpc_arrival *arrival,
                              struct rpc_answer *answer)
 {
-    return bring_home(io, context, arrival, answer, say_verdict);
+    return bring_home(io, context, arrival, answer, cluster_judge_claim);
+}
+
+static enum err handle_return(struct io *io, void *context, const struct rpc_arrival *arrival,
+                              struct rpc_answer *answer)
+{
+    return bring_home(io, context, arrival, answer, cluster_judge_return);
+}
+
+static enum err handle_failed_start(struct io *io, void *context, const struct rpc_arrival *arrival,
+                                    struct rpc_answer *answer)
+{
+    return bring_home(io, context, arrival, answer, sightings_take_report);
 }
 
 /* --- removed hosts --- */
 
-static void say_removed(struct io *io, void *argument)
+static enum err say_removed(struct io *io, struct cluster *cluster,
+                            const struct rpc_arrival *arrival, struct bytes *out_response)
 {
-    struct question *question = argument;
-    struct decoder decoder = decoder_of(question->arrival->head);
+    struct decoder decoder = decoder_of(arrival->head);
     uint64_t node_id = decode_u64(&decoder);
     (void)io; /* it is the home */
-    question->result = decode_finish(&decoder, "node id");
-    encode_u8(&question->answer->head, tombstones_have_id(&question->cluster->tombstones, node_id));
+    encode_u8(out_response, tombstones_have_id(&cluster->tombstones, node_id));
+    return decode_finish(&decoder, "node id");
 }
 
 static enum err handle_removed(struct io *io, void *context, const struct rpc_arrival *arrival,
@@ -379,8 +391,8 @@ static enum err exchange_with(struct io *io, struct cluster *cluster, struct rpc
     /* A copy that kept trying would be admitted as soon as its original restarts. */
     cluster->is_displaced |= err == ERR_CLOSED && cluster_is_refused_as_copy(cluster, peer);
     TRY(err);
-    TRY(cluster_take_members(io, cluster, bytes_slice(&answer.head),
-                             id_of_peer(io, cluster, peer)));
+    TRY(cluster_take_members(io, cluster, bytes_slice(&answer.head), id_of_peer(io, cluster, peer),
+                             NULL));
     if (seat == 0 || has_seat(bytes_slice(&answer.head), seat))
         return OK;
     /* A tombstone covers the seat: that of this host, or of its replacement. */
@@ -468,6 +480,7 @@ static enum err exchange_step(struct io *io, struct task *task)
     start_count_step(io, cluster);
     follow_table(io, cluster);
     exchange_with_all(io, cluster);
+    cluster_contest_seat(io, cluster);
     task->pause_ms = cluster->table_changed ? 0 : EXCHANGE_MS;
     if (!cluster->table_changed) {
         cluster->refreshes_done = asked;
@@ -742,6 +755,8 @@ static enum err start(struct io *io, struct cluster *cluster, const struct clust
     rpc_handle(cluster->rpc, KIND_MEMBERS, handle_members, cluster);
     rpc_handle(cluster->rpc, KIND_REMOVED, handle_removed, cluster);
     rpc_handle(cluster->rpc, KIND_CLAIM, handle_claim, cluster);
+    rpc_handle(cluster->rpc, KIND_RETURN, handle_return, cluster);
+    rpc_handle(cluster->rpc, KIND_FAILED_START, handle_failed_start, cluster);
     make_seeds(io, cluster);
     cluster->said_ns = io_now_ns(io);
     return OK;
@@ -830,6 +845,7 @@ void cluster_free(struct io *io, struct cluster *cluster)
     if (cluster->probe_rpc != NULL)
         rpc_free(io, cluster->probe_rpc);
     bytes_deinit(&cluster->saved_endpoints);
+    sightings_free(cluster);
     buf_pool_free(cluster->pool);
     OPENSSL_secure_clear_free(cluster->secrets, sizeof *cluster->secrets);
     mem_free(cluster);

@@ -6,10 +6,12 @@
 #include "runtime/sync.h"
 
 enum {
-    KIND_FOUNDING = 1,    /* claims u8 -> struct founding_word */
-    KIND_MEMBERS = 2,     /* struct members -> struct members */
-    KIND_REMOVED = 0x0f0, /* node id u64 -> that host was removed u8 */
-    KIND_CLAIM = 0x0f1,   /* struct claim -> struct verdict */
+    KIND_FOUNDING = 1,         /* claims u8 -> struct founding_word */
+    KIND_MEMBERS = 2,          /* struct members -> struct members */
+    KIND_REMOVED = 0x0f0,      /* node id u64 -> that host was removed u8 */
+    KIND_CLAIM = 0x0f1,        /* struct claim -> struct verdict */
+    KIND_RETURN = 0x0f2,       /* struct claim -> enum return_ruling u8 */
+    KIND_FAILED_START = 0x0f3, /* struct report -> struct members */
 };
 
 /* In memory that core dumps leave out. */
@@ -60,8 +62,11 @@ struct cluster {
     bool is_entry_pending; /* its own entry is in the table, but not yet durable */
     bool was_removed;
     bool is_displaced;
-    bool has_left_seat;  /* since this start */
-    bool has_taken_seat; /* from another host, likewise */
+    bool has_left_seat;     /* since this start */
+    bool has_taken_seat;    /* from another host, likewise */
+    bool is_seat_contested; /* a table has shown `rival`; see cluster_contest_seat */
+    bool has_lost_seat;     /* this process can never have it back */
+    struct member rival;    /* has or had this host's seat, at the same address */
     bool has_reported_copy;
     bool is_gateway;
     struct rpc *rpc;
@@ -72,6 +77,8 @@ struct cluster {
     struct fiber_group searches; /* of the inquiries */
     struct signal inquired;
     bool is_closed; /* no inquiry begins any more */
+    struct sighting *sightings[CLUSTER_HOSTS_MAX];
+    uint32_t sighting_count;
     struct buf_pool *pool;
     struct connections *connections;
     struct seed seeds[CLUSTER_HOSTS_MAX]; /* the others of the list */
@@ -119,9 +126,20 @@ void start_count_finish(struct io *io, struct cluster *cluster);
 
 /* --- claim.c --- */
 
-/* Respond to KIND_CLAIM. */
-enum err cluster_judge_claim(struct io *io, struct cluster *cluster, struct slice request,
-                             struct bytes *out_response);
+/* Responds to a request, on the home reactor. */
+typedef enum err cluster_respond_fn(struct io *io, struct cluster *cluster,
+                                    const struct rpc_arrival *arrival, struct bytes *out_response);
+cluster_respond_fn cluster_judge_claim, cluster_judge_return;
+/* If the seat is contested, ask the members, and then take it back or give way. Takes seconds. */
+void cluster_contest_seat(struct io *io, struct cluster *cluster);
+
+/* --- sightings.c --- */
+
+cluster_respond_fn sightings_take_report;
+/* A replaced host at the IP address `source` has asked for the place of the member at `address`. */
+void sightings_note_replaced(struct io *io, struct cluster *cluster, uint64_t node_id,
+                             const char *address, const char *source);
+void sightings_free(struct cluster *cluster);
 
 /* --- handshake.c --- */
 
@@ -140,6 +158,13 @@ const struct member *cluster_last_start(struct cluster *cluster, uint64_t node_i
 enum err cluster_put_member(struct cluster *cluster, const struct member *member);
 /* Continue as an additional host. `own` is this host's entry in the table. */
 void cluster_leave_seat(struct cluster *cluster, struct member *own);
-/* Merge the encoded table of `sender`. ERR_BUSY: the sender's own entry has to wait. */
+/* Whether a replaced host may have its place back, once its replacement is absent (I138).
+ * is_reached  this host has found the process `life` at `address`. */
+bool cluster_admits_return(struct cluster *cluster, uint64_t node_id, uint64_t life,
+                           const char *address, bool is_reached);
+/* Become the successor of `cluster->rival`, unless this host is that already. */
+void cluster_take_seat_back(struct io *io, struct cluster *cluster);
+/* Merge the encoded table of `sender`. ERR_BUSY: the sender's own entry has to wait.
+ * source  the IP address from which it has called; NULL: this host has called it. */
 enum err cluster_take_members(struct io *io, struct cluster *cluster, struct slice text,
-                              uint64_t sender);
+                              uint64_t sender, const char *source);

@@ -13,7 +13,7 @@ struct search {
     struct inquiry *inquiry;
     struct member incumbent;
     char endpoint[HOST_ADDRESS_BYTES_MAX];
-    bool has_timed_out, has_found_claimant;
+    bool has_timed_out;
 };
 
 bool incumbent_is_connected(struct io *io, const struct cluster *cluster,
@@ -32,7 +32,7 @@ static void search_at(struct io *io, struct search *search, const char *address)
     const struct hello *found = &probe.hello;
     search->has_timed_out |= probe_open(io, search->cluster, address, &probe) == ERR_TIMEOUT;
     if (found->life == search->inquiry->claimant_life)
-        search->has_found_claimant = true;
+        search->inquiry->has_found_claimant = true;
     else if (found->node_id == search->incumbent.node_id &&
              !member_supersedes(&search->incumbent, found->starts, found->life))
         search->inquiry->is_running = true;
@@ -48,7 +48,8 @@ static void endpoint_fiber(struct io *io, void *argument)
 /* A process that has exited closes its connections, so one that has not may only be overloaded. */
 static bool may_be_slow(struct io *io, const struct search *search)
 {
-    return search->has_timed_out && !search->has_found_claimant && !search->inquiry->is_running &&
+    return search->has_timed_out && !search->inquiry->has_found_claimant &&
+           !search->inquiry->is_running &&
            incumbent_is_connected(io, search->cluster, &search->incumbent);
 }
 
@@ -122,9 +123,10 @@ enum err incumbent_await(struct io *io, struct cluster *cluster, const struct me
     }
 }
 
-bool incumbent_is_absent(struct io *io, struct cluster *cluster, const struct member *incumbent,
-                         uint64_t claimant_life)
+const struct inquiry *incumbent_find_absence(struct io *io, struct cluster *cluster,
+                                             const struct member *incumbent, uint64_t claimant_life)
 {
     const struct inquiry *inquiry = find_inquiry(io, cluster, incumbent->life, claimant_life);
-    return inquiry != NULL && inquiry->expires_ns != UINT64_MAX && !inquiry->is_running;
+    bool has_ended = inquiry != NULL && inquiry->expires_ns != UINT64_MAX;
+    return has_ended && !inquiry->is_running ? inquiry : NULL;
 }

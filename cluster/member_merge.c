@@ -46,28 +46,64 @@ enum err cluster_put_member(struct cluster *cluster, const struct member *member
     return OK;
 }
 
-/* A host never drops itself from its table. False: `other` replaced it, and stays out (I138). */
-static bool make_room_for(struct io *io, struct cluster *cluster, const struct member *other)
+/* Whether the host has taken its seat back. A replacement has counted one change from the start. */
+static bool has_returned(const struct member *member)
+{
+    return member->changes > (member->seat != member->node_id);
+}
+
+/* The operator shows which machine is meant by giving it the name. An IP address shows nothing,
+ * since the old machine keeps it, so there it takes a new start. */
+bool cluster_admits_return(struct cluster *cluster, uint64_t node_id, uint64_t life,
+                           const char *address, bool is_reached)
+{
+    const struct member *replaced = members_find(&cluster->replaced, node_id);
+    return host_address_is_number(address) ? replaced == NULL || replaced->life != life
+                                           : is_reached;
+}
+
+void cluster_take_seat_back(struct io *io, struct cluster *cluster)
 {
     struct member *own = members_find(&cluster->members, cluster->hello.node_id);
-    if (own == NULL || other->seat != own->seat || member_precedes(other, own))
+    if (own->seat != cluster->rival.seat || member_precedes(&cluster->rival, own))
+        return;
+    log_warn("cluster: this host was replaced while it was away; taking its place back. Keep the "
+             "replacement stopped, and its drives until the cluster is fully redundant");
+    members_remember(&cluster->replaced, &cluster->rival);
+    member_take_seat_back(own, &cluster->rival, io_wall_ms(io));
+    cluster->has_taken_seat = true;
+    cluster->table_changed = true;
+}
+
+static void note_rival(struct cluster *cluster, const struct member *other)
+{
+    if (!cluster->is_seat_contested || member_precedes(&cluster->rival, other))
+        cluster->rival = *other;
+    cluster->is_seat_contested = true;
+}
+
+/* A host never drops itself from its table. False: `other` has its seat, and stays out (I138). */
+static bool make_room_for(struct cluster *cluster, const struct member *other)
+{
+    struct member *own = members_find(&cluster->members, cluster->hello.node_id);
+    if (own == NULL || other->seat != own->seat)
         return true;
     if (own->life != cluster->hello.life)
         return false; /* this start may yet be refused */
-    if (strcmp(other->address, cluster->list.own_address) != 0) {
+    bool has_same_address = strcmp(other->address, cluster->list.own_address) == 0;
+    if (member_precedes(other, own)) {
+        if (has_same_address && has_returned(own)) /* the sender may have refused that */
+            note_rival(cluster, other);
+        return false;
+    }
+    if (!has_same_address) {
         cluster_leave_seat(cluster, own);
         return true;
     }
-    if (cluster->has_taken_seat) { /* or two running hosts would take turns for ever */
+    if (cluster->has_taken_seat) /* or two running hosts would take turns for ever */
         cluster->is_displaced = true;
-        return false;
-    }
-    log_warn("cluster: this host was replaced while it was away; taking its place back. Keep the "
-             "replacement stopped, and its drives until the cluster is fully redundant");
-    members_remember(&cluster->replaced, other);
-    member_take_seat_back(own, other, io_wall_ms(io));
-    cluster->has_taken_seat = true;
-    cluster->table_changed = true;
+    else
+        note_rival(cluster, other);
     return false;
 }
 
@@ -124,6 +160,28 @@ static void inquire(struct io *io, struct cluster *cluster, const struct members
     }
 }
 
+/* Each member checks a return itself: an earlier release takes its seat back without asking. */
+static bool may_supersede(struct io *io, struct cluster *cluster, const struct member *member,
+                          const struct member *incumbent)
+{
+    const struct inquiry *absence = incumbent_find_absence(io, cluster, incumbent, member->life);
+    bool is_return = incumbent->node_id != member->node_id && has_returned(member) &&
+                     strcmp(incumbent->address, member->address) == 0;
+    return absence != NULL &&
+           (!is_return || cluster_admits_return(cluster, member->node_id, member->life,
+                                                member->address, absence->has_found_claimant));
+}
+
+static void report_if_replaced(struct io *io, struct cluster *cluster, const struct member *sender,
+                               const char *source)
+{
+    const struct member *holder = members_find_seat(&cluster->members, sender->seat);
+    if (holder != NULL && holder->node_id != sender->node_id &&
+        strcmp(holder->address, sender->address) == 0 &&
+        (member_precedes(sender, holder) || has_returned(sender)))
+        sightings_note_replaced(io, cluster, sender->node_id, sender->address, source);
+}
+
 static void report_copy(struct cluster *cluster, struct members *members)
 {
     const struct member *entry = members_find(members, cluster->hello.node_id);
@@ -150,18 +208,18 @@ static enum err merge(struct io *io, struct cluster *cluster, struct members *me
     for (uint32_t i = 0; i < members->count; i++) {
         const struct member *member = &members->of[i];
         const struct member *incumbent = find_incumbent(io, cluster, member);
-        if (incumbent != NULL && !incumbent_is_absent(io, cluster, incumbent, member->life))
+        if (incumbent != NULL && !may_supersede(io, cluster, member, incumbent))
             continue;
         if (awaits_witness(cluster, member, sender))
             is_deferred = true;
-        else if (is_credible(cluster, member, sender) && make_room_for(io, cluster, member))
+        else if (is_credible(cluster, member, sender) && make_room_for(cluster, member))
             TRY(cluster_put_member(cluster, member));
     }
     return is_deferred ? ERR_BUSY : OK;
 }
 
 enum err cluster_take_members(struct io *io, struct cluster *cluster, struct slice text,
-                              uint64_t sender)
+                              uint64_t sender, const char *source)
 {
     assert(io == cluster->home);
     struct members *members = mem_new(struct members);
@@ -172,6 +230,8 @@ enum err cluster_take_members(struct io *io, struct cluster *cluster, struct sli
         inquire(io, cluster, members, sender, false); /* so that all run in parallel */
         inquire(io, cluster, members, sender, true);
         err = merge(io, cluster, members, sender);
+        if (source != NULL && members_find(members, sender) != NULL)
+            report_if_replaced(io, cluster, members_find(members, sender), source);
     }
     mem_free(members);
     if (cluster->table_changed)

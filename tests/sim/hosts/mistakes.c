@@ -128,6 +128,9 @@ static void start_a_twin_in_a_partition(struct run *run)
     pause_briefly(run);
     machine_end(run, twin);
     machine_set_resolvable(member, true);
+    run_pass(run, 15000); /* it exits if it has found that its name led to the twin */
+    if (!member->host->running)
+        machine_start(member);
 }
 
 /* Snapshots of running hosts start under other names, perhaps after `shale meta recover`. */

@@ -2,6 +2,7 @@
  * stands on their drives is kept here. */
 #include "base/mem.h"
 #include "cluster/cluster.h"
+#include "cluster/sightings.h"
 #include "kept.h"
 #include "runtime/sim.h"
 #include "runtime/sync.h"
@@ -39,6 +40,7 @@ struct host {
     bool differs; /* from the world in `plain` */
     bool is_held; /* between meeting and joining */
     enum err result;
+    const char *failure; /* that it reports */
 };
 
 struct world {
@@ -642,6 +644,168 @@ static void an_empty_host_that_is_sent_a_table_before_it_joins_takes_its_seat(vo
     world_free(world);
 }
 
+/* --- machines that were replaced --- */
+
+static uint32_t count_sightings(const struct host *host, enum sighting_kind kind)
+{
+    struct io *io = sim_machine_io(host->machine, 0);
+    uint32_t count = 0;
+    for (uint32_t cursor = 0; sightings_next(io, host->cluster, kind, &cursor) != NULL;)
+        count++;
+    return count;
+}
+
+static void expect_holder(const struct world *world, const struct host *holder)
+{
+    assert_true(lists(&world->hosts[0], holder->drives.node_id));
+    assert_true(lists(&world->hosts[1], holder->drives.node_id));
+}
+
+/* What 0.13.0 leaves on the drives of a replaced host that has resumed: it has taken its seat back
+ * in its own table. */
+static void resume_with_0_13(struct drives *drives, const struct host *witness, uint64_t successor)
+{
+    struct kept *own = mem_new(struct kept);
+    struct members members = *cluster_members(witness->cluster);
+    assert_int_equal(kept_decode(slice_of(drives->kept, drives->kept_bytes), own), OK);
+    member_take_seat_back(members_find(&own->members, drives->node_id),
+                          members_find(&members, successor), 0);
+    AUTO_VALUE(bytes) text = {.max = CLUSTER_KEPT_BYTES_MAX};
+    assert_int_equal(kept_encode(own, &text), OK);
+    memcpy(drives->kept, text.data, text.bytes);
+    drives->kept_bytes = text.bytes;
+    mem_free(own);
+}
+
+/* It resumes or reboots, beside its replacement or while that is down, perhaps after all other
+ * hosts have restarted. A start that nobody can refuse is made behind a cut link. */
+static void a_replaced_machine_returns_only_with_its_name(void **state)
+{
+    (void)state;
+    enum { RESUMES, REBOOTS, REBOOTS_UNSEEN, REBOOTS_UNSEEN_AFTER_0_13, WAYS };
+    for (unsigned variant = 0; variant < 4 * WAYS; variant++) {
+        unsigned way = variant / 4;
+        struct world *world = world_new(seeds_first() + variant, 3);
+        struct host *old = &world->hosts[2], *new = &world->hosts[3];
+        for (uint32_t i = 0; i < 3; i++)
+            start(&world->hosts[i]);
+        run_for(world, 5 * IO_NS_PER_S);
+        world_add(world);
+        link_host(old, true);
+        sim_machine_set_names(old->machine, "");
+        memcpy(new->name, old->name, sizeof new->name);
+        sim_machine_set_names(new->machine, new->name);
+        restart_with(new, &(struct drives){0});
+        expect_holder(world, new);
+        assert_int_equal(count_sightings(&world->hosts[0], SIGHTING_REPLACED), 0);
+
+        if (way == REBOOTS_UNSEEN_AFTER_0_13)
+            resume_with_0_13(&old->drives, &world->hosts[0], new->drives.node_id);
+        if (way >= REBOOTS_UNSEEN)
+            restart_with(old, &old->drives);
+        if ((variant & 1) != 0)
+            crash(new);
+        for (uint32_t i = 0; i < 2 && (variant & 2) != 0; i++)
+            restart_with(&world->hosts[i], &world->hosts[i].drives);
+        link_host(old, false);
+        struct drives before = old->drives;
+        if (way == REBOOTS)
+            restart_with(old, &before);
+        run_for(world, 20 * IO_NS_PER_S);
+        expect_holder(world, new);
+        assert_int_equal(count_sightings(&world->hosts[0], SIGHTING_REPLACED), 1);
+        if (way == REBOOTS) {
+            assert_int_equal(old->result, ERR_MISMATCH);
+            assert_memory_equal(old->drives.kept, before.kept, sizeof before.kept);
+        } else {
+            assert_true(cluster_is_displaced(old->cluster));
+        }
+
+        crash(new);
+        run_for(world, 30 * IO_NS_PER_S);
+        expect_holder(world, new);
+        restart_with(new, &new->drives);
+        assert_true(new->running);
+        expect_holder(world, new);
+        crash(old);
+        run_for(world, 60 * IO_NS_PER_S);
+        assert_int_equal(count_sightings(&world->hosts[0], SIGHTING_REPLACED), 0);
+
+        crash(new);
+        new->running = false;
+        sim_machine_set_names(new->machine, "");
+        sim_machine_set_names(old->machine, old->name);
+        restart_with(old, &old->drives);
+        expect_holder(world, old);
+        assert_int_equal(count_sightings(&world->hosts[0], SIGHTING_REPLACED), 0);
+        world_free(world);
+    }
+}
+
+/* --- failed starts --- */
+
+static void report_fiber(struct io *io, void *argument)
+{
+    const struct host *host = argument;
+    struct host_list list = host->world->list;
+    char reason[HOST_REASON_BYTES] = "";
+    list.count = 1; /* it must learn of the others */
+    assert_int_equal(host_list_find_own(&list, NULL, host->name, reason), OK);
+    struct cluster_options options = {
+        .list = &list, .secret = slice_of_text(host->secret), .metrics = metrics_new()};
+    sightings_report_failed_start(io, &options, host->failure);
+    metrics_free(options.metrics);
+}
+
+static void fail_to_start(struct host *host, const char *failure)
+{
+    host->failure = failure;
+    assert_int_equal(sim_spawn(host->machine, 0, report_fiber, host), OK);
+    run_for(host->world, 6 * IO_NS_PER_S);
+}
+
+static const char *failure_at(const struct host *witness)
+{
+    const char *failure =
+        sightings_start_failure(sim_machine_io(witness->machine, 0), witness->cluster, "s3:9100");
+    return failure != NULL ? failure : "none";
+}
+
+static void a_failed_start_is_known_until_the_host_is_back(void **state)
+{
+    (void)state;
+    struct world *world = world_new(seeds_first(), 3);
+    struct host *witness = &world->hosts[1], *host = &world->hosts[2];
+    for (uint32_t i = 0; i < 3; i++)
+        start(&world->hosts[i]);
+    run_until(world, is_whole, 60);
+    fail_to_start(host, "a second process");
+    assert_int_equal(count_sightings(witness, SIGHTING_OUTSIDER), 1);
+    crash(host);
+    run_for(world, 60 * IO_NS_PER_S);
+    assert_int_equal(count_sightings(witness, SIGHTING_OUTSIDER), 0);
+    assert_string_equal(failure_at(witness), "none");
+
+    host->secret = "another secret of thirty-two characters";
+    fail_to_start(host, "a stranger");
+    assert_string_equal(failure_at(witness), "none");
+    host->secret = SECRET;
+    char overlong[2 * START_FAILURE_BYTES] = "";
+    memset(overlong, 'x', sizeof overlong - 1);
+    fail_to_start(host, overlong);
+    assert_int_equal(strlen(failure_at(witness)), START_FAILURE_BYTES - 1);
+    fail_to_start(host, "100%s\n\x1b[2J\xff");
+    run_for(world, 600 * IO_NS_PER_S);
+    assert_string_equal(failure_at(witness), "100%s??[2J?");
+
+    restart_with(host, &host->drives);
+    crash(host);
+    host->running = false;
+    run_for(world, 5 * IO_NS_PER_S);
+    assert_string_equal(failure_at(witness), "none");
+    world_free(world);
+}
+
 static void keys_go_under_the_secret(void **state)
 {
     (void)state;
@@ -679,6 +843,8 @@ int main(void)
         cmocka_unit_test(a_joining_host_does_not_spread_the_claim_of_a_replaced_one),
         cmocka_unit_test(an_earlier_release_does_not_lock_its_replacement_out),
         cmocka_unit_test(an_empty_host_that_is_sent_a_table_before_it_joins_takes_its_seat),
+        cmocka_unit_test(a_replaced_machine_returns_only_with_its_name),
+        cmocka_unit_test(a_failed_start_is_known_until_the_host_is_back),
         cmocka_unit_test(keys_go_under_the_secret),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -7,6 +7,7 @@
 #include "gateway/key_document.h"
 #include "import_record.h"
 #include "node/credentials.h"
+#include "recent_log.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -30,10 +31,11 @@ enum {
 static void answer(void *context, enum log_level level, const char *line)
 {
     const char *text = strstr(line, ": "); /* behind the module */
+    recent_log_add(context, level, line);
     if (level == LOG_ERROR)
         fprintf(stderr, "shale: cannot start: %s\n", text != NULL ? text + 2 : line);
     else
-        log_to_standard_error(context, level, line);
+        log_to_standard_error(NULL, level, line);
 }
 
 uint32_t preflight_drive_files(const struct server_options *options)
@@ -140,10 +142,10 @@ const struct preflight_check preflight_checks[PREFLIGHT_CHECKS] = {
     {"web identity", check_web_identity}, {"MinIO data", check_minio_data},
 };
 
-enum err preflight(const struct server_options *options)
+enum err preflight(const struct server_options *options, struct recent_log *log)
 {
     enum err err = OK;
-    log_set_sink(answer, NULL);
+    log_set_sink(answer, log);
     for (unsigned i = 0; i < PREFLIGHT_CHECKS && err == OK; i++)
         err = preflight_checks[i].run(options);
     log_set_sink(NULL, NULL);

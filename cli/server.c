@@ -10,6 +10,7 @@
 #include "console_listener.h"
 #include "data_directory.h"
 #include "extra_listeners.h"
+#include "failed_start.h"
 #include "gateway/cluster_dialect.h"
 #include "gateway/http.h"
 #include "gateway/http_transport.h"
@@ -82,7 +83,6 @@ struct server {
     bool restarts;                        /* the node, which was fenced or asked to */
     char *bound_address;                  /* of the S3 listener, once port 0 was resolved */
     char *unfit[OPTIONS_DIRECTORIES_MAX]; /* see places.h */
-    _Atomic bool complained;              /* the log holds an error */
     uint32_t descriptors_kept;            /* clients leave them to drives */
     bool was_removed;                     /* from the cluster, while it ran */
 };
@@ -526,6 +526,8 @@ static void server_fiber(struct io *io, void *argument)
             server->restarts = false;
             server->restart_requested = false;
             err = run_node(io, server, server->admin_listener);
+            if (err == OK) /* its errors do not explain a later start */
+                mem_free(recent_log_take_error(server->report.log));
             waiting_listener_stop(io, &server->waiting);
         } while (err == OK && server->restarts);
         http_server_stop(io, server->admin_listener, io_now_ns(io) + IO_NS_PER_S);
@@ -575,8 +577,6 @@ static int signals_to_descriptor(bool reloads, sigset_t *out_signals)
 static void note_errors(void *context, enum log_level level, const char *line)
 {
     struct server *server = context;
-    if (level == LOG_ERROR)
-        atomic_store_explicit(&server->complained, true, memory_order_relaxed);
     recent_log_add(server->report.log, level, line);
     log_to_standard_error(NULL, level, line);
 }
@@ -591,8 +591,6 @@ static void run(struct server *server)
                                                   options->cluster.count > 0 ? 0 : WAKE_GRID_MS};
     places_examine(options->directories, options_drive_count(options), server->unfit);
     server->report.settings = server_settings_describe(options);
-    server->report.log = recent_log_new();
-    log_set_sink(note_errors, server);
     server->result = startup_import_open(&server->import, options);
     if (server->result == OK)
         server->result = runtime_new(&runtime_options, &server->runtime);
@@ -612,8 +610,6 @@ static void run(struct server *server)
         runtime_free(server->runtime);
     }
     startup_import_deinit(&server->import);
-    log_set_sink(NULL, NULL);
-    recent_log_free(server->report.log);
     mem_free(server->report.settings);
     for (uint32_t i = 0; i < options_drive_count(options); i++)
         mem_free(server->unfit[i]);
@@ -646,6 +642,33 @@ static void log_resources(const struct resource_plan *plan)
                  plan->warning, plan->host.memory_bytes >> 20);
 }
 
+/* False: a check has failed, and has said why. Otherwise see `server->result`. */
+static bool check_and_run(struct server *server)
+{
+    const struct server_options *options = server->options;
+    if (preflight(options, server->report.log) != OK)
+        return false;
+    log_set_sink(note_errors, server);
+    if (startup_plans_read(options, &server->plans) != OK)
+        return false;
+    share_descriptors(server);
+    log_resources(&options->resources);
+    spare_memory_limit(options->resources.memory_bytes);
+    bool uses_tls = options->tls_cert != NULL || options->admin_tls_cert != NULL ||
+                    options->website_tls_cert != NULL;
+    server->signal_fd = signals_to_descriptor(uses_tls, &server->signals);
+    if (server->signal_fd < 0) {
+        fprintf(stderr, "shale: cannot start: signalfd failed\n");
+        return false;
+    }
+    server->kv = kv_provider_rocks_new(options->resources.cache_bytes);
+    server->kv->write_buffer_bytes = options->resources.write_buffer_bytes;
+    run(server);
+    kv_provider_rocks_free(server->kv);
+    close(server->signal_fd);
+    return true;
+}
+
 int server_main(const struct server_options *options)
 {
     struct server server = {
@@ -658,33 +681,21 @@ int server_main(const struct server_options *options)
                        .proxies = &options->proxies},
     };
     log_set_level(options->log_level);
-    if (preflight(options) != OK || startup_plans_read(options, &server.plans) != OK) {
-        startup_plans_deinit(&server.plans);
-        return 1;
-    }
-    share_descriptors(&server);
-    log_resources(&options->resources);
-    spare_memory_limit(options->resources.memory_bytes);
-    bool uses_tls = options->tls_cert != NULL || options->admin_tls_cert != NULL ||
-                    options->website_tls_cert != NULL;
-    server.signal_fd = signals_to_descriptor(uses_tls, &server.signals);
-    if (server.signal_fd < 0) {
-        fprintf(stderr, "shale: cannot start: signalfd failed\n");
-        return 1;
-    }
-    server.kv = kv_provider_rocks_new(options->resources.cache_bytes);
-    server.kv->write_buffer_bytes = options->resources.write_buffer_bytes;
-    run(&server);
-    kv_provider_rocks_free(server.kv);
-    close(server.signal_fd);
+    server.report.log = recent_log_new();
+    bool has_run = check_and_run(&server);
     startup_plans_deinit(&server.plans);
+    log_set_sink(NULL, NULL);
+    AUTO_STRING error = recent_log_take_error(server.report.log);
+    recent_log_free(server.report.log);
     if (server.was_removed || server.admin.readiness.was_removed) {
         fprintf(stderr, "shale: this host was removed from its cluster\n");
         return SERVER_EXIT_REMOVED;
     }
-    if (server.result == OK)
+    if (has_run && server.result == OK)
         return 0;
-    fprintf(stderr, "shale: cannot start: %s\n",
-            server.complained ? "see the error above" : err_text(server.result));
+    const char *cause = has_run ? err_text(server.result) : "see its log";
+    if (has_run)
+        fprintf(stderr, "shale: cannot start: %s\n", error != NULL ? "see the error above" : cause);
+    failed_start_report(options, error != NULL ? error : cause);
     return 1;
 }

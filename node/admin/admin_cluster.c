@@ -11,6 +11,7 @@
 #include "admin_removal.h"
 #include "capacity.h"
 #include "cluster/cluster.h"
+#include "cluster/sightings.h"
 #include "meta/gateways.h"
 #include "meta/voters.h"
 #include "rpc/gateway_id.h"
@@ -80,9 +81,11 @@ static void add_others(struct io *io, struct node *node, uint64_t leader, json_t
     uint64_t now_ms = io_wall_ms(io);
     for (uint32_t i = 0; i < count; i++) {
         const struct host_state *host = &hosts[i];
+        const char *failure = sightings_start_failure(io, node_cluster(node), host->address);
+        AUTO_STRING trouble = failure != NULL ? mem_format("its start failed: %s", failure) : NULL;
         struct host_line line = {
             .address = host->address,
-            .trouble = host->trouble,
+            .trouble = trouble != NULL ? trouble : host->trouble,
             .node_id = host->node_id,
             .here = host->here,
             .seconds = now_ms < host->since_ms ? 0 : (now_ms - host->since_ms) / 1000,

@@ -9,6 +9,7 @@
 struct recent_log {
     pthread_mutex_t mutex;
     struct bytes text;
+    char *error;
 };
 
 struct recent_log *recent_log_new(void)
@@ -23,6 +24,7 @@ void recent_log_free(struct recent_log *log)
 {
     pthread_mutex_destroy(&log->mutex);
     bytes_deinit(&log->text);
+    mem_free(log->error);
     mem_free(log);
 }
 
@@ -66,7 +68,21 @@ void recent_log_add(struct recent_log *log, enum log_level level, const char *li
     while (log->text.bytes + strlen(entry) > RECENT_LOG_BYTES_MAX)
         bytes_consume(&log->text, slice_find(bytes_slice(&log->text), '\n') + 1);
     bytes_append_text(&log->text, entry);
+    if (level == LOG_ERROR) {
+        size_t name_bytes = strcspn(line, ": ");
+        size_t skipped = line[name_bytes] == ':' && name_bytes + 2 < bytes ? name_bytes + 2 : 0;
+        mem_free(log->error);
+        log->error = mem_format("%.*s", (int)(bytes - skipped), line + skipped);
+    }
     pthread_mutex_unlock(&log->mutex);
+}
+
+char *recent_log_take_error(struct recent_log *log)
+{
+    pthread_mutex_lock(&log->mutex);
+    char *error = TAKE(log->error);
+    pthread_mutex_unlock(&log->mutex);
+    return error;
 }
 
 void recent_log_read(struct recent_log *log, struct bytes *out)

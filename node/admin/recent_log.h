@@ -10,6 +10,8 @@ enum { RECENT_LOG_BYTES_MAX = 44 << 10 };
 
 struct recent_log *recent_log_new(void);
 void recent_log_free(struct recent_log *log);
-/* Both from any thread. Debug lines are not kept. */
+/* All from any thread. Debug lines are not kept. */
 void recent_log_add(struct recent_log *log, enum log_level level, const char *line);
 void recent_log_read(struct recent_log *log, struct bytes *out);
+/* The last error since the previous call, without its component, or NULL. The caller frees it. */
+char *recent_log_take_error(struct recent_log *log);

@@ -66,7 +66,7 @@ check_fn check_readiness, check_metadata_available, check_metadata_target, check
     check_data_target, check_writes_accepted, check_writes_profile, check_hosts,
     check_failed_drives, check_full_drives, check_layout, check_gateways, check_clocks,
     check_transports, check_dispute, check_recovery_conflict, check_recovery_hold, check_held_space,
-    check_objector;
+    check_objector, check_replaced_hosts, check_refused_starts;
 
 /* --- problem_checks_drives.c --- */
 

@@ -4,6 +4,7 @@
 #include "backup_runner.h"
 #include "base/mem.h"
 #include "cluster/cluster.h"
+#include "cluster/sightings.h"
 #include "meta/gateways.h"
 #include "storaged/topology.h"
 #include "storaged/write_state.h"
@@ -120,11 +121,40 @@ void check_layout(struct io *io, struct check *check)
 
 void check_hosts(struct io *io, struct check *check)
 {
-    (void)io;
     for (uint32_t i = 0; i < check->facts->host_count; i++) {
-        if (!check->facts->hosts[i].here && !check_blames_link_to(check, &check->facts->hosts[i]))
-            check_report_host(check, check->facts->hosts[i].node_id);
+        const struct host_state *host = &check->facts->hosts[i];
+        if (host->here || check_blames_link_to(check, host))
+            continue;
+        const char *failure = sightings_start_failure(io, check->self->of.cluster, host->address);
+        if (failure != NULL)
+            check_report(check, "host %s is offline; its start failed: \"%s\"", host->address,
+                         failure);
+        else
+            check_report_host(check, host->node_id);
     }
+}
+
+static void report_sightings(struct io *io, struct check *check, enum sighting_kind kind,
+                             const char *deed)
+{
+    const struct cluster *cluster = check->self->of.cluster;
+    const struct sighting *seen;
+    for (uint32_t i = 0;
+         cluster != NULL && (seen = sightings_next(io, cluster, kind, &i)) != NULL;) {
+        bool has_reason = seen->reason[0] != '\0';
+        check_report(check, "the machine at %s %s %s%s%s%s", seen->source, deed, seen->address,
+                     has_reason ? ": \"" : "", seen->reason, has_reason ? "\"" : "");
+    }
+}
+
+void check_replaced_hosts(struct io *io, struct check *check)
+{
+    report_sightings(io, check, SIGHTING_REPLACED, "was replaced, but tries to run as");
+}
+
+void check_refused_starts(struct io *io, struct check *check)
+{
+    report_sightings(io, check, SIGHTING_OUTSIDER, "has failed to start as");
 }
 
 /* With `address` NULL, all offline hosts. */

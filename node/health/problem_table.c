@@ -45,6 +45,14 @@ const struct problem PROBLEMS[] = {
     {"host_offline", SEVERITY_ERROR, check_hosts, "is offline",
      "start it; `shale admin hosts` shows the cause", PER_HOST, .part = PART_OFFLINE,
      EFFECT("clients must use the other hosts"), .explains = FAULT_OUTAGE},
+    {"replaced_host_running", SEVERITY_WARNING, check_replaced_hosts,
+     "a machine that was replaced tries to take its place back",
+     "stop the server on that machine and keep it from starting, unless the replacement was a "
+     "mistake",
+     BIT(27)},
+    {"start_refused", SEVERITY_WARNING, check_refused_starts,
+     "a new host, or a duplicate of a running one, cannot start",
+     .remedy = "correct the cause that its log gives, or keep it from starting"},
     {"link_mtu", SEVERITY_ERROR, check_mtu_links, "a link between hosts drops large packets",
      "set the same MTU on the hosts and the switches between them; test it with `ping -M do -s "
      "SIZE`",

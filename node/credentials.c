@@ -7,6 +7,7 @@
 #include "gateway/random_word.h"
 #include "s3/uri.h"
 #include "storaged/drive_file.h"
+#include "storaged/host_files.h"
 
 #include <ctype.h>
 #include <openssl/crypto.h>
@@ -96,13 +97,30 @@ void credentials_make(struct io *io, struct identity *identity)
 
 /* --- the copy for the owner --- */
 
-/* A pair that is not in force any more must not look as if it were: on none of the drives, since
- * the copy is made on the first that serves, and that changes. */
-enum err credentials_remove_copies(struct io *io, const char *const *directories, uint32_t count)
+/* `content` is the path of the copy, a NUL and its text, or empty. A pair that is not in force any
+ * more must not look as if it were, so every other drive loses its copy. */
+static enum err write_copy(struct io *io, const char *directory, const char *name,
+                           struct slice content)
 {
-    for (uint32_t i = 0; i < count; i++)
-        TRY(drive_file_remove(io, directories[i], COPY_NAME));
-    return OK;
+    AUTO_STRING path = mem_format("%s/%s", directory, name);
+    struct slice prefix = slice_of(path, strlen(path) + 1);
+    return slice_starts_with(content, prefix)
+               ? drive_file_write(io, directory, name, slice_skip(content, prefix.bytes))
+               : drive_file_remove(io, directory, name);
+}
+
+static enum err put_copy(struct io *io, struct storage *storage, struct slice content)
+{
+    struct host_file file = {.name = COPY_NAME,
+                             .content = content,
+                             .coverage = HOST_FILE_ON_SERVING_DRIVES,
+                             .write = write_copy};
+    return storage_put_host_file(io, storage, file);
+}
+
+enum err credentials_remove_copies(struct io *io, struct storage *storage)
+{
+    return put_copy(io, storage, (struct slice){0});
 }
 
 /* By make_identity, and not chosen by the operator, whose password is not ours to write down. */
@@ -118,18 +136,17 @@ static void make_identity(struct io *io, struct identity *out_identity)
     credentials_make(io, out_identity);
 }
 
-static enum err keep_copy(struct io *io, const char *const *directories, uint32_t count,
+static enum err keep_copy(struct io *io, struct storage *storage, const char *directory,
                           const struct identity *identity, char *out_path)
 {
-    char text[512];
-    int length = snprintf(out_path, CREDENTIALS_PATH_BYTES_MAX, "%s/" COPY_NAME, directories[0]);
+    char text[CREDENTIALS_PATH_BYTES_MAX + 512];
+    int length = snprintf(out_path, CREDENTIALS_PATH_BYTES_MAX, "%s/" COPY_NAME, directory);
     if (length >= CREDENTIALS_PATH_BYTES_MAX)
-        return FAIL(ERR_INVALID, "path too long directory=%s", directories[0]);
-    TRY(credentials_remove_copies(io, directories + 1, count - 1));
-    int bytes = snprintf(text, sizeof text, "access_key=%s\nsecret_key=%s\n", identity->access_key,
-                         identity->secret_key);
+        return FAIL(ERR_INVALID, "path too long directory=%s", directory);
+    int bytes = snprintf(text, sizeof text, "%s%caccess_key=%s\nsecret_key=%s\n", out_path, '\0',
+                         identity->access_key, identity->secret_key);
     assert(bytes > 0 && (size_t)bytes < sizeof text);
-    enum err err = drive_file_write(io, directories[0], COPY_NAME, slice_of(text, (size_t)bytes));
+    enum err err = put_copy(io, storage, slice_of(text, (size_t)bytes));
     OPENSSL_cleanse(text, sizeof text);
     return err;
 }
@@ -159,11 +176,10 @@ static enum err take_given(struct io *io, struct meta_client *meta, const char *
     return meta_identity_put(io, meta, identity);
 }
 
-enum err credentials_establish(struct io *io, struct meta_client *meta,
-                               const char *const *directories, uint32_t count, const char *user,
-                               const char *password, struct identity *out_identity, char *out_path)
+enum err credentials_establish(struct io *io, struct meta_client *meta, struct storage *storage,
+                               const char *directory, const char *user, const char *password,
+                               struct identity *out_identity, char *out_path)
 {
-    assert(count > 0);
     enum err err = meta_identity_root(io, meta, out_identity);
     out_path[0] = '\0';
     if (err == ERR_MISMATCH && user == NULL)
@@ -172,7 +188,7 @@ enum err credentials_establish(struct io *io, struct meta_client *meta,
     if (err != OK && err != ERR_NOT_FOUND && (err != ERR_MISMATCH || user == NULL))
         return err;
     if (user != NULL) {
-        TRY(credentials_remove_copies(io, directories, count));
+        TRY(credentials_remove_copies(io, storage));
         return take_given(io, meta, user, password, err == OK, out_identity);
     }
     if (err == ERR_NOT_FOUND) {
@@ -182,8 +198,8 @@ enum err credentials_establish(struct io *io, struct meta_client *meta,
         TRY(seal(io, meta, out_identity));
     }
     return credentials_are_generated(out_identity)
-               ? keep_copy(io, directories, count, out_identity, out_path)
-               : credentials_remove_copies(io, directories, count);
+               ? keep_copy(io, storage, directory, out_identity, out_path)
+               : credentials_remove_copies(io, storage);
 }
 
 /* --- MinIO's variables --- */

@@ -98,7 +98,7 @@ static enum err follow_tombstones(struct io *io, struct decommission *d)
     mem_free(tombstones);
     TRY(err);
     if (d->saved_count != d->removals.removed_count &&
-        removal_tombstones_save(io, d->cluster->options, cluster_tombstones(cluster)))
+        removal_tombstones_save(io, d->cluster->storage, cluster_tombstones(cluster)))
         d->saved_count = d->removals.removed_count;
     return OK;
 }

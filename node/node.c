@@ -94,35 +94,13 @@ static uint32_t list_serving(struct io *io, const struct node *node,
     return serving;
 }
 
-static void spread_fiber(struct io *io, void *argument)
-{
-    struct node *node = argument;
-    const char *directories[STORAGE_DRIVES_MAX];
-    do {
-        node->spreads_again = false;
-        uint32_t count = list_serving(io, node, directories);
-        enum err err = seal_key_spread(io, directories, count, node->secrets->seal_key);
-        if (err != OK && err != ERR_CANCELED)
-            log_warn("node: cannot store the credential encryption key on any drive: %s",
-                     err_text(err));
-    } while (node->spreads_again && node->has_seal_key);
-}
-
-static void spread_key(struct node *node)
-{
-    if (node->spreads_again && node->has_seal_key && node->spreading.running == 0)
-        (void)fiber_group_spawn(node->home, &node->spreading, spread_fiber, node); /* next time */
-}
-
 static enum err root_changed(struct io *io, void *context)
 {
     struct node *node = context;
-    const char *directories[STORAGE_DRIVES_MAX];
     if (node->gateway != NULL)
         gateway_forget_access(node->gateway);
     node->credentials_path[0] = '\0';
-    uint32_t count = list_serving(io, node, directories);
-    return credentials_remove_copies(io, directories, count);
+    return credentials_remove_copies(io, node->storage);
 }
 
 static void prepare_root_sync(struct node *node)
@@ -154,12 +132,10 @@ static enum err establish_root(struct io *io, const struct seal_key_search *sear
         return FAIL(ERR_FENCED, "no drive is in service");
     node->has_seal_key = false; /* a repeated search overwrites it */
     node->cluster.seal_key = NULL;
-    fiber_group_wait(io, &node->spreading);
     TRY(seal_key_search(io, search, directories, count, secrets->seal_key));
     node->cluster.had_seal_key = true;
     node->has_seal_key = true;
     node->cluster.seal_key = secrets->seal_key;
-    spread_key(node); /* to drives that came meanwhile */
     if (node->cluster.cluster != NULL)
         TRY(examine_root(io, options, node));
     if (options->root_user == NULL && options->initial_root != NULL)
@@ -169,7 +145,7 @@ static enum err establish_root(struct io *io, const struct seal_key_search *sear
         TRY(root_sync_revoke(io, node->meta_client, secrets->seal_key, options->root_user,
                              options->root_password));
     return credentials_establish(
-        io, node->meta_client, directories, count, outdated ? NULL : options->root_user,
+        io, node->meta_client, node->storage, directories[0], outdated ? NULL : options->root_user,
         outdated ? NULL : options->root_password, &secrets->root, node->credentials_path);
 }
 
@@ -178,8 +154,6 @@ static void drives_changed(void *context)
     struct node *node = context;
     node_metadata_drives_changed(&node->metadata);
     node_register_drives_changed(&node->reg);
-    node->spreads_again = true;
-    spread_key(node);
 }
 
 /* Among several hosts the leader may just have gone, and another one comes. */
@@ -639,7 +613,6 @@ static struct node *node_new(struct io *io, const struct node_options *options,
     assert(node->secrets != NULL); /* its size is reckoned with */
     node->maintenance = maintenance_new(node);
     node->readiness = readiness_new(&node->cluster, options->readiness_report);
-    fiber_group_init(&node->spreading);
     fiber_group_init(&node->metadata.asking);
     return node;
 }
@@ -720,7 +693,6 @@ void node_stop(struct io *io, struct node *node)
     node_fence_leave(io, &node->fence);
     storage_client_free(node->storage_client);
     node->has_seal_key = false;
-    fiber_group_wait(io, &node->spreading);
     node_register_leave_storage(io, &node->reg);
     node_metadata_leave_storage(io, &node->metadata);
     node_cluster_leave_storage(io, &node->cluster);

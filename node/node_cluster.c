@@ -13,6 +13,7 @@
 #include "runtime/task.h"
 #include "seal_key.h"
 #include "storaged/drive_file.h"
+#include "storaged/host_files.h"
 
 #include <openssl/crypto.h>
 #include <stdio.h>
@@ -26,43 +27,31 @@ enum { KIND_SEAL_KEY = 0x010 };
 
 /* --- what stands on the drives --- */
 
-enum coverage { ON_ANY_DRIVE, ON_ALL_DRIVES };
-
 static enum err write_to_drives(struct io *io, const struct node_cluster *cluster, const char *name,
-                                struct slice text, enum coverage coverage)
+                                struct slice text, enum host_file_coverage coverage)
 {
-    struct drive_status drives[STORAGE_DRIVES_MAX];
-    enum err result = ERR_FENCED;
-    uint32_t count = storage_drives(io, cluster->storage, drives, STORAGE_DRIVES_MAX);
-    for (uint32_t i = 0; i < count && !io_canceled(io); i++) {
-        bool is_here = storage_drive_is_here(io, cluster->storage, &drives[i].id);
-        enum err err = is_here ? drive_file_write(io, drives[i].directory, name, text) : ERR_FENCED;
-        if (coverage == ON_ALL_DRIVES)
-            TRY(err);
-        if (is_here && result != OK) /* a drive that fails does not hold up the others */
-            result = err;
-    }
-    return io_canceled(io) ? ERR_CANCELED : result;
+    struct host_file file = {.name = name, .content = text, .coverage = coverage};
+    return storage_put_host_file(io, cluster->storage, file);
 }
 
 static enum err keep(struct io *io, void *context, struct slice text)
 {
-    return write_to_drives(io, context, FILE_NAME, text, ON_ANY_DRIVE);
+    return write_to_drives(io, context, FILE_NAME, text, HOST_FILE_ON_ANY_DRIVE);
 }
 
 static enum err keep_everywhere(struct io *io, void *context, struct slice text)
 {
-    return write_to_drives(io, context, FILE_NAME, text, ON_ALL_DRIVES);
+    return write_to_drives(io, context, FILE_NAME, text, HOST_FILE_ON_ALL_DRIVES);
 }
 
 static enum err keep_replaced(struct io *io, void *context, struct slice text)
 {
-    return write_to_drives(io, context, REPLACED_FILE_NAME, text, ON_ANY_DRIVE);
+    return write_to_drives(io, context, REPLACED_FILE_NAME, text, HOST_FILE_ON_ANY_DRIVE);
 }
 
 static enum err keep_starts(struct io *io, void *context, struct slice text)
 {
-    return write_to_drives(io, context, STARTS_FILE_NAME, text, ON_ANY_DRIVE);
+    return write_to_drives(io, context, STARTS_FILE_NAME, text, HOST_FILE_ON_ANY_DRIVE);
 }
 
 void node_cluster_withdraw(struct io *io, struct node_cluster *cluster)
@@ -74,7 +63,7 @@ void node_cluster_withdraw(struct io *io, struct node_cluster *cluster)
         io_cancel(io, cluster->fence->starter);
     /* Without the file, the next start finds the conflict again. */
     (void)write_to_drives(io, cluster, CLUSTER_CONFLICT_FILE,
-                          SLICE_LITERAL("See the server's log.\n"), ON_ANY_DRIVE);
+                          SLICE_LITERAL("See the server's log.\n"), HOST_FILE_ON_ANY_DRIVE);
     cluster_withdraw(io, cluster->cluster);
 }
 
@@ -86,7 +75,7 @@ static enum err discard_votes(struct io *io, void *context)
 
 static enum err save_endpoints(struct io *io, void *context, struct slice text)
 {
-    return write_to_drives(io, context, ENDPOINTS_FILE_NAME, text, ON_ANY_DRIVE);
+    return write_to_drives(io, context, ENDPOINTS_FILE_NAME, text, HOST_FILE_ON_ANY_DRIVE);
 }
 
 static void load_endpoints(struct io *io, const struct node_options *options, struct bytes *out)
@@ -105,6 +94,8 @@ static enum err start_endpoints(struct io *io, struct node_cluster *cluster)
 {
     AUTO_VALUE(bytes) saved = {.max = ENDPOINTS_SAVED_BYTES_MAX};
     load_endpoints(io, cluster->options, &saved);
+    if (saved.bytes > 0) /* for new drives; they are only hints */
+        (void)save_endpoints(io, cluster, bytes_slice(&saved));
     struct endpoints_options with = {.rpc = cluster_rpc(cluster->cluster),
                                      .connections = cluster_connections(cluster->cluster),
                                      .own_address = cluster_own_address(cluster->cluster),

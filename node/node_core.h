@@ -49,7 +49,6 @@ struct node {
     struct root_sync root_sync; /* in a cluster */
     struct io *home;
     uint64_t serves_since_ns;
-    struct fiber_group spreading;    /* the seal key, to drives that joined */
     struct range_tasks *range_tasks; /* unless it only reads */
     struct expiry *expiry;
     struct event_dispatcher *events;
@@ -57,7 +56,7 @@ struct node {
     struct site *site;
     struct snapshot_problems snapshot_problems;
     struct host_health *health;
-    bool has_seal_key, spreads_again;
+    bool has_seal_key;
     char credentials_path[CREDENTIALS_PATH_BYTES_MAX];
 };
 

@@ -7,6 +7,7 @@
 #include "base/text.h"
 #include "meta/voters.h"
 #include "runtime/visit.h"
+#include "storaged/host_files.h"
 #include "storaged/topology.h"
 #include "storaged/write_state.h"
 
@@ -244,6 +245,8 @@ static enum err start(struct io *io, const struct node_options *options,
     const struct node_cluster *cluster = metadata->cluster;
     bool replicaless = !host_roles_include(options->roles, HOST_ROLE_META);
     bool elsewhere = cluster != NULL && (replicaless || !cluster_founds(cluster->cluster));
+    /* The replacement of a host's only drive gets the marker, but no replica. */
+    traces.marker &= list->count > 1 || !options->accepts_loss;
     if (!traces.replica && !elsewhere)
         TRY(clear_early_end(io, list, &traces));
     metadata->marked = traces.all_marked;
@@ -291,27 +294,15 @@ enum err node_metadata_start(struct io *io, const struct node_options *options,
 
 /* --- markers --- */
 
-static enum err write_marker(struct io *io, const char *directory)
+static enum err write_marker(struct io *io, const char *directory, const char *name,
+                             struct slice content)
 {
     char path[IO_PATH_BYTES_MAX];
     AUTO(file) file = NULL;
-    TRY(path_join(directory, "metadata-made", path));
+    assert(content.bytes == 0);
+    TRY(path_join(directory, name, path));
     TRY(io_open(io, path, FILE_WRITE | FILE_CREATE, &file));
     return io_sync_directory(io, directory);
-}
-
-static enum err write_markers(struct io *io, const struct node_metadata *metadata,
-                              struct group_drives *list)
-{
-    uint32_t written = 0;
-    enum err err = list_drives(metadata, list);
-    for (uint32_t i = 0; i < list->count && (err == OK || err == ERR_IO); i++) {
-        if (!list->drives[i].usable)
-            continue;
-        err = write_marker(io, list->status[i].directory);
-        written += err == OK; /* a drive that fails does not hold up the others */
-    }
-    return written > 0 && err == ERR_IO ? OK : err;
 }
 
 static bool is_any_host_offline(const struct node_cluster *cluster)
@@ -362,11 +353,9 @@ static enum err settle(struct io *io, const struct node_metadata *metadata)
 
 enum err node_metadata_settle(struct io *io, struct node_metadata *metadata)
 {
-    if (metadata->marked)
-        return OK;
-    TRY(settle(io, metadata));
-    struct group_drives *list = mem_new(struct group_drives);
-    enum err err = write_markers(io, metadata, list);
-    mem_free(list);
-    return err;
+    if (!metadata->marked)
+        TRY(settle(io, metadata));
+    struct host_file marker = {.name = "metadata-made", .write = write_marker};
+    enum err err = storage_put_host_file(io, metadata->storage, marker);
+    return metadata->marked ? OK : err; /* then it is only for later drives */
 }

@@ -4,6 +4,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "storaged/drive_file.h"
+#include "storaged/host_files.h"
 
 #include <assert.h>
 
@@ -18,23 +19,16 @@ static bool exists(struct io *io, const char *directory, const char *name)
     return io_stat(io, path, &info) == OK;
 }
 
-/* A directory without the host file may be a bare mount point, which must stay empty. */
-static bool write_to_drives(struct io *io, const struct node_options *options, const char *name,
-                            struct slice text)
-{
-    bool written = false;
-    for (uint32_t i = 0; i < options->directory_count; i++) {
-        if (exists(io, options->directories[i], "host"))
-            written |= drive_file_write(io, options->directories[i], name, text) == OK;
-    }
-    return written;
-}
-
+/* Also before the storage is open. A directory without the host file may be a bare mount point,
+ * which must stay empty. */
 void removal_marker_write(struct io *io, const struct node_options *options)
 {
-    /* Without it, the other hosts say so again at the next start. */
-    (void)write_to_drives(io, options, MARKER_NAME,
-                          SLICE_LITERAL("This drive's host was removed from its cluster.\n"));
+    struct slice text = SLICE_LITERAL("This drive's host was removed from its cluster.\n");
+    for (uint32_t i = 0; i < options->directory_count; i++) {
+        /* Without it, the other hosts say so again at the next start. */
+        if (exists(io, options->directories[i], "host"))
+            (void)drive_file_write(io, options->directories[i], MARKER_NAME, text);
+    }
 }
 
 bool removal_marker_exists(struct io *io, const struct node_options *options)
@@ -62,12 +56,13 @@ void removal_marker_explain(struct io *io, const struct node_options *options)
                   "no current data; empty them to add the machine as a new host");
 }
 
-bool removal_tombstones_save(struct io *io, const struct node_options *options,
+bool removal_tombstones_save(struct io *io, struct storage *storage,
                              const struct tombstones *tombstones)
 {
     AUTO_VALUE(bytes) text = {.max = TOMBSTONES_BYTES_MAX};
     tombstones_encode(tombstones, &text);
-    return write_to_drives(io, options, TOMBSTONES_NAME, bytes_slice(&text));
+    struct host_file file = {.name = TOMBSTONES_NAME, .content = bytes_slice(&text)};
+    return storage_put_host_file(io, storage, file) == OK;
 }
 
 void removal_tombstones_load(struct io *io, const struct node_options *options,

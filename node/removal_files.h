@@ -13,7 +13,7 @@ bool removal_marker_exists(struct io *io, const struct node_options *options);
 void removal_marker_explain(struct io *io, const struct node_options *options);
 
 /* False: no drive took them. `tombstones` is read before the first wait. */
-bool removal_tombstones_save(struct io *io, const struct node_options *options,
+bool removal_tombstones_save(struct io *io, struct storage *storage,
                              const struct tombstones *tombstones);
 /* The newest list on any drive; empty if there is none. */
 void removal_tombstones_load(struct io *io, const struct node_options *options,

@@ -5,6 +5,7 @@
 #include "base/encode.h"
 #include "base/log.h"
 #include "storaged/drive_file.h"
+#include "storaged/host_files.h"
 
 #include <assert.h>
 #include <openssl/crypto.h>
@@ -12,6 +13,7 @@
 
 enum { KEY_AT = 12, CRC_AT = KEY_AT + META_SEAL_KEY_BYTES, FILE_BYTES = CRC_AT + 4, VERSION = 1 };
 static const char magic[8] = {'S', 'H', 'A', 'L', 'E', 'K', 'E', 'Y'};
+#define KEY_FILE "seal-key"
 #define FORMER_FILE "seal-key.former"
 
 static bool decode(const uint8_t content[FILE_BYTES], uint8_t key[META_SEAL_KEY_BYTES])
@@ -35,7 +37,7 @@ enum err seal_key_read(struct io *io, const char *directory, uint8_t key[META_SE
 {
     uint8_t content[FILE_BYTES];
     size_t bytes = 0;
-    TRY(drive_file_read(io, directory, "seal-key", content, sizeof content, &bytes));
+    TRY(drive_file_read(io, directory, KEY_FILE, content, sizeof content, &bytes));
     bool good = bytes == FILE_BYTES && decode(content, key);
     OPENSSL_cleanse(content, sizeof content);
     return good ? OK : FAIL(ERR_CORRUPT, "seal-key is damaged directory=%s", directory);
@@ -74,18 +76,38 @@ enum err seal_key_read_former(struct io *io, const char *directory, struct forme
     return err == ERR_NOT_FOUND ? OK : err;
 }
 
+static enum err write_former(struct io *io, const char *directory,
+                             const struct former_seal_keys *former)
+{
+    uint8_t content[FORMER_SEAL_KEYS_MAX * FILE_BYTES];
+    for (size_t i = 0; i < former->count; i++)
+        encode(former->keys[i], content + i * FILE_BYTES);
+    enum err err = drive_file_write(io, directory, FORMER_FILE,
+                                    slice_of(content, (size_t)former->count * FILE_BYTES));
+    OPENSSL_cleanse(content, sizeof content);
+    return err;
+}
+
+/* Adds `keys` to those that the drive has, as far as they displace none. */
+static enum err merge_former(struct io *io, const char *directory, const char *name,
+                             struct slice keys)
+{
+    (void)name;
+    AUTO_VALUE(former_seal_keys) former = {0};
+    TRY(seal_key_read_former(io, directory, &former));
+    for (size_t at = 0; at < keys.bytes && former.count < FORMER_SEAL_KEYS_MAX;
+         at += META_SEAL_KEY_BYTES)
+        add_former(&former, keys.data + at);
+    return write_former(io, directory, &former);
+}
+
 static enum err keep_former(struct io *io, const char *directory,
                             const uint8_t key[META_SEAL_KEY_BYTES])
 {
-    uint8_t content[FORMER_SEAL_KEYS_MAX * FILE_BYTES];
     AUTO_VALUE(former_seal_keys) former = {0};
     TRY(seal_key_read_former(io, directory, &former));
     add_former(&former, key);
-    for (size_t i = 0; i < former.count; i++)
-        encode(former.keys[i], content + i * FILE_BYTES);
-    enum err err = drive_file_write(io, directory, FORMER_FILE,
-                                    slice_of(content, (size_t)former.count * FILE_BYTES));
-    OPENSSL_cleanse(content, sizeof content);
+    enum err err = write_former(io, directory, &former);
     if (err == OK)
         log_warn("node: replacing another seal key, which is kept in " FORMER_FILE " directory=%s",
                  directory);
@@ -96,18 +118,18 @@ static enum err keep_former(struct io *io, const char *directory,
 
 /* Credentials can be created again, but objects that were encrypted under the generated master key
  * cannot. The key that this overwrites may be their last one. */
-static enum err write_key(struct io *io, const char *directory,
-                          const uint8_t key[META_SEAL_KEY_BYTES])
+static enum err write_key(struct io *io, const char *directory, const char *name, struct slice key)
 {
+    assert(key.bytes == META_SEAL_KEY_BYTES);
     uint8_t stored[META_SEAL_KEY_BYTES];
     uint8_t content[FILE_BYTES];
     enum err err = OK;
     if (seal_key_read(io, directory, stored) == OK &&
-        CRYPTO_memcmp(stored, key, sizeof stored) != 0)
+        CRYPTO_memcmp(stored, key.data, sizeof stored) != 0)
         err = keep_former(io, directory, stored);
-    encode(key, content);
+    encode(key.data, content);
     if (err == OK)
-        err = drive_file_write(io, directory, "seal-key", slice_of(content, sizeof content));
+        err = drive_file_write(io, directory, name, slice_of(content, sizeof content));
     OPENSSL_cleanse(stored, sizeof stored);
     OPENSSL_cleanse(content, sizeof content);
     return err;
@@ -128,10 +150,27 @@ enum err seal_key_spread(struct io *io, const char *const *directories, uint32_t
 {
     enum err result = ERR_FENCED;
     for (uint32_t i = 0; i < count && !io_canceled(io); i++) {
-        enum err err = write_key(io, directories[i], key);
+        enum err err = write_key(io, directories[i], KEY_FILE, slice_of(key, META_SEAL_KEY_BYTES));
         result = result == OK ? OK : err; /* a drive that fails does not hold up the others */
     }
     return io_canceled(io) ? ERR_CANCELED : result;
+}
+
+enum err seal_key_store(struct io *io, struct storage *storage, const char *const *directories,
+                        uint32_t count, const uint8_t key[META_SEAL_KEY_BYTES])
+{
+    struct host_file file = {
+        .name = KEY_FILE, .content = slice_of(key, META_SEAL_KEY_BYTES), .write = write_key};
+    TRY(storage_put_host_file(io, storage, file));
+    AUTO_VALUE(former_seal_keys) former = {0};
+    for (uint32_t i = 0; i < count; i++)
+        (void)seal_key_read_former(io, directories[i], &former); /* other drives have them too */
+    file = (struct host_file){.name = FORMER_FILE,
+                              .content = slice_of(former.keys, former.count * sizeof *former.keys),
+                              .write = merge_former};
+    if (former.count > 0)
+        (void)storage_put_host_file(io, storage, file); /* a drive has each of them already */
+    return OK;
 }
 
 enum err seal_key_try(struct io *io, struct meta_client *meta,

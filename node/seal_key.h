@@ -2,6 +2,7 @@
  * `seal-key` of each of its drives. docs/internals/formats.md */
 #pragma once
 #include "meta/client.h"
+#include "storaged/server.h"
 
 /* Give `key` to the client. ERR_MISMATCH: the root identity is sealed with another one. */
 enum err seal_key_try(struct io *io, struct meta_client *meta,
@@ -14,9 +15,12 @@ enum err seal_key_find(struct io *io, struct meta_client *meta, const char *cons
 /* A drive has a key, whether or not it is the one in force. */
 bool seal_key_is_there(struct io *io, const char *const *directories, uint32_t count);
 /* Write it where it is missing or differs; another key is first added to `seal-key.former`. OK when
- * one drive took it. */
+ * one drive took it. For a stopped host. */
 enum err seal_key_spread(struct io *io, const char *const *directories, uint32_t count,
                          const uint8_t key[META_SEAL_KEY_BYTES]);
+/* The same for an open storage, whose later drives also get the former keys of `directories`. */
+enum err seal_key_store(struct io *io, struct storage *storage, const char *const *directories,
+                        uint32_t count, const uint8_t key[META_SEAL_KEY_BYTES]);
 /* The key on one drive. ERR_NOT_FOUND, ERR_CORRUPT. */
 enum err seal_key_read(struct io *io, const char *directory, uint8_t key[META_SEAL_KEY_BYTES]);
 

@@ -111,5 +111,5 @@ enum err seal_key_search(struct io *io, const struct seal_key_search *search,
     else
         TRY(err);
     search->cluster->awaits_seal_key = false;
-    return seal_key_spread(io, directories, count, key);
+    return seal_key_store(io, node_storage(search->node), directories, count, key);
 }

@@ -2,7 +2,7 @@ shale_headers(storaged_headers
     HEADERS storaged/audit.h storaged/backlog.h storaged/catalog.h storaged/client.h
             storaged/drive_file.h storaged/estimate.h storaged/format.h storaged/locate.h
             storaged/add_drive.h storaged/drive_errors.h storaged/write_state.h
-            storaged/impaired_hosts.h
+            storaged/host_files.h storaged/impaired_hosts.h
             storaged/peers.h storaged/profiles.h storaged/rebalance.h storaged/removal.h
             storaged/space.h storaged/superblock_rebuild.h
             storaged/server.h storaged/survey.h storaged/tolerance.h storaged/topology.h

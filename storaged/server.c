@@ -9,6 +9,7 @@
 #include "drives.h"
 #include "error_reports.h"
 #include "free_lists.h"
+#include "host_files_writer.h"
 #include "host_load.h"
 #include "hosts.h"
 #include "index_copy.h"
@@ -127,6 +128,7 @@ static struct storage *storage_new(struct io *io, const struct storage_options *
     storage->free_cursor = free_cursor_new();
     storage->orphans = orphan_search_new();
     storage->read_only = read_only_drives_new();
+    storage->host_files = host_files_new();
     return storage;
 }
 
@@ -281,6 +283,7 @@ static enum err watch_drives(struct io *io, struct task *task)
         announce_drives(storage);
         changed = true;
     }
+    host_files_catch_up(io, storage);
     drives_judge_latency(io, storage, task->steps % LATENCY_AGE_TICKS == 0);
     drives_show(storage);
     room_tell(storage);
@@ -429,6 +432,7 @@ void storage_stop(struct io *io, struct storage *storage)
                      io_now_ns(io) + STOP_DRAIN_S * IO_NS_PER_S);
     signal_wake_all(io, &storage->stop);
     task_cancel(io, NULL, storage);
+    host_files_cancel(io, storage);
     if (storage->peers.announce != NULL && storage->meta != NULL)
         storage->peers.announce(storage->peers.context, 1); /* no drive is online any more */
     if (storage->peers.find != NULL)
@@ -452,6 +456,7 @@ void storage_stop(struct io *io, struct storage *storage)
     mem_free(storage->load);
     repair_free(storage->repair);
     read_only_drives_free(storage->read_only);
+    host_files_free(storage->host_files);
     scrub_free(storage->scrub);
     free_cursor_free(storage->free_cursor);
     orphan_search_free(storage->orphans);

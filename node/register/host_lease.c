@@ -424,8 +424,6 @@ void host_lease_note_change(struct host_lease *lease)
         return;
     lease->change_count++;
     lease->change_until_ns = io_now_ns(lease->home) + PLACEMENT_NS;
-    if (lease->with.file->serial > 0) /* a new drive lacks the file */
-        lease->rewrite_ns = io_now_ns(lease->home);
     task_wake(lease->home, NULL, lease);
 }
 
@@ -461,6 +459,8 @@ enum err host_lease_start(struct io *io, struct host_lease *lease, struct storag
     lease->host = storage_identity_of(storage)->node_id;
     lease->storage = node_id_is_gateway(lease->host) ? NULL : storage;
     lease->group = group;
+    if (lease->with.file->serial > 0) /* so that new drives get the file */
+        lease->rewrite_ns = io_now_ns(io);
     lease->root = (struct root_lease){.meta = meta,
                                       .proposer = proposer_new(io, transport),
                                       .incarnation = lease->with.incarnation->lineage[0].id,

@@ -3,6 +3,7 @@
 
 #include "base/mem.h"
 #include "storaged/drive_file.h"
+#include "storaged/host_files.h"
 
 #define FILE_NAME "register"
 
@@ -24,48 +25,32 @@ struct register_file register_drives_load(struct io *io, const char *const *dire
     return newest;
 }
 
-static enum err write_all(struct io *io, const char *const *directories, uint32_t count,
-                          struct register_file *file)
+enum err register_drives_store(struct io *io, const char *const *directories, uint32_t count,
+                               struct register_file *file)
 {
     AUTO_VALUE(bytes) text = {.max = REGISTER_BYTES_MAX};
     enum err result = ERR_NOT_FOUND;
     file->serial++;
     register_file_encode(file, &text);
     for (uint32_t i = 0; i < count; i++) {
+        AUTO_STRING path = mem_format("%s/superblock", directories[i]);
+        struct file_info info;
+        if (io_stat(io, path, &info) != OK)
+            continue; /* it may be a bare mount point */
         enum err err = drive_file_write(io, directories[i], FILE_NAME, bytes_slice(&text));
         result = result == OK ? OK : err;
     }
     return result;
 }
 
-enum err register_drives_store(struct io *io, const char *const *directories, uint32_t count,
-                               struct register_file *file)
-{
-    const char *formatted[STORAGE_DRIVES_MAX];
-    uint32_t formatted_count = 0;
-    assert(count <= STORAGE_DRIVES_MAX);
-    for (uint32_t i = 0; i < count; i++) { /* any other directory may be a bare mount point */
-        AUTO_STRING path = mem_format("%s/superblock", directories[i]);
-        struct file_info info;
-        if (io_stat(io, path, &info) == OK)
-            formatted[formatted_count++] = directories[i];
-    }
-    return write_all(io, formatted, formatted_count, file);
-}
-
 enum err register_drives_store_serving(struct io *io, struct storage *storage,
                                        struct register_file *file)
 {
-    struct drive_status drives[STORAGE_DRIVES_MAX];
-    const char *serving[STORAGE_DRIVES_MAX];
-    uint32_t count = storage_drives(io, storage, drives, STORAGE_DRIVES_MAX);
-    uint32_t serving_count = 0;
-    for (uint32_t i = 0; i < count; i++) {
-        if (register_drive_is_usable(&drives[i]) &&
-            storage_drive_is_here(io, storage, &drives[i].id))
-            serving[serving_count++] = drives[i].directory;
-    }
-    return write_all(io, serving, serving_count, file);
+    AUTO_VALUE(bytes) text = {.max = REGISTER_BYTES_MAX};
+    file->serial++;
+    register_file_encode(file, &text);
+    return storage_put_host_file(
+        io, storage, (struct host_file){.name = FILE_NAME, .content = bytes_slice(&text)});
 }
 
 bool register_drive_is_usable(const struct drive_status *drive)

@@ -11,7 +11,7 @@ struct register_file register_drives_load(struct io *io, const char *const *dire
  * open. OK: at least one has it. */
 enum err register_drives_store(struct io *io, const char *const *directories, uint32_t count,
                                struct register_file *file);
-/* The same for the drives that an open storage has in service. */
+/* The same for the drives of an open storage, including later ones. */
 enum err register_drives_store_serving(struct io *io, struct storage *storage,
                                        struct register_file *file);
 

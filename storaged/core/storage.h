@@ -209,6 +209,7 @@ struct storage {
     struct fiber_mutex collecting;   /* held by a step of the search for orphans */
     struct orphan_search *orphans;   /* orphan_search.h; home reactor */
     struct catalog_progress catalog;
+    struct host_files *host_files; /* host_files_writer.h */
 
     struct counter *suspect_reads;
     struct counter *written_bytes, *read_bytes, *corrupt_cells, *blocks_punched;

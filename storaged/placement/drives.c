@@ -13,6 +13,7 @@
 #include "drive.h"
 #include "drive_identify.h"
 #include "drives_table.h"
+#include "host_files_writer.h"
 #include "ladder.h"
 #include "meta/features.h"
 #include "storaged/format.h"
@@ -327,6 +328,21 @@ enum err drives_format_one(struct io *io, struct storage *storage, const struct 
     return err;
 }
 
+/* I560. A drive that returns may be full, and is needed all the same; it catches up later. */
+static enum err open_with_host_files(struct io *io, struct storage *storage, bool is_new,
+                                     const struct drive_options *options, struct drive **out_drive)
+{
+    struct drive *drive = NULL;
+    TRY(drive_open(io, options, &drive));
+    enum err err = host_files_copy_to(io, storage, drive);
+    if (err != OK && is_new) {
+        drive_close(io, drive);
+        return err;
+    }
+    *out_drive = drive;
+    return OK;
+}
+
 enum err drives_open_one(struct io *io, struct storage *storage, struct known_drive *known,
                          struct drive **out_drive)
 {
@@ -347,7 +363,8 @@ enum err drives_open_one(struct io *io, struct storage *storage, struct known_dr
         .defers_rebuild = true,
         .budgets = &storage->budgets,
     };
-    enum err err = drive_open(io, &options, out_drive);
+    bool is_new = known->entry.mount_counter == 0;
+    enum err err = open_with_host_files(io, storage, is_new, &options, out_drive);
     if (err == known->open_err)
         return err; /* a drive that does not open is tried again every second */
     known->open_err = err;

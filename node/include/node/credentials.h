@@ -2,6 +2,7 @@
  * read, when it was made here. */
 #pragma once
 #include "meta/client.h"
+#include "storaged/server.h"
 
 enum { CREDENTIALS_PATH_BYTES_MAX = IO_PATH_BYTES_MAX };
 
@@ -14,16 +15,16 @@ struct initial_credentials {
 
 /* Make the stored root identity what `user` and `password` say, or, when they are NULL, keep
  * it, or make a random one when there is none. A random one is written to `root-credentials`
- * (0600) in the first of `directories`, which are those of drives that serve; again when the file
- * is missing or says something else. What the operator chose is not, and no file is left that shows
+ * (0600) in `directory`, which is that of a drive that serves; again when the file is missing or
+ * says something else. What the operator chose is not, and no file is left that shows
  * another pair.
  *
  * out_identity  all zero; in memory that core dumps leave out.
  * out_path  CREDENTIALS_PATH_BYTES_MAX characters: the file, or "" when the operator gave the
  * credentials. */
-enum err credentials_establish(struct io *io, struct meta_client *meta,
-                               const char *const *directories, uint32_t count, const char *user,
-                               const char *password, struct identity *out_identity, char *out_path);
+enum err credentials_establish(struct io *io, struct meta_client *meta, struct storage *storage,
+                               const char *directory, const char *user, const char *password,
+                               struct identity *out_identity, char *out_path);
 /* Store the `initial` credentials if there is no root identity yet. ERR_INVALID, with a log line:
  * they are needed but unusable. */
 enum err credentials_seed(struct io *io, struct meta_client *meta,
@@ -32,8 +33,8 @@ enum err credentials_seed(struct io *io, struct meta_client *meta,
  * overridden  SHALE_ROOT_USER is set. */
 void credentials_report_initial(const struct initial_credentials *initial,
                                 const struct identity *root, bool overridden);
-/* Remove the file `root-credentials` from all of `directories`. */
-enum err credentials_remove_copies(struct io *io, const char *const *directories, uint32_t count);
+/* Remove the file `root-credentials` from all drives that serve. */
+enum err credentials_remove_copies(struct io *io, struct storage *storage);
 /* Whether the pair has the form of one from credentials_make. */
 bool credentials_are_generated(const struct identity *identity);
 /* Not in constant time: never for credentials that a client has sent. */

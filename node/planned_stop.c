@@ -47,6 +47,21 @@ static enum err store(struct io *io, struct node *node, struct stop_check *check
     return OK;
 }
 
+/* The same for a stop that the check has granted. A removal that began meanwhile voids the check
+ * too; see commit_removal. */
+static enum err store_granted(struct io *io, struct node *node, struct stop_check *check)
+{
+    struct planned_stops former = check->stored;
+    struct host_removals removals;
+    TRY(store(io, node, check));
+    TRY(WITH_TIMEOUT(io, STORE_NS, meta_removals_find(io, node->meta_client, &removals)));
+    if (removals.generation == check->removals.generation)
+        return OK;
+    check->stops = former;
+    TRY(store(io, node, check));
+    return ERR_PRECONDITION;
+}
+
 /* --- by the operator --- */
 
 enum err node_list_stops(struct io *io, struct node *node, struct planned_stops *out_stops)
@@ -86,7 +101,7 @@ enum err node_announce_stop(struct io *io, struct node *node, const struct stop_
             stop->until_ms = io_wall_ms(io) + seconds * UINT64_C(1000);
             stop->is_forced = force;
         }
-        err = store(io, node, check);
+        err = store_granted(io, node, check);
     }
     return err;
 }
@@ -126,9 +141,8 @@ static bool are_all_terminating(struct node *node, const struct stop_check *chec
 }
 
 /* A cluster whose metadata is full must be able to restart with more space. */
-static enum err store_unless_full(struct io *io, struct node *node, struct stop_check *check)
+static enum err unless_full(enum err err)
 {
-    enum err err = store(io, node, check);
     return err == ERR_NO_SPACE ? OK : err;
 }
 
@@ -142,7 +156,7 @@ static enum err prepare_stop(struct io *io, struct node *node, bool *out_is_need
     struct planned_stop *stop = entry_of(node, check, self->id);
     if (!stop->is_terminating) {
         stop->is_terminating = true;
-        TRY(store_unless_full(io, node, check));
+        TRY(unless_full(store(io, node, check)));
         log_info("maintenance: this host will stop as soon as the cluster can do without it");
     }
     if (stop->is_forced || are_all_terminating(node, check))
@@ -154,7 +168,7 @@ static enum err prepare_stop(struct io *io, struct node *node, bool *out_is_need
         return OK;
     uint64_t until_ms = io_wall_ms(io) + TERMINATION_S * UINT64_C(1000);
     stop->until_ms = stop->until_ms > until_ms ? stop->until_ms : until_ms;
-    return store_unless_full(io, node, check);
+    return unless_full(store_granted(io, node, check));
 }
 
 /* A supervisor hides the output of its hook, so the reasons go to the log and the probe. */

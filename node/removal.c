@@ -8,6 +8,7 @@
 #include "meta/features.h"
 #include "meta/recovery.h"
 #include "node/health.h"
+#include "node/maintenance.h"
 #include "storaged/topology.h"
 
 #include <inttypes.h>
@@ -20,6 +21,8 @@ enum {
     NAME_SHOWN_BYTES = 300,
     LEARNERS_MAX = 9, /* of a Raft membership */
 };
+
+#define STOPS_REMEDY "wait until they have restarted, or see `shale admin hosts stops`"
 
 static __attribute__((format(printf, 3, 4))) enum err
 refuse(enum err err, char out_text[REMOVAL_TEXT_BYTES], const char *format, ...)
@@ -73,6 +76,7 @@ struct roll {
     uint32_t expected; /* including hosts of --cluster that have yet to join */
     struct departing_host hosts[CLUSTER_HOSTS_MAX];
     bool online[CLUSTER_HOSTS_MAX];
+    struct planned_stops stops;
     bool all_have_replicas; /* below feature level 9, until they stop */
 };
 
@@ -146,6 +150,11 @@ static enum err resolve(const struct tombstone_search *search, struct removal_ou
 
 /* --- checks --- */
 
+static bool is_announced(const struct roll *roll, uint32_t index)
+{
+    return planned_stops_find(&roll->stops, roll->hosts[index].id).until_ms != 0;
+}
+
 /* Only hosts that may keep a metadata replica count. One that has yet to join is assumed to. */
 static enum err check_voters(struct node *node, const struct roll *roll,
                              const struct host_removals *wanted, bool allows_lower_parity,
@@ -154,14 +163,17 @@ static enum err check_voters(struct node *node, const struct roll *roll,
     uint32_t eligible = roll->expected;
     uint32_t leaving = 0;
     uint32_t online = 0;
+    uint32_t announced = 0; /* of those online */
     for (uint32_t i = 0; i < roll->count; i++) {
         uint32_t roles = storage_host_roles(node_storage(node), roll->hosts[i].id);
         if (!host_roles_include(roles, HOST_ROLE_META))
             eligible--;
         else if (host_removals_find(wanted, roll->hosts[i].id) != NULL)
             leaving++;
-        else
-            online += roll->online[i];
+        else if (roll->online[i]) {
+            online++;
+            announced += is_announced(roll, i);
+        }
     }
     const char *hosts = eligible == roll->expected ? "hosts" : "metadata hosts";
     uint32_t remaining = eligible - leaving;
@@ -177,6 +189,11 @@ static enum err check_voters(struct node *node, const struct roll *roll,
                       "%u of the %u remaining %s are online, and the metadata needs %u; start "
                       "the others, or remove them in the same command",
                       online, remaining, hosts, needed);
+    if (online - announced < needed)
+        return refuse(ERR_INVALID, out_text,
+                      "%u of the %u remaining %s have announced a stop, and the metadata needs "
+                      "%u; " STOPS_REMEDY,
+                      announced, remaining, hosts, needed);
     if (remaining < 3 && eligible >= 3 && !allows_lower_parity)
         return refuse(ERR_INVALID, out_text,
                       "%u of %u %s would remain, and the metadata needs 3 to tolerate a host "
@@ -252,6 +269,22 @@ static enum err check_storage(struct io *io, struct node *node, bool allows_lowe
     return refuse(ERR_INVALID, outcome->refusal, "%s", outcome->estimate.refusal);
 }
 
+/* I321: the stops were granted for the parity that the data has now. */
+static enum err check_parity_for_stops(const struct roll *roll, const struct host_removals *wanted,
+                                       struct removal_outcome *outcome)
+{
+    int32_t tolerated = outcome->estimate.after.tolerates.hosts;
+    int32_t announced = 0;
+    for (uint32_t i = 0; i < roll->count; i++)
+        announced += is_announced(roll, i) && host_removals_find(wanted, roll->hosts[i].id) == NULL;
+    if (announced <= tolerated || tolerated >= outcome->estimate.before.tolerates.hosts)
+        return OK;
+    return refuse(ERR_INVALID, outcome->refusal,
+                  "%d of the remaining hosts have announced a stop, and the data would tolerate "
+                  "%d; " STOPS_REMEDY,
+                  announced, tolerated);
+}
+
 /* --- beginning --- */
 
 static enum err add_leaving(struct host_removals *removals, const struct departing_host *host,
@@ -273,7 +306,27 @@ static enum err add_leaving(struct host_removals *removals, const struct departi
 struct attempt {
     struct host_removals current, wanted;
     struct roll roll;
+    struct planned_stops later_stops;
 };
+
+/* I321: removals and stops are different rows, so each side reads the other's again after its own
+ * commit. At least one of them then sees the other, and withdraws. */
+static enum err commit_removal(struct io *io, struct node *node, struct attempt *attempt)
+{
+    struct meta_client *meta = node_meta_client(node);
+    TRY(meta_removals_replace(io, meta, &attempt->current, &attempt->wanted));
+    TRY(node_list_stops(io, node, &attempt->later_stops));
+    bool is_overtaken = false;
+    for (uint32_t i = 0; i < attempt->roll.count; i++)
+        is_overtaken |=
+            !is_announced(&attempt->roll, i) &&
+            planned_stops_find(&attempt->later_stops, attempt->roll.hosts[i].id).until_ms != 0;
+    if (!is_overtaken)
+        return OK;
+    attempt->wanted.generation++;
+    TRY(meta_removals_replace(io, meta, &attempt->wanted, &attempt->current));
+    return ERR_PRECONDITION;
+}
 
 /* The checks read the cluster after `current`, and the commit requires that `current` is unchanged.
  * So of two concurrent removals, the second is checked again together with the first. */
@@ -285,6 +338,7 @@ static enum err try_removal(struct io *io, struct node *node, const struct remov
     struct tombstone_search search = {.roll = &attempt->roll, .request = request};
     memset(outcome, 0, sizeof *outcome);
     TRY(meta_removals_find(io, meta, &attempt->current));
+    TRY(node_list_stops(io, node, &attempt->roll.stops));
     list_members(node, &attempt->roll);
     TRY(meta_tombstones_visit(io, meta, visit_tombstone, &search));
     TRY(resolve(&search, outcome));
@@ -299,8 +353,8 @@ static enum err try_removal(struct io *io, struct node *node, const struct remov
         TRY(check_readable(io, node, &attempt->roll, &attempt->wanted, outcome->refusal));
     }
     TRY(check_storage(io, node, lowers, &attempt->current, outcome));
-    return request->dry_run ? OK
-                            : meta_removals_replace(io, meta, &attempt->current, &attempt->wanted);
+    TRY(check_parity_for_stops(&attempt->roll, &attempt->wanted, outcome));
+    return request->dry_run ? OK : commit_removal(io, node, attempt);
 }
 
 enum err node_remove_hosts(struct io *io, struct node *node, const struct removal_request *request,

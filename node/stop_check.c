@@ -410,6 +410,34 @@ static void check_register(struct io *io, struct node *node, struct stop_check *
                    "the register would lack a majority of its %" PRIu32 " acceptors", set.count);
 }
 
+/* A removal may have yet to move its votes, and any remaining host can get one. */
+static void check_removals(struct node *node, struct stop_check *check)
+{
+    struct impact_host *staying[META_HOSTS_MAX];
+    uint32_t count = 0, leaving = 0, absent = 0;
+    for (struct impact_host *host = check->hosts.of; host < check->hosts.of + check->hosts.count;
+         host++) {
+        if (!host_roles_include(storage_host_roles(node->storage, host->id), HOST_ROLE_META))
+            continue;
+        if (host_removals_find(&check->removals, host->id) != NULL) {
+            leaving++;
+            continue;
+        }
+        staying[count++] = host;
+        absent += host->stops || !host->responds;
+    }
+    uint32_t tolerated = count >= 5 ? 2 : count >= 3 ? 1 : 0;
+    if (leaving == 0 || absent < tolerated)
+        return;
+    for (uint32_t i = 0; i < count && tolerated > 0; i++)
+        staying[i]->is_needed |= !staying[i]->stops && staying[i]->responds;
+    if (absent > tolerated)
+        add_reason(&check->verdict, "removal",
+                   "the metadata could lack a majority on the %" PRIu32
+                   " hosts that remain after the removal in progress",
+                   count);
+}
+
 /* --- a check --- */
 
 void stop_check_free(struct stop_check *check)
@@ -423,6 +451,7 @@ enum err stop_check_begin(struct io *io, struct node *node, struct stop_check **
     assert(node_cluster(node) != NULL);
     AUTO(stop_check) check = mem_new(struct stop_check);
     TRY(WITH_TIMEOUT(io, READ_NS, meta_planned_stops_find(io, node->meta_client, &check->stored)));
+    TRY(WITH_TIMEOUT(io, READ_NS, meta_removals_find(io, node->meta_client, &check->removals)));
     const struct members *members = cluster_members(node_cluster(node));
     for (uint32_t i = 0; i < members->count; i++) {
         struct planned_stop stop = planned_stops_find(&check->stored, members->of[i].node_id);
@@ -455,6 +484,7 @@ static enum err find_obstacles(struct io *io, struct node *node, struct stop_che
     TRY(impact_poll(io, node->storage, &check->hosts));
     TRY(check_ranges(io, node, check));
     check_register(io, node, check);
+    check_removals(node, check);
     TRY(storage_impact(io, node->storage, &check->hosts, &impact));
     explain_storage(&impact, &check->verdict);
     return OK;

@@ -1,5 +1,6 @@
 /* The check on which all of node/maintenance.h rests, and the state that its parts share. */
 #pragma once
+#include "meta/removal.h"
 #include "node/maintenance.h"
 #include "runtime/sync.h"
 #include "storaged/impact.h"
@@ -34,6 +35,7 @@ void maintenance_stop(struct io *io, struct maintenance *maintenance);
 struct stop_check {
     struct planned_stops stored; /* as read */
     struct planned_stops stops;  /* those of them that have not ended */
+    struct host_removals removals;
     struct impact_hosts hosts;
     struct stop_hosts unsteady; /* starting or shutting down, and counted as stopping */
     struct stop_hosts cut_off;  /* from other hosts, and likewise */

@@ -351,6 +351,33 @@ static void of_simultaneous_stops_one_is_permitted(struct world *world)
     }
 }
 
+/* Five hosts can do without two, but the four that a removal leaves cannot. */
+static void a_removal_and_two_stops_are_not_both_permitted(struct world *world)
+{
+    struct question questions[] = {
+        {.method = "POST", .target = "/hosts/announce-stop?hosts=h1,h2&seconds=3600"},
+        {.method = "POST", .target = "/hosts/remove?hosts=h5"}};
+    struct task tasks[2];
+    fill(world);
+    for (unsigned polls = 0; !can_stop(world->gateways, 3); polls++) {
+        CHECK(world, polls < PATIENCE_S);
+        pass_time(world, SECOND_NS);
+    }
+    /* In either order, from overlapping to well apart. */
+    uint32_t first = world->seed % 2;
+    uint64_t delay_ns = world->seed % 6 < 2 ? SECOND_NS / 2 : draw(world, 20) * SECOND_NS / 1000;
+    for (unsigned i = 0; i < 2; i++) {
+        tasks[i] = (struct task){&world->hosts[2 + i], ask_api, &questions[first ^ i], OK, false};
+        task_begin(&tasks[i]);
+        pass_time(world, delay_ns);
+    }
+    pass_time(world, 20 * SECOND_NS);
+    CHECK(world, (questions[0].status == 200) != (questions[1].status == 200));
+    if (questions[0].status == 200)
+        stop_hosts(world, 3);
+    CHECK(world, serves_everything(world));
+}
+
 static void configure_impatient(struct host *host, struct node_options *options)
 {
     (void)host;
@@ -407,6 +434,7 @@ static const struct story stories[] = {
     STORY(a_degraded_cluster_blocks_evictions_and_keeps_serving, 3, 2),
     STORY(a_host_that_lost_its_shards_is_not_relied_on, 3, 1),
     STORY(of_simultaneous_stops_one_is_permitted, 3, 1),
+    STORY(a_removal_and_two_stops_are_not_both_permitted, 5, 1),
     STORY(an_announced_stop_starts_no_rebuild, 7, 1),
 };
 

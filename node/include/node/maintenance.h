@@ -4,7 +4,7 @@
 #include "meta/planned_stops.h"
 #include "node/node.h"
 
-enum { STOP_REASONS_MAX = 12, STOP_REASON_BYTES = 400 };
+enum { STOP_REASONS_MAX = 13, STOP_REASON_BYTES = 400 };
 
 struct stop_hosts {
     uint32_t count;

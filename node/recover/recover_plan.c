@@ -251,3 +251,22 @@ uint32_t recover_plan_count(const struct recover_plan *plan, enum recover_action
         count += plan->steps[i].action == action;
     return count;
 }
+
+bool recover_takes_step(const struct recover_options *options, const struct recover_step *step)
+{
+    if (step->action == ACTION_KEEP ||
+        (options->only_range != 0 && options->only_range != step->group))
+        return false;
+    return step->action != ACTION_NO_SOURCE ||
+           (options->abandons && step->group != META_ROOT_GROUP);
+}
+
+bool recover_may_lose_changes(const struct recover_plan *plan,
+                              const struct recover_options *options)
+{
+    for (uint32_t i = 0; i < plan->step_count; i++) {
+        if (recover_takes_step(options, &plan->steps[i]) && !plan->steps[i].is_lossless)
+            return true;
+    }
+    return false;
+}

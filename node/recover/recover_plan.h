@@ -2,6 +2,7 @@
 #pragma once
 #include "log_chain.h"
 #include "recover_message.h"
+#include "recover_options.h"
 
 struct recover_facts {
     const struct recover_response *hosts; /* their surveys */
@@ -54,3 +55,8 @@ void recover_plan_deinit(struct recover_plan *plan);
 uint32_t recover_plan_count(const struct recover_plan *plan, enum recover_action action);
 /* The position up to which the source has the changes to the keys of that group. */
 struct meta_position recover_source_position(const struct range_source *source, uint64_t group);
+/* Whether the step is one that the options ask to carry out. */
+bool recover_takes_step(const struct recover_options *options, const struct recover_step *step);
+/* Whether one of those steps is not known to be lossless. */
+bool recover_may_lose_changes(const struct recover_plan *plan,
+                              const struct recover_options *options);

@@ -29,25 +29,6 @@ void recover_report_hosts(const struct recover_session *session)
 
 /* --- the plan --- */
 
-bool recover_takes_step(const struct recover_options *options, const struct recover_step *step)
-{
-    if (step->action == ACTION_KEEP ||
-        (options->only_range != 0 && options->only_range != step->group))
-        return false;
-    return step->action != ACTION_NO_SOURCE ||
-           (options->abandons && step->group != META_ROOT_GROUP);
-}
-
-bool recover_may_lose_changes(const struct recover_plan *plan,
-                              const struct recover_options *options)
-{
-    for (uint32_t i = 0; i < plan->step_count; i++) {
-        if (recover_takes_step(options, &plan->steps[i]) && !plan->steps[i].is_lossless)
-            return true;
-    }
-    return false;
-}
-
 static const char *find_bucket(const struct recover_session *session, uint64_t id)
 {
     for (uint32_t i = 0; i < session->host_count; i++) {

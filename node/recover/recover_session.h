@@ -75,11 +75,6 @@ enum err recover_stage_tail(struct io *io, struct recover_session *session,
 
 /* --- recover_report.c --- */
 
-/* Whether the step is one that the options ask to carry out. */
-bool recover_takes_step(const struct recover_options *options, const struct recover_step *step);
-/* Whether one of those steps is not known to be lossless. */
-bool recover_may_lose_changes(const struct recover_plan *plan,
-                              const struct recover_options *options);
 void recover_report_hosts(const struct recover_session *session);
 void recover_report_plan(const struct recover_session *session);
 /* An attempt on that host has failed. `problem` is the host's own account of `order->err`, or

@@ -22,7 +22,7 @@ enum {
     /* Beyond so many parts everything is copied, in large pieces, so that PARTS_MAX is enough. */
     ZERO_COPY_PARTS_MAX = PARTS_MAX - 3,
 };
-/* Well below the time after which another host gives up on an append. */
+/* Short, because the other shards of the block wait meanwhile. */
 #define SPACE_WAIT_NS_MAX (5 * IO_NS_PER_S)
 
 /* A record being written. Stays on its reactor. */

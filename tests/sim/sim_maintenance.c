@@ -351,7 +351,14 @@ static void of_simultaneous_stops_one_is_permitted(struct world *world)
     }
 }
 
-/* Five hosts can do without two, but the four that a removal leaves cannot. */
+static void configure_five_voters(struct host *host, struct node_options *options)
+{
+    if (!host->is_gateway && host - host->world->hosts >= 5)
+        options->roles = HOST_ROLE_STORAGE;
+}
+
+/* Five hosts with voters can do without two, but the four that a removal leaves cannot. The other
+ * hosts keep the data from deciding the matter. */
 static void a_removal_and_two_stops_are_not_both_permitted(struct world *world)
 {
     struct question questions[] = {
@@ -434,7 +441,8 @@ static const struct story stories[] = {
     STORY(a_degraded_cluster_blocks_evictions_and_keeps_serving, 3, 2),
     STORY(a_host_that_lost_its_shards_is_not_relied_on, 3, 1),
     STORY(of_simultaneous_stops_one_is_permitted, 3, 1),
-    STORY(a_removal_and_two_stops_are_not_both_permitted, 5, 1),
+    CONFIGURED_STORY(a_removal_and_two_stops_are_not_both_permitted, 9, 1, 1,
+                     configure_five_voters),
     STORY(an_announced_stop_starts_no_rebuild, 7, 1),
 };
 

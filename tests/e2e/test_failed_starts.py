@@ -51,7 +51,7 @@ def test_the_others_give_the_reason_until_the_host_is_back(new_cluster, tmp_path
 
 
 @pytest.mark.full
-def test_a_host_that_lacks_drives_says_so(new_cluster, tmp_path):
+def test_a_host_with_the_wrong_directory_says_so(new_cluster, tmp_path):
     witness, _, host = new_cluster(3, 2).start().hosts
     host.stop()
     host.directories = [tmp_path / "other"]

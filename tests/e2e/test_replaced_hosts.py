@@ -6,7 +6,7 @@ import signal
 import subprocess
 
 import pytest
-from problems import assert_problems
+from problems import assert_problems, status
 from server import NotStarted
 from test_backup import admin
 from test_range_recovery import BODIES, check
@@ -191,6 +191,8 @@ def test_a_host_with_later_changes_stays_out_of_a_restored_majority(new_cluster,
             with contextlib.suppress(NotStarted):
                 witness.start().process.wait(60)
         assert "this host has changes that the other hosts lack" in witness.log()
+        if count == 3:
+            assert eventually(lambda: "has changes that the other hosts lack" in status(restored[0]).stdout, 30)
         cluster.kill9()
     if goes_back:
         for host, spare in zip(restored, spares, strict=True):

@@ -6,10 +6,8 @@
 #include "cluster/cluster.h"
 #include "raft/raft.h"
 
-#include <stdlib.h>
-
 enum { REFUSAL_MS_MAX = 15000, HEALTH_MS_MAX = 300000, HEALTHY_MS = 3000, POLL_MS = 250 };
-enum { QUORUM_WAIT_MS_MAX = 60000 };
+enum { QUORUM_WAIT_MS_MAX = 60000, DRIVES_MS_MAX = 120000, STATUS_MS_MAX = 120000 };
 
 /* --- votes --- */
 
@@ -23,8 +21,7 @@ void oracle_watch_votes(struct run *run)
 static void note_response(uint64_t id, bool is_promise)
 {
     struct run *run = watched;
-    struct machine *machine =
-        &run->machines[strtoul(sim_running_names(run->world.sim) + 1, NULL, 10) - 1];
+    struct machine *machine = run_current_machine(run);
     uint32_t i = 0;
     if (machine->is_exempt)
         return;
@@ -193,5 +190,124 @@ void oracle_expect_health(struct run *run)
         struct machine *machine = run->members[run_draw(run, run->member_count)];
         if (!read_key(run, machine, i))
             run_fail(run, "a healthy cluster cannot read an object", machine);
+    }
+}
+
+/* --- what the operator is told --- */
+
+static const char *text_of(const json_t *object, const char *name)
+{
+    const char *text = json_string_value(json_object_get(object, name));
+    return text != NULL ? text : "";
+}
+
+json_t *oracle_find_drive(const struct admin_response *response, const char *directory)
+{
+    const json_t *list = json_object_get(response->body, "drives");
+    for (size_t i = 0; i < json_array_size(list); i++) {
+        json_t *drive = json_array_get(list, i);
+        if (strcmp(text_of(drive, "directory"), directory) == 0 &&
+            strcmp(text_of(drive, "state"), "lost") != 0)
+            return drive;
+    }
+    return NULL;
+}
+
+static enum err find_superblock(struct io *io, struct host *host, void *path)
+{
+    (void)host;
+    return io_stat(io, path, &(struct file_info){0});
+}
+
+/* Until the server notices a swap, it lists the former drive as ok. */
+static bool uses_all_drives(struct machine *machine)
+{
+    for (uint32_t i = 0; i < machine->drive_count; i++) {
+        AUTO_STRING path = mem_format("%s/superblock", machine->directories[i]);
+        if (on(machine->host, find_superblock, path) != OK)
+            return false;
+    }
+    AUTO_VALUE(admin_response) response = machine_admin(machine, "GET", "/drives");
+    for (uint32_t i = 0; i < machine->drive_count; i++) {
+        const json_t *drive = oracle_find_drive(&response, machine->directories[i]);
+        if (strcmp(text_of(drive, "state"), "ok") != 0)
+            return false;
+    }
+    return true;
+}
+
+void oracle_expect_drives(struct run *run, struct machine *machine)
+{
+    for (uint32_t ms = 0; !uses_all_drives(machine); ms += POLL_MS) {
+        if (!machine->host->running)
+            run_fail(run, "a member is locked out", machine);
+        if (ms >= DRIVES_MS_MAX)
+            run_fail(run, "an empty drive does not enter service", machine);
+        run_pass(run, POLL_MS);
+    }
+}
+
+static bool reports_error(struct machine *machine)
+{
+    AUTO_VALUE(admin_response) response = machine_admin(machine, "GET", "/problems");
+    const char *health = text_of(response.body, "health");
+    return strcmp(health, "ok") != 0 && strcmp(health, "warning") != 0;
+}
+
+void oracle_expect_no_error(struct run *run)
+{
+    for (uint32_t i = 0, ms = 0; i < run->member_count; i++) {
+        for (; reports_error(run->members[i]); ms += 1000) {
+            if (ms >= STATUS_MS_MAX)
+                run_fail(run, "the status reports an error of a healthy cluster", run->members[i]);
+            run_pass(run, 1000);
+        }
+    }
+}
+
+static bool reports_replaced(struct machine *machine, const struct machine *old)
+{
+    AUTO_VALUE(admin_response) response = machine_admin(machine, "GET", "/problems");
+    const json_t *problems = json_object_get(response.body, "problems");
+    for (size_t i = 0; i < json_array_size(problems); i++) {
+        const json_t *problem = json_array_get(problems, i);
+        if (strcmp(text_of(problem, "code"), "replaced_host_running") == 0 &&
+            strstr(text_of(problem, "message"), old->name) != NULL)
+            return true;
+    }
+    return false;
+}
+
+void oracle_expect_report(struct run *run, const struct machine *old)
+{
+    for (uint32_t i = 0, ms = 0; i < run->member_count; i++) {
+        struct machine *member = run->members[i];
+        for (; member->host->running && !reports_replaced(member, old); ms += 1000) {
+            if (ms >= STATUS_MS_MAX)
+                run_fail(run, "the status does not report a replaced machine", member);
+            run_pass(run, 1000);
+        }
+    }
+}
+
+static bool advises(const char *line, const char *advice)
+{
+    const char *found = strcasestr(line, advice);
+    return found != NULL && (found - line < 4 || strncmp(found - 4, "not ", 4) != 0);
+}
+
+void oracle_check_advice(struct run *run, const struct machine *machine, const char *line)
+{
+    static const char *const advice[] = {"empty them", "empty its",  "empty all",
+                                         "empty the",  "empty this", "have empty",
+                                         "be empty",   "erase the",  "with --accept-loss"};
+    bool is_member = false;
+    for (uint32_t i = 0; i < run->member_count; i++)
+        is_member |= run->members[i] == machine;
+    if (!run->forbids_emptying || !is_member || strncmp(line, "admin ", strlen("admin ")) == 0)
+        return;
+    for (size_t i = 0; i < sizeof advice / sizeof advice[0]; i++) {
+        if (advises(line, advice[i]))
+            run_fail(run, "a member is advised to give up its data", machine);
     }
 }

@@ -11,6 +11,16 @@ void oracle_check_members(struct run *run);
 void oracle_expect_refusal(struct run *run, struct machine *machine);
 /* Wait until the members are united and fully redundant, then read every key. */
 void oracle_expect_health(struct run *run);
+/* Wait until the machine's server has every drive of its settings in service. */
+void oracle_expect_drives(struct run *run, struct machine *machine);
+/* Wait until the status on every member has at most warnings. */
+void oracle_expect_no_error(struct run *run);
+/* A replaced machine has just appeared: wait until every running member reports it. */
+void oracle_expect_report(struct run *run, const struct machine *old);
+/* Of each line that the machine logs; see run.forbids_emptying. */
+void oracle_check_advice(struct run *run, const struct machine *machine, const char *line);
+/* In the response to GET /drives: the one that is mounted there, or NULL. Borrowed. */
+json_t *oracle_find_drive(const struct admin_response *response, const char *directory);
 
 /* Write or delete a key through the machine, if it is ready, and read one. The requests may fail.
  * `is_inline`: the object is stored in the metadata, and so on no temporary drive alone. */

@@ -18,9 +18,10 @@ uint32_t run_draw(struct run *run, uint32_t bound)
 
 _Noreturn void run_fail(const struct run *run, const char *what, const struct machine *machine)
 {
-    fprintf(stderr, "sim_hosts: %s seed=%" PRIu64 " mistake=%s hosts=%u name=%s machine=%s\n", what,
-            run->world.seed, run->world.story, run->member_count, machine->name,
-            machine->host->name);
+    fprintf(stderr,
+            "sim_hosts: %s seed=%" PRIu64 " step=%s hosts=%u name=%s machine=%s last_error=%s\n",
+            what, run->world.seed, run->world.story, run->member_count, machine->name,
+            machine->host->name, machine->error);
     abort();
 }
 
@@ -61,7 +62,21 @@ struct machine *machine_new(struct run *run, const char *name)
     machine->host = &run->world.hosts[run->machine_count++];
     machine->host->may_fail = true;
     memcpy(machine->name, name != NULL ? name : machine->host->name, NAME_BYTES);
+    machine_set_drive_count(machine, run->world.drive_count);
     return machine;
+}
+
+void machine_set_drive_count(struct machine *machine, uint32_t count)
+{
+    assert(count <= MACHINE_DRIVES_MAX);
+    memcpy(machine->directories, drives, count * sizeof drives[0]);
+    machine->drive_count = machine->bay_count = count;
+}
+
+struct machine *run_current_machine(struct run *run)
+{
+    const char *names = sim_running_names(run->world.sim);
+    return names[0] == 'm' ? &run->machines[strtoul(names + 1, NULL, 10) - 1] : NULL;
 }
 
 struct machine *machine_copy(struct run *run, const struct machine *original, const char *name)
@@ -114,6 +129,42 @@ void machine_end(struct run *run, struct machine *machine)
         machine_crash(machine);
 }
 
+void machine_pull_drive(struct machine *machine, const char *directory)
+{
+    struct host *host = machine->host;
+    AUTO_STRING shelf = mem_format("/pulled%u", machine->pulled_count++);
+    log_info("operator: pull %s of %s", directory, host->name);
+    CHECK(host->world, sim_move_directory(host->machine, directory, shelf) == OK);
+}
+
+void machine_insert_drive(struct machine *machine, const char *directory)
+{
+    struct host *host = machine->host;
+    struct sim_machine *unused = host->world->gateways[0].machine;
+    log_info("operator: mount an empty %s on %s", directory, host->name);
+    CHECK(host->world, sim_copy_directory(unused, "/", host->machine, directory) == OK);
+}
+
+struct admin_task {
+    const char *method, *target;
+    struct admin_response response;
+};
+
+static enum err ask_admin(struct io *io, struct host *host, void *argument)
+{
+    struct admin_task *task = argument;
+    if (host->node != NULL)
+        task->response = admin_call(io, host->node, host->metrics, task->method, task->target);
+    return OK;
+}
+
+struct admin_response machine_admin(struct machine *machine, const char *method, const char *target)
+{
+    struct admin_task task = {.method = method, .target = target};
+    CHECK(machine->host->world, on(machine->host, ask_admin, &task) == OK);
+    return task.response;
+}
+
 static void list_machine(struct run *run, struct host_list *list, const struct machine *machine)
 {
     AUTO_STRING address = mem_format("%s:9100", machine->name);
@@ -137,19 +188,37 @@ static void configure(struct host *host, struct node_options *options)
     machine->cluster.hosts = &machine->list;
     machine->cluster.plain = run->world.seed % 17 != 1; /* TLS handshakes are expensive */
     options->cluster = &machine->cluster;
+    memcpy(machine->arguments, machine->directories, sizeof machine->arguments);
+    options->directories = machine->arguments;
+    options->directory_count = machine->drive_count;
+    options->checks_mounts = true;
     options->log_segment_bytes = 256 << 10;
     options->accepts_loss = machine->accepts_loss;
 }
 
 /* --- life cycle --- */
 
-struct run *run_new(uint64_t seed)
+static void log_line(void *context, enum log_level level, const char *line)
+{
+    struct run *run = context;
+    struct machine *machine = run_current_machine(run);
+    if (getenv("SIM_VERBOSE") != NULL)
+        fprintf(stderr, "%8.3f %s %s\n", (double)sim_now_ns(run->world.sim) / SECOND_NS,
+                sim_running_names(run->world.sim), line);
+    if (machine != NULL && level == LOG_ERROR)
+        (void)snprintf(machine->error, sizeof machine->error, "%s", line); /* a prefix suffices */
+    if (machine != NULL)
+        oracle_check_advice(run, machine, line);
+}
+
+struct run *run_new(uint64_t seed, bool may_be_uneven)
 {
     static const uint32_t counts[] = {3, 3, 3, 4, 4, 5};
     struct run *run = mem_new(struct run);
     struct world *world = &run->world;
     *world = (struct world){.seed = seed, .story = "none", .configure = configure};
     world_init(world, MACHINES_MAX);
+    log_set_sink(log_line, run);
     world->host_count = counts[run_draw(run, sizeof counts / sizeof counts[0])];
     world->drive_count = 1 + (run_draw(run, 3) == 0);
     if (seed % 19 == 4) { /* enough for a register, and several times as expensive */
@@ -159,6 +228,9 @@ struct run *run_new(uint64_t seed)
     oracle_watch_votes(run);
     while (run->member_count < world->host_count)
         run->members[run->member_count++] = machine_new(run, NULL);
+    bool is_uneven = may_be_uneven && world->host_count < MEMBERS_MAX && run_draw(run, 3) == 0;
+    for (uint32_t i = 0; is_uneven && i < run->member_count; i++)
+        machine_set_drive_count(run->members[i], 1 + run_draw(run, MACHINE_DRIVES_MAX));
     for (uint32_t i = 0; i < run->member_count; i++)
         machine_start(run->members[i]);
     wait_until(world, is_united, world);

@@ -4,14 +4,21 @@
  * machine takes its name, and so has a new IP address, as a container would. */
 #pragma once
 #include "cluster/host_list.h"
+#include "sim_admin_call.h"
 #include "sim_story.h"
 
-enum { MEMBERS_MAX = 7, MACHINES_MAX = 32, KEYS = 6, VOTERS_MAX = 128, UNKNOWN_MAX = 32 };
-enum { NAME_BYTES = 8 };
+enum { MEMBERS_MAX = 7, MACHINES_MAX = 32, KEYS = 6, VOTERS_MAX = 256, UNKNOWN_MAX = 32 };
+enum { NAME_BYTES = 8, MACHINE_DRIVES_MAX = 3, BAYS_MAX = sizeof drives / sizeof drives[0] };
 
 struct machine {
     struct host *host;
-    char name[NAME_BYTES]; /* under which it starts */
+    char name[NAME_BYTES];                       /* under which it starts */
+    const char *directories[MACHINE_DRIVES_MAX]; /* in its settings */
+    const char *arguments[MACHINE_DRIVES_MAX];   /* those with which the process began */
+    uint32_t drive_count;
+    uint32_t bay_count;    /* so many of `drives` have been used */
+    uint32_t pulled_count; /* of drives, which never return */
+    char error[512];       /* the last that it logged */
     struct host_list list;
     struct node_cluster_options cluster;
     bool accepts_loss;
@@ -39,7 +46,8 @@ struct run {
     uint32_t machine_count;
     struct machine *members[MEMBERS_MAX]; /* the volumes that production is meant to run on */
     uint32_t member_count;
-    bool guards_members; /* they run and reach each other, so nobody may displace one */
+    bool guards_members;   /* they run and reach each other, so nobody may displace one */
+    bool forbids_emptying; /* the operator has made no mistake, so all members hold needed data */
     struct voter voters[VOTERS_MAX];
     uint32_t voter_count;
     struct key keys[KEYS];
@@ -47,12 +55,14 @@ struct run {
 };
 
 /* Start a cluster. End it with run_free. */
-struct run *run_new(uint64_t seed);
+struct run *run_new(uint64_t seed, bool may_be_uneven);
 void run_free(struct run *run);
 /* Uniform in [0, bound). */
 uint32_t run_draw(struct run *run, uint32_t bound);
-/* Abort with the seed and the mistake. */
+/* Abort with the seed and the step. */
 _Noreturn void run_fail(const struct run *run, const char *what, const struct machine *machine);
+/* The one whose fiber runs, or NULL. */
+struct machine *run_current_machine(struct run *run);
 /* Let time pass under the oracle. */
 void run_pass(struct run *run, uint32_t ms);
 /* Cut the links between two machines in both directions. */
@@ -62,6 +72,8 @@ void run_heal(struct run *run);
 
 /* With empty volumes. `name` NULL: an unused one. */
 struct machine *machine_new(struct run *run, const char *name);
+/* Before its first start. */
+void machine_set_drive_count(struct machine *machine, uint32_t count);
 /* With a snapshot of the volumes of `original`, which may be running. */
 struct machine *machine_copy(struct run *run, const struct machine *original, const char *name);
 /* Whether its name resolves to it. */
@@ -72,3 +84,9 @@ void machine_start(struct machine *machine);
 void machine_stop(struct run *run, struct machine *machine);
 void machine_crash(struct machine *machine);
 void machine_end(struct run *run, struct machine *machine);
+/* Unmount a drive, whose files stay open, or mount an empty one. */
+void machine_pull_drive(struct machine *machine, const char *directory);
+void machine_insert_drive(struct machine *machine, const char *directory);
+/* Its status is 0 if the server does not serve. */
+struct admin_response machine_admin(struct machine *machine, const char *method,
+                                    const char *target);

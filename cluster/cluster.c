@@ -213,7 +213,7 @@ static void make_seeds(struct io *io, struct cluster *cluster)
     }
 }
 
-static void complain(struct io *io, struct cluster *cluster, const char *what)
+void cluster_complain(struct io *io, struct cluster *cluster, const char *what)
 {
     uint64_t now_ns = io_now_ns(io);
     if (now_ns - cluster->said_ns < COMPLAIN_MS * IO_NS_PER_MS)
@@ -292,7 +292,9 @@ static enum err compare(struct io *io, struct cluster *cluster)
     for (uint32_t i = 0; i < cluster->seed_count; i++)
         TRY(fiber_group_spawn(io, &cluster->fibers, compare_fiber, &cluster->seeds[i]));
     fiber_group_wait(io, &cluster->fibers);
-    if (cluster->foreign == 0 || cluster->same > 0)
+    /* The members that it knows may be yet to start, and the other cluster may be the mistake. */
+    bool may_be_right = cluster->members.count > 1 && 2 * cluster->foreign <= cluster->seed_count;
+    if (cluster->foreign == 0 || cluster->same > 0 || may_be_right)
         return OK;
     log_error("cluster: cannot join: this host's drives hold data of a different cluster; "
               "check --cluster, and that each host has its own volumes mounted");
@@ -310,7 +312,7 @@ static enum err find_cluster(struct io *io, struct cluster *cluster)
         uint64_t until_ns = io_now_ns(io) + ASK_MS * IO_NS_PER_MS;
         if (signal_wait(io, &cluster->changed, until_ns) == ERR_CANCELED)
             cluster->stopping = true;
-        complain(io, cluster, "waiting for the other hosts to start");
+        cluster_complain(io, cluster, "waiting for the other hosts to start");
         /* A gateway lists only some of the members, so the founder may be another one. */
         if (cluster->is_gateway || !founding_lacks_founder(&cluster->founding))
             hopeful_ns = io_now_ns(io);
@@ -327,6 +329,10 @@ static enum err find_cluster(struct io *io, struct cluster *cluster)
         return ERR_CANCELED;
     if (cluster_id_is_set(cluster->hello.cluster_id) && cluster_id_is_set(own_id) &&
         memcmp(cluster->hello.cluster_id, own_id, CLUSTER_ID_BYTES) != 0) {
+        if (cluster->leave_own_cluster != NULL) {
+            TRY(cluster->leave_own_cluster(io, cluster->context));
+            return ERR_MISMATCH;
+        }
         log_error("cluster: cannot join: this host's drives were initialized for a different "
                   "cluster; check --cluster, and that each host has its own volumes mounted");
         return FAIL(ERR_MISMATCH, "drives belong to another cluster");
@@ -340,14 +346,35 @@ static enum err find_cluster(struct io *io, struct cluster *cluster)
 enum err cluster_meet(struct io *io, struct cluster *cluster)
 {
     bool is_settled = cluster->founding.own.state == FOUNDING_MEMBER;
-    if (is_settled || cluster->was_member) {
-        TRY(cluster_claim(io, cluster, cluster->hello.node_id));
-        return is_settled ? compare(io, cluster) : find_cluster(io, cluster);
-    }
-    TRY(find_cluster(io, cluster));
-    if (cluster->is_gateway || cluster->founding.founds)
+    bool claims_first = is_settled || (cluster->was_member && !cluster->lacks_host_file);
+    if (!claims_first)
+        TRY(find_cluster(io, cluster));
+    if (cluster->lacks_host_file)
+        TRY(reentry_recall(io, cluster));
+    if (cluster->is_gateway || (cluster->founding.founds && !cluster->was_member))
         return OK;
-    return cluster_claim(io, cluster, cluster->hello.node_id);
+    TRY(cluster_claim(io, cluster, cluster->hello.node_id));
+    if (!claims_first)
+        return OK;
+    return is_settled ? compare(io, cluster) : find_cluster(io, cluster);
+}
+
+/* Hosts of release 0.13.0 can have data and yet say that they are empty. When they return as
+ * members, this host restarts in order to join them. */
+static void doubt_founding(struct io *io, struct cluster *cluster)
+{
+    for (uint32_t i = 0; i < cluster->seed_count && cluster->founding.founds &&
+                         cluster->members.count == 1 && !cluster->stopping;
+         i++) {
+        struct probe probe;
+        const char *address = cluster->list.hosts[cluster->seeds[i].place];
+        if (probe_open(io, cluster, address, &probe) == OK &&
+            cluster_is_foreign(cluster, &probe.hello) && cluster->members.count == 1) {
+            log_warn("cluster: a listed host already has another cluster address=%s", address);
+            cluster->is_displaced = true;
+        }
+        probe_close(io, cluster, &probe);
+    }
 }
 
 /* --- the table of members --- */
@@ -402,6 +429,17 @@ static enum err exchange_with(struct io *io, struct cluster *cluster, struct rpc
     return OK;
 }
 
+static void exchange_or_inquire(struct io *io, struct cluster *cluster, struct rpc_peer *peer,
+                                const char *address)
+{
+    AUTO_STRING own_copy = mem_format("%s", address); /* the table may change */
+    enum err err = exchange_with(io, cluster, peer);
+    if (err == ERR_MISMATCH)
+        cluster_ask_if_removed(io, cluster, peer);
+    if (err == ERR_CLOSED && own_copy[0] != '\0')
+        reentry_introduce(io, cluster, peer, own_copy);
+}
+
 /* Those of the list that are in the table are connected as members. */
 static void exchange_with_all(struct io *io, struct cluster *cluster)
 {
@@ -412,17 +450,17 @@ static void exchange_with_all(struct io *io, struct cluster *cluster)
     for (uint32_t i = 0; i < count && !cluster->stopping; i++) {
         struct rpc_peer *peer = connections_find(io, cluster->connections, ids[i]);
         /* Only this fiber frees peers. After any other error the host is asked again soon. */
-        if (peer != NULL && exchange_with(io, cluster, peer) == ERR_MISMATCH)
-            cluster_ask_if_removed(io, cluster, peer);
+        const struct member *member = members_find(&cluster->members, ids[i]);
+        if (peer != NULL)
+            exchange_or_inquire(io, cluster, peer, member != NULL ? member->address : "");
     }
     for (uint32_t i = 0; i < cluster->seed_count && !cluster->stopping; i++) {
         const char *address = cluster->list.hosts[cluster->seeds[i].place];
         bool is_unknown = cluster->seeds[i].has_successor ||
                           members_find_address(&cluster->members, address) == NULL;
         cluster->seeds[i].has_successor = false;
-        if (is_unknown && !is_vacated(cluster, address) &&
-            exchange_with(io, cluster, cluster->seeds[i].peer) == ERR_MISMATCH)
-            cluster_ask_if_removed(io, cluster, cluster->seeds[i].peer);
+        if (is_unknown && !is_vacated(cluster, address))
+            exchange_or_inquire(io, cluster, cluster->seeds[i].peer, address);
     }
 }
 
@@ -481,6 +519,8 @@ static enum err exchange_step(struct io *io, struct task *task)
     follow_table(io, cluster);
     exchange_with_all(io, cluster);
     cluster_contest_seat(io, cluster);
+    if (asked == cluster->refreshes_done && !cluster->table_changed) /* nobody waits */
+        doubt_founding(io, cluster);
     task->pause_ms = cluster->table_changed ? 0 : EXCHANGE_MS;
     if (!cluster->table_changed) {
         cluster->refreshes_done = asked;
@@ -516,7 +556,7 @@ static enum err learn_members(struct io *io, struct cluster *cluster)
         }
         if (cluster->members.count == 0 && io_sleep_ms(io, ASK_MS) == ERR_CANCELED)
             return ERR_CANCELED;
-        complain(io, cluster, "joins");
+        cluster_complain(io, cluster, "joins");
     }
     return OK;
 }
@@ -691,8 +731,8 @@ static void begin_founding(struct cluster *cluster, const struct cluster_options
         founding_begin(&cluster->founding, &cluster->list, cluster->hello.life);
 }
 
-static enum err open_rpc(struct io *io, struct cluster *cluster, const char *listen,
-                         const struct hello *shown, rpc_judge_fn *judge, struct rpc **out_rpc)
+enum err cluster_open_rpc(struct io *io, struct cluster *cluster, const char *listen,
+                          const struct hello *shown, rpc_judge_fn *judge, struct rpc **out_rpc)
 {
     AUTO_VALUE(bytes) hello = {.max = RPC_HELLO_BYTES_MAX};
     AUTO_VALUE(bytes) plain = {.max = RPC_HELLO_BYTES_MAX};
@@ -718,7 +758,7 @@ static enum err listen_for_hosts(struct io *io, struct cluster *cluster)
      * those of another one. */
     struct hello hello = cluster->hello;
     memset(hello.cluster_id, 0, sizeof hello.cluster_id);
-    enum err err = open_rpc(io, cluster, listen, &hello, cluster_judge, &cluster->rpc);
+    enum err err = cluster_open_rpc(io, cluster, listen, &hello, cluster_judge, &cluster->rpc);
     if (err != OK)
         log_error("cluster: cannot listen on %s: %s", address, err_text(err));
     return err;
@@ -733,6 +773,8 @@ static enum err start(struct io *io, struct cluster *cluster, const struct clust
     rpc_public_key(cluster->secrets->key, cluster->key);
     memcpy(cluster->hello.cluster_id, options->cluster_id, CLUSTER_ID_BYTES);
     cluster->hello.node_id = options->node_id;
+    cluster->lacks_host_file = options->may_lack_host_file && options->node_id != 0 &&
+                               !options->gateway && cluster->members.count <= 1;
     if (options->tombstones != NULL)
         cluster_set_tombstones(cluster, options->tombstones);
     if (cluster->hello.starts < options->starts_min)
@@ -748,7 +790,7 @@ static enum err start(struct io *io, struct cluster *cluster, const struct clust
     begin_founding(cluster, options);
     /* With a life of its own, a probe can reach this process too. */
     struct hello anonymous = {.life = ~cluster->hello.life};
-    TRY(open_rpc(io, cluster, NULL, &anonymous, probe_judge, &cluster->probe_rpc));
+    TRY(cluster_open_rpc(io, cluster, NULL, &anonymous, probe_judge, &cluster->probe_rpc));
     TRY(listen_for_hosts(io, cluster));
     TRY(connections_new(io, cluster->rpc, options->metrics, &cluster->connections));
     rpc_handle(cluster->rpc, KIND_FOUNDING, handle_founding, cluster);
@@ -778,6 +820,8 @@ enum err cluster_open(struct io *io, const struct cluster_options *options,
                                 .has_conflict = options->has_conflict,
                                 .keep_everywhere = options->keep_everywhere,
                                 .has_quorum = options->has_quorum,
+                                .is_outdated = options->is_outdated,
+                                .leave_own_cluster = options->leave_own_cluster,
                                 .keep_replaced = options->keep_replaced,
                                 .discard_votes = options->discard_votes,
                                 .saved_endpoints.max = ENDPOINTS_SAVED_BYTES_MAX,

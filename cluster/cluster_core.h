@@ -40,6 +40,8 @@ struct cluster {
     enum err (*discard_votes)(struct io *io, void *context);
     cluster_keep_fn *keep_everywhere;
     bool (*has_quorum)(void *context);
+    bool (*is_outdated)(struct io *io, void *context, struct rpc_peer *member);
+    enum err (*leave_own_cluster)(struct io *io, void *context);
     void *context;
     cluster_admit_fn *admit;
     void *admit_context;
@@ -60,6 +62,7 @@ struct cluster {
     struct tombstones tombstones;
     bool was_member;       /* before this start: a host keeps no table until it has joined */
     bool is_entry_pending; /* its own entry is in the table, but not yet durable */
+    bool lacks_host_file;  /* at its start; or that file knew no other host */
     bool was_removed;
     bool is_displaced;
     bool has_left_seat;     /* since this start */
@@ -101,8 +104,19 @@ static inline struct slice cluster_secret(const struct cluster *cluster)
     return slice_of(cluster->secrets->secret, cluster->secrets->secret_bytes);
 }
 
+static inline bool cluster_is_foreign(const struct cluster *cluster, const struct hello *other)
+{
+    return cluster_id_is_set(other->cluster_id) &&
+           memcmp(other->cluster_id, cluster->hello.cluster_id, CLUSTER_ID_BYTES) != 0;
+}
+
 /* --- cluster.c --- */
 
+/* `listen` NULL: it only calls. */
+enum err cluster_open_rpc(struct io *io, struct cluster *cluster, const char *listen,
+                          const struct hello *shown, rpc_judge_fn *judge, struct rpc **out_rpc);
+/* Log which hosts of the list are unreachable, unless that was done recently. */
+void cluster_complain(struct io *io, struct cluster *cluster, const char *what);
 /* Sets `was_removed`. Without a response, as from an earlier release, nothing is learned. */
 void cluster_ask_if_removed(struct io *io, struct cluster *cluster, struct rpc_peer *peer);
 /* New connections get `cluster->hello` as it is now. */
@@ -140,6 +154,15 @@ cluster_respond_fn sightings_take_report;
 void sightings_note_replaced(struct io *io, struct cluster *cluster, uint64_t node_id,
                              const char *address, const char *source);
 void sightings_free(struct cluster *cluster);
+
+/* --- reentry.c --- */
+
+/* Before the claim: continue from the entry that other hosts have of this one. Waits for one that
+ * knows it, or for all of the list. */
+enum err reentry_recall(struct io *io, struct cluster *cluster);
+/* If `peer` has refused this host's key, send it the table on another connection. */
+void reentry_introduce(struct io *io, struct cluster *cluster, struct rpc_peer *peer,
+                       const char *address);
 
 /* --- handshake.c --- */
 

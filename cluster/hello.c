@@ -98,7 +98,7 @@ static enum err judge_member(const struct hello *own, const struct members *memb
         if (known->node_id != hello->node_id)
             continue;
         if (!key_fits(known, hello, key))
-            return refuse(out_reason, "the host's key has changed");
+            return refuse(out_reason, HELLO_KEY_REFUSAL);
         return hello_judge_start(known, hello, out_reason);
     }
     return OK;

@@ -30,3 +30,5 @@ enum err hello_judge_start(const struct member *known, const struct hello *hello
 
 /* The beginning of that refusal. Part of the protocol: the refused process recognizes its life. */
 #define HELLO_OUTDATED_REFUSAL "process %016" PRIx64 " runs on outdated copies"
+/* Part of the protocol: the refused host recognizes it, and hands in its new entry. */
+#define HELLO_KEY_REFUSAL "the host's key has changed"

@@ -19,11 +19,14 @@ enum err probe_judge(struct io *io, void *context, struct rpc_identity *peer,
     TRY(codec_finish(&codec, "hello"));
     TRY(hello_judge(&(struct hello){0}, &cluster->members, cluster_secret(cluster), &hello,
                     peer->key, &is_member, out_reason));
-    hello.incarnation = (struct slice){0};
     LIST_EACH(struct probe, probe, &cluster->probes, node)
     {
-        if (probe->peer == peer->called)
-            probe->hello = hello;
+        if (probe->peer != peer->called)
+            continue;
+        if (hello.incarnation.bytes > 0)
+            memcpy(probe->incarnation, hello.incarnation.data, hello.incarnation.bytes);
+        probe->hello = hello;
+        probe->hello.incarnation.data = probe->incarnation;
     }
     return OK;
 }

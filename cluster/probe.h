@@ -13,8 +13,9 @@ struct cluster;
 
 struct probe {
     struct list_node node;
-    struct rpc_peer *peer; /* for further calls */
-    struct hello hello;    /* of the responder, without its incarnation */
+    struct rpc_peer *peer;                            /* for further calls */
+    struct hello hello;                               /* of the responder */
+    uint8_t incarnation[HELLO_INCARNATION_BYTES_MAX]; /* of that hello */
 };
 
 /* For the rpc of the probes, whose context is the cluster. */

@@ -12,7 +12,7 @@ add_subdirectory(upgrade)
 # All roles of one host, assembled.
 shale_library(node
     SOURCES catalog_merger.c credentials.c decommission.c gateway_registry.c gateway_start.c
-            node_health.c node.c node_cluster.c node_fence.c node_metadata.c
+            host_traces.c node_health.c node.c node_cluster.c node_fence.c node_metadata.c
             outdated_host.c
             node_recovery.c readiness.c removal.c removal_files.c restore.c root_sync.c seal_key.c
             traffic.c node_kms.c node_register.c node_roles.c node_state.c node_ranges.c

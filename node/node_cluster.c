@@ -3,6 +3,7 @@
 
 #include "base/log.h"
 #include "base/mem.h"
+#include "host_traces.h"
 #include "meta/voters.h"
 #include "node/health.h"
 #include "node_roles.h"
@@ -13,6 +14,7 @@
 #include "runtime/task.h"
 #include "seal_key.h"
 #include "storaged/drive_file.h"
+#include "storaged/format.h"
 #include "storaged/host_files.h"
 
 #include <openssl/crypto.h>
@@ -71,6 +73,31 @@ static enum err discard_votes(struct io *io, void *context)
 {
     const struct node_cluster *cluster = context;
     return outdated_host_discard_votes(io, cluster->options);
+}
+
+static bool is_outdated(struct io *io, void *context, struct rpc_peer *member)
+{
+    const struct node_cluster *cluster = context;
+    return host_traces_are_outdated(io, cluster->options, member);
+}
+
+/* The next attempt to start finds empty drives. */
+static enum err leave_own_cluster(struct io *io, void *context)
+{
+    struct node_cluster *cluster = context;
+    for (uint32_t i = 0; i < cluster->options->directory_count; i++) {
+        enum err err = storage_set_aside_drive(io, cluster->options->directories[i]);
+        if (err == OK || err == ERR_NOT_FOUND)
+            continue;
+        log_error("node: cannot set aside the unused cluster that this host has created: %s "
+                  "directory=%s",
+                  err_text(err), cluster->options->directories[i]);
+        return err;
+    }
+    log_warn("node: this host had created a cluster that has never served, although the other "
+             "hosts have one; joining theirs, and keeping its files in set-aside-* on the drives");
+    atomic_store(&cluster->is_displaced, true);
+    return OK;
 }
 
 static enum err save_endpoints(struct io *io, void *context, struct slice text)
@@ -300,9 +327,11 @@ static enum err open_from_drives(struct io *io, const struct node_options *optio
     AUTO_VALUE(bytes) replaced = {.max = DRIVE_FILE_BYTES_MAX};
     AUTO_VALUE(bytes) endpoints = {.max = ENDPOINTS_SAVED_BYTES_MAX};
     AUTO_VALUE(bytes) starts = {.max = DRIVE_FILE_BYTES_MAX};
-    find_kept(io, options, FILE_NAME, &kept);
-    find_kept(io, options, STARTS_FILE_NAME, &starts);
-    find_kept(io, options, REPLACED_FILE_NAME, &replaced);
+    if (with.node_id != 0 || with.settled) { /* or they are leftovers that formatting removes */
+        find_kept(io, options, FILE_NAME, &kept);
+        find_kept(io, options, STARTS_FILE_NAME, &starts);
+        find_kept(io, options, REPLACED_FILE_NAME, &replaced);
+    }
     load_endpoints(io, options, &endpoints);
     with.kept = bytes_slice(&kept);
     with.starts = bytes_slice(&starts);
@@ -315,13 +344,24 @@ static enum err open_from_drives(struct io *io, const struct node_options *optio
     return err;
 }
 
+static struct host_traces find_traces(struct io *io, const struct node_options *options,
+                                      const struct storage_identity *identity)
+{
+    AUTO_VALUE(bytes) kept = {.max = DRIVE_FILE_BYTES_MAX};
+    find_kept(io, options, FILE_NAME, &kept);
+    struct host_traces traces = host_traces_find(io, options, identity, bytes_slice(&kept));
+    OPENSSL_cleanse(kept.data, kept.bytes);
+    return traces;
+}
+
 static enum err open_cluster(struct io *io, const struct node_options *options,
                              struct node_cluster *cluster, const struct storage_identity *identity)
 {
     AUTO_VALUE(bytes) incarnation = {.max = META_INCARNATION_BYTES_MAX};
     TRY(node_fence_load(io, cluster->fence, options, identity->cluster_id));
     meta_incarnation_encode(&cluster->fence->own, &incarnation);
-    cluster->had_metadata = has_marker(io, options, "metadata-made");
+    struct host_traces traces = find_traces(io, options, identity);
+    cluster->had_metadata = traces.is_member;
     cluster->had_seal_key = seal_key_is_there(io, options->directories, options->directory_count);
     struct tombstones *tombstones = mem_new(struct tombstones);
     removal_tombstones_load(io, options, tombstones);
@@ -333,6 +373,9 @@ static enum err open_cluster(struct io *io, const struct node_options *options,
         .gateway = options->roles == HOST_ROLE_GATEWAY,
         .node_id = identity->node_id,
         .settled = cluster->had_metadata,
+        .may_lack_host_file = !traces.has_marker,
+        .is_outdated = is_outdated,
+        .leave_own_cluster = traces.is_lone_founder ? leave_own_cluster : NULL,
         .metrics = options->metrics,
         .buffer_bytes = options->peer_buffer_bytes,
         .incarnation = bytes_slice(&incarnation),
@@ -390,6 +433,7 @@ enum err node_cluster_open(struct io *io, const struct node_options *options,
         io, &(struct rpc_relay_options){
                 .rpc = cluster_rpc(cluster->cluster), .find_hub = find_hub, .context = cluster});
     rpc_handle(cluster_rpc(cluster->cluster), KIND_SEAL_KEY, handle_key, cluster);
+    host_traces_serve(cluster_rpc(cluster->cluster), options);
     node_roles_serve(cluster);
     cluster->clock = cluster_clock_new(io, cluster_rpc(cluster->cluster),
                                        cluster_connections(cluster->cluster), options->metrics);

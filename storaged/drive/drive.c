@@ -1,6 +1,7 @@
 /* Identity, opening and the second-by-second care of one drive. */
 #include "drive.h"
 
+#include "base/encode.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/text_list.h"
@@ -90,10 +91,13 @@ static bool is_note(const char *name)
     return found;
 }
 
-/* What an interrupted format leaves. */
+#define ASIDE_PREFIX "set-aside-"
+
+/* What an interrupted format or storage_set_aside_drive leaves. */
 static bool counts_as_empty(const char *name)
 {
-    return strcmp(name, "superblock.new") == 0 || is_note(name);
+    return strcmp(name, "superblock.new") == 0 || is_note(name) ||
+           slice_starts_with(slice_of_text(name), SLICE_LITERAL(ASIDE_PREFIX));
 }
 
 /* What an opening drive and a metadata replica make before anything is in it. A directory that was
@@ -280,6 +284,52 @@ enum err storage_raise_mount_counters(struct io *io, const char *directory, uint
     enum err err = raise_counters(io, file, superblock, counter);
     mem_free(superblock);
     return err;
+}
+
+enum err storage_stored_drive(struct io *io, const char *directory, struct drive_record *out_drive)
+{
+    AUTO_STRING path = path_of(directory, "superblock");
+    AUTO(file) file = NULL;
+    TRY(io_open(io, path, 0, &file));
+    struct superblock *superblock = mem_new(struct superblock);
+    enum err err = read_superblock(io, file, superblock);
+    if (err == OK)
+        *out_drive = (struct drive_record){.id = superblock->drive,
+                                           .mount_counter = superblock->mount_counter};
+    mem_free(superblock);
+    return err;
+}
+
+static enum err move_aside(struct io *io, const char *directory, const char *aside,
+                           const char *name)
+{
+    AUTO_STRING from = path_of(directory, name);
+    AUTO_STRING to = path_of(aside, name);
+    enum err err = io_rename(io, from, to);
+    if (err != ERR_NOT_FOUND)
+        TRY(err);
+    TRY(io_sync_directory(io, aside));
+    return io_sync_directory(io, directory);
+}
+
+enum err storage_set_aside_drive(struct io *io, const char *directory)
+{
+    AUTO_STRING path = path_of(directory, "superblock");
+    AUTO_STRING index = path_of(directory, "index");
+    AUTO(file) file = NULL;
+    struct drive_record drive;
+    TRY(io_open(io, path, FILE_WRITE, &file));
+    TRY(io_lock(io, file));
+    TRY(storage_stored_drive(io, directory, &drive));
+    AUTO_STRING aside =
+        mem_format("%s/" ASIDE_PREFIX "%016" PRIx64, directory, load_u64(drive.id.bytes));
+    enum err err = io_make_directory(io, aside);
+    if (err != ERR_EXISTS)
+        TRY(err);
+    TRY(io_remove_tree(io, index));
+    TRY(move_aside(io, directory, aside, "meta"));
+    TRY(move_aside(io, directory, aside, "seal-key"));
+    return move_aside(io, directory, aside, "superblock"); /* last, so that a crash repeats this */
 }
 
 enum err drive_write_table(struct io *io, struct drive *drive, const struct superblock *table)

@@ -9,7 +9,7 @@ shale_see_private(sim_support runtime_sim)
 
 foreach(name availability backup backup_check catalog check cluster fencing first_start gateways
         holds load node protocol range_recovery range_repair register rescue scale shutdown slow
-        snapshot_recovery sources space maintenance interrupted)
+        snapshot_recovery sources space maintenance interrupted drive_entry)
     add_executable(sim_${name} sim_${name}.c)
     target_link_libraries(sim_${name} PRIVATE sim_support)
 endforeach()
@@ -110,6 +110,9 @@ shale_sim_test(backup_split check sim_backup 1 1 a_split_cluster)
 shale_sim_test(checked check sim_check 1 1)
 shale_sim_test(check full sim_check 2 4)
 shale_sim_test(rescue check sim_rescue 1 1)
+shale_sim_test(drive_entry_0 test sim_drive_entry 1 1 every_new_drive)
+shale_sim_test(drive_entry_1 check sim_drive_entry 1 1 hosts_with)
+shale_sim_test(drive_entry full sim_drive_entry 2 3)
 shale_sim_test(first_start check sim_first_start 1 6)
 shale_sim_test(interrupted_0 check sim_interrupted 1 1 one_host)
 shale_sim_test(interrupted full sim_interrupted 2 2)

@@ -51,12 +51,13 @@ struct cluster_options {
     /* What the drives say; zeros and empty: nothing yet. */
     uint8_t cluster_id[CLUSTER_ID_BYTES];
     uint64_t node_id;
-    struct slice kept;      /* what `keep` was given last */
-    struct slice replaced;  /* likewise, `keep_replaced` */
-    struct slice starts;    /* likewise, `keep_starts` */
-    bool has_conflict;      /* the host has withdrawn; see CLUSTER_CONFLICT_FILE */
-    struct slice endpoints; /* as endpoints_options.saved */
-    bool settled;           /* they have had metadata */
+    struct slice kept;       /* what `keep` was given last */
+    struct slice replaced;   /* likewise, `keep_replaced` */
+    struct slice starts;     /* likewise, `keep_starts` */
+    bool has_conflict;       /* the host has withdrawn; see CLUSTER_CONFLICT_FILE */
+    struct slice endpoints;  /* as endpoints_options.saved */
+    bool settled;            /* they hold, or have held, data of the cluster */
+    bool may_lack_host_file; /* they may all be newer than the last call of `keep` */
     struct metrics *metrics;
     size_t buffer_bytes; /* for what other hosts send; 0: 64 MiB */
     /* Write it to the drives, durably. Secret. */
@@ -69,6 +70,11 @@ struct cluster_options {
     /* The drives are outdated copies: durably set aside every replica and acceptor, so that the
      * host can join. NULL: it is refused. */
     enum err (*discard_votes)(struct io *io, void *context);
+    /* Without a host file: whether this member knows the drives to be outdated. May be NULL. */
+    bool (*is_outdated)(struct io *io, void *context, struct rpc_peer *member);
+    /* Set if the drives hold only a cluster that has never served, and called if the other hosts
+     * have another one: durably make the drives count as empty. cluster_meet fails all the same. */
+    enum err (*leave_own_cluster)(struct io *io, void *context);
     /* Whether the metadata has a leader, as far as this host knows. NULL: it has none. */
     bool (*has_quorum)(void *context);
     /* Called before this host joins as one of more than CLUSTER_HOSTS_FORMAT_8_MAX. OK: every

@@ -12,6 +12,13 @@ uint32_t storage_stored_format_version(struct io *io, const char *const *directo
 /* Likewise: bit i is set if the other drives know directory i to hold an outdated copy. */
 uint64_t storage_outdated_drives(struct io *io, const char *const *directories, uint32_t count);
 
+/* Likewise: the id and the mount counter of one drive. ERR_NOT_FOUND: there is none. */
+enum err storage_stored_drive(struct io *io, const char *directory, struct drive_record *out_drive);
+
+/* Likewise, for a drive without segments: move what identifies it, and its replica, into a folder
+ * `set-aside-ID`, so that the directory counts as empty. ERR_LOCKED, ERR_NOT_FOUND. */
+enum err storage_set_aside_drive(struct io *io, const char *directory);
+
 /* From reactor 0. */
 uint32_t storage_format_version(const struct storage *storage);
 

@@ -202,3 +202,17 @@ def test_a_replacement_that_0_13_locked_out_returns_after_the_upgrade(machines, 
     machines.check("returned")
     assert replacement <= machines.third_ids()
     assert len(machines.third_ids()) == 1 + keeps_both
+
+
+def test_a_replacement_is_undone_among_hosts_that_run_0_13(machines):
+    for host in machines.all:
+        if host is not machines.old:
+            machines.install(host, release_0_13())
+    replacement = machines.start_and_replace()
+    machines.new.stop()
+    machines.old.kill9()
+    machines.plug(machines.old, True)
+    machines.give_name_to(machines.old)
+    machines.old.start()
+    machines.check("undone")
+    assert machines.third_ids() != replacement

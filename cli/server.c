@@ -17,6 +17,7 @@
 #include "gateway/proxy_filter.h"
 #include "gateway/target_transport.h"
 #include "mc_api.h"
+#include "meta/survivor.h"
 #include "minio_health.h"
 #include "node/health.h"
 #include "node/maintenance.h"
@@ -79,6 +80,7 @@ struct server {
     sigset_t signals; /* read from signal_fd */
     int signal_fd;
     enum err result;
+    struct meta_commits commits;          /* node_options.commits */
     _Atomic bool restart_requested;       /* by an administrator */
     bool restarts;                        /* the node, which was fenced or asked to */
     char *bound_address;                  /* of the S3 listener, once port 0 was resolved */
@@ -461,6 +463,7 @@ static enum err run_node(struct io *io, struct server *server, const struct http
         .event_transport = &TARGET_TRANSPORT,
         .remote_transport = &HTTP_TRANSPORT,
         .readiness_report = &server->admin.readiness,
+        .commits = &server->commits,
         .finished = server->requests == NULL ? NULL : request_log_add,
         .finished_context = server->requests,
     };

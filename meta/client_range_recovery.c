@@ -203,7 +203,7 @@ static bool is_down(struct io *io, struct meta_client *client, uint64_t group)
     while (meta_err_passes(err) && io_now_ns(io) < until_ns && io_sleep_ms(io, RETRY_MS) == OK)
         err = client_query_at(io, client, group, &probe_query, NULL);
     (void)io_set_deadline(io, former_ns);
-    return err != OK;
+    return err != OK || client_group_has_survivor(client, group);
 }
 
 struct probes {

@@ -21,6 +21,7 @@
 #include "meta/range_tasks.h"
 #include "meta/rename.h"
 #include "meta/replacement.h"
+#include "meta/survivor.h"
 #include "node/health.h"
 #include "node/removal.h"
 #include "node_core.h"
@@ -51,7 +52,15 @@ bool node_must_restart(const struct node *node)
 {
     return atomic_load(&node->fence.superseded) || recover_agent_must_restart(node->agent) ||
            gateway_lease_is_lost(node->lease) || atomic_load(&node->root_sync.key_is_outdated) ||
-           atomic_load(&node->cluster.is_displaced);
+           atomic_load(&node->cluster.is_displaced) || atomic_load(&node->resumes);
+}
+
+void node_resume_writes(struct node *node)
+{
+    assert(node->commits != NULL);
+    log_warn("node: restarting to recover the metadata from the surviving replicas");
+    meta_group_keep_commits(node->metadata.group, node->commits);
+    atomic_store(&node->resumes, true);
 }
 
 const struct host_removals *node_removals(const struct node *node)
@@ -66,7 +75,7 @@ static bool gateway_is_ready(void *context)
     const struct node *node = context;
     const struct meta_group *group = node->metadata.group;
     bool is_ready = (node->reads_only || node->cluster.cluster != NULL || meta_group_ready(group) ||
-                     meta_group_may_wait(group)) &&
+                     meta_group_may_wait(group) || meta_group_has_survivor(group)) &&
                     readiness_admits_requests(node->readiness);
     if (!is_ready)
         readiness_note_refusal(node->readiness);
@@ -377,8 +386,8 @@ static enum err join_as_member(struct io *io, const struct node_options *options
                                 &node->recovery));
         if (meta_group_incarnation(metadata->group)->number > 0)
             TRY(backup_release_restored_holds(io, node->meta_client));
-        if (options->auto_recover && node->cluster.cluster == NULL)
-            node_ranges_auto_recover(io, node);
+        if ((options->auto_recover || metadata->commits != NULL) && node->cluster.cluster == NULL)
+            node_ranges_auto_recover(io, node, metadata->commits);
         TRY(catalog_merger_prepare(io, node));
         TRY(storage_start(io, node->storage, node->meta_client));
         node_recovery_allow_collection(node->recovery);
@@ -608,6 +617,9 @@ static struct node *node_new(struct io *io, const struct node_options *options,
     node_fence_init(&node->fence, known);
     node->cluster.fence = node->metadata.fence = &node->fence;
     node->metrics = options->metrics;
+    node->commits = options->commits;
+    if (options->commits != NULL && options->commits->count > 0)
+        node->metadata.commits = options->commits;
     node->home = io;
     node->secrets = OPENSSL_secure_zalloc(sizeof *node->secrets);
     assert(node->secrets != NULL); /* its size is reckoned with */
@@ -636,6 +648,8 @@ enum err node_start(struct io *io, const struct node_options *options, struct no
         struct node *node = node_new(io, options, &known);
         enum err err = attempt_start(io, options, node);
         bool superseded = node_must_restart(node);
+        if (options->commits != NULL) /* new commits may follow them */
+            options->commits->count = 0;
         if (err == OK && !superseded) {
             *out_node = node;
             return OK;

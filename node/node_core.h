@@ -44,7 +44,9 @@ struct node {
     struct gateway_lease *lease;       /* on a gateway */
     struct readiness *readiness;
     struct maintenance *maintenance;
-    bool reads_only; /* the metadata has no quorum */
+    bool reads_only;              /* the metadata has no quorum */
+    _Atomic bool resumes;         /* node_resume_writes */
+    struct meta_commits *commits; /* of the options */
     struct node_secrets *secrets;
     struct root_sync root_sync; /* in a cluster */
     struct io *home;

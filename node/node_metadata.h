@@ -10,6 +10,7 @@ struct node_metadata {
     struct node_fence *fence;
     struct meta_lease_hook lease; /* for every group */
     struct storage *storage;
+    const struct meta_commits *commits; /* NULL unless this start follows node_resume_writes */
     struct meta_group *group;
     bool marked;       /* every drive says that metadata was made */
     _Atomic bool left; /* node_metadata_leave_storage */

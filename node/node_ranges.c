@@ -5,7 +5,9 @@
 #include "base/mem.h"
 #include "cluster/cluster.h"
 #include "meta/range_recovery.h"
+#include "meta/recovery.h"
 #include "meta/removal.h"
+#include "meta/survivor.h"
 #include "range_coordinator.h"
 #include "storaged/rebalance.h"
 #include "storaged/topology.h"
@@ -61,7 +63,7 @@ enum err node_ranges_start(struct io *io, struct node *node, struct metrics *met
     return range_coordinator_start(io, &options, out_coordinator);
 }
 
-/* --- --auto-recover --- */
+/* --- recovery without loss --- */
 
 struct source_list {
     struct range_source *of;
@@ -82,8 +84,18 @@ static bool meets_every_majority(const struct source_list *sources, uint64_t gro
     return 2 * present >= voter_count;
 }
 
-/* The rule of meta/group/group_survey.h. */
-static bool has_all_changes(const struct source_list *sources, uint64_t group)
+static const struct meta_commit *find_commit(const struct meta_commits *commits, uint64_t group)
+{
+    for (uint32_t i = 0; commits != NULL && i < commits->count; i++) {
+        if (commits->of[i].group == group)
+            return &commits->of[i];
+    }
+    return NULL;
+}
+
+/* By the rule of meta/group/group_survey.h, or because it has `commit`, which may be NULL. */
+static bool has_all_changes(const struct source_list *sources, uint64_t group,
+                            const struct meta_commit *commit)
 {
     const struct range_source *best = NULL;
     for (uint32_t i = 0; i < sources->count; i++) {
@@ -91,12 +103,31 @@ static bool has_all_changes(const struct source_list *sources, uint64_t group)
         if (source->range.group == group && (best == NULL || range_source_is_better(source, best)))
             best = source;
     }
-    return best != NULL && !best->is_aside &&
-           meets_every_majority(sources, group, best->voters, best->voter_count) &&
+    if (best == NULL || best->is_aside)
+        return false;
+    if (commit != NULL && !meta_position_before(best->last, commit->last))
+        return true;
+    return meets_every_majority(sources, group, best->voters, best->voter_count) &&
            meets_every_majority(sources, group, best->old_voters, best->old_voter_count);
 }
 
-static enum err recover_lossless(struct io *io, struct node *node, uint32_t *out_count)
+/* The child of an interrupted split may be down too, but the directory does not list it yet. */
+static enum err commit_splits(struct io *io, struct node *node,
+                              const struct range_directory *directory, const bool *is_down,
+                              uint32_t *count)
+{
+    for (uint32_t i = 0; i < directory->count; i++) {
+        const struct range_entry *entry = &directory->entries[i];
+        if (is_down[i] || entry->pending_child == 0)
+            continue;
+        TRY(meta_range_advance(io, node_meta_client(node), entry->range.group, &(bool){false}));
+        ++*count;
+    }
+    return OK;
+}
+
+static enum err recover_lossless(struct io *io, struct node *node,
+                                 const struct meta_commits *commits, uint32_t *out_count)
 {
     AUTO(range_directory) directory = NULL;
     bool is_down[META_RANGES_MAX];
@@ -107,25 +138,42 @@ static enum err recover_lossless(struct io *io, struct node *node, uint32_t *out
     uint32_t count = 0;
     for (uint32_t i = 1; i < directory->count; i++) {
         uint64_t group = directory->entries[i].range.group;
-        if (is_down[i] && has_all_changes(&sources, group))
+        const struct meta_commit *commit = find_commit(commits, group);
+        /* The recovery has completed its split, so its keys have not changed since the parent. */
+        bool is_new = commits != NULL && commit == NULL;
+        if (is_down[i] && (is_new || has_all_changes(&sources, group, commit)))
             orders[count++] = (struct range_order){
-                .group = group, .kind = RANGE_FROM_REPLICA, .source_group = group};
+                .group = group, .kind = RANGE_FROM_REPLICA, .source_group = is_new ? 0 : group};
     }
     enum err err =
         meta_ranges_recover(io, node_meta_client(node), node_meta(node), orders, count, NULL);
     mem_free(orders);
     mem_free(sources.of);
     *out_count = count;
-    return err;
+    TRY(err);
+    return commit_splits(io, node, directory, is_down, out_count);
 }
 
-void node_ranges_auto_recover(struct io *io, struct node *node)
+/* Retiring a group places the hold. It stays if anything else has asked for it. */
+static enum err recover_without_hold(struct io *io, struct node *node,
+                                     const struct meta_commits *commits)
 {
     enum { ROUNDS_MAX = 3 }; /* a recovered range can reveal a split */
-    enum err err = OK;
+    struct meta_recovery before, after;
     uint32_t count = 1;
-    for (unsigned i = 0; i < ROUNDS_MAX && err == OK && count > 0; i++)
-        err = recover_lossless(io, node, &count);
+    TRY(meta_recovery_find(io, node_meta_client(node), &before));
+    for (unsigned i = 0; i < ROUNDS_MAX && count > 0; i++)
+        TRY(recover_lossless(io, node, commits, &count));
+    TRY(meta_recovery_find(io, node_meta_client(node), &after));
+    if (before.holds || after.set_aside_count != before.set_aside_count ||
+        after.set_aside_count == META_SET_ASIDE_MAX)
+        return OK;
+    return meta_recovery_accept(io, node_meta_client(node), &after);
+}
+
+void node_ranges_auto_recover(struct io *io, struct node *node, const struct meta_commits *commits)
+{
+    enum err err = recover_without_hold(io, node, commits);
     if (err != OK && err != ERR_CANCELED)
         log_error("node: cannot recover the key ranges automatically: %s; see `shale admin ranges`",
                   err_text(err));

@@ -9,5 +9,5 @@ enum err node_ranges_start(struct io *io, struct node *node, struct metrics *met
                            bool (*is_coordinator)(void *node),
                            struct range_coordinator **out_coordinator);
 /* On a single host: recover the ranges that are down and can have lost nothing. A failure is only
- * logged, because the other ranges serve. */
-void node_ranges_auto_recover(struct io *io, struct node *node);
+ * logged, because the other ranges serve. `commits` may be NULL. */
+void node_ranges_auto_recover(struct io *io, struct node *node, const struct meta_commits *commits);

@@ -230,6 +230,11 @@ const struct action admin_data_actions[] = {
      .help =
          "Discard what the recovery left behind, and reclaim the space held for it. `force` "
          "does so even if that data could restore an object, or the objects cannot be checked."},
+    {.name = "recovery resume",
+     RUN(admin_recovery),
+     .scope = JSON,
+     .help = "Resume writes on a running single server that has lost its metadata quorum, if the "
+             "status says that nothing is lost."},
     {.name = "recovery discard",
      RUN(admin_recovery),
      .scope = JSON | WATCH,

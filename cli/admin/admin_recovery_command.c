@@ -202,12 +202,30 @@ static int discard(struct admin_run *run)
     return status != 0 ? status : admin_show(run, answer, show);
 }
 
+static int show_resumption(const json_t *answer, FILE *out)
+{
+    (void)answer; /* its status says everything */
+    fputs("the server is recovering its metadata without loss, and then accepts writes again; "
+          "follow it with `shale admin status`\n",
+          out);
+    return 0;
+}
+
+static int resume(struct admin_run *run)
+{
+    json_t *answer = NULL;
+    int status = admin_ask(run, "POST", "/recovery/resume", &answer);
+    return status != 0 ? status : admin_show(run, answer, show_resumption);
+}
+
 int admin_recovery(struct admin_run *run)
 {
     if (run->word_count == 1)
         return admin_get(run, "/recovery", show);
     if (run->word_count == 2 && strcmp(run->words[1], "discard") == 0)
         return discard(run);
+    if (run->word_count == 2 && strcmp(run->words[1], "resume") == 0)
+        return resume(run);
     bool forced = run->word_count == 3;
     if (strcmp(run->words[1], "accept") != 0 || (forced && strcmp(run->words[2], "force") != 0))
         return ADMIN_USAGE;

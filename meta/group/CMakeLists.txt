@@ -10,6 +10,6 @@ shale_module(meta_group
             group_heartbeat.c group_level.c group_preference.c group_view.c group_clone.c
             group_replace.c group_retire.c group_sources.c group_successor.c group_tasks.c
             group_envelope.c group_load.c group_ranges.c group_report.c group_split.c
-            group_dispatch.c group_reactor.c group_state.c group_slow.c
+            group_dispatch.c group_reactor.c group_state.c group_slow.c group_survivor.c
     USES PkgConfig::CRYPTO
     EXPORTS meta_replica meta_query)

@@ -14,6 +14,7 @@
 #include "group_reactor.h"
 #include "group_reconcile.h"
 #include "group_start.h"
+#include "group_survivor.h"
 #include "meta/large_host.h"
 #include "server_core.h"
 #include <assert.h>
@@ -75,6 +76,7 @@ enum err meta_group_set_drives(struct io *io, struct meta_group *group,
         AUTO(budget) former = drive->budget; /* a drive that comes back has a new one */
         drive->budget = budget_ref(drives[i].budget);
         drive->reopened |= former != NULL && drive->budget != NULL && drive->budget != former;
+        drive->is_back |= drives[i].usable && !drive->usable;
         drive->listed = true;
         drive->usable = drives[i].usable;
         drive->hangs = drives[i].hangs;
@@ -89,14 +91,30 @@ enum err meta_group_set_drives(struct io *io, struct meta_group *group,
 
 /* --- start --- */
 
+/* A drive that has failed may still be readable, and would then fail the start again. */
+static bool had_failed(const struct meta_commits *commits, const struct group_drive *drive)
+{
+    for (uint32_t i = 0; commits != NULL && i < commits->drive_count; i++) {
+        if (memcmp(commits->drives[i], drive->drive, sizeof drive->drive) == 0)
+            return false;
+    }
+    return commits != NULL;
+}
+
 static enum err survey_drives(struct io *io, const struct reconciler *r,
                               struct group_survey *out_survey)
 {
+    const struct meta_commits *commits = r->group->range == NULL ? r->options.commits : NULL;
     const char *directories[META_DRIVES_MAX] = {0};
     /* An unusable drive has no replica as long as it is. */
-    for (uint32_t i = 0; i < r->drive_count; i++)
-        directories[i] = r->drives[i]->usable ? r->drives[i]->directory : NULL;
-    return group_survey_load(io, directories, r->drive_count, out_survey);
+    for (uint32_t i = 0; i < r->drive_count; i++) {
+        if (r->drives[i]->usable && !had_failed(commits, r->drives[i]))
+            directories[i] = r->drives[i]->directory;
+    }
+    TRY(group_survey_load(io, directories, r->drive_count, out_survey));
+    out_survey->committed = commits != NULL ? &commits->of[0].last : NULL;
+    group_survey_judge(out_survey);
+    return OK;
 }
 
 static enum err create_first(struct io *io, struct reconciler *r)
@@ -197,6 +215,7 @@ static enum err start_reading(struct io *io, struct reconciler *r, struct group_
               "its standby replica, which lacks only changes acknowledged while the standby was "
               "offline; stop the server and run `shale recover --accept-loss DIR...`");
     r->read_only = true;
+    r->start_outage = survey->complete ? META_OUTAGE_HALF : META_OUTAGE_STANDBY;
     enum err err = open_for_reading(io, r, survey);
     return err == ERR_NOT_FOUND ? refuse(survey) : err;
 }
@@ -208,7 +227,7 @@ static enum err start_without_quorum(struct io *io, struct reconciler *r,
     close_all(io, r);
     if (survey->best == survey->count || !(survey->complete || survey->standby))
         return refuse(survey);
-    if (!r->options.auto_recover || !survey->complete)
+    if ((!r->options.auto_recover && survey->committed == NULL) || !survey->complete)
         return start_reading(io, r, survey);
     TRY(group_survey_recover(io, survey, r->options.log_segment_bytes));
     r->incarnation = survey->incarnation;
@@ -240,6 +259,9 @@ static bool is_lone(const struct group_survey *survey)
 static enum err read_with_root(struct io *io, struct reconciler *r, struct group_survey *survey)
 {
     r->read_only = true;
+    r->start_outage = survey->complete  ? META_OUTAGE_HALF
+                      : survey->standby ? META_OUTAGE_STANDBY
+                                        : META_OUTAGE_UNKNOWN;
     enum err err =
         survey->complete || survey->standby ? open_for_reading(io, r, survey) : ERR_CORRUPT;
     r->group->returning = false;
@@ -497,8 +519,10 @@ void group_free(struct meta_group *group)
 /* The ranges go first, since they reach their peers through the root. */
 void meta_group_stop(struct io *io, struct meta_group *group)
 {
+    group_survivor_keep_drives(group);
     group_ranges_stop(io, group->ranges);
     group_shut_down(io, group);
+    group_survivor_keep_commits(group);
     group_ranges_free(io, group->ranges);
     group_free(group);
 }
@@ -560,7 +584,8 @@ static void read_status(struct io *io, void *argument)
     struct raft_membership membership = {0};
     struct meta_server *server = spokesman(query->group);
     (void)io; /* it is the home */
-    *out = (struct meta_group_status){.read_only = r->read_only};
+    *out = (struct meta_group_status){.read_only =
+                                          r->read_only || meta_group_has_survivor(query->group)};
     if (server != NULL)
         membership = *raft_membership_get(server->raft, NULL);
     out->voters_of_all_hosts = membership.voter_count;

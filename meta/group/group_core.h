@@ -11,6 +11,7 @@
 #include "base/list.h"
 #include "meta/group.h"
 #include "meta/slow_replicas.h"
+#include "meta/survivor.h"
 #include "meta/voters.h"
 #include "runtime/sync.h"
 #include "server_calls.h"
@@ -123,6 +124,18 @@ enum replica_space {
     SPACE_FOR_NOTHING = 3,
 };
 
+/* group_survivor.h */
+struct group_survivor {
+    bool sees_commits; /* since a replica has led, or since the group was split off */
+    bool is_needed;    /* no leader serves reads, or its drive stalls */
+    _Atomic enum meta_outage outage;
+    struct meta_position committed; /* the last entry that any replica may have applied */
+    uint64_t shown_index;           /* up to which a survivor has served reads */
+    uint64_t former_child;          /* the range that followed this one when a replica first led */
+    uint64_t tick_ns;               /* when the replicas are next checked for a stall */
+    struct meta_commits *kept;      /* meta_group_keep_commits; may be NULL */
+};
+
 /* What other reactors know of a group. */
 struct group_summary {
     struct meta_voters voters;
@@ -177,6 +190,7 @@ struct meta_group {
     /* The replica here that leads, or NULL. Its state and its atomic fields can be read until the
      * reader waits, because closing it visits every reactor (group_wait_readers). */
     _Atomic(struct meta_server *) leading;
+    struct group_survivor survivor;
     pthread_mutex_t summary_mutex;
     struct group_summary summary;
     _Atomic bool ready;
@@ -223,6 +237,8 @@ struct meta_group {
 /* The caller runs on the home of the group (I380). */
 void group_assert_home(const struct meta_group *group);
 bool group_replica_runs(const struct meta_server *server);
+/* Such a replica may still send heartbeats, but can acknowledge no entry. */
+bool group_drive_hangs(const struct meta_server *server);
 /* `server` may be NULL. */
 bool group_replica_leads(const struct meta_server *server);
 struct meta_server *group_replica(const struct meta_group *group, uint64_t replica_id);

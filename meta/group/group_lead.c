@@ -14,7 +14,7 @@
  *
  * Nor has anybody shown what L has not applied: a leader tells of a commit only after its own apply
  * (raft/replicate.c). So a replica that follows, or led when a read began, is never ahead of what
- * a later read sees. */
+ * a later read sees. On a single host, group_survivor.c may put another replica in L's place. */
 #include "base/log.h"
 #include "base/mem.h"
 #include "bucket_lease.h"
@@ -22,6 +22,7 @@
 #include "group_hosts.h"
 #include "group_load.h"
 #include "group_space.h"
+#include "group_survivor.h"
 #include "server_core.h"
 #include <assert.h>
 #include <inttypes.h>
@@ -72,7 +73,8 @@ static void publish(struct meta_group *group)
     bool has_applied = group_replica_leads(leader) && leader->applied_term == leader->term;
     bool serves =
         has_applied && holds_quorum(group, leader) && knows_no_later_term(group, leader->term);
-    atomic_store(&group->serving, serves ? leader : find_reads_only(group));
+    struct meta_server *serving = group_survivor_choose(group, serves ? leader : NULL);
+    atomic_store(&group->serving, serving != NULL ? serving : find_reads_only(group));
     group->forward.was_current |= has_applied;
     if (group_replica_leads(leader))
         leader->led_term = leader->term;
@@ -222,6 +224,7 @@ void group_hurry(struct meta_group *group)
 
 void group_wake(struct meta_group *group)
 {
+    group_survivor_answer(group);
     if (group->hosts == NULL && list_empty(&group->inbox) && list_empty(&group->waiting))
         return;
     if (group_replica_leads(group->leader))

@@ -5,6 +5,7 @@
 #include "group_slow.h"
 #include "group_space.h"
 #include "group_split.h"
+#include "group_survivor.h"
 #include "group_voters.h"
 #include "server_core.h"
 
@@ -41,6 +42,7 @@ static void on_failed(struct meta_server *server)
 static void on_expire(struct meta_server *server, uint64_t now_ns)
 {
     group_expire(server->group, now_ns);
+    group_survivor_note_tick(server->group);
     group_query_watch_replica(server, now_ns);
     group_forward_stuck_proposals(server, now_ns);
     group_replace_slow_leader(server, now_ns);
@@ -90,6 +92,7 @@ static void on_propose(struct meta_server *server)
 
 static void on_step_ended(struct meta_server *server)
 {
+    group_survivor_note_step(server);
     group_send_answers(server->group);
 }
 

@@ -41,16 +41,30 @@ static struct group_drive *drive_of(const struct reconciler *r, uint64_t replica
 
 /* --- opening and closing --- */
 
+/* A sole voter commits nothing without its learner, until it has let go of it. */
+static bool blocks_sole_voter(const struct meta_group *group, const struct group_drive *drive)
+{
+    const struct meta_server *leader = group->leader;
+    if (!drive->hangs || group->hosts != NULL || !group_leads(group) || group_drive_hangs(leader))
+        return false;
+    const struct raft_membership *m = raft_membership_get(leader->raft, NULL);
+    return m->voter_count == 1 && m->old_voter_count == 0 &&
+           server_log_hangs(drive->server, io_now_ns(group->home)) &&
+           !server_log_hangs(leader, io_now_ns(group->home));
+}
+
 /* The replicas of drives that are gone take no part any more. */
 static void fail_lost(struct reconciler *r)
 {
     for (uint32_t i = 0; i < r->drive_count; i++) {
         struct group_drive *drive = r->drives[i];
-        if (drive->server == NULL || drive->server->failed ||
-            (drive->listed && drive->usable && !drive->reopened))
+        if (drive->server == NULL || drive->server->failed)
+            continue;
+        bool is_gone = !drive->listed || !drive->usable || drive->reopened;
+        if (!is_gone && !blocks_sole_voter(r->group, drive))
             continue;
         drive->unknown = drive->left = true;
-        server_fail(drive->server, ERR_FENCED, "drive removal");
+        server_fail(drive->server, ERR_FENCED, is_gone ? "drive removal" : "drive hang");
     }
 }
 
@@ -121,9 +135,12 @@ static void open_found(struct io *io, struct reconciler *r)
             memset(drive->tries_ns, 0, sizeof drive->tries_ns);
         }
         if (!drive->unknown || drive->broken || !drive->usable || drive->server != NULL ||
-            group_drive_in_use(r, drive) || io_now_ns(io) < drive->again_ns)
+            group_drive_in_use(r, drive) || io_now_ns(io) < drive->again_ns) {
+            drive->is_back = false;
             continue;
+        }
         drive->unknown = !group_open_back(io, r, drive);
+        drive->is_back = false;
         drive->returns &= drive->unknown;
         if (r->group->range != NULL && r->group->hosts != NULL)
             group_hosts_tell(r->group); /* its election may be waiting for this replica */
@@ -140,8 +157,11 @@ static void note_returning(struct io *io, struct reconciler *r)
     /* A range can be called before its parent has handed the first replica over. */
     r->group->returning = range != NULL && r->group->hosts == NULL && !r->stopping &&
                           r->group->replica_count == 0 && io_now_ns(io) < range->young_until_ns;
-    for (uint32_t i = 0; i < r->drive_count; i++)
-        r->group->returning |= r->drives[i]->returns && r->drives[i]->usable;
+    for (uint32_t i = 0; i < r->drive_count; i++) {
+        const struct group_drive *drive = r->drives[i];
+        bool has_just_stopped = drive->server != NULL && drive->server->passing;
+        r->group->returning |= (drive->returns || has_just_stopped) && drive->usable;
+    }
     if (before && !r->group->returning)
         group_update(r->group);
 }

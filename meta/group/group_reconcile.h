@@ -30,6 +30,7 @@ struct group_drive {
     bool full;      /* takes no new replica, and gives its own away */
     bool listed;    /* else it is gone, and goes from here too when its replica is closed */
     bool unknown;   /* may hold a replica that was not looked for yet */
+    bool is_back;   /* usable again since the last look, so writes wait for its replica */
     bool broken;    /* holds one that failed, and is not opened again */
     bool reopened;  /* the drive was, since its replica was last looked for */
     bool left;      /* its replica ended with the drive, not by a fault of its own */
@@ -60,13 +61,14 @@ struct reconciler {
     uint64_t abandon_ns; /* no call waits beyond this; 0 until meta_group_begin_stop */
     bool stopping;
     bool read_only;
-    bool is_looking;            /* the fiber may be waiting for the files of any drive */
-    bool settled;               /* complete, and all hosts are online */
-    bool complete;              /* of the leader: the wanted replicas exist and keep up */
-    _Atomic bool copying;       /* a replica is being made */
-    uint64_t declines_until_ns; /* a copy failed, so the leader had better invite another host */
-    bool moves;                 /* a voter leaves a full drive */
-    uint64_t shrink_since_ns;   /* a voter is to be left out since then; 0: none */
+    enum meta_outage start_outage; /* if `read_only` */
+    bool is_looking;               /* the fiber may be waiting for the files of any drive */
+    bool settled;                  /* complete, and all hosts are online */
+    bool complete;                 /* of the leader: the wanted replicas exist and keep up */
+    _Atomic bool copying;          /* a replica is being made */
+    uint64_t declines_until_ns;    /* a copy failed, so the leader had better invite another host */
+    bool moves;                    /* a voter leaves a full drive */
+    uint64_t shrink_since_ns;      /* a voter is to be left out since then; 0: none */
     struct counter *rebuilt_total;
     struct gauge *voters, *voters_missing;
     uint64_t leaving[META_HOSTS_MAX]; /* meta_group_set_leaving */

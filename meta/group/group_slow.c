@@ -24,23 +24,12 @@ enum { TAKEOVER_DOUBLINGS_MAX = 6 };
 /* If all hosts are overloaded, the leadership must not keep circling. */
 #define STALLS_IGNORED_NS (600 * IO_NS_PER_S)
 
-/* Such a drive is reported as failed, which says more. */
-static bool is_on_hanging_drive(const struct meta_server *server)
-{
-    const struct reconciler *r = server->group->reconciler;
-    for (uint32_t i = 0; r != NULL && i < r->drive_count; i++) {
-        if (r->drives[i]->server == server)
-            return r->drives[i]->hangs;
-    }
-    return false;
-}
-
 struct slow_replica group_find_slow_replica(const struct meta_group *group)
 {
     struct slow_replica slow = {""};
     for (uint32_t i = 0; i < group->replica_count; i++) {
         const struct meta_server *server = group->replicas[i];
-        if (server->failed || !server->log_speed.slowness.holds || is_on_hanging_drive(server))
+        if (server->failed || !server->log_speed.slowness.holds || group_drive_hangs(server))
             continue;
         size_t bytes = strlen(server->directory) + 1;
         size_t kept = bytes < sizeof slow.directory ? bytes : sizeof slow.directory;

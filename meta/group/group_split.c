@@ -8,6 +8,7 @@
 #include "group_ranges.h"
 #include "group_reactor.h"
 #include "group_space.h"
+#include "group_survivor.h"
 #include "replica_path.h"
 #include "runtime/visit.h"
 #include "server_split.h"
@@ -134,6 +135,7 @@ struct adoption {
     const char *pending, *directory;
     struct load_meter *parent_load;
     bool parent_leads;
+    bool is_new; /* group_survivor_saw_split */
 };
 
 static void welcome(struct io *io, struct range_group *range, struct group_drive *drive,
@@ -144,6 +146,7 @@ static void welcome(struct io *io, struct range_group *range, struct group_drive
     range->young_until_ns = io_now_ns(io) + RANGE_YOUNG_NS;
     load_meter_reset(adoption->parent_load);
     range->campaigns |= adoption->parent_leads;
+    range->group->survivor.sees_commits |= adoption->is_new;
     log_info("meta: a split created a replica%s directory=%s", range->label, drive->directory);
 }
 
@@ -191,7 +194,8 @@ enum err group_split_adopt(struct io *io, struct meta_server *parent, uint64_t c
                                 .pending = pending,
                                 .directory = directory,
                                 .parent_load = parent->group->load,
-                                .parent_leads = parent->role == RAFT_LEADER};
+                                .parent_leads = parent->role == RAFT_LEADER,
+                                .is_new = group_survivor_saw_split(parent->group, child)};
     return io_visit(io, ranges->root->home, adopt_at_root, &adoption);
 }
 

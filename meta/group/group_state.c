@@ -21,6 +21,16 @@ bool group_replica_runs(const struct meta_server *server)
     return !server->failed && !server->stopping && server->driver != NULL;
 }
 
+bool group_drive_hangs(const struct meta_server *server)
+{
+    const struct reconciler *r = server->group->reconciler;
+    for (uint32_t i = 0; r != NULL && i < r->drive_count; i++) {
+        if (r->drives[i]->server == server)
+            return r->drives[i]->hangs;
+    }
+    return false;
+}
+
 bool group_replica_leads(const struct meta_server *server)
 {
     return server != NULL && group_replica_runs(server) && server->role == RAFT_LEADER &&

@@ -140,6 +140,12 @@ void group_survey_judge(struct group_survey *survey)
                        (!joint || old > m->old_voter_count - majority_of(m->old_voter_count));
     survey->standby =
         !joint && m->voter_count == 1 && whole_of(survey, m->learners, m->learner_count) > 0;
+    if (survey->committed == NULL)
+        return;
+    const struct meta_offline_log *log = &survey->replicas[survey->best].log.found;
+    struct meta_position last = {.term = log->last_term, .index = log->last_index};
+    survey->complete = !meta_position_before(last, *survey->committed); /* Raft §5.4.1 */
+    survey->standby = false;
 }
 
 static bool lacks_committed(const struct group_survey *survey, const struct survey_replica *replica,

@@ -31,7 +31,9 @@ struct group_survey {
     struct meta_incarnation incarnation;
     bool upgrades; /* set by the caller of a recovery, as in struct meta_recover_options */
     const struct log_tail *tail; /* likewise; precedes the entries of the recovery; may be NULL */
-    uint32_t best;               /* the whole log that goes furthest; `count`: none */
+    /* Set by a caller that knows the last committed entry (meta/survivor.h); may be NULL. */
+    const struct meta_position *committed;
+    uint32_t best;                     /* the whole log that goes furthest; `count`: none */
     struct raft_membership membership; /* the newest of that log; no voter: none */
     bool quorum;                       /* the whole voters are one */
     bool complete;                     /* nothing acknowledged can be missing from the best log */

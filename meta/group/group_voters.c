@@ -39,17 +39,6 @@ static const struct raft_membership *newest_membership(const struct meta_group *
     return newest;
 }
 
-/* Such a replica may still send heartbeats, but can acknowledge no entry. */
-static bool hangs_here(const struct meta_group *group, const struct meta_server *server)
-{
-    const struct reconciler *r = group->reconciler;
-    for (uint32_t i = 0; i < r->drive_count; i++) {
-        if (r->drives[i]->server == server)
-            return r->drives[i]->hangs;
-    }
-    return false;
-}
-
 /* `replica` 0: any of the host's. */
 static bool runs_there(const struct meta_group *group, const struct group_host *host,
                        uint64_t replica)
@@ -66,7 +55,7 @@ static struct meta_voter locate(const struct meta_group *group, uint64_t replica
 {
     const struct meta_server *server = group_replica(group, replica);
     if (server != NULL)
-        return (struct meta_voter){.runs = !server->failed && !hangs_here(group, server)};
+        return (struct meta_voter){.runs = !server->failed && !group_drive_hangs(server)};
     const struct group_host *host = group_host_of_replica(group, replica);
     if (host != NULL)
         return (struct meta_voter){.host = host->id, .runs = runs_there(group, host, replica)};

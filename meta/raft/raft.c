@@ -149,6 +149,14 @@ void raft_set_commit(struct raft *raft, uint64_t commit)
     raft_leader_committed(raft);
 }
 
+bool raft_learn_commit(struct raft *raft, uint64_t index)
+{
+    if (raft->role == RAFT_LEADER || index <= raft->commit)
+        return false;
+    raft_set_commit(raft, index);
+    return true;
+}
+
 void raft_trim_cache(struct raft *raft)
 {
     struct raft_log *log = &raft->log;

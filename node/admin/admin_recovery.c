@@ -10,6 +10,7 @@
 #include "meta/recovery.h"
 #include "meta/settings.h"
 #include "meta/superseded.h"
+#include "meta/survivor.h"
 #include "node/catalog_merge.h"
 #include "node/fencing.h"
 #include "node/lost_found.h"
@@ -230,4 +231,30 @@ struct admin_result admin_accept_recovery(struct io *io, const struct admin_call
         return admin_error(409, text);
     }
     return refuse_unavailable(io, call->node, "accept", err);
+}
+
+struct admin_result admin_resume_writes(struct io *io, const struct admin_call *call)
+{
+    const char *cause = NULL;
+    (void)io; /* the node restarts after the response */
+    switch (meta_group_outage(node_meta(call->node))) {
+    case META_OUTAGE_CURRENT:
+        node_resume_writes(call->node);
+        return admin_ok(json_pack("{s:b}", "restarting", true));
+    case META_OUTAGE_NONE:
+        cause = "the metadata has its quorum, and needs no recovery";
+        break;
+    case META_OUTAGE_HANGING:
+        cause = "a drive hangs, and the recovery would wait for it; disconnect the drive, and "
+                "repeat the command";
+        break;
+    case META_OUTAGE_UNKNOWN:
+    case META_OUTAGE_HALF:
+    case META_OUTAGE_STANDBY:
+    case META_OUTAGE_OUTDATED:
+        cause = "only a single server that was running when it lost its drives can know that the "
+                "remaining ones are current, and this one does not; see `shale admin status`";
+        break;
+    }
+    return admin_failure(409, "resume writes", "%s", cause);
 }

@@ -174,6 +174,7 @@ const struct admin_route ADMIN_ROUTES[] = {
            {SWITCH("abandon")})},
     {GET("/recovery", admin_show_recovery), STATUS},
     {POST("/recovery/discard", admin_discard_lost_found), .needs = NEEDS(ACCEPT_RECOVERY)},
+    {POST("/recovery/resume", admin_resume_writes), .needs = NEEDS(ACCEPT_RECOVERY)},
     {POST("/recovery/accept", admin_accept_recovery), .needs = NEEDS(ACCEPT_RECOVERY),
      TAKES({SWITCH("force")})},
     {POST("/holds/release", admin_release_holds), .needs = NEEDS(ACCEPT_RECOVERY), .timeout_s = 20},

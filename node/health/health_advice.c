@@ -27,7 +27,7 @@ struct assessment metadata_assess(const struct metadata_parts *parts)
     struct assessment worst = parts->root;
     metadata_merge(&worst, &parts->acceptors);
     metadata_merge(&worst, &parts->ranges);
-    if (parts->is_lease_refused)
+    if (parts->is_lease_refused || parts->outage >= META_OUTAGE_CURRENT)
         worst = (struct assessment){
             .known = true,
             .tolerates = {TOLERANCE_UNAVAILABLE, TOLERANCE_UNAVAILABLE, TOLERANCE_UNAVAILABLE},
@@ -36,10 +36,41 @@ struct assessment metadata_assess(const struct metadata_parts *parts)
     return worst;
 }
 
+/* NULL unless a single host knows more than that its quorum is lost. */
+static const char *survivor_advice(enum meta_outage outage)
+{
+    switch (outage) {
+    case META_OUTAGE_UNKNOWN:
+    case META_OUTAGE_NONE:
+        break;
+    case META_OUTAGE_CURRENT:
+        return "reads continue from a current replica; bring back the failed drives, or run `shale "
+               "admin recovery resume` without stopping the server";
+    case META_OUTAGE_HANGING:
+        return "reads continue from a current replica; wait for the drives that hang, or "
+               "disconnect "
+               "them and run `shale admin recovery resume` without stopping the server";
+    case META_OUTAGE_HALF:
+        return "reads continue from a current replica; bring back the missing drives, or stop the "
+               "server and run `shale recover DIR...`";
+    case META_OUTAGE_STANDBY:
+        return "reads come from a replica that lacks any changes made while its drive was offline; "
+               "bring back the other drive, or stop the server and run `shale recover "
+               "--accept-loss DIR...`";
+    case META_OUTAGE_OUTDATED:
+        return "no remaining replica is known to have all acknowledged changes, so reads fail too; "
+               "bring back the failed drives, or stop the server and run `shale recover --dry-run "
+               "DIR...`";
+    }
+    return NULL;
+}
+
 /* A range can be neither examined nor recovered without the root and its lease, so they come
  * first. NULL if every part serves. */
 static const char *outage_advice(const struct metadata_parts *parts)
 {
+    if (survivor_advice(parts->outage) != NULL)
+        return survivor_advice(parts->outage);
     if (is_unavailable(&parts->root) && is_unavailable(&parts->acceptors))
         return "bring back a majority of the metadata voters and of the register's acceptors; if "
                "they are gone for good, run `shale recover --dry-run`";

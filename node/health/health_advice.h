@@ -1,6 +1,7 @@
 /* The operator's next step for the metadata, which depends on the part that is at fault: the root,
  * the register and the other key ranges each have a remedy of their own. Pure functions. */
 #pragma once
+#include "meta/survivor.h"
 #include "storaged/tolerance.h"
 
 /* A part that the cluster does not have is assessment_empty. */
@@ -10,6 +11,7 @@ struct metadata_parts {
     bool is_lease_refused;    /* by the register, whatever the state of its acceptors' hosts */
     uint32_t full_voters;     /* of all groups; they count as failed, except that reads continue */
     uint32_t full_groups;     /* that refuse writes because of them */
+    enum meta_outage outage;  /* of a single host */
 };
 
 /* As assessment_merge, except that a group whose state is unknown does not hide one that is known

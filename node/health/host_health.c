@@ -232,6 +232,7 @@ struct metadata_parts health_metadata_parts(struct io *io, struct host_health *s
         .ranges = ranges.worst,
         .full_voters = ranges.full_voters + count_full(&voters.current),
         .full_groups = ranges.full_groups + only_reads(&voters.current),
+        .outage = meta_group_outage(self->of.root),
         .is_lease_refused = reg.is_lease_refused};
 }
 

@@ -47,7 +47,9 @@ void check_metadata_available(struct io *io, struct check *check)
     const struct node_health *health = &check->facts->health;
     struct meta_group_status status;
     meta_group_status(io, check->self->of.root, &status);
-    if (status.read_only)
+    enum meta_outage outage = health->parts.outage;
+    if (outage == META_OUTAGE_CURRENT || outage == META_OUTAGE_HANGING ||
+        (status.read_only && outage != META_OUTAGE_OUTDATED))
         check->stops = SERVICE_WRITES;
     report_state(check, &health->metadata, REDUNDANCY_UNAVAILABLE, metadata_advice(&health->parts));
 }

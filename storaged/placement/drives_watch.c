@@ -236,8 +236,8 @@ bool drives_watch(struct io *io, struct storage *storage)
         if (turned && known->state == ROSTER_MISSING && drive_is_ok(known->drive)) {
             known->state = ROSTER_HERE;
             known->entry.vacated = false;
-            changed = true;
         }
+        changed = changed || turned; /* a hang can also end in an error */
         if (known->state == ROSTER_HERE && !drive_is_ok(known->drive)) {
             known->state =
                 atomic_load(&known->drive->rolled_back) ? ROSTER_ROLLED_BACK : ROSTER_MISSING;

@@ -169,6 +169,7 @@ def test_there_is_a_command_for_each_route(cluster, tmp_path, monkeypatch):
         "/recovery": "recovery",
         "/holds/release": "holds release",
         "/recovery/accept": "recovery accept",
+        "/recovery/resume": "recovery resume",
         "/recovery/discard": "recovery discard",
         "/backup/schedule": f"backup schedule {tmp_path}",
         "/backup/now": "backup now",
@@ -233,7 +234,7 @@ def test_there_is_a_command_for_each_route(cluster, tmp_path, monkeypatch):
     for path, command in commands.items():
         is_refused = "drain" in path or "nobody" in command or path in ("/ranges/recover", "/imports/acknowledge")
         is_refused |= path in ("/site/switch", "/site/cancel", "/site/promote", "/site/resume")  # it has no peer
-        is_refused |= path == "/site/unshared"
+        is_refused |= path in ("/site/unshared", "/recovery/resume")
         assert admin(cluster.hosts[0], *command.split(), status=int(is_refused)) or path in quiet
 
 

@@ -67,6 +67,7 @@ ROUTES = {
     "GET recovery": "ServerInfo",
     "POST holds/release": "AcceptRecovery",
     "POST recovery/accept": "AcceptRecovery",
+    "POST recovery/resume": "AcceptRecovery",
     "POST recovery/discard": "AcceptRecovery",
     "GET backup": "ServerInfo",
     "GET backup/list": "ServerInfo",

@@ -707,6 +707,11 @@ MUTANTS = (
            "!key_range_includes(&state_bounds(state)->range, wanted)", "true", ("test_state_split",)),
     Mutant("successor-spans-a-logged-split", "meta/state/state_successor.c", "is_divided ? ERR_MOVED : OK",
            "is_divided ? OK : OK", ("sim_range_recovery", "1", "1", "a_split_that_only")),
+    Mutant("outdated-survivor-serves", "meta/group/group_survivor.c", "if (server->committed <= committed->index)",
+           "if (server->committed <= committed->index && group_leads(server->group))",
+           ("sim_survivor", "1", "2", "an_outdated")),
+    Mutant("survivor-lacks-the-last-commit", "meta/group/group_survivor.c", "server->applied >= committed.index",
+           "server->applied > 0", ("sim_survivor", "1", "20", "the_voter_fails")),
     Mutant("accept-ignores-restorable-versions", "node/recovery_accept.c", "if (check.restorable > 0)", "if (false)",
            ("sim_check", "1", "1", "shards_that_the_map_lacks")),
 )  # fmt: skip

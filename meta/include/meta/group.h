@@ -30,6 +30,7 @@ enum {
 };
 
 struct budget;
+struct meta_commits;
 struct meta_group;
 
 /* See group_preference.h. */
@@ -107,7 +108,10 @@ struct meta_group_options {
      * for hosts that are offline. Any reactor; no wait. May be NULL. */
     bool (*host_is_replicaless)(void *context, uint64_t host);
     void *context;
-    bool auto_recover;              /* without a quorum: go on alone where nothing can be lost */
+    bool auto_recover; /* without a quorum: go on alone where nothing can be lost */
+    /* Of this process's previous group (meta/survivor.h), or NULL. Without a quorum, a replica of
+     * the root that has them goes on alone. Borrowed during the start. */
+    const struct meta_commits *commits;
     const struct meta_peers *peers; /* copied; NULL: there are no other hosts */
     uint32_t hosts_min; /* that the cluster is to have, so that it does not count on fewer */
     /* A voter whose host is silent for this long is replaced, if another host can take its place.
@@ -172,7 +176,7 @@ struct meta_group_status {
     uint64_t leader; /* replica id; 0: none */
     uint64_t term, commit, applied;
     uint64_t log_bytes;
-    bool read_only; /* no quorum; reads come from the longest log */
+    bool read_only; /* no quorum; reads come from a surviving replica */
     uint32_t replica_count;
     struct meta_replica_status replicas[META_DRIVES_MAX];
 };

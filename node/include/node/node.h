@@ -64,6 +64,9 @@ struct node_options {
     const struct http_transport *remote_transport;
     bool auto_recover;                          /* meta_group_options.auto_recover */
     const struct node_cluster_options *cluster; /* NULL: this host alone */
+    /* Begins as zeros and outlives the node: node_resume_writes fills it in for the next start.
+     * May be NULL if that function is never called. */
+    struct meta_commits *commits;
     /* Kept up to date from the start on, until node_stop returns. May be NULL. */
     struct readiness_report *readiness_report;
     /* gateway_options.finished */
@@ -100,6 +103,9 @@ uint64_t node_seconds(struct io *io, const struct node *node); /* since it serve
 bool node_ready(const struct node *node);
 /* The node started without a metadata quorum, and refuses every write. */
 bool node_reads_only(const struct node *node);
+/* In META_OUTAGE_CURRENT (meta/survivor.h): have the node restart, and recover the metadata from
+ * the current replicas while it does. From reactor 0. */
+void node_resume_writes(struct node *node);
 /* The node is to install a recovered root, or its metadata was recovered elsewhere, or it is a
  * gateway whose registration or seal key is no longer valid. Stop it and start it again: it then
  * rejoins. From any reactor. */

@@ -237,6 +237,10 @@ void raft_persisted(struct raft *raft, const struct raft_token *token);
 /* The state store holds everything up to `index` (<= the last committed range's end). */
 void raft_applied(struct raft *raft, uint64_t index);
 
+/* The owner knows that the entry at `index` of this log is committed. False: that is no news, or
+ * the replica leads, and so finds out by itself. */
+bool raft_learn_commit(struct raft *raft, uint64_t index);
+
 /* Followers learn of a committed command with the next append or heartbeat. Somebody waits for them
  * to apply the entries up to `index`, so the leader is to tell them as soon as it can. */
 void raft_announce(struct raft *raft, uint64_t index);

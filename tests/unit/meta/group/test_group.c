@@ -898,8 +898,10 @@ static void stop_without_quorum_story(struct io *io, struct world *world)
     /* Background work may make many calls before it notices the stop. */
     uint64_t began_ns = io_now_ns(io);
     uint64_t value = 0;
-    for (unsigned i = 0; i < 10; i++)
-        CHECK(get_value(io, world, SLICE_LITERAL("key"), &value) == ERR_TIMEOUT);
+    for (unsigned i = 0; i < 10; i++) {
+        CHECK(put_value(io, world, SLICE_LITERAL("key"), 1) == ERR_NOT_LEADER);
+        CHECK(get_value(io, world, SLICE_LITERAL("key"), &value) == OK); /* from the survivor */
+    }
     CHECK(io_now_ns(io) - began_ns < 30 * SECOND_NS);
     group_stop(io, world);
 }

@@ -1,0 +1,115 @@
+"""A running server loses the drives of its metadata quorum: it keeps reading, and one command resumes writes."""
+
+import json
+import re
+import shlex
+
+import pytest
+from console_client import Console, allow
+from ledger import content
+from test_backup import admin, shale
+from test_drives import directories_of, wait_until_whole
+from test_large_host import LARGE, SECONDS, await_ranges, check, start_split, write
+from test_old_machines import release_0_13
+from wire import eventually, request
+
+RESUME = "or run `shale admin recovery resume`"
+
+
+def remedy(server):
+    status, text = server.admin("/problems", timeout=SECONDS)
+    problems = json.loads(text)["problems"] if status == 200 else []
+    return "".join(one["remedy"] for one in problems if one["code"] == "metadata_unavailable")
+
+
+def fill(server, is_split):
+    if is_split:
+        return start_split(server)
+    server.start().client().create_bucket(Bucket="data")
+    write(server)
+    return server
+
+
+def accepts_writes(server):
+    try:
+        return request(server, "PUT", "data", "a/100", body=content(ord("a"), 100)).status == 200
+    except OSError:  # it is restarting
+        return False
+
+
+def pull(server, lost):
+    """The first drive has the leader, and of two drives the voter."""
+    away = [server.directories[number] for number in lost]
+    away = [drive.rename(drive.with_suffix(".away")) for drive in away]
+    assert eventually(lambda: server.metrics()["shale_voters_missing"] >= len(lost), SECONDS)
+    return away
+
+
+def replace(server, lost):
+    for number in lost:
+        server.directories[number].mkdir()
+
+
+MORE = [(2, (0,), True), (4, (0, 1), False), (4, (3, 2), False), (4, (2, 0), True)]
+
+
+@pytest.mark.parametrize(
+    "count, lost, is_split", [(2, (0,), False), *(pytest.param(*case, marks=pytest.mark.full) for case in MORE)]
+)
+def test_reads_continue_and_one_command_resumes_writes(new_server, tmp_path, count, lost, is_split):
+    server = fill(new_server(directories_of(tmp_path, count), LARGE if is_split else []), is_split)
+    user = Console(server.admin_port).login().add_user(allow("s3:GetObject"))
+    away = pull(server, lost)
+    assert eventually(lambda: RESUME in remedy(server), SECONDS), remedy(server)
+    assert RESUME in " ".join(admin(server, "status", status=1).split())
+    check(server)
+    assert request(server, "HEAD", "data", "c/100").status == 200
+    assert user.s3("GET", "data", "b/100").body == content(ord("b"), 100)
+    assert Console(server.admin_port).login().s3("GET", "data", query="list-type=2").status == 200
+    rewritten = content(ord("c"), 100)  # each key range notices the loss by itself
+    assert eventually(lambda: request(server, "PUT", "data", "c/100", body=rewritten).status == 503)
+    assert request(server, "DELETE", "data", "a/100").status == 503
+
+    replace(server, lost)
+    admin(server, "recovery", "resume")
+    assert eventually(lambda: accepts_writes(server), SECONDS)
+    assert not json.loads(server.admin("/recovery")[1])["hold"]
+    check(server)
+    wait_until_whole(server)
+    write(server)
+    server.client().put_object(Bucket="data", Key="later", Body=b"later")
+
+    server.stop()
+    server.directories += away
+    s3 = server.start().client()
+    assert s3.get_object(Bucket="data", Key="later")["Body"].read() == b"later"
+    s3.delete_object(Bucket="data", Key="later")
+    check(server)
+    assert not json.loads(server.admin("/recovery")[1])["hold"]
+
+
+@pytest.mark.full
+@pytest.mark.parametrize("count, lost, is_split", [(2, (0,), False), (2, (0,), True), (4, (0, 1), False)])
+def test_a_store_that_0_13_left_without_a_quorum_accepts_writes(new_server, tmp_path, count, lost, is_split):
+    """The new process has not seen the loss, so it must not claim to know what was lost."""
+    server = new_server(directories_of(tmp_path, count), LARGE if is_split else [])
+    server.wrapper = release_0_13()
+    pull(fill(server, is_split), lost)
+    assert eventually(lambda: request(server, "GET", "data", "a/100").status == 503, SECONDS)
+    server.stop()
+
+    server.wrapper = []
+    check(server.start(ready=False))
+    assert eventually(lambda: "`shale recover " in remedy(server), SECONDS), remedy(server)
+    assert server.admin("/recovery/resume", "POST")[0] == 409
+    flags = re.search(r"`shale recover (.*?)DIR\.\.\.`", remedy(server))[1].split()
+    assert flags == (["--accept-loss"] if count == 2 else [])
+    server.stop()
+    replace(server, lost)
+    output = shale("recover", *flags, *server.directories)
+    server.start()
+    if is_split:
+        admin(server, *shlex.split(re.search(r"`shale admin (ranges recover .*?)`", output)[1]))
+        await_ranges(server)
+    check(server)
+    write(server)

@@ -310,6 +310,37 @@ static void a_needless_founder_joins_the_others(struct world *world)
     check_store(world);
 }
 
+static void a_founder_with_objects_keeps_them(struct world *world)
+{
+    struct host *founder = &world->hosts[0];
+    crash_all(world);
+    put_in_empty_drive(founder, drives[0]);
+    for (uint32_t i = 1; i < 3; i++)
+        CHECK(world, sim_move_directory(world->hosts[i].machine, drives[0], "/hidden") == OK);
+    start_all(world);
+    CHECK(world, put(founder, "/second", 0, 0));
+    CHECK(world, put(founder, "/second/small", 4, SMALL));
+    crash_all(world);
+    forget(founder, true);
+    for (uint32_t i = 1; i < 3; i++) {
+        CHECK(world, sim_move_directory(world->hosts[i].machine, drives[0], "/second") == OK);
+        CHECK(world, sim_move_directory(world->hosts[i].machine, "/hidden", drives[0]) == OK);
+        start(&world->hosts[i]);
+    }
+    CHECK(world, has(&world->hosts[1], "/bucket/large", 2, LARGE));
+    founder->may_fail = true;
+    start(founder);
+    wait_until(world, has_ended, founder);
+
+    for (uint32_t i = 1; i < 3; i++) {
+        cut_power(&world->hosts[i]);
+        CHECK(world, sim_move_directory(world->hosts[i].machine, drives[0], "/hidden") == OK);
+        CHECK(world, sim_move_directory(world->hosts[i].machine, "/second", drives[0]) == OK);
+    }
+    start_all(world);
+    CHECK(world, has(founder, "/second/small", 4, SMALL));
+}
+
 int main(int argc, char **argv)
 {
     static const struct story stories[] = {
@@ -322,6 +353,7 @@ int main(int argc, char **argv)
         CONFIGURED_STORY(a_late_witness_admits_a_new_key, 3, 1, 1, configure),
         CONFIGURED_STORY(an_outdated_copy_without_a_host_file_is_refused, 3, 1, 1, configure),
         CONFIGURED_STORY(a_needless_founder_joins_the_others, 3, 1, 1, configure),
+        CONFIGURED_STORY(a_founder_with_objects_keeps_them, 3, 1, 1, configure),
     };
     return stories_main(argc, argv, stories, sizeof stories / sizeof stories[0]);
 }

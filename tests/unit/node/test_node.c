@@ -482,12 +482,79 @@ static void a_snapshot_whose_creator_has_failed_is_withdrawn(void **state)
     run(abandon_a_snapshot);
 }
 
+/* --- drives that are replaced while the node runs --- */
+
+static enum err start_watching(struct io *io, struct world *world, uint32_t drive_count,
+                               bool accepts_loss, struct node **out_node)
+{
+    static const char *const directories[] = {"/d1", "/d2", "/d3"};
+    struct node_options options = {.directories = directories,
+                                   .directory_count = drive_count,
+                                   .kv = kv_memory_provider(world->stores),
+                                   .metrics = world->metrics,
+                                   .checks_mounts = true,
+                                   .accepts_loss = accepts_loss,
+                                   .storage_segment_bytes = 16 << 20,
+                                   .log_segment_bytes = 1 << 20};
+    return node_start(io, &options, out_node);
+}
+
+static void replace_first_drive(struct io *io, struct world *world)
+{
+    CHECK(sim_move_directory(world->machine, "/d1", "/former") == OK);
+    CHECK(io_make_directory(io, "/d1") == OK);
+    CHECK(io_sleep_ms(io, 10000) == OK);
+    CHECK(io_stat(io, "/d1/superblock", &(struct file_info){0}) == OK);
+}
+
+static void replace_the_drive_with_the_secrets(struct io *io, struct world *world)
+{
+    struct node *node = NULL;
+    struct file_info info;
+    char user[USER_BYTES];
+    visit(io, world, user);
+    CHECK(start_watching(io, world, 3, false, &node) == OK);
+    node_stop(io, node);
+    CHECK(io_rename(io, "/data/seal-key", "/d1/seal-key.former") == OK);
+    CHECK(start_watching(io, world, 3, false, &node) == OK);
+    replace_first_drive(io, world);
+    CHECK(io_stat(io, "/d1/seal-key.former", &info) == OK && info.bytes > 0);
+    CHECK(io_stat(io, "/d1/root-credentials", &info) == OK && info.bytes > 0);
+    CHECK(io_stat(io, "/d2/root-credentials", &info) == ERR_NOT_FOUND);
+    node_stop(io, node);
+}
+
+static void a_replacement_gets_the_former_keys_and_the_credentials(void **state)
+{
+    (void)state;
+    run(replace_the_drive_with_the_secrets);
+}
+
+static void replace_the_only_drive(struct io *io, struct world *world)
+{
+    struct node *node = NULL;
+    CHECK(start_watching(io, world, 1, false, &node) == OK);
+    replace_first_drive(io, world);
+    node_stop(io, node);
+    CHECK(start_watching(io, world, 1, false, &node) != OK);
+    CHECK(start_watching(io, world, 1, true, &node) == OK);
+    node_stop(io, node);
+}
+
+static void the_loss_of_the_only_drive_can_be_accepted(void **state)
+{
+    (void)state;
+    run(replace_the_only_drive);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_marker_of_a_later_start_is_durable),
         cmocka_unit_test(whole_metadata_is_kept_without_its_marker),
         cmocka_unit_test(missing_metadata_is_refused),
+        cmocka_unit_test(a_replacement_gets_the_former_keys_and_the_credentials),
+        cmocka_unit_test(the_loss_of_the_only_drive_can_be_accepted),
         cmocka_unit_test(segments_without_metadata_are_refused),
         cmocka_unit_test(a_spoilt_copy_of_the_credentials_is_written_again),
         cmocka_unit_test(the_copy_of_the_credentials_is_true_or_not_there),

@@ -1,6 +1,7 @@
 shale_library(cluster
     SOURCES claim.c clock.c clock_agreement.c endpoints.c handshake.c incumbent.c
-            member_merge.c probe.c reentry.c sightings.c start_count.c diagnosis.c link_meter.c sensors.c
+            member_merge.c probe.c sightings.c start_count.c diagnosis.c link_meter.c sensors.c
+            reentry.c
             cluster.c connections.c founding.c hello.c host_file.c host_list.c kept.c members.c
             key_wrap.c key_wrap_legacy.c monitor_wire.c monitors.c no_secret.c tombstones.c
     HEADERS cluster/clock.h cluster/clock_agreement.h cluster/endpoints.h cluster/diagnosis.h

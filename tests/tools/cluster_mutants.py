@@ -29,6 +29,7 @@ DISASTERS = ("sim_disaster", "--seeds", "100", "--base", "1")
 DRIVE_MISTAKES = ("sim_drive_operator", "--seeds", "100", "--base", "1")
 DIAGNOSIS = ("sim_diagnosis", "--seeds", "60", "--base", "1")
 HOSTS = ("sim_hosts", "--seeds", "180", "--base", "1")
+ENTRY = ("sim_drive_entry", "1", "2")
 SITES = ("sim_sites", "--seeds", "60", "--base", "1")
 SITE_POINTS = ("sim_site_points", "--seeds", "60", "--base", "1")
 SITE_LOSS = ("sim_site_loss", "--seeds", "60", "--base", "1")
@@ -363,6 +364,18 @@ MUTANTS = (
            "if (memcmp(own->cluster_id, hello->cluster_id, CLUSTER_ID_BYTES) != 0)", "if (false)", ("test_hello",)),
     Mutant("older-drives", "cluster/members.c", "starts <= known->starts", "starts == known->starts", ("test_hello",)),
     Mutant("cloned-drives", "cluster/members.c", "starts <= known->starts", "starts < known->starts", ("test_hello",)),
+    Mutant("new-drive-serves-without-host-files", "storaged/placement/drives.c",
+           "host_files_copy_to(io, storage, drive);", "OK; (void)storage;", (*ENTRY, "every_new_drive")),
+    Mutant("missed-host-file-stays-missed", "storaged/server.c", "host_files_catch_up(io, storage);", "",
+           (*ENTRY, "a_drive_that_hung")),
+    Mutant("host-with-data-counts-as-empty", "node/node_cluster.c", "traces.is_member;", "traces.has_marker;",
+           (*ENTRY, "hosts_with_data")),
+    Mutant("copy-without-host-file-is-admitted", "cluster/reentry.c", "recall->is_outdated = true;", ";",
+           (*ENTRY, "an_outdated_copy")),
+    Mutant("new-key-stays-refused", "cluster/cluster.c", "reentry_introduce(io, cluster, peer, own_copy);", ";",
+           (*ENTRY, "a_late_witness")),
+    Mutant("needless-founder-waits", "cluster/cluster.c", "doubt_founding(io, cluster);", "(void)doubt_founding;",
+           (*ENTRY, "a_needless_founder")),
     Mutant("snapshot-never-ages", "cluster/cluster.c", "start_count_step(io, cluster);", "", HOSTS),
     Mutant("restored-majority-prevails", "meta/raft/election.c", "raft->doubts_log = raft->leader == 0;",
            "raft->doubts_log = false;", HOSTS),

@@ -123,6 +123,8 @@ EXEMPT = {
     "meta/log/log.c delete_segment": "changes of one directory keep their order in the simulator; others may not",
     "storaged/drive/drive_index.c drive_index_condemn": "an index that is forgotten to be damaged is found so again",
     "storaged/drive/drive_health.c drive_check_writes": "it tests the drive; nothing reads the block",
+    "storaged/drive/drive.c move_aside#1": "a rename is atomic in the simulator; elsewhere it may not be",
+    "storaged/drive/drive.c move_aside#2": "changes of one directory keep their order in the simulator; others may not",
     "storaged/drive/drive.c remove_notes": "changes of one directory keep their order in the simulator; others may not",
     "storaged/drive/drive_file.c drive_file_remove": "the next start removes the file again",
     "cli/offline_main.c close_output": "a copy for the operator, from drives that stay as they are",

@@ -199,14 +199,14 @@ class Reader:
 class Connection:
     """One TCP connection; requests are sent as told, answers read with http.client's parser."""
 
-    def __init__(self, server, timeout=60, tls=None):
+    def __init__(self, server, timeout=60, tls=None, address="127.0.0.1"):
         self.server = server
-        self.socket = socket.create_connection(("127.0.0.1", server.port), timeout=timeout)
+        self.socket = socket.create_connection((address, server.port), timeout=timeout)
         self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         if tls is not None:
-            self.socket = tls.wrap_socket(self.socket, server_hostname="127.0.0.1")
+            self.socket = tls.wrap_socket(self.socket, server_hostname=address)
         self.reader = Reader(self.socket.makefile("rb"))
-        self.host = f"127.0.0.1:{server.port}"
+        self.host = f"{address}:{server.port}"
 
     def __enter__(self):
         return self

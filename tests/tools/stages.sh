@@ -35,6 +35,7 @@ full_stages=(
     "e2e-asan         end-to-end tests of the server under ASan and UBSan"
     "e2e-roles        the S3 tests with gateway, storaged and meta apart, and splitting key ranges"
     "e2e-reactors     the quick end-to-end tests with 32 reactors, as on a large host"
+    "guide-histories  ten minutes of random steps of the guides on small drives (needs root)"
     "apps             mc, MinIO, Vault, OpenTofu and other large programs (needs micromamba, Go)"
     "minio-histories  Shale replaces MinIO after 20 random histories (needs micromamba)"
     "minio-sdks       MinIO's SDKs on MinIO and on Shale (needs Maven, Node, micromamba)"
@@ -296,6 +297,23 @@ stage_minio_histories() (
         --expect "gained right after the swap" \
         --expect "gained right after the repeated set-up" || status=1
     SHALE_SEED_BASE=$seed_base SHALE_SEEDS=${SHALE_SEEDS:-$seeds} histories || status=1
+    return $status
+)
+
+# Release 0.13.0 cannot start after every drive was swapped, so it shows that the ending can fail.
+stage_guide_histories() (
+    build shale
+    venv e2e
+    released=$(tests/tools/build_revision.sh ba57838)
+    folder=$(e2e_folder)
+    trap 'rm -rf "$folder"' EXIT
+    histories() { TMPDIR=$folder build/venv/bin/python tests/e2e/guide_histories.py "$@"; }
+    status=0
+    control=$(SHALE_BINARY=$released SHALE_SEED_BASE=3 histories --seconds 0 --layout cluster \
+        --steps swap_every_drive) || true
+    grep -q '^FAILED .* (end): .* does not start' <<<"$control" ||
+        { echo "$control" && echo "FAILED to catch the fault of release 0.13.0" && status=1; }
+    SHALE_SEED_BASE=$seed_base histories || status=1
     return $status
 )
 

@@ -1,0 +1,1 @@
+"""The parts of guide_histories.py."""

@@ -329,6 +329,8 @@ void group_settle(struct meta_group *group, struct proposal *proposal, struct sl
                   struct list *done);
 /* The entry of a proposal is not in the log, and will not be. */
 void group_repeat(struct meta_group *group, struct proposal *proposal);
+/* Of the proposals that a replica here has logged, when none will apply them soon. */
+void group_repeat_own_proposals(struct meta_group *group);
 /* The result of the OpenSession entry; empty: it did not come to be. */
 void group_session_opened(struct meta_group *group, struct slice result);
 /* Keep entries above this index for a new replica. */

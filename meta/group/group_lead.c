@@ -189,6 +189,19 @@ static void take_back_reads(struct meta_group *group)
     }
 }
 
+void group_repeat_own_proposals(struct meta_group *group)
+{
+    LIST_EACH(struct call, call, &group->outstanding, node)
+    {
+        struct proposal *proposal = proposal_of(call);
+        if (proposal->forwarded)
+            continue;
+        group_take_out(group, proposal);
+        proposal->uncertain = true;
+        group_repeat(group, proposal);
+    }
+}
+
 void group_update(struct meta_group *group)
 {
     choose_leader(group);
@@ -198,6 +211,9 @@ void group_update(struct meta_group *group)
     if (!group_replica_leads(group->leader))
         group_foreign_give_up(group);
     refuse_calls(group);
+    /* A former leader that has failed or gone applies nothing more, so it settles no proposal. */
+    if (group->hosts != NULL && (group->leader == NULL || !group_replica_runs(group->leader)))
+        group_repeat_own_proposals(group);
     group_wake(group);
 }
 

@@ -263,13 +263,5 @@ void group_forward_stuck_proposals(struct meta_server *server, uint64_t now_ns)
         group_leading_host(group) == NULL ||
         !(server_log_hangs(server, now_ns) || log_speed_is_suspect(&server->log_speed, now_ns)))
         return;
-    LIST_EACH(struct call, call, &group->outstanding, node)
-    {
-        struct proposal *proposal = proposal_of(call);
-        if (proposal->forwarded)
-            continue;
-        group_take_out(group, proposal);
-        proposal->uncertain = true;
-        group_repeat(group, proposal);
-    }
+    group_repeat_own_proposals(group);
 }

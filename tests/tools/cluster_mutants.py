@@ -319,6 +319,8 @@ MUTANTS = (
     Mutant("commit-told-before-apply", "meta/raft/replicate.c",
            "return raft->commit < raft->applied ? raft->commit : raft->applied;", "return raft->commit;",
            ("test_metadata_hosts",)),
+    Mutant("failed-leader-keeps-its-writes", "meta/group/group_lead.c", "group_repeat_own_proposals(group);", ";",
+           ("test_metadata_hosts",)),
     Mutant("read-without-the-leader", "meta/group/group_forward.c",
            "else if (index <= server->applied)", "else if (true)",
            ("test_metadata_hosts",)),

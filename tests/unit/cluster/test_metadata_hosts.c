@@ -1060,6 +1060,25 @@ static void a_stopping_host_does_not_wait_for_a_leader_that_commits_nothing(void
     world_free(world);
 }
 
+/* No replica is left on that host that could apply the write, and so tell its result. */
+static void a_write_is_answered_although_the_only_drive_of_the_leader_fails(void **state)
+{
+    (void)state;
+    struct world *world = begin(5, 3);
+    run_until(world, is_whole, 100, "the hosts do not become whole");
+    struct operation write = {.host = host_after_leader(world, 0), .err = ERR_BUSY};
+    sim_set_fault(write.host->machine, &(struct sim_fault){.prefix = "/", .write_fails = true});
+    check(world, sim_spawn(write.host->machine, 0, write_without_deadline, &write) == OK,
+          "no fiber");
+    pass_seconds(world, 10);
+    assert_int_equal(write.err, OK);
+
+    sim_clear_faults(write.host->machine);
+    world->faults_over = true;
+    run_until(world, clients_ended, 200, "clients do not end");
+    world_free(world);
+}
+
 static bool first_has_a_forwarded_write(void *context)
 {
     const struct world *world = context;
@@ -1293,6 +1312,7 @@ int main(void)
         cmocka_unit_test(a_stopping_learner_does_not_wait_for_a_leader_that_is_gone),
         cmocka_unit_test(a_learner_does_not_wait_for_a_leader_that_stepped_down),
         cmocka_unit_test(a_stopping_host_does_not_wait_for_a_leader_that_commits_nothing),
+        cmocka_unit_test(a_write_is_answered_although_the_only_drive_of_the_leader_fails),
         cmocka_unit_test(a_stopping_leader_does_not_wait_for_a_forwarded_write),
         cmocka_unit_test(a_leader_and_one_of_four_followers_answer_no_read),
         cmocka_unit_test(a_replica_that_is_cut_off_answers_no_query),

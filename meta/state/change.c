@@ -245,13 +245,12 @@ enum err change_get_before(struct change *change, const struct row_key *prefix,
     TRY(change->broken);
     struct row_key end = *prefix;
     row_key_next_prefix(&end);
-    struct row_key above = *key;
-    assert(above.bytes < sizeof above.data);
-    above.data[above.bytes++] = 0;
+    uint8_t above[sizeof key->data + 1] = {0}; /* the key's successor, also for the longest one */
+    memcpy(above, key->data, key->bytes);
     AUTO(kv_iterator)
     iterator =
         kv_iterator_new(change->lane, change->kv, NULL, row_key_slice(prefix), row_key_slice(&end));
-    kv_iterator_seek_before(iterator, row_key_slice(&above));
+    kv_iterator_seek_before(iterator, slice_of(above, key->bytes + 1));
     if (!kv_iterator_valid(iterator)) {
         TRY(change_check(change, kv_iterator_error(iterator)));
         return ERR_NOT_FOUND;

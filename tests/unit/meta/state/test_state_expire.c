@@ -119,6 +119,25 @@ static void a_current_version_expires_unless_it_was_replaced(void **state)
     assert_int_not_equal(expire(world, request), OK); /* no second marker */
 }
 
+static void versions_of_the_longest_key_expire(void **state)
+{
+    struct world *world = *state;
+    uint8_t key[META_KEY_BYTES_MAX];
+    struct object_written written[3];
+    memset(key, 'k', sizeof key);
+    struct object_put request = {.bucket_id = world->bucket_id, .key = slice_of(key, sizeof key)};
+    for (unsigned i = 0; i < 3; i++)
+        assert_int_equal(meta_object_put(NULL, world->client, &request, &written[i]), OK);
+    for (unsigned i = 0; i < 2; i++) {
+        struct expire_request expiry = noncurrent(written[i].stamp, written[i + 1].stamp, 0);
+        expiry.bucket_id = world->bucket_id;
+        expiry.key = request.key;
+        expiry.rules_hash = hash128_of(RULES);
+        assert_int_equal(meta_expire(NULL, world->client, &expiry), OK);
+    }
+    assert_int_equal(version_count(world), 1);
+}
+
 static void a_restored_version_is_not_noncurrent(void **state)
 {
     struct world *world = *state;
@@ -351,6 +370,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         VERSIONED(a_current_version_expires_unless_it_was_replaced),
+        VERSIONED(versions_of_the_longest_key_expire),
         VERSIONED(a_restored_version_is_not_noncurrent),
         VERSIONED(a_version_that_became_noncurrent_again_starts_a_new_period),
         VERSIONED(enough_newer_noncurrent_versions_must_remain),

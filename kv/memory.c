@@ -19,6 +19,8 @@ struct kv_memory_world {
     pthread_mutex_t mutex; /* guards stores, histories and the counters of their nodes */
     struct list stores;
     _Atomic bool full;
+    void (*charge)(void *disk, int64_t bytes, bool is_flush); /* NULL: stores take no space */
+    void *disk;
     _Atomic uint64_t marks_passed;
     _Atomic uint64_t reads, bytes_written, flushes;
 };
@@ -40,6 +42,13 @@ void kv_memory_set_full(struct kv_memory_world *world, bool full)
     atomic_store(&world->full, full);
 }
 
+void kv_memory_set_disk(struct kv_memory_world *world,
+                        void (*charge)(void *disk, int64_t bytes, bool is_flush), void *disk)
+{
+    world->charge = charge;
+    world->disk = disk;
+}
+
 static enum err check_full(const struct kv_memory_world *world)
 {
     return atomic_load(&world->full) ? FAIL(ERR_NO_SPACE, "simulated store full") : OK;
@@ -54,6 +63,7 @@ struct store {
     unsigned state_count;              /* at least 1 */
     struct treap *states[HISTORY_MAX]; /* [0] is durable, the last is current */
     struct treap *marks; /* keys deleted since the last flush: as in RocksDB cursors pass them */
+    uint64_t charged_bytes, unflushed_bytes;
 };
 
 struct memory_kv {
@@ -165,6 +175,25 @@ static void drop_marks(struct store *store)
 {
     treap_unref(store->marks);
     store->marks = NULL;
+}
+
+/* The store takes so much of its disk from now on. */
+static void occupy(struct kv_memory_world *world, struct store *store, uint64_t bytes,
+                   bool is_flush)
+{
+    if (world->charge == NULL)
+        return;
+    world->charge(world->disk, (int64_t)bytes - (int64_t)store->charged_bytes, is_flush);
+    store->charged_bytes = bytes;
+}
+
+/* The current state is the durable one. */
+static void settle(struct kv_memory_world *world, struct store *store)
+{
+    keep_states(store, store->state_count - 1, 1);
+    drop_marks(store);
+    store->unflushed_bytes = 0;
+    occupy(world, store, treap_bytes(current(store)), false);
 }
 
 /* --- reading --- */
@@ -402,9 +431,12 @@ static enum err memory_write(struct kv *kv, struct kv_batch *base)
     LIST_EACH(struct change, change, &batch_of(base)->changes, node)
     {
         atomic_fetch_add(&memory->world->bytes_written, change->key.bytes + change->value.bytes);
+        store->unflushed_bytes += change->key.bytes + change->value.bytes;
         root = apply(root, change);
         store->marks = apply_marks(store->marks, change);
     }
+    if (memory->world->charge != NULL && store->state_count > 1) /* see open_store */
+        treap_unref(store->states[--store->state_count]);
     store->states[store->state_count++] = root;
     unlock(memory->world);
     return OK;
@@ -416,11 +448,12 @@ static enum err memory_flush(struct kv *kv)
 {
     struct memory_kv *memory = memory_of(kv);
     TRY(check_full(memory->world));
+    struct store *store = memory->store;
     lock(memory->world);
     atomic_fetch_add(&memory->world->flushes, 1);
-    keep_states(memory->store, memory->store->state_count - 1, 1);
-    drop_marks(memory->store);
-    memory->store->durable = true;
+    occupy(memory->world, store, store->charged_bytes + store->unflushed_bytes, true);
+    settle(memory->world, store);
+    store->durable = true;
     unlock(memory->world);
     return OK;
 }
@@ -463,6 +496,7 @@ static void store_free(struct kv_memory_world *world, struct store *store)
     keep_states(store, 0, 1);
     drop_marks(store);
     treap_unref(store->states[0]);
+    occupy(world, store, 0, false);
     list_remove(&world->stores, &store->node);
     mem_free(store->path);
     mem_free(store);
@@ -570,8 +604,9 @@ static enum err open_store(struct kv_memory_world *world, const char *path,
         store->durable = true;
     else
         store = store_new(world, path, NULL);
-    keep_states(store, store->state_count - 1, 1);
-    drop_marks(store);
+    if (world->charge != NULL) /* no later state has paid for its space */
+        keep_states(store, 0, 1);
+    settle(world, store);
     store->open = true;
     *out_store = store;
     return OK;
@@ -680,7 +715,7 @@ void kv_memory_crash(struct kv_memory_world *world, uint64_t (*draw)(void *conte
         uint64_t chosen = draw(context, store->state_count + (uint64_t)!store->durable);
         assert(chosen < store->state_count + (uint64_t)!store->durable);
         if (chosen < store->state_count)
-            keep_states(store, (unsigned)chosen, 1);
+            keep_states(store, world->charge != NULL ? 0 : (unsigned)chosen, 1);
         else
             store_free(world, store);
     }

@@ -143,7 +143,9 @@ static void carry_out(const struct sim_event *event)
         return;
     }
     case SIM_EVENT_LANE_JOB:
+        machine->running_lane = ((struct lane_job *)event->object)->lane;
         lane_job_run(event->object);
+        machine->running_lane = NULL;
         return;
     case SIM_EVENT_PACKET:
         sim_net_arrive(event->object);
@@ -732,6 +734,26 @@ enum err sim_copy_directory(struct sim_machine *from, const char *from_path, str
 enum err sim_move_directory(struct sim_machine *machine, const char *from, const char *to)
 {
     return sim_disk_move(machine->disk, from, to);
+}
+
+void sim_charge_disk(struct sim_machine *machine, int64_t bytes)
+{
+    sim_disk_charge(machine->disk, bytes);
+}
+
+void sim_occupy_lane(struct sim_machine *machine, uint64_t ns)
+{
+    struct lane *lane = machine->running_lane;
+    if (lane != NULL && lane->backend_value < machine->sim->now_ns + ns)
+        lane->backend_value = machine->sim->now_ns + ns;
+}
+
+struct space_info sim_space_of(struct sim_machine *machine)
+{
+    struct space_info space;
+    enum err err = sim_disk_space(machine->disk, "/", &space);
+    assert(err == OK);
+    return space;
 }
 
 void sim_describe_disk(struct sim_machine *machine, struct bytes *out)

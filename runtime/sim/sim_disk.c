@@ -50,6 +50,7 @@ struct name_change {
 
 struct sim_disk {
     struct sim_space space;
+    uint64_t charged_bytes; /* of the used ones, by no file */
     uint64_t device;
     uint64_t inode_next;
     uint64_t sequence;   /* of the newest change of names */
@@ -381,7 +382,7 @@ void sim_disk_free(struct sim_disk *disk)
     sim_node_release(disk->root);
     sim_node_release(disk->topology);
     assert(list_empty(&disk->nodes));
-    assert(disk->space.used_bytes == 0);
+    assert(disk->space.used_bytes == disk->charged_bytes);
     mem_free(disk);
 }
 
@@ -543,6 +544,13 @@ enum err sim_disk_space(struct sim_disk *disk, const char *path, struct space_in
     if (space->used_bytes < space->total_bytes)
         out_space->free_bytes = space->total_bytes - space->used_bytes;
     return OK;
+}
+
+void sim_disk_charge(struct sim_disk *disk, int64_t bytes)
+{
+    assert(bytes >= 0 || disk->charged_bytes >= (uint64_t)-bytes);
+    disk->charged_bytes += (uint64_t)bytes;
+    disk->space.used_bytes += (uint64_t)bytes;
 }
 
 /* --- ends of a life --- */

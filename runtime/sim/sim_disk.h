@@ -44,6 +44,8 @@ enum err sim_disk_unlink(struct sim_disk *disk, const char *path);
 enum err sim_disk_remove_directory(struct sim_disk *disk, const char *path);
 enum err sim_disk_list(struct sim_disk *disk, const char *path, struct bytes *out_names);
 enum err sim_disk_space(struct sim_disk *disk, const char *path, struct space_info *out_space);
+/* As sim_charge_disk. */
+void sim_disk_charge(struct sim_disk *disk, int64_t bytes);
 /* Names the present moment, for sim_disk_sync_directory. */
 uint64_t sim_disk_sequence(const struct sim_disk *disk);
 /* Make the changes of a directory up to and including `sequence` durable, and with them all

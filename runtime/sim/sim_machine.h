@@ -47,6 +47,7 @@ struct sim_machine {
     bool is_dark; /* without power: nobody answers */
     struct sim_way ways[SIM_MACHINES_MAX];
     struct sim_queues queues;
+    struct lane *running_lane; /* while one of its jobs runs */
 };
 
 enum sim_event_kind {

@@ -144,6 +144,13 @@ enum err sim_copy_directory(struct sim_machine *from, const char *from_path, str
 /* A drive is pulled, or put back: rename a directory, durable at once. Files that are open stay so.
  * ERR_NOT_FOUND, ERR_INVALID, ERR_NOT_EMPTY. */
 enum err sim_move_directory(struct sim_machine *machine, const char *from, const char *to);
+/* Take space for something that is no simulated file, or return it if `bytes` is negative. It need
+ * not fit. */
+void sim_charge_disk(struct sim_machine *machine, int64_t bytes);
+/* From a job on a lane of the machine: the next job there waits so long. */
+void sim_occupy_lane(struct sim_machine *machine, uint64_t ns);
+/* What the disk has, without the effect of faults. */
+struct space_info sim_space_of(struct sim_machine *machine);
 /* Flip one bit of a stored file; ERR_NOT_FOUND, ERR_INVALID beyond its end. */
 enum err sim_flip_bit(struct sim_machine *machine, const char *path, uint64_t bit);
 /* Simulated file tree as text, sorted: for tests. */

@@ -1,7 +1,8 @@
 # The whole node in the simulator. Longer runs: ./dev sim --seeds N --base SEED.
 add_compile_options(-O1)
 add_library(sim_support STATIC linearizability.c sim_admin_call.c sim_client.c sim_encryption.c
-            sim_ending.c sim_request.c sim_seeds.c sim_segment.c sim_story.c sim_story_ranges.c)
+            sim_ending.c sim_filling.c sim_request.c sim_seeds.c sim_segment.c sim_story.c
+            sim_story_ranges.c)
 target_include_directories(sim_support PUBLIC .)
 target_link_libraries(sim_support PUBLIC node cluster gateway s3 meta storaged kv runtime_sim base
                       PRIVATE node_admin storaged_format)
@@ -18,7 +19,7 @@ target_sources(sim_cluster PRIVATE sim_lifecycle.c sim_transitions.c sim_version
                promise.c sim_scenarios.c sim_trial.c
                sim_admin.c sim_committed.c sim_events.c sim_packing.c sim_splits.c
                sim_growth.c sim_layouts.c sim_records.c sim_room.c sim_workload.c
-               sim_buckets.c sim_renames.c sim_leaks.c
+               sim_buckets.c sim_renames.c sim_leaks.c sim_cluster_ending.c
                sim_snapshots.c sim_snapshot_chains.c sim_slow_installs.c)
 target_link_libraries(sim_cluster PRIVATE node_admin meta_format storaged_format PkgConfig::CRYPTO)
 shale_see_private(sim_cluster kv runtime_sim meta)

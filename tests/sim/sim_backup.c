@@ -851,6 +851,7 @@ static void a_backup_fails_while_a_range_is_unavailable(struct world *world)
     CHECK(world, view.status.failure.count > 0 && backup_is_protected(&view));
     CHECK(world, strstr(view.status.failure.cause, "key range 2") != NULL);
     CHECK(world, on(first, list_backups, &list) == OK && list.count == 1);
+    recover_range_of(first, "f");
 }
 
 static enum err store_root(struct io *io, struct host *host, void *argument)

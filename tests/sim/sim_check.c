@@ -178,6 +178,7 @@ static void a_range_that_is_down_is_unknown_and_hides_no_other(struct world *wor
     report = report_of(first);
     CHECK(world,
           report.is_incomplete && report.keys[0] == '\0' && report.state == REDUNDANCY_UNKNOWN);
+    recover_range_of(&world->hosts[2], "m");
 }
 
 static enum err remove_catalog(struct io *io, struct host *host, void *argument)
@@ -260,6 +261,7 @@ static void a_lost_key_waits_only_for_hosts_that_have_not_returned(struct world 
     stop_hosts(world, 0, 1);
     pass_time(world, 15 * SECOND_NS);
     CHECK(world, accepts(second));
+    world->has_lost_data = true;
 }
 
 int main(int argc, char **argv)

@@ -13,7 +13,14 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-enum { REQUEST_S = 60, RETRY_MS = 500, TEXT_BYTES_MAX = 8192, DOCUMENT_BYTES_MAX = 8 << 20 };
+enum {
+    BATCH_MAX = 1000,
+    DELETERS_MAX = 16,
+    REQUEST_S = 60,
+    RETRY_MS = 500,
+    TEXT_BYTES_MAX = 8192,
+    DOCUMENT_BYTES_MAX = 8 << 20
+};
 
 #define FORMAT_INTO(text, format)                                                                  \
     do {                                                                                           \
@@ -58,12 +65,13 @@ void reply_deinit(struct reply *reply)
     mem_free(reply->body);
 }
 
-static struct reply perform(struct io *io, const struct call *call, struct node *node)
+static struct reply perform(struct io *io, const struct call *call, struct node *node,
+                            bool encrypts)
 {
     struct requester requester = {.sim = call->ending->sim,
                                   .node = node,
                                   .at_once = true,
-                                  .encrypts = call->ending->encrypts,
+                                  .encrypts = encrypts,
                                   .verbose = getenv("SIM_VERBOSE") != NULL};
     struct memory_exchange memory;
     struct reply reply = {0};
@@ -86,13 +94,19 @@ static void call_fiber(struct io *io, void *argument)
 {
     struct call *call = argument;
     struct node *node = call->ending->acquire(io, call->host->context);
+    bool is_get = strcmp(call->request->method, "GET") == 0;
     if (node != NULL) {
         (void)io_set_deadline(io, io_now_ns(io) + REQUEST_S * IO_NS_PER_S);
         if (call->is_admin)
             call->admin = admin_call(io, node, call->host->metrics, call->request->method,
                                      call->request->target);
         else
-            call->reply = perform(io, call, node);
+            call->reply = perform(io, call, node, call->ending->encrypts && !is_get);
+        /* Not every listed object was written in the mode of its key, so only SSE-C asks for it. */
+        if (call->ending->encrypts && is_get && call->reply.status == 400) {
+            reply_deinit(&call->reply);
+            call->reply = perform(io, call, node, true);
+        }
         call->ending->release(io, call->host->context);
     }
     call->is_done = true;
@@ -103,21 +117,27 @@ static uint64_t patience_end_ns(const struct ending *ending)
     return sim_now_ns(ending->sim) + CLIENT_PATIENCE_S * IO_NS_PER_S;
 }
 
-static void run_call(struct call *call)
+static void begin_call(struct call *call)
 {
     const struct ending *ending = call->ending;
     while (call->host == NULL || (call->is_admin && call->host->directory_count == 0))
         call->host = &ending->hosts[sim_draw(ending->sim, ending->host_count)];
-    if (sim_spawn(call->host->machine, 0, call_fiber, call) != OK ||
-        !sim_run(ending->sim, is_set, &call->is_done, patience_end_ns(ending)))
-        client_fail(ending, "%s %s hangs", call->request->method, call->request->target);
+    if (sim_spawn(call->host->machine, 0, call_fiber, call) != OK)
+        client_fail(ending, "no fiber");
+}
+
+static void await_call(struct call *call)
+{
+    if (!sim_run(call->ending->sim, is_set, &call->is_done, patience_end_ns(call->ending)))
+        client_fail(call->ending, "%s %s hangs", call->request->method, call->request->target);
 }
 
 struct reply client_try(const struct ending *ending, const struct ending_host *host,
                         const struct request *request)
 {
     struct call call = {.ending = ending, .host = host, .request = request};
-    run_call(&call);
+    begin_call(&call);
+    await_call(&call);
     if (call.reply.body == NULL)
         call.reply.body = mem_format("%s", "the host does not serve");
     return call.reply;
@@ -160,7 +180,8 @@ struct admin_response client_admin(const struct ending *ending, const char *meth
         struct call call = {.ending = ending,
                             .request = &(struct request){.method = method, .target = target},
                             .is_admin = true};
-        run_call(&call);
+        begin_call(&call);
+        await_call(&call);
         if (is_final(ending, call.admin.status, until_ns))
             return call.admin;
         admin_response_deinit(&call.admin);
@@ -260,36 +281,74 @@ static void append_key(struct bytes *document, const char *path)
     }
 }
 
-bool client_delete(const struct ending *ending, const char *bucket,
-                   const struct listed_version *versions, uint32_t count, bool names_versions)
+/* One DeleteObjects. */
+struct deletion {
+    struct bytes document, checksum;
+    struct request request;
+    struct call call;
+};
+
+static void begin_deletion(struct deletion *deletion, const struct ending *ending,
+                           const char *target, struct listing batch, bool names_versions)
 {
-    AUTO_VALUE(bytes) document = {.max = DOCUMENT_BYTES_MAX};
-    bytes_append_text(&document, "<Delete><Quiet>true</Quiet>");
-    for (uint32_t i = 0; i < count; i++) {
-        bytes_append_text(&document, "<Object><Key>");
-        append_key(&document, versions[i].key);
-        bytes_append_text(&document, "</Key>");
+    *deletion = (struct deletion){.document = {.max = DOCUMENT_BYTES_MAX}, .checksum = {.max = 64}};
+    struct bytes *document = &deletion->document;
+    bytes_append_text(document, "<Delete><Quiet>true</Quiet>");
+    for (uint32_t i = 0; i < batch.count; i++) {
+        bytes_append_text(document, "<Object><Key>");
+        append_key(document, batch.of[i].key);
+        bytes_append_text(document, "</Key>");
         if (names_versions)
-            bytes_append_format(&document, "<VersionId>%s</VersionId>", versions[i].id);
-        bytes_append_text(&document, "</Object>");
+            bytes_append_format(document, "<VersionId>%s</VersionId>", batch.of[i].id);
+        bytes_append_text(document, "</Object>");
     }
-    bytes_append_text(&document, "</Delete>");
+    bytes_append_text(document, "</Delete>");
     struct md5 md5;
     uint8_t digest[MD5_BYTES];
-    AUTO_VALUE(bytes) encoded = {.max = 64};
     md5_init(&md5);
-    md5_update(&md5, bytes_slice(&document));
+    md5_update(&md5, bytes_slice(document));
     md5_value(&md5, digest);
-    text_base64(&encoded, slice_of(digest, sizeof digest));
-    AUTO_STRING checksum = slice_to_text(bytes_slice(&encoded));
-    AUTO_STRING target = mem_format("/%s?delete", bucket);
-    AUTO_VALUE(reply)
-    reply =
-        client_try(ending, NULL,
-                   &(struct request){.method = "POST",
-                                     .target = target,
-                                     .body = bytes_slice(&document),
-                                     .headers = {{"content-md5", checksum},
-                                                 {"x-amz-bypass-governance-retention", "true"}}});
+    text_base64(&deletion->checksum, slice_of(digest, sizeof digest));
+    bytes_append_byte(&deletion->checksum, 0);
+    deletion->request =
+        (struct request){.method = "POST",
+                         .target = target,
+                         .body = bytes_slice(document),
+                         .headers = {{"content-md5", (const char *)deletion->checksum.data},
+                                     {"x-amz-bypass-governance-retention", "true"}}};
+    deletion->call = (struct call){.ending = ending, .request = &deletion->request};
+    begin_call(&deletion->call);
+}
+
+/* Returns whether all were deleted. */
+static bool end_deletion(struct deletion *deletion)
+{
+    await_call(&deletion->call);
+    AUTO_VALUE(reply) reply = deletion->call.reply;
+    bytes_deinit(&deletion->document);
+    bytes_deinit(&deletion->checksum);
     return reply.status == 200 && strstr(reply.body, "<Error>") == NULL;
+}
+
+void client_delete(const struct ending *ending, const char *bucket, const struct listing *listing,
+                   bool names_versions)
+{
+    struct sim *sim = ending->sim;
+    struct deletion deletions[DELETERS_MAX];
+    AUTO_STRING target = mem_format("/%s?delete", bucket);
+    uint32_t batch_max = sim_draw(sim, 2) == 0 ? BATCH_MAX : 1 + (uint32_t)sim_draw(sim, BATCH_MAX);
+    uint64_t deleters = sim_draw(sim, 3) == 0 ? 1 : 1 + sim_draw(sim, DELETERS_MAX);
+    for (uint32_t at = 0; at < listing->count;) {
+        unsigned count = 0;
+        for (; count < deleters && at < listing->count; count++, at += batch_max) {
+            struct listing batch = {listing->of + at, listing->count - at};
+            batch.count = batch.count < batch_max ? batch.count : batch_max;
+            begin_deletion(&deletions[count], ending, target, batch, names_versions);
+        }
+        bool has_deleted_all = true;
+        for (unsigned i = 0; i < count; i++)
+            has_deleted_all &= end_deletion(&deletions[i]);
+        if (!has_deleted_all)
+            client_sleep_ms(ending, RETRY_MS);
+    }
 }

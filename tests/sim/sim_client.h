@@ -57,7 +57,7 @@ void listing_deinit(struct listing *listing);
 struct listing client_list(const struct ending *ending, const char *bucket);
 /* Append the names of all buckets (base/text_list.h). */
 void client_list_buckets(const struct ending *ending, struct bytes *names);
-/* One DeleteObjects for up to 1,000 versions, or for their keys. It bypasses governance retention.
- * Returns whether all were deleted. */
-bool client_delete(const struct ending *ending, const char *bucket,
-                   const struct listed_version *versions, uint32_t count, bool names_versions);
+/* Try once to delete the listed versions, or their keys, in batches of a random size, of which
+ * several may be in flight. It bypasses governance retention. */
+void client_delete(const struct ending *ending, const char *bucket, const struct listing *listing,
+                   bool names_versions);

@@ -1,7 +1,9 @@
 /* A cluster in the simulator: several whole nodes, each with disks, a clock and a network of its
  * own, and S3 clients that ask any of them. Hosts are killed, lose power, stand still, stop in
- * order, are cut off one way or both, lose a drive, and are emptied, one at a time while all others
- * are whole. In the end everything is whole, and every host gives every object bit for bit.
+ * order, are cut off one way or both, lose a drive, have one swapped while they run, and are
+ * emptied, one at a time while all others are whole. In the end everything is whole, and every host
+ * gives every object bit for bit. Then comes the common ending (sim_ending.h), before which the
+ * small drives of some seeds are filled (sim_filling.h).
  *
  * sim_cluster [--seeds N] [--base SEED] [--hosts N] [--faults N] [--versions] [--verbose]
  *             [--promise SCENARIO,...] [--growth] [--events] [--encrypt] [--roles] [--gateways]
@@ -47,8 +49,8 @@
 #define SECRET "a secret of at least thirty-two characters"
 #define SECOND_NS IO_NS_PER_S
 
-static const char *const fault_names[FAULT_COUNT] = {"cut-off", "cut-one-way", "pause", "stop",
-                                                     "kill",    "power",       "drive", "empty"};
+static const char *const fault_names[FAULT_COUNT] = {
+    "cut-off", "cut-one-way", "pause", "stop", "kill", "power", "drive", "swap", "empty"};
 
 /* The first one is 1 when all is well, the others 0. */
 static const char *const gauges[] = {"shale_writes_state", "shale_volumes_repairing",
@@ -163,10 +165,12 @@ static void host_fiber(struct io *io, void *argument)
         snprintf(options.location.zone, sizeof options.location.zone, "zone-%u", host->zone);
     if (world->log_segment_bytes != 0)
         options.log_segment_bytes = world->log_segment_bytes;
+    if (world->disk_bytes != 0)
+        options.log_segment_bytes = 0; /* by the size of the drive */
     options.checks_mounts = true;
     options.out_s = options.out_no_spare_s = OUT_SECONDS;
     options.cluster = host->is_alone ? NULL : &cluster;
-    options.day_ms = world->versions ? SIM_DAY_MS : world->day_ms;
+    options.day_ms = world->versions || world->disk_bytes != 0 ? SIM_DAY_MS : world->day_ms;
     if (is_gateway)
         sim_make_gateway(&options, &list, host->name);
     if (world->packs)
@@ -192,6 +196,13 @@ void host_start(struct host *host)
         fiber_group_init(&host->requests[i]);
     if (sim_spawn(host->machine, 0, host_fiber, host) != OK)
         die(host->world, "no fiber", host->name);
+}
+
+static void make_stores(struct host *host)
+{
+    host->stores = kv_memory_world_new();
+    if (host->world->disk_bytes != 0)
+        filling_charge_stores(host->stores, host->machine);
 }
 
 static uint64_t oldest(void *context, uint64_t bound)
@@ -318,6 +329,7 @@ bool key_write(struct io *io, struct host *host, struct key *key, struct content
         .request = {.method = content.seed != 0 ? "PUT" : "DELETE", .target = key->target}};
     if (content.seed != 0)
         operation.request.body = slice_of(body, content.bytes);
+    operation.request.is_stream = content.seed % 4 == 1;
     if (operation.host->node != NULL)
         operation_run(io, &operation);
     else
@@ -387,16 +399,6 @@ static void client_fiber(struct io *io, void *argument)
         bool reads = key->unknown_count == UNKNOWN_MAX || draw(world, 2) == 0;
         bool served = reads ? key_read(io, some_host(world), key) : write_key(io, world, key);
         (void)io_sleep_ms(io, draw(world, served ? 1000 : 300)); /* never canceled here */
-    }
-    /* By every host. */
-    uint64_t until_ns = io_now_ns(io) + 60 * SECOND_NS;
-    for (unsigned i = 0; i < KEYS_PER_CLIENT * world->host_count;) {
-        if (key_read(io, &world->hosts[i / KEYS_PER_CLIENT], &client.keys[i % KEYS_PER_CLIENT]))
-            i++;
-        else if (io_now_ns(io) > until_ns)
-            die(world, "object cannot be read", client.keys[i % KEYS_PER_CLIENT].target);
-        else
-            (void)io_sleep_ms(io, 50);
     }
     world->clients_running--;
 }
@@ -590,7 +592,7 @@ void host_empty(struct host *host)
     struct wipe wipe = {0};
     host_end(host, true);
     kv_memory_world_free(host->stores);
-    host->stores = kv_memory_world_new();
+    make_stores(host);
     if (sim_spawn(host->machine, 0, wipe_fiber, &wipe) != OK ||
         !sim_run(world->sim, is_wiped, &wipe, sim_now_ns(world->sim) + SECOND_NS))
         die(world, "drives are not emptied", host->name);
@@ -605,6 +607,48 @@ static void fail_drive(struct world *world, struct host *host)
                   sim_now_ns(world->sim) + draw(world, 60 * SECOND_NS));
     host_end(host, false);
     sim_clear_faults(host->machine);
+}
+
+struct swap {
+    struct host *host;
+    const char *directory;
+    bool done;
+};
+
+/* As `umount -l` and `mount` do: the server keeps the files that it has open. */
+static void swap_fiber(struct io *io, void *argument)
+{
+    struct swap *swap = argument;
+    struct sim_machine *machine = swap->host->machine;
+    if (io_make_directory(io, "/new") != OK ||
+        sim_move_directory(machine, swap->directory, "/old") != OK ||
+        sim_move_directory(machine, "/new", swap->directory) != OK ||
+        io_remove_tree(io, "/old") != OK || io_sync_directory(io, "/") != OK)
+        die(swap->host->world, "drive is not swapped", swap->host->name);
+    swap->done = true;
+}
+
+static bool is_swapped(void *swap)
+{
+    return ((const struct swap *)swap)->done;
+}
+
+/* One drive of a running host, or every drive of the cluster in turn. */
+static void swap_drives(struct world *world, struct host *host)
+{
+    bool swaps_all = world->list.count > 2 && world->list.count <= 4 && draw(world, 3) == 0;
+    unsigned count = swaps_all ? world->list.count * world->hosts[0].drive_count : 1;
+    for (unsigned i = 0; i < count; i++) {
+        struct swap swap = {.host = host, .directory = sim_directories[i / world->list.count]};
+        if (swaps_all)
+            swap.host = &world->hosts[(host->number + i) % world->list.count];
+        if (i > 0)
+            wait_until_whole(world, "between swaps");
+        if (swap.host->drive_count > 0 &&
+            (sim_spawn(swap.host->machine, 0, swap_fiber, &swap) != OK ||
+             !sim_run(world->sim, is_swapped, &swap, sim_now_ns(world->sim) + 60 * SECOND_NS)))
+            die(world, "drive is not swapped", swap.host->name);
+    }
 }
 
 static void strike(struct world *world, struct host *host, enum fault fault)
@@ -627,6 +671,9 @@ static void strike(struct world *world, struct host *host, enum fault fault)
     case FAULT_DRIVE:
         fail_drive(world, host);
         break;
+    case FAULT_SWAP:
+        swap_drives(world, host);
+        return;
     case FAULT_EMPTY:
     case FAULT_COUNT:
         host_empty(host);
@@ -678,14 +725,15 @@ struct host *world_add_host(struct world *world)
         die(world, "address", address);
     host->machine = sim_machine_new(world->sim, REACTORS);
     sim_machine_set_names(host->machine, host->name);
-    host->stores = kv_memory_world_new();
+    make_stores(host);
     host->metrics = metrics_new();
     return host;
 }
 
 static void make_world(struct world *world)
 {
-    world->sim = sim_new(&(struct sim_options){.seed = world->seed});
+    world->sim =
+        sim_new(&(struct sim_options){.seed = world->seed, .disk_bytes = world->disk_bytes});
     log_set_sink(write_line, world);
     world->outside = sim_machine_new(world->sim, 1);
     world->clients_running = CLIENTS;
@@ -705,15 +753,42 @@ static void free_world(struct world *world)
             0)
             die(world, "a host has counted damage that nothing caused", "");
     }
-    sim_free(world->sim);
     for (unsigned i = 0; i < world->host_count; i++) {
         kv_memory_world_free(world->hosts[i].stores);
         metrics_free(world->hosts[i].metrics);
     }
+    sim_free(world->sim);
     log_set_sink(NULL, NULL);
 }
 
 enum { HOSTS_WITH_ONE_ROLE = 6, GATEWAYS = 2 };
+
+static void read_keys_fiber(struct io *io, void *argument)
+{
+    struct world *world = argument;
+    uint64_t until_ns = io_now_ns(io) + 60 * SECOND_NS;
+    for (unsigned i = 0; i < KEYS * world->host_count;) {
+        if (key_read(io, &world->hosts[i / KEYS], &world->keys[i % KEYS])) {
+            until_ns = io_now_ns(io) + 60 * SECOND_NS;
+            i++;
+        } else if (io_now_ns(io) > until_ns) {
+            die(world, "object cannot be read", world->keys[i % KEYS].target);
+        } else {
+            (void)io_sleep_ms(io, 50); /* never canceled here */
+        }
+    }
+    world->clients_running--;
+}
+
+/* By every host. */
+static void verify_keys(void *context)
+{
+    struct world *world = context;
+    world->clients_running++;
+    if (sim_spawn(world->outside, 0, read_keys_fiber, world) != OK)
+        die(world, "no fiber", "");
+    run_until(world, clients_ended, 300, "the keys are not read");
+}
 
 static void live(struct world *world, unsigned hosts, unsigned faults, bool has_roles,
                  bool has_gateways)
@@ -741,10 +816,12 @@ static void live(struct world *world, unsigned hosts, unsigned faults, bool has_
     run_until(world, has_read_slowly, 100, "a slow reader does not end");
     world->clients_end = true;
     run_until(world, clients_ended, 300, "clients do not end");
+    verify_keys(world);
     (void)splits_finish(world); /* until then, foreign rows keep freed blocks */
     uint64_t emptied_id = snapshots_finish(world);
     leaks_await_none(world);
     leaks_await_bucket_freed(world, emptied_id);
+    world_finish(world, UINT32_MAX, verify_keys, world);
 }
 
 static uint64_t number(const char *text)
@@ -871,7 +948,6 @@ static void run_seed(const struct arguments *given, uint64_t seed, struct world 
     else
         live(world, hosts != 0 ? hosts : hosts_of_seed(seed), (unsigned)given->faults, false,
              given->gateways);
-    splits_finish(world);
     totals->packed += packing_count(world);
     free_world(world);
     events_free(events);

@@ -27,6 +27,7 @@ enum fault {
     FAULT_KILL,
     FAULT_POWER,
     FAULT_DRIVE,
+    FAULT_SWAP,
     FAULT_EMPTY,
     FAULT_COUNT,
 };
@@ -75,6 +76,7 @@ struct world {
     struct key keys[KEYS];
     uint64_t seed, next_seed;
     uint64_t log_segment_bytes; /* 0: as sim_node_options has it */
+    uint64_t disk_bytes;        /* of small drives, which fill up; 0: large ones */
     bool is_timed;              /* the oracle bounds the duration of requests */
     uint64_t day_ms;            /* of lifecycle rules; 0: a day */
     uint64_t acknowledged, unknown, refused, verified, packed, renames, appends, directory_renames;
@@ -125,6 +127,10 @@ extern const char *const sim_directories[DRIVES_MAX];
 
 /* One more machine, which is in the host list of every later start. It has no drives yet. */
 struct host *world_add_host(struct world *world);
+/* Fill small drives (sim_filling.h), and run the common ending (sim_ending.h). `members` has a bit
+ * for each host that is meant to run; `verify` is as in struct ending. */
+void world_finish(struct world *world, uint32_t members, void (*verify)(void *context),
+                  void *context);
 /* Start its process. */
 void host_start(struct host *host);
 /* End its process at once, or cut its power. */

@@ -13,10 +13,11 @@
 
 enum {
     NAMES_BYTES_MAX = 1 << 20,
-    BATCH_MAX = 1000,
     RETURN_S = 1500, /* longer than the metadata keeps the blocks of writers that went away */
     SMALL_BYTES = 700,
     LARGE_BYTES = 200000,
+    STREAM_BYTES = 1 << 20,
+    STREAMS = 8,
 };
 
 static uint64_t draw(const struct ending *ending, uint64_t bound)
@@ -125,7 +126,9 @@ static bool matches_etag(const struct reply *reply, const char *etag)
     struct md5 md5;
     uint8_t digest[MD5_BYTES];
     char hex[2 * MD5_BYTES + 1];
-    if (reply->hides_digest || strchr(etag, '-') != NULL)
+    /* Zeros: a simulation has put the version directly into the metadata. */
+    if (reply->hides_digest || strstr(etag, "00000000000000000000000000000000") != NULL ||
+        strchr(etag, '-') != NULL)
         return true;
     md5_init(&md5);
     md5_update(&md5, slice_of(reply->body, reply->bytes));
@@ -235,17 +238,6 @@ static void abort_uploads(const struct ending *ending, const char *bucket)
     }
 }
 
-static void delete_listed(const struct ending *ending, const char *bucket,
-                          const struct listing *listing, bool names_versions)
-{
-    uint32_t batch = draw(ending, 2) == 0 ? BATCH_MAX : 1 + (uint32_t)draw(ending, BATCH_MAX);
-    for (uint32_t at = 0; at < listing->count; at += batch) {
-        uint32_t count = listing->count - at < batch ? listing->count - at : batch;
-        if (!client_delete(ending, bucket, listing->of + at, count, names_versions))
-            client_sleep_ms(ending, 500);
-    }
-}
-
 /* Only the server's own words about a lock excuse a version. */
 static bool is_locked(const struct ending *ending, const char *bucket,
                       const struct listed_version *version)
@@ -291,7 +283,7 @@ static struct remainder delete_versions(const struct ending *ending, const char 
             client_fail(ending, "%u versions of %s cannot be deleted: %u", listing.count, bucket,
                         status_of(ending, "DELETE", bucket, rest));
         }
-        delete_listed(ending, bucket, &listing, true);
+        client_delete(ending, bucket, &listing, true);
     }
 }
 
@@ -302,7 +294,7 @@ static void delete_bucket(const struct ending *ending, const char *bucket,
     abort_uploads(ending, bucket);
     AUTO_VALUE(listing) listing = client_list(ending, bucket);
     if (draw(ending, 2) == 0) /* as `aws s3 rm` does; a full drive may refuse the markers */
-        delete_listed(ending, bucket, &listing, false);
+        client_delete(ending, bucket, &listing, false);
     struct remainder locked = delete_versions(ending, bucket);
     remainder->versions += locked.versions;
     remainder->bytes += locked.bytes;
@@ -311,13 +303,16 @@ static void delete_bucket(const struct ending *ending, const char *bucket,
     if (has_snapshot || locked.versions > 0)
         return;
     /* 409: the rows of a deleted snapshot are still being freed. */
-    unsigned status = 0;
-    for (uint64_t until_ns = after_s(ending, CLIENT_PATIENCE_S);
-         (status = status_of(ending, "DELETE", bucket, "")) == 409 &&
-         sim_now_ns(ending->sim) < until_ns;)
-        client_sleep_ms(ending, 1000);
-    if (status != 204 && status != 404)
-        client_fail(ending, "cannot delete the bucket %s: %u", bucket, status);
+    AUTO_STRING target = mem_format("/%s", bucket);
+    for (uint64_t until_ns = after_s(ending, CLIENT_PATIENCE_S);; client_sleep_ms(ending, 1000)) {
+        AUTO_VALUE(reply)
+        reply = client_call(ending, NULL, &(struct request){.method = "DELETE", .target = target});
+        if (reply.status == 204 || reply.status == 404 ||
+            strstr(reply.body, "belongs to a Kubernetes namespace") != NULL)
+            return;
+        if (reply.status != 409 || sim_now_ns(ending->sim) >= until_ns)
+            client_fail(ending, "cannot delete %s: %u %s", bucket, reply.status, reply.body);
+    }
 }
 
 static struct remainder delete_everything(const struct ending *ending)
@@ -338,6 +333,14 @@ enum {
     LOCKED_OVERHEAD_BYTES = 256 << 10, /* of a version: headers, and dead neighbours in its pack */
 };
 
+static char *describe_disk(const struct ending_host *host, uint32_t number)
+{
+    AUTO_VALUE(bytes) files = {.max = NAMES_BYTES_MAX};
+    sim_describe_disk(host->machine, &files);
+    return mem_format("host=%u free=%" PRIu64 "\n%.*s", number,
+                      sim_space_of(host->machine).free_bytes, SLICE_PRINT(bytes_slice(&files)));
+}
+
 /* A drive that has more than the locked versions explain, or NULL. The caller frees the text. */
 static char *find_kept_space(const struct ending *ending, struct remainder remainder)
 {
@@ -345,10 +348,14 @@ static char *find_kept_space(const struct ending *ending, struct remainder remai
         remainder.bytes + remainder.bytes / 8 + remainder.versions * LOCKED_OVERHEAD_BYTES;
     for (uint32_t i = 0; i < ending->host_count; i++) {
         const struct ending_host *host = &ending->hosts[i];
+        struct space_info disk = sim_space_of(host->machine);
+        /* On a small disk this also covers the metadata, its log and the reserve files. */
+        if (remainder.bytes < disk.total_bytes && disk.free_bytes + allowed < disk.total_bytes / 2)
+            return describe_disk(host, i + 1);
         for (uint32_t j = 0; j < host->directory_count; j++) {
             struct segment_space space = segment_space_of(host->machine, host->directories[j]);
             if (space.written_bytes > allowed ||
-                space.allocated_bytes > allowed + space.disk_bytes / AHEAD_SHARE)
+                space.allocated_bytes > allowed + disk.total_bytes / AHEAD_SHARE)
                 return mem_format("host=%u drive=%s written=%" PRIu64 " allocated=%" PRIu64
                                   " allowed=%" PRIu64,
                                   i + 1, host->directories[j], space.written_bytes,
@@ -388,6 +395,29 @@ static void write_and_read(const struct ending *ending, const struct ending_host
     mem_free(content);
 }
 
+/* The drives are nearly empty, and only one of these exists at a time. */
+static void write_streams(const struct ending *ending)
+{
+    bool is_small = sim_space_of(ending->hosts[0].machine).total_bytes <= UINT64_C(1) << 30;
+    uint32_t bytes = is_small ? STREAM_BYTES : LARGE_BYTES;
+    uint8_t *content = mem_alloc(bytes + 8);
+    content_fill(content, bytes, ending->seed);
+    struct request put = {.method = "PUT",
+                          .target = "/ending/stream",
+                          .body = slice_of(content, bytes),
+                          .is_stream = true};
+    uint64_t until_ns = after_s(ending, CLIENT_PATIENCE_S);
+    for (unsigned count = 0; count < (is_small ? STREAMS : 1);) {
+        AUTO_VALUE(reply) reply = client_try(ending, NULL, &put);
+        count += reply.status == 200;
+        if (reply.status == 507 || sim_now_ns(ending->sim) >= until_ns)
+            client_fail(ending, "stream %u receives %u %s", count + 1, reply.status, reply.body);
+        if (reply.status != 200)
+            client_sleep_ms(ending, 500);
+    }
+    mem_free(content);
+}
+
 static void write_again(const struct ending *ending)
 {
     unsigned status = status_of(ending, "PUT", "ending", "");
@@ -397,6 +427,7 @@ static void write_again(const struct ending *ending)
         write_and_read(ending, &ending->hosts[i], SMALL_BYTES);
         write_and_read(ending, &ending->hosts[i], LARGE_BYTES);
     }
+    write_streams(ending);
 }
 
 void ending_run(const struct ending *ending)

@@ -53,7 +53,7 @@ struct event_world {
         bool is_refused;
     } writes[WRITES_MAX];
     unsigned open_senders;
-    bool is_calm, is_revived; /* FLAKY has stopped failing; DEAD works */
+    bool is_calm, is_revived, is_judged; /* FLAKY has stopped failing; DEAD works */
 };
 
 static const struct arrival *find_arrival(const struct inbox *inbox, uint64_t stamp)
@@ -97,6 +97,8 @@ static struct arrival parse_message(const struct world *world, const struct even
 static void receive(struct event_world *events, struct inbox *inbox,
                     const struct event_message *message)
 {
+    if (events->is_judged) /* the common ending deletes the versions */
+        return;
     struct arrival arrival = parse_message(events->world, message);
     const struct arrival *first = find_arrival(inbox, arrival.stamp);
     if (first != NULL) {
@@ -460,6 +462,7 @@ static void workload_fiber(struct io *io, void *argument)
     wait_until_drained(io, world, DEAD);
     check_acknowledged(events);
     check_versions(io, events);
+    events->is_judged = true;
     world->clients_running--;
 }
 

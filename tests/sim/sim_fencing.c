@@ -208,6 +208,7 @@ static void a_stored_incarnation_survives_a_power_cut(struct world *world)
         cut_power(host);
         CHECK(world, on(host, load_incarnation, &found) == OK && found.number == stored.number);
     }
+    world->lacks_ending = "no recovery has made these incarnations";
 }
 
 static void empty_hosts_join_the_new_incarnation(struct world *world)

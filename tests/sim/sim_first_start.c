@@ -61,6 +61,7 @@ static void run_seed(uint64_t seed)
     }
     for (unsigned i = 0; i <= HOSTS; i++)
         CHECK(&world, is_healthy[i]);
+    world_end(&world, NULL, NULL);
     world_deinit(&world);
 }
 

@@ -623,6 +623,10 @@ static void finish(struct growth *growth)
     read_without_hosts(growth);
     workload_stop(&room->workload);
     for (unsigned i = 0; i < growth->world->host_count; i++)
+        sim_clear_faults(growth->world->hosts[i].machine);
+    room_list_hosts(room, 0);
+    world_finish(growth->world, room->members, NULL, NULL);
+    for (unsigned i = 0; i < growth->world->host_count; i++)
         host_end(&growth->world->hosts[i], false);
 }
 

@@ -170,6 +170,7 @@ static void a_lagging_survivor_reads_repacked_and_transitioned_objects(struct wo
     start_all(world);
     CHECK(world, has(last, member(0), 100, PACKABLE) && has(last, "/bucket/large", 2, LARGE));
     CHECK(world, !is_cold(last, "large"));
+    world->has_lost_data = true; /* the survivor still lists /bucket/deleted */
 }
 
 static bool votes(const struct host *observer, uint64_t host)

@@ -383,6 +383,7 @@ static void a_removal_and_two_stops_are_not_both_permitted(struct world *world)
     if (questions[0].status == 200)
         stop_hosts(world, 3);
     CHECK(world, serves_everything(world));
+    world->hosts[4].is_gone = questions[1].status == 200;
 }
 
 static void configure_impatient(struct host *host, struct node_options *options)

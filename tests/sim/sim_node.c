@@ -3,7 +3,8 @@
  * events, with disks that fail, fill up or hang for a while in some lives. A last life without
  * faults looks whether nothing is left that no object needs. With several drives (--drives, else
  * the seed decides) some are hurt at random moments, never more at a time than the redundancy
- * bears; at the end everything is whole, and readable with that many drives taken away.
+ * bears; at the end everything is whole, and readable with that many drives taken away. Then
+ * comes the common ending (sim_ending.h), before which a small drive is filled (sim_filling.h).
  *
  * sim_node [--seeds N] [--base SEED] [--lives N] [--drives N] [--mutant NAME] [--encrypt]
  *          [--slow] [--splits] [--verbose]
@@ -26,6 +27,7 @@
 #include "runtime/sync.h"
 #include "sim_drives.h"
 #include "sim_encryption.h"
+#include "sim_filling.h"
 #include "storaged/server.h"
 
 enum {
@@ -232,6 +234,7 @@ static void put_object(struct io *io, struct world *world, struct key_state *key
     struct request put = {.method = "PUT",
                           .target = target,
                           .body = slice_of(body, content.bytes),
+                          .is_stream = content.seed % 4 == 0,
                           .headers = {{"if-none-match", conditional ? "*" : NULL}}};
     struct memory_exchange memory;
     unsigned status;
@@ -613,6 +616,10 @@ static void serve(struct io *io, struct world *world)
     case PURPOSE_READ:
         read_all(io, world);
         break;
+    case PURPOSE_END:
+        while (world->running && io_sleep_ms(io, 100) == OK)
+            ;
+        break;
     }
 }
 
@@ -625,6 +632,7 @@ static struct node_options node_options(const struct host *host,
     struct node_options options =
         sim_node_options(directories, host->drive_count, host->stores, host->metrics);
     options.log_segment_bytes = 0; /* they grow */
+    options.day_ms = SIM_DAY_MS;
     if ((world->next_seed >> 20) % 3 == 0)
         options.body_budget_bytes = SIM_SCARCE_BODY_BYTES;
     if (host->drive_count == 1) {
@@ -705,9 +713,9 @@ static void end_in_order(struct host *host, uint64_t until_ns)
     sim_stop(host->machine);
 }
 
-enum ending { POWER_CUT, KILL, ORDERLY };
+enum stop_kind { POWER_CUT, KILL, ORDERLY };
 
-static void end_life(struct host *host, enum ending ending, uint64_t until_ns)
+static void end_life(struct host *host, enum stop_kind ending, uint64_t until_ns)
 {
     struct world *world = host->world;
     switch (ending) {
@@ -739,7 +747,7 @@ static void begin_life(struct host *host, enum purpose purpose)
 }
 
 /* Run the node until a random event, then end it and roll the stores back. */
-static void live(struct host *host, enum ending ending)
+static void live(struct host *host, enum stop_kind ending)
 {
     struct world *world = host->world;
     /* With a mutant nothing else is to be the reason of a failure. */
@@ -798,7 +806,7 @@ static void read_without_some(struct host *host)
     }
 }
 
-static enum ending draw_ending(struct world *world)
+static enum stop_kind draw_ending(struct world *world)
 {
     if (world->lies)
         return POWER_CUT; /* which alone shows that a sync is missing */
@@ -811,6 +819,83 @@ static enum ending draw_ending(struct world *world)
         return POWER_CUT;
     }
 }
+
+/* --- the common ending --- */
+
+static void stop_for_ending(void *context, bool is_clean)
+{
+    struct host *host = context;
+    enum stop_kind crash = draw(host->world, 2) == 0 ? KILL : POWER_CUT;
+    end_life(host, is_clean ? ORDERLY : crash, sim_now_ns(host->world->sim) + LIFE_NS_MAX);
+}
+
+static void start_for_ending(void *host)
+{
+    begin_life(host, PURPOSE_END);
+}
+
+/* The node stops only when the ending says so. */
+static struct node *acquire_node(struct io *io, void *host)
+{
+    (void)io;
+    return ((struct host *)host)->node;
+}
+
+static void release_node(struct io *io, void *host)
+{
+    (void)io, (void)host;
+}
+
+static void read_all_fiber(struct io *io, void *argument)
+{
+    struct world *world = argument;
+    read_all(io, world);
+    world->has_read_all = true;
+}
+
+static bool has_read_all(void *world)
+{
+    return ((const struct world *)world)->has_read_all;
+}
+
+static void verify_for_ending(void *context)
+{
+    struct world *world = context;
+    if (sim_spawn(world->host.machine, 0, read_all_fiber, world) != OK ||
+        !sim_run(world->sim, has_read_all, world, sim_now_ns(world->sim) + LIFE_NS_MAX))
+        die(world, "reading does not end", "");
+}
+
+static void finish(struct host *host, uint64_t seed)
+{
+    struct world *world = host->world;
+    const char *directories[DRIVES_MAX];
+    struct ending ending = {
+        .sim = world->sim,
+        .story = "sim_node",
+        .seed = seed,
+        .hosts = &(struct ending_host){.context = host,
+                                       .machine = host->machine,
+                                       .metrics = host->metrics,
+                                       .node = &host->node,
+                                       .directories = node_options(host, directories).directories,
+                                       .directory_count = host->drive_count},
+        .host_count = 1,
+        .encrypts = world->encrypts,
+        .stop = stop_for_ending,
+        .start = start_for_ending,
+        .acquire = acquire_node,
+        .release = release_node,
+        .verify = verify_for_ending,
+        .context = world};
+    sim_power_on(host->machine);
+    drives_put_back(host);
+    start_for_ending(host);
+    ending_run(&ending);
+    stop_for_ending(host, true);
+}
+
+/* --- a seed --- */
 
 /* While the disk fails or the power goes, errors are what is wanted. */
 static void write_line(void *context, enum log_level level, const char *line)
@@ -851,9 +936,7 @@ static void make_world(struct world *world, uint64_t seed, const struct run *run
     struct sim_options options = {
         .seed = seed,
         .latency_spike_ppm = seed % 4 == 1 ? 2000 : 0,
-        .disk_bytes = seed % 4 == 2 && world->host.drive_count == 1
-                          ? (seed % 8 == 2 ? UINT64_C(96) : 64) << 20
-                          : 0, /* fills up */
+        .disk_bytes = world->disk_bytes,
     };
     log_set_sink(write_line, world);
     world->sim = sim_new(&options);
@@ -895,6 +978,8 @@ static uint64_t run_seed(uint64_t seed, const struct run *run, struct world *tot
                           .auto_recover = seed / 10 % 2 == 1};
     if (run->drives == 0)
         world.host.drive_count = run->mutant != NULL ? 1 : drives_of_seed(seed);
+    if (seed % 4 == 2 && world.host.drive_count == 1)
+        world.disk_bytes = (seed % 8 == 2 ? UINT64_C(128) : 64) << 20;
     make_world(&world, seed, run);
     for (unsigned life = 0; life < run->lives; life++) {
         live(&world.host, life + 1 == run->lives ? ORDERLY : draw_ending(&world));
@@ -904,6 +989,7 @@ static uint64_t run_seed(uint64_t seed, const struct run *run, struct world *tot
     live_quietly(&world.host, PURPOSE_AUDIT);
     if (world.host.drive_count > 1)
         read_without_some(&world.host);
+    finish(&world.host, seed);
     uint64_t hash = sim_trace_hash(world.sim);
     add_totals(totals, &world);
     free_world(&world);

@@ -768,6 +768,7 @@ static void a_write_survives_a_pause(struct world *usual)
                       .pause_at = BLOCK_BYTES_MAX + (2 << 20), .pause_ms = 17 * 60000) == S3_OK);
     CHECK(world, count_reclaimed(world) == 0);
     CHECK(world, on(&world->hosts[1], read_across_blocks, &body) == OK);
+    world_end(world, NULL, NULL);
     world_deinit(world);
 }
 

@@ -41,18 +41,6 @@ static struct host *take_range_down(struct world *world)
     return last;
 }
 
-static enum err recover_range(struct io *io, struct host *host, void *order)
-{
-    return meta_ranges_recover(io, node_meta_client(host->node), node_meta(host->node), order, 1,
-                               NULL);
-}
-
-static void bring_range_back(struct host *host)
-{
-    struct range_order order = {.group = group_of_key(host, "x")};
-    CHECK(host->world, on(host, recover_range, &order) == OK);
-}
-
 static void replace(struct host *host)
 {
     stop(host);
@@ -138,7 +126,7 @@ static void hosts_are_replaced_while_a_range_is_down(struct world *world)
         replace(&world->hosts[i]);
     }
     CHECK(world, has(last, "/bucket/large", 2, LARGE) && has(last, "/bucket/a", 4, LARGE));
-    bring_range_back(last);
+    recover_range_of(last, "x");
     CHECK(world, has(last, "/bucket/x", 3, LARGE));
 }
 
@@ -151,6 +139,7 @@ static void writes_continue_and_idle_volumes_do_not_multiply(struct world *world
         CHECK(world, put(last, "/bucket/a", i, LARGE));
         CHECK(world, on(last, count_volumes, &counts[i]) == OK && counts[i] == counts[0]);
     }
+    recover_range_of(last, "x");
 }
 
 static void rebuilds_carry_what_the_hold_keeps(struct world *world)
@@ -158,7 +147,7 @@ static void rebuilds_carry_what_the_hold_keeps(struct world *world)
     struct host *last = take_range_down(world);
     struct strays strays = {.count = MANY, .refs = mem_alloc_array(MANY, sizeof *strays.refs)};
     CHECK(world, on(last, write_strays, &strays) == OK);
-    bring_range_back(last);
+    recover_range_of(last, "x");
     settle_ranges(last);
     replace(&world->hosts[0]);
     replace(&world->hosts[1]);
@@ -218,6 +207,7 @@ static void a_write_that_a_reencoding_has_missed_starts_again(struct world *worl
     CHECK(world, on(last, write_strays, &strays) == OK);
     CHECK(world, !block_id_equal(ref.id, strays.begun));
     CHECK(world, on(last, read_strays, &strays) == OK);
+    recover_range_of(last, "x");
 }
 
 static void a_write_that_a_repair_has_missed_starts_again(struct world *world)
@@ -228,6 +218,7 @@ static void a_write_that_a_repair_has_missed_starts_again(struct world *world)
     CHECK(world, on(last, write_strays, &strays) == OK);
     CHECK(world, !block_id_equal(ref.id, strays.begun));
     CHECK(world, on(last, read_strays, &strays) == OK);
+    recover_range_of(last, "x");
 }
 
 /* Retries until the range responds. */
@@ -345,7 +336,7 @@ static void lost_shards_are_mended_while_a_range_is_down(struct world *world)
             CHECK(world, on(host, scrub, NULL) == OK);
         pass_time(world, 20 * SECOND_NS);
     }
-    bring_range_back(last);
+    recover_range_of(last, "x");
     CHECK(world, has(last, "/bucket/large", 2, LARGE) && has(last, "/bucket/x", 3, LARGE));
 }
 
@@ -369,7 +360,7 @@ static void an_unreadable_record_of_a_down_range_is_mended_without_alarm(struct 
     CHECK(world, on(host, scrub, NULL) == OK);
     pass_time(world, 20 * SECOND_NS);
     CHECK(world, count_of(host, "shale_scrub_errors_total") == 0);
-    bring_range_back(last);
+    recover_range_of(last, "x");
     stop(&world->hosts[1]);
     CHECK(world, has(last, "/bucket/x", 3, LARGE));
     start(&world->hosts[1]);
@@ -452,7 +443,7 @@ static void a_removal_reencodes_while_a_range_is_down(struct world *world)
     CHECK(world, has(last, "/bucket/large", 2, LARGE) && has(last, "/bucket/a", 4, LARGE));
     start(&world->hosts[0]);
     wait_until(world, is_ready, &world->hosts[0]);
-    bring_range_back(last);
+    recover_range_of(last, "x");
     CHECK(world, has(last, "/bucket/x", 3, LARGE));
 }
 
@@ -466,10 +457,11 @@ static void a_dead_storage_host_is_removed_while_a_range_is_down(struct world *w
     pass_time(world, 5 * SECOND_NS);
     CHECK(world, on(last, remove_host, dead) == OK);
     wait_until(world, has_no_removal, last);
-    bring_range_back(last);
+    recover_range_of(last, "x");
     stop(&world->hosts[4]);
     stop(&world->hosts[5]);
     CHECK(world, has(last, "/bucket/a", 4, LARGE) && has(last, "/bucket/x", 3, LARGE));
+    dead->is_gone = true;
 }
 
 struct voter_search {
@@ -545,6 +537,8 @@ static void only_a_host_with_a_replica_of_the_down_range_waits(struct world *wor
     CHECK(world, !votes_in(holder, META_ROOT_GROUP) && !votes_in(holder, healthy));
     CHECK(world, !node_removals(client->node)->of[0].stopping);
     CHECK(world, on(client, is_needed, holder) == OK);
+    recover_range_of(client, "x");
+    other->is_gone = holder->is_gone = true;
 }
 
 static const struct story stories[] = {

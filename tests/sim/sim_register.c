@@ -446,6 +446,7 @@ static void every_host_is_replaced_in_turn(struct world *world)
     CHECK(world, register_id(&world->hosts[0]) == id);
     CHECK(world, has(&world->hosts[0], "/bucket/small", 1, SMALL));
     CHECK(world, put(&world->hosts[1], "/bucket/new", 10, SMALL));
+    world->has_lost_data = true; /* nobody has waited for the repair of /bucket/large */
 }
 
 /* Acceptors fail first, and the survivors then restart, so that no earlier lease helps. */
@@ -692,6 +693,7 @@ static void a_removed_host_does_not_count_as_the_seventh_server(struct world *wo
         CHECK(world, strstr(fencing.reason, "seven servers") != NULL);
     }
     CHECK(world, node_removals(staying->node)->removed_count == 1);
+    leaving->is_gone = true;
 }
 
 static const struct story stories[] = {

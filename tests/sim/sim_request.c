@@ -91,7 +91,9 @@ void request_perform(struct io *io, const struct requester *requester,
     if (requester->signs_body)
         hash_payload(request->body, payload);
     memory_exchange_header(memory, "x-amz-content-sha256", slice_of_text(payload));
-    if (request->body.bytes > 0 || strcmp(request->method, "PUT") == 0)
+    if (request->is_stream)
+        memory_exchange_header(memory, "transfer-encoding", SLICE_LITERAL("chunked"));
+    else if (request->body.bytes > 0 || strcmp(request->method, "PUT") == 0)
         memory_exchange_header(memory, "content-length", slice_of_text(length));
     for (size_t i = 0; i < sizeof request->headers / sizeof request->headers[0]; i++)
         if (request->headers[i].value != NULL)

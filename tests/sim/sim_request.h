@@ -7,6 +7,8 @@
 
 enum { REQUEST_ANSWER_BYTES_MAX = 80 << 20, REQUEST_VERSION_BYTES = 33 };
 
+#define SIM_VERSIONING "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>"
+
 static const char sim_access_key[] = "SIMULATOR";
 static const char sim_secret_key[] = "simulator-secret";
 
@@ -32,6 +34,7 @@ struct request {
     const char *method;
     const char *target;
     struct slice body;
+    bool is_stream; /* its length is not announced */
     struct {
         const char *name, *value; /* value NULL: not sent */
     } headers[3];

@@ -54,7 +54,7 @@ unsigned room_prefer_coordinator(struct room *room, uint32_t hosts)
 
 /* --- starting and stopping --- */
 
-void room_start(struct room *room, unsigned number)
+void room_list_hosts(struct room *room, uint32_t more)
 {
     struct world *world = room->world;
     uint32_t listed =
@@ -63,10 +63,16 @@ void room_start(struct room *room, unsigned number)
     for (unsigned i = 0; i < world->host_count; i++) {
         char address[24];
         snprintf(address, sizeof address, "%s:9100", world->hosts[i].name);
-        if (((listed | host_bit(number)) & host_bit(i)) != 0 &&
+        if (((listed | more) & host_bit(i)) != 0 &&
             host_list_add(&world->list, slice_of_text(address)) != OK)
             die(world, "address", address);
     }
+}
+
+void room_start(struct room *room, unsigned number)
+{
+    struct world *world = room->world;
+    room_list_hosts(room, host_bit(number));
     room_say(room, "%s starts", world->hosts[number].name);
     room->powered |= host_bit(number);
     room->off_until_ns[number] = after_ms(room, RESTART_MS);

@@ -49,7 +49,10 @@ void room_await_ready(struct room *room, uint32_t hosts);
 /* Stop a host in an orderly way, and leave it off. */
 void room_stop(struct room *room, unsigned host);
 
-/* Start a host that is off. Its --cluster lists the members and the hosts being removed. */
+/* From now on --cluster lists the members, the hosts being removed, and `more`. */
+void room_list_hosts(struct room *room, uint32_t more);
+
+/* Start a host that is off, with such a list. */
 void room_start(struct room *room, unsigned host);
 
 /* Kill a host, cut its power or cut its links, for so long. */

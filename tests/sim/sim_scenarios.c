@@ -613,6 +613,11 @@ static void run_step(struct trial *trial, uint32_t scenarios)
     }
 }
 
+static void verify(void *trial)
+{
+    trial_check_reads(trial, UNREADABLE);
+}
+
 void scenarios_run(struct world *world, uint32_t scenarios, unsigned hosts, unsigned steps)
 {
     struct trial *trial = mem_new(struct trial);
@@ -638,6 +643,8 @@ void scenarios_run(struct world *world, uint32_t scenarios, unsigned hosts, unsi
     for (unsigned i = 0; i < steps && trial->object_count < TRIAL_OBJECTS_MAX - 100; i++)
         run_step(trial, scenarios);
     trial_check_reads(trial, UNREADABLE);
+    splits_finish(world);
+    world_finish(world, site_hosts(&trial->site), verify, trial);
     mem_free(trial);
 }
 

@@ -57,7 +57,7 @@ void stored_records_read(const struct sim_file *file, struct stored_record **rec
 
 struct segment_space segment_space_of(struct sim_machine *machine, const char *drive)
 {
-    struct segment_space space = {.disk_bytes = machine->sim->options.disk_bytes};
+    struct segment_space space = {0};
     AUTO_STRING directory = mem_format("%s/segments", drive);
     AUTO_VALUE(bytes) names = {.max = 1 << 20};
     (void)sim_disk_list(machine->disk, directory, &names); /* no directory, no segments */

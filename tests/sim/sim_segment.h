@@ -22,6 +22,5 @@ void stored_records_read(const struct sim_file *file, struct stored_record **rec
 /* What the segments of a drive take, without their headers. */
 struct segment_space {
     uint64_t written_bytes, allocated_bytes;
-    uint64_t disk_bytes; /* the size of the disk */
 };
 struct segment_space segment_space_of(struct sim_machine *machine, const char *drive);

@@ -335,9 +335,10 @@ static struct node *acquire_node(struct io *io, void *context)
 {
     struct host *host = context;
     (void)io;
-    host->busy = host->node != NULL;
-    if (host->busy)
+    if (host->node != NULL) {
         fiber_group_enter(&host->tasks);
+        host->busy = true;
+    }
     return host->node;
 }
 
@@ -345,7 +346,7 @@ static void release_node(struct io *io, void *context)
 {
     struct host *host = context;
     fiber_group_leave(io, &host->tasks);
-    host->busy = false;
+    host->busy = host->tasks.running > 0;
 }
 
 void world_end(struct world *world, void (*verify)(void *context), void *context)
@@ -355,6 +356,7 @@ void world_end(struct world *world, void (*verify)(void *context), void *context
                             .story = world->story,
                             .seed = world->seed,
                             .hosts = hosts,
+                            .encrypts = world->encrypts,
                             .has_lost_data = world->has_lost_data,
                             .stop = stop_for_ending,
                             .start = start_for_ending,

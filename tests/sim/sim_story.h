@@ -1,5 +1,7 @@
 /* Scripted stories in the simulator: a few whole hosts, a client and an operator. Each story can
- * run under any seed, and begins with /bucket/small and /bucket/large (seeds 1 and 2). */
+ * run under any seed, and begins with /bucket/small and /bucket/large (seeds 1 and 2).
+ * Afterwards links, disks and clocks are repaired and the hosts are started, and the story has the
+ * common ending (sim_ending.h). */
 #pragma once
 #include "runtime/sync.h"
 #include "sim_request.h"
@@ -21,6 +23,7 @@ struct host {
     struct node *node; /* while it serves */
     bool is_gateway;
     bool running, stopping;
+    bool is_gone;             /* removed or destroyed, so it has no part in the ending of a story */
     bool busy;                /* a task uses the node */
     bool may_fail;            /* to start; the server then ends */
     struct fiber_group tasks; /* outlast a power cut for a moment */
@@ -34,11 +37,12 @@ struct world {
     uint64_t seed;
     const char *story;
     uint32_t host_count, drive_count, machine_count;
-    uint32_t reactor_count;   /* of each machine; 0: one */
-    struct pack_options pack; /* of each later start */
-    uint64_t day_ms;          /* likewise, of lifecycle rules; 0: a day */
-    bool abandons_seal_key;   /* likewise */
-    bool has_lost_data;       /* as in struct ending */
+    uint32_t reactor_count;       /* of each machine; 0: one */
+    struct pack_options pack;     /* of each later start */
+    uint64_t day_ms;              /* likewise, of lifecycle rules; 0: a day */
+    bool abandons_seal_key;       /* likewise */
+    bool encrypts, has_lost_data; /* as in struct ending */
+    const char *lacks_ending;     /* why this story cannot have one; NULL: it can */
     struct host hosts[HOSTS_MAX];
     struct host gateways[GATEWAYS_MAX]; /* run only if the story starts them */
     /* Changes the options of a host at each start. May be NULL. */

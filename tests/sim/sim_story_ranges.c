@@ -3,6 +3,7 @@
 
 #include "base/mem.h"
 #include "base/text_list.h"
+#include "meta/range_recovery.h"
 #include "sim_split_steps.h"
 
 struct lookup {
@@ -122,4 +123,16 @@ enum err remove_ranges(struct io *io, struct host *host, void *argument)
     (void)host, (void)argument;
     TRY(io_remove_tree(io, "/d1/ranges"));
     return io_sync_directory(io, "/d1");
+}
+
+static enum err recover_range(struct io *io, struct host *host, void *order)
+{
+    return meta_ranges_recover(io, node_meta_client(host->node), node_meta(host->node), order, 1,
+                               NULL);
+}
+
+void recover_range_of(struct host *host, const char *key)
+{
+    struct range_order order = {.group = group_of_key(host, key)};
+    CHECK(host->world, on(host, recover_range, &order) == OK);
 }

@@ -15,6 +15,8 @@ uint32_t count_ranges(struct host *host);
 void settle_ranges(struct host *host);
 /* Advance the splits until the directory has so many ranges. */
 void wait_for_ranges(struct host *host, uint32_t count);
+/* Recover the range of this key, which has no majority, from what the host finds. */
+void recover_range_of(struct host *host, const char *key);
 /* Wait until the host has set aside so many replicas of key ranges, and no more. */
 void wait_until_aside(struct host *host, unsigned count);
 /* For `on`: destroy the replicas of all key ranges on the first drive. */

@@ -9,8 +9,7 @@
 
 enum { LOCKED_MAX = 60, LOCKED_KEYS = 3, LOCKED_BYTES_MAX = 60000 };
 #define YEAR_MS (UINT64_C(365) * 86400000)
-#define VERSIONING                                                                                 \
-    SLICE_LITERAL("<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>")
+#define VERSIONING SLICE_LITERAL(SIM_VERSIONING)
 #define RULES(text)                                                                                \
     SLICE_LITERAL("<LifecycleConfiguration><Rule><Filter/><Status>Enabled</Status>" text           \
                   "<NoncurrentVersionExpiration><NoncurrentDays>1</NoncurrentDays>"                \

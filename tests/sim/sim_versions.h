@@ -4,8 +4,7 @@
  * everything can take away. In a third, a client races lifecycle passes (sim_lifecycle.h). */
 #pragma once
 #include "sim_cluster.h"
-
-enum { SIM_DAY_MS = 20000 }; /* of lifecycle rules */
+#include "sim_filling.h"
 
 /* Configure the clients' bucket, create the other two, and start the lifecycle client. */
 void versions_prepare(struct io *io, struct world *world);

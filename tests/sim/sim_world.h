@@ -51,6 +51,7 @@ enum purpose {
     PURPOSE_MEND,  /* become whole again */
     PURPOSE_AUDIT, /* the same, then nothing may be left that no object needs */
     PURPOSE_READ,  /* everything, with drives taken away */
+    PURPOSE_END,   /* serve the common ending */
 };
 
 /* A machine with its drives, and the node that runs there. */
@@ -72,6 +73,7 @@ struct world {
     struct sim *sim;
     struct host host;
     bool auto_recover;
+    uint64_t disk_bytes; /* of a small drive, which fills up; 0: a large one */
     struct key_state keys[KEYS];
     uint64_t next_seed;
     uint64_t acknowledged, unknown, refused, verified, hurts, mended;
@@ -83,7 +85,8 @@ struct world {
     bool encrypts; /* sim_encryption.h */
     bool splits;
     bool bucket_made;
-    bool running; /* clients go on */
+    bool has_read_all; /* in the common ending */
+    bool running;      /* clients go on */
     bool verbose;
 };
 

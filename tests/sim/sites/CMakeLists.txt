@@ -1,7 +1,7 @@
 # Replication between two simulated clusters. Longer runs: ./dev full sim-sites.
 add_library(sim_two_sites STATIC EXCLUDE_FROM_ALL clients.c contents.c faults.c history.c
             inventory.c network.c operator.c oracle.c pair.c rename_round.c renames.c run.c
-            drill.c readers.c s3_calls.c sim_site.c snapshots.c)
+            drill.c readers.c s3_calls.c sim_site.c site_ending.c snapshots.c)
 target_link_libraries(sim_two_sites PUBLIC sim_support node_admin s3_remote)
 add_executable(sim_sites main.c)
 target_link_options(sim_sites PRIVATE LINKER:--wrap=site_adopt_cuts)

@@ -3,6 +3,7 @@
 
 #include "base/log.h"
 #include "base/mem.h"
+#include "site_ending.h"
 
 #include <inttypes.h>
 #include <stdarg.h>
@@ -89,6 +90,9 @@ void run_play(struct seed_options options, uint64_t *totals, void (*choose_plan)
     if (sim_spawn(run->outside, 0, script, run) != OK ||
         !sim_run(run->sim, has_ended, run, RUN_S_MAX * IO_NS_PER_S))
         run_fail(run, "the run does not end");
+    network_set_routes(run, ROUTE_DOWN);
+    for (unsigned i = 0; i < SITES; i++)
+        site_end(&run->sites[i]);
     log_set_sink(write_line, NULL);
     sim_free(run->sim);
     for (unsigned i = 0; i < SITES; i++)

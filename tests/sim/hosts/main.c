@@ -1,6 +1,6 @@
 /* An operator works on the hosts of a cluster, amid crashes and partitions. On odd seeds, the
  * operator follows the guides (procedures.h). Even seeds begin with each mistake in turn, and some
- * draw a second one (mistakes.h).
+ * seeds of either kind then draw further ones (mistakes.h).
  *
  * sim_hosts [--seeds N] [--base SEED] [--verbose] */
 #include "base/log.h"
@@ -26,8 +26,9 @@ static void make_mistakes(struct run *run, uint64_t *totals)
 {
     uint32_t rounds = 1 + (run_draw(run, 4) == 0);
     for (uint32_t round = 0; round < rounds; round++) {
-        uint64_t index =
-            round == 0 ? run->world.seed / 2 % MISTAKE_COUNT : run_draw(run, MISTAKE_COUNT);
+        uint64_t index = round == 0 && run->world.seed % 2 == 0
+                             ? run->world.seed / 2 % MISTAKE_COUNT
+                             : run_draw(run, MISTAKE_COUNT);
         run->world.story = mistakes[index].name;
         log_info("operator: %s", run->world.story);
         shuffle_members(run);
@@ -58,8 +59,12 @@ static void run_seed(struct seed_options options, uint64_t *totals)
     oracle_expect_health(run);
     if (follows_guides)
         procedures_follow(run, totals + MISTAKE_COUNT);
-    else
+    if (!follows_guides || (options.seed % 6 == 1 && run->machine_count <= MACHINES_MAX / 4))
         make_mistakes(run, totals);
+    for (uint32_t i = 0; i < run->member_count; i++) { /* some were added since the start */
+        run->members[i]->host->directories = run->members[i]->directories;
+        run->members[i]->host->directory_count = run->members[i]->drive_count;
+    }
     world_end(&run->world, verify, run);
     run_free(run);
 }

@@ -300,11 +300,12 @@ static void restore_recent_snapshots(struct run *run)
     }
 }
 
-static enum err delete_conflict_files(struct io *io, struct host *host, void *unused)
+static enum err delete_conflict_files(struct io *io, struct host *host, void *argument)
 {
-    (void)unused;
-    for (uint32_t i = 0; i < host->world->drive_count; i++)
-        TRY(drive_file_remove(io, drives[i], "history-conflict"));
+    const struct machine *machine = argument;
+    (void)host;
+    for (uint32_t i = 0; i < machine->drive_count; i++)
+        TRY(drive_file_remove(io, machine->directories[i], "history-conflict"));
     return OK;
 }
 
@@ -345,7 +346,7 @@ static void restore_a_majority(struct run *run)
     machine_end(run, witness);
     for (uint32_t i = 0; i < count; i++)
         machine_end(run, copies[i]);
-    CHECK(&run->world, on(witness->host, delete_conflict_files, NULL) == OK);
+    CHECK(&run->world, on(witness->host, delete_conflict_files, witness) == OK);
     for (uint32_t i = 0; i < count + !has_joined; i++)
         machine_start(run->members[i]);
     if (has_joined) { /* it has recorded the copies, and can only be replaced */

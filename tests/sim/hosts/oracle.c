@@ -213,18 +213,11 @@ json_t *oracle_find_drive(const struct admin_response *response, const char *dir
     return NULL;
 }
 
-static enum err find_superblock(struct io *io, struct host *host, void *path)
-{
-    (void)host;
-    return io_stat(io, path, &(struct file_info){0});
-}
-
 /* Until the server notices a swap, it lists the former drive as ok. */
 static bool uses_all_drives(struct machine *machine)
 {
     for (uint32_t i = 0; i < machine->drive_count; i++) {
-        AUTO_STRING path = mem_format("%s/superblock", machine->directories[i]);
-        if (on(machine->host, find_superblock, path) != OK)
+        if (!machine_has_superblock(machine, i))
             return false;
     }
     AUTO_VALUE(admin_response) response = machine_admin(machine, "GET", "/drives");

@@ -14,8 +14,9 @@ struct walk {
     /* The members that have lost data since the cluster was last healthy. */
     bool is_damaged[MEMBERS_MAX];
     uint32_t focus; /* the member of the last step, which is the most likely one of the next */
-    struct machine *hung;    /* was replaced, and is still unreachable; or NULL */
-    struct machine *resumed; /* likewise, but is reachable at its own IP address */
+    bool imitates_old_release; /* see machine_strip_new_drives */
+    struct machine *hung;      /* was replaced, and is still unreachable; or NULL */
+    struct machine *resumed;   /* likewise, but is reachable at its own IP address */
     uint64_t hung_until_ns;
 };
 
@@ -77,6 +78,8 @@ static void end(struct walk *walk, struct machine *machine, bool is_clean)
     else
         machine_crash(machine);
     machine_set_resolvable(machine, !chance(walk, 3));
+    if (walk->imitates_old_release)
+        machine_strip_new_drives(machine, chance(walk, 2));
 }
 
 /* Nobody has disabled its service. Its name still leads to the replacement, or nowhere. */
@@ -87,6 +90,13 @@ static void perhaps_boot_old_machine(struct walk *walk)
     machine_crash(walk->resumed);
     log_info("operator: %s boots", walk->resumed->host->name);
     start(walk->resumed->host);
+}
+
+static void switch_off_old_machine(struct walk *walk)
+{
+    struct machine *old = walk->hung != NULL ? TAKE(walk->hung) : TAKE(walk->resumed);
+    if (old != NULL)
+        machine_crash(old);
 }
 
 static void end_all(struct walk *walk, bool is_clean)
@@ -147,23 +157,43 @@ static void await_start(struct walk *walk, struct machine *member)
         await_health(walk);
 }
 
+/* Some drives fail before they are pulled. */
 static void swap_while_running(struct walk *walk, struct machine *member, uint32_t index)
 {
+    AUTO_STRING prefix = mem_format("%s/", member->directories[index]);
+    if (chance(walk, 5)) {
+        log_info("operator: %s of %s fails", prefix, member->host->name);
+        sim_set_fault(member->host->machine, &(struct sim_fault){.prefix = prefix,
+                                                                 .read_fails = chance(walk, 2),
+                                                                 .write_fails = true});
+        use(walk);
+        pause_briefly(walk);
+    }
     machine_pull_drive(member, member->directories[index]);
+    sim_clear_faults(member->host->machine);
     run_pass(walk->run, draw(walk, 2) * draw(walk, 5000));
     use(walk);
     machine_insert_drive(member, member->directories[index]);
 }
 
-/* A restart may come first. Otherwise the operator waits for the drive to be listed. */
-static void finish_swap(struct walk *walk, struct machine *member)
+/* The host may stop just as it formats the drive. Otherwise the operator waits for the listing. */
+static void finish_swap(struct walk *walk, struct machine *member, uint32_t index)
 {
+    enum { FORMAT_POLL_MS = 5, FORMAT_POLLS_MAX = 600 };
     if (chance(walk, 6)) {
-        run_pass(walk->run, draw(walk, 2500));
-        end(walk, member, chance(walk, 2));
+        for (uint32_t i = 0; i < FORMAT_POLLS_MAX && !machine_has_superblock(member, index); i++)
+            run_pass(walk->run, FORMAT_POLL_MS);
+        run_pass(walk->run, draw(walk, 150));
+        end(walk, member, chance(walk, 4));
         machine_start(member);
     }
     oracle_expect_drives(walk->run, member);
+}
+
+static void swap_now(struct machine *member, uint32_t index)
+{
+    machine_pull_drive(member, member->directories[index]);
+    machine_insert_drive(member, member->directories[index]);
 }
 
 static void replace_drive(struct walk *walk)
@@ -174,13 +204,12 @@ static void replace_drive(struct walk *walk)
     allow_damage(walk);
     if (chance(walk, 5)) {
         end(walk, member, chance(walk, 2));
-        machine_pull_drive(member, member->directories[index]);
-        machine_insert_drive(member, member->directories[index]);
+        swap_now(member, index);
         machine_start(member);
     } else {
         swap_while_running(walk, member, index);
     }
-    finish_swap(walk, member);
+    finish_swap(walk, member, index);
 }
 
 /* They count as one failure, so the operator need not wait for each repair. */
@@ -193,14 +222,47 @@ static void renew_member(struct walk *walk)
         await_start(walk, member);
         allow_damage(walk);
         swap_while_running(walk, member, i);
-        oracle_expect_drives(walk->run, member);
+        finish_swap(walk, member, i);
     }
 }
 
 static void replace_drives_of_host(struct walk *walk)
 {
-    (void)draw_member(walk); /* moves the focus */
-    renew_member(walk);
+    struct machine *member = draw_member(walk);
+    if (!chance(walk, 3)) {
+        renew_member(walk);
+        return;
+    }
+    await_start(walk, member);
+    allow_damage(walk);
+    for (uint32_t i = 0; i < member->drive_count; i++)
+        swap_now(member, i);
+    finish_swap(walk, member, 0);
+}
+
+/* It misses what the host writes meanwhile, and may later be the only one that is not replaced. */
+static void unplug_drive(struct walk *walk)
+{
+    struct machine *member = draw_member(walk);
+    const char *directory = member->directories[draw(walk, member->drive_count)];
+    await_start(walk, member);
+    allow_damage(walk);
+    machine_pull_drive(member, directory);
+    run_pass(walk->run, 3000 + draw(walk, 20000));
+    use(walk);
+    bool is_running = chance(walk, 2);
+    if (!is_running)
+        end(walk, member, chance(walk, 2));
+    machine_return_drive(member, directory);
+    if (is_running) {
+        AUTO_STRING target = mem_format("/drives/add?directory=%s", directory);
+        AUTO_VALUE(admin_response) response = machine_admin(member, "POST", target);
+        if (response.status != 200)
+            run_fail(walk->run, "a drive that is back cannot be added", member);
+    } else {
+        machine_start(member);
+    }
+    oracle_expect_drives(walk->run, member);
 }
 
 /* Of all hosts, or of all but one. */
@@ -285,14 +347,11 @@ static struct machine *make_empty(struct walk *walk, bool is_new_machine)
     struct machine *member = walk->run->members[walk->focus];
     if (is_new_machine) {
         struct machine *successor = machine_new(walk->run, member->name);
-        machine_set_drive_count(successor, member->drive_count);
         machine_set_resolvable(member, false);
         return walk->run->members[walk->focus] = successor;
     }
-    for (uint32_t i = 0; i < member->drive_count; i++) {
-        machine_pull_drive(member, member->directories[i]);
-        machine_insert_drive(member, member->directories[i]);
-    }
+    for (uint32_t i = 0; i < member->drive_count; i++)
+        swap_now(member, i);
     return member;
 }
 
@@ -303,7 +362,13 @@ static void replace_host(struct walk *walk)
     end(walk, member, chance(walk, 4));
     pause_briefly(walk);
     use(walk);
-    machine_start(make_empty(walk, chance(walk, 2)));
+    struct machine *successor = make_empty(walk, chance(walk, 2));
+    machine_start(successor);
+    if (successor != member && chance(walk, 2)) { /* somebody repairs the old one */
+        await_health(walk);
+        switch_off_old_machine(walk);
+        walk->resumed = member;
+    }
 }
 
 static void lose_host_in_outage(struct walk *walk)
@@ -372,13 +437,6 @@ static void resume_old_machine(struct walk *walk)
     isolate(walk->resumed->host, false);
 }
 
-static void switch_off_old_machine(struct walk *walk)
-{
-    struct machine *old = walk->hung != NULL ? TAKE(walk->hung) : TAKE(walk->resumed);
-    if (old != NULL)
-        machine_crash(old);
-}
-
 static void replace_hung_host(struct walk *walk)
 {
     struct run *run = walk->run;
@@ -386,6 +444,12 @@ static void replace_hung_host(struct walk *walk)
     switch_off_old_machine(walk);
     await_start(walk, member);
     allow_damage(walk);
+    struct machine *absentee = run->members[(walk->focus + 1) % run->member_count];
+    bool has_absentee = run->member_count >= 5 && chance(walk, 2);
+    if (has_absentee) { /* it will know only the old machine */
+        await_health(walk);
+        end(walk, absentee, chance(walk, 2));
+    }
     log_info("operator: %s hangs", member->host->name);
     walk->hung = member;
     walk->hung_until_ns = sim_now_ns(run->world.sim) +
@@ -393,7 +457,15 @@ static void replace_hung_host(struct walk *walk)
     sim_pause(member->host->machine, walk->hung_until_ns);
     isolate(member->host, true);
     run_pass(run, draw(walk, 15000));
-    machine_start(make_empty(walk, true));
+    struct machine *replacement = make_empty(walk, true);
+    machine_start(replacement);
+    if (has_absentee) {
+        wait_until(&run->world, is_ready, replacement->host);
+        oracle_use(run, replacement, false);
+        resume_old_machine(walk);
+        pause_briefly(walk);
+        machine_start(absentee);
+    }
     await_health(walk);
     use(walk);
 }
@@ -404,6 +476,8 @@ static void resume_hung_host(struct walk *walk)
     struct run *run = walk->run;
     if (walk->hung == NULL)
         replace_hung_host(walk);
+    if (walk->hung == NULL)
+        return; /* it has resumed already */
     for (uint32_t i = 0; i < run->member_count; i++) {
         if (strcmp(run->members[i]->name, walk->hung->name) == 0)
             walk->focus = i;
@@ -433,6 +507,7 @@ const struct procedure procedures[PROCEDURE_COUNT] = {
     {"replace-drive", 4, replace_drive},
     {"replace-drives-of-host", 2, replace_drives_of_host},
     {"replace-drives-of-cluster", 3, replace_drives_of_cluster},
+    {"unplug-drive", 2, unplug_drive},
     {"add-drive", 2, add_drive},
     {"exchange-drive", 1, exchange_drive},
     {"replace-host", 2, replace_host},
@@ -456,6 +531,7 @@ static uint32_t draw_procedure(struct walk *walk)
 void procedures_follow(struct run *run, uint64_t *totals)
 {
     struct walk walk = {.run = run, .random = run->world.seed << 20};
+    walk.imitates_old_release = chance(&walk, 3);
     run->forbids_emptying = true;
     for (uint32_t i = 0; i < KEYS; i++)
         use(&walk);
@@ -473,8 +549,5 @@ void procedures_follow(struct run *run, uint64_t *totals)
     await_health(&walk);
     switch_off_old_machine(&walk);
     oracle_expect_no_error(run);
-    for (uint32_t i = 0; i < run->member_count; i++) { /* for the ending */
-        run->members[i]->host->directories = run->members[i]->directories;
-        run->members[i]->host->directory_count = run->members[i]->drive_count;
-    }
+    run->forbids_emptying = false;
 }

@@ -12,7 +12,7 @@ struct procedure {
     void (*follow)(struct walk *walk);
 };
 
-enum { PROCEDURE_COUNT = 14 };
+enum { PROCEDURE_COUNT = 15 };
 extern const struct procedure procedures[PROCEDURE_COUNT];
 
 /* Take a healthy cluster through some procedures, and count each in totals[index]. Afterwards it is

@@ -4,6 +4,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "oracle.h"
+#include "storaged/drive_file.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -63,6 +64,10 @@ struct machine *machine_new(struct run *run, const char *name)
     machine->host->may_fail = true;
     memcpy(machine->name, name != NULL ? name : machine->host->name, NAME_BYTES);
     machine_set_drive_count(machine, run->world.drive_count);
+    for (uint32_t i = 0; name != NULL && i < run->member_count; i++) {
+        if (strcmp(run->members[i]->name, name) == 0)
+            machine_set_drive_count(machine, run->members[i]->drive_count);
+    }
     return machine;
 }
 
@@ -83,9 +88,11 @@ struct machine *machine_copy(struct run *run, const struct machine *original, co
 {
     struct machine *copy = machine_new(run, name);
     log_info("operator: copy %s to %s", original->host->name, copy->host->name);
-    for (uint32_t i = 0; i < run->world.drive_count; i++)
-        CHECK(&run->world, sim_copy_directory(original->host->machine, drives[i],
-                                              copy->host->machine, drives[i]) == OK);
+    memcpy(copy->directories, original->directories, sizeof copy->directories);
+    copy->drive_count = original->drive_count;
+    for (uint32_t i = 0; i < copy->drive_count; i++)
+        CHECK(&run->world, sim_copy_directory(original->host->machine, copy->directories[i],
+                                              copy->host->machine, copy->directories[i]) == OK);
     kv_memory_world_copy(original->host->stores, copy->host->stores);
     memcpy(copy->responses, original->responses, sizeof copy->responses);
     return copy;
@@ -103,6 +110,7 @@ void machine_start(struct machine *machine)
 {
     log_info("operator: start %s as %s", machine->host->name, machine->name);
     machine_set_resolvable(machine, true);
+    memset(machine->new_drives, 0, sizeof machine->new_drives);
     start(machine->host);
 }
 
@@ -143,6 +151,57 @@ void machine_insert_drive(struct machine *machine, const char *directory)
     struct sim_machine *unused = host->world->gateways[0].machine;
     log_info("operator: mount an empty %s on %s", directory, host->name);
     CHECK(host->world, sim_copy_directory(unused, "/", host->machine, directory) == OK);
+    machine->new_drives[strtoul(directory + strlen("/d"), NULL, 10) - 1] = directory;
+}
+
+struct stripping {
+    const char *directory;
+    bool have_changed;
+};
+
+static enum err strip_drive(struct io *io, struct host *host, void *argument)
+{
+    static const char *const at_start[] = {"metadata-made", "host-starts"};
+    static const char *const on_change[] = {"host", "replaced-hosts", "endpoints"};
+    const struct stripping *stripping = argument;
+    (void)host;
+    for (size_t i = 0; i < sizeof at_start / sizeof at_start[0]; i++)
+        TRY(drive_file_remove(io, stripping->directory, at_start[i]));
+    for (size_t i = 0; !stripping->have_changed && i < sizeof on_change / sizeof on_change[0]; i++)
+        TRY(drive_file_remove(io, stripping->directory, on_change[i]));
+    return OK;
+}
+
+void machine_strip_new_drives(struct machine *machine, bool have_changed)
+{
+    for (uint32_t i = 0; i < BAYS_MAX; i++) {
+        struct stripping stripping = {machine->new_drives[i], have_changed};
+        if (stripping.directory == NULL)
+            continue;
+        log_info("operator: strip %s of %s have_changed=%d", stripping.directory,
+                 machine->host->name, have_changed);
+        CHECK(machine->host->world, on(machine->host, strip_drive, &stripping) == OK);
+    }
+}
+
+void machine_return_drive(struct machine *machine, const char *directory)
+{
+    struct host *host = machine->host;
+    AUTO_STRING shelf = mem_format("/pulled%u", --machine->pulled_count);
+    log_info("operator: mount %s of %s again", directory, host->name);
+    CHECK(host->world, sim_move_directory(host->machine, shelf, directory) == OK);
+}
+
+static enum err find_file(struct io *io, struct host *host, void *path)
+{
+    (void)host;
+    return io_stat(io, path, &(struct file_info){0});
+}
+
+bool machine_has_superblock(struct machine *machine, uint32_t index)
+{
+    AUTO_STRING path = mem_format("%s/superblock", machine->directories[index]);
+    return on(machine->host, find_file, path) == OK;
 }
 
 struct admin_task {

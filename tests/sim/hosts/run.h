@@ -16,9 +16,10 @@ struct machine {
     const char *directories[MACHINE_DRIVES_MAX]; /* in its settings */
     const char *arguments[MACHINE_DRIVES_MAX];   /* those with which the process began */
     uint32_t drive_count;
-    uint32_t bay_count;    /* so many of `drives` have been used */
-    uint32_t pulled_count; /* of drives, which never return */
-    char error[512];       /* the last that it logged */
+    uint32_t bay_count;               /* so many of `drives` have been used */
+    const char *new_drives[BAYS_MAX]; /* mounted since its last start; others are NULL */
+    uint32_t pulled_count;            /* of drives */
+    char error[512];                  /* the last that it logged */
     struct host_list list;
     struct node_cluster_options cluster;
     bool accepts_loss;
@@ -70,7 +71,7 @@ void run_cut(struct machine *a, struct machine *b);
 /* Restore all links. */
 void run_heal(struct run *run);
 
-/* With empty volumes. `name` NULL: an unused one. */
+/* With empty volumes, as many as a member of that name has. `name` NULL: an unused one. */
 struct machine *machine_new(struct run *run, const char *name);
 /* Before its first start. */
 void machine_set_drive_count(struct machine *machine, uint32_t count);
@@ -87,6 +88,12 @@ void machine_end(struct run *run, struct machine *machine);
 /* Unmount a drive, whose files stay open, or mount an empty one. */
 void machine_pull_drive(struct machine *machine, const char *directory);
 void machine_insert_drive(struct machine *machine, const char *directory);
+/* Mount the drive that was pulled last. */
+void machine_return_drive(struct machine *machine, const char *directory);
+/* Of a stopped machine: leave the drives that it got while it ran as release 0.13.0 did. That wrote
+ * some of the host's files only at a start, and the others only when they changed. */
+void machine_strip_new_drives(struct machine *machine, bool have_changed);
+bool machine_has_superblock(struct machine *machine, uint32_t index);
 /* Its status is 0 if the server does not serve. */
 struct admin_response machine_admin(struct machine *machine, const char *method,
                                     const char *target);

@@ -1,6 +1,7 @@
 /* Disks that an operator moves between a shelf and the bays of a host. Bay N is the directory
  * drives[N], and an empty bay has no directory. Files stay open when their disk is pulled. */
 #pragma once
+#include "meta/survivor.h"
 #include "sim_story.h"
 
 enum { BAYS_MAX = sizeof drives / sizeof drives[0], NO_DISK = 0 };
@@ -9,9 +10,10 @@ struct chassis {
     struct kv_provider stores; /* names each store after its disk, so that it moves with it */
     struct host *host;
     unsigned bay_count;
-    unsigned disks[BAYS_MAX]; /* by bay */
-    unsigned disk_count;      /* they are numbered from 1 */
-    bool accepts_loss;        /* at the next start */
+    unsigned disks[BAYS_MAX];    /* by bay */
+    unsigned disk_count;         /* they are numbered from 1 */
+    bool accepts_loss;           /* at the next start */
+    struct meta_commits commits; /* of the running process */
 };
 
 /* With an empty disk in each of the world's bays. */

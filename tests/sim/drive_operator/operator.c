@@ -2,19 +2,37 @@
  * in any order. Servers crash between the steps, and clients write and delete. The oracle is asked
  * after each step. Rule 3: in the end all objects, the profile and the health are back.
  *
+ * On some seeds, a running server with two or four drives loses half of them instead. Rule 4: a
+ * single server that has run since it last had a quorum keeps serving reads, as in rule 1.
+ *
  * [SIM_VERBOSE=1] sim_drive_operator [--seeds N] [--base SEED] */
 #include "base/list.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "oracle.h"
+#include "sim_admin_call.h"
 #include "sim_seeds.h"
+#include "sim_story_ranges.h"
 #include "storaged/topology.h"
+
+#include <stdlib.h>
 
 enum { MISTAKES_MAX = 4, FIRST_OBJECTS = 8, START_S = 12, HEAL_S = 180 };
 
-enum total { MISTAKES, CRASHES, REFUSALS, CHECKS, BEYOND_PARITY, UNREADABLE, REATTACHED, TOTALS };
-static const char *const total_names[TOTALS] = {
-    "mistakes", "crashes", "refusals", "checks", "beyond_parity", "unreadable", "reattached"};
+enum total {
+    MISTAKES,
+    CRASHES,
+    REFUSALS,
+    CHECKS,
+    BEYOND_PARITY,
+    UNREADABLE,
+    REATTACHED,
+    OUTAGES,
+    TOTALS
+};
+static const char *const total_names[TOTALS] = {"mistakes",   "crashes",       "refusals",
+                                                "checks",     "beyond_parity", "unreadable",
+                                                "reattached", "without_quorum"};
 
 enum kind { PULL, SWAP, HIDE_MOUNT, ROLL_BACK, LOSE_SUPERBLOCK, KINDS };
 static const char *const kind_names[KINDS] = {"pull", "swap", "hide-mount", "roll-back",
@@ -33,6 +51,7 @@ struct run {
     struct redundancy profile;
     struct mistake mistakes[MISTAKES_MAX];
     unsigned mistake_count, made_count;
+    bool has_seen_quorum; /* the running process of a single server */
     uint64_t *totals;
 };
 
@@ -43,19 +62,28 @@ static unsigned draw(struct run *run, unsigned bound)
 
 /* --- servers --- */
 
+static bool is_small(const struct world *world)
+{
+    return world->host_count == 1 && world->drive_count <= 4;
+}
+
 static void configure(struct host *host, struct node_options *options)
 {
     struct site *site = CONTAINER_OF(host->world, struct site, world);
     struct chassis *chassis = &site->chassis[host - host->world->hosts];
-    options->kv = &chassis->stores;
+    if (!is_small(host->world)) /* its disks keep their bays, and a split needs the plain paths */
+        options->kv = &chassis->stores;
     options->directory_count = chassis->bay_count;
     options->accepts_loss = chassis->accepts_loss;
+    memset(&chassis->commits, 0, sizeof chassis->commits);
+    options->commits = &chassis->commits;
     options->log_segment_bytes = 256 << 10;
     options->storage_segment_bytes = 1 << 20;
 }
 
 static void stop(struct run *run, struct host *host)
 {
+    run->has_seen_quorum = false;
     if (is_ready(host) && draw(run, 2) == 0) {
         host->stopping = true;
         wait_until(host->world, has_ended, host);
@@ -187,8 +215,13 @@ static void step(struct run *run, struct mistake *mistake)
         return; /* the next step comes before any repair */
     pass_time(&site->world, (draw(run, 12) == 0 ? 75 : 3) * SECOND_NS);
     (void)oracle_check_status(site); /* either status can be right */
-    if (!oracle_has_quorum(site))
+    if (!oracle_has_quorum(site)) {
+        run->totals[OUTAGES] += run->has_seen_quorum;
+        if (run->has_seen_quorum)
+            run->totals[UNREADABLE] += oracle_check_reads(site);
         return;
+    }
+    run->has_seen_quorum = site->world.host_count == 1;
     run->totals[CHECKS]++;
     run->totals[BEYOND_PARITY] += run->made_count > run->profile.parity_shards;
     run->totals[UNREADABLE] += oracle_check_reads(site);
@@ -250,6 +283,71 @@ static void reattach_temporary_drives(struct run *run)
     restart_all(run);
 }
 
+/* --- half of the drives fail --- */
+
+static enum err request_resume(struct io *io, struct host *host, void *unused)
+{
+    (void)unused;
+    AUTO_VALUE(admin_response)
+    status = admin_call(io, host->node, host->metrics, "GET", "/cluster");
+    char *text = json_dumps(status.body, 0);
+    CHECK(host->world, text != NULL && strstr(text, "shale admin recovery resume") != NULL);
+    free(text);
+    AUTO_VALUE(admin_response)
+    response = admin_call(io, host->node, host->metrics, "POST", "/recovery/resume");
+    return response.status == 200 ? OK : ERR_BUSY;
+}
+
+/* With the one command that the status names. */
+static void resume_writes(struct run *run)
+{
+    struct site *site = &run->site;
+    log_info("operator: resume writes");
+    CHECK(&site->world, on(site->chassis[0].host, request_resume, NULL) == OK);
+    for (unsigned seconds = 0; seconds == 0 || !oracle_has_quorum(site); seconds++) {
+        CHECK(&site->world, seconds < PATIENCE_S);
+        pass_time(&site->world, SECOND_NS);
+    }
+    CHECK(&site->world, oracle_check_reads(site) == 0);
+}
+
+/* They return, or are replaced before or after the writes have resumed. */
+static void lose_half_of_the_drives(struct run *run)
+{
+    struct site *site = &run->site;
+    struct chassis *chassis = &site->chassis[0];
+    unsigned pulled[BAYS_MAX] = {NO_DISK};
+    for (unsigned count = 0; count < chassis->bay_count / 2;) {
+        unsigned bay = draw(run, chassis->bay_count);
+        if (pulled[bay] != NO_DISK)
+            continue;
+        log_info("operator: pull directory=%s", drives[bay]);
+        pulled[bay] = chassis_pull(chassis, bay);
+        count++;
+        pass_time(&site->world, draw(run, 2) * draw(run, 3000) * IO_NS_PER_MS);
+        (draw(run, 3) == 0 ? oracle_delete : oracle_put)(site);
+    }
+    pass_time(&site->world, (draw(run, 8) == 0 ? 75 : 3) * SECOND_NS);
+    bool is_stuck = !oracle_has_quorum(site), come_back = draw(run, 3) == 0;
+    run->totals[OUTAGES] += is_stuck;
+    CHECK(&site->world, oracle_check_reads(site) == 0);
+    if (is_stuck && !come_back && draw(run, 2) == 0) {
+        resume_writes(run);
+        is_stuck = false;
+        oracle_put(site);
+    }
+    log_info("operator: mount drives originals=%d", come_back);
+    for (unsigned bay = 0; bay < chassis->bay_count; bay++) {
+        if (pulled[bay] != NO_DISK)
+            chassis_insert(chassis, bay, come_back ? pulled[bay] : chassis_new_disk(chassis));
+    }
+    pass_time(&site->world, 3 * SECOND_NS);
+    CHECK(&site->world, oracle_check_reads(site) == 0);
+    if (is_stuck && !come_back)
+        resume_writes(run);
+    CHECK(&site->world, heals(run));
+}
+
 /* --- a seed --- */
 
 static struct redundancy profile_of(const struct run *run)
@@ -260,7 +358,9 @@ static struct redundancy profile_of(const struct run *run)
 static void begin(struct run *run, uint64_t seed)
 {
     static const uint32_t shapes[][2] = {{1, 6}, {1, 8}, {1, 6}, {3, 2}, {1, 7}};
-    const uint32_t *shape = shapes[seed % (sizeof shapes / sizeof shapes[0])];
+    static const uint32_t small_shapes[][2] = {{1, 2}, {1, 4}};
+    const uint32_t *shape = seed % 6 == 5 ? small_shapes[seed / 6 % 2]
+                                          : shapes[seed % (sizeof shapes / sizeof shapes[0])];
     struct world *world = &run->site.world;
     *world = (struct world){.seed = seed,
                             .story = "sim_drive_operator",
@@ -280,6 +380,7 @@ static void begin(struct run *run, uint64_t seed)
         oracle_put(&run->site);
     CHECK(world, heals(run));
     run->profile = profile_of(run);
+    run->has_seen_quorum = world->host_count == 1;
 }
 
 static void make_and_undo(struct run *run)
@@ -296,17 +397,9 @@ static void make_and_undo(struct run *run)
     }
 }
 
-static void verify(void *site)
+static void make_mistakes(struct run *run)
 {
-    CHECK(&((struct site *)site)->world, oracle_check_reads(site) == 0);
-}
-
-static void run_seed(struct seed_options options, uint64_t *totals)
-{
-    struct run *run = mem_new(struct run);
     struct site *site = &run->site;
-    run->totals = totals;
-    begin(run, options.seed);
     if (draw(run, 4) == 0)
         restore_a_live_copy(run);
     run->mistake_count = run->profile.parity_shards + (draw(run, 4) > 0 ? 1u : 0u);
@@ -326,6 +419,40 @@ static void run_seed(struct seed_options options, uint64_t *totals)
         exchange_paths(run, run->mistakes[0].chassis);
     if (temporary_count > run->profile.parity_shards)
         reattach_temporary_drives(run);
+}
+
+static void suffer_failures(struct run *run)
+{
+    if (draw(run, 3) == 0) {
+        split_at(run->site.chassis[0].host, "4");
+        settle_ranges(run->site.chassis[0].host);
+        CHECK(&run->site.world, heals(run));
+    }
+    for (unsigned rounds = 1 + draw(run, 2); rounds > 0; rounds--) {
+        oracle_delete(&run->site);
+        lose_half_of_the_drives(run);
+        if (draw(run, 3) == 0) {
+            restart_all(run);
+            CHECK(&run->site.world, heals(run));
+        }
+    }
+}
+
+static void verify(void *site)
+{
+    CHECK(&((struct site *)site)->world, oracle_check_reads(site) == 0);
+}
+
+static void run_seed(struct seed_options options, uint64_t *totals)
+{
+    struct run *run = mem_new(struct run);
+    struct site *site = &run->site;
+    run->totals = totals;
+    begin(run, options.seed);
+    if (is_small(&site->world))
+        suffer_failures(run);
+    else
+        make_mistakes(run);
     CHECK(&site->world, heals(run));
     wait_until(&site->world, is_united, &site->world);
     CHECK(&site->world, profile_of(run).data_shards >= run->profile.data_shards);

@@ -20,7 +20,7 @@ void oracle_delete(struct site *site);
 /* Whether every host runs and can change the metadata. */
 bool oracle_has_quorum(struct site *site);
 /* Rule 1: a GET succeeds exactly if the survey can reconstruct the object, and no deleted object
- * exists. Needs a quorum. Returns how many stored objects are unreadable. */
+ * exists. Needs a quorum or rule 4. Returns how many stored objects are unreadable. */
 unsigned oracle_check_reads(struct site *site);
 /* Rule 2: if the status is healthy, which is returned, the survey finds every object intact. */
 bool oracle_check_status(struct site *site);

@@ -7,16 +7,19 @@
 #include "former_layouts.h"
 #include "meta/collection.h"
 #include "meta/features.h"
+#include "meta/install.h"
 #include "meta/recovery.h"
 #include "meta/settings.h"
 #include "missed_frees.h"
 #include "orphan_batch.h"
 #include "readers.h"
+#include "runtime/deadline.h"
 #include "volumes.h"
 
 enum {
     STEP_MS = 1000,
     POLL_S = 10,             /* for marks and recoveries */
+    INSTALL_S = 2,           /* for the key ranges to learn of a recovery */
     LEASES_S = 30,           /* between looks at the leases of new records */
     RETRY_DOUBLINGS_MAX = 5, /* of the second after which deferred records are judged again */
     REST_FACTOR = 9,         /* work that is repeated takes at most a tenth of the time */
@@ -113,9 +116,14 @@ static enum err poll_metadata(struct io *io, struct storage *storage)
                        now_ns >= search->periodic_ns + PERIODIC_S * IO_NS_PER_S;
     if (is_periodic)
         search->periodic_ns = now_ns;
-    if (is_periodic || digest != search->recovery_digest)
+    /* A key range keeps blocks off its free list until it has learned that a hold has ended. */
+    bool has_changed =
+        digest != search->recovery_digest &&
+        WITH_TIMEOUT(io, INSTALL_S * IO_NS_PER_S, meta_install_cluster(io, storage->meta)) == OK;
+    if (is_periodic || has_changed)
         request_all(storage);
-    search->recovery_digest = digest;
+    if (has_changed)
+        search->recovery_digest = digest;
     search->poll_ns = now_ns + POLL_S * IO_NS_PER_S;
     return OK;
 }

@@ -6,6 +6,7 @@
 #include "meta/collection.h"
 #include "meta/features.h"
 #include "meta/gateways.h"
+#include "meta/install.h"
 #include "meta/recovery.h"
 #include "meta/reencode.h"
 #include "meta/removal.h"
@@ -327,6 +328,12 @@ enum err meta_recovery_find(struct io *io, struct meta_client *client,
     (void)io;
     *out_recovery = (struct meta_recovery){.holds = client->server->holds};
     return OK;
+}
+
+enum err meta_install_cluster(struct io *io, struct meta_client *client)
+{
+    (void)io;
+    return client->server->is_range_down ? ERR_TIMEOUT : OK;
 }
 
 /* No host ever leaves. */

@@ -17,7 +17,7 @@ void fake_meta_set_missing(struct meta_group *server, const struct block_ref *re
 void fake_meta_delete(struct meta_group *server, struct block_id block);
 /* The same, but the other side of a split has a referrer until fake_meta_delete. */
 void fake_meta_delete_after_split(struct meta_group *server, struct block_id block);
-/* While it is down, meta_volume_blocks_available lacks blocks. */
+/* While it is down, meta_volume_blocks_available lacks blocks, and it learns of no change. */
 void fake_meta_set_range_down(struct meta_group *server, bool is_down);
 /* Turn the hold of a recovery on or off. */
 void fake_meta_set_hold(struct meta_group *server, bool holds);

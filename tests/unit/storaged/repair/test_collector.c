@@ -120,12 +120,41 @@ static void the_search_asks_once_about_each_new_record(void **state)
     node_deinit(&node);
 }
 
+static void end_a_hold_while_a_range_is_down(struct io *io, struct node *node)
+{
+    enum { SETTLE_MS = 120000 };
+    struct known_block block;
+    fake_meta_set_hold(node->server, true);
+    assert_int_equal(node_start(io, node), OK);
+    write_blocks(io, node, &block, 1);
+    assert_int_equal(io_sleep_ms(io, SETTLE_MS), OK);
+    fake_meta_set_range_down(node->server, true);
+    fake_meta_set_hold(node->server, false);
+    assert_int_equal(io_sleep_ms(io, SETTLE_MS), OK);
+    uint64_t before = fake_meta_searched_count(node->server);
+    fake_meta_set_range_down(node->server, false);
+    assert_int_equal(io_sleep_ms(io, SETTLE_MS), OK);
+    assert_int_equal(fake_meta_searched_count(node->server) - before, 1);
+    node_stop(io, node);
+}
+
+/* Until then, a range keeps deleted blocks off its free list. */
+static void a_search_follows_once_every_range_knows_that_a_hold_has_ended(void **state)
+{
+    (void)state;
+    struct node node;
+    node_init(&node, &(struct sim_options){.seed = 4}, 1);
+    node_run(&node, end_a_hold_while_a_range_is_down);
+    node_deinit(&node);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(neighbours_are_punched_together_and_live_ones_stay),
         cmocka_unit_test(drives_are_freed_at_once_and_beside_a_search),
         cmocka_unit_test(the_search_asks_once_about_each_new_record),
+        cmocka_unit_test(a_search_follows_once_every_range_knows_that_a_hold_has_ended),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

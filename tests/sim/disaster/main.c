@@ -119,8 +119,8 @@ static void count_outcome(struct run *run, const struct client_view *view)
     }
 }
 
-/* An impatient operator tries to accept while hosts are still away. */
-static void accept_and_judge(struct run *run)
+/* An impatient operator tries to accept while hosts are still away. Returns the last view. */
+static struct client_view *accept_and_judge(struct run *run)
 {
     struct client_view *before = judge(run);
     AUTO_VALUE(shard_list) shards = shard_list_read(run, UINT32_MAX);
@@ -145,7 +145,29 @@ static void accept_and_judge(struct run *run)
     oracle_check_reported(run, after);
     count_outcome(run, after);
     mem_free(before);
-    mem_free(after);
+    return after;
+}
+
+struct outcome {
+    struct run *run;
+    const struct client_view *view;
+};
+
+static void verify(void *context)
+{
+    const struct outcome *outcome = context;
+    struct client_view *view = client_view_take(outcome->run);
+    oracle_check_recovered(outcome->run, view);
+    oracle_check_restarted(outcome->run, outcome->view, view);
+    mem_free(view);
+}
+
+static void end(struct run *run, const struct client_view *view)
+{
+    run->world.encrypts = true;
+    for (unsigned i = 0; i < view->count; i++)
+        run->world.has_lost_data |= view->versions[i].status != 200;
+    world_end(&run->world, verify, &(struct outcome){run, view});
 }
 
 /* From a sequence of their own, so that a seed without any keeps its scenario. */
@@ -199,7 +221,9 @@ static void run_seed(struct seed_options options, uint64_t *totals)
     operator_recover(run);
     if (run->complications.second_disaster)
         strike_again(run);
-    accept_and_judge(run);
+    struct client_view *view = accept_and_judge(run);
+    end(run, view);
+    mem_free(view);
     world_deinit(&run->world);
     evidence_deinit(&run->evidence);
     mem_free(run);

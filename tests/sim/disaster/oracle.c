@@ -209,3 +209,14 @@ void oracle_check_accepted(struct run *run, const struct client_view *before,
                      seen->bucket, seen->key, seen->change);
     }
 }
+
+void oracle_check_restarted(struct run *run, const struct client_view *before,
+                            const struct client_view *after)
+{
+    for (unsigned i = 0; i < before->count; i++) {
+        const struct seen_version *seen = &before->versions[i];
+        if (seen->status == 200 && !is_readable(after, seen->change, seen->is_rescued))
+            run_fail(run, "%s/%s of change %u was readable before the restart", seen->bucket,
+                     seen->key, seen->change);
+    }
+}

@@ -18,3 +18,6 @@ void oracle_check_reported(struct run *run, const struct client_view *view);
  * listed version. */
 void oracle_check_accepted(struct run *run, const struct client_view *before,
                            const struct shard_list *shards_before, const struct client_view *after);
+/* Whatever was readable before all hosts were restarted still is. */
+void oracle_check_restarted(struct run *run, const struct client_view *before,
+                            const struct client_view *after);

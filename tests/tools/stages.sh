@@ -477,6 +477,6 @@ stage_sim_snapshots() {
         "5 sim_cluster --snapshots --renames --faults 3"
 }
 
-stage_sim_recovery() { simulate "50 sim_disaster" "90 sim_hosts"; }
+stage_sim_recovery() { simulate "50 sim_disaster" "180 sim_hosts"; }
 stage_sim_sites() { simulate "50 sim_sites" "50 sim_site_loss" "50 sim_site_points"; }
 stage_sim_diagnosis() { simulate "300 sim_diagnosis"; }

@@ -142,7 +142,8 @@ void machine_pull_drive(struct machine *machine, const char *directory)
     struct host *host = machine->host;
     AUTO_STRING shelf = mem_format("/pulled%u", machine->pulled_count++);
     log_info("operator: pull %s of %s", directory, host->name);
-    CHECK(host->world, sim_move_directory(host->machine, directory, shelf) == OK);
+    enum err err = sim_move_directory(host->machine, directory, shelf);
+    CHECK(host->world, err == OK || err == ERR_NOT_FOUND); /* a first start has yet to create it */
 }
 
 void machine_insert_drive(struct machine *machine, const char *directory)

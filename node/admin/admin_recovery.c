@@ -17,6 +17,7 @@
 #include "node/recovery_check.h"
 #include "runtime/deadline.h"
 #include "storaged/topology.h"
+#include "storaged/write_state.h"
 
 enum { REPLICA_NAMES_MAX = 1024 }; /* of one response */
 
@@ -239,6 +240,9 @@ struct admin_result admin_resume_writes(struct io *io, const struct admin_call *
     (void)io; /* the node restarts after the response */
     switch (meta_group_outage(node_meta(call->node))) {
     case META_OUTAGE_CURRENT:
+        cause = "the server could not start again with these drives; see `shale admin status`";
+        if (!storage_can_restart(node_storage(call->node)))
+            break;
         node_resume_writes(call->node);
         return admin_ok(json_pack("{s:b}", "restarting", true));
     case META_OUTAGE_NONE:

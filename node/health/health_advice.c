@@ -69,6 +69,11 @@ static const char *survivor_advice(enum meta_outage outage)
  * first. NULL if every part serves. */
 static const char *outage_advice(const struct metadata_parts *parts)
 {
+    if (parts->needs_drives && parts->outage <= META_OUTAGE_HANGING)
+        return "bring back the failed drives; the server cannot recover by itself, because more "
+               "have "
+               "failed than the data tolerates, or its settings lack a drive that was added; "
+               "otherwise stop it and run `shale recover --dry-run DIR...`";
     if (survivor_advice(parts->outage) != NULL)
         return survivor_advice(parts->outage);
     if (is_unavailable(&parts->root) && is_unavailable(&parts->acceptors))

@@ -12,6 +12,7 @@ struct metadata_parts {
     uint32_t full_voters;     /* of all groups; they count as failed, except that reads continue */
     uint32_t full_groups;     /* that refuse writes because of them */
     enum meta_outage outage;  /* of a single host */
+    bool needs_drives;        /* that host could not restart, so it cannot resume writes either */
 };
 
 /* As assessment_merge, except that a group whose state is unknown does not hide one that is known

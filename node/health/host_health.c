@@ -10,6 +10,7 @@
 #include "runtime/task.h"
 #include "storaged/audit.h"
 #include "storaged/topology.h"
+#include "storaged/write_state.h"
 
 enum { AUDIT_TIMEOUT_S = 4, CHECK_TIMEOUT_S = 1, PUBLISH_MS = 2000 };
 static_assert(2 * PUBLISH_MS < AUDIT_AGE_S_MAX * 1000, "an audit lasts until the next replaces it");
@@ -226,13 +227,15 @@ struct metadata_parts health_metadata_parts(struct io *io, struct host_health *s
     ranges.worst = assessment_empty(target);
     meta_group_visit_range_voters(self->of.root, merge_range, &ranges);
     struct register_health reg = self->of.register_health(io, self->of.context);
+    enum meta_outage outage = meta_group_outage(self->of.root);
     return (struct metadata_parts){
         .root = assess_group(self, &voters, &ranges.layout),
         .acceptors = assess_acceptors(self, &reg.acceptors, &ranges.layout, target),
         .ranges = ranges.worst,
         .full_voters = ranges.full_voters + count_full(&voters.current),
         .full_groups = ranges.full_groups + only_reads(&voters.current),
-        .outage = meta_group_outage(self->of.root),
+        .outage = outage,
+        .needs_drives = outage >= META_OUTAGE_CURRENT && !storage_can_restart(self->of.storage),
         .is_lease_refused = reg.is_lease_refused};
 }
 

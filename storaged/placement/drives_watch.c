@@ -7,6 +7,7 @@
 #include "drives_table.h"
 #include "drives_watch.h"
 #include "runtime/deadline.h"
+#include "storaged/write_state.h"
 #include <assert.h>
 #include <inttypes.h>
 
@@ -22,6 +23,22 @@ bool drives_is_given(const struct storage *storage, const char *path)
             return true;
     }
     return false;
+}
+
+bool storage_can_restart(const struct storage *storage)
+{
+    struct roster *roster = mem_new(struct roster);
+    bool are_given = true;
+    roster->parity_floor = storage->parity_floor;
+    for (; roster->known_count < storage->known_count; roster->known_count++) {
+        const struct known_drive *known = &storage->known[roster->known_count];
+        roster->known[roster->known_count] =
+            (struct roster_known){.entry = known->entry, .state = known->state};
+        are_given &= known->state != ROSTER_HERE || drives_is_given(storage, known->entry.path);
+    }
+    bool is_borne = storage->options.accepts_loss || roster_bears_absent(roster);
+    mem_free(roster);
+    return are_given && is_borne;
 }
 
 bool drives_is_omitted(const struct storage *storage, const struct known_drive *known)

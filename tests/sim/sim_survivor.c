@@ -314,6 +314,12 @@ static void lose_quorum(struct run *run, enum fault how)
     run->lost_count = has_two ? 1 : 2;
     run->lost[0] = has_two ? leading_drive(run) : (uint32_t)draw(run, 4);
     run->lost[1] = (run->lost[0] + 1 + (uint32_t)draw(run, 3)) % 4;
+    for (uint32_t i = 0; !has_two && i < world->drive_count; i++) {
+        AUTO_STRING log = mem_format("%s/meta/log", drives[i]);
+        struct sim_fault lags = {.prefix = log, .latency_ns = SECOND_NS / 2};
+        if (i != run->lost[0] && i != run->lost[1] && draw(run, 3) == 0)
+            sim_set_fault(run->host->machine, &lags);
+    }
     start_clients(run);
     pass_time(world, SECOND_NS / 2);
     if (!has_two)
@@ -482,6 +488,21 @@ static void a_hanging_learner_does_not_stop_writes(struct world *world)
     world_end(world, verify, &run);
 }
 
+/* The restart would fail, and end the reads too. */
+static void a_loss_beyond_parity_is_not_resumed(struct world *world)
+{
+    struct run run = begin(world);
+    pass_time(world, SECOND_NS);
+    hurt(&run, 0, FAILS);
+    hurt(&run, 1, FAILS);
+    pass_time(world, 35 * SECOND_NS);
+    CHECK(world, !status_says(&run, "recovery resume"));
+    CHECK(world, resume(&run) == 409);
+    CHECK(world, call_s3_once(run.host, "GET", "/bucket?list-type=2", 0, 0) == 200);
+    restart_repaired(&run);
+    world_end(world, NULL, NULL);
+}
+
 int main(int argc, char **argv)
 {
     static const struct story stories[] = {
@@ -495,6 +516,7 @@ int main(int argc, char **argv)
         CONFIGURED_STORY(half_return_and_need_no_command, 1, 4, 2, configure),
         CONFIGURED_STORY(an_outdated_learner_serves_nothing, 1, 2, 2, configure),
         CONFIGURED_STORY(a_hanging_learner_does_not_stop_writes, 1, 2, 2, configure),
+        CONFIGURED_STORY(a_loss_beyond_parity_is_not_resumed, 1, 3, 2, configure),
     };
     return stories_main(argc, argv, stories, sizeof stories / sizeof stories[0]);
 }

@@ -726,7 +726,7 @@ MUTANTS = (
            "if (server->committed <= committed->index && group_leads(server->group))",
            ("sim_survivor", "1", "2", "an_outdated")),
     Mutant("survivor-lacks-the-last-commit", "meta/group/group_survivor.c", "server->applied >= committed.index",
-           "server->applied > 0", ("sim_survivor", "1", "20", "the_voter_fails")),
+           "server->applied > 0", ("sim_survivor", "1", "60", "half_fail")),
     Mutant("accept-ignores-restorable-versions", "node/recovery_accept.c", "if (check.restorable > 0)", "if (false)",
            ("sim_check", "1", "1", "shards_that_the_map_lacks")),
 )  # fmt: skip

@@ -17,3 +17,6 @@ struct write_state storage_write_state(struct io *io, const struct storage *stor
 struct write_state storage_write_state_now(struct io *io, const struct storage *storage);
 /* Whether new blocks avoid the drive for its speed. A change calls `drives_changed`. */
 bool storage_drive_writes_slowly(const struct storage *storage, const struct drive_id *drive);
+/* Whether a start with the same options would find all drives that serve now, and accept the loss
+ * of the others. Does not wait. From reactor 0. */
+bool storage_can_restart(const struct storage *storage);

@@ -333,6 +333,7 @@ static void a_dead_host_is_removed(struct world *world)
     poll_until(world, all_show_ok);
     CHECK(world, state_of(asked) == REDUNDANCY_OK);
     expect_service(world, dead, NULL, &written);
+    dead->is_gone = true;
 }
 
 int main(int argc, char **argv)

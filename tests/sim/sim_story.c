@@ -456,7 +456,26 @@ void world_deinit(struct world *world)
 
 enum { MACHINES_MIN = 7 }; /* a story can add hosts up to this number */
 
-static void live(const struct story *story, uint64_t seed)
+/* What any story may leave behind. It repairs other faults itself. */
+static void repair(struct world *world)
+{
+    for (uint32_t i = 0; i < world->machine_count; i++) {
+        struct host *host = &world->hosts[i];
+        sim_clear_faults(host->machine);
+        sim_set_clock_offset(host->machine, 0);
+        isolate(host, false);
+        if (host->is_gone)
+            cut_power(host);
+        else if (i < world->host_count && !host->running)
+            start(host);
+    }
+    for (uint32_t i = 0; i < GATEWAYS_MAX; i++) {
+        sim_set_clock_offset(world->gateways[i].machine, 0);
+        isolate(&world->gateways[i], false);
+    }
+}
+
+static void live(const struct story *story, uint64_t seed, bool has_ending)
 {
     struct world world = {.seed = seed,
                           .story = story->name,
@@ -469,10 +488,15 @@ static void live(const struct story *story, uint64_t seed)
     fprintf(stderr, "seed %" PRIu64 "\r", seed);
     world_begin(&world, machine_count);
     story->tell(&world);
+    if (has_ending && world.lacks_ending == NULL) {
+        repair(&world);
+        world_end(&world, NULL, NULL);
+    }
     world_deinit(&world);
 }
 
-int stories_main(int argc, char **argv, const struct story *stories, size_t story_count)
+static int tell_all(int argc, char **argv, const struct story *stories, size_t story_count,
+                    bool has_ending)
 {
     uint64_t first = 1;
     uint64_t count = 1;
@@ -486,8 +510,18 @@ int stories_main(int argc, char **argv, const struct story *stories, size_t stor
         if (argc > 3 && strstr(stories[i].name, argv[3]) == NULL)
             continue;
         for (uint64_t seed = first; seed < first + count; seed++, told++)
-            live(&stories[i], seed);
+            live(&stories[i], seed, has_ending);
         printf("%s: ok\n", stories[i].name);
     }
     return told > 0 ? 0 : 2;
+}
+
+int stories_main(int argc, char **argv, const struct story *stories, size_t story_count)
+{
+    return tell_all(argc, argv, stories, story_count, true);
+}
+
+int measurements_main(int argc, char **argv, const struct story *stories, size_t story_count)
+{
+    return tell_all(argc, argv, stories, story_count, false);
 }

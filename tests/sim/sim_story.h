@@ -80,6 +80,8 @@ struct story {
 
 /* The whole program: PROGRAM [FIRST_SEED [SEEDS [STORY]]]. */
 int stories_main(int argc, char **argv, const struct story *stories, size_t story_count);
+/* The same without the ending, for stories that only count what operations cost. */
+int measurements_main(int argc, char **argv, const struct story *stories, size_t story_count);
 
 /* For a program with a `main` of its own: create the simulator and the machines of a world that has
  * its seed and counts. No server runs yet. */

@@ -91,5 +91,5 @@ int main(int argc, char **argv)
         STORY(an_idle_minute_costs_the_same_with_more_objects, 3, 1),
         STORY(an_idle_host_costs_the_same_with_more_hosts, 16, 1),
     };
-    return stories_main(argc, argv, stories, sizeof stories / sizeof stories[0]);
+    return measurements_main(argc, argv, stories, sizeof stories / sizeof stories[0]);
 }

@@ -391,7 +391,9 @@ class History:
         self.site.note(f"  resume: machine{old.number}")
         self.site.set_link(old, "up")
         old.process.send_signal(signal.SIGCONT)
-        time.sleep(self.random.choice([0, 10]))
+        if self.random.random() < 0.5:
+            other = self.draw_host(but=new)
+            wait_until(lambda: "replaced_host_running" in self.site.ask(other, "status")[1], "the status warns of it")
         self.site.stop(new, self.random.choice(STOPS))
         self.write()
         time.sleep(15)  # a reboot, which leaves the old machine time to claim the place

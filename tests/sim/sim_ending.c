@@ -330,7 +330,7 @@ static struct remainder delete_everything(const struct ending *ending)
 
 enum {
     AHEAD_SHARE = 20, /* of a disk, that open segments may allocate ahead of their records */
-    LOCKED_OVERHEAD_BYTES = 256 << 10, /* of a version: headers, and dead neighbours in its pack */
+    LOCKED_OVERHEAD_BYTES = 32 << 10, /* of a version: its headers, and a segment's trailer */
 };
 
 static char *describe_disk(const struct ending_host *host, uint32_t number)
@@ -344,8 +344,8 @@ static char *describe_disk(const struct ending_host *host, uint32_t number)
 /* A drive that has more than the locked versions explain, or NULL. The caller frees the text. */
 static char *find_kept_space(const struct ending *ending, struct remainder remainder)
 {
-    uint64_t allowed =
-        remainder.bytes + remainder.bytes / 8 + remainder.versions * LOCKED_OVERHEAD_BYTES;
+    /* Twice, because a pack also keeps some deleted neighbours. */
+    uint64_t allowed = 2 * remainder.bytes + remainder.versions * LOCKED_OVERHEAD_BYTES;
     for (uint32_t i = 0; i < ending->host_count; i++) {
         const struct ending_host *host = &ending->hosts[i];
         struct space_info disk = sim_space_of(host->machine);

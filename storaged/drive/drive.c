@@ -73,15 +73,39 @@ static enum err write_superblock(struct io *io, struct file *file,
 }
 
 /* What the node notes on each of its drives. One that was emptied just before has it alone. */
-static const char *const notes[] = {
-    "metadata-made",      "root-credentials",   "root-credentials.new",   "seal-key",
-    "seal-key.new",       "seal-key.former",    "seal-key.former.new",    "host",
-    "host.new",           "replaced-hosts",     "replaced-hosts.new",     "endpoints",
-    "endpoints.new",      "meta.incarnation",   "meta.incarnation.new",   "catalog",
-    "catalog.new",        "register",           "register.new",           "acceptor",
-    "acceptor.new",       "bucket-directories", "bucket-directories.new", "minio-imported",
-    "minio-imported.new", "minio-importing",    "minio-importing.new",    "host-starts",
-    "host-starts.new",    "removed-hosts",      "removed-hosts.new",      NULL};
+static const char *const notes[] = {"metadata-made",
+                                    "root-credentials",
+                                    "root-credentials.new",
+                                    "seal-key",
+                                    "seal-key.new",
+                                    "seal-key.former",
+                                    "seal-key.former.new",
+                                    "host",
+                                    "host.new",
+                                    "replaced-hosts",
+                                    "replaced-hosts.new",
+                                    "endpoints",
+                                    "endpoints.new",
+                                    "meta.incarnation",
+                                    "meta.incarnation.new",
+                                    "catalog",
+                                    "catalog.new",
+                                    "register",
+                                    "register.new",
+                                    "acceptor",
+                                    "acceptor.new",
+                                    "bucket-directories",
+                                    "bucket-directories.new",
+                                    "minio-imported",
+                                    "minio-imported.new",
+                                    "minio-importing",
+                                    "minio-importing.new",
+                                    "host-starts",
+                                    "host-starts.new",
+                                    "removed-hosts",
+                                    "removed-hosts.new",
+                                    "meta.none",
+                                    NULL};
 
 static bool is_note(const char *name)
 {

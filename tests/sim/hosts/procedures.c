@@ -373,7 +373,7 @@ static void replace_host(struct walk *walk)
 
 static void lose_host_in_outage(struct walk *walk)
 {
-    if (chance(walk, 3))
+    if (chance(walk, 2))
         walk->focus = 0; /* the host that would found a cluster */
     allow_damage(walk);
     end_all(walk, chance(walk, 4));
@@ -501,46 +501,50 @@ static void resume_hung_host(struct walk *walk)
 /* --- the walk --- */
 
 const struct procedure procedures[PROCEDURE_COUNT] = {
-    {"restart-host", 5, restart_host},
-    {"restart-all", 5, restart_all},
-    {"idle", 2, idle},
-    {"replace-drive", 4, replace_drive},
-    {"replace-drives-of-host", 2, replace_drives_of_host},
-    {"replace-drives-of-cluster", 3, replace_drives_of_cluster},
-    {"unplug-drive", 2, unplug_drive},
-    {"add-drive", 2, add_drive},
-    {"exchange-drive", 1, exchange_drive},
-    {"replace-host", 2, replace_host},
-    {"lose-host-in-outage", 4, lose_host_in_outage},
-    {"add-host", 1, add_host},
-    {"remove-host", 1, remove_host},
-    {"replace-hung-host", 1, replace_hung_host},
-    {"resume-hung-host", 3, resume_hung_host},
+    {"restart-host", 5, restart_host, .stops_hosts = true},
+    {"restart-all", 5, restart_all, .stops_hosts = true},
+    {"idle", 2, .follow = idle},
+    {"replace-drive", 4, replace_drive, .mounts_drives = true},
+    {"replace-drives-of-host", 2, replace_drives_of_host, .mounts_drives = true},
+    {"replace-drives-of-cluster", 3, replace_drives_of_cluster, .mounts_drives = true},
+    {"unplug-drive", 2, .follow = unplug_drive},
+    {"add-drive", 2, add_drive, .mounts_drives = true},
+    {"exchange-drive", 1, .follow = exchange_drive},
+    {"replace-host", 2, .follow = replace_host},
+    {"lose-host-in-outage", 4, lose_host_in_outage, .stops_hosts = true},
+    {"add-host", 1, .follow = add_host},
+    {"remove-host", 1, .follow = remove_host},
+    {"replace-hung-host", 1, .follow = replace_hung_host},
+    {"resume-hung-host", 3, .follow = resume_hung_host},
 };
 
-static uint32_t draw_procedure(struct walk *walk)
+/* A start shows what a new drive lacks, and also mends it, so often nothing comes in between. */
+static const struct procedure *draw_procedure(struct walk *walk, const struct procedure *previous)
 {
-    uint32_t total = 0, index = 0;
-    for (uint32_t i = 0; i < PROCEDURE_COUNT; i++)
-        total += procedures[i].weight;
-    for (uint32_t drawn = draw(walk, total); drawn >= procedures[index].weight; index++)
-        drawn -= procedures[index].weight;
-    return index;
+    enum { WEIGHT_MAX = 5 };
+    bool must_stop = previous != NULL && previous->mounts_drives && chance(walk, 2);
+    for (;;) {
+        const struct procedure *next = &procedures[draw(walk, PROCEDURE_COUNT)];
+        assert(next->weight <= WEIGHT_MAX);
+        if (draw(walk, WEIGHT_MAX) < next->weight && (next->stops_hosts || !must_stop))
+            return next;
+    }
 }
 
 void procedures_follow(struct run *run, uint64_t *totals)
 {
     struct walk walk = {.run = run, .random = run->world.seed << 20};
+    const struct procedure *procedure = NULL;
     walk.imitates_old_release = chance(&walk, 3);
     run->forbids_emptying = true;
     for (uint32_t i = 0; i < KEYS; i++)
         use(&walk);
     for (uint32_t steps = STEPS_MIN + draw(&walk, STEPS_MAX - STEPS_MIN + 1); steps > 0; steps--) {
-        uint32_t index = draw_procedure(&walk);
-        run->world.story = procedures[index].name;
+        procedure = draw_procedure(&walk, procedure);
+        run->world.story = procedure->name;
         log_info("operator: %s", run->world.story);
-        procedures[index].follow(&walk);
-        totals[index]++;
+        procedure->follow(&walk);
+        totals[procedure - procedures]++;
         if (chance(&walk, 2))
             await_health(&walk);
         pause_briefly(&walk);

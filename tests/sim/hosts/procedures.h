@@ -10,6 +10,7 @@ struct procedure {
     const char *name;
     uint32_t weight; /* its share of the draws */
     void (*follow)(struct walk *walk);
+    bool mounts_drives, stops_hosts;
 };
 
 enum { PROCEDURE_COUNT = 15 };

@@ -606,6 +606,8 @@ MUTANTS = (
            "leave_records(left, left->soon, records, unpinned, garbage);", "", ("test_reencode",)),
     Mutant("closed-lease-is-not-searched", "storaged/repair/orphan_search.c",
            "drive_index_take_written(storage->drives[i], &search->waiting);", "", LIVES),
+    Mutant("search-precedes-the-end-of-a-hold", "storaged/repair/orphan_search.c",
+           "meta_install_cluster(io, storage->meta)", "OK", ("test_collector",)),
     Mutant("undecided-record-is-forgotten", "storaged/repair/orphans.c", "if (status[i] == BLOCK_UNKNOWN)",
            "if (false)", ("sim_costs", "1", "1", "an_orphan_is_found")),
     Mutant("offline-drive-is-not-marked", "storaged/repair/free_lists.c",

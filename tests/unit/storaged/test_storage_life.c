@@ -167,6 +167,14 @@ static void live(struct life *life, uint64_t events)
     sim_power_on(node->machine);
 }
 
+static uint64_t file_bytes(struct io *io, const char *directory, const char *name)
+{
+    AUTO_STRING path = mem_format("%s/%s", directory, name);
+    struct file_info info;
+    assert_int_equal(io_stat(io, path, &info), OK);
+    return info.bytes;
+}
+
 /* Everything acknowledged is there, everything else is gone, and its space is back. */
 static void audit(struct io *io, struct node *node)
 {
@@ -199,10 +207,15 @@ static void audit(struct io *io, struct node *node)
     unsigned slots = node->data_shards == 0 ? 1 : (unsigned)node->data_shards + node->parity_shards;
     unsigned data = node->data_shards == 0 ? 1 : node->data_shards;
     assert_int_equal(records, live * slots);
-    /* Headers, footers and padding take less than 16 KiB a record. Each drive has 136 MiB of
-     * reserve files; one more covers its other files, and short writes that a power cut tore. */
-    uint64_t reserve = drives * (UINT64_C(137) << 20);
-    assert_true(used < live_bytes * slots / data + records * 16384 + reserve);
+    /* Headers, footers and padding take less than 16 KiB a record. 1 MiB covers the other files of
+     * a drive, and short writes that a power cut tore. The reserve files grow with the drive's
+     * contents, so any allowance for them would hide a leak. */
+    uint64_t reserve = 0;
+    for (uint32_t i = 0; i < drives; i++) {
+        reserve += (1 << 20) + file_bytes(io, node->directories[i], "reserve") +
+                   file_bytes(io, node->directories[i], "reserve.start");
+    }
+    assert_in_range(used, 0, live_bytes * slots / data + records * 16384 + reserve);
     node_stop(io, node);
 }
 

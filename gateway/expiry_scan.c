@@ -217,7 +217,9 @@ static enum err commit_deletion(struct io *io, struct scan *scan, uint32_t index
     enum err err = deletion->err = meta_expire(io, meta, &deletion->request);
     /* The notification rules need not select the other keys, and never select uploads. */
     deletion->is_postponed = err == ERR_BUSY && meta_client_full_target(meta) != NULL;
-    bool is_general = meta_err_passes(err) || err == ERR_STALE || err == ERR_NO_SPACE ||
+    /* A marker that does not fit must not keep the pass from the deletions that free space. */
+    bool is_full = err == ERR_NO_SPACE && deletion->request.kind != EXPIRE_CURRENT;
+    bool is_general = meta_err_passes(err) || err == ERR_STALE || is_full ||
                       err == ERR_UNSUPPORTED || err == ERR_CANCELED || err == ERR_CLOSED ||
                       err == ERR_FENCED;
     scan->expired += err == OK;

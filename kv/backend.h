@@ -26,8 +26,11 @@ struct kv_operations {
     enum err (*reclaim)(struct kv *kv, struct slice from, struct slice to, uint64_t spare_bytes,
                         bool *out_more);      /* NULL: deleted values take no space */
     bool (*compaction_failed)(struct kv *kv); /* NULL: never */
-    void (*retry_compactions)(struct kv *kv); /* NULL: they never fail */
     bool (*is_compacting)(struct kv *kv);     /* NULL: never */
+    /* NULL, all three: it has no compactions. */
+    enum err (*compact_step)(struct kv *kv, uint64_t spare_bytes, bool *out_more);
+    void (*resume_compactions)(struct kv *kv);
+    bool (*has_garbage)(struct kv *kv);
     struct kv_snapshot *(*snapshot_new)(struct kv *kv);
     void (*snapshot_free)(struct kv_snapshot *snapshot);
     /* `from` and `to` live as long as the cursor. It steps over at most about `marks_max` marks of

@@ -234,10 +234,27 @@ bool kv_compaction_failed(struct kv *kv)
     return kv->operations->compaction_failed != NULL && kv->operations->compaction_failed(kv);
 }
 
-void kv_retry_compactions(struct kv *kv)
+enum err kv_compact_step(struct lane *lane, struct kv *kv, uint64_t spare_bytes, bool *out_more)
 {
-    if (kv->operations->retry_compactions != NULL)
-        kv->operations->retry_compactions(kv);
+    assert(lane_is_current(lane));
+    TRY(refuse_failed(kv));
+    *out_more = false;
+    if (kv->operations->compact_step == NULL)
+        return OK;
+    return front_note(kv, kv->operations->compact_step(kv, spare_bytes, out_more));
+}
+
+void kv_resume_compactions(struct lane *lane, struct kv *kv)
+{
+    assert(lane_is_current(lane));
+    if (kv->operations->resume_compactions != NULL)
+        kv->operations->resume_compactions(kv);
+}
+
+bool kv_has_garbage(struct lane *lane, struct kv *kv)
+{
+    assert(lane_is_current(lane));
+    return kv->operations->has_garbage != NULL && kv->operations->has_garbage(kv);
 }
 
 bool kv_is_compacting(struct kv *kv)

@@ -24,6 +24,7 @@ struct rocks_kv {
     rocksdb_writeoptions_t *write;
     rocksdb_flushoptions_t *flush;
     _Atomic bool never_stalls;
+    _Atomic bool compacts_in_steps;
     _Atomic bool recovering; /* from a flush that found no space */
 
     bool resumes;
@@ -60,7 +61,7 @@ enum err rocks_sync_parent(const char *path);
 /* --- rocks_reclaim.c --- */
 
 /* For stores with blob files, before they are opened. */
-void rocks_reclaim_options(rocksdb_options_t *options, uint64_t disk_bytes);
+void rocks_reclaim_options(rocksdb_options_t *options, const struct kv_options *wanted);
 /* RocksDB holds up flushes and writes while level 0 has many tables, to let compactions catch up.
  * Those cannot without space, and only a flush of more deletes makes them fit. So the limits are
  * lifted once space is lacking, until the backlog is gone. */
@@ -68,7 +69,11 @@ void rocks_reclaim_adjust_stalls(struct rocks_kv *rocks, bool lacks_space);
 /* Before a flush: decide whether its tombstones are compacted at once. */
 void rocks_reclaim_prepare_flush(struct rocks_kv *rocks);
 bool rocks_compaction_failed(struct kv *kv);
-void rocks_retry_compactions(struct kv *kv);
+/* Between the store's own compactions and those of kv_compact_step. */
+void rocks_reclaim_set_steps(struct rocks_kv *rocks, bool on);
+enum err rocks_compact_step(struct kv *kv, uint64_t spare_bytes, bool *out_more);
+void rocks_resume_compactions(struct kv *kv);
+bool rocks_has_garbage(struct kv *kv);
 bool rocks_is_compacting(struct kv *kv);
 enum err rocks_reclaim(struct kv *kv, struct slice from, struct slice to, uint64_t spare_bytes,
                        bool *out_more);

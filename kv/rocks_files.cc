@@ -33,15 +33,17 @@ struct rocks_files {
     std::atomic<unsigned> starved_count{0};
     /* Of the latest flush, until a compaction's thread gets the same id. */
     std::atomic<std::thread::id> flush_thread{std::thread::id()};
-    /* Counts rocks_files_permit_compactions, and its value when the latest compaction began. */
+    /* Counts rocks_files_begin_step, and its value when the latest compaction began. */
     std::atomic<uint64_t> permit{1}, permit_in_use{0};
     std::atomic<uint64_t> failed_permit{0}; /* of the latest compaction that found no space */
     std::atomic<bool> compaction_failed{false};
-    std::atomic<bool> compacting{false}; /* a store runs one compaction at a time */
+    std::atomic<bool> compacting{false};     /* a store runs one compaction at a time */
+    std::atomic<uint64_t> manifest_bytes{0}; /* a new manifest needs at most as many */
     std::unique_ptr<rocksdb::Env> env;
 };
 
 constexpr std::chrono::milliseconds RETRY_PAUSE{50};
+constexpr uint64_t CHECK_EVERY_BYTES = 32 << 10;
 
 static bool ends_with(const std::string &text, const std::string &end)
 {
@@ -57,11 +59,16 @@ static IOStatus quota_as_no_space(const IOStatus &status)
     return IOStatus::NoSpace(status.getState());
 }
 
+static bool is_table(const std::string &path)
+{
+    return ends_with(path, ".sst") || ends_with(path, ".blob");
+}
+
 static bool may_wait(const rocks_files &files, const std::string &path)
 {
     if (!files.waits)
         return false;
-    if (ends_with(path, ".sst") || ends_with(path, ".blob"))
+    if (is_table(path))
         return files.flush_thread.load() == std::this_thread::get_id();
     /* Writers are locked out while this one is written, and nothing needs it. */
     return path.find("/OPTIONS-", path.rfind('/')) == std::string::npos;
@@ -83,6 +90,29 @@ static IOStatus with_space(rocks_files &files, const std::string &path, const op
     return status;
 }
 
+/* For root, RocksDB counts all free blocks, including those that ext4 keeps for itself. It would
+ * take a compaction that has just failed to fit, and repeat it every second. */
+static IOStatus available_bytes(const std::string &path, uint64_t *out_bytes)
+{
+    struct statvfs status = {};
+    if (statvfs(path.c_str(), &status) != 0)
+        return IOStatus::IOError("statvfs " + path, strerrordesc_np(errno));
+    *out_bytes = static_cast<uint64_t>(status.f_bavail) * status.f_frsize;
+    return IOStatus::OK();
+}
+
+/* A compaction that took the last space could not be recorded in the manifest, which would then
+ * wait for the space that only this record frees. */
+static bool crowds_manifest(const rocks_files &files, const std::string &path, uint64_t offset,
+                            size_t bytes)
+{
+    uint64_t free_bytes = 0;
+    return offset / CHECK_EVERY_BYTES != (offset + bytes) / CHECK_EVERY_BYTES && is_table(path) &&
+           files.flush_thread.load() != std::this_thread::get_id() &&
+           available_bytes(path, &free_bytes).ok() &&
+           free_bytes < bytes + CHECK_EVERY_BYTES + files.manifest_bytes;
+}
+
 struct waiting_file final : rocksdb::FSWritableFileOwnerWrapper {
     waiting_file(rocks_files &of, std::string name, std::unique_ptr<FSWritableFile> file)
         : FSWritableFileOwnerWrapper(std::move(file)), files(of), path(std::move(name))
@@ -94,6 +124,10 @@ struct waiting_file final : rocksdb::FSWritableFileOwnerWrapper {
                     IODebugContext *debug) override
     {
         const uint64_t offset = target()->GetFileSize(options, debug);
+        if (path.find("/MANIFEST-", path.rfind('/')) != std::string::npos)
+            files.manifest_bytes = offset + data.size();
+        if (crowds_manifest(files, path, offset, data.size()))
+            return IOStatus::NoSpace(path, strerrordesc_np(ENOSPC));
         return with_space(files, path,
                           [&] { return target()->PositionedAppend(data, offset, options, debug); });
     }
@@ -109,17 +143,6 @@ struct waiting_file final : rocksdb::FSWritableFileOwnerWrapper {
     rocks_files &files;
     std::string path;
 };
-
-/* For root, RocksDB counts all free blocks, including those that ext4 keeps for itself. It would
- * take a compaction that has just failed to fit, and repeat it every second. */
-static IOStatus available_bytes(const std::string &path, uint64_t *out_bytes)
-{
-    struct statvfs status = {};
-    if (statvfs(path.c_str(), &status) != 0)
-        return IOStatus::IOError("statvfs " + path, strerrordesc_np(errno));
-    *out_bytes = static_cast<uint64_t>(status.f_bavail) * status.f_frsize;
-    return IOStatus::OK();
-}
 
 struct waiting_file_system final : rocksdb::FileSystemWrapper {
     explicit waiting_file_system(rocks_files &of) : FileSystemWrapper(Default()), files(of)
@@ -227,9 +250,16 @@ bool rocks_files_is_starved(const rocks_files *files)
     return files->starved_count > 0;
 }
 
-void rocks_files_permit_compactions(rocks_files *files)
+void rocks_files_begin_step(rocks_files *files)
 {
+    std::thread::id own = std::this_thread::get_id();
+    files->flush_thread.compare_exchange_strong(own, std::thread::id());
     files->permit++;
+}
+
+void rocks_files_clear_failure(rocks_files *files)
+{
+    files->compaction_failed = false;
 }
 
 bool rocks_files_is_compacting(const rocks_files *files)

@@ -250,7 +250,7 @@ static enum err open_db(struct rocks_kv *rocks, const struct kv_options *wanted)
     TRY(options_new(rocks->cache, wanted, &options));
     rocks_files_attach(rocks->files, options);
     if (wanted->blob_bytes_min > 0) {
-        rocks_reclaim_options(options, wanted->disk_bytes);
+        rocks_reclaim_options(options, wanted);
         rocks_tombstones_attach(rocks->tombstones, options);
     }
     if (wanted->discard && access(rocks->path, F_OK) == 0) {
@@ -265,6 +265,8 @@ static enum err open_db(struct rocks_kv *rocks, const struct kv_options *wanted)
     rocksdb_options_destroy(options);
     TRY(rocks_error(rocks->path, "open", message));
     rocks->never_stalls = false;
+    if (wanted->compacts_in_steps)
+        rocks_reclaim_set_steps(rocks, true);
     rocks_reclaim_adjust_stalls(rocks, true); /* the backlog may be that of a full drive */
     return rocks_sync_parent(rocks->path);
 }

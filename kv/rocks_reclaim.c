@@ -5,10 +5,15 @@
  * moves what is wanted out of the oldest files when a compaction meets the keys, and left alone it
  * does that seldom. Here it is made to, with as many of them as there is space for copies. */
 #include "base/log.h"
+#include "base/mem.h"
 #include "rocks.h"
+#include "rocks_steps.h"
+#include "runtime/budget.h"
+#include <assert.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
 enum {
     BLOB_FILE_BYTES = 32 << 20,   /* as a flush makes them: the least that can be worked on */
@@ -17,11 +22,9 @@ enum {
     REST_PERCENT = 5,             /* of deleted values that is not worth more work */
     GAINS_PER_BLOB_FILE = 32,     /* a smaller gain counts as none */
     READAHEAD_BYTES_MAX = 1 << 20,
-    READAHEAD_MEMORY_BYTES = 32 << 20, /* a compaction keeps a buffer for each file it empties */
-    REWRITE_EVERYTHING = 3,            /* kForceOptimized of rocksdb/options.h */
-    STEPS_PER_FILE_SYSTEM = 64,        /* so that three steps fit in a drive's reserve of 5% */
-    STEP_BYTES_MIN = 16 << 20,
-    TABLES_PER_STEP = 4,
+    READAHEAD_MEMORY_BYTES = 32 << 20,  /* a compaction keeps a buffer for each file it empties */
+    REWRITE_EVERYTHING = 3,             /* kForceOptimized of rocksdb/options.h */
+    TABLES_PER_STEP = 4,                /* a table of the last level can have twice the size */
     LEVEL_0_BACKLOG_FILES = 16,         /* by default flushes wait from 19 on, and writes from 36 */
     TABLES_PER_COMPACTION_DEFAULT = 25, /* RocksDB's own */
 };
@@ -34,32 +37,38 @@ static uint64_t smaller(uint64_t a, uint64_t b)
 
 /* A compaction frees nothing until its whole output is written, and by default that is several
  * hundred MiB, more than a small drive keeps in reserve. One from level 0 rewrites all of level 1;
- * the others are bounded by max_compaction_bytes, at which the tables above them are cut. */
-static void limit_compactions(rocksdb_options_t *options, uint64_t total_bytes)
+ * the others are bounded by max_compaction_bytes, at which the tables above them are cut. The
+ * largest drives get RocksDB's defaults. */
+static void limit_compactions(rocksdb_options_t *options, uint64_t disk_bytes)
 {
-    uint64_t step_bytes = total_bytes / STEPS_PER_FILE_SYSTEM;
-    uint64_t step_bytes_min = smaller(STEP_BYTES_MIN, 2 * step_bytes);
-    step_bytes = step_bytes > step_bytes_min ? step_bytes : step_bytes_min;
-    uint64_t file_bytes = rocksdb_options_get_target_file_size_base(options);
-    uint64_t level_bytes = rocksdb_options_get_max_bytes_for_level_base(options);
-    rocksdb_options_set_target_file_size_base(options,
-                                              smaller(file_bytes, step_bytes / TABLES_PER_STEP));
-    rocksdb_options_set_max_bytes_for_level_base(options, smaller(level_bytes, step_bytes));
-    rocksdb_options_set_max_compaction_bytes(
-        options, smaller(file_bytes * TABLES_PER_COMPACTION_DEFAULT, step_bytes));
+    struct budget_sizes sizes = budget_sizes_of(disk_bytes);
+    uint64_t file_bytes = sizes.step_bytes / TABLES_PER_STEP;
+    rocksdb_options_set_target_file_size_base(options, file_bytes);
+    rocksdb_options_set_max_bytes_for_level_base(options, sizes.step_bytes);
+    rocksdb_options_set_max_compaction_bytes(options,
+                                             smaller(file_bytes * TABLES_PER_COMPACTION_DEFAULT,
+                                                     sizes.reserve_bytes - sizes.cycle_bytes));
 }
 
 static uint64_t blob_file_bytes(uint64_t disk_bytes)
 {
-    return disk_bytes > 0 ? smaller(BLOB_FILE_BYTES, disk_bytes / STEPS_PER_FILE_SYSTEM)
+    return disk_bytes > 0 ? smaller(BLOB_FILE_BYTES, budget_sizes_of(disk_bytes).step_bytes / 2)
                           : BLOB_FILE_BYTES;
 }
 
-void rocks_reclaim_options(rocksdb_options_t *options, uint64_t disk_bytes)
+/* A step must not copy blobs, whose size it cannot know. */
+static double usual_cutoff(bool compacts_in_steps)
 {
-    rocksdb_options_set_blob_file_size(options, blob_file_bytes(disk_bytes));
-    if (disk_bytes > 0)
-        limit_compactions(options, disk_bytes);
+    return compacts_in_steps ? 0 : CUTOFF_DEFAULT;
+}
+
+void rocks_reclaim_options(rocksdb_options_t *options, const struct kv_options *wanted)
+{
+    rocksdb_options_set_blob_file_size(options, blob_file_bytes(wanted->disk_bytes));
+    if (wanted->disk_bytes > 0)
+        limit_compactions(options, wanted->disk_bytes);
+    rocksdb_options_set_disable_auto_compactions(options, wanted->compacts_in_steps);
+    rocks_steps_attach(options);
 }
 
 static uint64_t property(struct rocks_kv *rocks, const char *name)
@@ -190,7 +199,7 @@ static enum err reclaim(struct rocks_kv *rocks, struct slice from, struct slice 
                        READAHEAD_MEMORY_BYTES / (rocks->emptied + count)));
     compact(rocks, from, to);
     *out_more = is_more(rocks, files, before_bytes, count);
-    return set_collection(rocks, CUTOFF_DEFAULT, 0);
+    return set_collection(rocks, usual_cutoff(rocks->compacts_in_steps), 0);
 }
 
 enum err rocks_reclaim(struct kv *kv, struct slice from, struct slice to, uint64_t spare_bytes,
@@ -208,9 +217,61 @@ bool rocks_compaction_failed(struct kv *kv)
     return rocks_files_compaction_failed(CONTAINER_OF(kv, struct rocks_kv, kv)->files);
 }
 
-void rocks_retry_compactions(struct kv *kv)
+/* The versions of a key share its bytes only within a block, and each block repeats a key in the
+ * index. With long keys and small blocks, a delete marker takes more than its key; with large ones,
+ * next to nothing. */
+void rocks_reclaim_set_steps(struct rocks_kv *rocks, bool on)
 {
-    rocks_files_permit_compactions(CONTAINER_OF(kv, struct rocks_kv, kv)->files);
+    assert(!rocks->resumes);
+    if (atomic_exchange(&rocks->compacts_in_steps, on) == on)
+        return;
+    char cutoff[32];
+    (void)snprintf(cutoff, sizeof cutoff, "%.6f", usual_cutoff(on));
+    const char *const keys[] = {"disable_auto_compactions", "blob_garbage_collection_age_cutoff",
+                                "block_based_table_factory"};
+    const char *const values[] = {on ? "true" : "false", cutoff,
+                                  on ? "{block_size=65536;}" : "{block_size=4096;}"};
+    char *message = NULL;
+    rocksdb_set_options(rocks->db, 3, keys, values, &message);
+    rocksdb_free(message); /* they apply even if there is no space to record them */
+}
+
+enum err rocks_compact_step(struct kv *kv, uint64_t spare_bytes, bool *out_more)
+{
+    struct rocks_kv *rocks = CONTAINER_OF(kv, struct rocks_kv, kv);
+    rocks_reclaim_set_steps(rocks, true);
+    if (rocks_files_is_compacting(rocks->files))
+        return FAIL(ERR_BUSY, "a compaction is running path=%s", rocks->path);
+    char *message = NULL;
+    enum rocks_step step = rocks_steps_take(rocks->db, rocks->files, spare_bytes, &message);
+    if (step == ROCKS_STEP_TOO_LARGE)
+        return FAIL(ERR_NO_SPACE, "no step of a compaction fits path=%s", rocks->path);
+    /* RocksDB refuses a step whose tables another compaction has taken meanwhile. */
+    if (message != NULL && strstr(message, "IO error") == NULL &&
+        strstr(message, "Corruption") == NULL) {
+        enum err err = FAIL(ERR_BUSY, "kv path=%s message=%s", rocks->path, message);
+        rocksdb_free(message);
+        return err;
+    }
+    TRY(rocks_error(rocks->path, "compact", message));
+    *out_more = step == ROCKS_STEP_TAKEN;
+    /* ext4 returns the space of the inputs only at its next commit. */
+    AUTO_STRING inside = mem_format("%s/CURRENT", rocks->path);
+    return *out_more ? rocks_sync_parent(inside) : OK;
+}
+
+void rocks_resume_compactions(struct kv *kv)
+{
+    struct rocks_kv *rocks = CONTAINER_OF(kv, struct rocks_kv, kv);
+    rocks_files_clear_failure(rocks->files);
+    rocks_reclaim_set_steps(rocks, false);
+}
+
+bool rocks_has_garbage(struct kv *kv)
+{
+    struct rocks_kv *rocks = CONTAINER_OF(kv, struct rocks_kv, kv);
+    assert(!rocks->resumes);
+    return deleted_bytes(rocks) > 0 || rocks_steps_has_tombstones(rocks->db);
 }
 
 bool rocks_is_compacting(struct kv *kv)

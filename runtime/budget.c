@@ -8,8 +8,11 @@
 #include <inttypes.h>
 
 #define MIB (UINT64_C(1) << 20)
-#define RESERVE_BYTES_MIN (128 * MIB) /* two segments of the metadata log */
+#define RESERVE_BYTES_MIN (128 * MIB)
 #define RESERVE_BYTES_MAX (2048 * MIB)
+#define STEP_BYTES_MAX (256 * MIB) /* the first level of RocksDB, by default */
+#define UNFLUSHED_BYTES_MIN (MIB / 16)
+#define STORE_FILES_BYTES (MIB / 16)       /* what a compaction writes besides tables */
 #define RESERVE_FILE_BYTES_FIRST (4 * MIB) /* two first segments of the metadata log */
 #define RESERVE_FILE_BYTES_MAX (128 * MIB)
 #define START_FILE_BYTES (8 * MIB)
@@ -25,6 +28,8 @@
 
 enum {
     RESERVE_PERCENT = 5,
+    STEPS_PER_RESERVE = 4,
+    STEPS_PER_CYCLE = 3,
     BLOCK_BYTES = 4096,
     FULL_EPISODE_GAP_S = 10,
     LOAN_LINGER_S = 2, /* spans the pauses between compactions, and between polls */
@@ -38,6 +43,7 @@ struct budget_pool {
     struct io *home;
     _Atomic uint32_t references;
     _Atomic uint64_t granted_bytes; /* ever */
+    _Atomic bool is_compacting;
     struct list holders;
 };
 
@@ -53,11 +59,21 @@ static uint64_t after_s(struct io *io, uint64_t seconds)
 
 /* --- margins --- */
 
-static uint64_t reserve_of(uint64_t total_bytes)
+struct budget_sizes budget_sizes_of(uint64_t total_bytes)
 {
     uint64_t bytes = total_bytes / 100 * RESERVE_PERCENT;
-    return smaller(bytes > RESERVE_BYTES_MIN ? bytes : RESERVE_BYTES_MIN,
-                   smaller(total_bytes / 8, RESERVE_BYTES_MAX));
+    uint64_t reserve = smaller(bytes > RESERVE_BYTES_MIN ? bytes : RESERVE_BYTES_MIN,
+                               smaller(total_bytes / 8, RESERVE_BYTES_MAX));
+    uint64_t step = smaller(reserve / STEPS_PER_RESERVE, STEP_BYTES_MAX);
+    struct budget_sizes sizes = {
+        .reserve_bytes = reserve, .cycle_bytes = STEPS_PER_CYCLE * step, .step_bytes = step};
+    assert(sizes.cycle_bytes <= reserve - reserve / 8); /* I590: repair leaves it too */
+    return sizes;
+}
+
+struct budget_sizes budget_sizes(const struct budget *budget)
+{
+    return budget_sizes_of(budget->total_bytes);
 }
 
 /* Deleting a store's contents takes less space than they do, so a small store sets little aside. */
@@ -107,6 +123,42 @@ uint64_t budget_available_bytes(const struct budget *budget, enum budget_class c
     uint64_t kept = floor_bytes(budget, class) + outstanding_bytes(budget);
     uint64_t free_bytes = budget->free_bytes;
     return free_bytes - smaller(kept, free_bytes);
+}
+
+bool budget_covers_cycle(const struct budget *budget, uint64_t own_bytes)
+{
+    uint64_t claimed = budget->claimed_bytes;
+    return budget->free_bytes >=
+           (own_bytes > claimed ? own_bytes : claimed) + budget_sizes(budget).cycle_bytes;
+}
+
+uint64_t budget_unflushed_bytes_max(const struct budget *budget)
+{
+    uint64_t free_bytes = budget->free_bytes;
+    uint32_t stores = budget->store_count;
+    /* Few key ranges are busy, so while there is room each takes from what the others leave. */
+    uint64_t bytes = (free_bytes - smaller(budget->claimed_bytes, free_bytes)) / 4;
+    if (budget_is_tight(budget))
+        bytes =
+            smaller(budget_sizes(budget).step_bytes, free_bytes / 4) / (stores > 0 ? stores : 1);
+    return bytes > UNFLUSHED_BYTES_MIN ? bytes : UNFLUSHED_BYTES_MIN;
+}
+
+bool budget_begin_compaction(struct budget *budget, uint64_t *out_bytes)
+{
+    if (atomic_exchange(&budget->pool->is_compacting, true))
+        return false;
+    uint64_t free_bytes = budget->free_bytes;
+    /* The other stores may flush meanwhile. */
+    uint64_t kept = STORE_FILES_BYTES + (budget->store_count > 1 ? free_bytes / 4 : 0);
+    *out_bytes = free_bytes - smaller(kept, free_bytes);
+    return true;
+}
+
+void budget_end_compaction(struct budget *budget)
+{
+    assert(budget->pool->is_compacting);
+    budget->pool->is_compacting = false;
 }
 
 uint64_t budget_copy_margin_bytes(const struct budget *budget)
@@ -212,17 +264,20 @@ void budget_report(struct io *io, struct budget *budget, const struct space_info
 void budget_update_claims(struct io *io, struct budget *budget)
 {
     uint64_t bytes = 0, held_bytes = 0;
+    uint32_t stores = 0;
     budget->holder_is_denied = false;
     LIST_EACH(struct budget_holder, holder, &budget->pool->holders, node)
     {
         struct budget_claim claim = holder->claim(holder);
         bytes += claim.bytes;
+        stores += claim.is_store;
         held_bytes += holder->budget == budget ? claim.held_bytes : 0;
         budget->holder_is_denied |= claim.is_denied && holder->budget == budget;
         if (claim.returns_space)
             budget->lent_until_ns = after_s(io, LOAN_LINGER_S);
     }
     budget->claimed_bytes = bytes;
+    budget->store_count = stores;
     budget->held_bytes = held_bytes;
     if (budget->holder_is_denied && budget->is_drive)
         budget_note_denied(io, budget);
@@ -260,7 +315,7 @@ static enum err read_space(struct io *io, struct budget *budget)
     budget->frees_whole_extents = space.frees_whole_extents;
     budget->total_bytes = space.total_bytes;
     budget->free_bytes = space.free_bytes;
-    budget->reserve_bytes = reserve_of(space.total_bytes);
+    budget->reserve_bytes = budget_sizes_of(space.total_bytes).reserve_bytes;
     /* What was granted before the poll has been allocated or given up by now, nearly all of it. */
     assert(granted >= budget->settled_bytes);
     if (atomic_exchange(&budget->settled_bytes, granted) < granted)
@@ -355,25 +410,44 @@ enum err budget_acquire(struct io *io, struct budget *budget, enum budget_class 
     return io_visit(io, budget_reactor(budget), acquire_at_home, &request);
 }
 
-static void prepare_start_at_home(struct io *io, void *argument)
+static void release_start_file(struct io *io, struct budget *budget, uint64_t bytes)
 {
-    struct budget *budget = argument;
     AUTO_STRING path = mem_format("%s/" START_FILE, budget->directory);
     struct file_info info;
-    if (budget_poll(io, budget) != OK || !budget->is_drive ||
-        budget->free_bytes >= BUDGET_START_BYTES / 2 || io_stat(io, path, &info) != OK)
+    if (!budget->is_drive || io_stat(io, path, &info) != OK)
         return;
-    bool is_last = budget->frees_whole_extents || info.bytes < BUDGET_START_BYTES;
+    bool is_last = budget->frees_whole_extents || info.bytes < bytes;
     budget->start_file_bytes = info.bytes;
     /* If these fail, the start reports the lack of space. */
     if (resize(io, budget, START_FILE, &budget->start_file_bytes,
-               is_last ? 0 : info.bytes - BUDGET_START_BYTES) == OK)
+               is_last ? 0 : info.bytes - bytes) == OK)
         (void)read_space(io, budget);
+}
+
+static void prepare_start_at_home(struct io *io, void *argument)
+{
+    struct budget *budget = argument;
+    if (budget_poll(io, budget) == OK && budget->free_bytes < BUDGET_START_BYTES / 2)
+        release_start_file(io, budget, BUDGET_START_BYTES);
 }
 
 void budget_prepare_start(struct io *io, struct budget *budget)
 {
     io_call(io, budget_reactor(budget), prepare_start_at_home, budget);
+}
+
+static void prepare_replay_at_home(struct io *io, void *argument)
+{
+    struct budget *budget = argument;
+    uint64_t step_bytes = budget_sizes(budget).step_bytes;
+    if (step_bytes <= 2 * START_FILE_BYTES && budget_poll(io, budget) == OK &&
+        budget->free_bytes < step_bytes)
+        release_start_file(io, budget, START_FILE_BYTES);
+}
+
+void budget_prepare_replay(struct io *io, struct budget *budget)
+{
+    io_call(io, budget_reactor(budget), prepare_replay_at_home, budget);
 }
 
 static enum err fill_files(struct io *io, struct budget *budget)

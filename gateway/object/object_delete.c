@@ -7,6 +7,17 @@
 #include "minio_names.h"
 #include "object_lock.h"
 
+enum s3_error object_delete_fail_for_space(struct context *context, bool names_version)
+{
+    return S3_FAIL_SAY(
+        &context->failure, S3_INSUFFICIENT_STORAGE,
+        "Cannot record the deletion: the drives of the metadata are full. %sSnapshots "
+        "and undelivered events or replications also keep a deletion from freeing space.",
+        names_version ? ""
+                      : "In a versioned bucket, delete versions by their ID, because a "
+                        "delete marker takes space and frees none. ");
+}
+
 enum s3_error object_delete(struct io *io, struct context *context,
                             const struct object_deletion *deletion,
                             struct version_deleted *out_deleted)
@@ -38,5 +49,7 @@ enum s3_error object_delete(struct io *io, struct context *context,
     enum err err = meta_version_delete(io, context_event_client(context), context->bucket.id,
                                        deletion->key, &ref, &conditions, out_deleted);
     storage_demand_end(io, context->gateway->options.storage);
+    if (err == ERR_NO_SPACE)
+        return object_delete_fail_for_space(context, ref.choice != VERSION_CURRENT);
     return context_written(context, &conditions, err, "object delete");
 }

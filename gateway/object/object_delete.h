@@ -16,3 +16,5 @@ struct object_deletion {
 enum s3_error object_delete(struct io *io, struct context *context,
                             const struct object_deletion *deletion,
                             struct version_deleted *out_deleted);
+/* Raise S3_INSUFFICIENT_STORAGE with a message that says which deletions free space. */
+enum s3_error object_delete_fail_for_space(struct context *context, bool names_version);

@@ -3,6 +3,7 @@
 #include "context_events.h"
 #include "deletion.h"
 #include "memory_queue.h"
+#include "object_delete.h"
 #include "operations.h"
 #include "rate_check.h"
 #include "runtime/sync.h"
@@ -92,6 +93,10 @@ static void write_outcome(struct xml_writer *xml, struct context *context,
     if (error != S3_OK) {
         xml_element_text(xml, "Code", s3_error_code(error));
         bool is_explained = error == S3_SLOW_DOWN && context_explain_full_queue(context);
+        if (error == S3_INSUFFICIENT_STORAGE) {
+            (void)object_delete_fail_for_space(context, object->version_id.bytes > 0); /* `error` */
+            is_explained = true;
+        }
         xml_element(xml, "Message",
                     s3_failure_message(is_explained ? &context->failure : NULL, error));
     } else if (deleted->is_marker) {

@@ -11,6 +11,8 @@ enum { ENTRY_HEADER_BYTES_MAX = 64 };
 
 /* --- answers --- */
 
+enum { SPACE_POLL_MS = 10, SPACE_WAIT_MS = 250 };
+
 static void answer(struct meta_group *group, struct foreign *foreign, enum err err)
 {
     list_remove(&group->foreign, &foreign->node);
@@ -52,6 +54,8 @@ static enum err propose(struct meta_server *server, const struct entry_header *h
     /* The sender may have no log of its own to measure it against. */
     if (command.bytes + ENTRY_HEADER_BYTES_MAX > meta_log_entry_bytes_max(server->log))
         return FAIL(ERR_LIMIT, "command too large bytes=%zu", command.bytes);
+    if (group_awaits_space(server, command))
+        return ERR_NOT_LEADER; /* the sender repeats it */
     if (!group_has_room(server, command))
         return group_transfer_to_host_with_space(server)
                    ? ERR_NOT_LEADER /* the sender repeats it */
@@ -99,6 +103,19 @@ static void carry_out(struct io *io, struct meta_group *group,
     mem_free(foreign);
 }
 
+/* Saves the sender a retry if the space comes soon. */
+static void await_space(struct io *io, const struct meta_group *group,
+                        const struct remote_proposals *proposals)
+{
+    uint64_t until_ns = io_now_ns(io) + SPACE_WAIT_MS * IO_NS_PER_MS;
+    for (uint32_t i = 0; i < proposals->count && group_leads(group) && !group->draining;) {
+        if (!group_awaits_space(group->leader, proposals->of[i].command))
+            i++;
+        else if (io_now_ns(io) >= until_ns || io_sleep_ms(io, SPACE_POLL_MS) != OK)
+            return;
+    }
+}
+
 enum err group_serve_proposals(struct io *io, struct meta_group *group, struct slice fields,
                                struct bytes *out_fields)
 {
@@ -106,6 +123,8 @@ enum err group_serve_proposals(struct io *io, struct meta_group *group, struct s
     struct codec codec = codec_reader(fields);
     remote_proposals_walk(&codec, proposals);
     enum err err = codec_finish(&codec, "forwarded proposals");
+    if (err == OK)
+        await_space(io, group, proposals);
     for (uint32_t i = 0; err == OK && i < proposals->count; i++)
         err = bucket_grants_await(io, group, proposals->of[i].command);
     if (err == OK && (!group_leads(group) || group->draining))

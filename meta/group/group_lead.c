@@ -419,12 +419,15 @@ static bool frees_space(struct slice command)
 /* In its log, and to flush its state. */
 bool group_has_room(const struct meta_server *server, struct slice command)
 {
-    return server_has_space(server, command.bytes, frees_space(command));
+    return server_has_space(server, command.bytes, frees_space(command)) &&
+           group_leaves_cycle(server, command);
 }
 
 bool group_quorum_has_room(const struct meta_group *group, struct slice command)
 {
-    return group->quorum_space <= (frees_space(command) ? SPACE_FOR_DELETIONS : SPACE_FOR_ALL);
+    return group->quorum_space <=
+               (frees_space(command) ? SPACE_FOR_DELETIONS : SPACE_IN_LOG_ONLY) &&
+           group_quorum_leaves_cycle(group, command);
 }
 
 enum err group_refuse_for_space(struct meta_group *group, struct slice command)
@@ -532,7 +535,8 @@ void group_propose_waiting(struct meta_group *group, struct meta_server *server)
         struct proposal *proposal = proposal_of(call);
         if (!group_may_propose(group, proposal))
             return;
-        if (!bucket_grants_admit(group, proposal->command))
+        if (group_awaits_space(server, proposal->command) ||
+            !bucket_grants_admit(group, proposal->command))
             continue; /* the others overtake it */
         bool fits = group_has_room(server, proposal->command);
         if (!fits && awaits_successor(group, server, proposal->command))
@@ -631,6 +635,10 @@ uint64_t group_slowest(const struct meta_group *group)
     for (unsigned part = 0; part < 3; part++)
         for (uint32_t i = 0; i < counts[part]; i++) {
             struct raft_progress_status progress;
+            /* It cannot log the deletions that would free its drive, so only a new copy helps. */
+            if (group_replica_space(group, parts[part][i]) == SPACE_FOR_NOTHING &&
+                raft_has_quorum_without(leader->raft, parts[part][i]))
+                continue;
             if (raft_progress_get(leader->raft, parts[part][i], &progress) == OK &&
                 progress.match < slowest)
                 slowest = progress.match;

@@ -15,6 +15,8 @@
 
 /* A transfer blocks proposals for up to an election timeout, so failed ones are not chained. */
 #define TRANSFER_INTERVAL_NS (2 * IO_NS_PER_S)
+/* For which a command that takes space waits for what a compaction has borrowed. */
+#define LOAN_PATIENCE_NS (5 * IO_NS_PER_S)
 
 bool group_replica_has_space(const struct meta_server *server)
 {
@@ -46,8 +48,10 @@ enum replica_space group_replica_space(const struct meta_group *group, uint64_t 
         return reported != NULL ? reported->space : SPACE_FOR_ALL;
     }
     if (group_replica_has_space(server))
-        return server->lacks_space ? SPACE_IN_LOG_ONLY : SPACE_FOR_ALL;
-    return server_has_space(server, 0, true) ? SPACE_FOR_DELETIONS : SPACE_FOR_NOTHING;
+        return server->lacks_space || !server_covers_cycle(server) ? SPACE_IN_LOG_ONLY
+                                                                   : SPACE_FOR_ALL;
+    return server_has_space(server, 0, true) || server_frees_space(server) ? SPACE_FOR_DELETIONS
+                                                                           : SPACE_FOR_NOTHING;
 }
 
 static bool is_online(const struct meta_server *leader, uint64_t replica)
@@ -91,10 +95,81 @@ void group_assess_quorum_space(const struct meta_server *leader)
         return;
     if (quorum_lacks(leader, SPACE_IN_LOG_ONLY))
         space = quorum_lacks(leader, SPACE_FOR_DELETIONS) ? SPACE_FOR_NOTHING : SPACE_FOR_DELETIONS;
+    else if (quorum_lacks(leader, SPACE_FOR_ALL))
+        space = SPACE_IN_LOG_ONLY;
     if (space > group->quorum_space)
         log_warn("meta: too many followers have full drives; accepting %s%s",
-                 space == SPACE_FOR_DELETIONS ? "only deletions" : "no changes", group->label);
+                 space == SPACE_IN_LOG_ONLY     ? "no new objects"
+                 : space == SPACE_FOR_DELETIONS ? "only deletions"
+                                                : "no changes",
+                 group->label);
     group->quorum_space = space;
+    if (space == SPACE_FOR_ALL)
+        group->leader->quorum_covered_ns = io_now_ns(group->home);
+}
+
+/* --- admission --- */
+
+/* What a command does to the size of the store, as far as clients can repeat it at will. */
+enum growth {
+    GROWTH_NONE,     /* it concerns the cluster, or is the work of freeing space */
+    GROWTH_RETURNED, /* tombstones, until they are compacted */
+    GROWTH_POSSIBLE, /* as RESIDUE_POSSIBLE */
+    GROWTH_CERTAIN,
+};
+
+static enum growth growth_of(const struct meta_server *server, struct slice bytes)
+{
+    struct command command;
+    if (command_decode(bytes, &command) != OK)
+        return GROWTH_CERTAIN;
+    enum command_space space = command_space_class(&command);
+    bool is_of_key = command_scope(command.type) == SCOPE_KEY;
+    enum deletion_residue residue = state_deletion_residue(server->state, &command);
+    command_deinit(&command);
+    if (space == COMMAND_SPACE_DATA || (space == COMMAND_SPACE_METADATA && is_of_key) ||
+        residue == RESIDUE_MARKER)
+        return GROWTH_CERTAIN;
+    if (residue == RESIDUE_POSSIBLE)
+        return GROWTH_POSSIBLE;
+    return space == COMMAND_SPACE_DELETE && is_of_key ? GROWTH_RETURNED : GROWTH_NONE;
+}
+
+static bool admits(const struct meta_server *server, enum growth growth)
+{
+    return growth < GROWTH_POSSIBLE || server_covers_cycle(server) ||
+           (growth == GROWTH_POSSIBLE && server_may_grow(server));
+}
+
+bool group_leaves_cycle(const struct meta_server *server, struct slice command)
+{
+    return server_covers_cycle(server) || admits(server, growth_of(server, command));
+}
+
+bool group_quorum_leaves_cycle(const struct meta_group *group, struct slice command)
+{
+    return group->quorum_space == SPACE_FOR_ALL ||
+           growth_of(group->leader, command) != GROWTH_CERTAIN;
+}
+
+bool group_awaits_space(const struct meta_server *leader, struct slice command)
+{
+    bool is_deletion = command_peek_space_class(command) <= COMMAND_SPACE_DELETE;
+    bool fits = server_has_space(leader, command.bytes, is_deletion);
+    bool quorum_is_full = leader->group->quorum_space == SPACE_IN_LOG_ONLY;
+    if (fits && !quorum_is_full && server_covers_cycle(leader) && !server_awaits_flush(leader))
+        return false;
+    enum growth growth = growth_of(leader, command);
+    uint64_t now_ns = io_now_ns(leader->home);
+    if (fits && admits(leader, growth)) {
+        if (growth == GROWTH_CERTAIN && quorum_is_full)
+            return now_ns < leader->quorum_covered_ns + LOAN_PATIENCE_NS;
+        return growth != GROWTH_NONE && server_awaits_flush(leader);
+    }
+    /* Other deletions may keep a full drive busy for as long as they like. */
+    bool is_patient =
+        (is_deletion && growth != GROWTH_CERTAIN) || now_ns < leader->covered_ns + LOAN_PATIENCE_NS;
+    return is_patient && server_frees_space(leader);
 }
 
 bool group_replica_is_full(const struct meta_group *group, const struct meta_server *server)
@@ -121,6 +196,10 @@ bool group_transfer_to_host_with_space(struct meta_server *leader)
     for (uint32_t i = 0; i < membership->voter_count; i++) {
         uint64_t voter = membership->voters[(leader->successor + i) % membership->voter_count];
         if (!group_is_remote_with_space(leader, voter))
+            continue;
+        /* It would refuse the same commands, and pass the leadership back. */
+        if (group_replica_space(leader->group, voter) != SPACE_FOR_ALL &&
+            group_replica_has_space(leader))
             continue;
         if (now_ns >= leader->transfer_next_ns && !server_stalls_for_space(leader) &&
             raft_transfer_leader(leader->raft, voter) == OK) {

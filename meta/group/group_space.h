@@ -8,6 +8,13 @@
 /* Of a replica on any host. SPACE_FOR_ALL if it is offline or unknown. */
 enum replica_space group_replica_space(const struct meta_group *group, uint64_t replica);
 
+/* The leader's drive takes the command without losing the space that deletions need (I590). */
+bool group_leaves_cycle(const struct meta_server *server, struct slice command);
+/* The same for the followers that the leader here needs. */
+bool group_quorum_leaves_cycle(const struct meta_group *group, struct slice command);
+/* The command should be neither proposed nor refused yet, because space is on its way. */
+bool group_awaits_space(const struct meta_server *leader, struct slice command);
+
 /* Update `quorum_space` of the leader's group. */
 void group_assess_quorum_space(const struct meta_server *leader);
 

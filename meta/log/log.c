@@ -12,9 +12,10 @@ enum {
     BATCH_BYTES_MAX = 1 << 20, /* of records that join a batch; a larger one travels alone */
     STREAM_BYTES_MAX = LOG_BATCH_BLOCKS_MAX * LOG_PAYLOAD_BYTES,
     BUSY_RETRIES_MAX = 10000,
+    ELECTION_BYTES = 4 * LOG_BLOCK_BYTES,
+    AMPLE_SEGMENTS = 16,
     GROWTH_FACTOR = 4,
     QUICK_FILL_S = 60,
-    SEGMENTS_PER_DRIVE_MIN = 32, /* so that at least two fit in the reserve */
 };
 #define FOREVER_NS UINT64_MAX
 #define START_FILLED_BYTES META_LOG_SEGMENT_BYTES_FIRST
@@ -177,8 +178,7 @@ static void grow_segments(struct meta_log *log, uint64_t wanted)
     const struct budget *budget = log->options.budget;
     for (uint64_t bytes = 2 * log->bytes_next; log->options.segment_bytes == 0 && bytes <= wanted;
          bytes *= 2) {
-        if (bytes > log->options.segment_bytes_max ||
-            bytes > budget->total_bytes / SEGMENTS_PER_DRIVE_MIN ||
+        if (bytes > log->options.segment_bytes_max || bytes > budget_sizes(budget).step_bytes ||
             2 * (2 + META_LOG_SPARES) * bytes > budget_available_bytes(budget, BUDGET_DATA))
             return;
         log->bytes_next = bytes;
@@ -351,11 +351,28 @@ static enum log_haste haste(const void *context)
     return has_time ? LOG_CALMLY : LOG_AT_ONCE;
 }
 
+/* Only a flush frees a segment, and only a compaction the space of that flush, so the log must
+ * leave a step for each (I590). A single segment cannot be cut before there is another. */
+static uint64_t margin_bytes(const struct meta_log *log)
+{
+    uint64_t files = (uint64_t)log->state.segment_count + log->spare_count;
+    if (files <= 1 && log->spare_count == 0 && log->bytes_next == first_bytes(log))
+        return 0;
+    struct budget_sizes sizes = budget_sizes(log->options.budget);
+    uint64_t bytes = sizes.cycle_bytes - sizes.step_bytes;
+    /* On a large drive that others have filled, a few small segments make no difference. */
+    uint64_t ample_bytes = AMPLE_SEGMENTS * log->bytes_next;
+    return files <= META_LOG_SPARES && ample_bytes < bytes ? ample_bytes : bytes;
+}
+
 /* Asking first avoids a failing allocation, which holds all free space until it is undone. At a
  * start the segment must leave room for the store, which cannot open without space. */
-static enum err make_spare(struct io *io, struct meta_log *log, bool at_start)
+static enum err make_spare(struct io *io, struct meta_log *log, bool at_start, uint64_t margin)
 {
     uint64_t bytes = log->bytes_next;
+    if (margin > 0 && budget_poll(io, log->options.budget) == OK &&
+        log->options.budget->free_bytes < bytes + margin)
+        return FAIL(ERR_NO_SPACE, "a segment would leave too little for a flush");
     if (budget_acquire(io, log->options.budget, at_start ? BUDGET_RECLAMATION : BUDGET_DELETION,
                        at_start ? bytes + BUDGET_START_BYTES : bytes) == ERR_NO_SPACE)
         return ERR_NO_SPACE; /* after any other error, the allocation decides */
@@ -408,7 +425,7 @@ static void filler_fiber(struct io *io, void *argument)
         }
         /* Zeros that were given up could land in a segment that is in use by then. */
         (void)io_set_deadline(io, io_now_ns(io) + IO_PATIENCE_NS);
-        enum err err = make_spare(io, log, false);
+        enum err err = make_spare(io, log, false, margin_bytes(log));
         if (log->closing)
             return;
         if (err == ERR_NO_SPACE && log->bytes_next > first_bytes(log)) {
@@ -478,19 +495,25 @@ static enum err find_place(struct io *io, struct meta_log *log, struct log_file 
 {
     if (log->spare_count > 0)
         return OK;
-    enum err err = make_spare(io, log, true);
+    enum err err = make_spare(io, log, true, margin_bytes(log));
     if (err != ERR_NO_SPACE)
         return err;
-    if (last != NULL && last->offset + start_bytes(last) <= last->bytes) {
+    /* A log that can be cut needs room only to elect a leader; replaying it then frees more. */
+    if (last != NULL &&
+        last->offset + (log->state.segment_count > 1 ? ELECTION_BYTES : start_bytes(last)) <=
+            last->bytes) {
         TRY(log_file_clear_rest(io, last));
         log->current = log_file_ref(last);
         note_no_space(log);
         return OK;
     }
+    err = make_spare(io, log, true, 0);
+    if (err != ERR_NO_SPACE)
+        return err;
     budget_note_denied(io, log->options.budget); /* releases the reserve under a quota too */
     for (unsigned i = 0; last != NULL && err == ERR_NO_SPACE && i < OPEN_RETRIES_MAX; i++) {
         TRY(io_sleep_ms(io, PREPARE_RETRY_MS));
-        err = make_spare(io, log, true);
+        err = make_spare(io, log, true, 0);
     }
     if (err == ERR_NO_SPACE)
         log_error("log: out of space; free at least bytes=%" PRIu64
@@ -514,6 +537,8 @@ static enum err open_log(struct io *io, struct meta_log *log)
     mem_free(found.spares);
     log->number_next = found.number_next;
     log->sequence_durable = log->state.sequence;
+    if (err == OK && log->state.segment_count > META_LOG_SPARES)
+        budget_prepare_replay(io, log->options.budget);
     if (err == OK)
         err = find_place(io, log, found.last);
     if (found.last != NULL)

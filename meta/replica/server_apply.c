@@ -80,12 +80,11 @@ static void apply_on_lane(struct lane *lane, void *argument)
 static enum err collect(struct io *io, struct meta_server *server, struct apply_job *job,
                         struct meta_log_entries *loaded)
 {
-    size_t bytes = 0;
+    size_t bytes = 0, bytes_max = server_apply_bytes_max(server);
     job->first_index = server->applied + 1;
     job->count = 0;
     for (uint64_t index = job->first_index;
-         index <= server->committed && job->count < SERVER_APPLY_ENTRIES_MAX &&
-         bytes < SERVER_APPLY_BYTES_MAX;
+         index <= server->committed && job->count < SERVER_APPLY_ENTRIES_MAX && bytes < bytes_max;
          index++) {
         struct raft_entry entry;
         enum err err = raft_entry_get(server->raft, index, &entry);
@@ -99,10 +98,12 @@ static enum err collect(struct io *io, struct meta_server *server, struct apply_
         return OK;
     uint64_t last = job->first_index + SERVER_APPLY_ENTRIES_MAX - 1;
     TRY(meta_log_read(io, server->log, server->options.group_id, job->first_index,
-                      last < server->committed ? last : server->committed, SERVER_APPLY_BYTES_MAX,
-                      loaded));
-    for (; job->count < loaded->count; job->count++)
+                      last < server->committed ? last : server->committed, bytes_max, loaded));
+    /* The log returns whole batches. */
+    for (; job->count < loaded->count && bytes < bytes_max; job->count++) {
         job->entries[job->count].entry = loaded->entries[job->count];
+        bytes += loaded->entries[job->count].payload.bytes;
+    }
     return OK;
 }
 

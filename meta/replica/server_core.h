@@ -115,9 +115,17 @@ struct meta_server {
     bool is_flushing;
     bool lacks_space;    /* to flush */
     bool flush_denied;   /* it lacks space although the file system reports enough: a quota */
-    bool pressed;        /* a nearly full drive waits for the space that a flush frees */
-    bool reclaiming;     /* the space of deleted objects is being freed */
-    struct signal stops; /* woken when the replica stops */
+    bool is_stuck;       /* not even a flush that deletions wait for finds space */
+    bool is_compacting;  /* in steps */
+    bool has_steps_left; /* that did not fit, or had to wait */
+    bool compacts_in_steps;
+    uint64_t freed_ns;          /* when it last cut the log or took a step */
+    uint64_t covered_ns;        /* when the drive last had a cycle free */
+    uint64_t quorum_covered_ns; /* for the owner: the same of the followers that a leader needs */
+    uint64_t held_bytes_max;    /* see server_may_grow */
+    bool pressed;               /* a nearly full drive waits for the space that a flush frees */
+    bool reclaiming;            /* the space of deleted objects is being freed */
+    struct signal stops;        /* woken when the replica stops */
 
     /* server_split.h */
     uint64_t split_proposed; /* index of the last Split that it proposed in this term */
@@ -174,7 +182,18 @@ void server_publish_claim(struct meta_server *server);
 bool server_is_flush_due(const struct meta_server *server);
 /* Its log and its store accept a command of this size. */
 bool server_has_space(const struct meta_server *server, size_t bytes, bool frees_space);
-/* Wait, for a second at most, while writes outrun a flush and so outgrow the store's memory. */
+/* Its drive has a whole cycle free, which whatever adds to the metadata must leave (I590). */
+bool server_covers_cycle(const struct meta_server *server);
+/* Without that, whether it still accepts deletions that leave something behind, such as events. */
+bool server_may_grow(const struct meta_server *server);
+/* A flush or a compaction is returning space, so what does not fit now should wait for it. */
+bool server_frees_space(const struct meta_server *server);
+/* On a nearly full drive, a leader proposes no changes of objects until a flush has ended. */
+bool server_awaits_flush(const struct meta_server *server);
+/* Of the entries of one apply job. */
+size_t server_apply_bytes_max(const struct meta_server *server);
+/* Wait while the store holds all that a flush can write to a nearly full drive; and, for a second
+ * at most, while writes outrun a flush and so outgrow the store's memory. */
 enum err server_throttle_apply(struct io *io, struct meta_server *server);
 /* There is no space to flush, and the store holds so much in memory. */
 bool server_is_crammed(const struct meta_server *server, uint64_t bytes_max);
@@ -185,6 +204,9 @@ enum err server_flush(struct io *io, struct meta_server *server);
 
 /* --- server_reclaim.c --- */
 void server_reclaim_fiber(struct io *io, void *argument);
+/* On the flush fiber: while the drive lacks a cycle, compact in steps until that is done or a flush
+ * is due and can be afforded. Otherwise leave compactions to the store. */
+enum err server_compact(struct io *io, struct meta_server *server);
 
 /* --- server_group.c --- */
 void server_send_messages(struct meta_server *server, const struct raft_output *output);

@@ -172,10 +172,12 @@ struct open_job {
 enum err server_open_store(struct lane *lane, struct kv_provider *provider, const char *path,
                            bool create, const struct budget *budget, struct kv **out_kv)
 {
+    bool compacts_in_steps = budget != NULL && !budget_covers_cycle(budget, 0);
     struct kv_options options = {
         .disk_bytes = budget != NULL ? budget->total_bytes : 0,
         .write_buffer_bytes = STATE_WRITE_BUFFER_BYTES,
         .blob_bytes_min = BLOB_BYTES_MIN,
+        .compacts_in_steps = compacts_in_steps,
         .create = create,
         .discard = create,
     };

@@ -11,7 +11,8 @@ enum {
     FLUSH_WAITS_MAX = 50,
     DELETES_MIN = 256, /* else once in a while */
     PATIENT_TICKS = 20,
-    AFTER_FAILURE_TICKS = 10,
+    STEP_WAIT_MS = 20,
+    STEP_WAITS_MAX = 500,
     SPARE_PERCENT = 40, /* of the free space, for copies; flushes and the log need some as well */
 };
 #define SPARE_BYTES_MAX (UINT64_C(512) << 20) /* a stop waits for the copies */
@@ -47,7 +48,7 @@ static void release_log_segment(struct io *io, struct meta_server *server)
 
 struct reclaim_job {
     struct kv *kv;
-    uint64_t spare_bytes;
+    uint64_t spare_bytes, step_bytes;
     bool more;
     enum err err;
 };
@@ -80,6 +81,109 @@ static enum err reclaim(struct io *io, struct meta_server *server, struct lane *
     return OK;
 }
 
+/* --- compaction in steps --- */
+
+static bool needs_steps(const struct meta_server *server)
+{
+    return !server_covers_cycle(server) || kv_compaction_failed(server->kv);
+}
+
+static void step_on_lane(struct lane *lane, void *argument)
+{
+    struct reclaim_job *job = argument;
+    bool has_more_space = job->spare_bytes > job->step_bytes;
+    job->err = kv_compact_step(lane, job->kv, has_more_space ? job->step_bytes : job->spare_bytes,
+                               &job->more);
+    /* A table may date from when the drive had space, or from an earlier release. */
+    if (job->err == ERR_NO_SPACE && has_more_space)
+        job->err = kv_compact_step(lane, job->kv, job->spare_bytes, &job->more);
+}
+
+static void resume_on_lane(struct lane *lane, void *kv)
+{
+    kv_resume_compactions(lane, kv);
+}
+
+/* ERR_NO_SPACE, ERR_BUSY: as for kv_compact_step. */
+static enum err take_step(struct io *io, struct meta_server *server, bool *out_more)
+{
+    struct budget *budget = meta_log_budget(server->log);
+    struct reclaim_job job = {.kv = server->kv};
+    if (budget_poll(io, budget) != OK)
+        return FAIL(ERR_NO_SPACE, "the free space is unknown");
+    if (!budget_begin_compaction(budget, &job.spare_bytes))
+        return FAIL(ERR_BUSY, "another store is compacting");
+    /* A log that is down to one segment is about to take another. */
+    uint64_t segment_bytes = meta_log_segment_bytes(server->log);
+    if (meta_log_unallocated_bytes(server->log) > segment_bytes && job.spare_bytes > segment_bytes)
+        job.spare_bytes -= segment_bytes;
+    job.step_bytes = budget_sizes(budget).step_bytes;
+    enum err err = lane_run(io, server->flush_lane, step_on_lane, &job);
+    budget_end_compaction(budget);
+    TRY(err);
+    TRY(job.err);
+    if (job.more) {
+        server->freed_ns = io_now_ns(io);
+        server->store_bytes = kv_disk_bytes(server->kv);
+    }
+    *out_more = job.more;
+    return OK;
+}
+
+/* A flush takes space that only these steps return, so it must leave a step for them. */
+static bool yields_to_flush(const struct meta_server *server)
+{
+    const struct budget *budget = meta_log_budget(server->log);
+    return (server->pressed || server_is_flush_due(server)) && !server->is_stuck &&
+           budget->free_bytes >= 2 * budget_sizes(budget).step_bytes;
+}
+
+static enum err take_steps(struct io *io, struct meta_server *server)
+{
+    struct budget *budget = meta_log_budget(server->log);
+    bool has_asked = false;
+    server->has_steps_left = true;
+    for (unsigned waits = 0; !server->stopping && !server->failed;) {
+        enum err err = take_step(io, server, &server->has_steps_left);
+        if (err == ERR_BUSY && waits++ < STEP_WAITS_MAX) {
+            TRY(io_sleep_ms(io, STEP_WAIT_MS));
+        } else if (err == ERR_NO_SPACE) {
+            /* Asking for more than is free releases the reserve file. */
+            if (has_asked ||
+                budget_acquire(io, budget, BUDGET_RECLAMATION, budget->free_bytes + 1) != OK)
+                return OK;
+            has_asked = true;
+        } else if (err != OK) {
+            return err == ERR_BUSY ? OK : err;
+        }
+        if (!server->has_steps_left || yields_to_flush(server))
+            break;
+    }
+    return OK;
+}
+
+enum err server_compact(struct io *io, struct meta_server *server)
+{
+    if (needs_steps(server) || server->has_steps_left) {
+        server->compacts_in_steps = server->is_compacting = true;
+        enum err err = take_steps(io, server);
+        server->is_compacting = false;
+        TRY(err);
+        /* The store would take all that is left in one compaction, which would not fit. */
+        bool is_short =
+            kv_compaction_failed(server->kv) || budget_is_tight(meta_log_budget(server->log));
+        if (!server_covers_cycle(server) || (server->has_steps_left && is_short))
+            return OK;
+    }
+    server->has_steps_left = false;
+    if (!server->compacts_in_steps)
+        return OK;
+    server->compacts_in_steps = false;
+    return lane_run(io, server->flush_lane, resume_on_lane, server->kv);
+}
+
+/* --- deleted objects --- */
+
 struct reclaimer {
     struct meta_server *server;
     struct lane *lane; /* made on first use */
@@ -87,27 +191,12 @@ struct reclaimer {
      * those would copy all objects and free nothing. */
     uint64_t deletes_seen;
     uint64_t inline_deletes; /* when the blob files, which hold only that table, were last done */
-    uint64_t batch_deletes;  /* that were new at the last attempt */
-    uint64_t tick_deletes;   /* the count at the last tick */
     unsigned ticks;          /* since the last attempt */
     unsigned retry_ticks;    /* until an unfinished attempt is repeated; 0: there is none */
-    bool is_short;
 };
-
-/* An attempt that fails fills the drive for a moment, and its flush leaves one more table in level
- * 0. So each waits for twice as many deletes, or for their end. */
-static bool is_due_after_failure(const struct reclaimer *reclaimer, uint64_t deletes)
-{
-    uint64_t new_deletes = deletes - reclaimer->deletes_seen;
-    return (new_deletes >= DELETES_MIN && new_deletes >= 2 * reclaimer->batch_deletes) ||
-           (new_deletes > 0 && deletes == reclaimer->tick_deletes &&
-            reclaimer->ticks >= AFTER_FAILURE_TICKS);
-}
 
 static bool is_due(const struct reclaimer *reclaimer, uint64_t deletes)
 {
-    if (kv_compaction_failed(reclaimer->server->kv))
-        return is_due_after_failure(reclaimer, deletes);
     return deletes - reclaimer->deletes_seen >= DELETES_MIN ||
            (deletes > reclaimer->deletes_seen && reclaimer->ticks >= PATIENT_TICKS) ||
            (reclaimer->retry_ticks > 0 && reclaimer->ticks >= reclaimer->retry_ticks);
@@ -120,19 +209,15 @@ static void release_deleted_objects(struct io *io, struct reclaimer *reclaimer)
     uint64_t inline_deletes = kv_delete_count(server->kv, TABLE_INLINE);
     reclaimer->ticks++;
     bool due = is_due(reclaimer, deletes);
-    reclaimer->tick_deletes = deletes;
-    reclaimer->is_short = budget_is_scarce(meta_log_budget(server->log));
-    kv_set_short_of_space(server->kv, reclaimer->is_short);
-    if (!due || !reclaimer->is_short)
+    bool is_short = budget_is_scarce(meta_log_budget(server->log));
+    kv_set_short_of_space(server->kv, is_short);
+    if (!due || !is_short)
         return;
     server->reclaiming = true;
     if (!await_flush(io, server))
         return;
-    if (deletes > reclaimer->deletes_seen)
-        kv_retry_compactions(server->kv);
     /* New deletes start the back-off again: space for copies is often short for a moment only. */
     unsigned retry_ticks = deletes > reclaimer->deletes_seen ? 1 : 2 * reclaimer->retry_ticks;
-    reclaimer->batch_deletes = deletes - reclaimer->deletes_seen;
     reclaimer->deletes_seen = deletes;
     reclaimer->ticks = 0;
     reclaimer->retry_ticks = 0;
@@ -149,22 +234,29 @@ static void release_deleted_objects(struct io *io, struct reclaimer *reclaimer)
     }
 }
 
-static bool awaits_retry(const struct reclaimer *reclaimer)
+struct garbage_job {
+    struct kv *kv;
+    bool has_garbage;
+};
+
+static void find_garbage_on_lane(struct lane *lane, void *argument)
 {
-    return reclaimer->is_short && reclaimer->tick_deletes > reclaimer->deletes_seen &&
-           kv_compaction_failed(reclaimer->server->kv);
+    struct garbage_job *job = argument;
+    job->has_garbage = kv_has_garbage(lane, job->kv);
 }
 
 void server_reclaim_fiber(struct io *io, void *argument)
 {
     struct meta_server *server = argument;
-    /* Objects may have been deleted before the start, unless the store began empty. */
-    bool is_new = server->flushed == 0;
+    /* Objects may have been deleted before the start. */
+    struct garbage_job job = {.kv = server->kv};
+    if (server->flushed > 0)
+        (void)lane_run(io, server->flush_lane, find_garbage_on_lane, &job); /* it is stopping */
     struct reclaimer reclaimer = {
         .server = server,
         .deletes_seen = count_deletes(server),
-        .inline_deletes = is_new ? 0 : UINT64_MAX,
-        .retry_ticks = is_new ? 0 : PATIENT_TICKS,
+        .inline_deletes = job.has_garbage ? UINT64_MAX : 0,
+        .retry_ticks = job.has_garbage ? PATIENT_TICKS : 0,
     };
     for (;;) {
         uint64_t until_ns = io_lazy_ns(io, io_now_ns(io) + TICK_MS * IO_NS_PER_MS);
@@ -175,7 +267,9 @@ void server_reclaim_fiber(struct io *io, void *argument)
         if (server->stopping || server->failed)
             break;
         release_deleted_objects(io, &reclaimer);
-        server->reclaiming = awaits_retry(&reclaimer);
+        server->reclaiming = false;
+        if (!server->has_steps_left && needs_steps(server) != server->compacts_in_steps)
+            signal_wake_all(io, &server->to_flush);
     }
     lane_free(reclaimer.lane);
 }

@@ -44,6 +44,15 @@ bool state_any_rename_lock(struct state *state);
 /* OK: the bucket has one. ERR_NOT_FOUND. */
 enum err state_bucket_has(struct lane *lane, struct state *state, uint64_t bucket_id,
                           enum bucket_config_kind kind);
+/* What a deletion leaves behind in the store, judged by the settings of its bucket. */
+enum deletion_residue {
+    RESIDUE_NONE,
+    RESIDUE_POSSIBLE, /* events, replication, rows that snapshots preserve, a null marker */
+    RESIDUE_MARKER,   /* it only adds a delete marker, and frees nothing */
+};
+/* RESIDUE_NONE also for other commands. From memory, on any thread; settings that are not there
+ * give RESIDUE_POSSIBLE, and applying the command loads them. */
+enum deletion_residue state_deletion_residue(struct state *state, const struct command *command);
 struct bucket_cache *state_bucket_cache(struct state *state);
 
 struct state_position {

@@ -4,6 +4,7 @@
 #include "bucket_cache.h"
 #include "meta/chunks.h"
 #include "read.h"
+#include "snapshot_rows.h"
 #include "state_replication.h"
 #include "state_snapshot.h"
 #include <assert.h>
@@ -120,6 +121,49 @@ enum err state_bucket_config_find(struct lane *lane, struct state *state, uint64
                                   enum bucket_config_kind kind, struct bytes *out_value)
 {
     return read_config(lane, state, (struct bucket_config_id){bucket_id, kind}, out_value);
+}
+
+static enum err try_config(struct state *state, uint64_t bucket_id, enum bucket_config_kind kind,
+                           struct bytes *out_value)
+{
+    if (!state_any_bucket_has(state, kind))
+        return ERR_NOT_FOUND;
+    return read_config(NULL, state, (struct bucket_config_id){bucket_id, kind}, out_value);
+}
+
+/* The list outlives the last snapshot. */
+static bool may_have_snapshots(struct state *state, uint64_t bucket_id)
+{
+    AUTO_VALUE(bytes) value = {.max = ROW_VALUE_BYTES_MAX};
+    AUTO(snapshot_list) list = NULL;
+    enum err err = try_config(state, bucket_id, BUCKET_CONFIG_SNAPSHOTS, &value);
+    if (err == OK)
+        err = snapshot_list_decode(bytes_slice(&value), &list);
+    return err == OK ? list->count > 0 : err != ERR_NOT_FOUND;
+}
+
+enum deletion_residue state_deletion_residue(struct state *state, const struct command *command)
+{
+    enum command_type type = command->type;
+    if (type == COMMAND_REPLICATION_UPDATE) /* a marker, or the record of a deletion */
+        return RESIDUE_POSSIBLE;
+    bool expires = type == COMMAND_EXPIRE && command->expire.kind != EXPIRE_UPLOAD;
+    if (!expires && type != COMMAND_OBJECT_DELETE && type != COMMAND_VERSION_DELETE)
+        return RESIDUE_NONE;
+    uint64_t bucket_id = expires ? command->expire.bucket_id : command->delete.bucket_id;
+    if (expires ? command->expire.kind == EXPIRE_CURRENT : type == COMMAND_OBJECT_DELETE) {
+        AUTO_VALUE(bytes) value = {.max = ROW_VALUE_BYTES_MAX};
+        enum err err = try_config(state, bucket_id, BUCKET_CONFIG_VERSIONING, &value);
+        if (err == OK && value.bytes > 0 && value.data[0] == VERSIONING_ENABLED)
+            return RESIDUE_MARKER;
+        if (err != ERR_NOT_FOUND)
+            return RESIDUE_POSSIBLE;
+    }
+    bool is_plain =
+        try_config(state, bucket_id, BUCKET_CONFIG_NOTIFICATION, NULL) == ERR_NOT_FOUND &&
+        try_config(state, bucket_id, BUCKET_CONFIG_REPLICATION, NULL) == ERR_NOT_FOUND &&
+        !may_have_snapshots(state, bucket_id);
+    return is_plain ? RESIDUE_NONE : RESIDUE_POSSIBLE;
 }
 
 /* --- objects --- */

@@ -43,6 +43,7 @@ struct kv_options {
     bool create;               /* else ERR_NOT_FOUND when missing */
     bool resumes;              /* go on when a shortage is over; what is not flushed yet is kept in
                                   memory twice */
+    bool compacts_in_steps;    /* begin as after kv_compact_step */
     bool discard;              /* begin empty, whatever is there: what an unfinished format left */
 };
 
@@ -127,11 +128,17 @@ void kv_set_short_of_space(struct kv *kv, bool is_short);
  * gain. ERR_NO_SPACE: `spare_bytes` is too little. Other threads may write; takes seconds. */
 enum err kv_reclaim(struct lane *lane, struct kv *kv, struct slice from, struct slice to,
                     uint64_t spare_bytes, bool *out_more);
-/* The last compaction that ended ran out of space. On any thread. */
+/* Whether its files hold deleted values or tombstones. */
+bool kv_has_garbage(struct lane *lane, struct kv *kv);
+/* The last compaction that the store began by itself ran out of space. On any thread. */
 bool kv_compaction_failed(struct kv *kv);
-/* Deletes have been flushed, so a compaction that ran out of space may fit now. A store does not
- * try again by itself until it has far more space than that takes. On any thread. */
-void kv_retry_compactions(struct kv *kv);
+/* Stop the store's own compactions, which disregard the free space, and move tombstones towards the
+ * rows that they delete, writing at most `spare_bytes`. *out_more: a step was taken, so there may
+ * be another. ERR_NO_SPACE: none fits. ERR_BUSY: another compaction is running. Not for a store
+ * that `resumes`. Other threads may write. */
+enum err kv_compact_step(struct lane *lane, struct kv *kv, uint64_t spare_bytes, bool *out_more);
+/* Let the store compact by itself again, and forget that a compaction failed. */
+void kv_resume_compactions(struct lane *lane, struct kv *kv);
 /* A compaction is running, which is how deleted values in tables are freed. On any thread. */
 bool kv_is_compacting(struct kv *kv);
 

@@ -9,7 +9,7 @@
  *     DIR/reserve.start   released a step at a time, to a start that finds no other space
  *
  * The atomic fields and the functions under "any reactor" may be used anywhere, as may references,
- * budget_poll, budget_acquire and budget_prepare_start. The rest belongs to budget_reactor. */
+ * budget_poll, budget_acquire and budget_prepare_*. The rest belongs to budget_reactor. */
 #pragma once
 #include "base/list.h"
 #include "runtime/io.h"
@@ -27,10 +27,30 @@ enum budget_class {
 
 enum { BUDGET_START_BYTES = 1 << 20 }; /* that the stores of a drive need to open */
 
+/* The sizes that follow from that of a file system (I590).
+ *
+ * Deleting from the metadata takes space before it returns any: the log records the deletion, a
+ * flush writes its tombstone, and a compaction rewrites the table that holds the row. Each stage is
+ * limited to one step, however long the keys are and however many stores share the file system:
+ *
+ *   log         beyond the segments that are claimed in advance, a log takes only space that leaves
+ *               the other two steps, unless it has nothing to cut; then it takes its smallest size
+ *   flush       deletions wait while the stores together hold a step (budget_unflushed_bytes_max)
+ *   compaction  once the cycle is in use, one store at a time compacts, in pieces that fit
+ *
+ * Whatever adds to the metadata must leave the cycle free (budget_covers_cycle). */
+struct budget_sizes {
+    uint64_t reserve_bytes; /* that new objects leave free */
+    uint64_t cycle_bytes;   /* of the reserve: three steps */
+    uint64_t step_bytes;
+};
+struct budget_sizes budget_sizes_of(uint64_t total_bytes);
+
 /* What the file system's figures do not show of a store or a log. */
 struct budget_claim {
     uint64_t bytes;      /* it will allocate them even if nothing more is written */
     uint64_t held_bytes; /* roughly what it stores; the reserve files grow with this */
+    bool is_store;       /* it shares the step for flushes */
     bool is_denied;      /* it got no space, and refuses what would take more */
     bool returns_space;  /* it has borrowed space, or is freeing some */
 };
@@ -54,6 +74,7 @@ struct budget {
     /* Private. */
     _Atomic uint64_t settled_bytes; /* the pool's grants when the last poll began */
     _Atomic uint64_t held_bytes;    /* of its own holders */
+    _Atomic uint32_t store_count;   /* on the file system */
     _Atomic uint64_t lent_until_ns, unsettled_until_ns;
     struct list_node node;
     struct fiber_mutex resizing;
@@ -90,6 +111,9 @@ void budget_remove_holder(struct budget_holder *holder);
 enum err budget_create_files(struct io *io, struct budget *budget);
 /* Before a store is opened: release reserved space if it would find next to none. */
 void budget_prepare_start(struct io *io, struct budget *budget);
+/* The same before a log is replayed that is too long for one flush: on a small drive that has less
+ * than a step free, the compactions in between get the whole file. */
+void budget_prepare_replay(struct io *io, struct budget *budget);
 /* Read the free space and the claims, and release the reserve file if it is needed. */
 enum err budget_poll(struct io *io, struct budget *budget);
 /* Every second: poll, find out whether a quota was raised, and fill the reserve files. */
@@ -119,6 +143,17 @@ void budget_note_denied(struct io *io, struct budget *budget);
 bool budget_refuses_data(const struct budget *budget);
 /* How long a refused writer should wait in all for outstanding grants and loans; 0: not at all. */
 uint64_t budget_patience_ns(const struct budget *budget, uint64_t now_ns);
+/* budget_sizes_of its file system. */
+struct budget_sizes budget_sizes(const struct budget *budget);
+/* Whether a cycle is free besides the claims. `own_bytes` is the caller's claim now, which the last
+ * poll may not have seen. */
+bool budget_covers_cycle(const struct budget *budget, uint64_t own_bytes);
+/* One store's share of the step for flushes, or of a quarter of the free space if that is less. */
+uint64_t budget_unflushed_bytes_max(const struct budget *budget);
+/* Become the one store of the file system that compacts in pieces, and learn how much it may write.
+ * False: another one is. */
+bool budget_begin_compaction(struct budget *budget, uint64_t *out_bytes);
+void budget_end_compaction(struct budget *budget);
 /* What a long series of copies must leave for deletions. */
 uint64_t budget_copy_margin_bytes(const struct budget *budget);
 /* Less than twice the reserve is free: a drive that was full is not roomy again yet. */

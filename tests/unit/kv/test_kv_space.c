@@ -16,6 +16,7 @@ enum { ROWS = 400, VALUE_BYTES = 6000, WAIT_MS_MAX = 60000 };
 static _Atomic int writes_left = INT_MAX;
 static _Atomic int refusal = ENOSPC;
 static _Atomic int refused_file;
+static _Atomic size_t written_bytes;
 
 static _Atomic bool refuses_compactions;
 
@@ -38,6 +39,7 @@ static bool is_manifest(int file)
 ssize_t pwrite(int file, const void *data, size_t bytes, off_t offset)
 {
     int left = atomic_fetch_sub(&writes_left, 1);
+    written_bytes += bytes;
     if (left > 0 && !(refuses_compactions && is_compaction_thread() && !is_manifest(file)))
         return syscall(SYS_pwrite64, file, data, left == 1 ? bytes / 2 : bytes, offset);
     refused_file = file;
@@ -264,6 +266,67 @@ static void flushes_continue_while_no_compaction_fits(void **state)
     directory_remove(directory);
 }
 
+enum { LONG_ROWS = 6000, LONG_KEY_BYTES = 1024, SPARE_BYTES = 1 << 20 };
+
+/* In no order, and with no common prefixes. */
+static struct slice long_key(uint32_t row, uint8_t key[LONG_KEY_BYTES])
+{
+    uint32_t scattered = row * 2654435761U;
+    memset(key, (int)row, LONG_KEY_BYTES);
+    memcpy(key, &scattered, sizeof scattered);
+    return slice_of(key, LONG_KEY_BYTES);
+}
+
+static void compact_in_steps(struct kv *kv)
+{
+    for (bool more = true; more;) {
+        written_bytes = 0;
+        assert_int_equal(kv_compact_step(the_lane(), kv, SPARE_BYTES, &more), OK);
+        assert_in_range(written_bytes, 0, SPARE_BYTES);
+    }
+}
+
+/* The tombstones of each flush are spread over all tables, which are six times the space. */
+static void steps_free_deleted_rows_within_the_space_that_they_are_given(void **state)
+{
+    (void)state;
+    char *directory = directory_new();
+    struct kv *kv = NULL;
+    const struct kv_options options = {
+        .create = true, .blob_bytes_min = 4096, .disk_bytes = 64 << 20, .compacts_in_steps = true};
+    uint8_t key[LONG_KEY_BYTES];
+    writes_left = INT_MAX;
+    assert_int_equal(kv_open(kv_provider_rocks(), the_lane(), directory, &options, &kv), OK);
+    for (uint32_t row = 0; row < LONG_ROWS; row++) {
+        put(kv, long_key(row, key), SLICE_LITERAL("value"));
+        if (row % 500 == 499) {
+            assert_int_equal(kv_flush(the_lane(), kv), OK);
+            compact_in_steps(kv);
+        }
+    }
+    assert_false(kv_has_garbage(the_lane(), kv));
+    uint64_t full_bytes = kv_disk_bytes(kv);
+    for (uint32_t part = 0; part < 5; part++) {
+        AUTO(kv_batch) batch = kv_batch_new(kv);
+        for (uint32_t row = part; row < LONG_ROWS; row += 10)
+            kv_batch_delete(batch, long_key(row, key));
+        assert_int_equal(kv_write(the_lane(), kv, batch), OK);
+        assert_int_equal(kv_flush(the_lane(), kv), OK);
+        assert_true(kv_has_garbage(the_lane(), kv));
+        assert_int_equal(kv_compact_step(the_lane(), kv, 4096, &(bool){false}), ERR_NO_SPACE);
+        compact_in_steps(kv);
+        assert_false(kv_has_garbage(the_lane(), kv));
+    }
+    assert_in_range(kv_disk_bytes(kv), 0, full_bytes / 10 * 6);
+    for (uint32_t row = 0; row < LONG_ROWS; row++) {
+        AUTO_VALUE(bytes) found = {.max = VALUE_BYTES};
+        assert_int_equal(kv_get(the_lane(), kv, long_key(row, key), &found),
+                         row % 10 < 5 ? ERR_NOT_FOUND : OK);
+    }
+    kv_close(kv);
+    directory_remove(directory);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -272,6 +335,7 @@ int main(void)
         cmocka_unit_test(a_wait_can_be_ended_and_loses_nothing_that_was_flushed),
         cmocka_unit_test(a_store_that_does_not_wait_is_read_and_recovers_by_itself),
         cmocka_unit_test(flushes_continue_while_no_compaction_fits),
+        cmocka_unit_test(steps_free_deleted_rows_within_the_space_that_they_are_given),
     };
     log_set_sink(count_warning, NULL);
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -145,6 +145,36 @@ SCENE(eight_starts_find_space_although_others_take_every_byte)
     }
 }
 
+static void the_reserve_of_any_drive_covers_a_cycle(void **state)
+{
+    (void)state;
+    for (uint64_t total = 48 * MIB; total < UINT64_C(1) << 50; total += total / 7) {
+        struct budget_sizes sizes = budget_sizes_of(total);
+        assert_true(sizes.step_bytes >= MIB); /* a thousand of the longest keys */
+        assert_true(sizes.cycle_bytes >= 3 * sizes.step_bytes);
+        assert_true(sizes.cycle_bytes < sizes.reserve_bytes);
+    }
+}
+
+SCENE(stores_share_the_step_for_flushes_and_compact_one_at_a_time)
+{
+    struct scene other = {.holder.claim = claim, .claim.is_store = true};
+    scene->claim.is_store = true;
+    budget_add_holder(scene->second, &other.holder);
+    for (uint64_t free_bytes = 2 * RESERVE_BYTES - MIB; free_bytes >= 32 * MIB; free_bytes /= 2) {
+        leave_free(io, scene, free_bytes);
+        uint64_t flush_bytes =
+            budget_unflushed_bytes_max(scene->first) + budget_unflushed_bytes_max(scene->second);
+        uint64_t compaction_bytes = 0;
+        assert_true(flush_bytes <= RESERVE_BYTES / 4);
+        assert_true(budget_begin_compaction(scene->first, &compaction_bytes));
+        assert_false(budget_begin_compaction(scene->second, &(uint64_t){0}));
+        assert_true(flush_bytes + compaction_bytes <= free_bytes);
+        budget_end_compaction(scene->first);
+    }
+    budget_remove_holder(&other.holder);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -153,6 +183,8 @@ int main(void)
         cmocka_unit_test(drives_on_one_file_system_share_grants_and_claims),
         cmocka_unit_test(a_writer_waits_while_the_metadata_has_been_granted_the_last_space),
         cmocka_unit_test(only_deletions_and_reclamation_get_the_reserve_file),
+        cmocka_unit_test(the_reserve_of_any_drive_covers_a_cycle),
+        cmocka_unit_test(stores_share_the_step_for_flushes_and_compact_one_at_a_time),
         cmocka_unit_test(eight_starts_find_space_although_others_take_every_byte),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

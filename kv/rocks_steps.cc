@@ -1,0 +1,294 @@
+/* See rocks_steps.h. The C interface can neither compact chosen tables nor cut them. */
+#include <algorithm>
+#include <cassert>
+#include <cstring>
+#include <map>
+#include <memory>
+#include <rocksdb/c.h>
+#include <rocksdb/db.h>
+#include <rocksdb/sst_partitioner.h>
+#include <string>
+#include <vector>
+extern "C" {
+#include "rocks_steps.h"
+}
+
+/* As RocksDB declares them (db/c.cc). */
+struct rocksdb_t {
+    rocksdb::DB *rep;
+};
+struct rocksdb_options_t {
+    rocksdb::Options rep;
+};
+
+/* Rows that a step may rewrite for each tombstone. A drive that has next to no space left flushes
+ * only a few hundred at a time, and they must still reach the last level. */
+constexpr uint64_t ROWS_PER_TOMBSTONE_MAX = 1024;
+constexpr uint64_t ROWS_PER_TOMBSTONE_FEW = 8;
+
+/* The index and the properties of one more table, and its entry in the manifest. */
+constexpr uint64_t TABLE_OVERHEAD_BYTES = 8 << 10;
+
+/* A table is divided only between blocks, which have 64 KiB during steps. */
+constexpr uint64_t DIVISIBLE_BYTES_MIN = 160 << 10;
+
+struct table {
+    std::string name, first_key, last_key;
+    uint64_t bytes, rows, tombstones;
+};
+using table_list = std::vector<table>;
+using key_list = std::vector<std::string>;
+
+struct step {
+    table_list inputs;
+    size_t output_level;
+    key_list cuts; /* ascending; each begins a new output table */
+    uint64_t table_bytes_max = UINT64_MAX;
+};
+
+/* --- cutting --- */
+
+/* CompactFiles writes its output on the calling thread. Other compactions are not cut. */
+static thread_local const key_list *cuts_of_thread;
+
+struct cutter final : rocksdb::SstPartitioner {
+    explicit cutter(const key_list &at) : cuts(at)
+    {
+    }
+
+    const char *Name() const override
+    {
+        return "steps";
+    }
+
+    rocksdb::PartitionerResult ShouldPartition(const rocksdb::PartitionerRequest &rows) override
+    {
+        auto cut = std::upper_bound(cuts.begin(), cuts.end(), rows.prev_user_key->ToStringView());
+        bool is_between = cut != cuts.end() && rows.current_user_key->compare(*cut) >= 0;
+        return is_between ? rocksdb::kRequired : rocksdb::kNotRequired;
+    }
+
+    bool CanDoTrivialMove(const rocksdb::Slice & /*first*/,
+                          const rocksdb::Slice & /*last*/) override
+    {
+        return false;
+    }
+
+  private:
+    const key_list &cuts;
+};
+
+struct cutter_factory final : rocksdb::SstPartitionerFactory {
+    const char *Name() const override
+    {
+        return "steps";
+    }
+
+    std::unique_ptr<rocksdb::SstPartitioner>
+    CreatePartitioner(const rocksdb::SstPartitioner::Context & /*context*/) const override
+    {
+        return cuts_of_thread != nullptr ? std::make_unique<cutter>(*cuts_of_thread) : nullptr;
+    }
+};
+
+void rocks_steps_attach(rocksdb_options_t *options)
+{
+    options->rep.sst_partitioner_factory = std::make_shared<cutter_factory>();
+    options->rep.allow_fallocate = false; /* it reserves more than a step writes */
+}
+
+/* --- planning --- */
+
+/* Level 0 is ordered from the oldest table, the others by key. The counts come from the tables,
+ * because the store does not load them when it opens. */
+static std::vector<table_list> list_levels(rocksdb::DB &db)
+{
+    rocksdb::ColumnFamilyMetaData store;
+    rocksdb::TablePropertiesCollection properties;
+    db.GetColumnFamilyMetaData(&store);
+    db.GetPropertiesOfAllTables(&properties).PermitUncheckedError(); /* see `is_known` */
+    std::vector<table_list> levels;
+    for (const rocksdb::LevelMetaData &level : store.levels) {
+        levels.emplace_back();
+        for (const rocksdb::SstFileMetaData &file : level.files) {
+            auto found = properties.find(file.db_path + file.name);
+            bool is_known = found != properties.end();
+            levels.back().push_back({file.name, file.smallestkey, file.largestkey, file.size,
+                                     is_known ? found->second->num_entries : file.num_entries,
+                                     is_known ? found->second->num_deletions : file.num_deletions});
+        }
+    }
+    std::reverse(levels[0].begin(), levels[0].end());
+    return levels;
+}
+
+static uint64_t sum(const table_list &tables, uint64_t table::*field)
+{
+    uint64_t total = 0;
+    for (const table &one : tables)
+        total += one.*field;
+    return total;
+}
+
+/* `upper` and the tables of `lower` within its span of keys. */
+static table_list with_overlap(table_list upper, const table_list &lower)
+{
+    std::string first_key = upper[0].first_key;
+    std::string last_key = upper[0].last_key;
+    for (const table &one : upper) {
+        first_key = std::min(first_key, one.first_key);
+        last_key = std::max(last_key, one.last_key);
+    }
+    std::copy_if(lower.begin(), lower.end(), std::back_inserter(upper), [&](const table &one) {
+        return one.last_key >= first_key && one.first_key <= last_key;
+    });
+    return upper;
+}
+
+struct planner {
+    std::vector<table_list> levels;
+    uint64_t spare_bytes;
+    bool has_snapshots;
+    bool is_wanted = false; /* some step is, whether or not it fits */
+    step planned = {};
+
+    bool offer(step candidate)
+    {
+        uint64_t bytes = sum(candidate.inputs, &table::bytes);
+        uint64_t cuts = candidate.cuts.size() + bytes / candidate.table_bytes_max;
+        if (bytes + cuts * TABLE_OVERHEAD_BYTES > spare_bytes)
+            return false;
+        planned = std::move(candidate);
+        return true;
+    }
+
+    /* Each part overlaps one lower table, or several that take half of the space. Every part
+     * overlaps fewer tables than the whole, so cutting ends. */
+    bool cut(size_t level, const table_list &inputs)
+    {
+        key_list cuts;
+        uint64_t bytes = 0;
+        for (size_t i = 1; i < inputs.size(); i++) {
+            bytes += inputs[i].bytes;
+            if (i > 1 && bytes > spare_bytes / 2) {
+                cuts.push_back(inputs[i].first_key);
+                bytes = inputs[i].bytes;
+            }
+        }
+        /* Each part costs space, and a single cut in the middle is progress too. */
+        return !cuts.empty() && (offer({{inputs[0]}, level, cuts}) ||
+                                 offer({{inputs[0]}, level, {cuts[cuts.size() / 2]}}));
+    }
+
+    /* Into parts that fit beside the one lower table. */
+    bool divide(size_t level, const table_list &inputs)
+    {
+        if (inputs.size() != 2 || inputs[0].bytes < DIVISIBLE_BYTES_MIN ||
+            inputs[1].bytes + 4 * TABLE_OVERHEAD_BYTES > spare_bytes)
+            return false;
+        return offer({{inputs[0]}, level, {}, (spare_bytes - inputs[1].bytes) / 2});
+    }
+
+    bool move_down(size_t level, const table &one)
+    {
+        table_list inputs = with_overlap({one}, levels[level + 1]);
+        return offer({inputs, level + 1, {}}) || cut(level, inputs) || divide(level, inputs);
+    }
+
+    /* Its tables overlap each other, so the oldest go first. If even one does not fit, level 1
+     * makes way for it. */
+    bool drain_level_0()
+    {
+        const table_list &tables = levels[0];
+        if (tables.empty() || tables[0].bytes > spare_bytes)
+            return false;
+        for (auto end = tables.end(); end != tables.begin(); --end) {
+            if (offer({with_overlap({tables.begin(), end}, levels[1]), 1, {}}))
+                return true;
+        }
+        table_list inputs = with_overlap({tables[0]}, levels[1]);
+        return std::any_of(inputs.begin() + 1, inputs.end(),
+                           [&](const table &one) { return move_down(1, one); });
+    }
+
+    /* Plan a step for a table of this level that rewrites at most so many rows per tombstone. */
+    bool move_tombstones(size_t level, uint64_t rows_max)
+    {
+        bool is_last = std::all_of(levels.begin() + static_cast<ptrdiff_t>(level) + 1, levels.end(),
+                                   [](const table_list &tables) { return tables.empty(); });
+        /* In the last level, a rewrite drops the tombstones unless a snapshot needs them. */
+        if (is_last && has_snapshots)
+            return false;
+        for (const table &one : levels[level]) {
+            if (one.tombstones == 0)
+                continue;
+            table_list inputs = is_last ? table_list{one} : with_overlap({one}, levels[level + 1]);
+            if (one.tombstones * rows_max < sum(inputs, &table::rows))
+                continue;
+            is_wanted = true;
+            if (is_last ? offer({inputs, level, {}}) : move_down(level, one))
+                return true;
+        }
+        return false;
+    }
+
+    /* Space returns at the bottom, so many tombstones go there first. Few are collected from the
+     * top, so that each lower table is rewritten once for all of them. */
+    bool choose()
+    {
+        for (size_t level = levels.size() - 1; level > 0; level--) {
+            if (move_tombstones(level, ROWS_PER_TOMBSTONE_FEW))
+                return true;
+        }
+        is_wanted |= !levels[0].empty();
+        if (drain_level_0())
+            return true;
+        for (size_t level = 1; level < levels.size(); level++) {
+            if (move_tombstones(level, ROWS_PER_TOMBSTONE_MAX))
+                return true;
+        }
+        return false;
+    }
+};
+
+rocks_step rocks_steps_take(rocksdb_t *db, rocks_files *files, uint64_t spare_bytes,
+                            char **out_message)
+{
+    /* Recording the step may begin a new manifest, before the inputs are deleted. */
+    key_list files_in_use;
+    uint64_t manifest_bytes = 0;
+    db->rep->GetLiveFiles(files_in_use, &manifest_bytes, false).PermitUncheckedError();
+    spare_bytes -= std::min(spare_bytes, manifest_bytes);
+    uint64_t snapshots = 0;
+    (void)db->rep->GetIntProperty("rocksdb.num-snapshots", &snapshots); /* always known */
+    planner plan{list_levels(*db->rep), spare_bytes, snapshots > 0};
+    rocks_step result = plan.choose()    ? ROCKS_STEP_TAKEN
+                        : plan.is_wanted ? ROCKS_STEP_TOO_LARGE
+                                         : ROCKS_STEP_NONE;
+    if (result != ROCKS_STEP_TAKEN)
+        return result;
+    const step &planned = plan.planned;
+    assert(sum(planned.inputs, &table::bytes) <= spare_bytes);
+    key_list names;
+    for (const table &one : planned.inputs)
+        names.push_back(one.name);
+    rocksdb::CompactionOptions options;
+    options.compression = rocksdb::kDisableCompressionOption; /* that of the store */
+    options.output_file_size_limit =
+        std::min(planned.table_bytes_max, db->rep->GetOptions().target_file_size_base);
+    cuts_of_thread = &planned.cuts;
+    rocks_files_begin_step(files);
+    rocksdb::Status status =
+        db->rep->CompactFiles(options, names, static_cast<int>(planned.output_level));
+    cuts_of_thread = nullptr;
+    *out_message = status.ok() ? nullptr : strdup(status.ToString().c_str());
+    return result;
+}
+
+bool rocks_steps_has_tombstones(rocksdb_t *db)
+{
+    std::vector<table_list> levels = list_levels(*db->rep);
+    return std::any_of(levels.begin(), levels.end(), [](const table_list &tables) {
+        return sum(tables, &table::tombstones) > 0;
+    });
+}

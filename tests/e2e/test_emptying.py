@@ -1,0 +1,204 @@
+"""A drive that is full of small objects can always be emptied again: docs/internals/drive-space.md."""
+
+import base64
+import concurrent.futures
+import hashlib
+import itertools
+import os
+import random
+import shutil
+
+import pytest
+from server import ROOT, NotStarted, run
+from test_site import admin
+from wire import Connection, eventually, request
+
+pytestmark = pytest.mark.full
+
+MIB = 1 << 20
+VERSIONING = "<VersioningConfiguration><Status>{}</Status></VersioningConfiguration>"
+
+
+def free_bytes(server):
+    return shutil.disk_usage(server.directories[0]).free
+
+
+def in_parallel(count, work):
+    with concurrent.futures.ThreadPoolExecutor(count) as pool:
+        return [item for items in pool.map(work, range(count)) for item in items]
+
+
+def set_versioning(server, status):
+    body = VERSIONING.format(status).encode()
+    assert request(server, "PUT", "bucket", query=[("versioning", "")], body=body).status == 200
+
+
+def prepare(server, versioning=None, left_mib=30):
+    """Large objects in another bucket take most of the drive, which saves time."""
+    for bucket in ("bucket", "other"):
+        assert request(server, "PUT", bucket).status == 200
+    if versioning:
+        set_versioning(server, versioning)
+    for number in itertools.count():
+        assert request(server, "PUT", "other", str(number), body=os.urandom(MIB)).status == 200
+        if free_bytes(server) < left_mib * MIB:
+            return
+
+
+def fill(server, key_bytes=1024, body=b"small"):
+    """Returns the keys, which are in no order and have no common prefixes."""
+
+    def write(_):
+        with Connection(server, timeout=120) as connection:
+            while True:
+                key = random.randbytes(key_bytes // 2).hex()
+                if (status := connection.request("PUT", f"/bucket/{key}", body=body).status) != 200:
+                    assert status == 507
+                    return
+                yield key
+
+    return in_parallel(8, lambda number: list(write(number)))
+
+
+def delete(server, objects, clients=4):
+    """Deletes (key, version ID or None) as fast as it can. Returns the code and message of each refusal."""
+    bodies = []
+    for at in range(0, len(objects), 1000):
+        items = "".join(
+            f"<Object><Key>{key}</Key>{f'<VersionId>{version}</VersionId>' if version else ''}</Object>"
+            for key, version in objects[at : at + 1000]
+        )
+        bodies.append(f"<Delete><Quiet>true</Quiet>{items}</Delete>".encode())
+
+    def send(client):
+        with Connection(server, timeout=120) as connection:
+            for body in bodies[client::clients]:
+                digest = base64.b64encode(hashlib.md5(body).digest()).decode()
+                answer = connection.request("POST", "/bucket", [("delete", "")], {"content-md5": digest}, body)
+                assert answer.status == 200, answer
+                yield from zip(answer.all("Error/Code"), answer.all("Error/Message"), strict=True)
+
+    return in_parallel(clients, lambda client: list(send(client)))
+
+
+def versions(server):
+    pages = server.client().get_paginator("list_object_versions").paginate(Bucket="bucket")
+    listed = [entry for page in pages for entry in page.get("Versions", []) + page.get("DeleteMarkers", [])]
+    return [(entry["Key"], entry["VersionId"]) for entry in listed]
+
+
+def assert_is_emptied(server):
+    """No deletion is refused, and the space returns."""
+    listed = versions(server)
+    random.shuffle(listed)
+    assert delete(server, listed) == []
+    assert versions(server) == []
+    assert eventually(lambda: request(server, "PUT", "bucket", "again", body=bytes(4 * MIB)).status == 200, 60, 1)
+    server.restart()
+    assert request(server, "GET", "bucket", "again").body == bytes(4 * MIB)
+    assert len(request(server, "GET", "other", "1").body) == MIB
+    server.stop()
+
+
+@pytest.mark.parametrize("size_mib", [64, 128])
+def test_small_objects_with_long_keys_are_deleted_in_any_order(loop_disk, new_server, size_mib):
+    server = new_server(loop_disk(size_mib).mount_point).start()
+    prepare(server, left_mib=size_mib // 8 + 22)
+    keys = fill(server)
+    assert delete(server, [(key, None) for key in keys[::2]]) == []
+    server.kill9()
+    assert_is_emptied(server.start())
+    assert "replica stopped" not in server.log()
+
+
+def add_markers_until_refused(server):
+    """Of keys that do not exist, which S3 allows, so that there is no end to them."""
+    for _ in range(20):
+        if refusals := delete(server, [(random.randbytes(512).hex(), None) for _ in range(2000)]):
+            return refusals
+    pytest.fail("markers were accepted without end")
+
+
+@pytest.mark.parametrize("versioning", ["Enabled", "Suspended"])
+def test_markers_leave_the_space_that_deletions_and_revocations_need(loop_disk, new_server, versioning):
+    server = new_server(loop_disk(64).mount_point).start()
+    prepare(server, versioning, left_mib=16)
+    policy = (
+        b'{"Statement":[{"Effect":"Allow","Principal":"*","Action":"s3:GetObject","Resource":"arn:aws:s3:::other/*"}]}'
+    )
+    assert request(server, "PUT", "other", query=[("policy", "")], body=policy).status in (200, 204)
+    fill(server)
+    for _ in range(3):  # a restart allows no more than there is
+        for code, message in set(add_markers_until_refused(server)):
+            assert code == "InsufficientStorage"
+            assert "delete versions by their ID" in message
+        server.restart()
+    assert request(server, "DELETE", "other", query=[("policy", "")]).status == 204
+    assert request(server, "DELETE", "other", "0").status == 204
+    assert_is_emptied(server)
+
+
+def test_a_snapshot_that_preserves_deleted_objects_leaves_that_space_too(loop_disk, new_server):
+    server = new_server(loop_disk(64).mount_point).start()
+    prepare(server)
+    keys = fill(server, body=b"")
+    admin(server, "snapshot", "create", "bucket", "full")
+    assert {code for code, _ in delete(server, [(key, None) for key in keys])} == {"InsufficientStorage"}
+    assert request(server, "DELETE", "other", "0").status == 204
+    admin(server, "snapshot", "delete", "bucket", "full")
+    assert_is_emptied(server)
+
+
+def test_lifecycle_rules_empty_a_bucket_whose_markers_do_not_all_fit(loop_disk, new_server):
+    server = new_server(loop_disk(64).mount_point, ["--lifecycle-day", "2"]).start()
+    prepare(server, "Enabled", left_mib=16)
+    keys = sorted(fill(server))
+    assert delete(server, [(key, None) for key in keys[-200:]]) == []
+    add_markers_until_refused(server)
+    rules = [
+        {"Expiration": {"Days": 1}, "NoncurrentVersionExpiration": {"NoncurrentDays": 1}},
+        {"Expiration": {"ExpiredObjectDeleteMarker": True}},
+    ]
+    rules = [rule | {"ID": str(i), "Status": "Enabled", "Filter": {"Prefix": ""}} for i, rule in enumerate(rules)]
+    client = server.client()
+    client.put_bucket_lifecycle_configuration(Bucket="bucket", LifecycleConfiguration={"Rules": rules})
+
+    def is_empty():
+        return not {"Versions", "DeleteMarkers"} & set(client.list_object_versions(Bucket="bucket", MaxKeys=1))
+
+    assert eventually(is_empty, 180, 1)
+    assert_is_emptied(server)
+
+
+def is_wedged(server):
+    """It no longer starts; it is left stopped in that case."""
+    server.kill9()
+    try:
+        server.start()
+    except NotStarted:
+        return True
+    return False
+
+
+@pytest.mark.parametrize("size_mib", [64, 128])
+@pytest.mark.parametrize("versioning", [None, "Enabled"], ids=["log", "markers"])
+def test_a_store_that_release_0_13_has_wedged_comes_back(loop_disk, new_server, size_mib, versioning):
+    server = new_server(loop_disk(size_mib).mount_point)
+    binary = run(ROOT / "tests/tools/build_revision.sh", "ba57838").strip()
+    server.wrapper = ["sh", "-c", 'shift; exec "$0" "$@"', binary]
+    prepare(server.start(), versioning, left_mib=size_mib // 8 + 32)
+    keys = []
+    for _ in range(8):  # its log has to outrun its flushes
+        keys += fill(server)
+        refused = delete(server, [(key, None) for key in keys])
+        if refused and is_wedged(server):
+            break
+        keys = []
+        delete(server, versions(server), clients=1)
+        eventually(lambda: free_bytes(server) > (size_mib // 8 + 24) * MIB, 30)
+    else:
+        pytest.fail("the release did not wedge the store")
+    for _ in range(12):  # as systemd would; each attempt takes some of the log
+        assert is_wedged(server)
+    server.wrapper = []
+    assert_is_emptied(server.start())

@@ -930,6 +930,8 @@ static void run_seed(const struct arguments *given, uint64_t seed, struct world 
                             .races = given->renames,
                             .is_timed = given->scenarios != 0 || given->growth,
                             .verbose = given->verbose};
+    if (!world->is_timed && seed % 8 == 5) /* such hosts have one drive */
+        world->disk_bytes = (seed % 16 == 5 ? UINT64_C(64) : 128) << 20;
     make_world(world);
     if (given->is_slow)
         sim_draw_slow_hardware(world->sim);

@@ -891,6 +891,8 @@ static void finish(struct host *host, uint64_t seed)
     sim_power_on(host->machine);
     drives_put_back(host);
     start_for_ending(host);
+    if (world->disk_bytes != 0)
+        filling_run(&ending);
     ending_run(&ending);
     stop_for_ending(host, true);
 }
@@ -947,6 +949,8 @@ static void make_world(struct world *world, uint64_t seed, const struct run *run
     if (run->mutant != NULL)
         sim_set_fault(world->host.machine, &run->mutant->fault);
     world->host.stores = kv_memory_world_new();
+    if (world->disk_bytes != 0)
+        filling_charge_stores(world->host.stores, world->host.machine);
     world->host.metrics = metrics_new();
     for (unsigned i = 0; i < KEYS; i++) {
         snprintf(world->keys[i].name, sizeof world->keys[i].name, "client%u/key%%20%u",

@@ -507,6 +507,20 @@ enum err meta_ranges_check_recovery(struct io *io, struct meta_client *client,
     return run_batch(io, batch, check);
 }
 
+enum err meta_ranges_check_room(struct io *io, struct meta_group *root, uint64_t reserve_bytes)
+{
+    AUTO_VALUE(batch) batch = {.planned_bytes = reserve_bytes};
+    uint64_t last_group = META_ROOT_GROUP; /* the replicas of a group are listed together */
+    TRY(group_list_sources(io, root, &batch.replicas, &batch.replica_count));
+    for (uint32_t i = 0; i < batch.replica_count; i++) {
+        struct successor_plan plan = {.kind = RANGE_FROM_REPLICA, .source = batch.replicas[i]};
+        if (plan.source.range.group != last_group)
+            TRY(group_plan_room_for_successor(io, root, &plan, &batch.planned_bytes));
+        last_group = plan.source.range.group;
+    }
+    return OK;
+}
+
 enum err meta_ranges_recover(struct io *io, struct meta_client *client, struct meta_group *root,
                              struct range_order *orders, uint32_t count,
                              const struct range_backup *backup)

@@ -234,17 +234,39 @@ struct admin_result admin_accept_recovery(struct io *io, const struct admin_call
     return refuse_unavailable(io, call->node, "accept", err);
 }
 
+static uint64_t sum_reserves(struct io *io, struct node *node)
+{
+    struct drive_status drives[STORAGE_DRIVES_MAX];
+    uint64_t bytes = 0;
+    for (uint32_t i = storage_drives(io, node_storage(node), drives, STORAGE_DRIVES_MAX); i-- > 0;)
+        bytes += drives[i].fenced ? 0 : drives[i].reserve_bytes;
+    return bytes;
+}
+
+/* A recovery that fails would end the reads too. */
+static struct admin_result resume_if_feasible(struct io *io, struct node *node)
+{
+    enum err err = meta_ranges_check_room(io, node_meta(node), sum_reserves(io, node));
+    if (err == ERR_NO_SPACE)
+        return admin_failure(409, "resume writes",
+                             "the drives lack space for a copy of the key ranges; mount a new "
+                             "drive at the path of a failed one, and repeat the command");
+    if (err != OK)
+        return admin_failure_of("resume writes", err);
+    if (!storage_can_restart(node_storage(node)))
+        return admin_failure(409, "resume writes",
+                             "the server could not start again with these drives; see `shale admin "
+                             "status`");
+    node_resume_writes(node);
+    return admin_ok(json_pack("{s:b}", "restarting", true));
+}
+
 struct admin_result admin_resume_writes(struct io *io, const struct admin_call *call)
 {
     const char *cause = NULL;
-    (void)io; /* the node restarts after the response */
     switch (meta_group_outage(node_meta(call->node))) {
     case META_OUTAGE_CURRENT:
-        cause = "the server could not start again with these drives; see `shale admin status`";
-        if (!storage_can_restart(node_storage(call->node)))
-            break;
-        node_resume_writes(call->node);
-        return admin_ok(json_pack("{s:b}", "restarting", true));
+        return resume_if_feasible(io, call->node);
     case META_OUTAGE_NONE:
         cause = "the metadata has its quorum, and needs no recovery";
         break;

@@ -1,6 +1,7 @@
 """A running server loses the drives of its metadata quorum: it keeps reading, and one command resumes writes."""
 
 import json
+import os
 import re
 import shlex
 
@@ -30,9 +31,9 @@ def fill(server, is_split):
     return server
 
 
-def accepts_writes(server):
+def succeeds(server, *arguments, **options):
     try:
-        return request(server, "PUT", "data", "a/100", body=content(ord("a"), 100)).status == 200
+        return request(server, *arguments, **options).status < 300
     except OSError:  # it is restarting
         return False
 
@@ -72,7 +73,7 @@ def test_reads_continue_and_one_command_resumes_writes(new_server, tmp_path, cou
 
     replace(server, lost)
     admin(server, "recovery", "resume")
-    assert eventually(lambda: accepts_writes(server), SECONDS)
+    assert eventually(lambda: succeeds(server, "PUT", "data", "c/100", body=rewritten), SECONDS)
     assert not json.loads(server.admin("/recovery")[1])["hold"]
     check(server)
     wait_until_whole(server)
@@ -113,3 +114,22 @@ def test_a_store_that_0_13_left_without_a_quorum_accepts_writes(new_server, tmp_
         await_ranges(server)
     check(server)
     write(server)
+
+
+@pytest.mark.full
+def test_key_ranges_on_a_full_survivor_wait_for_a_new_drive(new_server, loop_disk, tmp_path):
+    drives = [*directories_of(tmp_path, 1), loop_disk(128).mount_point]
+    server = start_split(new_server(drives, LARGE))
+    server.client().create_bucket(Bucket="filler")
+    body = os.urandom(1 << 20)
+    assert any(request(server, "PUT", "filler", str(i), body=body).status == 507 for i in range(128))
+    assert eventually(lambda: '"full"' in server.admin("/drives")[1])
+    pull(server, (0,))
+    assert eventually(lambda: RESUME in remedy(server), SECONDS), remedy(server)
+    assert "mount a new drive" in admin(server, "recovery", "resume", status=1)
+    check(server)
+    replace(server, (0,))
+    assert eventually(lambda: server.admin("/recovery/resume", "POST")[0] == 200, SECONDS)
+    assert eventually(lambda: succeeds(server, "DELETE", "filler", "0"), SECONDS)
+    check(server)
+    server.stop()

@@ -428,6 +428,7 @@ static void a_returning_voter_needs_no_command(struct world *world)
     stop_clients(&run);
     check_writes(&run);
     CHECK(world, run.host->restarts == 0);
+    pass_time(world, HANG_S * SECOND_NS); /* an operation that still hangs keeps its drive locked */
     world_end(world, verify, &run);
 }
 

@@ -110,6 +110,9 @@ enum err meta_ranges_recover(struct io *io, struct meta_client *client, struct m
 enum err meta_ranges_check_recovery(struct io *io, struct meta_client *client,
                                     struct meta_group *root, struct range_order *orders,
                                     uint32_t count);
+/* Whether the drives have room to recover every key range but the root from a replica on this host,
+ * and to keep `reserve_bytes` free. Needs no leader. ERR_NO_SPACE. */
+enum err meta_ranges_check_room(struct io *io, struct meta_group *root, uint64_t reserve_bytes);
 /* meta_ranges_recover without a backup, which also appends and carries out orders for those
  * remaining keys. An error of an order is not returned. */
 enum err meta_ranges_recover_with_parts(struct io *io, struct meta_client *client,

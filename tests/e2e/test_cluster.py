@@ -24,11 +24,13 @@ from cluster import write_and_read_everywhere
 def test_hosts_started_in_any_order_are_one_cluster(new_cluster, noise, order, pause):
     cluster = new_cluster(3).start(order, pause)
     write_and_read_everywhere(cluster, "any-order", noise)
+    assert not any("Z error " in host.log() for host in cluster.hosts)
     for host in cluster.hosts:
         host.stop()
+    earlier = {host: len(host.log()) for host in cluster.hosts}  # the last one may have missed the others
     cluster.start(order[::-1])
     assert [len(host.client().list_buckets()["Buckets"]) for host in cluster.hosts] == [1, 1, 1]
-    assert [line for host in cluster.hosts for line in host.log().splitlines() if "Z error " in line] == []
+    assert not any("Z error " in host.log()[earlier[host] :] for host in cluster.hosts)
 
 
 @pytest.mark.parametrize("roles", [["server"], ["server", "meta", "meta"]], ids="-".join)

@@ -7,6 +7,7 @@
 #include "base/text.h"
 #include "base/text_list.h"
 #include "sim_client.h"
+#include "sim_machine.h"
 #include "sim_segment.h"
 
 #include <inttypes.h>
@@ -330,8 +331,23 @@ static struct remainder delete_everything(const struct ending *ending)
 
 enum {
     AHEAD_SHARE = 20, /* of a disk, that open segments may allocate ahead of their records */
+    LOG_SHARE = 10,   /* of a disk, that the three segments of an idle log may take */
     LOCKED_OVERHEAD_BYTES = 32 << 10, /* of a version: its headers, and a segment's trailer */
 };
+
+/* At most: the root and its key ranges on each drive. */
+static uint64_t count_replicas(const struct ending_host *host)
+{
+    uint64_t count = host->directory_count;
+    for (uint32_t i = 0; i < host->directory_count; i++) {
+        AUTO_STRING path = mem_format("%s/ranges", host->directories[i]);
+        AUTO_VALUE(bytes) names = {.max = NAMES_BYTES_MAX};
+        (void)sim_disk_list(host->machine->disk, path, &names); /* no directory, no ranges */
+        TEXT_LIST_EACH (name, &names)
+            count++;
+    }
+    return count;
+}
 
 static char *describe_disk(const struct ending_host *host, uint32_t number)
 {
@@ -349,8 +365,9 @@ static char *find_kept_space(const struct ending *ending, struct remainder remai
     for (uint32_t i = 0; i < ending->host_count; i++) {
         const struct ending_host *host = &ending->hosts[i];
         struct space_info disk = sim_space_of(host->machine);
-        /* On a small disk this also covers the metadata, its log and the reserve files. */
-        if (remainder.bytes < disk.total_bytes && disk.free_bytes + allowed < disk.total_bytes / 2)
+        /* On a small disk this also covers the metadata, its logs and the reserve files. */
+        uint64_t logs_bytes = count_replicas(host) * (disk.total_bytes / LOG_SHARE);
+        if (disk.total_bytes - disk.free_bytes > allowed + logs_bytes + disk.total_bytes / 4)
             return describe_disk(host, i + 1);
         for (uint32_t j = 0; j < host->directory_count; j++) {
             struct segment_space space = segment_space_of(host->machine, host->directories[j]);

@@ -930,7 +930,9 @@ static void run_seed(const struct arguments *given, uint64_t seed, struct world 
                             .races = given->renames,
                             .is_timed = given->scenarios != 0 || given->growth,
                             .verbose = given->verbose};
-    if (!world->is_timed && seed % 8 == 5) /* such hosts have one drive */
+    /* The random faults wait for a cluster that accepts writes, so they must not fill it. */
+    bool needs_space = world->is_timed || given->splits || given->versions || given->snapshots;
+    if (!needs_space && seed % 8 == 5) /* such hosts have one drive */
         world->disk_bytes = (seed % 16 == 5 ? UINT64_C(64) : 128) << 20;
     make_world(world);
     if (given->is_slow)

@@ -60,7 +60,7 @@ def fill(server, key_bytes=1024, body=b"small"):
     return in_parallel(8, lambda number: list(write(number)))
 
 
-def delete(server, objects, clients=4):
+def delete(server, objects, clients=4, timeout=120):
     """Deletes (key, version ID or None) as fast as it can. Returns the code and message of each refusal."""
     bodies = []
     for at in range(0, len(objects), 1000):
@@ -71,7 +71,7 @@ def delete(server, objects, clients=4):
         bodies.append(f"<Delete><Quiet>true</Quiet>{items}</Delete>".encode())
 
     def send(client):
-        with Connection(server, timeout=120) as connection:
+        with Connection(server, timeout=timeout) as connection:
             for body in bodies[client::clients]:
                 digest = base64.b64encode(hashlib.md5(body).digest()).decode()
                 answer = connection.request("POST", "/bucket", [("delete", "")], {"content-md5": digest}, body)
@@ -170,6 +170,14 @@ def test_lifecycle_rules_empty_a_bucket_whose_markers_do_not_all_fit(loop_disk, 
     assert_is_emptied(server)
 
 
+def delete_until_refused(server, keys):
+    """Returns whether deletions were refused, or got no answer because the log had no room for them."""
+    try:
+        return bool(delete(server, [(key, None) for key in keys], timeout=20))
+    except TimeoutError:
+        return True
+
+
 def is_wedged(server):
     """It no longer starts; it is left stopped in that case."""
     server.kill9()
@@ -187,13 +195,9 @@ def test_a_store_that_release_0_13_has_wedged_comes_back(loop_disk, new_server, 
     binary = run(ROOT / "tests/tools/build_revision.sh", "ba57838").strip()
     server.wrapper = ["sh", "-c", 'shift; exec "$0" "$@"', binary]
     prepare(server.start(), versioning, left_mib=size_mib // 8 + 32)
-    keys = []
     for _ in range(8):  # its log has to outrun its flushes
-        keys += fill(server)
-        refused = delete(server, [(key, None) for key in keys])
-        if refused and is_wedged(server):
+        if delete_until_refused(server, fill(server)) and is_wedged(server):
             break
-        keys = []
         delete(server, versions(server), clients=1)
         eventually(lambda: free_bytes(server) > (size_mib // 8 + 24) * MIB, 30)
     else:

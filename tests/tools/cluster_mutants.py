@@ -54,6 +54,8 @@ def promise(scenarios: str, *more: str) -> tuple[str, ...]:
 
 
 MUTANTS = (
+    Mutant("markers-use-the-cycle", "meta/state/state_read.c", "return RESIDUE_MARKER;", "return RESIDUE_NONE;",
+           ("sim_node", "--drives", "1", "--lives", "0", "--seeds", "1", "--base", "14")),
     Mutant("can-stop-ignores-links", "node/stop_check.c", "if (worst == NULL)", "if (true)", DIAGNOSIS),
     Mutant("link-test-is-small", "rpc/link_quality.c", "channel, RPC_LINK_TEST_BYTES,", "channel, 100,", DIAGNOSIS),
     Mutant("unreachable-drive-is-missing", "storaged/repair/locate.c", ".is_unreachable = !target_is_ok(target)",

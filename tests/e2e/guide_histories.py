@@ -49,6 +49,9 @@ def run(layout: str, seed: int, script: list[str]) -> tuple[bool, list[str]]:
         with history.site:
             try:
                 history.run()
+            except SystemExit:
+                print(*history.site.journal, f"interrupted {layout}-{seed}", sep="\n", flush=True)
+                raise
             except Exception as error:
                 words = [f"SHALE_BINARY={os.environ['SHALE_BINARY']}"] if "SHALE_BINARY" in os.environ else []
                 words += [f"SHALE_SEED_BASE={seed} build/venv/bin/python tests/e2e/guide_histories.py"]

@@ -18,6 +18,7 @@ from operators.deployment import WAIT_SECONDS_MAX, Deployment, Fault
 
 MIB = 1 << 20
 THREADS = 8
+AVOID_SECONDS = 3
 PART_BYTES = 5 * MIB
 ROOM_BYTES = 16 * MIB  # what every layout must accept: half of what the manual promises for one drive of 64 MiB
 LOCK = {"x-amz-object-lock-mode": "COMPLIANCE", "x-amz-object-lock-retain-until-date": "2100-01-01T00:00:00Z"}
@@ -79,6 +80,7 @@ class Client:
         self.sent_bytes = 0  # an upper bound of what is stored, or deleted but not yet freed
         self.numbers = itertools.count(1)
         self.local = threading.local()
+        self.avoided_until: dict[int, float] = {}  # by process id
 
     def may_be_full(self) -> bool:
         return self.sent_bytes > ROOM_BYTES
@@ -94,7 +96,7 @@ class Client:
         allowed: Iterable[int] = (),
         changes: Iterable[str] = (),
     ) -> Answer:
-        """Send a request to the running hosts in turn, and retry as an SDK does.
+        """Send a request to the running hosts in turn, and retry. As a load balancer does, avoid one that failed.
 
         allowed  the statuses that are no fault, besides success
         changes  the keys that are in doubt if an attempt has no definite outcome
@@ -106,6 +108,7 @@ class Client:
         while True:
             self.deployment.check_processes()
             hosts = self.deployment.running()
+            hosts = [host for host in hosts if self.avoided_until.get(host.pid, 0) < time.monotonic()] or hosts
             host = hosts[next(self.numbers) % len(hosts)]
             try:
                 connection = connections.pop(host.pid, None) or Connection(host, address=host.address)
@@ -122,7 +125,8 @@ class Client:
             if not may_retry or time.monotonic() > until:
                 raise Fault(f"{method} {bucket.name}/{key or '':.40} {query or ''} through {host.name}: {outcome}")
             bucket.in_doubt.update(changes)
-            time.sleep(0.5)
+            self.avoided_until[host.pid] = time.monotonic() + AVOID_SECONDS
+            time.sleep(0.2)
 
     def refusals(self) -> tuple[int, ...]:
         return (507,) if self.may_be_full() else ()

@@ -69,10 +69,13 @@ static enum err read_claim(const struct cluster *cluster, struct slice request, 
     return is_ours ? OK : ERR_MISMATCH;
 }
 
+/* Of a member, or of the claimant's replacement that has since been removed. */
 static bool wants_place_of_another(struct cluster *cluster, const struct claim *claim)
 {
+    bool is_vacated = members_find(&cluster->replaced, claim->node_id) != NULL &&
+                      tombstones_have_address(&cluster->tombstones, claim->address);
     return members_find(&cluster->members, claim->node_id) == NULL &&
-           members_find_address(&cluster->members, claim->address) != NULL;
+           (members_find_address(&cluster->members, claim->address) != NULL || is_vacated);
 }
 
 enum err cluster_judge_return(struct io *io, struct cluster *cluster,
@@ -366,6 +369,18 @@ static void give_up_seat(struct cluster *cluster)
                   "machine off. To undo that, stop the replacement and restart this server");
     else
         cluster->is_displaced = true;
+}
+
+bool cluster_may_rejoin(struct io *io, struct cluster *cluster)
+{
+    if (cluster->has_lost_seat)
+        return false;
+    struct poll *poll = poll_new(cluster, cluster->hello.node_id);
+    enum err err = ask_until_admitted(io, poll);
+    if (err == OK && poll->denier != NULL)
+        give_up_seat(cluster);
+    mem_free(poll);
+    return err == OK && !cluster->has_lost_seat;
 }
 
 void cluster_contest_seat(struct io *io, struct cluster *cluster)

@@ -424,7 +424,8 @@ static enum err exchange_with(struct io *io, struct cluster *cluster, struct rpc
         return OK;
     /* A tombstone covers the seat: that of this host, or of its replacement. */
     cluster_ask_if_removed(io, cluster, peer);
-    if (!cluster->was_removed && !cluster->has_left_seat)
+    if (!cluster->was_removed && !cluster->has_left_seat && cluster_may_rejoin(io, cluster) &&
+        !cluster->has_left_seat)
         cluster_leave_seat(cluster, members_find(&cluster->members, cluster->hello.node_id));
     return OK;
 }

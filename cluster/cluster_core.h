@@ -144,6 +144,9 @@ void start_count_finish(struct io *io, struct cluster *cluster);
 typedef enum err cluster_respond_fn(struct io *io, struct cluster *cluster,
                                     const struct rpc_arrival *arrival, struct bytes *out_response);
 cluster_respond_fn cluster_judge_claim, cluster_judge_return;
+/* Its replacement was removed: ask the members whether this host may be an additional one, or else
+ * give way. Takes seconds. */
+bool cluster_may_rejoin(struct io *io, struct cluster *cluster);
 /* If the seat is contested, ask the members, and then take it back or give way. Takes seconds. */
 void cluster_contest_seat(struct io *io, struct cluster *cluster);
 

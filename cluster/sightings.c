@@ -59,7 +59,7 @@ static bool is_current(struct io *io, const struct cluster *cluster,
     case SIGHTING_OUTSIDER:
         return is_recent && (member != NULL ? member->life : 0) == sighting->member_life;
     case SIGHTING_REPLACED:
-        return is_recent && member != NULL && member->node_id != sighting->node_id;
+        return is_recent && (member == NULL || member->node_id != sighting->node_id);
     }
     return false;
 }

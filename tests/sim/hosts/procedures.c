@@ -395,12 +395,10 @@ static void add_host(struct walk *walk)
 }
 
 /* Online or offline. */
-static void remove_host(struct walk *walk)
+static void remove_member(struct walk *walk)
 {
     struct run *run = walk->run;
-    if (run->member_count == 3)
-        add_host(walk);
-    struct machine *removed = draw_member(walk);
+    struct machine *removed = run->members[walk->focus];
     await_health(walk);
     memmove(run->members + walk->focus, run->members + walk->focus + 1,
             (--run->member_count - walk->focus) * sizeof run->members[0]);
@@ -496,6 +494,22 @@ static void resume_hung_host(struct walk *walk)
         machine_start(replacement);
     if (chance(walk, 2))
         restart_host(walk);
+}
+
+/* Some hosts have replaced a machine that resumes only afterwards. */
+static void remove_host(struct walk *walk)
+{
+    if (walk->run->member_count == 3)
+        add_host(walk);
+    if (chance(walk, 2))
+        replace_hung_host(walk);
+    else
+        (void)draw_member(walk); /* moves the focus */
+    remove_member(walk);
+    if (walk->hung != NULL && chance(walk, 2)) {
+        resume_old_machine(walk);
+        oracle_expect_report(walk->run, walk->resumed);
+    }
 }
 
 /* --- the walk --- */

@@ -60,7 +60,7 @@ def fill(server, key_bytes=1024, body=b"small"):
     return in_parallel(8, lambda number: list(write(number)))
 
 
-def delete(server, objects, clients=4, timeout=120):
+def delete(server, objects, clients=4):
     """Deletes (key, version ID or None) as fast as it can. Returns the code and message of each refusal."""
     bodies = []
     for at in range(0, len(objects), 1000):
@@ -71,7 +71,7 @@ def delete(server, objects, clients=4, timeout=120):
         bodies.append(f"<Delete><Quiet>true</Quiet>{items}</Delete>".encode())
 
     def send(client):
-        with Connection(server, timeout=timeout) as connection:
+        with Connection(server, timeout=120) as connection:
             for body in bodies[client::clients]:
                 digest = base64.b64encode(hashlib.md5(body).digest()).decode()
                 answer = connection.request("POST", "/bucket", [("delete", "")], {"content-md5": digest}, body)
@@ -170,22 +170,36 @@ def test_lifecycle_rules_empty_a_bucket_whose_markers_do_not_all_fit(loop_disk, 
     assert_is_emptied(server)
 
 
-def delete_until_refused(server, keys):
-    """Returns whether deletions were refused, or got no answer because the log had no room for them."""
-    try:
-        return bool(delete(server, [(key, None) for key in keys], timeout=20))
-    except TimeoutError:
-        return True
+def let_the_log_outrun_the_flushes(server, keys):
+    """On a fast machine it does so by itself. Here a file keeps the reserve from the flushes, and hands it to the
+    log a segment at a time. The file is gone in the end."""
+    path = server.directories[0] / "lent"
+    with open(path, "wb") as file:
+
+        def borrow():
+            os.posix_fallocate(file.fileno(), 0, path.stat().st_size + max(free_bytes(server) - MIB // 4, 1))
+            return (server.directories[0] / "reserve").stat().st_size == 0 and free_bytes(server) < MIB // 2
+
+        assert eventually(borrow, 30, 1)
+        borrow()
+        while True:
+            while not delete(server, [(keys.pop(), None) for _ in range(200)]):
+                pass
+            if (lent_bytes := path.stat().st_size) == 0:
+                break
+            file.truncate(max(lent_bytes - 2 * MIB, 0))
+            os.fsync(file.fileno())
+            eventually(lambda: free_bytes(server) < 2 * MIB, 3)
+    path.unlink()
 
 
-def is_wedged(server):
-    """It no longer starts; it is left stopped in that case."""
+def starts(server):
     server.kill9()
     try:
         server.start()
     except NotStarted:
-        return True
-    return False
+        return False
+    return True
 
 
 @pytest.mark.parametrize("size_mib", [64, 128])
@@ -195,14 +209,8 @@ def test_a_store_that_release_0_13_has_wedged_comes_back(loop_disk, new_server, 
     binary = run(ROOT / "tests/tools/build_revision.sh", "ba57838").strip()
     server.wrapper = ["sh", "-c", 'shift; exec "$0" "$@"', binary]
     prepare(server.start(), versioning, left_mib=size_mib // 8 + 32)
-    for _ in range(8):  # its log has to outrun its flushes
-        if delete_until_refused(server, fill(server)) and is_wedged(server):
-            break
-        delete(server, versions(server), clients=1)
-        eventually(lambda: free_bytes(server) > (size_mib // 8 + 24) * MIB, 30)
-    else:
-        pytest.fail("the release did not wedge the store")
-    for _ in range(12):  # as systemd would; each attempt takes some of the log
-        assert is_wedged(server)
+    let_the_log_outrun_the_flushes(server, fill(server))
+    attempts = [starts(server) for _ in range(12)]  # as by systemd; each takes some of the log
+    assert not attempts[-1], "the release did not wedge the store"
     server.wrapper = []
     assert_is_emptied(server.start())

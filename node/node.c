@@ -532,6 +532,11 @@ static enum err start(struct io *io, const struct node_options *options, struct 
     };
     TRY(credentials_check(options->root_user, options->root_password));
     if (removal_marker_exists(io, options)) {
+        /* A member that was given a drive of a removed host has not been removed itself. */
+        enum err err =
+            storage_identify(io, options->directories, options->directory_count, &storage.identity);
+        if (err == ERR_MISMATCH)
+            return err;
         atomic_store(&node->cluster.was_removed, true);
         return ERR_FENCED;
     }

@@ -115,6 +115,10 @@ def test_a_stray_drive_is_named_and_does_not_lend_the_host_its_identity(new_clus
     with pytest.raises(NotStarted, match="belongs to a different cluster or host than"):
         host.start()
     (stray / "removed").write_text("")
+    with pytest.raises(NotStarted):
+        host.start()
+    assert host.exit_status == 1 and "was removed" not in host.log()
+    host.directories = [stray, own[0].with_name("unmounted")]
     with pytest.raises(NotStarted) as refusal:
         host.start()
     advice = [line for line in str(refusal.value).splitlines() if "empty" in line]

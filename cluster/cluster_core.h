@@ -56,6 +56,7 @@ struct cluster {
     struct members lineage;  /* its own entries at its latest starts, oldest first, without a gap */
     bool has_conflict;
     uint64_t withdrawn_life; /* the last start of a member that stays out (I426); 0: none */
+    uint64_t refuser_life;   /* likewise, of one that has refused this process as outdated */
     uint64_t stored_starts;  /* written to the host file; not below durable_starts */
     uint64_t durable_starts; /* may be announced; not below hello.starts */
     uint64_t advanced_ns;    /* when the count was last due; 0: it does not advance */

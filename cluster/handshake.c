@@ -68,7 +68,7 @@ bool cluster_is_refused_as_copy(const struct cluster *cluster, struct rpc_peer *
     return strstr(state.trouble, refusal) != NULL;
 }
 
-uint64_t cluster_find_objector(struct io *io, const struct cluster *cluster)
+uint64_t cluster_find_objector(struct io *io, struct cluster *cluster)
 {
     AUTO_STRING refusal = mem_format(HELLO_OUTDATED_REFUSAL, cluster->hello.life);
     for (uint32_t i = 0; i < cluster->members.count; i++) {
@@ -77,9 +77,15 @@ uint64_t cluster_find_objector(struct io *io, const struct cluster *cluster)
         struct rpc_peer_state state = {0};
         if (peer != NULL)
             rpc_peer_get_state(peer, &state);
-        bool stays_out =
-            cluster->withdrawn_life != 0 && cluster->withdrawn_life == cluster->members.of[i].life;
-        if (stays_out || strstr(state.trouble, refusal) != NULL)
+        uint64_t life = cluster->members.of[i].life;
+        bool refuses = strstr(state.trouble, refusal) != NULL;
+        /* Its later changes remain when it stops, so the refusal stands until it connects. */
+        if (refuses)
+            cluster->refuser_life = life;
+        else if (cluster->refuser_life == life && state.connections > 0)
+            cluster->refuser_life = 0;
+        if (refuses ||
+            (life != 0 && (cluster->withdrawn_life == life || cluster->refuser_life == life)))
             return id;
     }
     return 0;

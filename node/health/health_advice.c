@@ -145,12 +145,13 @@ static bool is_kept_without(enum faulty_part part, const struct assessment *asse
 }
 
 const char *replacement_advice(enum faulty_part part, const struct assessment *data,
-                               const struct assessment *metadata, bool has_recovery_hold)
+                               const struct assessment *metadata, bool is_in_doubt)
 {
     assert(part != PART_NONE);
-    if (has_recovery_hold || !is_kept_without(part, data) || !is_kept_without(part, metadata))
+    if (is_in_doubt || !is_kept_without(part, data) || !is_kept_without(part, metadata))
         return "Do not empty it: it may hold the only copy of some data";
-    return part == PART_OFFLINE ? "The others have all its data, so it can also be replaced"
-                                : "The others have all its data, so it can be replaced, one drive "
-                                  "at a time";
+    return part == PART_OFFLINE
+               ? "The others have all its data, so it can also be replaced by a new one"
+               : "The others have all its data, so it can be replaced, one drive "
+                 "at a time";
 }

@@ -32,7 +32,7 @@ const char *metadata_data_advice(const struct metadata_parts *parts, const struc
 enum faulty_part { PART_NONE, PART_OFFLINE /* a host or a drive */, PART_SERVING_DRIVE };
 
 /* Whether the part can be replaced, as a sentence without its full stop. No other message advises
- * replacing or emptying a drive or host. The assessments must be later than the fault. Until a
- * recovery is accepted, an offline part can have what it has lost. */
+ * replacing or emptying a drive or host. The assessments must be later than the fault.
+ * is_in_doubt  the part may have changes that the serving metadata lacks, as after a recovery. */
 const char *replacement_advice(enum faulty_part part, const struct assessment *data,
-                               const struct assessment *metadata, bool has_recovery_hold);
+                               const struct assessment *metadata, bool is_in_doubt);

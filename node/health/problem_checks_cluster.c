@@ -270,7 +270,7 @@ void check_recovery_conflict(struct io *io, struct check *check)
 
 void check_objector(struct io *io, struct check *check)
 {
-    const struct cluster *cluster = check->self->of.cluster;
+    struct cluster *cluster = check->self->of.cluster;
     check_report_if(check, cluster != NULL && cluster_find_objector(io, cluster) != 0);
 }
 

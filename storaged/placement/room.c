@@ -271,7 +271,8 @@ static struct explanation explain_writes(const struct storage *storage, enum sto
     if (storage->topology->layout.host_count == 2 && hosts.known == 2 && hosts.here == 1)
         return (struct explanation){
             "cannot store new objects (503): they need drives on both hosts",
-            "bring the other host back. If it is gone for good, start an empty one at its "
+            "bring back the other host and its drives. If it is gone for good, start an empty one "
+            "at its "
             "address, or restart this host without --cluster and once with --accept-loss "
             "(docs/operate/recovery.md)"};
     return (struct explanation){.text = text_of(writes)};

@@ -228,6 +228,26 @@ def test_outdated_copies_that_start_first_are_reported(new_cluster):
     check(restored[0], {**BODIES, "later": b"later"})
 
 
+def test_outdated_copies_never_advise_replacing_the_host_that_has_refused_them(new_cluster):
+    cluster, spares = start_hosts(new_cluster, 2)
+    witness, *restored = cluster.hosts
+    snapshot(restored, spares)
+    cluster.wait_until_whole()
+    witness.client().put_object(Bucket="data", Key="later", Body=b"later")
+    for host, spare in zip(restored, spares, strict=True):
+        host.stop()
+        swap_drives(host, spare)
+    witness.stop()
+    with starting(*restored):
+        pass
+    with pytest.raises(NotStarted), starting(witness):
+        assert eventually(lambda: all("[host_outdated" in status(host).stdout for host in restored), 60)
+        witness.process.kill()
+    assert eventually(lambda: "closed or refused" in restored[0].admin("/cluster")[1], 60)
+    report = status(restored[0]).stdout
+    assert "[host_outdated" in report and "Do not empty it" in report and "The others have" not in report
+
+
 def test_hosts_that_0_12_locked_out_return_after_the_upgrade(new_cluster, tmp_path):
     cluster = new_cluster(3)
     for host in cluster.hosts:

@@ -148,8 +148,9 @@ bool cluster_was_removed(const struct cluster *cluster);
 /* Another process has this host's id or seat. It must restart, so that cluster_claim decides. */
 bool cluster_is_displaced(const struct cluster *cluster);
 
-/* A member that refuses this process as an outdated copy or stays out because of it, or 0. */
-uint64_t cluster_find_objector(struct io *io, const struct cluster *cluster);
+/* A member that has refused this process as an outdated copy or stays out because of it, or 0.
+ * From the home reactor. */
+uint64_t cluster_find_objector(struct io *io, struct cluster *cluster);
 
 /* What a host sends to ask for a sealed key: it names the formats that the host can read. */
 struct slice cluster_seal_request(void);

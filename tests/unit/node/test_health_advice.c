@@ -112,7 +112,7 @@ static void replacement_is_advised_only_if_the_others_have_everything(void **sta
     static const struct {
         enum faulty_part part;
         char data, metadata;
-        bool has_recovery_hold, is_advised;
+        bool is_in_doubt, is_advised;
     } cases[] = {
         {PART_OFFLINE, 'd', 'd', false, true},
         {PART_OFFLINE, 'o', 'o', false, true}, /* it has been rebuilt elsewhere */
@@ -132,7 +132,7 @@ static void replacement_is_advised_only_if_the_others_have_everything(void **sta
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
         struct assessment data = part(cases[i].data), metadata = part(cases[i].metadata);
         const char *advice =
-            replacement_advice(cases[i].part, &data, &metadata, cases[i].has_recovery_hold);
+            replacement_advice(cases[i].part, &data, &metadata, cases[i].is_in_doubt);
         assert_int_equal(strstr(advice, "replaced") != NULL, cases[i].is_advised);
     }
 }

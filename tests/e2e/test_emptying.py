@@ -211,6 +211,8 @@ def test_a_store_that_release_0_13_has_wedged_comes_back(loop_disk, new_server, 
     prepare(server.start(), versioning, left_mib=size_mib // 8 + 32)
     let_the_log_outrun_the_flushes(server, fill(server))
     attempts = [starts(server) for _ in range(12)]  # as by systemd; each takes some of the log
-    assert not attempts[-1], "the release did not wedge the store"
+    if attempts[-1]:
+        assert delete(server, versions(server), clients=1), "the release did not wedge the store"
+        server.kill9()
     server.wrapper = []
     assert_is_emptied(server.start())

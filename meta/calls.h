@@ -34,8 +34,6 @@ enum err client_query_in(struct io *io, struct meta_client *client, const struct
 /* Whether a call to the group is likely to be answered soon. The group comes from client_ranges or
  * from a visit. Does not wait, and neither do the next two. */
 bool client_group_is_ready(struct meta_client *client, uint64_t group);
-/* Likewise: it has lost its quorum, although it answers queries (meta/survivor.h). */
-bool client_group_has_survivor(struct meta_client *client, uint64_t group);
 /* Whether this client has seen evidence of a split, such as ERR_MOVED. */
 bool client_is_split(const struct meta_client *client);
 /* Whether this client knows of a bound between the two positions. */

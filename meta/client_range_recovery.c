@@ -9,6 +9,7 @@
  *
  * Only the last step makes a successor reachable, so an attempt may stop anywhere. */
 #include "base/log.h"
+#include "client_core.h"
 #include "group_aside.h"
 #include "group_retire.h"
 #include "group_sources.h"
@@ -16,6 +17,7 @@
 #include "install_calls.h"
 #include "meta/install.h"
 #include "meta/range_recovery.h"
+#include "meta/survivor.h"
 #include "query_install.h"
 #include "query_refused.h"
 #include "range_recovery_calls.h"
@@ -194,6 +196,14 @@ static enum err install(struct io *io, struct meta_client *client, const struct 
 
 /* --- probing --- */
 
+/* It has lost its quorum, although it answers queries. */
+static bool has_survivor(struct meta_client *client, uint64_t group)
+{
+    const struct meta_group *handle =
+        group == META_ROOT_GROUP ? client->root : range_cache_handle(client->ranges, group);
+    return handle != NULL && meta_group_has_survivor(handle);
+}
+
 /* Longer than an election. A retired group fails this too, so an attempt can be repeated. */
 static bool is_down(struct io *io, struct meta_client *client, uint64_t group)
 {
@@ -203,7 +213,7 @@ static bool is_down(struct io *io, struct meta_client *client, uint64_t group)
     while (meta_err_passes(err) && io_now_ns(io) < until_ns && io_sleep_ms(io, RETRY_MS) == OK)
         err = client_query_at(io, client, group, &probe_query, NULL);
     (void)io_set_deadline(io, former_ns);
-    return err != OK || client_group_has_survivor(client, group);
+    return err != OK || has_survivor(client, group);
 }
 
 struct probes {

@@ -7,7 +7,6 @@
 #include "group_of_range.h"
 #include "meta/features.h"
 #include "meta/range_outage.h"
-#include "meta/survivor.h"
 #include "query_split.h"
 
 #include <assert.h>
@@ -44,13 +43,6 @@ bool client_group_is_ready(struct meta_client *client, uint64_t group)
         return meta_group_ready(client->root);
     const struct meta_group *handle = range_cache_handle(client->ranges, group);
     return handle != NULL && meta_group_ready(handle);
-}
-
-bool client_group_has_survivor(struct meta_client *client, uint64_t group)
-{
-    const struct meta_group *handle =
-        group == META_ROOT_GROUP ? client->root : range_cache_handle(client->ranges, group);
-    return handle != NULL && meta_group_has_survivor(handle);
 }
 
 /* --- owners --- */

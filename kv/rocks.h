@@ -25,6 +25,7 @@ struct rocks_kv {
     rocksdb_flushoptions_t *flush;
     _Atomic bool never_stalls;
     _Atomic bool compacts_in_steps;
+    uint64_t step_odds_min;  /* for rocks_steps_take */
     _Atomic bool recovering; /* from a flush that found no space */
 
     bool resumes;

@@ -45,6 +45,8 @@ struct rocks_files {
 constexpr std::chrono::milliseconds RETRY_PAUSE{50};
 constexpr uint64_t CHECK_EVERY_BYTES = 32 << 10;
 
+static thread_local uint64_t step_bytes_left = UINT64_MAX;
+
 static bool ends_with(const std::string &text, const std::string &end)
 {
     return text.size() >= end.size() &&
@@ -126,8 +128,10 @@ struct waiting_file final : rocksdb::FSWritableFileOwnerWrapper {
         const uint64_t offset = target()->GetFileSize(options, debug);
         if (path.find("/MANIFEST-", path.rfind('/')) != std::string::npos)
             files.manifest_bytes = offset + data.size();
-        if (crowds_manifest(files, path, offset, data.size()))
+        uint64_t table_bytes = is_table(path) ? data.size() : 0;
+        if (table_bytes > step_bytes_left || crowds_manifest(files, path, offset, data.size()))
             return IOStatus::NoSpace(path, strerrordesc_np(ENOSPC));
+        step_bytes_left -= table_bytes;
         return with_space(files, path,
                           [&] { return target()->PositionedAppend(data, offset, options, debug); });
     }
@@ -250,11 +254,17 @@ bool rocks_files_is_starved(const rocks_files *files)
     return files->starved_count > 0;
 }
 
-void rocks_files_begin_step(rocks_files *files)
+void rocks_files_begin_step(rocks_files *files, uint64_t bytes_max)
 {
     std::thread::id own = std::this_thread::get_id();
     files->flush_thread.compare_exchange_strong(own, std::thread::id());
     files->permit++;
+    step_bytes_left = bytes_max;
+}
+
+void rocks_files_end_step(void)
+{
+    step_bytes_left = UINT64_MAX;
 }
 
 void rocks_files_clear_failure(rocks_files *files)

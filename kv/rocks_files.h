@@ -7,6 +7,7 @@
 #pragma once
 #include <rocksdb/c.h>
 #include <stdbool.h>
+#include <stdint.h>
 
 struct rocks_files;
 
@@ -21,9 +22,11 @@ void rocks_files_attach(struct rocks_files *files, rocksdb_options_t *options);
 void rocks_files_wait_for_space(struct rocks_files *files, bool waits);
 /* See kv_is_starved. */
 bool rocks_files_is_starved(const struct rocks_files *files);
-/* The calling thread is about to compact. After a compaction has run out of space, RocksDB admits
- * no other until twice its input fits; this admits them again until one runs out of space too. */
-void rocks_files_begin_step(struct rocks_files *files);
+/* The calling thread is about to compact, and finds no space beyond `bytes_max` of tables. After a
+ * compaction has run out of space, RocksDB admits no other until twice its input fits; this admits
+ * them again until one runs out of space too. */
+void rocks_files_begin_step(struct rocks_files *files, uint64_t bytes_max);
+void rocks_files_end_step(void);
 /* Steps have done what a failed compaction would have. */
 void rocks_files_clear_failure(struct rocks_files *files);
 /* See kv_is_compacting. */

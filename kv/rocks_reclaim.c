@@ -243,7 +243,8 @@ enum err rocks_compact_step(struct kv *kv, uint64_t spare_bytes, bool *out_more)
     if (rocks_files_is_compacting(rocks->files))
         return FAIL(ERR_BUSY, "a compaction is running path=%s", rocks->path);
     char *message = NULL;
-    enum rocks_step step = rocks_steps_take(rocks->db, rocks->files, spare_bytes, &message);
+    enum rocks_step step =
+        rocks_steps_take(rocks->db, rocks->files, spare_bytes, &rocks->step_odds_min, &message);
     if (step == ROCKS_STEP_TOO_LARGE)
         return FAIL(ERR_NO_SPACE, "no step of a compaction fits path=%s", rocks->path);
     /* RocksDB refuses a step whose tables another compaction has taken meanwhile. */
@@ -264,6 +265,7 @@ void rocks_resume_compactions(struct kv *kv)
 {
     struct rocks_kv *rocks = CONTAINER_OF(kv, struct rocks_kv, kv);
     rocks_files_clear_failure(rocks->files);
+    rocks->step_odds_min = 0;
     rocks_reclaim_set_steps(rocks, false);
 }
 

@@ -32,6 +32,10 @@ constexpr uint64_t TABLE_OVERHEAD_BYTES = 8 << 10;
 /* A table is divided only between blocks, which have 64 KiB during steps. */
 constexpr uint64_t DIVISIBLE_BYTES_MIN = 160 << 10;
 
+/* After a failed trial, the next waits until the odds have risen by this share of the space. That
+ * bounds the bytes written in vain for each byte deleted. */
+constexpr uint64_t RETRIAL_SHARE = 16;
+
 struct table {
     std::string name, first_key, last_key;
     uint64_t bytes, rows, tombstones;
@@ -151,13 +155,31 @@ struct planner {
     bool has_snapshots;
     bool is_wanted = false; /* some step is, whether or not it fits */
     step planned = {};
+    step trial = {};         /* the most promising of those whose inputs do not fit */
+    uint64_t trial_odds = 0; /* positive if it may fit; grows with the space and the tombstones */
+
+    /* The sizes of the deleted rows are unknown, so hope for twice the average. */
+    void consider_trial(step candidate)
+    {
+        uint64_t bytes = sum(candidate.inputs, &table::bytes);
+        uint64_t row_bytes = bytes / (sum(candidate.inputs, &table::rows) + 1);
+        uint64_t pair_bytes = 2 * row_bytes; /* a tombstone and its row */
+        uint64_t freed_bytes = 2 * pair_bytes * sum(candidate.inputs, &table::tombstones);
+        if (has_snapshots || candidate.inputs.size() == 1 || spare_bytes < DIVISIBLE_BYTES_MIN ||
+            spare_bytes + freed_bytes <= bytes + trial_odds)
+            return;
+        trial_odds = spare_bytes + freed_bytes - bytes;
+        trial = std::move(candidate);
+    }
 
     bool offer(step candidate)
     {
         uint64_t bytes = sum(candidate.inputs, &table::bytes);
         uint64_t cuts = candidate.cuts.size() + bytes / candidate.table_bytes_max;
-        if (bytes + cuts * TABLE_OVERHEAD_BYTES > spare_bytes)
+        if (bytes + cuts * TABLE_OVERHEAD_BYTES > spare_bytes) {
+            consider_trial(std::move(candidate));
             return false;
+        }
         planned = std::move(candidate);
         return true;
     }
@@ -200,12 +222,14 @@ struct planner {
     bool drain_level_0()
     {
         const table_list &tables = levels[0];
-        if (tables.empty() || tables[0].bytes > spare_bytes)
+        if (tables.empty())
             return false;
         for (auto end = tables.end(); end != tables.begin(); --end) {
             if (offer({with_overlap({tables.begin(), end}, levels[1]), 1, {}}))
                 return true;
         }
+        if (tables[0].bytes > spare_bytes)
+            return false;
         table_list inputs = with_overlap({tables[0]}, levels[1]);
         return std::any_of(inputs.begin() + 1, inputs.end(),
                            [&](const table &one) { return move_down(1, one); });
@@ -252,7 +276,7 @@ struct planner {
 };
 
 rocks_step rocks_steps_take(rocksdb_t *db, rocks_files *files, uint64_t spare_bytes,
-                            char **out_message)
+                            uint64_t *odds_min, char **out_message)
 {
     /* Recording the step may begin a new manifest, before the inputs are deleted. */
     key_list files_in_use;
@@ -262,13 +286,15 @@ rocks_step rocks_steps_take(rocksdb_t *db, rocks_files *files, uint64_t spare_by
     uint64_t snapshots = 0;
     (void)db->rep->GetIntProperty("rocksdb.num-snapshots", &snapshots); /* always known */
     planner plan{list_levels(*db->rep), spare_bytes, snapshots > 0};
-    rocks_step result = plan.choose()    ? ROCKS_STEP_TAKEN
-                        : plan.is_wanted ? ROCKS_STEP_TOO_LARGE
-                                         : ROCKS_STEP_NONE;
-    if (result != ROCKS_STEP_TAKEN)
-        return result;
-    const step &planned = plan.planned;
-    assert(sum(planned.inputs, &table::bytes) <= spare_bytes);
+    bool is_sure = plan.choose();
+    if (!is_sure && !plan.is_wanted) {
+        *odds_min = 0;
+        return ROCKS_STEP_NONE;
+    }
+    if (!is_sure && plan.trial_odds <= *odds_min)
+        return ROCKS_STEP_TOO_LARGE;
+    const step &planned = is_sure ? plan.planned : plan.trial;
+    assert(!is_sure || sum(planned.inputs, &table::bytes) <= spare_bytes);
     key_list names;
     for (const table &one : planned.inputs)
         names.push_back(one.name);
@@ -277,12 +303,17 @@ rocks_step rocks_steps_take(rocksdb_t *db, rocks_files *files, uint64_t spare_by
     options.output_file_size_limit =
         std::min(planned.table_bytes_max, db->rep->GetOptions().target_file_size_base);
     cuts_of_thread = &planned.cuts;
-    rocks_files_begin_step(files);
+    rocks_files_begin_step(files, is_sure ? UINT64_MAX : spare_bytes);
     rocksdb::Status status =
         db->rep->CompactFiles(options, names, static_cast<int>(planned.output_level));
+    rocks_files_end_step();
     cuts_of_thread = nullptr;
+    if (!is_sure && status.ok())
+        *odds_min = 0;
+    else if (!is_sure && status.IsNoSpace())
+        *odds_min = plan.trial_odds + spare_bytes / RETRIAL_SHARE;
     *out_message = status.ok() ? nullptr : strdup(status.ToString().c_str());
-    return result;
+    return ROCKS_STEP_TAKEN;
 }
 
 bool rocks_steps_has_tombstones(rocksdb_t *db)

@@ -51,13 +51,13 @@ def bytes_written(task):
 
 
 def store_bytes_written(server):
-    """By RocksDB's flush and compaction threads. They end with their jobs, and then only the process's counter has
+    """By the threads that flush and compact. They end with their jobs, and then only the process's counter has
     their bytes. Without io_uring that includes all data, so the other threads are subtracted."""
     process = Path(f"/proc/{server.process.pid}")
     written = bytes_written(process)
     for thread in (process / "task").iterdir():
         with contextlib.suppress(FileNotFoundError, ProcessLookupError):
-            if not (thread / "comm").read_text().startswith("rocksdb:"):
+            if not (thread / "comm").read_text().startswith(("rocksdb:", "meta-flush")):
                 written -= bytes_written(thread)
     return written
 
@@ -174,7 +174,7 @@ def test_deleted_rows_are_freed_although_the_rest_exceeds_the_free_space(loop_di
 
 
 @pytest.mark.full
-def test_a_compaction_that_did_not_fit_is_tried_again_after_more_deletes(loop_disk, new_server):
+def test_rows_whose_compaction_did_not_fit_are_freed_after_more_deletes(loop_disk, new_server):
     disk = loop_disk(LARGE_DISK_MIB)
     server, drive = start_with_tables(disk, new_server)
     before_mib = table_mib(drive)
@@ -182,11 +182,9 @@ def test_a_compaction_that_did_not_fit_is_tried_again_after_more_deletes(loop_di
     assert eventually(lambda: free_mib(disk) > 100), "the drive keeps its reserve file"
     leave_free(disk, before_mib // 3)
 
-    written = store_bytes_written(server)
-    delete(server, TABLE_KEYS[1::32])  # in every table, and too few for the rest to fit
-    assert eventually(lambda: store_bytes_written(server) > written + (16 << 20), 60), "no compaction began"
-    assert eventually(lambda: store_is_idle(server), 60), "a compaction that cannot fit is repeated"
-    assert table_mib(drive) >= before_mib, "the compaction did fit"
+    for keys in (TABLE_KEYS[1::32], TABLE_KEYS[1::2]):  # in every table, and too few for the rest to fit
+        delete(server, keys)
+        assert eventually(lambda: all(store_is_idle(server) for _ in range(3)), 60), "a compaction is repeated"
 
     gone = [key for number, key in enumerate(TABLE_KEYS) if number % 4 != 0]
     for batch in range(50):  # each is enough for a flush, and all are too few for the rest to fit

@@ -327,6 +327,50 @@ static void steps_free_deleted_rows_within_the_space_that_they_are_given(void **
     directory_remove(directory);
 }
 
+static void delete_eighths(struct kv *kv, uint32_t from, uint32_t to)
+{
+    AUTO(kv_batch) batch = kv_batch_new(kv);
+    for (uint32_t row = 0; row < LONG_ROWS; row++) {
+        if (row % 8 >= from && row % 8 < to)
+            kv_batch_delete(batch, slice_of(&row, sizeof row));
+    }
+    assert_int_equal(kv_write(the_lane(), kv, batch), OK);
+    assert_int_equal(kv_flush(the_lane(), kv), OK);
+}
+
+/* One table has three times the space, as after others have filled a large drive. */
+static void a_step_that_fits_only_as_rows_cancel_is_tried_but_not_repeated(void **state)
+{
+    (void)state;
+    char *directory = directory_new();
+    struct kv *kv = NULL;
+    const struct kv_options options = {
+        .create = true, .blob_bytes_min = 4096, .compacts_in_steps = true};
+    uint8_t value[3 * SPARE_BYTES / LONG_ROWS] = {0};
+    bool more = false;
+    writes_left = INT_MAX;
+    assert_int_equal(kv_open(kv_provider_rocks(), the_lane(), directory, &options, &kv), OK);
+    for (uint32_t row = 0; row < LONG_ROWS; row++)
+        put(kv, slice_of(&row, sizeof row), slice_of(value, sizeof value));
+    assert_int_equal(kv_flush(the_lane(), kv), OK);
+    delete_eighths(kv, 0, 4);
+    for (unsigned attempt = 0; attempt < 3; attempt++) {
+        written_bytes = 0;
+        assert_int_equal(kv_compact_step(the_lane(), kv, SPARE_BYTES, &more), ERR_NO_SPACE);
+        assert_in_range(written_bytes, 0, attempt == 0 ? SPARE_BYTES : 0);
+    }
+    delete_eighths(kv, 4, 6);
+    compact_in_steps(kv);
+    assert_in_range(kv_disk_bytes(kv), 0, SPARE_BYTES);
+    for (uint32_t row = 0; row < LONG_ROWS; row++) {
+        AUTO_VALUE(bytes) found = {.max = VALUE_BYTES};
+        assert_int_equal(kv_get(the_lane(), kv, slice_of(&row, sizeof row), &found),
+                         row % 8 < 6 ? ERR_NOT_FOUND : OK);
+    }
+    kv_close(kv);
+    directory_remove(directory);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -336,6 +380,7 @@ int main(void)
         cmocka_unit_test(a_store_that_does_not_wait_is_read_and_recovers_by_itself),
         cmocka_unit_test(flushes_continue_while_no_compaction_fits),
         cmocka_unit_test(steps_free_deleted_rows_within_the_space_that_they_are_given),
+        cmocka_unit_test(a_step_that_fits_only_as_rows_cancel_is_tried_but_not_repeated),
     };
     log_set_sink(count_warning, NULL);
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -12,6 +12,7 @@
 #include "group_reactor.h"
 #include "group_remote.h"
 #include "group_report.h"
+#include "group_space.h"
 #include "server_core.h"
 #include <assert.h>
 #include <inttypes.h>
@@ -170,6 +171,7 @@ static remote_serve_fn *const kinds[] = {
     [REMOTE_REPORT] = group_serve_report,
     [REMOTE_LOAD] = group_serve_load,
     [REMOTE_VOTERS] = group_serve_voters,
+    [REMOTE_REMAKE] = group_serve_remake,
     [REMOTE_BUCKET_LEASE] = bucket_grants_serve,
 };
 

@@ -5,10 +5,13 @@
 #include "group_core.h"
 #include "group_hosts.h"
 #include "group_reconcile.h"
+#include "group_space.h"
 #include "group_split.h"
 #include "server_core.h"
 #include <assert.h>
 #include <inttypes.h>
+
+#define SWEEP_NS (5 * IO_NS_PER_S) /* allowed for the deletion of a replica */
 
 /* --- tries --- */
 
@@ -166,6 +169,16 @@ static void log_begin(const struct group_drive *drive, const struct meta_server 
                  source->options.replica_id);
 }
 
+/* The space may be held by a replica that was given up, which usually stays until the group is
+ * complete again. */
+static void await_space(struct io *io, struct reconciler *r, struct group_drive *drive)
+{
+    bool clears = drive->leftovers && group_does_without_host(io, r->group);
+    if (clears)
+        group_clear_leftovers(io, r, drive);
+    drive->no_space_until_ns = io_now_ns(io) + (clears ? SWEEP_NS : RECONCILE_NO_SPACE_NS);
+}
+
 void group_make_replica(struct io *io, struct reconciler *r, struct group_drive *drive)
 {
     struct meta_server *source = group_leads(r->group) ? choose_source(r->group) : NULL;
@@ -193,7 +206,7 @@ void group_make_replica(struct io *io, struct reconciler *r, struct group_drive 
         r->group->retain_from = UINT64_MAX;
     /* A full drive is not a failing one: it gets its replica soon after it has space again. */
     if (err == ERR_NO_SPACE)
-        drive->no_space_until_ns = io_now_ns(io) + RECONCILE_NO_SPACE_NS;
+        await_space(io, r, drive);
     if (err == ERR_NO_SPACE || (source == NULL && copy.source_err != OK))
         forget_try(drive);
     drive->absent_until_ns = io_now_ns(io) + RECONCILE_AGAIN_MS * IO_NS_PER_MS;

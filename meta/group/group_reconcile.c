@@ -455,6 +455,8 @@ static bool follow_leader(struct io *io, struct reconciler *r)
         tidy_up(io, r);
         retire_learner(io, r);
     }
+    if (running == 1)
+        group_ask_for_remake(io, r->group);
     return running == 0 && makes;
 }
 

@@ -67,6 +67,7 @@ struct reconciler {
     bool complete;                 /* of the leader: the wanted replicas exist and keep up */
     _Atomic bool copying;          /* a replica is being made */
     uint64_t declines_until_ns;    /* a copy failed, so the leader had better invite another host */
+    uint64_t remake_next_ns;       /* group_ask_for_remake sends nothing before */
     bool moves;                    /* a voter leaves a full drive */
     uint64_t shrink_since_ns;      /* a voter is to be left out since then; 0: none */
     struct counter *rebuilt_total;

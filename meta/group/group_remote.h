@@ -35,6 +35,8 @@ enum remote_kind {
     REMOTE_REPORT = 17, /* the leaving hosts -> struct group_report */
     REMOTE_LOAD = 18,   /* whether to include samples -> struct host_load */
     REMOTE_VOTERS = 19, /* as REMOTE_REPORT, but a voter that lags does not count as running */
+    /* group_space.h */
+    REMOTE_REMAKE = 20, /* a replica or 0, the size of the largest copy that fits -> nothing */
     /* To the root (bucket_lease.h). */
     REMOTE_BUCKET_LEASE = 24, /* struct bucket_lease_request -> struct bucket_generation */
 };

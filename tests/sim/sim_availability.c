@@ -120,6 +120,102 @@ static void reads_continue_while_the_only_learner_is_full(struct world *world)
     exhaust_followers(world, gateway);
 }
 
+/* --- a follower whose state outgrows its drive --- */
+
+enum { DISK_BYTES = 128 << 20, TAKEN_BYTES = 88 << 20, OBJECTS = 3000, OBJECT_BYTES = 15000 };
+
+struct small_drive {
+    struct host *host;
+    int64_t store_bytes;
+    bool has_first_replica;
+};
+
+static void charge_store(void *context, int64_t bytes, bool is_flush)
+{
+    struct small_drive *drive = context;
+    (void)is_flush;
+    drive->store_bytes += bytes;
+    sim_charge_disk(drive->host->machine, bytes);
+}
+
+static enum err mark_replica(struct io *io, struct host *host, void *argument)
+{
+    AUTO(file) file = NULL;
+    (void)host, (void)argument;
+    TRY(io_open(io, "/d1/meta/first-replica", FILE_WRITE | FILE_CREATE, &file));
+    return io_sync_directory(io, "/d1/meta");
+}
+
+/* A store in memory outlives its directory, so its space is returned here. */
+static void watch_drive(struct small_drive *drive, unsigned seconds)
+{
+    for (unsigned i = 0; i < seconds; i++) {
+        AUTO_VALUE(bytes) disk = {.max = 1 << 20};
+        pass_time(drive->host->world, SECOND_NS);
+        sim_describe_disk(drive->host->machine, &disk);
+        bytes_append_byte(&disk, 0);
+        if (drive->has_first_replica && strstr((const char *)disk.data, "first-replica") == NULL) {
+            drive->has_first_replica = false;
+            charge_store(drive, -drive->store_bytes, false);
+        }
+    }
+}
+
+static void call_for_objects(struct host *host, const char *method, uint32_t bytes, unsigned status)
+{
+    for (unsigned i = 0; i < OBJECTS; i++) {
+        AUTO_STRING target = mem_format("/bucket/%u", i);
+        CHECK(host->world, call_s3(host, method, target, i, bytes) == status);
+    }
+}
+
+static void outgrow_drive(struct world *world, struct small_drive *drive)
+{
+    *drive = (struct small_drive){.host = by_role(world, 1), .has_first_replica = true};
+    CHECK(world, on(drive->host, mark_replica, NULL) == OK);
+    sim_charge_disk(drive->host->machine, TAKEN_BYTES);
+    kv_memory_set_disk(drive->host->stores, charge_store, drive);
+    call_for_objects(by_role(world, 0), "PUT", OBJECT_BYTES, 200);
+    watch_drive(drive, 60);
+    CHECK(world, !is_ready(drive->host) && drive->has_first_replica); /* no copy would fit */
+}
+
+static void expect_new_replica(struct world *world, struct small_drive *drive)
+{
+    watch_drive(drive, 60);
+    CHECK(world, !drive->has_first_replica && is_ready(drive->host));
+    CHECK(world, reports(by_role(world, 0), REDUNDANCY_OK, 1));
+    kv_memory_set_disk(drive->host->stores, NULL, NULL);
+    sim_charge_disk(drive->host->machine, -TAKEN_BYTES - drive->store_bytes);
+}
+
+static void a_follower_that_cannot_log_deletions_is_copied_anew(struct world *world)
+{
+    struct small_drive drive;
+    outgrow_drive(world, &drive);
+    struct host *other = by_role(world, 2);
+    isolate(drive.host, true);
+    call_for_objects(by_role(world, 0), "DELETE", 0, 204);
+    isolate(drive.host, false);
+    isolate(other, true); /* the copy would fit now, but there is no majority without it */
+    watch_drive(&drive, 60);
+    CHECK(world, drive.has_first_replica && count_full_voters(drive.host) == 1);
+    isolate(other, false);
+    expect_new_replica(world, &drive);
+}
+
+static void a_follower_that_cannot_start_is_copied_once_it_fits(struct world *world)
+{
+    struct small_drive drive;
+    outgrow_drive(world, &drive);
+    cut_power(drive.host);
+    start(drive.host);
+    watch_drive(&drive, 120);
+    CHECK(world, !drive.has_first_replica && drive.store_bytes == 0); /* nothing was copied */
+    call_for_objects(by_role(world, 0), "DELETE", 0, 204);
+    expect_new_replica(world, &drive);
+}
+
 static void an_idle_voter_is_counted_soon_after_its_drive_fills(struct world *world)
 {
     struct host *host = by_role(world, 1);
@@ -328,6 +424,8 @@ static const struct story stories[] = {
     STORY(an_abandoned_seal_key_is_reported_until_its_secrets_are_replaced, 3, 1),
     STORY(an_idle_voter_on_a_hanging_drive_does_not_count, 3, 1),
     STORY(an_idle_voter_is_counted_soon_after_its_drive_fills, 3, 1),
+    SMALL_DISK_STORY(a_follower_that_cannot_log_deletions_is_copied_anew, 3, DISK_BYTES),
+    SMALL_DISK_STORY(a_follower_that_cannot_start_is_copied_once_it_fits, 3, DISK_BYTES),
 };
 
 int main(int argc, char **argv)

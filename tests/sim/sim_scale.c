@@ -339,12 +339,12 @@ static void a_dead_host_is_removed(struct world *world)
 int main(int argc, char **argv)
 {
     static const struct story stories[] = {
-        {"sixteen", any_two_are_lost, 16, 2, 0, 1, NULL},
-        {"fifty", any_two_are_lost, 50, 1, 0, 1, NULL},
+        {"sixteen", any_two_are_lost, 16, 2, 0, 1, NULL, 0},
+        {"fifty", any_two_are_lost, 50, 1, 0, 1, NULL, 0},
         STORY(a_link_fails_in_one_direction, 6, 1),
-        {"skipped_among_4", skipped_provisioning_is_known_everywhere, 4, 1, 0, 1, NULL},
-        {"skipped_among_16", skipped_provisioning_is_known_everywhere, 16, 1, 0, 1, NULL},
-        {"removal_of_16", a_dead_host_is_removed, 16, 1, 0, 1, NULL},
-        {"removal_of_128", a_dead_host_is_removed, 128, 1, 0, 1, NULL}};
+        {"skipped_among_4", skipped_provisioning_is_known_everywhere, 4, 1, 0, 1, NULL, 0},
+        {"skipped_among_16", skipped_provisioning_is_known_everywhere, 16, 1, 0, 1, NULL, 0},
+        {"removal_of_16", a_dead_host_is_removed, 16, 1, 0, 1, NULL, 0},
+        {"removal_of_128", a_dead_host_is_removed, 128, 1, 0, 1, NULL, 0}};
     return stories_main(argc, argv, stories, sizeof stories / sizeof stories[0]);
 }

@@ -422,7 +422,8 @@ static void deinit_hosts(struct host *hosts, uint32_t count)
 
 void world_init(struct world *world, uint32_t machine_count)
 {
-    world->sim = sim_new(&(struct sim_options){.seed = world->seed});
+    world->sim =
+        sim_new(&(struct sim_options){.seed = world->seed, .disk_bytes = world->disk_bytes});
     world->machine_count = machine_count;
     log_set_sink(log_line, world);
     for (uint32_t i = 0; i < machine_count; i++)
@@ -482,6 +483,7 @@ static void live(const struct story *story, uint64_t seed, bool has_ending)
                           .host_count = story->hosts,
                           .drive_count = story->drives,
                           .reactor_count = story->reactors,
+                          .disk_bytes = story->disk_bytes,
                           .configure = story->configure};
     uint32_t hosts_max = story->hosts_max > story->hosts ? story->hosts_max : story->hosts;
     uint32_t machine_count = hosts_max > MACHINES_MIN ? hosts_max : MACHINES_MIN;

@@ -38,6 +38,7 @@ struct world {
     const char *story;
     uint32_t host_count, drive_count, machine_count;
     uint32_t reactor_count;       /* of each machine; 0: one */
+    uint64_t disk_bytes;          /* likewise; 0: as in sim_options */
     struct pack_options pack;     /* of each later start */
     uint64_t day_ms;              /* likewise, of lifecycle rules; 0: a day */
     bool abandons_seal_key;       /* likewise */
@@ -69,12 +70,15 @@ struct story {
     uint32_t hosts_max; /* to which it grows, if that is more than six */
     uint32_t reactors;
     void (*configure)(struct host *host, struct node_options *options); /* of the world */
+    uint64_t disk_bytes;                                                /* likewise */
 };
 /* clang-format off */
 #define GROWING_STORY(name, hosts, drives, hosts_max) \
-    {#name, name, hosts, drives, hosts_max, 1, NULL}
+    {#name, name, hosts, drives, hosts_max, 1, NULL, 0}
 #define CONFIGURED_STORY(name, hosts, drives, reactors, configure) \
-    {#name, name, hosts, drives, hosts, reactors, configure}
+    {#name, name, hosts, drives, hosts, reactors, configure, 0}
+#define SMALL_DISK_STORY(name, hosts, disk_bytes) \
+    {#name, name, hosts, 1, hosts, 1, NULL, disk_bytes}
 #define STORY(name, hosts, drives) GROWING_STORY(name, hosts, drives, hosts)
 /* clang-format on */
 

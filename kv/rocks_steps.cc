@@ -1,13 +1,16 @@
 /* See rocks_steps.h. The C interface can neither compact chosen tables nor cut them. */
 #include <algorithm>
 #include <cassert>
+#include <chrono>
 #include <cstring>
 #include <map>
 #include <memory>
 #include <rocksdb/c.h>
 #include <rocksdb/db.h>
 #include <rocksdb/sst_partitioner.h>
+#include <rocksdb/version.h>
 #include <string>
+#include <thread>
 #include <vector>
 extern "C" {
 #include "rocks_steps.h"
@@ -35,6 +38,12 @@ constexpr uint64_t DIVISIBLE_BYTES_MIN = 160 << 10;
 /* After a failed trial, the next waits until the odds have risen by this share of the space. That
  * bounds the bytes written in vain for each byte deleted. */
 constexpr uint64_t RETRIAL_SHARE = 16;
+
+/* The parts of a table may cost this share of the space. They need the rest to move down. */
+constexpr uint64_t CUTS_SHARE = 16;
+
+constexpr std::chrono::milliseconds READER_PAUSE{2};
+constexpr unsigned READER_PAUSES_MAX = 250;
 
 struct table {
     std::string name, first_key, last_key;
@@ -197,7 +206,12 @@ struct planner {
                 bytes = inputs[i].bytes;
             }
         }
-        /* Each part costs space, and a single cut in the middle is progress too. */
+        /* Each part costs space, and fewer cuts are progress too. */
+        while (cuts.size() > 1 && cuts.size() * TABLE_OVERHEAD_BYTES > spare_bytes / CUTS_SHARE) {
+            for (size_t i = 0; i < cuts.size() / 2; i++)
+                cuts[i] = cuts[2 * i + 1];
+            cuts.resize(cuts.size() / 2);
+        }
         return !cuts.empty() && (offer({{inputs[0]}, level, cuts}) ||
                                  offer({{inputs[0]}, level, {cuts[cuts.size() / 2]}}));
     }
@@ -275,6 +289,25 @@ struct planner {
     }
 };
 
+/* If a lookup is under way when a step ends, RocksDB keeps the inputs until the next flush or
+ * compaction has ended, which may need their space. Enabling deletions makes it look again. */
+static void delete_inputs(rocksdb::DB &db, const key_list &names)
+{
+    auto exists = [&](const std::string &name) {
+        return db.GetEnv()->FileExists(db.GetName() + name).ok();
+    };
+    for (unsigned i = 0; i < READER_PAUSES_MAX && std::any_of(names.begin(), names.end(), exists);
+         i++) {
+        std::this_thread::sleep_for(READER_PAUSE);
+        db.DisableFileDeletions().PermitUncheckedError(); /* neither can fail */
+#if ROCKSDB_MAJOR < 9
+        db.EnableFileDeletions(/*force=*/false).PermitUncheckedError(); /* a checkpoint may run */
+#else
+        db.EnableFileDeletions().PermitUncheckedError();
+#endif
+    }
+}
+
 rocks_step rocks_steps_take(rocksdb_t *db, rocks_files *files, uint64_t spare_bytes,
                             uint64_t *odds_min, char **out_message)
 {
@@ -308,6 +341,8 @@ rocks_step rocks_steps_take(rocksdb_t *db, rocks_files *files, uint64_t spare_by
         db->rep->CompactFiles(options, names, static_cast<int>(planned.output_level));
     rocks_files_end_step();
     cuts_of_thread = nullptr;
+    if (status.ok())
+        delete_inputs(*db->rep, names);
     if (!is_sure && status.ok())
         *odds_min = 0;
     else if (!is_sure && status.IsNoSpace())

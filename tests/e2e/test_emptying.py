@@ -204,7 +204,7 @@ def starts(server):
 
 @pytest.mark.parametrize("size_mib", [64, 128])
 @pytest.mark.parametrize("versioning", [None, "Enabled"], ids=["log", "markers"])
-def test_a_store_that_release_0_13_has_wedged_comes_back(loop_disk, new_server, size_mib, versioning):
+def test_a_store_that_release_0_13_has_wedged_comes_back(loop_disk, new_server, monkeypatch, size_mib, versioning):
     server = new_server(loop_disk(size_mib).mount_point)
     binary = run(ROOT / "tests/tools/build_revision.sh", "ba57838").strip()
     server.wrapper = ["sh", "-c", 'shift; exec "$0" "$@"', binary]
@@ -215,4 +215,6 @@ def test_a_store_that_release_0_13_has_wedged_comes_back(loop_disk, new_server, 
         assert delete(server, versions(server), clients=1), "the release did not wedge the store"
         server.kill9()
     server.wrapper = []
+    # With 1.5 MiB free, the replay takes more than 2,000 compactions, each with several syncs.
+    monkeypatch.setattr("server.START_SECONDS_MAX", 180)
     assert_is_emptied(server.start())

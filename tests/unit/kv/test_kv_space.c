@@ -2,6 +2,7 @@
 #include "base/log.h"
 #include "fixture.h"
 #include <errno.h>
+#include <glob.h>
 #include <limits.h>
 #include <pthread.h>
 #include <stdatomic.h>
@@ -327,6 +328,46 @@ static void steps_free_deleted_rows_within_the_space_that_they_are_given(void **
     directory_remove(directory);
 }
 
+static void *look_up_until_done(void *argument)
+{
+    struct job *job = argument;
+    uint8_t key[LONG_KEY_BYTES];
+    for (uint32_t row = 0; !job->done; row++) {
+        AUTO_VALUE(bytes) found = {.max = VALUE_BYTES};
+        (void)kv_get(the_lane(), job->kv, long_key(row % LONG_ROWS, key), &found);
+    }
+    return NULL;
+}
+
+static void a_step_returns_the_space_of_its_inputs_despite_lookups(void **state)
+{
+    (void)state;
+    char *directory = directory_new();
+    AUTO_STRING pattern = mem_format("%s/*.sst", directory);
+    const struct kv_options options = {
+        .create = true, .blob_bytes_min = 4096, .compacts_in_steps = true};
+    struct job job = {0};
+    uint8_t key[LONG_KEY_BYTES];
+    writes_left = INT_MAX;
+    assert_int_equal(kv_open(kv_provider_rocks(), the_lane(), directory, &options, &job.kv), OK);
+    assert_int_equal(pthread_create(&job.thread, NULL, look_up_until_done, &job), 0);
+    size_t tables_max = 0;
+    for (unsigned round = 0; round < 30; round++) {
+        glob_t tables;
+        put(job.kv, long_key(0, key), SLICE_LITERAL("value"));
+        assert_int_equal(kv_flush(the_lane(), job.kv), OK);
+        assert_int_equal(kv_compact_step(the_lane(), job.kv, SPARE_BYTES, &(bool){false}), OK);
+        assert_int_equal(glob(pattern, 0, NULL, &tables), 0);
+        tables_max = tables.gl_pathc > tables_max ? tables.gl_pathc : tables_max;
+        globfree(&tables);
+    }
+    job.done = true;
+    assert_int_equal(pthread_join(job.thread, NULL), 0);
+    assert_int_equal(tables_max, 1);
+    kv_close(job.kv);
+    directory_remove(directory);
+}
+
 static void delete_eighths(struct kv *kv, uint32_t from, uint32_t to)
 {
     AUTO(kv_batch) batch = kv_batch_new(kv);
@@ -380,6 +421,7 @@ int main(void)
         cmocka_unit_test(a_store_that_does_not_wait_is_read_and_recovers_by_itself),
         cmocka_unit_test(flushes_continue_while_no_compaction_fits),
         cmocka_unit_test(steps_free_deleted_rows_within_the_space_that_they_are_given),
+        cmocka_unit_test(a_step_returns_the_space_of_its_inputs_despite_lookups),
         cmocka_unit_test(a_step_that_fits_only_as_rows_cancel_is_tried_but_not_repeated),
     };
     log_set_sink(count_warning, NULL);

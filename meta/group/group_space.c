@@ -322,7 +322,7 @@ enum err group_serve_remake(struct io *io, struct meta_group *group, struct slic
     uint64_t bytes_max = decode_varint(&decoder);
     TRY(decode_finish(&decoder, "remake request"));
     const struct raft_membership *membership = group_settled_membership(group);
-    if (membership == NULL || group->hosts == NULL)
+    if (membership == NULL || group->hosts == NULL || !group_leads(group))
         return ERR_NOT_LEADER;
     const struct meta_server *leader = group->leader;
     if (kv_disk_bytes(leader->kv) + kv_unflushed_bytes(leader->kv) > bytes_max ||

@@ -88,6 +88,7 @@ static void close_aside(struct io *io, struct reconciler *r, struct group_drive 
     bool returns = drive->server->passing;
     drive->keeps |= drive->server->has_conflict; /* the leader may be the outdated one */
     drive->busy = true;
+    drive->busy_ns = io_now_ns(io);
     if (fiber_group_spawn(io, &r->fibers, close_fiber, &closing) != OK) {
         drive->busy = false; /* at the next look */
         return;

@@ -45,6 +45,7 @@ struct group_drive {
     uint64_t absent_until_ns;   /* was not in its place: nothing is made there before */
     uint64_t tries_ns[RECONCILE_TRIES_MAX];
     uint64_t no_space_until_ns; /* it counts as full until then */
+    uint64_t busy_ns;           /* when it last became `busy` */
 };
 
 struct reconciler {

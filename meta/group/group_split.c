@@ -162,6 +162,7 @@ static enum err adopt_at_child(struct io *io, struct meta_group *child, void *co
         return ERR_BUSY;
     bool has_moved = false;
     drive->busy = true;
+    drive->busy_ns = io_now_ns(io);
     enum err err = move_in(io, drive, adoption->pending, &has_moved);
     if (has_moved)
         welcome(io, range, drive, adoption);

@@ -17,6 +17,7 @@
 #include <string.h>
 
 #define HANGS_NS (10 * IO_NS_PER_S)
+#define CLOSES_NS (5 * IO_NS_PER_S)
 
 static_assert(sizeof(struct meta_commits){0}.of / sizeof(struct meta_commit) > RANGE_GROUPS_MAX);
 
@@ -97,12 +98,15 @@ static bool has_quorum_for(const struct meta_server *server)
            has_majority(server->group, m->old_voters, m->old_voter_count);
 }
 
-/* A drive that was fenced for hanging still keeps its replica from closing. */
+/* A drive that was fenced for hanging still keeps its replica from closing. Any other replica
+ * closes within moments. */
 static bool has_hanging_drive(const struct reconciler *r)
 {
+    bool has_hung = r->group->survivor.outage == META_OUTAGE_HANGING;
     for (uint32_t i = 0; i < r->drive_count; i++) {
         const struct group_drive *drive = r->drives[i];
-        if (drive->busy || (drive->listed && drive->hangs) ||
+        bool is_overdue = io_now_ns(r->group->home) - drive->busy_ns >= CLOSES_NS;
+        if ((drive->busy && (has_hung || is_overdue)) || (drive->listed && drive->hangs) ||
             (drive->server != NULL && hangs(drive->server)))
             return true;
     }

@@ -96,7 +96,7 @@ enum err cluster_judge_return(struct io *io, struct cluster *cluster,
     }
     if (ruling == RETURN_DENIED) /* this host may have joined after the replacement */
         sightings_note_replaced(io, cluster, claim.node_id, claim.address, arrival->peer->address);
-    encode_u8(out_response, ruling);
+    encode_u8(out_response, (uint8_t)ruling);
     return OK;
 }
 

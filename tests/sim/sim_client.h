@@ -38,7 +38,7 @@ char *xml_text(const char *xml, const char *name);
 char *xml_key(const char *xml, const char *name);
 /* Each element with this start tag. */
 #define XML_EACH(at, xml, tag)                                                                     \
-    for (const char *at = strstr(xml, tag); (at) != NULL; (at) = strstr((at) + 1, tag))
+    for (const char *(at) = strstr(xml, tag); (at) != NULL; (at) = strstr((at) + 1, tag))
 
 struct listed_version {
     char *key; /* percent-encoded */

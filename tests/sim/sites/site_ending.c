@@ -40,10 +40,16 @@ static void release(struct io *io, void *host)
     fiber_group_leave(io, &((struct host *)host)->users);
 }
 
+/* The caller looks at the effect instead. */
+static void ignore(struct admin_response response)
+{
+    admin_response_deinit(&response);
+}
+
 /* End the pair, and give up the recovery points, which keep deleted data. */
 static void leave_pair(const struct ending *ending)
 {
-    AUTO_VALUE(admin_response) shortening = client_admin(ending, "POST", "/site/keep?seconds=1");
+    ignore(client_admin(ending, "POST", "/site/keep?seconds=1"));
     for (unsigned i = 0; i < CLIENT_PATIENCE_S; i++, client_sleep_ms(ending, 1000)) {
         AUTO_VALUE(admin_response) status = client_admin(ending, "GET", "/site");
         const char *role = json_string_value(json_object_get(status.body, "role"));
@@ -53,11 +59,10 @@ static void leave_pair(const struct ending *ending)
         bool is_paired = role == NULL || strcmp(role, "none") != 0;
         if (!is_paired && point == NULL)
             return;
-        AUTO_VALUE(admin_response)
-        response =
-            is_paired
-                ? client_admin(ending, "POST", "/site/remove")
-                : client_admin(ending, "POST", "/site/discard?accept_loss=true&point=%s", point);
+        if (is_paired)
+            ignore(client_admin(ending, "POST", "/site/remove"));
+        else
+            ignore(client_admin(ending, "POST", "/site/discard?accept_loss=true&point=%s", point));
     }
     client_fail(ending, "the site cannot leave its pair");
 }
@@ -69,10 +74,8 @@ static void leave_peer(void *context)
     leave_pair(ending);
     AUTO_VALUE(bytes) buckets = {.max = 1 << 20};
     client_list_buckets(ending, &buckets);
-    TEXT_LIST_EACH (bucket, &buckets) { /* 404: it has no link */
-        AUTO_VALUE(admin_response)
-        unlinking = client_admin(ending, "POST", "/replication/remove?bucket=%s", bucket);
-    }
+    TEXT_LIST_EACH (bucket, &buckets) /* 404: it has no link */
+        ignore(client_admin(ending, "POST", "/replication/remove?bucket=%s", bucket));
 }
 
 void site_end(struct sim_site *site)

@@ -346,6 +346,7 @@ static void a_late_replica_is_searched_again_once_there_is_room(struct world *wo
     CHECK(world, on(last, accept_plainly, &absent) == OK);
 
     CHECK(world, on(last, leave_little_room, NULL) == OK);
+    pass_time(world, 5 * SECOND_NS); /* until the hosts have measured their drives again */
     start(first);
     pass_time(world, 90 * SECOND_NS);
     CHECK(world, on(last, find_status, &status) == OK);

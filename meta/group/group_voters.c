@@ -123,6 +123,10 @@ void meta_group_voters(const struct meta_group *group, struct meta_voters *out_v
         locate_all(group, membership->old_voters, membership->old_voter_count, &out_voters->former);
     }
     out_voters->wanted = count_wanted(group, &out_voters->current);
+    out_voters->lacks_learner = membership != NULL && membership->learner_count == 0 &&
+                                out_voters->current.count == 1 &&
+                                out_voters->current.of[0].host == 0 &&
+                                plan_wanted_of(group_voting_drives(group->reconciler)).learners > 0;
 }
 
 bool meta_group_is_spared(const struct meta_group *group)

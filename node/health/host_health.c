@@ -191,6 +191,9 @@ static struct assessment assess_group(struct host_health *self, const struct met
         struct assessment former = assess_voters(self, &voters->former, layout, target);
         assessment_merge(&own, &former);
     }
+    /* The target counts only failures that writes survive, so it does not cover the learner. */
+    if (voters->lacks_learner)
+        own.shortfalls |= SHORTFALL_PROFILE;
     if (layout->host_count < 3) { /* the voters are on the drives of one host */
         int32_t shared = count_shared_anywhere(self);
         deduct_drives(&own.tolerates, shared);

@@ -133,3 +133,29 @@ def test_key_ranges_on_a_full_survivor_wait_for_a_new_drive(new_server, loop_dis
     assert eventually(lambda: succeeds(server, "DELETE", "filler", "0"), SECONDS)
     check(server)
     server.stop()
+
+
+@pytest.mark.full
+def test_two_drives_are_below_target_until_both_have_the_metadata(new_server, loop_disk, tmp_path):
+    small = loop_disk(64).mount_point
+    server = new_server(directories_of(tmp_path, 1), ["--pack-delay", "86400"])
+    server.start().client().create_bucket(Bucket="data")
+    keys = [str(number) for number in range(4000)]  # more than the small drive can hold
+    for key in keys:
+        assert request(server, "PUT", "data", key, body=os.urandom(16000)).status == 200
+
+    def state():
+        return json.loads(server.admin("/cluster")[1])["redundancy"]["metadata"]["state"]
+
+    assert state() == "ok"
+    admin(server, "drives", "add", str(small))
+    assert eventually(lambda: "cannot create a replica" in server.log(), SECONDS)
+    assert state() == "below_target"
+    assert "metadata_below_target" in admin(server, "status", status=1)
+    for key in keys[1:]:
+        assert request(server, "DELETE", "data", key).status == 204
+    assert eventually(lambda: state() == "ok", 3 * SECONDS)
+    pull(server, (0,))
+    assert eventually(lambda: RESUME in remedy(server), SECONDS), remedy(server)
+    assert request(server, "GET", "data", keys[0]).status == 200
+    server.stop()

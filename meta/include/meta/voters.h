@@ -18,6 +18,8 @@ struct meta_voters {
     struct meta_voter_set current; /* empty: not known yet */
     /* During a membership change a majority of the former voters is needed too; otherwise empty. */
     struct meta_voter_set former;
+    /* The only voter is on one of this host's two drives, and nothing else has its changes. */
+    bool lacks_learner;
 };
 
 /* A host without a replica knows them from heartbeats. Does not wait, and works without a leader.

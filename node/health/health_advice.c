@@ -48,8 +48,7 @@ static const char *survivor_advice(enum meta_outage outage)
                "admin recovery resume` without stopping the server";
     case META_OUTAGE_HANGING:
         return "reads continue from a current replica; wait for the drives that hang, or "
-               "disconnect "
-               "them and run `shale admin recovery resume` without stopping the server";
+               "disconnect them and run `shale admin recovery resume` without stopping the server";
     case META_OUTAGE_HALF:
         return "reads continue from a current replica; bring back the missing drives, or stop the "
                "server and run `shale recover DIR...`";
@@ -71,8 +70,7 @@ static const char *outage_advice(const struct metadata_parts *parts)
 {
     if (parts->needs_drives && parts->outage <= META_OUTAGE_HANGING)
         return "bring back the failed drives; the server cannot recover by itself, because more "
-               "have "
-               "failed than the data tolerates, or its settings lack a drive that was added; "
+               "have failed than the data tolerates, or its settings lack a drive that was added; "
                "otherwise stop it and run `shale recover --dry-run DIR...`";
     if (survivor_advice(parts->outage) != NULL)
         return survivor_advice(parts->outage);
@@ -152,6 +150,5 @@ const char *replacement_advice(enum faulty_part part, const struct assessment *d
         return "Do not empty it: it may hold the only copy of some data";
     return part == PART_OFFLINE
                ? "The others have all its data, so it can also be replaced by a new one"
-               : "The others have all its data, so it can be replaced, one drive "
-                 "at a time";
+               : "The others have all its data, so it can be replaced, one drive at a time";
 }

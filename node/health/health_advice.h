@@ -31,8 +31,9 @@ const char *metadata_data_advice(const struct metadata_parts *parts, const struc
 /* What a problem is about, if the operator might replace it. */
 enum faulty_part { PART_NONE, PART_OFFLINE /* a host or a drive */, PART_SERVING_DRIVE };
 
-/* Whether the part can be replaced, as a sentence without its full stop. No other message advises
- * replacing or emptying a drive or host. The assessments must be later than the fault.
+/* Whether the part can be replaced, as a sentence without its full stop. Other messages advise
+ * replacing or emptying only what is gone for good or was removed. The assessments must be later
+ * than the fault.
  * is_in_doubt  the part may have changes that the serving metadata lacks, as after a recovery. */
 const char *replacement_advice(enum faulty_part part, const struct assessment *data,
                                const struct assessment *metadata, bool is_in_doubt);

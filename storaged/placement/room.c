@@ -272,8 +272,7 @@ static struct explanation explain_writes(const struct storage *storage, enum sto
         return (struct explanation){
             "cannot store new objects (503): they need drives on both hosts",
             "bring back the other host and its drives. If it is gone for good, start an empty one "
-            "at its "
-            "address, or restart this host without --cluster and once with --accept-loss "
+            "at its address, or restart this host without --cluster and once with --accept-loss "
             "(docs/operate/recovery.md)"};
     return (struct explanation){.text = text_of(writes)};
 }

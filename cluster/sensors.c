@@ -21,6 +21,10 @@ enum {
      * used both directions, and clients share the link. */
     PEAK_SHARE = 4,
     PEAK_SAMPLES = 3, /* in a row, because bytes are counted when they are queued */
+    /* Of eight samples. A host that fills its link must be busy before the link is diagnosed. A
+     * link that went bad without its traffic is not explained by a few later transfers. */
+    BUSY_SAMPLES = 2,
+    BUSY_SAMPLES_ON_BAD_LINK = 6,
 };
 
 #define PROMPT_PING_NS (100 * IO_NS_PER_MS)
@@ -87,6 +91,15 @@ static bool has_delays(const struct sensors *sensors)
     return false;
 }
 
+static bool has_bad_link(const struct sensors *sensors)
+{
+    for (uint32_t i = 0; i < sensors->link_count; i++) {
+        if (sensors->links[i].state == LINK_SLOW || sensors->links[i].state == LINK_LOSSY)
+            return true;
+    }
+    return false;
+}
+
 static void measure_traffic(struct sensors *sensors, uint64_t bytes, uint64_t elapsed_ns)
 {
     assert(elapsed_ns >= IO_NS_PER_S);
@@ -100,7 +113,8 @@ static void measure_traffic(struct sensors *sensors, uint64_t bytes, uint64_t el
     if (has_delays(sensors)) {
         sensors->undelayed_ns = 0;
         evidence_add(&sensors->traffic,
-                     bytes >= BUSY_BYTES && rate >= sensors->peak_rate / PEAK_SHARE, 2);
+                     bytes >= BUSY_BYTES && rate >= sensors->peak_rate / PEAK_SHARE,
+                     has_bad_link(sensors) ? BUSY_SAMPLES_ON_BAD_LINK : BUSY_SAMPLES);
         return;
     }
     sensors->peak_rate = sustained > sensors->peak_rate ? sustained : sensors->peak_rate;

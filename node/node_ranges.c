@@ -12,14 +12,31 @@
 #include "storaged/rebalance.h"
 #include "storaged/topology.h"
 
-static void add_host(const struct storage *storage, const struct host_removals *removals,
+enum { TRIAL_MS = 24 * 3600 * 1000 }; /* for an operator to notice a missed mount */
+
+/* By the clock of the replacement, which may be ahead of this one. */
+static bool is_on_trial(struct io *io, const struct members *members, uint64_t id)
+{
+    uint64_t now_ms = io_wall_ms(io);
+    for (const struct member *host = members->of; host < members->of + members->count; host++) {
+        if (host->node_id == id && members_is_replacement(members, host))
+            return now_ms < host->number + TRIAL_MS && host->number < now_ms + TRIAL_MS;
+    }
+    return false;
+}
+
+static void add_host(struct io *io, struct node *node, const struct host_removals *removals,
                      uint64_t id, bool is_online, struct range_layout *layout)
 {
+    const struct storage *storage = node_storage(node);
     if (!host_roles_include(storage_host_roles(storage, id), HOST_ROLE_META) ||
         host_removals_find(removals, id) != NULL || layout->host_count == META_HOSTS_MAX)
         return;
     struct range_host *host = &layout->hosts[layout->host_count++];
-    *host = (struct range_host){.id = id, .is_online = is_online};
+    *host = (struct range_host){.id = id,
+                                .is_online = is_online,
+                                .is_on_trial =
+                                    is_on_trial(io, cluster_members(node_cluster(node)), id)};
     storage_host_domains(storage, id, host->domains);
 }
 
@@ -41,10 +58,10 @@ static enum err read_hosts(struct io *io, void *context, struct range_layout *la
     TRY(meta_removals_find(io, node_meta_client(node), &removals));
     TRY(rebalance_settings_read(io, node_meta_client(node), &rebalance));
     layout->is_paused = rebalance.paused || removals.count > 0;
-    add_host(storage, &removals, storage_identity_of(storage)->node_id, true, layout);
+    add_host(io, node, &removals, storage_identity_of(storage)->node_id, true, layout);
     uint32_t count = connections_show(cluster_connections(node_cluster(node)), others);
     for (uint32_t i = 0; i < count; i++)
-        add_host(storage, &removals, others[i].node_id, others[i].here, layout);
+        add_host(io, node, &removals, others[i].node_id, others[i].here, layout);
     return OK;
 }
 

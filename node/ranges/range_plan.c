@@ -117,6 +117,19 @@ static bool narrows_spread(const struct range_layout *layout, const struct range
     return false;
 }
 
+/* Whether the hosts on trial would have a majority, which the range would lose with them. A voter
+ * whose host has left the layout may be succeeded by one of them. */
+static bool depends_on_trial(const struct range_layout *layout, const struct range_facts *range,
+                             uint32_t from, uint32_t to)
+{
+    uint32_t on_trial = 1;
+    for (uint32_t i = 0; i < range->voter_count; i++) {
+        uint32_t other = host_index(layout, range->voters[i]);
+        on_trial += other != from && (other == NO_HOST || layout->hosts[other].is_on_trial);
+    }
+    return layout->hosts[to].is_on_trial && on_trial > range->voter_count / 2;
+}
+
 /* The smallest range that can make this move; one that `from` leads only if there is no other. */
 static struct range_facts *find_movable(struct range_layout *layout, uint32_t from, uint32_t to)
 {
@@ -125,7 +138,8 @@ static struct range_facts *find_movable(struct range_layout *layout, uint32_t fr
     for (uint32_t i = 0; i < layout->range_count; i++) {
         struct range_facts *range = &layout->ranges[i];
         if (!takes_hints(range) || range->is_splitting || !has_voter(range, from_id) ||
-            has_voter(range, layout->hosts[to].id) || narrows_spread(layout, range, from, to))
+            has_voter(range, layout->hosts[to].id) || narrows_spread(layout, range, from, to) ||
+            depends_on_trial(layout, range, from, to))
             continue;
         bool leads = range->leader == from_id;
         if (best == NULL ||

@@ -21,6 +21,7 @@ enum {
 struct range_host {
     uint64_t id;
     bool is_online;
+    bool is_on_trial;   /* it replaced a host lately, which may be a mistake that is undone */
     uint8_t domains[2]; /* as in meta_group_options.host_domains */
 };
 

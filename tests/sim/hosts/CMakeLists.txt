@@ -6,5 +6,6 @@ target_link_options(sim_hosts PRIVATE LINKER:--wrap=raft_message_encode,--wrap=a
 
 shale_sim_test(hosts_0 check sim_hosts --seeds 12 --base 1)
 shale_sim_test(hosts_1 check sim_hosts --seeds 12 --base 13)
+shale_sim_test(hosts_discarded_replacements full sim_hosts --seeds 1 --base 9100134)
 # A replaced machine resumes after its replacement was removed.
 shale_sim_test(hosts_removed_replacement check sim_hosts --seeds 1 --base 31)

@@ -124,6 +124,31 @@ static void a_move_never_gives_a_zone_a_majority(void **state)
     }
 }
 
+static void a_move_never_gives_recent_replacements_a_majority(void **state)
+{
+    (void)state;
+    for (uint32_t hosts = 4; hosts <= 10; hosts++) {
+        struct fixture f;
+        fixture_init(&f, hosts, 1, 30);
+        uint32_t minority = f.ranges[0].voter_count / 2;
+        uint32_t established = f.ranges[0].voter_count - minority;
+        for (uint32_t i = established; i < hosts; i++)
+            f.layout.hosts[i].is_on_trial = true;
+        converge(&f);
+        for (uint32_t i = 0; i < f.layout.range_count; i++) {
+            uint32_t on_trial = 0;
+            for (uint32_t j = 0; j < f.ranges[i].voter_count; j++)
+                on_trial += f.ranges[i].voters[j] > established;
+            assert_in_range(on_trial, 0, minority);
+        }
+        assert_true(f.moves > 0 || hosts == f.ranges[0].voter_count);
+        for (uint32_t i = 0; i < hosts; i++)
+            f.layout.hosts[i].is_on_trial = false;
+        converge(&f);
+        assert_in_range(spread_of(&f, false), 0, 1);
+    }
+}
+
 static void voters_stay_during_an_outage_or_a_pause(void **state)
 {
     (void)state;
@@ -270,6 +295,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(leaders_and_voters_end_within_one_of_each_other),
         cmocka_unit_test(a_move_never_gives_a_zone_a_majority),
+        cmocka_unit_test(a_move_never_gives_recent_replacements_a_majority),
         cmocka_unit_test(voters_stay_during_an_outage_or_a_pause),
         cmocka_unit_test(voters_of_other_ranges_move_while_one_is_down),
         cmocka_unit_test(a_leadership_passes_through_a_third_host),

@@ -40,7 +40,8 @@ struct cluster {
     enum err (*discard_votes)(struct io *io, void *context);
     cluster_keep_fn *keep_everywhere;
     bool (*has_quorum)(void *context);
-    bool (*is_outdated)(struct io *io, void *context, struct rpc_peer *member);
+    enum err (*check_outdated)(struct io *io, void *context, struct rpc_peer *member,
+                               bool *out_is_outdated);
     enum err (*leave_own_cluster)(struct io *io, void *context);
     void *context;
     cluster_admit_fn *admit;

@@ -75,8 +75,10 @@ static enum err fetch_table(struct io *io, struct recall *recall, const struct g
 {
     struct cluster *cluster = recall->cluster;
     TRY(guest_exchange(io, guest, table));
-    if (cluster->is_outdated != NULL && cluster->is_outdated(io, cluster->context, guest->peer))
-        recall->is_outdated = true;
+    bool is_outdated = false;
+    if (cluster->check_outdated != NULL) /* a member that does not respond is asked again */
+        TRY(cluster->check_outdated(io, cluster->context, guest->peer, &is_outdated));
+    recall->is_outdated |= is_outdated;
     const struct member *entry = members_find(table, cluster->hello.node_id);
     const struct member *latest = members_find(&recall->table, cluster->hello.node_id);
     if (entry != NULL && (latest == NULL || entry->starts > latest->starts))

@@ -6,6 +6,7 @@
 #include "meta/catalog.h"
 #include "runtime/deadline.h"
 #include "storaged/catalog.h"
+#include "storaged/drive_file.h"
 #include "storaged/format.h"
 
 enum {
@@ -16,19 +17,22 @@ enum {
 };
 #define CALL_NS (10 * IO_NS_PER_S)
 
-static bool exists(struct io *io, const char *directory, const char *name)
-{
-    AUTO_STRING path = mem_format("%s/%s", directory, name);
-    struct file_info info;
-    return io_stat(io, path, &info) == OK;
-}
-
-static bool has_entries(struct io *io, const char *directory, const char *name)
+/* OK if the folder has entries, ERR_NOT_FOUND if it is empty or missing. */
+static enum err find_entries(struct io *io, const char *directory, const char *name)
 {
     AUTO_STRING path = mem_format("%s/%s", directory, name);
     AUTO_VALUE(bytes) names = {.max = NAMES_BYTES_MAX};
     enum err err = io_list_directory(io, path, &names);
-    return err == ERR_LIMIT || names.overflow || names.bytes > 0;
+    if (err == ERR_LIMIT || names.overflow || names.bytes > 0)
+        return OK;
+    return err == OK ? ERR_NOT_FOUND : err;
+}
+
+/* A failing drive may hide what is looked for. Without a superblock on any drive, the host is a new
+ * one, which a bad directory must not keep from joining. */
+static bool may_exist(enum err lookup, const struct storage_identity *identity)
+{
+    return lookup == OK || (lookup != ERR_NOT_FOUND && identity->node_id != 0);
 }
 
 static bool lists_only_itself(struct slice host_file)
@@ -59,12 +63,14 @@ struct host_traces host_traces_find(struct io *io, const struct node_options *op
     for (uint32_t i = 0; i < options->directory_count; i++) {
         const char *directory = options->directories[i];
         /* Without any superblock, it is a leftover that formatting removes. */
-        traces.has_marker |= identity->node_id != 0 && exists(io, directory, "metadata-made");
+        traces.has_marker |=
+            identity->node_id != 0 && drive_file_find(io, directory, "metadata-made") == OK;
         if (traces.has_marker)
             return (struct host_traces){.has_marker = true, .is_member = true};
-        has_objects |= has_entries(io, directory, "segments");
-        has_objects |= identity->node_id != 0 && has_entries(io, directory, "ranges");
-        has_root |= exists(io, directory, "meta/identity");
+        has_objects |= may_exist(find_entries(io, directory, "segments"), identity);
+        has_objects |=
+            identity->node_id != 0 && find_entries(io, directory, "ranges") != ERR_NOT_FOUND;
+        has_root |= may_exist(drive_file_find(io, directory, "meta/identity"), identity);
     }
     traces.is_lone_founder = identity->node_id != 0 && !has_objects && host_file.bytes > 0 &&
                              lists_only_itself(host_file) &&
@@ -96,9 +102,10 @@ static enum err handle_counters(struct io *io, void *context, const struct rpc_a
         return FAIL(ERR_INVALID, "invalid request for mount counters address=%s",
                     arrival->peer->address);
     AUTO_VALUE(meta_catalog) catalog = {0};
-    TRY(catalog_load(io, options->directories, options->directory_count, NULL, &catalog));
+    bool has_catalog =
+        catalog_load(io, options->directories, options->directory_count, NULL, &catalog) == OK;
     bool is_outdated = false;
-    for (size_t at = 0; at < arrival->head.bytes; at += COUNTER_BYTES)
+    for (size_t at = 0; has_catalog && at < arrival->head.bytes; at += COUNTER_BYTES)
         is_outdated |= has_later_counter(&catalog, arrival->head.data + at);
     encode_u8(&answer->head, is_outdated);
     return OK;
@@ -109,8 +116,8 @@ void host_traces_serve(struct rpc *rpc, const struct node_options *options)
     rpc_handle(rpc, KIND_MOUNT_COUNTERS, handle_counters, (void *)(uintptr_t)options);
 }
 
-bool host_traces_are_outdated(struct io *io, const struct node_options *options,
-                              struct rpc_peer *member)
+enum err host_traces_check_outdated(struct io *io, const struct node_options *options,
+                                    struct rpc_peer *member, bool *out_is_outdated)
 {
     AUTO_VALUE(bytes) head = {.max = (size_t)STORAGE_DRIVES_MAX * COUNTER_BYTES};
     for (uint32_t i = 0; i < options->directory_count; i++) {
@@ -123,5 +130,6 @@ bool host_traces_are_outdated(struct io *io, const struct node_options *options,
     struct rpc_request request = {.kind = KIND_MOUNT_COUNTERS, .head = bytes_slice(&head)};
     AUTO_VALUE(rpc_answer) answer = {0};
     enum err err = WITH_DETACHED_TIMEOUT(io, CALL_NS, rpc_call(io, member, &request, &answer));
-    return err == OK && answer.head.bytes == 1 && answer.head.data[0] == 1;
+    *out_is_outdated = err == OK && answer.head.bytes == 1 && answer.head.data[0] == 1;
+    return err == ERR_UNSUPPORTED ? OK : err;
 }

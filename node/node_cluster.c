@@ -75,10 +75,11 @@ static enum err discard_votes(struct io *io, void *context)
     return outdated_host_discard_votes(io, cluster->options);
 }
 
-static bool is_outdated(struct io *io, void *context, struct rpc_peer *member)
+static enum err check_outdated(struct io *io, void *context, struct rpc_peer *member,
+                               bool *out_is_outdated)
 {
     const struct node_cluster *cluster = context;
-    return host_traces_are_outdated(io, cluster->options, member);
+    return host_traces_check_outdated(io, cluster->options, member, out_is_outdated);
 }
 
 /* The next attempt to start finds empty drives. */
@@ -158,9 +159,7 @@ static void find_kept(struct io *io, const struct node_options *options, const c
 static bool has_marker(struct io *io, const struct node_options *options, const char *name)
 {
     for (uint32_t i = 0; i < options->directory_count; i++) {
-        AUTO_STRING path = mem_format("%s/%s", options->directories[i], name);
-        struct file_info info;
-        if (io_stat(io, path, &info) == OK)
+        if (drive_file_find(io, options->directories[i], name) == OK)
             return true;
     }
     return false;
@@ -374,7 +373,7 @@ static enum err open_cluster(struct io *io, const struct node_options *options,
         .node_id = identity->node_id,
         .settled = cluster->had_metadata,
         .may_lack_host_file = !traces.has_marker,
-        .is_outdated = is_outdated,
+        .check_outdated = check_outdated,
         .leave_own_cluster = traces.is_lone_founder ? leave_own_cluster : NULL,
         .metrics = options->metrics,
         .buffer_bytes = options->peer_buffer_bytes,

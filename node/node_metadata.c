@@ -7,6 +7,7 @@
 #include "base/text.h"
 #include "meta/voters.h"
 #include "runtime/visit.h"
+#include "storaged/drive_file.h"
 #include "storaged/host_files.h"
 #include "storaged/topology.h"
 #include "storaged/write_state.h"
@@ -171,12 +172,12 @@ bool node_metadata_reads_only(struct io *io, const struct node_metadata *metadat
 
 static enum err exists(struct io *io, const char *directory, const char *name, bool *out_exists)
 {
-    char path[IO_PATH_BYTES_MAX];
-    struct file_info info;
-    TRY(path_join(directory, name, path));
-    enum err err = io_stat(io, path, &info);
-    if (err != OK && err != ERR_NOT_FOUND)
+    enum err err = drive_file_find(io, directory, name);
+    if (err != OK && err != ERR_NOT_FOUND) {
+        log_error("node: cannot look for %s on a drive: %s directory=%s", name, err_text(err),
+                  directory);
         return err;
+    }
     *out_exists = err == OK;
     return OK;
 }

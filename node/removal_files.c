@@ -12,13 +12,6 @@
 #define TOMBSTONES_NAME "removed-hosts"
 static_assert((int)TOMBSTONES_BYTES_MAX <= (int)DRIVE_FILE_BYTES_MAX);
 
-static bool exists(struct io *io, const char *directory, const char *name)
-{
-    AUTO_STRING path = mem_format("%s/%s", directory, name);
-    struct file_info info;
-    return io_stat(io, path, &info) == OK;
-}
-
 /* Also before the storage is open. A directory without the host file may be a bare mount point,
  * which must stay empty. */
 void removal_marker_write(struct io *io, const struct node_options *options)
@@ -26,7 +19,7 @@ void removal_marker_write(struct io *io, const struct node_options *options)
     struct slice text = SLICE_LITERAL("This drive's host was removed from its cluster.\n");
     for (uint32_t i = 0; i < options->directory_count; i++) {
         /* Without it, the other hosts say so again at the next start. */
-        if (exists(io, options->directories[i], "host"))
+        if (drive_file_find(io, options->directories[i], "host") == OK)
             (void)drive_file_write(io, options->directories[i], MARKER_NAME, text);
     }
 }
@@ -34,7 +27,7 @@ void removal_marker_write(struct io *io, const struct node_options *options)
 bool removal_marker_exists(struct io *io, const struct node_options *options)
 {
     for (uint32_t i = 0; i < options->directory_count; i++) {
-        if (exists(io, options->directories[i], MARKER_NAME))
+        if (drive_file_find(io, options->directories[i], MARKER_NAME) == OK)
             return true;
     }
     return false;
@@ -44,7 +37,7 @@ void removal_marker_explain(struct io *io, const struct node_options *options)
 {
     bool is_marked = false;
     for (uint32_t i = 0; i < options->directory_count; i++) {
-        if (!exists(io, options->directories[i], MARKER_NAME))
+        if (drive_file_find(io, options->directories[i], MARKER_NAME) != OK)
             continue;
         is_marked = true;
         log_error("node: cannot start: the host of this drive was removed from its cluster, so it "

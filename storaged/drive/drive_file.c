@@ -62,6 +62,13 @@ enum err drive_file_write(struct io *io, const char *directory, const char *name
     return err;
 }
 
+enum err drive_file_find(struct io *io, const char *directory, const char *name)
+{
+    AUTO_STRING path = mem_format("%s/%s", directory, name);
+    struct file_info info;
+    return io_stat(io, path, &info);
+}
+
 enum err drive_file_remove(struct io *io, const char *directory, const char *name)
 {
     static const char *const ends[] = {"", ".new"};

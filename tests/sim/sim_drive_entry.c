@@ -3,6 +3,7 @@
  * sim_drive_entry [FIRST_SEED [SEEDS [STORY]]] */
 #include "base/mem.h"
 #include "cluster/host_list.h"
+#include "host_traces.h"
 #include "node/health.h"
 #include "sim_story.h"
 #include "storaged/add_drive.h"
@@ -341,6 +342,30 @@ static void a_founder_with_objects_keeps_them(struct world *world)
     CHECK(world, has(founder, "/second/small", 4, SMALL));
 }
 
+static enum err look_at_bad_folders(struct io *io, struct host *host, void *unused)
+{
+    static const char *const folders[] = {"segments", "ranges", "meta"};
+    static const char *const directories[] = {"/probed"};
+    struct node_options options = {.directories = directories, .directory_count = 1};
+    struct storage_identity formatted = {.node_id = 1}, blank = {0};
+    (void)unused;
+    TRY(io_make_directory(io, directories[0]));
+    for (size_t i = 0; i < sizeof folders / sizeof folders[0]; i++) {
+        CHECK(host->world,
+              !host_traces_find(io, &options, &formatted, (struct slice){0}).is_member);
+        TRY(drive_file_write(io, directories[0], folders[i], SLICE_LITERAL("not a folder")));
+        CHECK(host->world, host_traces_find(io, &options, &formatted, (struct slice){0}).is_member);
+        CHECK(host->world, !host_traces_find(io, &options, &blank, (struct slice){0}).is_member);
+        TRY(drive_file_remove(io, directories[0], folders[i]));
+    }
+    return OK;
+}
+
+static void a_drive_that_cannot_be_read_is_not_empty(struct world *world)
+{
+    CHECK(world, on(&world->hosts[0], look_at_bad_folders, NULL) == OK);
+}
+
 int main(int argc, char **argv)
 {
     static const struct story stories[] = {
@@ -350,6 +375,7 @@ int main(int argc, char **argv)
         CONFIGURED_STORY(a_host_may_crash_at_any_point_of_a_replacement, 3, 1, 1, configure),
         CONFIGURED_STORY(hosts_with_data_never_count_as_empty, 3, 1, 1, configure),
         CONFIGURED_STORY(hosts_without_markers_do_not_wait_for_each_other, 3, 1, 1, configure),
+        CONFIGURED_STORY(a_drive_that_cannot_be_read_is_not_empty, 3, 1, 1, configure),
         CONFIGURED_STORY(a_late_witness_admits_a_new_key, 3, 1, 1, configure),
         CONFIGURED_STORY(an_outdated_copy_without_a_host_file_is_refused, 3, 1, 1, configure),
         CONFIGURED_STORY(a_needless_founder_joins_the_others, 3, 1, 1, configure),

@@ -382,7 +382,7 @@ MUTANTS = (
            (*ENTRY, "a_drive_that_hung")),
     Mutant("host-with-data-counts-as-empty", "node/node_cluster.c", "traces.is_member;", "traces.has_marker;",
            (*ENTRY, "hosts_with_data")),
-    Mutant("copy-without-host-file-is-admitted", "cluster/reentry.c", "recall->is_outdated = true;", ";",
+    Mutant("copy-without-host-file-is-admitted", "cluster/reentry.c", "recall->is_outdated |= is_outdated;", ";",
            (*ENTRY, "an_outdated_copy")),
     Mutant("new-key-stays-refused", "cluster/cluster.c", "reentry_introduce(io, cluster, peer, own_copy);", ";",
            (*ENTRY, "a_late_witness")),

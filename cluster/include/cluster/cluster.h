@@ -71,7 +71,8 @@ struct cluster_options {
      * host can join. NULL: it is refused. */
     enum err (*discard_votes)(struct io *io, void *context);
     /* Without a host file: whether this member knows the drives to be outdated. May be NULL. */
-    bool (*is_outdated)(struct io *io, void *context, struct rpc_peer *member);
+    enum err (*check_outdated)(struct io *io, void *context, struct rpc_peer *member,
+                               bool *out_is_outdated);
     /* Set if the drives hold only a cluster that has never served, and called if the other hosts
      * have another one: durably make the drives count as empty. cluster_meet fails all the same. */
     enum err (*leave_own_cluster)(struct io *io, void *context);

@@ -10,9 +10,9 @@
 #include "group_query.h"
 #include "group_ranges.h"
 #include "group_reactor.h"
+#include "group_remake.h"
 #include "group_remote.h"
 #include "group_report.h"
-#include "group_space.h"
 #include "server_core.h"
 #include <assert.h>
 #include <inttypes.h>

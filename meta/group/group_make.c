@@ -5,7 +5,7 @@
 #include "group_core.h"
 #include "group_hosts.h"
 #include "group_reconcile.h"
-#include "group_space.h"
+#include "group_remake.h"
 #include "group_split.h"
 #include "server_core.h"
 #include <assert.h>
@@ -171,7 +171,7 @@ static void log_begin(const struct group_drive *drive, const struct meta_server 
 
 /* The space may be held by a replica that was given up, which usually stays until the group is
  * complete again. */
-static void await_space(struct io *io, struct reconciler *r, struct group_drive *drive)
+static void retry_when_space_is_free(struct io *io, struct reconciler *r, struct group_drive *drive)
 {
     bool clears = drive->leftovers && group_does_without_host(io, r->group);
     if (clears)
@@ -206,7 +206,7 @@ void group_make_replica(struct io *io, struct reconciler *r, struct group_drive 
         r->group->retain_from = UINT64_MAX;
     /* A full drive is not a failing one: it gets its replica soon after it has space again. */
     if (err == ERR_NO_SPACE)
-        await_space(io, r, drive);
+        retry_when_space_is_free(io, r, drive);
     if (err == ERR_NO_SPACE || (source == NULL && copy.source_err != OK))
         forget_try(drive);
     drive->absent_until_ns = io_now_ns(io) + RECONCILE_AGAIN_MS * IO_NS_PER_MS;

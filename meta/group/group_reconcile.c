@@ -10,6 +10,7 @@
 #include "group_preference.h"
 #include "group_ranges.h"
 #include "group_reactor.h"
+#include "group_remake.h"
 #include "group_slow.h"
 #include "group_space.h"
 #include "group_split.h"

@@ -1,14 +1,12 @@
 /* See group_space.h. */
 #include "group_space.h"
 
-#include "base/encode.h"
 #include "base/log.h"
 #include "group_core.h"
 #include "group_hosts.h"
 #include "group_preference.h"
 #include "group_ranges.h"
 #include "group_reconcile.h"
-#include "group_remote.h"
 #include "server_core.h"
 #include "state_split.h"
 
@@ -19,8 +17,6 @@
 #define TRANSFER_INTERVAL_NS (2 * IO_NS_PER_S)
 /* For which a command that takes space waits for what a compaction has borrowed. */
 #define LOAN_PATIENCE_NS (5 * IO_NS_PER_S)
-/* For which a replica stores nothing before each request to be made anew. */
-#define REMAKE_PATIENCE_NS (5 * IO_NS_PER_S)
 
 bool group_replica_has_space(const struct meta_server *server)
 {
@@ -247,90 +243,5 @@ enum err group_split_admit(const struct meta_server *leader, struct slice comman
             return FAIL(ERR_NO_SPACE, "a voter has no space for a split replica=%016" PRIx64,
                         membership->voters[i]);
     }
-    return OK;
-}
-
-/* --- a follower that has outgrown its drive --- */
-
-static bool leader_agrees(struct io *io, struct meta_group *group, uint64_t replica,
-                          uint64_t bytes_max)
-{
-    const struct group_host *host = group_leading_host(group);
-    if (host == NULL)
-        return false;
-    AUTO_VALUE(bytes) fields = {.max = LOG_BLOCK_BYTES};
-    AUTO_VALUE(remote_answer) answer = {0};
-    encode_u64(&fields, replica);
-    encode_varint(&fields, bytes_max);
-    uint64_t former_ns = io_set_deadline(io, io_now_ns(io) + HOST_SILENT_NS);
-    enum err err = group_ask(io, group, host->id, REMOTE_REMAKE, bytes_slice(&fields), &answer);
-    (void)io_set_deadline(io, former_ns);
-    return err == OK && answer.verdict == OK;
-}
-
-bool group_does_without_host(struct io *io, struct meta_group *group)
-{
-    return group->replica_count == 0 && leader_agrees(io, group, 0, UINT64_MAX);
-}
-
-void group_ask_for_remake(struct io *io, struct meta_group *group)
-{
-    struct reconciler *r = group->reconciler;
-    const struct meta_server *server = group_reader(group);
-    bool is_stuck = server != NULL &&
-                    group_replica_space(group, server->options.replica_id) == SPACE_FOR_NOTHING;
-    if (is_stuck && io_now_ns(io) < r->remake_next_ns)
-        return;
-    r->remake_next_ns = io_now_ns(io) + REMAKE_PATIENCE_NS;
-    if (!is_stuck)
-        return;
-    /* The copy has only the place of this store, and must leave a cycle or it is stuck again. */
-    uint64_t cycle_bytes = budget_sizes(meta_log_budget(server->log)).cycle_bytes;
-    if (server->store_bytes > cycle_bytes) /* the order comes with a heartbeat */
-        (void)leader_agrees(io, group, server->options.replica_id,
-                            server->store_bytes - cycle_bytes);
-}
-
-/* Without `replica`, a majority of the voters runs, has all that is committed and can log more. */
-static bool does_without(const struct meta_server *leader, const struct raft_membership *m,
-                         uint64_t replica)
-{
-    struct raft_status status;
-    struct meta_voters voters;
-    raft_status_get(leader->raft, &status);
-    meta_group_voters(leader->group, &voters);
-    assert(voters.current.count == m->voter_count); /* and in the same order */
-    uint32_t healthy = 0;
-    for (uint32_t i = 0; i < m->voter_count; i++) {
-        uint64_t id = m->voters[i];
-        struct raft_progress_status progress;
-        bool has_all = raft_progress_get(leader->raft, id, &progress) == OK
-                           ? progress.match >= status.commit_index
-                           : id == leader->options.replica_id;
-        healthy += id != replica && has_all && voters.current.of[i].runs &&
-                   group_replica_space(leader->group, id) != SPACE_FOR_NOTHING;
-    }
-    return m->voter_count >= 3 && healthy > m->voter_count / 2;
-}
-
-enum err group_serve_remake(struct io *io, struct meta_group *group, struct slice fields,
-                            struct bytes *out_fields)
-{
-    (void)io, (void)out_fields;
-    struct decoder decoder = decoder_of(fields);
-    uint64_t replica = decode_u64(&decoder);
-    uint64_t bytes_max = decode_varint(&decoder);
-    TRY(decode_finish(&decoder, "remake request"));
-    const struct raft_membership *membership = group_settled_membership(group);
-    if (membership == NULL || group->hosts == NULL || !group_leads(group))
-        return ERR_NOT_LEADER;
-    const struct meta_server *leader = group->leader;
-    if (kv_disk_bytes(leader->kv) + kv_unflushed_bytes(leader->kv) > bytes_max ||
-        !does_without(leader, membership, replica))
-        return ERR_PRECONDITION;
-    if (replica != 0 && group_refuse_replica(group, replica, false))
-        log_warn("meta: a follower has no space for the deletions that would free its drive; its "
-                 "replica is rebuilt follower=%016" PRIx64 "%s",
-                 replica, group->label);
     return OK;
 }

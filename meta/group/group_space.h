@@ -33,14 +33,3 @@ bool group_transfer_to_host_with_space(struct meta_server *leader);
 enum err group_split_admit(const struct meta_server *leader, struct slice command);
 /* The voter is on another host that is online, has space, and keeps up. */
 bool group_is_remote_with_space(const struct meta_server *leader, uint64_t voter);
-
-/* A follower that can store nothing cannot log the deletions that would free its drive either. Its
- * host asks the leader to have it made anew, which the leader orders once its own state would fit
- * there and a majority does without the replica. Call it at each look; it may wait. */
-void group_ask_for_remake(struct io *io, struct meta_group *group);
-/* No replica is open here, and the leader confirms that a majority of at least three voters has all
- * that is committed. Waits. */
-bool group_does_without_host(struct io *io, struct meta_group *group);
-/* For REMOTE_REMAKE. ERR_PRECONDITION: not yet. */
-enum err group_serve_remake(struct io *io, struct meta_group *group, struct slice fields,
-                            struct bytes *out_fields);

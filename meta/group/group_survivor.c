@@ -29,7 +29,7 @@ static bool is_single_host(const struct meta_group *group)
 /* --- the replicas --- */
 
 /* The storage may be unable to say so, because it waits for a proposal of its own. */
-static bool hangs(const struct meta_server *server)
+static bool is_hung(const struct meta_server *server)
 {
     if (group_drive_hangs(server))
         return true;
@@ -42,19 +42,19 @@ static bool hangs(const struct meta_server *server)
 
 static bool works(const struct meta_server *server)
 {
-    return server != NULL && group_replica_runs(server) && !hangs(server);
+    return server != NULL && group_replica_runs(server) && !is_hung(server);
 }
 
 /* Reads leave such a replica before its drive is declared to hang. */
-static bool stalls(const struct meta_server *server)
+static bool may_be_hung(const struct meta_server *server)
 {
     return group_drive_hangs(server) || server_log_hangs(server, io_now_ns(server->home));
 }
 
-static bool any_stalls(const struct meta_group *group)
+static bool any_may_be_hung(const struct meta_group *group)
 {
     for (uint32_t i = 0; i < group->replica_count; i++) {
-        if (group_replica_runs(group->replicas[i]) && stalls(group->replicas[i]))
+        if (group_replica_runs(group->replicas[i]) && may_be_hung(group->replicas[i]))
             return true;
     }
     return false;
@@ -107,7 +107,7 @@ static bool has_hanging_drive(const struct reconciler *r)
         const struct group_drive *drive = r->drives[i];
         bool is_overdue = io_now_ns(r->group->home) - drive->busy_ns >= CLOSES_NS;
         if ((drive->busy && (has_hung || is_overdue)) || (drive->listed && drive->hangs) ||
-            (drive->server != NULL && hangs(drive->server)))
+            (drive->server != NULL && is_hung(drive->server)))
             return true;
     }
     return false;
@@ -140,7 +140,7 @@ static enum meta_outage assess(struct meta_group *group)
         return META_OUTAGE_NONE;
     if (has_survivor)
         return has_hanging_drive(group->reconciler) ? META_OUTAGE_HANGING : META_OUTAGE_CURRENT;
-    return any_stalls(group) ? META_OUTAGE_NONE : META_OUTAGE_OUTDATED; /* calls wait for it */
+    return any_may_be_hung(group) ? META_OUTAGE_NONE : META_OUTAGE_OUTDATED; /* calls wait for it */
 }
 
 static void set_outage(struct meta_group *group, enum meta_outage outage)
@@ -193,7 +193,7 @@ static struct meta_server *find_survivor(struct meta_group *group)
     struct meta_server *found = NULL;
     for (uint32_t i = 0; i < group->replica_count; i++) {
         struct meta_server *server = group->replicas[i];
-        if (!group_replica_runs(server) || stalls(server) || !is_current(server))
+        if (!group_replica_runs(server) || may_be_hung(server) || !is_current(server))
             continue;
         if (raft_learn_commit(server->raft, committed.index))
             server_wake(server);
@@ -218,9 +218,10 @@ struct meta_server *group_survivor_choose(struct meta_group *group, struct meta_
     }
     set_outage(group, assess(group));
     bool is_behind = leader != NULL && leader->applied < survivor->shown_index;
-    survivor->is_needed = survivor->sees_commits &&
-                          (leader != NULL ? is_behind || stalls(leader)
-                                          : meta_group_has_survivor(group) || any_stalls(group));
+    survivor->is_needed =
+        survivor->sees_commits &&
+        (leader != NULL ? is_behind || may_be_hung(leader)
+                        : meta_group_has_survivor(group) || any_may_be_hung(group));
     struct meta_server *found = survivor->is_needed ? find_survivor(group) : NULL;
     if (found == NULL)
         return is_behind ? NULL : leader;
@@ -242,7 +243,7 @@ void group_survivor_note_tick(struct meta_group *group)
     if (!survivor->sees_commits || now_ns < survivor->tick_ns)
         return;
     survivor->tick_ns = now_ns + SERVER_TICK_MS * IO_NS_PER_MS;
-    if (survivor->is_needed || survivor->outage != META_OUTAGE_NONE || any_stalls(group) ||
+    if (survivor->is_needed || survivor->outage != META_OUTAGE_NONE || any_may_be_hung(group) ||
         assess(group) != META_OUTAGE_NONE)
         group_update(group);
 }

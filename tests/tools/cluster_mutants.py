@@ -163,7 +163,7 @@ MUTANTS = (
            "until_ns != 0)", ("sim_costs", "1", "3", "a_bucket_change_outwaits")),
     Mutant("hanging-voter-counts", "node/node_metadata.c", "status->state == DRIVE_STATE_HANGING,", "false,",
            ("sim_availability", "1", "1", "an_idle_voter_on")),
-    Mutant("full-follower-is-never-remade", "meta/group/group_space.c", "replica != 0 && group_refuse_replica(",
+    Mutant("full-follower-is-never-remade", "meta/group/group_remake.c", "replica != 0 && group_refuse_replica(",
            "false && group_refuse_replica(", ("sim_availability", "1", "1", "a_follower_that_cannot")),
     Mutant("former-replica-blocks-its-copy", "meta/group/group_make.c", "bool clears = drive->leftovers",
            "bool clears = false", ("sim_availability", "1", "1", "a_follower_that_cannot")),

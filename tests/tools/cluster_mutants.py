@@ -56,7 +56,13 @@ def promise(scenarios: str, *more: str) -> tuple[str, ...]:
 MUTANTS = (
     Mutant("markers-use-the-cycle", "meta/state/state_read.c", "return RESIDUE_MARKER;", "return RESIDUE_NONE;",
            ("sim_node", "--drives", "1", "--lives", "0", "--seeds", "1", "--base", "14")),
+    Mutant("deleted-records-keep-their-space", "storaged/drive/drive_segments.c", "io_punch(io, file, offset, bytes);",
+           "offset + bytes > 0 ? OK : ERR_IO;", ("test_storage_life",)),
     Mutant("can-stop-ignores-links", "node/stop_check.c", "if (worst == NULL)", "if (true)", DIAGNOSIS),
+    Mutant("few-transfers-explain-loss", "cluster/sensors.c", "has_bad_link(sensors) ?", "!has_bad_link(sensors) ?",
+           ("sim_diagnosis", "--seeds", "1", "--base", "9100084")),
+    Mutant("replacements-get-a-majority", "node/node_ranges.c", "host->node_id == id &&", "false && id &&",
+           ("sim_hosts", "--seeds", "1", "--base", "9100134")),
     Mutant("link-test-is-small", "rpc/link_quality.c", "channel, RPC_LINK_TEST_BYTES,", "channel, 100,", DIAGNOSIS),
     Mutant("unreachable-drive-is-missing", "storaged/repair/locate.c", ".is_unreachable = !target_is_ok(target)",
            ".is_unreachable = false", DIAGNOSIS),

@@ -13,6 +13,7 @@
 #include <stdlib.h>
 
 enum { NAMED_S = 60, TAKEOVER_S = 15, POLL_S = 4, STEADY_POLLS = 6, RECOVERY_POLLS = 60 };
+enum { LATE_WRITE_S = 10 };
 
 static void configure(struct host *host, struct node_options *options)
 {
@@ -155,7 +156,8 @@ static void run_seed(struct seed_options options, uint64_t *totals)
         await_health(run);
     totals[options.seed % FAULT_COUNT]++;
     totals[FAULT_COUNT] += run->requests;
-    pass_time(&run->world, run->sync_ns);
+    /* A write that failed at the sick host may still arrive, and would look like a loss. */
+    pass_time(&run->world, run->sync_ns + LATE_WRITE_S * SECOND_NS);
     world_end(&run->world, NULL, NULL);
     world_deinit(&run->world);
     mem_free(run);

@@ -21,10 +21,7 @@ enum {
      * used both directions, and clients share the link. */
     PEAK_SHARE = 4,
     PEAK_SAMPLES = 3, /* in a row, because bytes are counted when they are queued */
-    /* Of eight samples. A host that fills its link must be busy before the link is diagnosed. A
-     * link that went bad without its traffic is not explained by a few later transfers. */
-    BUSY_SAMPLES = 2,
-    BUSY_SAMPLES_ON_BAD_LINK = 6,
+    BUSY_SAMPLES = 2, /* of eight; fewer than it takes to diagnose a link */
 };
 
 #define PROMPT_PING_NS (100 * IO_NS_PER_MS)
@@ -112,9 +109,11 @@ static void measure_traffic(struct sensors *sensors, uint64_t bytes, uint64_t el
     /* Only a delay shows whose traffic causes it. Between delays, the verdict stands. */
     if (has_delays(sensors)) {
         sensors->undelayed_ns = 0;
-        evidence_add(&sensors->traffic,
-                     bytes >= BUSY_BYTES && rate >= sensors->peak_rate / PEAK_SHARE,
-                     has_bad_link(sensors) ? BUSY_SAMPLES_ON_BAD_LINK : BUSY_SAMPLES);
+        /* Later transfers do not explain a link that went bad without them. */
+        if (sensors->traffic.holds || !has_bad_link(sensors))
+            evidence_add(&sensors->traffic,
+                         bytes >= BUSY_BYTES && rate >= sensors->peak_rate / PEAK_SHARE,
+                         BUSY_SAMPLES);
         return;
     }
     sensors->peak_rate = sustained > sensors->peak_rate ? sustained : sensors->peak_rate;

@@ -40,6 +40,7 @@ struct decommission {
     uint64_t departs_ns;    /* since when this host is not ready; 0: it is not stopping */
     uint64_t changed_ns;    /* when the generation last changed */
     uint64_t volume_cursor; /* lower ids were found free of leaving hosts */
+    bool awaits_handover;   /* and has logged that */
 };
 
 static uint64_t own_id(const struct decommission *d)
@@ -154,17 +155,39 @@ static bool is_offline_for(struct io *io, const struct decommission *d, uint64_t
     return host != own_id(d);
 }
 
+static bool may_have_unreadable_objects(struct io *io, const struct decommission *d)
+{
+    struct node_health health = node_health(io, d->node);
+    enum redundancy_state state = assessment_state(&health.data);
+    return state == REDUNDANCY_UNAVAILABLE || state == REDUNDANCY_UNKNOWN;
+}
+
 /* A repair does not wait for lost drives, so they are kept while any block depends on them. */
 static enum err give_up_if_dead(struct io *io, const struct decommission *d, uint64_t host)
 {
     if (!is_offline_for(io, d, host, GIVE_UP_MS) ||
-        !storage_host_has_offline_drive(d->cluster->storage, host))
-        return OK;
-    struct node_health health = node_health(io, d->node);
-    enum redundancy_state state = assessment_state(&health.data);
-    if (state == REDUNDANCY_UNAVAILABLE || state == REDUNDANCY_UNKNOWN)
+        !storage_host_has_offline_drive(d->cluster->storage, host) ||
+        may_have_unreadable_objects(io, d))
         return OK;
     return storage_give_up_offline_drives(io, d->cluster->storage, host);
+}
+
+/* A host without slots can still have the only shards of an object, as one does that has come back
+ * after its replacement. It hands them over by itself (I112). */
+static enum err holds_needed_shards(struct io *io, struct decommission *d, bool *out_holds)
+{
+    *out_holds = false;
+    for (uint32_t i = 0; i < d->removals.count && !*out_holds; i++) {
+        if (!d->removals.of[i].stopping)
+            TRY(storage_host_has_records(io, d->cluster->storage, d->removals.of[i].host.id,
+                                         out_holds));
+    }
+    *out_holds = *out_holds && may_have_unreadable_objects(io, d);
+    if (*out_holds && !d->awaits_handover)
+        log_warn("node: some objects are unreadable, so the removal waits until the leaving hosts "
+                 "have handed over their shards");
+    d->awaits_handover = *out_holds;
+    return OK;
 }
 
 /* The cursor keeps the cost of a round independent of the number of volumes. It can miss a slot
@@ -176,7 +199,9 @@ static enum err stop_drained_hosts(struct io *io, struct decommission *d, uint64
     if (err != ERR_NOT_FOUND)
         return err;
     d->volume_cursor = 0;
-    for (uint32_t i = 0; i < d->removals.count; i++) {
+    bool is_needed = false;
+    TRY(holds_needed_shards(io, d, &is_needed));
+    for (uint32_t i = 0; i < d->removals.count && !is_needed; i++) {
         const struct leaving_host *leaving = &d->removals.of[i];
         if (leaving->stopping)
             continue;

@@ -2,7 +2,9 @@
 #include "storaged/removal.h"
 
 #include "base/log.h"
+#include "base/mem.h"
 #include "placement.h"
+#include "storaged/drive_records.h"
 #include <assert.h>
 
 enum err storage_reload_hosts(struct io *io, struct storage *storage, uint32_t hosts_min)
@@ -24,6 +26,24 @@ bool storage_host_has_offline_drive(const struct storage *storage, uint64_t host
             return true;
     }
     return false;
+}
+
+enum err storage_host_has_records(struct io *io, struct storage *storage, uint64_t host,
+                                  bool *out_has)
+{
+    struct record_page *page = mem_new(struct record_page);
+    enum err err = OK;
+    *out_has = storage_host_has_offline_drive(storage, host);
+    for (uint32_t i = 0; i < atomic_load(&storage->target_count) && err == OK && !*out_has; i++) {
+        const struct target *target = storage->targets[i];
+        if (target->host != host || !target_is_ok(target))
+            continue;
+        err = storage_list_records(io, storage, &target->id, (struct block_id){0}, RECORD_PAGE_MAX,
+                                   page);
+        *out_has = err == OK && (page->count > 0 || page->next.volume != 0);
+    }
+    mem_free(page);
+    return err == ERR_UNSUPPORTED ? OK : err; /* such a release leaves no records behind */
 }
 
 enum err storage_give_up_offline_drives(struct io *io, struct storage *storage, uint64_t host)

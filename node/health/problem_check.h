@@ -38,6 +38,7 @@ struct check {
     const char *remedy;  /* NULL: that of the table */
     uint32_t stops;      /* initially that of the table */
     uint32_t follows;    /* likewise */
+    bool is_in_doubt;    /* the part may have data that this cluster does not know of */
     bool covers_members; /* it has newer information than their heartbeats */
 };
 

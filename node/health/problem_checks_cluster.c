@@ -128,6 +128,7 @@ void check_hosts(struct io *io, struct check *check)
         if (host->here || check_blames_link_to(check, host))
             continue;
         const char *failure = sightings_start_failure(io, check->self->of.cluster, host->address);
+        check->is_in_doubt = failure != NULL; /* its drives may be those of another history */
         if (failure != NULL)
             check_report(check, "host %s is offline; its start failed: \"%s\"", host->address,
                          failure);

@@ -47,8 +47,8 @@ static char *remedy_of(const struct check *check, bool is_unknown)
     if (!facts->is_audited)
         return mem_format("%s. `shale admin status` says whether it can be replaced", remedy);
     /* The problems that put the metadata's history in doubt are critical, and come first. */
-    bool is_in_doubt =
-        facts->process.has_recovery_hold || check->report->severity == SEVERITY_CRITICAL;
+    bool is_in_doubt = check->is_in_doubt || facts->process.has_recovery_hold ||
+                       check->report->severity == SEVERITY_CRITICAL;
     return mem_format("%s. %s", remedy,
                       replacement_advice(check->problem->part, &facts->health.data,
                                          &facts->health.metadata, is_in_doubt));

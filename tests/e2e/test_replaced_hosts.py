@@ -1,7 +1,9 @@
 """Hosts that turn up with intact drives after they were replaced; see docs/operate/clusters.md."""
 
+import concurrent.futures
 import contextlib
 import json
+import os
 import signal
 import subprocess
 
@@ -57,9 +59,7 @@ def count_hosts(host):
     return len(json.loads(host.admin("/cluster")[1])["hosts"])
 
 
-@pytest.mark.parametrize("accepts_first", [False, True])
-def test_originals_bring_their_objects_back_at_new_addresses(new_cluster, accepts_first):
-    cluster, originals = start_hosts(new_cluster, 2)
+def replace_a_majority(cluster, originals):
     survivor, *replacements = cluster.hosts
     for host, original in zip(replacements, originals, strict=True):
         swap_drives(host, original)
@@ -68,6 +68,29 @@ def test_originals_bring_their_objects_back_at_new_addresses(new_cluster, accept
         said = launch("--cluster", cluster.list, "--accept-loss").communicate()[0]
         assert "done" in said, said
     assert eventually(lambda: "stored the list of unreadable blocks" in survivor.log(), 60)
+
+
+def test_a_removal_waits_for_the_shards_that_only_returned_hosts_have(new_cluster):
+    cluster, originals = start_hosts(new_cluster, 2)
+    survivor = cluster.hosts[0]
+    client, bodies = survivor.client(), {f"many/{number}": os.urandom(20000) for number in range(2000)}
+    with concurrent.futures.ThreadPoolExecutor(8) as pool:
+        list(pool.map(lambda key: client.put_object(Bucket="data", Key=key, Body=bodies[key]), bodies))
+    replace_a_majority(cluster, originals)
+    admin(survivor, "recovery", "accept", "force")
+    cluster.hosts += originals
+    for host in originals:
+        host.start()
+    admin(survivor, "hosts", "remove", *map(address, originals), "--allow-lower-parity")
+    assert eventually(lambda: all(host.process.poll() == 3 for host in originals), 300)
+    assert all(client.get_object(Bucket="data", Key=key)["Body"].read() == body for key, body in bodies.items())
+
+
+@pytest.mark.parametrize("accepts_first", [False, True])
+def test_originals_bring_their_objects_back_at_new_addresses(new_cluster, accepts_first):
+    cluster, originals = start_hosts(new_cluster, 2)
+    survivor, *replacements = cluster.hosts
+    replace_a_majority(cluster, originals)
     if accepts_first:
         admin(survivor, "recovery", "accept", "force")
 
@@ -246,6 +269,20 @@ def test_outdated_copies_never_advise_replacing_the_host_that_has_refused_them(n
     assert eventually(lambda: "closed or refused" in restored[0].admin("/cluster")[1], 60)
     report = status(restored[0]).stdout
     assert "[host_outdated" in report and "Do not empty it" in report and "The others have" not in report
+
+
+def test_a_host_whose_start_has_failed_is_not_called_dispensable(new_cluster):
+    """All hosts have missed their mounts and formed another cluster, and one gets its volumes back."""
+    cluster, spares = start_hosts(new_cluster, 3)
+    for host, spare in zip(cluster.hosts, spares, strict=True):
+        swap_drives(host, spare)
+    cluster.start().wait_until_whole()
+    swap_drives(cluster.hosts[0], spares[0])
+    with pytest.raises(NotStarted):
+        cluster.hosts[0].start()
+    assert eventually(lambda: "its start failed" in status(cluster.hosts[1]).stdout, 60)
+    assert eventually(lambda: "data    tolerates" in status(cluster.hosts[1]).stdout, 60)
+    assert "Do not empty it" in status(cluster.hosts[1]).stdout
 
 
 def test_hosts_that_0_12_locked_out_return_after_the_upgrade(new_cluster, tmp_path):

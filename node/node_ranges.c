@@ -53,6 +53,7 @@ static enum err read_hosts(struct io *io, void *context, struct range_layout *la
     if (node_has_recovery_hold(node))
         return OK;
     layout->reactor_count = io_reactor_count(io);
+    layout->drive_bytes = storage_metadata_drive_bytes_min(storage);
     if (layout->is_single_host)
         return OK;
     TRY(meta_removals_find(io, node_meta_client(node), &removals));

@@ -9,6 +9,7 @@
 #include "range_plan.h"
 #include "range_survey.h"
 #include "s3/name.h"
+#include "storaged/topology.h"
 
 #include <inttypes.h>
 
@@ -219,7 +220,9 @@ static enum err try_split(struct io *io, struct node *node, struct key_position 
     TRY(meta_range_advance(io, meta, owner->range.group, &is_idle));
     if (!is_idle || *out_is_recorded)
         return ERR_BUSY;
-    if (directory->count >= count_max(io, node))
+    if (directory->count >= count_max(io, node) ||
+        range_count_fills_drives(directory->count, meta_group_eligible_hosts(node_meta(node)),
+                                 storage_metadata_drive_bytes_min(node_storage(node))))
         return FAIL(ERR_LIMIT, "too many ranges count=%u", directory->count);
     enum err err = meta_range_split_begin(io, meta, owner->range.group, at, out_group);
     *out_is_recorded = err == OK;

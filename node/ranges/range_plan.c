@@ -7,6 +7,7 @@
 
 enum {
     NO_HOST = META_HOSTS_MAX,
+    IDLE_LOG_BYTES = 6 << 20, /* three segments of the smallest size */
     TRANSFER_CHAINS_MAX = 8, /* of one plan; each transfer delays the writes of its range briefly */
     LOAD_GAIN_MIN = 500, /* operations per second that a transfer must take off the busiest host */
     LOAD_GAIN_SHARE = 5, /* and the least part of its load: a fifth */
@@ -62,6 +63,13 @@ uint32_t range_count_max_of_single_host(uint32_t reactors)
     return reactors < RANGE_REACTORS_MAX ? reactors : RANGE_REACTORS_MAX;
 }
 
+bool range_count_fills_drives(uint32_t count, uint32_t hosts, uint64_t drive_bytes)
+{
+    uint64_t replicas =
+        hosts > META_VOTERS_WANTED_MAX ? (uint64_t)count * META_VOTERS_WANTED_MAX / hosts : count;
+    return drive_bytes != 0 && (replicas + 1) * IDLE_LOG_BYTES > drive_bytes / 2;
+}
+
 const struct range_facts *range_plan_split(const struct range_layout *layout,
                                            enum range_split_reason *out_reason)
 {
@@ -86,7 +94,8 @@ const struct range_facts *range_plan_split(const struct range_layout *layout,
     uint32_t count_max =
         layout->is_single_host ? for_reactors : range_count_max(layout->host_count);
     /* Both halves of a split count until they have dropped each other's rows. */
-    if (layout->range_count >= count_max || splitting >= 2 * RANGE_SPLITS_MAX - 1)
+    if (layout->range_count >= count_max || splitting >= 2 * RANGE_SPLITS_MAX - 1 ||
+        range_count_fills_drives(layout->range_count, layout->host_count, layout->drive_bytes))
         return NULL;
     if (layout->range_count >= RANGE_LOAD_SPLITS_PER_HOST * layout->host_count &&
         layout->range_count >= for_reactors)

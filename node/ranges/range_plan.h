@@ -45,6 +45,7 @@ struct range_layout {
     bool loads_are_steady;  /* no leader has changed within the period that a load covers */
     bool is_single_host;    /* there is no cluster */
     uint32_t reactor_count; /* of this host */
+    uint64_t drive_bytes;   /* of the smallest drive that can get a replica; 0: unknown */
     uint32_t host_count, range_count;
     struct range_host hosts[META_HOSTS_MAX];
     struct range_facts *ranges;
@@ -60,6 +61,8 @@ bool range_has_followed_hints(const struct range_facts *range);
 /* No range splits once there are this many. */
 uint32_t range_count_max(uint32_t hosts);
 uint32_t range_count_max_of_single_host(uint32_t reactors);
+/* Nor once the logs of idle replicas would take half of a drive, because ranges never merge. */
+bool range_count_fills_drives(uint32_t count, uint32_t hosts, uint64_t drive_bytes);
 /* The range that most needs a split, or NULL. */
 const struct range_facts *range_plan_split(const struct range_layout *layout,
                                            enum range_split_reason *out_reason);

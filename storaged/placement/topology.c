@@ -446,6 +446,20 @@ uint32_t storage_host_roles(const struct storage *storage, uint64_t node_id)
     return roles != 0 ? roles : HOST_ROLES_ALL;
 }
 
+uint64_t storage_metadata_drive_bytes_min(const struct storage *storage)
+{
+    uint64_t least = 0;
+    for (uint32_t i = 0; i < atomic_load(&storage->target_count); i++) {
+        const struct target *target = storage->targets[i];
+        uint64_t bytes =
+            target_is_ok(target) ? atomic_load(&target->health->space->total_bytes) : 0;
+        if (bytes != 0 && (least == 0 || bytes < least) &&
+            host_roles_include(storage_host_roles(storage, target->host), HOST_ROLE_META))
+            least = bytes;
+    }
+    return least;
+}
+
 static struct spread_site site_of(const struct storage *storage, uint64_t host)
 {
     pthread_mutex_lock(storage->mutex);

@@ -149,6 +149,15 @@ def test_a_snapshot_that_preserves_deleted_objects_leaves_that_space_too(loop_di
     assert_is_emptied(server)
 
 
+def test_splits_leave_a_small_drive_room_for_objects(loop_disk, new_server):
+    server = new_server(loop_disk(64).mount_point, ["--reactors", "12"]).start()
+    assert request(server, "PUT", "bucket").status == 200
+    statuses = [server.admin(f"/ranges/split?bucket=bucket&key={key}", "POST")[0] for key in "bcdefghij"]
+    assert (statuses[0], statuses[-1]) == (200, 409)
+    for key in "aj":
+        assert request(server, "PUT", "bucket", key, body=os.urandom(4 * MIB)).status == 200
+
+
 def test_lifecycle_rules_empty_a_bucket_whose_markers_do_not_all_fit(loop_disk, new_server):
     server = new_server(loop_disk(64).mount_point, ["--lifecycle-day", "2"]).start()
     prepare(server, "Enabled", left_mib=16)

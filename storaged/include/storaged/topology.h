@@ -34,6 +34,8 @@ struct host_location storage_host_location(const struct storage *storage, uint64
 
 /* The roles of a host (enum host_role), never 0; node id 0 is this host. An unknown one has all. */
 uint32_t storage_host_roles(const struct storage *storage, uint64_t node_id);
+/* The size of the smallest online drive of a host with the meta role; 0 if none is known. */
+uint64_t storage_metadata_drive_bytes_min(const struct storage *storage);
 
 /* The level at which the metadata is protected. It is that of the policy, if the policy has one. */
 enum failure_domain storage_metadata_domain(const struct storage *storage);

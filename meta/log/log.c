@@ -365,13 +365,21 @@ static uint64_t margin_bytes(const struct meta_log *log)
     return files <= META_LOG_SPARES && ample_bytes < bytes ? ample_bytes : bytes;
 }
 
+/* A follower that could not flush for a while has more than a step to write. */
+static bool leaves_margin(const struct meta_log *log, uint64_t margin)
+{
+    uint64_t flush_bytes =
+        log->options.flush_bytes != NULL ? log->options.flush_bytes(log->options.context) : 0;
+    return log->options.budget->free_bytes >=
+           log->bytes_next + (flush_bytes > margin ? flush_bytes : margin);
+}
+
 /* Asking first avoids a failing allocation, which holds all free space until it is undone. At a
  * start the segment must leave room for the store, which cannot open without space. */
 static enum err make_spare(struct io *io, struct meta_log *log, bool at_start, uint64_t margin)
 {
     uint64_t bytes = log->bytes_next;
-    if (margin > 0 && budget_poll(io, log->options.budget) == OK &&
-        log->options.budget->free_bytes < bytes + margin)
+    if (margin > 0 && budget_poll(io, log->options.budget) == OK && !leaves_margin(log, margin))
         return FAIL(ERR_NO_SPACE, "a segment would leave too little for a flush");
     if (budget_acquire(io, log->options.budget, at_start ? BUDGET_RECLAMATION : BUDGET_DELETION,
                        at_start ? bytes + BUDGET_START_BYTES : bytes) == ERR_NO_SPACE)

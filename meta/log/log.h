@@ -40,6 +40,8 @@ struct meta_log_options {
     /* Called on the log's reactor when more became durable and when the log failed; does not
      * wait. May be NULL. */
     void (*changed)(void *context);
+    /* What a flush in progress still needs, which a new segment must leave. May be NULL. */
+    uint64_t (*flush_bytes)(void *context);
     void *context;
 };
 

@@ -113,7 +113,8 @@ struct meta_server {
         _Atomic bool is_denied, returns_space;
     } claim; /* server_publish_claim */
     bool is_flushing;
-    bool lacks_space;    /* to flush */
+    uint64_t flush_granted_bytes; /* from the grant of a flush's space until its end */
+    bool lacks_space;             /* to flush */
     bool flush_denied;   /* it lacks space although the file system reports enough: a quota */
     bool is_stuck;       /* not even a flush that deletions wait for finds space */
     bool is_compacting;  /* in steps */

@@ -92,10 +92,15 @@ static bool has_flush_space(struct io *io, struct meta_server *server, bool is_u
                                                                         : BUDGET_DELETION;
     bool is_granted = budget_acquire(io, meta_log_budget(server->log), class,
                                      is_urgent ? bytes : ordinary_flush_bytes(server)) == OK;
+    server->flush_granted_bytes = is_granted ? bytes : 0;
     /* Asking writes to the file system's journal, which an idle replica must not do. */
     bool asks = is_granted && (server->applied > server->flushed || server->lacks_space);
     server->flush_denied = asks && ask_for_space(io, server, bytes) == ERR_NO_SPACE;
-    return is_granted && !server->flush_denied;
+    /* A replica that was stuck applies without a pause, and may have outgrown the grant. */
+    uint64_t present_bytes = LOG_BLOCK_BYTES + kv_unflushed_bytes(server->kv);
+    return is_granted && !server->flush_denied &&
+           (!server->is_stuck || present_bytes <= bytes ||
+            budget_take(io, meta_log_budget(server->log), class, present_bytes - bytes) == OK);
 }
 
 static bool find_flush_space(struct io *io, struct meta_server *server)
@@ -378,6 +383,7 @@ static void flush_until_stopped(struct io *io, struct meta_server *server)
         bool flushes = err == OK && find_flush_space(io, server);
         if (flushes)
             err = server_flush(io, server);
+        server->flush_granted_bytes = 0;
         if (err == OK)
             err = server_compact(io, server);
         if (err != OK) {

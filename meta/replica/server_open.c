@@ -141,6 +141,15 @@ static enum err open_identity(struct io *io, struct meta_server *server,
 
 /* --- log and store --- */
 
+/* A flush that waits for space needs the deletions that the log is still to take. */
+static uint64_t flush_bytes(void *context)
+{
+    const struct meta_server *server = context;
+    return server->flush_granted_bytes > 0 && !kv_is_starved(server->kv)
+               ? server->flush_granted_bytes
+               : 0;
+}
+
 static void log_changed(void *context)
 {
     server_wake(context);
@@ -157,6 +166,7 @@ static enum err open_log(struct io *io, struct meta_server *server,
         .budget = server->options.budget,
         .metrics = server->options.metrics,
         .changed = log_changed,
+        .flush_bytes = flush_bytes,
         .context = server,
     };
     memcpy(options.id, log_id, LOG_ID_BYTES);

@@ -187,6 +187,17 @@ static void occupy(struct kv_memory_world *world, struct store *store, uint64_t 
     store->charged_bytes = bytes;
 }
 
+void kv_memory_release_closed(struct kv_memory_world *world)
+{
+    lock(world);
+    LIST_EACH(struct store, store, &world->stores, node)
+    {
+        if (!store->open)
+            occupy(world, store, 0, false);
+    }
+    unlock(world);
+}
+
 /* The current state is the durable one. */
 static void settle(struct kv_memory_world *world, struct store *store)
 {

@@ -57,6 +57,7 @@ void world_finish(struct world *world, uint32_t members, void (*verify)(void *co
             hosts[ending.host_count++] = (struct ending_host){.context = host,
                                                               .machine = host->machine,
                                                               .metrics = host->metrics,
+                                                              .stores = host->stores,
                                                               .node = &host->node,
                                                               .directories = sim_directories,
                                                               .directory_count = host->drive_count};

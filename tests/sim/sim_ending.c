@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "base/text.h"
 #include "base/text_list.h"
+#include "kv/memory.h"
 #include "sim_client.h"
 #include "sim_machine.h"
 #include "sim_segment.h"
@@ -364,6 +365,8 @@ static char *find_kept_space(const struct ending *ending, struct remainder remai
     uint64_t allowed = 2 * remainder.bytes + remainder.versions * LOCKED_OVERHEAD_BYTES;
     for (uint32_t i = 0; i < ending->host_count; i++) {
         const struct ending_host *host = &ending->hosts[i];
+        if (host->stores != NULL) /* a replica that was given up still shows by its logs */
+            kv_memory_release_closed(host->stores);
         struct space_info disk = sim_space_of(host->machine);
         /* On a small disk this also covers the metadata, its logs and the reserve files. */
         uint64_t logs_bytes = count_replicas(host) * (disk.total_bytes / LOG_SHARE);

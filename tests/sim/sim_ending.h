@@ -15,6 +15,7 @@ struct ending_host {
     void *context; /* for the functions of struct ending */
     struct sim_machine *machine;
     struct metrics *metrics;
+    struct kv_memory_world *stores; /* NULL unless they may take space from the disk */
     struct node *const *node;       /* NULL there: it does not serve */
     const char *const *directories; /* the drives in service */
     uint32_t directory_count;

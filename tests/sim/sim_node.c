@@ -877,6 +877,7 @@ static void finish(struct host *host, uint64_t seed)
         .hosts = &(struct ending_host){.context = host,
                                        .machine = host->machine,
                                        .metrics = host->metrics,
+                                       .stores = host->stores,
                                        .node = &host->node,
                                        .directories = node_options(host, directories).directories,
                                        .directory_count = host->drive_count},

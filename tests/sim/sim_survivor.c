@@ -101,7 +101,7 @@ static bool read_key(struct io *io, struct run *run, unsigned key)
     unsigned status = perform(io, run, (struct request){"GET", .target = keys[key]}, &memory);
     CHECK(run->world, status == 200 || status >= 500 || (status == 404 && oldest == 0));
     if (status != 200)
-        return false;
+        return status == 404; /* no write of it was acknowledged */
     memcpy(&version, memory.answer.data, sizeof version);
     CHECK(run->world, version >= oldest);
     CHECK(run->world, version <= run->sent[key]);

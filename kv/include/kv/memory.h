@@ -21,6 +21,8 @@ void kv_memory_set_full(struct kv_memory_world *world, bool full);
  * when a store is closed. `charge` takes so many bytes, or returns them if negative. */
 void kv_memory_set_disk(struct kv_memory_world *world,
                         void (*charge)(void *disk, int64_t bytes, bool is_flush), void *disk);
+/* Return the space of the stores that are closed. Removing a directory does not reach them. */
+void kv_memory_release_closed(struct kv_memory_world *world);
 /* Deleted keys that iterators of all stores stepped over so far: what reads cost beyond what they
  * show. A store has them until its next flush. */
 uint64_t kv_memory_marks_passed(const struct kv_memory_world *world);

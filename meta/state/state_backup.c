@@ -36,11 +36,14 @@ enum err backup_hold_block(struct change *change, const struct block_ref *ref,
     TRY(holds_read(change, &holds));
     if (!holds.enabled)
         return OK;
+    /* A recovered range is cleaned at its first index, where a hold would pass for inherited. */
+    uint64_t first_own = change->bounds->first_index + 1;
+    uint64_t index = change->index > first_own ? change->index : first_own;
     struct row_key referrer =
-        row_key_referrer(ref->id, (struct referrer){.kind = REFERRER_BACKUP, .id = change->index});
+        row_key_referrer(ref->id, (struct referrer){.kind = REFERRER_BACKUP, .id = index});
     struct referrer_row row = {.bytes = ref->bytes, .missing = ref->missing, .hash = ref->hash};
     CHANGE_WRITE(change, &referrer, referrer_row, &row);
-    struct row_key held = row_key_3(TABLE_HELD, change->index, ref->id.volume, ref->id.sequence);
+    struct row_key held = row_key_3(TABLE_HELD, index, ref->id.volume, ref->id.sequence);
     CHANGE_WRITE(change, &held, block_row, ref);
     holds.blocks++;
     holds.bytes += ref->bytes;

@@ -8,3 +8,4 @@ shale_see_private(sim_disaster runtime_sim)
 
 shale_sim_test(disaster_0 check sim_disaster --seeds 4 --base 1)
 shale_sim_test(disaster_1 full sim_disaster --seeds 4 --base 5)
+shale_sim_test(disaster_hold_in_recovered_range full sim_disaster --seeds 1 --base 9910064)

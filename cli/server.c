@@ -86,7 +86,8 @@ struct server {
     char *bound_address;                  /* of the S3 listener, once port 0 was resolved */
     char *unfit[OPTIONS_DIRECTORIES_MAX]; /* see places.h */
     uint32_t descriptors_kept;            /* clients leave them to drives */
-    bool was_removed;                     /* from the cluster, while it ran */
+    uint32_t connections_max; /* that memory and descriptors allow, on all reactors together */
+    bool was_removed;         /* from the cluster, while it ran */
 };
 
 static void serve_client(struct io *io, void *context, struct exchange *exchange)
@@ -442,6 +443,7 @@ static enum err run_node(struct io *io, struct server *server, const struct http
                .cors_origins = options->cors_origins,
                .cors_origin_count = options->cors_origin_count},
         .body_budget_bytes = options->resources.body_bytes,
+        .connections_max = server->connections_max,
         .peer_buffer_bytes = options->resources.peer_buffer_bytes,
         .log_segment_bytes = options->raft_segment_mib << 20,
         .day_ms = options->lifecycle_day_s * 1000,
@@ -630,6 +632,11 @@ static void share_descriptors(struct server *server)
     if (kept < preflight_drive_files(server->options))
         kept = preflight_drive_files(server->options);
     server->descriptors_kept = kept < DESCRIPTORS_KEPT_MAX ? (uint32_t)kept : DESCRIPTORS_KEPT_MAX;
+    const struct resource_plan *plan = &server->options->resources;
+    rlim_t by_descriptors = (limit.rlim_cur - server->descriptors_kept) / 2; /* each takes two */
+    server->connections_max = plan->connections_max * plan->reactor_count;
+    if (by_descriptors < server->connections_max)
+        server->connections_max = (uint32_t)by_descriptors;
     log_info("server: open files limit=%" PRIu64 " kept_for_drives=%" PRIu32,
              (uint64_t)limit.rlim_cur, server->descriptors_kept);
 }

@@ -17,7 +17,7 @@
 #include "minio_names.h"
 #include "operations.h"
 #include "protocol.h"
-#include "rate_limiter.h"
+#include "rate_check.h"
 #include "replica_rights.h"
 #include "request_metrics.h"
 #include "request_record.h"
@@ -54,6 +54,16 @@ static void divide_memory(struct io *io, struct gateway *gateway)
         memory_queue_new(bytes - small_bytes, waiters_max, TRANSFER_FLOWS_PER_USER + 1);
 }
 
+/* Half of the connections and request slots stay free for requests that wait for no limit. */
+static struct rate_limiter *new_rate_limiter(struct io *io, const struct gateway_options *options)
+{
+    uint32_t count = options->requests_max * io_reactor_count(io);
+    if (options->connections_max != 0 && options->connections_max < count)
+        count = options->connections_max;
+    return rate_limiter_new(&(struct rate_limiter_options){
+        .waiters_max = count / 2, .look_up = rate_check_look_up, .context = options->meta});
+}
+
 struct gateway *gateway_new(struct io *io, const struct gateway_options *options)
 {
     body_library_init();
@@ -73,7 +83,7 @@ struct gateway *gateway_new(struct io *io, const struct gateway_options *options
     gateway->requests = request_metrics_new(options->metrics);
     gateway->access = access_new(io);
     gateway->logins = login_limiter_new();
-    gateway->rates = rate_limiter_new();
+    gateway->rates = new_rate_limiter(io, &gateway->options);
     gateway->web_identity = web_identity_new(io, &gateway->options);
     gateway->reactor_count = io_reactor_count(io);
     gateway->reactors = mem_alloc_array(gateway->reactor_count, sizeof *gateway->reactors);
@@ -232,6 +242,7 @@ void protocol_serve(struct io *io, struct gateway *gateway, struct exchange *exc
         .rates = &rates,
     };
     fiber_group_init(&context.fibers);
+    rates.lookups = &context.fibers;
     io_set_request(io, exchange->request_id);
     request_metrics_begin(gateway->requests);
     reactor->active++;

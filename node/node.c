@@ -449,6 +449,7 @@ static enum err services_start(struct io *io, const struct node_options *options
         .metrics = options->metrics,
         .s3 = options->s3,
         .body_budget_bytes = options->body_budget_bytes,
+        .connections_max = options->connections_max,
         .day_ms = options->day_ms,
         .sign_in = options->sign_in,
         .directory = node->directory,

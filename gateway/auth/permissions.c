@@ -260,6 +260,15 @@ static enum err find_user(struct io *io, struct meta_client *meta, struct slice 
     return FAIL(ERR_NOT_FOUND, "no such user, or disabled user=%.*s", SLICE_PRINT(user));
 }
 
+enum err permissions_find_limits(struct io *io, struct meta_client *meta, struct slice user,
+                                 struct rate_limits *out_limits)
+{
+    json_auto_t *record = NULL;
+    TRY(find_user(io, meta, user, &record));
+    *out_limits = permissions_limits_in(record);
+    return OK;
+}
+
 enum err permissions_check_user(struct io *io, struct meta_client *meta, struct slice user,
                                 uint64_t user_id, bool *out_is_enabled)
 {

@@ -2,7 +2,7 @@
 #include "gateway/exchange.h"
 
 #include "base/log.h"
-#include "base/request_notes.h"
+#include "exchange_pacer.h"
 #include "s3/name.h"
 
 #include <stdarg.h>
@@ -112,31 +112,17 @@ bool exchange_has_content(const struct exchange *exchange)
     return !exchange_is_head(exchange) && exchange->status != 304;
 }
 
-/* ERR_CANCELED. */
-static enum err pace(struct io *io, struct exchange_pacer *pacer, size_t bytes)
-{
-    if (pacer == NULL)
-        return OK;
-    if (bytes > 0)
-        pacer->charge(io, pacer, bytes);
-    uint64_t now_ns = io_now_ns(io);
-    if (pacer->ready_ns <= now_ns)
-        return OK;
-    request_note_wait(pacer->ready_ns - now_ns, "a bandwidth limit", NULL);
-    return io_sleep_until(io, pacer->ready_ns);
-}
-
 enum err exchange_read(struct io *io, struct exchange *exchange, uint8_t *dst, size_t bytes,
                        size_t *out_bytes)
 {
     assert(!exchange->responded);
     assert(bytes > 0);
-    if (exchange->pacer != NULL && bytes > exchange->pacer->piece_bytes)
-        bytes = exchange->pacer->piece_bytes;
+    if (exchange->pacer != NULL)
+        TRY(exchange_pace_read(io, exchange, &bytes));
     TRY(exchange->transport->read(io, exchange, dst, bytes, out_bytes));
     assert(*out_bytes <= bytes);
     exchange->body_bytes_read += *out_bytes;
-    return pace(io, exchange->pacer, *out_bytes);
+    return OK;
 }
 
 enum err exchange_read_all(struct io *io, struct exchange *exchange, struct bytes *out)
@@ -152,16 +138,44 @@ enum err exchange_read_all(struct io *io, struct exchange *exchange, struct byte
     return OK;
 }
 
+/* 0: there is no limit. */
+static size_t next_step(struct io *io, struct exchange *exchange)
+{
+    return exchange->pacer != NULL ? exchange->pacer->next_step(io, exchange->pacer) : 0;
+}
+
+static enum err send_in_steps(struct io *io, struct exchange *exchange, struct slice rest)
+{
+    exchange->is_withdrawn = false;
+    while (rest.bytes > 0 && !exchange->is_withdrawn) {
+        struct slice step = slice_first(rest, EXCHANGE_SEND_BYTES_MAX);
+        if (next_step(io, exchange) > 0)
+            TRY(exchange->pacer->await_step(io, exchange->pacer, false, &step.bytes));
+        rest = slice_skip(rest, step.bytes);
+        exchange->body_bytes_sent += step.bytes;
+        assert(exchange->body_bytes_sent <= exchange->content_bytes);
+        TRY(exchange->transport->send(io, exchange, step));
+    }
+    return OK;
+}
+
 enum err exchange_respond(struct io *io, struct exchange *exchange, unsigned status,
                           struct slice body)
 {
     assert(!exchange->responded);
     assert(body.bytes <= EXCHANGE_BODY_BYTES_MAX);
     exchange->status = status;
+    size_t bytes = exchange_has_content(exchange) ? body.bytes : 0;
+    size_t step_bytes = bytes > 0 ? next_step(io, exchange) : 0;
+    if (step_bytes > 0 && step_bytes < bytes) {
+        TRY(exchange_begin(io, exchange, status, bytes));
+        return send_in_steps(io, exchange, body);
+    }
     exchange->content_bytes = body.bytes;
     exchange->responded = true;
-    exchange->body_bytes_sent = exchange_has_content(exchange) ? body.bytes : 0;
-    (void)pace(io, exchange->pacer, exchange->body_bytes_sent); /* it must respond in any case */
+    exchange->body_bytes_sent = bytes;
+    if (step_bytes > 0) /* it must respond in any case */
+        (void)exchange->pacer->await_step(io, exchange->pacer, false, &bytes);
     return exchange->transport->respond(io, exchange, body, false);
 }
 
@@ -182,10 +196,7 @@ enum err exchange_send(struct io *io, struct exchange *exchange, struct slice by
     assert(bytes.bytes > 0);
     assert(bytes.bytes <= EXCHANGE_SEND_BYTES_MAX);
     assert(exchange_has_content(exchange));
-    TRY(pace(io, exchange->pacer, bytes.bytes));
-    exchange->body_bytes_sent += bytes.bytes;
-    assert(exchange->body_bytes_sent <= exchange->content_bytes);
-    return exchange->transport->send(io, exchange, bytes);
+    return send_in_steps(io, exchange, bytes);
 }
 
 bool exchange_withdraw(struct exchange *exchange, struct exchange_withdrawal *out_withdrawal)
@@ -195,6 +206,7 @@ bool exchange_withdraw(struct exchange *exchange, struct exchange_withdrawal *ou
         return false;
     assert(out_withdrawal->unsent_bytes <= exchange->body_bytes_sent);
     exchange->body_bytes_sent -= out_withdrawal->unsent_bytes;
+    exchange->is_withdrawn = true;
     return true;
 }
 
@@ -203,10 +215,16 @@ bool exchange_allows_unknown_length(const struct exchange *exchange)
     return exchange->transport->end != NULL;
 }
 
+enum exchange_state exchange_state(struct exchange *exchange)
+{
+    const struct exchange_transport *transport = exchange->transport;
+    return transport->state != NULL ? transport->state(exchange) : EXCHANGE_OPEN;
+}
+
 bool exchange_should_end(struct exchange *exchange)
 {
     assert(exchange->content_bytes == EXCHANGE_LENGTH_UNKNOWN);
-    return exchange->transport->should_end(exchange);
+    return exchange_state(exchange) != EXCHANGE_OPEN;
 }
 
 enum err exchange_end(struct io *io, struct exchange *exchange)

@@ -103,15 +103,16 @@ struct connection {
     bool owns_fd; /* false: the library closes it */
     bool open;    /* counted; false while a fiber still has a connection that was shut */
     char peer[HTTP_ADDRESS_TEXT_BYTES_MAX];
-    bool from_proxy;      /* the peer is a trusted proxy */
-    struct fiber *fiber;  /* serves a request; NULL: the watcher has the connection */
-    bool waits;           /* the fiber, in http_wait */
-    bool readable;        /* there may be something to receive */
-    bool half_closed;     /* the client sends no more than what came already */
-    bool answered;        /* the answer to the present request has begun */
-    bool lingers;         /* answered and closed; what the client still sends is dropped */
-    size_t dropped_bytes; /* while it lingers */
-    uint64_t deadline_ns; /* then it is closed, unless the fiber waits for the client; 0 = none */
+    bool from_proxy;       /* the peer is a trusted proxy */
+    struct fiber *fiber;   /* serves a request; NULL: the watcher has the connection */
+    bool waits;            /* the fiber, in http_wait */
+    bool readable;         /* there may be something to receive */
+    bool half_closed;      /* the client sends no more than what came already */
+    bool has_small_buffer; /* for receiving */
+    bool answered;         /* the answer to the present request has begun */
+    bool lingers;          /* answered and closed; what the client still sends is dropped */
+    size_t dropped_bytes;  /* while it lingers */
+    uint64_t deadline_ns;  /* then it is closed, unless the fiber waits for the client; 0 = none */
 
     /* The library. */
     struct MHD_Daemon *daemon;
@@ -268,6 +269,8 @@ void http_refuse_now(struct connection *connection, enum s3_error error, const c
 enum err http_socket_send(struct connection *connection, struct slice *bytes);
 /* Send the partial segment that the kernel has held back since `is_corked` was set. */
 void http_socket_uncork(struct connection *connection);
+/* Fix the receive buffer at a small size, or let the kernel tune it again. */
+void http_socket_set_small_buffer(struct connection *connection, bool is_small);
 /* Wait on the connection's fiber for news of the client, until `deadline_ns` or the fiber's own
  * deadline. */
 enum err http_wait(struct io *io, struct connection *connection, uint64_t deadline_ns);

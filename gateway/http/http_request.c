@@ -177,10 +177,17 @@ static bool http_endpoints(struct exchange *exchange, struct exchange_endpoints 
            getsockname(fd, (struct sockaddr *)&out_endpoints->server, &server_bytes) == 0;
 }
 
-static bool http_should_end(struct exchange *exchange)
+static enum exchange_state http_state(struct exchange *exchange)
 {
     const struct connection *connection = http_request_of(exchange)->connection;
-    return connection->reactor->stopping || connection->half_closed;
+    if (connection->half_closed || connection->fd < 0)
+        return EXCHANGE_CLIENT_CLOSED;
+    return connection->reactor->stopping ? EXCHANGE_SERVER_STOPPING : EXCHANGE_OPEN;
+}
+
+static void http_set_small_buffer(struct exchange *exchange, bool is_small)
+{
+    http_socket_set_small_buffer(http_request_of(exchange)->connection, is_small);
 }
 
 static const struct exchange_transport http_transport = {
@@ -190,7 +197,8 @@ static const struct exchange_transport http_transport = {
     .withdraw = http_withdraw,
     .endpoints = http_endpoints,
     .end = http_end,
-    .should_end = http_should_end,
+    .state = http_state,
+    .set_small_buffer = http_set_small_buffer,
 };
 
 void http_request_begin(struct request *request)
@@ -213,6 +221,8 @@ static void run_handler(struct io *io, struct request *request)
     if (request->body_ended && http_send_continue(io, request) != OK)
         return;
     server->options.handler(io, server->options.context, &request->exchange);
+    /* A proxy sends the requests of other users over the same connection. */
+    http_socket_set_small_buffer(request->connection, false);
     if (request->is_quiet)
         atomic_fetch_sub(&server->quiet_bodies, 1);
     if (request->deferred)

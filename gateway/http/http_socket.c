@@ -52,6 +52,21 @@ void http_socket_uncork(struct connection *connection)
     connection->is_corked = false;
 }
 
+/* --- receiving --- */
+
+void http_socket_set_small_buffer(struct connection *connection, bool is_small)
+{
+    if (connection->has_small_buffer == is_small)
+        return;
+    connection->has_small_buffer = is_small;
+    /* SO_RCVBUF turns the tuning off. Before Linux 5.14 nothing turns it on again, so the buffer is
+     * then left alone. */
+    int locks = 0;
+    int bytes = 128 << 10; /* the kernel doubles it */
+    if (setsockopt(connection->fd, SOL_SOCKET, SO_BUF_LOCK, &locks, sizeof locks) == 0 && is_small)
+        (void)setsockopt(connection->fd, SOL_SOCKET, SO_RCVBUF, &bytes, sizeof bytes); /* advice */
+}
+
 /* --- waiting --- */
 
 enum err http_wait(struct io *io, struct connection *connection, uint64_t deadline_ns)

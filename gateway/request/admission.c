@@ -279,20 +279,22 @@ static size_t download_piece_bytes(const struct memory_queue *queue)
                           : PIECE_BYTES_MIN;
 }
 
+static size_t paced_piece_bytes(const struct exchange *exchange, size_t bytes)
+{
+    const struct exchange_pacer *pacer = exchange->pacer;
+    return pacer != NULL && pacer->piece_bytes < bytes ? pacer->piece_bytes : bytes;
+}
+
 enum s3_error admit_download(struct io *io, struct context *context, uint64_t bytes,
                              struct download_memory *memory)
 {
     assert(memory->reservation.bytes == 0);
     struct memory_queue *queue = queue_for(context->gateway, bytes);
-    const struct exchange_pacer *pacer = context->exchange->pacer;
-    size_t piece_bytes_max = pacer != NULL ? pacer->piece_bytes : TRANSFER_PIECE_BYTES_MAX;
-    size_t piece_bytes = download_piece_bytes(queue);
-    if (piece_bytes > piece_bytes_max)
-        piece_bytes = piece_bytes_max;
+    size_t piece_bytes = paced_piece_bytes(context->exchange, download_piece_bytes(queue));
     size_t send_bytes = piece_bytes == TRANSFER_PIECE_BYTES_MAX ? piece_bytes / 2 : piece_bytes;
     *memory = (struct download_memory){
         .reservation = {.queue = queue, .flow = flow_of(context, FLOW_DOWNLOADS)},
-        .piece_bytes_max = piece_bytes_max,
+        .exchange = context->exchange,
         .piece_bytes = piece_bytes,
         .send_bytes = buffer_bytes(send_bytes, bytes),
     };
@@ -333,8 +335,7 @@ uint32_t download_memory_adapt(struct download_memory *memory, uint32_t held_cou
     if (memory->is_slow)
         memory->piece_bytes =
             memory->piece_bytes > PIECE_BYTES_FRUGAL ? PIECE_BYTES_FRUGAL : PIECE_BYTES_MIN;
-    if (memory->piece_bytes > memory->piece_bytes_max)
-        memory->piece_bytes = memory->piece_bytes_max;
+    memory->piece_bytes = paced_piece_bytes(memory->exchange, memory->piece_bytes);
     /* Nobody reads ahead while memory is scarce: slow clients would keep all of it. */
     bool is_scarce = memory->piece_bytes < TRANSFER_PIECE_BYTES_MAX;
     size_t count_max = is_scarce ? 1 : window_count_max(memory, stream_count);

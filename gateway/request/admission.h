@@ -39,10 +39,10 @@ size_t upload_piece_bytes(const struct upload_memory *memory);
 
 struct download_memory {
     struct memory_reservation reservation;
-    bool is_slow;           /* the consumer does not get pieces of the maximum size */
-    size_t piece_bytes_max; /* smaller under a bandwidth limit */
-    size_t piece_bytes;     /* to read at once; only pieces of the maximum size are read ahead */
-    size_t send_bytes;      /* the HTTP library's buffer, whose size follows from the first piece */
+    bool is_slow;                    /* the consumer does not get pieces of the maximum size */
+    const struct exchange *exchange; /* its bandwidth limit makes the pieces smaller */
+    size_t piece_bytes; /* to read at once; only pieces of the maximum size are read ahead */
+    size_t send_bytes;  /* the HTTP library's buffer, whose size follows from the first piece */
 };
 /* Reserve what reading `bytes` of an object needs. The caller ends the reservation. */
 enum s3_error admit_download(struct io *io, struct context *context, uint64_t bytes,

@@ -136,6 +136,7 @@ static const struct exchange_transport TRANSPORT = {
     .read = fetch_read,
     .respond = fetch_respond,
     .send = fetch_send,
+    .state = relay_state,
 };
 
 /* GET `target`, and succeed only if all of it has arrived. `subject` names it in an error. */

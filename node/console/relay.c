@@ -121,10 +121,16 @@ static enum err relay_send(struct io *io, struct exchange *exchange, struct slic
     return exchange_send(io, relay_of(exchange)->outer, bytes);
 }
 
+enum exchange_state relay_state(struct exchange *exchange)
+{
+    return exchange_state(relay_of(exchange)->outer);
+}
+
 static const struct exchange_transport TRANSPORT = {
     .read = relay_read,
     .respond = relay_respond,
     .send = relay_send,
+    .state = relay_state,
 };
 
 /* --- the request --- */

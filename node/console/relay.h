@@ -29,6 +29,8 @@ void relay_init(struct relay *relay, struct exchange *outer, struct slice target
 /* A GET of the whole `target` for the client of `outer`, whose response goes to `transport`. */
 void relay_init_get(struct relay *relay, struct exchange *outer, struct slice target,
                     const struct exchange_transport *transport);
+/* The `state` of such a transport. */
+enum exchange_state relay_state(struct exchange *exchange);
 /* Accepts a zeroed relay. */
 void relay_deinit(struct relay *relay);
 /* Add a header; name and value are borrowed. */

@@ -7,6 +7,8 @@ test_rate_limiter.c checks the accuracy in simulated time.
 import contextlib
 import functools
 import json
+import select
+import socket
 import time
 
 import pytest
@@ -17,10 +19,11 @@ from replicating import admin
 from test_protocol_matrix import ADAPTERS, FLAGS
 from test_rolling_upgrade import LATEST, level, release, switch
 from test_website import DOMAIN, INDEX
-from wire import eventually
+from wire import Connection, Signer, eventually
 
 BURST_SECONDS = 0.5
-ATTEMPTS = 6
+PER_SECOND, ATTEMPTS = 10, 7
+WAIT_SECONDS_MAX = 20
 DELETION = "<Delete><Object><Key>a</Key></Object><Object><Key>b</Key></Object></Delete>"
 
 
@@ -33,14 +36,6 @@ def limit(site, kind, name, requests="none", size="none"):
     assert site.admin(f"/limits?{kind}={name}&requests={requests}&bytes={size}")[0] == 200
 
 
-def assert_one_per_second(attempt, served=OK, refused=SLOW):
-    start = time.monotonic()
-    outcomes = [attempt(number) for number in range(ATTEMPTS)]
-    assert outcomes[0] == served and set(outcomes) <= {served, refused}
-    assert outcomes.count(served) <= 1 + BURST_SECONDS + time.monotonic() - start
-    return outcomes
-
-
 @contextlib.contextmanager
 def lasting_at_least(seconds):
     start = time.monotonic()
@@ -48,25 +43,141 @@ def lasting_at_least(seconds):
     assert time.monotonic() - start >= seconds
 
 
-@pytest.mark.parametrize("kind", ["bucket", "user"])
-@pytest.mark.parametrize("protocol", ["s3", "webhdfs-basic", "gcs-media"])
-def test_every_protocol_refuses_excess_requests(site, protocol, kind):
-    adapter = ADAPTERS[protocol](site)
-    for action in (
+def assert_slowed_down(attempt, served=OK):
+    with lasting_at_least(ATTEMPTS / PER_SECOND - BURST_SECONDS):
+        assert [attempt(number) for number in range(ATTEMPTS)] == [served] * ATTEMPTS
+
+
+@contextlib.contextmanager
+def started(host, caller, count, method, path, headers=None, body=b""):
+    """Yields so many connections, each with a request whose response has not been read."""
+    with contextlib.ExitStack() as stack:
+        connections = [stack.enter_context(Connection(host)) for _ in range(count)]
+        signer = Signer(caller.access_key, caller.secret_key)
+        for connection in connections:
+            connection.send(connection.signed_head(method, path, headers=headers, signer=signer)[0] + body)
+        yield connections
+
+
+def await_refusal(connections):
+    waiting = {connection.socket: connection for connection in connections}
+    while (answer := waiting.pop(select.select(waiting, [], [], 60)[0][0]).read_answer()).status != 503:
+        assert answer.status == 200
+    assert answer.code == "SlowDown"
+
+
+@contextlib.contextmanager
+def full_queue(site, caller, bucket):
+    """For a limit of one request per second. The next place becomes free after a second."""
+    with started(site.hosts[0], caller, 2 * WAIT_SECONDS_MAX, "GET", f"/{bucket}") as connections:
+        await_refusal(connections)
+        yield
+
+
+def active_count(host):
+    return host.metrics()["shale_s3_requests_active"]
+
+
+def actions_of(adapter):
+    return (
         lambda user, bucket, n: adapter.read(user, bucket, f"d/{n}", "text"),
         lambda user, bucket, n: adapter.list(user, bucket, "d/"),
         lambda user, bucket, n: adapter.delete(user, bucket, f"d/{n}"),
         lambda user, bucket, n: adapter.rename(user, bucket, f"d/{n}", f"d/new{n}"),
         lambda user, bucket, n: adapter.write(user, bucket, f"d/{n}", "new"),
-    ):
-        bucket, user = site.bucket(), site.user(allow("*")) if kind == "user" else site.root
-        for number in range(ATTEMPTS):
-            site.root.must("PUT", bucket, f"d/{number}", body="text")
-        limit(site, kind, user.name or bucket, requests=1)
-        outcomes = assert_one_per_second(functools.partial(action, user, bucket))
+    )
+
+
+def limited_caller(site, kind, requests):
+    bucket, user = site.bucket(), site.user(allow("*")) if kind == "user" else site.root
+    for number in range(ATTEMPTS):
+        site.root.must("PUT", bucket, f"d/{number}", body="text")
+    limit(site, kind, user.name or bucket, requests=requests)
+    return user, bucket
+
+
+@pytest.mark.parametrize("kind", ["bucket", "user"])
+@pytest.mark.parametrize("protocol", ["s3", "webhdfs-basic", "gcs-media"])
+def test_every_protocol_delays_excess_requests(site, protocol, kind):
+    for action in actions_of(ADAPTERS[protocol](site)):
+        assert_slowed_down(functools.partial(action, *limited_caller(site, kind, PER_SECOND)))
+
+
+@pytest.mark.parametrize("kind", ["bucket", "user"])
+@pytest.mark.parametrize("protocol", ["s3", "webhdfs-basic", "gcs-media"])
+def test_every_protocol_refuses_a_request_that_would_wait_too_long(site, protocol, kind):
+    for action in actions_of(ADAPTERS[protocol](site)):
+        user, bucket = limited_caller(site, kind, 1)
+        start = time.monotonic()
+        with full_queue(site, user, bucket):
+            outcome = action(user, bucket, 0)
+        assert outcome == SLOW or time.monotonic() - start > WAIT_SECONDS_MAX
         limit(site, "bucket", bucket)
-        for number, outcome in enumerate(outcomes):
-            assert outcome == OK or site.root.must("GET", bucket, f"d/{number}").body == b"text"
+        assert outcome == OK or site.root.must("GET", bucket, "d/0").body == b"text"
+
+
+def test_a_refused_bulk_deletion_deletes_nothing(site):
+    user, bucket = limited_caller(site, "user", 1)
+    body = DELETION.replace("<Key>a", "<Key>d/0").replace("<Key>b", "<Key>d/1")
+    with full_queue(site, user, bucket):
+        status = user.status("POST", bucket, None, {"delete": ""}, body=body)
+    assert (status, site.root.status("GET", bucket, "d/0"), site.root.status("GET", bucket, "d/1")) in (
+        (503, 200, 200),
+        (200, 404, 404),
+    )
+
+
+def test_clients_that_have_left_hold_nothing(site):
+    user, bucket = limited_caller(site, "user", 1)
+    with started(site.hosts[0], user, 15, "DELETE", f"/{bucket}/missing"):
+        assert eventually(lambda: active_count(site.hosts[0]) > 1)
+        with started(site.hosts[0], user, 1, "DELETE", f"/{bucket}/d/0"):
+            pass
+    assert eventually(lambda: active_count(site.hosts[0]) == 0, 10)
+    assert user.must("GET", bucket, "d/0").body == b"text"
+
+
+def test_waiting_requests_leave_connections_and_memory_to_other_users(new_server):
+    """The server has 512 connections, of which one address may use all."""
+    host = new_server(flags=["--memory", "128", "--source-connections", "1000"]).start()
+    with contextlib.closing(Site([host])) as site:
+        user, bucket = limited_caller(site, "user", 20)
+        limit(site, "user", user.name, requests=20, size=64 << 10)
+        with started(host, user, 300, "PUT", f"/{bucket}/big", {"content-length": str(1 << 30)}) as connections:
+            await_refusal(connections)
+            assert eventually(lambda: active_count(host) <= 512 / 4 + 20)
+            site.root.must("PUT", bucket, "other", body="x" * 3_000_000)
+            assert len(site.root.must("GET", bucket, "other").body) == 3_000_000
+
+
+@pytest.mark.parametrize("kind", ["bucket", "user"])
+def test_a_raised_limit_applies_to_running_transfers(site, noise, kind):
+    """At the first limit, they would take twice as long as the connections wait."""
+    host, (user, bucket) = site.hosts[0], limited_caller(site, kind, "none")
+    host.client().put_object(Bucket=bucket, Key="big", Body=noise)
+    limit(site, kind, user.name or bucket, size=64 << 10)
+    with started(host, user, 2, "GET", f"/{bucket}/big") as downloads:
+        for download in downloads:
+            assert download.socket.recv(1, socket.MSG_PEEK)
+        assert user.must("GET", bucket, "d/0").body == b"text"
+        limit(site, kind, user.name or bucket, size=1 << 30)
+        start = time.monotonic()
+        assert [download.read_answer().body == noise for download in downloads] == [True, True]
+        assert time.monotonic() - start < 60
+
+
+@pytest.mark.full
+@pytest.mark.parametrize("kind", ["bucket", "user"])
+def test_a_new_limit_applies_to_running_transfers(site, noise, kind):
+    host, (user, bucket) = site.hosts[0], limited_caller(site, kind, "none")
+    with started(host, user, 1, "PUT", f"/{bucket}/big", {"content-length": str(1 << 30)}) as (upload,):
+        upload.send(noise)
+        limit(site, kind, user.name or bucket, size=1 << 20)
+        for _ in range(50):
+            upload.send(noise[:16384])
+            time.sleep(0.1)
+        with lasting_at_least(2):  # the sockets take less than the rest
+            upload.send(noise)
 
 
 @pytest.mark.parametrize("protocol", ["s3", "webhdfs-oauth", "gcs-resumable"])
@@ -88,8 +199,8 @@ def test_forms_links_sessions_and_bulk_deletions_count_for_their_user(site):
     ):
         user = site.user(allow("*"))
         callers = [user, user.session(RoleSessionName="one")]
-        limit(site, "user", user.name, requests=1)
-        assert_one_per_second(lambda n, c=callers, r=request, w=way: c[n % 2].send(r, w).status, status, 503)
+        limit(site, "user", user.name, requests=PER_SECOND)
+        assert_slowed_down(lambda n, c=callers, r=request, w=way: c[n % 2].send(r, w).status, status)
 
 
 def test_visitors_of_a_website_are_limited_but_root_can_still_shut_them_out(site):
@@ -97,9 +208,11 @@ def test_visitors_of_a_website_are_limited_but_root_can_still_shut_them_out(site
     host.client().put_bucket_website(Bucket=bucket, WebsiteConfiguration=INDEX)
     site.root.must("PUT", bucket, "index.html", body="text")
     site.set_policy(bucket, allow("GetObject", f"{bucket}/*", Principal="*"))
+    limit(site, "bucket", bucket, requests=PER_SECOND)
+    assert_slowed_down(lambda _: send(host.port, "GET", "/", None, {"Host": f"{bucket}.{DOMAIN}"}).status, 200)
     limit(site, "bucket", bucket, requests=1)
-    assert_one_per_second(lambda _: send(host.port, "GET", "/", None, {"Host": f"{bucket}.{DOMAIN}"}).status, 200, 503)
-    site.root.must("DELETE", bucket, query={"policy": ""})
+    with full_queue(site, site.root, bucket):
+        site.root.must("DELETE", bucket, query={"policy": ""})
 
 
 def test_callers_without_access_use_no_allowance(site):
@@ -107,6 +220,7 @@ def test_callers_without_access_use_no_allowance(site):
     site.root.must("PUT", bucket, "a", body="text")
     limit(site, "bucket", bucket, requests=1)
     limit(site, "user", owner.name, requests=1)
+    start = time.monotonic()
     for make in ADAPTERS.values():
         for caller in (None, stranger):
             assert make(site).read(caller, bucket, "a", "") == DENIED
@@ -117,6 +231,7 @@ def test_callers_without_access_use_no_allowance(site):
     assert stranger.status("PUT", bucket, "a", {"tagging": ""}, body="<Tagging><TagSet/></Tagging>") == 403
     assert stranger.must("POST", bucket, None, {"delete": ""}, body=DELETION).body.count(b"AccessDenied") == 2
     assert owner.must("GET", bucket, "a").body == b"text"
+    assert time.monotonic() - start < 6 * len(ADAPTERS)  # each counted request would have waited for a second
 
 
 def test_the_commands_and_the_provisioning_file(new_server, tmp_path):
@@ -163,7 +278,7 @@ def test_limits_wait_for_the_upgrade_and_then_apply_on_each_host(new_cluster):
         for host in others:
             switch(host, [])
         assert eventually(lambda: level(first) == LATEST, 60)
-        limit(site, "bucket", bucket, requests=1)
+        limit(site, "bucket", bucket, requests=PER_SECOND)
     for host in cluster.hosts:
         with contextlib.closing(Site([host])) as site:
-            assert_one_per_second(lambda _, site=site: site.root.status("GET", bucket), 200, 503)
+            assert_slowed_down(lambda _, site=site: site.root.status("GET", bucket), 200)

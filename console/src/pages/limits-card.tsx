@@ -59,7 +59,7 @@ function LimitsDialog({ kind, name, limits, onSaved }: Subject & { limits: RateL
         onChange={setBandwidth}
       />
       <p class="hint">
-        Excess requests get SlowDown, which clients retry. Uploads and downloads share the bandwidth, and take longer.
+        Excess requests wait for their turn. Uploads and downloads share the bandwidth, and take longer.
       </p>
     </FormDialog>
   );

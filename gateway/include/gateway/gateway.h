@@ -65,7 +65,8 @@ struct gateway_options {
     struct directory *directory;           /* gateway/directory.h; NULL: there is none */
     uint32_t requests_max; /* running at once per reactor, 0 = 2000; more wait for their turn, too
                               many or too long: 503 SlowDown */
-    bool is_clustered;     /* shards may be on other hosts */
+    uint32_t connections_max;     /* of clients, on all reactors together; 0: no limit */
+    bool is_clustered;            /* shards may be on other hosts */
     bool (*ready)(void *context); /* false: 503 ServiceUnavailable for every request */
     /* False: the time may be wrong, so no retention is taken as ended. May be NULL. */
     bool (*time_is_confirmed)(void *context);

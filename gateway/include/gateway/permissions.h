@@ -47,6 +47,9 @@ enum err permissions_provide_policy(struct io *io, struct meta_client *meta, str
 uint64_t permissions_user_id(const struct permissions *permissions);
 
 struct rate_limits permissions_limits(const struct permissions *permissions);
+/* Those that are stored now. ERR_NOT_FOUND: no such user, or one that is disabled. */
+enum err permissions_find_limits(struct io *io, struct meta_client *meta, struct slice user,
+                                 struct rate_limits *out_limits);
 /* Those in the record of a user, which may be NULL. */
 struct rate_limits permissions_limits_in(const struct json_t *record);
 

@@ -45,6 +45,7 @@ struct node_options {
     const struct sign_in_options *sign_in; /* borrowed, or NULL */
     struct kms_config kms;
     size_t body_budget_bytes;       /* 0 = the gateway's default */
+    uint32_t connections_max;       /* see gateway_options */
     size_t peer_buffer_bytes;       /* for shards from, and again to, other hosts; 0 = default */
     uint64_t storage_segment_bytes; /* 0 = by drive size; tests use small ones */
     uint64_t log_segment_bytes;     /* 0 = default */

@@ -36,6 +36,12 @@ struct exchange_withdrawal {
     size_t buffer_bytes; /* the size of the transport's own buffer */
 };
 
+enum exchange_state {
+    EXCHANGE_OPEN,
+    EXCHANGE_CLIENT_CLOSED, /* at least its own side of the connection */
+    EXCHANGE_SERVER_STOPPING,
+};
+
 struct exchange_transport {
     /* Body bytes into dst: at least one, 0 when the body has ended. Waits at most for the slow-
      * client rule. ERR_CLOSED: the client left; ERR_TIMEOUT: too slow; ERR_INVALID: the framing
@@ -52,17 +58,30 @@ struct exchange_transport {
     bool (*withdraw)(struct exchange *exchange, struct exchange_withdrawal *out_withdrawal);
     /* See exchange_endpoints. NULL if the transport has no socket. */
     bool (*endpoints)(struct exchange *exchange, struct exchange_endpoints *out_endpoints);
-    /* See exchange_end and exchange_should_end. Both NULL if every response needs a length. */
+    /* See exchange_end. NULL if every response needs a length. */
     enum err (*end)(struct io *io, struct exchange *exchange);
-    bool (*should_end)(struct exchange *exchange);
+    /* See exchange_state. NULL if it is always EXCHANGE_OPEN. */
+    enum exchange_state (*state)(struct exchange *exchange);
+    /* Whether the kernel takes in little of the request's body before it is read. It lasts until
+     * the handler returns. NULL if the transport has no socket. */
+    void (*set_small_buffer)(struct exchange *exchange, bool is_small);
 };
 
 /* Limits the rate at which the bodies of an exchange are received and sent. */
 struct exchange_pacer {
-    /* Count `bytes`, and advance `ready_ns` to the time at which the rate allows them. */
-    void (*charge)(struct io *io, struct exchange_pacer *pacer, size_t bytes);
-    uint64_t ready_ns;
-    size_t piece_bytes; /* to transfer at once, so that the pauses are short */
+    /* How many bytes to move at once, so that the pauses are short: at most
+     * EXCHANGE_SEND_BYTES_MAX, or 0 while there is no limit. Does not wait. */
+    size_t (*next_step)(struct io *io, struct exchange_pacer *pacer);
+    /* Wait until the limit allows a step of 1 to *bytes, and set *bytes to it. An urgent step is
+     * larger, at the expense of other transfers. ERR_CANCELED. */
+    enum err (*await_step)(struct io *io, struct exchange_pacer *pacer, bool is_urgent,
+                           size_t *bytes);
+    size_t piece_bytes; /* for a download to hold at once */
+
+    /* The exchange maintains these, about the request's body. */
+    uint64_t paid_bytes;     /* that await_step has allowed */
+    uint64_t readable_bytes; /* of those, without the ones that pay for the body's end */
+    bool has_small_buffer;
 };
 
 struct exchange {
@@ -75,7 +94,7 @@ struct exchange {
     uint64_t request_id; /* unique in the process; x-amz-request-id is its hex form */
     uint64_t started_ns;
     uint64_t body_bytes_read;
-    struct exchange_pacer *pacer; /* NULL: no limit */
+    struct exchange_pacer *pacer; /* NULL: no limit can apply */
 
     /* The answer, filled by the handler before exchange_respond or exchange_begin. */
     unsigned status;
@@ -84,7 +103,8 @@ struct exchange {
     uint64_t content_bytes;
     uint64_t body_bytes_sent; /* or given to the transport */
     bool responded;
-    bool close; /* close the connection after the answer */
+    bool is_withdrawn; /* the slice of the last exchange_send */
+    bool close;        /* close the connection after the answer */
 };
 
 /* Add an answer header; the value is checked (no control bytes: one that has some is dropped with a
@@ -117,8 +137,8 @@ enum err exchange_send(struct io *io, struct exchange *exchange, struct slice by
 bool exchange_withdraw(struct exchange *exchange, struct exchange_withdrawal *out_withdrawal);
 /* Whether exchange_begin accepts EXCHANGE_LENGTH_UNKNOWN. */
 bool exchange_allows_unknown_length(const struct exchange *exchange);
-/* Whether a response of unknown length should end now: the server is stopping, or the client has
- * closed its side of the connection. */
+enum exchange_state exchange_state(struct exchange *exchange);
+/* Whether a response of unknown length should end now, because the exchange is not open. */
 bool exchange_should_end(struct exchange *exchange);
 /* Complete a response of unknown length. Without this call the client sees it as truncated. */
 enum err exchange_end(struct io *io, struct exchange *exchange);

@@ -184,6 +184,59 @@ static void a_bad_head_is_refused_as_the_server_does(void **state)
     memory_exchange_deinit(&memory);
 }
 
+/* --- pacing --- */
+
+static size_t four_bytes(struct io *io, struct exchange_pacer *pacer)
+{
+    (void)io, (void)pacer;
+    return 4;
+}
+
+static enum err allow_four_bytes(struct io *io, struct exchange_pacer *pacer, bool is_urgent,
+                                 size_t *bytes)
+{
+    (void)io, (void)pacer, (void)is_urgent;
+    *bytes = *bytes < 4 ? *bytes : 4;
+    return OK;
+}
+
+static bool withdraw_one_byte(struct exchange *exchange, struct exchange_withdrawal *out_withdrawal)
+{
+    (void)exchange;
+    *out_withdrawal = (struct exchange_withdrawal){.unsent_bytes = 1};
+    return true;
+}
+
+static enum err stall_at_second_step(struct io *io, struct exchange *exchange, struct slice bytes)
+{
+    (void)io;
+    if (slice_equal_text(bytes, "efgh"))
+        assert_true(exchange_withdraw(exchange, &(struct exchange_withdrawal){0}));
+    return OK;
+}
+
+static void withdraw_a_paced_slice(struct io *io, void *argument)
+{
+    (void)argument;
+    struct exchange exchange = {
+        .transport = &(struct exchange_transport){.send = stall_at_second_step,
+                                                  .withdraw = withdraw_one_byte},
+        .pacer = &(struct exchange_pacer){.next_step = four_bytes, .await_step = allow_four_bytes},
+        .content_bytes = 14,
+        .responded = true,
+    };
+    assert_int_equal(exchange_send(io, &exchange, SLICE_LITERAL("abcdefghijklmn")), OK);
+    assert_int_equal(exchange.body_bytes_sent, 7);
+    assert_int_equal(exchange_send(io, &exchange, SLICE_LITERAL("hijklmn")), OK);
+    assert_int_equal(exchange.body_bytes_sent, 14);
+}
+
+static void no_step_of_a_slice_is_sent_after_its_withdrawal(void **state)
+{
+    (void)state;
+    run(withdraw_a_paced_slice);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -194,6 +247,7 @@ int main(void)
         cmocka_unit_test(a_client_that_leaves_ends_reads_and_answers),
         cmocka_unit_test(answers_are_captured_and_head_has_none),
         cmocka_unit_test(a_bad_head_is_refused_as_the_server_does),
+        cmocka_unit_test(no_step_of_a_slice_is_sent_after_its_withdrawal),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,6 +1,5 @@
 /* Clients on several reactors against rate limits, in simulated time. */
 #include "base/mem.h"
-#include "gateway/exchange_memory.h"
 #include "rate_limiter.h"
 #include "runtime/sim.h"
 #include <setjmp.h>
@@ -11,6 +10,8 @@
 #include <cmocka.h>
 
 enum { REACTORS = 3, CROWDS_MAX = 3, KIB = 1 << 10, MIB = 1 << 20 };
+enum { NS_PER_BYTE = 10, BUFFERED_BYTES = 4 * MIB }; /* of each client's connection */
+enum { CHANGE_S = 10, SETTLED_S = CHANGE_S + 5 };
 enum body { BODY_WHOLE, BODY_STREAMED, BODY_UPLOADED };
 
 /* Clients that repeat one request. */
@@ -20,25 +21,76 @@ struct crowd {
     enum body body;
     size_t body_bytes;
     bool has_two_steps;
+    bool has_length; /* of its upload, whose end is then paid for in advance */
+    unsigned start_s;
+    unsigned patience_ms; /* after which a client leaves; 0: never */
 
     struct scene *scene;
-    uint64_t served, refused, bytes, silence_ns_max;
+    uint64_t served, refused, bytes, silence_ns_max, tail_ns_max, wait_ns_max;
+    uint64_t late_served, late_bytes; /* from SETTLED_S on */
     unsigned active, active_max;
 };
 
 struct scene {
     unsigned seconds;
     struct crowd crowds[CROWDS_MAX];
+    uint32_t waiters_max;
+    const struct rate_limits *changed; /* of all users from CHANGE_S on, or NULL */
+    bool lookups_hang;
+    unsigned stop_s; /* when the server begins to stop; 0: never */
+
+    uint64_t begun_ns;
     struct rate_limiter *limiter;
     uint8_t *source, *sink; /* of one MiB each */
     unsigned running;
 };
 
+struct client {
+    struct exchange exchange;
+    struct io *io;
+    struct crowd *crowd;
+    uint64_t moved_ns;
+    uint64_t buffered_ns; /* when the rest of its upload began to fit into its socket */
+};
+
+static bool has_reached(struct io *io, const struct scene *scene, unsigned seconds)
+{
+    return io_now_ns(io) >= scene->begun_ns + seconds * IO_NS_PER_S;
+}
+
+static enum exchange_state client_state(struct exchange *exchange)
+{
+    const struct client *client = CONTAINER_OF(exchange, struct client, exchange);
+    const struct crowd *crowd = client->crowd;
+    uint64_t waited_ms = (io_now_ns(client->io) - exchange->started_ns) / IO_NS_PER_MS;
+    if (crowd->patience_ms != 0 && waited_ms >= crowd->patience_ms)
+        return EXCHANGE_CLIENT_CLOSED;
+    bool stops =
+        crowd->scene->stop_s != 0 && has_reached(client->io, crowd->scene, crowd->scene->stop_s);
+    return stops ? EXCHANGE_SERVER_STOPPING : EXCHANGE_OPEN;
+}
+
+static enum err look_up(struct io *io, void *context, enum rate_scope scope,
+                        struct rate_subject *subject)
+{
+    const struct scene *scene = context;
+    if (scene->lookups_hang)
+        return io_park(io, 0);
+    TRY(io_sleep_ms(io, 40));
+    for (const struct crowd *crowd = scene->crowds; crowd < scene->crowds + CROWDS_MAX; crowd++)
+        if (crowd->subjects[scope].id == subject->id)
+            subject->limits = crowd->subjects[scope].limits;
+    if (scope == RATE_USER && scene->changed != NULL && has_reached(io, scene, CHANGE_S))
+        subject->limits = *scene->changed;
+    return OK;
+}
+
 static size_t move_piece(struct io *io, struct crowd *crowd, struct exchange *exchange,
                          size_t bytes)
 {
     if (crowd->body == BODY_UPLOADED) {
-        assert_int_equal(exchange_read(io, exchange, crowd->scene->sink, bytes, &bytes), OK);
+        assert_int_equal(
+            exchange_read(io, exchange, crowd->scene->sink, bytes < MIB ? bytes : MIB, &bytes), OK);
     } else if (crowd->body == BODY_WHOLE) {
         assert_int_equal(exchange_respond(io, exchange, 200, slice_of(crowd->scene->source, bytes)),
                          OK);
@@ -52,41 +104,100 @@ static size_t move_piece(struct io *io, struct crowd *crowd, struct exchange *ex
     return bytes;
 }
 
-static bool request(struct io *io, struct crowd *crowd, bool is_continuation, uint64_t end_ns)
+static void note_step(struct io *io, struct exchange *exchange, size_t bytes)
 {
-    AUTO_VALUE(memory_exchange) memory;
-    memory_exchange_init(&memory, "POST", SLICE_LITERAL("/"),
-                         slice_of(crowd->scene->source, crowd->body_bytes), 1);
-    AUTO_VALUE(rate_usage) usage = {.limiter = crowd->scene->limiter, .exchange = &memory.exchange};
-    usage.is_continuation = is_continuation;
-    bool is_admitted = rate_usage_admit(io, &usage, crowd->subjects);
-    assert_int_equal(rate_usage_admit(io, &usage, crowd->subjects), is_admitted);
-    crowd->served += is_admitted;
-    crowd->refused += !is_admitted;
-    if (!is_admitted)
-        return false;
+    struct client *client = CONTAINER_OF(exchange, struct client, exchange);
+    struct crowd *crowd = client->crowd;
+    if (has_reached(io, crowd->scene, crowd->scene->seconds))
+        return;
+    crowd->bytes += bytes;
+    crowd->late_bytes += has_reached(io, crowd->scene, SETTLED_S) ? bytes : 0;
+    if (io_now_ns(io) - client->moved_ns > crowd->silence_ns_max)
+        crowd->silence_ns_max = io_now_ns(io) - client->moved_ns;
+    client->moved_ns = io_now_ns(io);
+    if (exchange->body_bytes_read + BUFFERED_BYTES < crowd->body_bytes)
+        client->buffered_ns = io_now_ns(io);
+    else if (io_now_ns(io) - client->buffered_ns > crowd->tail_ns_max)
+        crowd->tail_ns_max = io_now_ns(io) - client->buffered_ns;
+}
+
+static enum err client_read(struct io *io, struct exchange *exchange, uint8_t *out, size_t bytes,
+                            size_t *out_bytes)
+{
+    (void)out;
+    note_step(io, exchange, bytes);
+    *out_bytes = bytes;
+    return io_sleep_until(io, io_now_ns(io) + bytes * NS_PER_BYTE);
+}
+
+static enum err client_send(struct io *io, struct exchange *exchange, struct slice bytes)
+{
+    note_step(io, exchange, bytes.bytes);
+    return io_sleep_until(io, io_now_ns(io) + bytes.bytes * NS_PER_BYTE);
+}
+
+static enum err client_respond(struct io *io, struct exchange *exchange, struct slice body,
+                               bool streamed)
+{
+    return streamed ? OK : client_send(io, exchange, body);
+}
+
+static void transfer(struct io *io, struct crowd *crowd, struct exchange *exchange)
+{
     if (++crowd->active > crowd->active_max)
         crowd->active_max = crowd->active;
     assert_int_equal(io_sleep_ms(io, 1), OK); /* the lookup */
-    for (size_t done = 0; done < crowd->body_bytes && io_now_ns(io) < end_ns;) {
-        uint64_t begun_ns = io_now_ns(io);
-        size_t bytes = move_piece(io, crowd, &memory.exchange, crowd->body_bytes - done);
-        done += bytes;
-        crowd->bytes += io_now_ns(io) <= end_ns ? bytes : 0;
-        if (io_now_ns(io) - begun_ns > crowd->silence_ns_max)
-            crowd->silence_ns_max = io_now_ns(io) - begun_ns;
-    }
+    for (size_t done = 0;
+         done < crowd->body_bytes && !has_reached(io, crowd->scene, crowd->scene->seconds);)
+        done += move_piece(io, crowd, exchange, crowd->body_bytes - done);
     crowd->active--;
-    return true;
+}
+
+static bool request(struct io *io, struct crowd *crowd, bool is_continuation)
+{
+    static const struct exchange_transport transport = {
+        .read = client_read, .respond = client_respond, .send = client_send, .state = client_state};
+    struct scene *scene = crowd->scene;
+    uint64_t begun_ns = io_now_ns(io);
+    struct client client = {.io = io, .crowd = crowd};
+    client.exchange = (struct exchange){
+        .transport = &transport,
+        .head.method = SLICE_LITERAL("POST"),
+        .framing = {.chunked = !crowd->has_length, .content_length = crowd->body_bytes},
+        .started_ns = begun_ns};
+    struct fiber_group lookups;
+    fiber_group_init(&lookups);
+    struct rate_usage usage = {scene->limiter, &client.exchange, &lookups,
+                               .is_continuation = is_continuation};
+    struct rate_subject subjects[RATE_SCOPE_COUNT] = {crowd->subjects[0], crowd->subjects[1]};
+    subjects[RATE_USER].name = subjects[RATE_BUCKET].name = "name";
+    if (scene->changed != NULL && has_reached(io, scene, SETTLED_S)) /* the cache has expired */
+        subjects[RATE_USER].limits = *scene->changed;
+    bool is_admitted = rate_usage_admit(io, &usage, subjects);
+    assert_int_equal(rate_usage_admit(io, &usage, subjects), is_admitted);
+    client.moved_ns = client.buffered_ns = io_now_ns(io);
+    if (io_now_ns(io) - begun_ns > crowd->wait_ns_max)
+        crowd->wait_ns_max = io_now_ns(io) - begun_ns;
+    bool counts = is_admitted && !has_reached(io, scene, scene->seconds);
+    crowd->served += counts;
+    crowd->late_served += counts && has_reached(io, scene, SETTLED_S);
+    crowd->refused += !is_admitted;
+    if (is_admitted)
+        transfer(io, crowd, &client.exchange);
+    fiber_group_wait(io, &lookups);
+    rate_usage_deinit(&usage);
+    return is_admitted;
 }
 
 static void run_client(struct io *io, void *argument)
 {
     struct crowd *crowd = argument;
-    uint64_t end_ns = io_now_ns(io) + crowd->scene->seconds * IO_NS_PER_S;
-    while (io_now_ns(io) < end_ns) {
-        if (request(io, crowd, false, end_ns) && crowd->has_two_steps)
-            assert_true(request(io, crowd, true, end_ns));
+    if (crowd->scene->begun_ns == 0)
+        crowd->scene->begun_ns = io_now_ns(io);
+    assert_int_equal(io_sleep_ms(io, crowd->start_s * UINT64_C(1000)), OK);
+    while (!has_reached(io, crowd->scene, crowd->scene->seconds)) {
+        if (request(io, crowd, false) && crowd->has_two_steps)
+            assert_true(request(io, crowd, true));
         assert_int_equal(io_sleep_ms(io, crowd->pause_ms), OK);
     }
     crowd->scene->running--;
@@ -101,7 +212,8 @@ static void play(struct scene *scene)
 {
     AUTO(sim) sim = sim_new(&(struct sim_options){.seed = 1});
     struct sim_machine *machine = sim_machine_new(sim, REACTORS);
-    scene->limiter = rate_limiter_new();
+    scene->limiter = rate_limiter_new(&(struct rate_limiter_options){
+        scene->waiters_max != 0 ? scene->waiters_max : 1000, look_up, scene});
     scene->source = mem_alloc_array(2, MIB);
     scene->sink = scene->source + MIB;
     for (struct crowd *crowd = scene->crowds; crowd < scene->crowds + CROWDS_MAX; crowd++) {
@@ -116,6 +228,7 @@ static void play(struct scene *scene)
     mem_free(scene->source);
 }
 
+#define SILENCE_NS_MAX (5 * IO_NS_PER_S / 2) /* AWS's SDK for C++ allows three seconds */
 #define ASSERT_RATE(scene, count, per_s)                                                           \
     assert_in_range(count, (uint64_t)(per_s) * (scene).seconds * 9 / 10,                           \
                     (uint64_t)(per_s) * (scene).seconds * 11 / 10)
@@ -130,6 +243,8 @@ static void requests_stay_within_a_tenth_of_the_limit(void **unused)
             .crowds = {{{{1, {.requests = limits[i]}}}, .clients = 30, .pause_ms = 20}}};
         play(&scene);
         ASSERT_RATE(scene, scene.crowds[0].served, limits[i]);
+        assert_int_equal(scene.crowds[0].refused > 0, limits[i] == 1); /* 30 would wait for 30 s */
+        assert_in_range(scene.crowds[0].wait_ns_max, 0, 20 * IO_NS_PER_S);
     }
 }
 
@@ -173,24 +288,26 @@ static void bytes_stay_within_a_tenth_of_the_limit(void **unused)
 static void a_refused_request_uses_neither_allowance(void **unused)
 {
     (void)unused;
-    struct rate_subject tight = {1, {.requests = 10}};
-    struct rate_subject wide = {1, {.requests = 100}};
+    struct rate_subject tight = {.id = 1, .limits = {.requests = 1}};
+    struct rate_subject wide = {.id = 1, .limits = {.requests = 100}};
     for (unsigned shared = 0; shared < RATE_SCOPE_COUNT; shared++) {
         struct scene scene = {
             .seconds = 10,
-            .crowds = {{.clients = 10, .pause_ms = 10}, {.clients = 8, .pause_ms = 100}}};
+            .crowds = {{.clients = 100, .pause_ms = 500}, {.clients = 8, .pause_ms = 100}}};
         scene.crowds[0].subjects[!shared] = tight;
         scene.crowds[0].subjects[shared] = scene.crowds[1].subjects[shared] = wide;
         play(&scene);
-        ASSERT_RATE(scene, scene.crowds[0].served, 10);
+        ASSERT_RATE(scene, scene.crowds[0].served, 1);
+        assert_true(scene.crowds[0].refused > 0);
         assert_int_equal(scene.crowds[1].refused, 0);
+        assert_in_range(scene.crowds[1].served, 650, 800);
     }
 }
 
 static void a_slow_user_leaves_the_rest_of_the_bucket_to_others(void **unused)
 {
     (void)unused;
-    struct rate_subject bucket = {1, {.bytes = 8 * MIB}};
+    struct rate_subject bucket = {.id = 1, .limits = {.bytes = 8 * MIB}};
     struct scene scene = {.seconds = 10,
                           .crowds = {{{{1, {.bytes = MIB}}, bucket},
                                       .clients = 8,
@@ -225,9 +342,132 @@ static void a_flood_is_refused_before_transfers_time_out_or_take_all_slots(void 
                                           .body_bytes = MIB}}};
         play(&scene);
         ASSERT_RATE(scene, scene.crowds[0].bytes, limit);
-        assert_in_range(scene.crowds[0].silence_ns_max, 0, 25 * IO_NS_PER_S);
+        assert_in_range(scene.crowds[0].silence_ns_max, 0, SILENCE_NS_MAX);
         assert_in_range(scene.crowds[0].active_max, 16, 330);
     }
+}
+
+static void a_changed_limit_applies_to_running_transfers(void **unused)
+{
+    (void)unused;
+    static const uint64_t changes[][2] = {
+        {0, 64 * KIB}, {40 * MIB, 64 * KIB}, {64 * KIB, 40 * MIB}, {64 * KIB, 0}};
+    for (size_t i = 0; i < sizeof changes / sizeof changes[0]; i++) {
+        for (enum body body = BODY_STREAMED; body <= BODY_UPLOADED; body++) {
+            struct scene scene = {.seconds = SETTLED_S + 10,
+                                  .changed = &(struct rate_limits){.bytes = changes[i][1]},
+                                  .crowds = {{{{1, {.bytes = changes[i][0]}}},
+                                              .clients = 8,
+                                              .body = body,
+                                              .body_bytes = (size_t)MIB * MIB}}};
+            play(&scene);
+            uint64_t per_s = changes[i][1] != 0 ? changes[i][1] : 8 * IO_NS_PER_S / NS_PER_BYTE;
+            assert_in_range(scene.crowds[0].late_bytes, 9 * per_s, 11 * per_s);
+            assert_in_range(scene.crowds[0].silence_ns_max, 0, SILENCE_NS_MAX);
+        }
+    }
+}
+
+static void a_changed_limit_applies_to_waiting_requests(void **unused)
+{
+    (void)unused;
+    static const uint64_t changes[][2] = {{1, 100}, {100, 1}};
+    for (size_t i = 0; i < sizeof changes / sizeof changes[0]; i++) {
+        struct scene scene = {
+            .seconds = SETTLED_S + 10,
+            .changed = &(struct rate_limits){.requests = changes[i][1]},
+            .crowds = {{{{1, {.requests = changes[i][0]}}}, .clients = 100, .pause_ms = 100}}};
+        play(&scene);
+        assert_in_range(scene.crowds[0].late_served, 9 * changes[i][1], 11 * changes[i][1]);
+        assert_in_range(scene.crowds[0].wait_ns_max, 0, 20 * IO_NS_PER_S);
+    }
+}
+
+static void transfers_go_on_while_limits_cannot_be_looked_up(void **unused)
+{
+    (void)unused;
+    struct scene scene = {
+        .seconds = 10,
+        .lookups_hang = true,
+        .crowds = {
+            {{{1, {.bytes = MIB}}}, .clients = 1, .body = BODY_STREAMED, .body_bytes = 99 * MIB}}};
+    play(&scene);
+    ASSERT_RATE(scene, scene.crowds[0].bytes, MIB);
+    assert_in_range(scene.crowds[0].silence_ns_max, 0, IO_NS_PER_S / 2);
+}
+
+static void clients_that_leave_the_queue_delay_nobody(void **unused)
+{
+    (void)unused;
+    struct rate_subject user = {.id = 1, .limits = {.requests = 10}};
+    struct scene scene = {
+        .seconds = 10,
+        .crowds = {{{user}, .clients = 190, .pause_ms = 60000, .patience_ms = 2000},
+                   {{user}, .clients = 1, .start_s = 1}}};
+    play(&scene);
+    assert_in_range(scene.crowds[1].wait_ns_max, IO_NS_PER_S / 2, 2 * IO_NS_PER_S);
+    ASSERT_RATE(scene, scene.crowds[0].served + scene.crowds[1].served, 10);
+}
+
+static void a_flood_leaves_places_in_the_queues_to_other_users(void **unused)
+{
+    (void)unused;
+    struct rate_subject bucket = {.id = 1, .limits = {.requests = 1000}};
+    struct scene scene = {
+        .seconds = 10,
+        .waiters_max = 100,
+        .crowds = {{{{1, {.requests = 20}}, bucket}, .clients = 600, .pause_ms = 100},
+                   {{{2, {.requests = 20}}, bucket}, .clients = 10, .start_s = 1}}};
+    play(&scene);
+    assert_in_range(scene.crowds[0].wait_ns_max, 0, 3 * IO_NS_PER_S); /* for 50 places */
+    assert_int_equal(scene.crowds[1].refused, 0);
+}
+
+static void the_end_of_an_upload_does_not_wait_in_the_socket(void **unused)
+{
+    (void)unused;
+    struct scene scene = {.seconds = 170, /* for two parts each */
+                          .crowds = {{{{1, {.bytes = MIB}}},
+                                      .clients = 8,
+                                      .body = BODY_UPLOADED,
+                                      .has_length = true,
+                                      .body_bytes = 10 * MIB}}};
+    play(&scene);
+    ASSERT_RATE(scene, scene.crowds[0].bytes, MIB);
+    assert_in_range(scene.crowds[0].tail_ns_max, 1, IO_NS_PER_S);
+    assert_in_range(scene.crowds[0].silence_ns_max, 0, IO_NS_PER_S);
+}
+
+static void an_upload_that_fits_into_the_socket_overtakes_longer_ones(void **unused)
+{
+    (void)unused;
+    struct crowd crowd = {{{.id = 1, .limits.bytes = MIB}},
+                          .pause_ms = 60000,
+                          .body = BODY_UPLOADED,
+                          .has_length = true};
+    struct scene scene = {.seconds = 30, .crowds = {crowd, crowd}};
+    scene.crowds[0].clients = 7;
+    scene.crowds[0].body_bytes = 10 * MIB;
+    scene.crowds[1].clients = 1;
+    scene.crowds[1].body_bytes = 3 * MIB;
+    play(&scene);
+    assert_int_equal(scene.crowds[1].bytes, 3 * MIB);
+    assert_in_range(scene.crowds[1].tail_ns_max, 1, 6 * IO_NS_PER_S); /* not 24 s */
+    assert_in_range(scene.crowds[0].silence_ns_max, 0, IO_NS_PER_S);
+}
+
+static void a_server_that_stops_lets_requests_finish(void **unused)
+{
+    (void)unused;
+    struct scene scene = {.seconds = 5,
+                          .stop_s = 2,
+                          .crowds = {{{{1, {.requests = 1, .bytes = 64 * KIB}}},
+                                      .clients = 10,
+                                      .pause_ms = 60000,
+                                      .body = BODY_STREAMED,
+                                      .body_bytes = MIB}}};
+    play(&scene);
+    assert_int_equal(scene.crowds[0].bytes, 10 * MIB);
 }
 
 int main(void)
@@ -239,6 +479,14 @@ int main(void)
         cmocka_unit_test(a_refused_request_uses_neither_allowance),
         cmocka_unit_test(a_slow_user_leaves_the_rest_of_the_bucket_to_others),
         cmocka_unit_test(a_flood_is_refused_before_transfers_time_out_or_take_all_slots),
+        cmocka_unit_test(a_changed_limit_applies_to_running_transfers),
+        cmocka_unit_test(a_changed_limit_applies_to_waiting_requests),
+        cmocka_unit_test(transfers_go_on_while_limits_cannot_be_looked_up),
+        cmocka_unit_test(clients_that_leave_the_queue_delay_nobody),
+        cmocka_unit_test(a_flood_leaves_places_in_the_queues_to_other_users),
+        cmocka_unit_test(the_end_of_an_upload_does_not_wait_in_the_socket),
+        cmocka_unit_test(an_upload_that_fits_into_the_socket_overtakes_longer_ones),
+        cmocka_unit_test(a_server_that_stops_lets_requests_finish),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

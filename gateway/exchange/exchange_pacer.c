@@ -1,0 +1,87 @@
+/* See exchange_pacer.h.
+ *
+ * A client sees an upload progress only while its own socket takes more bytes. Once the rest fits
+ * into the buffers of the two kernels, it hears nothing until the response, and may time out. So
+ * the receive buffer is kept small, and the end of the body is paid for in advance: the beginning
+ * is read more slowly than the limit allows, and the end at once. A body that is too short
+ * for that gets a larger share of the bandwidth instead. */
+#include "exchange_pacer.h"
+
+#include "base/text.h"
+
+enum {
+    /* Linux's largest send buffer by default (tcp_wmem), and a small receive buffer. */
+    BUFFERED_BYTES_MAX = (4 << 20) + (512 << 10),
+    SLOWDOWN_MAX = 4, /* of the beginning, which has to keep moving too */
+    /* A small buffer would hold back a transfer with larger steps on a long link. */
+    SLOW_STEP_BYTES_MAX = 256 << 10,
+};
+
+static void set_small_buffer(struct exchange *exchange, bool is_small)
+{
+    if (exchange->pacer->has_small_buffer != is_small &&
+        exchange->transport->set_small_buffer != NULL)
+        exchange->transport->set_small_buffer(exchange, is_small);
+    exchange->pacer->has_small_buffer = is_small;
+}
+
+/* 0: unknown. A wrong header changes only when the bytes are paid for. */
+static uint64_t expected_bytes(const struct exchange *exchange)
+{
+    if (!exchange->framing.chunked)
+        return exchange->framing.content_length;
+    const struct s3_header *header = s3_head_find(&exchange->head, "x-amz-decoded-content-length");
+    uint64_t bytes = 0;
+    return header != NULL && text_parse_u64(header->value, INT64_MAX, &bytes) == OK ? bytes : 0;
+}
+
+/* How much of a step of `step_bytes` may be read now; the rest pays for the end of the body. */
+static uint64_t readable_part(size_t step_bytes, uint64_t unread_bytes, uint64_t unpaid_bytes)
+{
+    uint64_t visible = unread_bytes > BUFFERED_BYTES_MAX ? unread_bytes - BUFFERED_BYTES_MAX : 0;
+    if (visible >= unpaid_bytes)
+        return step_bytes;
+    uint64_t bytes = (uint64_t)((double)step_bytes * (double)visible / (double)unpaid_bytes);
+    return bytes > step_bytes / SLOWDOWN_MAX ? bytes : step_bytes / SLOWDOWN_MAX + 1;
+}
+
+static enum err pay_for_step(struct io *io, struct exchange *exchange, size_t step_bytes)
+{
+    struct exchange_pacer *pacer = exchange->pacer;
+    uint64_t read = exchange->body_bytes_read;
+    uint64_t expected = expected_bytes(exchange);
+    if (pacer->paid_bytes < read) /* there was no limit until now */
+        pacer->paid_bytes = read;
+    uint64_t unpaid = expected > pacer->paid_bytes ? expected - pacer->paid_bytes : 0;
+    if (unpaid > 0)
+        step_bytes = unpaid;
+    bool is_urgent = unpaid > 0 && expected - read <= BUFFERED_BYTES_MAX;
+    TRY(pacer->await_step(io, pacer, is_urgent, &step_bytes));
+    pacer->paid_bytes += step_bytes;
+    pacer->readable_bytes = step_bytes < unpaid
+                                ? read + readable_part(step_bytes, expected - read, unpaid)
+                                : pacer->paid_bytes;
+    assert(pacer->readable_bytes <= pacer->paid_bytes);
+    return OK;
+}
+
+enum err exchange_pace_read(struct io *io, struct exchange *exchange, size_t *bytes)
+{
+    struct exchange_pacer *pacer = exchange->pacer;
+    uint64_t read = exchange->body_bytes_read;
+    if (!exchange->framing.chunked && read == exchange->framing.content_length)
+        return OK;
+    if (pacer->readable_bytes <= read) {
+        size_t step_bytes = pacer->next_step(io, pacer);
+        if (step_bytes == 0 || step_bytes == EXCHANGE_SEND_BYTES_MAX)
+            set_small_buffer(exchange, false);
+        if (step_bytes == 0)
+            return OK;
+        if (step_bytes <= SLOW_STEP_BYTES_MAX)
+            set_small_buffer(exchange, true);
+        TRY(pay_for_step(io, exchange, step_bytes));
+    }
+    if (*bytes > pacer->readable_bytes - read)
+        *bytes = pacer->readable_bytes - read;
+    return OK;
+}

@@ -18,6 +18,7 @@ class Endpoint:
 
     port: int
     ca: object = None
+    address = "127.0.0.1"
 
     @property
     def url(self):
@@ -79,9 +80,9 @@ def example_proxy(program, folder, server, authority, other=None, is_webhdfs=Fal
     The second of the example's three hosts is down. The third is `other`, or else `server` again.
     """
     certificate, key = authority.give(program, 2)
-    with reserved_port() as plain, reserved_port() as secure, reserved_port() as down:
-        ports = {"s1": server.port, "s2": down, "s3": (other or server).port}
-        changes = {f"{name}.lan:9000": f"127.0.0.1:{port}" for name, port in ports.items()}
+    with reserved_port() as plain, reserved_port() as secure, reserved_port() as down, reserved_port() as probe:
+        hosts = {"s1": server, "s2": Endpoint(down), "s3": other or server}
+        changes = {f"{name}.lan:9000": f"{host.address}:{host.port}" for name, host in hosts.items()}
         if program == "nginx":
             changes |= {"listen 80": f"listen 127.0.0.1:{plain}", "listen 443": f"listen 127.0.0.1:{secure}"}
             changes |= {"/etc/ssl/shale/chain.pem": certificate, "/etc/ssl/shale/key.pem": key}
@@ -90,13 +91,13 @@ def example_proxy(program, folder, server, authority, other=None, is_webhdfs=Fal
             bundle, config = folder / "bundle.pem", folder / "haproxy.cfg"
             bundle.write_text(certificate.read_text() + key.read_text())
             changes |= {"bind :80": f"bind 127.0.0.1:{plain}", "bind :443": f"bind 127.0.0.1:{secure}"}
-            changes |= {"/etc/ssl/shale/bundle.pem": bundle, "log /dev/log": "log stderr"}
+            changes |= {"/etc/ssl/shale/bundle.pem": bundle, "log /dev/log": "log stderr", "9099": probe}
             changes |= {"# option accept-": "option accept-"} if is_webhdfs else {}
             config.write_text(re.sub(r"(?m)^ +(user|group) haproxy\n", "", example("haproxy.cfg", changes)))
             process = running("haproxy", ["-db", "-f", config], folder / "haproxy.log", secure)
         with process:
             log = folder / "haproxy.log"
-            assert program == "nginx" or eventually(lambda: "shale/s2 is DOWN" in log.read_text(), 60)
+            assert program == "nginx" or eventually(lambda: "shale/s2 is stopping" in log.read_text(), 60)
             yield Endpoint(plain), Endpoint(secure, authority.certificate)
 
 

@@ -202,7 +202,7 @@ stage_mutants_sync() { mutants tests/tools/sync_mutants.py; }
 stage_mutants_cluster() { mutants tests/tools/cluster_mutants.py; }
 
 stage_e2e_full() {
-    need zsh fish
+    need zsh fish procps
     local status=0 markers="full and not apps and not hadoop and not databases and not soak"
     markers+=" and not containers and not brokers and not sdks"
     need debootstrap

@@ -153,14 +153,14 @@ static enum s3_error apply_row(struct policy_values *values, const struct s3_ope
     return S3_OK;
 }
 
-enum s3_error authorize_operation(struct io *io, struct context *context,
-                                  const struct request_details *details)
+static enum s3_error decide_operation(struct io *io, struct context *context,
+                                      const struct request_details *details)
 {
     const struct s3_operation_policy *row = row_of(context);
     struct bucket bucket = context->bucket;
     assert(row->action != NULL);
     if (decision_is_foregone(context, &bucket))
-        return rate_check(io, context);
+        return S3_OK;
     if (bucket.id == 0) { /* CreateBucket */
         struct slice name = s3_request_bucket(context->request);
         assert(name.bytes < sizeof bucket.name);
@@ -175,7 +175,19 @@ enum s3_error authorize_operation(struct io *io, struct context *context,
     TRY(apply_row(&values, row));
     if (values.has_object_tags)
         context->authorized_by_tags = true;
-    return rate_check(io, context);
+    return S3_OK;
+}
+
+enum s3_error authorize_operation(struct io *io, struct context *context,
+                                  const struct request_details *details)
+{
+    bool is_reloaded = false;
+    TRY(decide_operation(io, context, details));
+    TRY(rate_check(io, context, &is_reloaded));
+    if (!is_reloaded)
+        return S3_OK;
+    TRY(authorize_snapshot(io, context, &context->bucket));
+    return decide_operation(io, context, details);
 }
 
 enum s3_error authorize_bucket_lookup(struct context *context, enum s3_error lookup)
@@ -261,8 +273,11 @@ enum s3_error authorize_request(struct io *io, struct context *context)
     TRY(authorize_snapshot(io, context, &context->bucket));
     if (row->reads_body)
         return S3_OK;
-    if (decision_is_foregone(context, &context->bucket))
-        return rate_check(io, context);
+    if (decision_is_foregone(context, &context->bucket)) {
+        bool is_reloaded = false;
+        TRY(rate_check(io, context, &is_reloaded));
+        return is_reloaded ? authorize_request(io, context) : S3_OK;
+    }
     struct version_ref version;
     TRY(read_version(context, &version));
     struct request_details details = {.key = s3_request_key(context->request), .version = &version};
@@ -313,14 +328,14 @@ enum s3_error authorize_inherited_tags(struct io *io, struct context *context,
     return require_action(&to, "s3:PutObjectTagging", true);
 }
 
-enum s3_error authorize_rename(struct io *io, struct context *context, struct slice source_key,
-                               const struct object *source, struct slice key)
+static enum s3_error decide_rename(struct io *io, struct context *context, struct slice source_key,
+                                   const struct object *source, struct slice key)
 {
     const struct s3_operation_policy *read = s3_operation_policy(S3_OP_GET_OBJECT);
     const struct s3_operation_policy *row = row_of(context);
     assert(row->deletes_source);
     if (decision_is_foregone(context, &context->bucket))
-        return rate_check(io, context);
+        return S3_OK;
     struct request_details old_name = {.key = source_key, .object = source};
     struct request_details new_name = {.key = key, .renamed = source};
     AUTO_VALUE(policy_values)
@@ -329,7 +344,6 @@ enum s3_error authorize_rename(struct io *io, struct context *context, struct sl
     to = decision_values(io, context, &context->bucket, row->keys, &new_name);
     TRY(require_action(&from, read->action, false));
     TRY(require_action(&from, s3_operation_policy(S3_OP_DELETE_OBJECT)->action, false));
-    TRY(rate_check(io, context));
     if (source == NULL)
         return S3_OK;
     TRY(apply_row(&to, row));
@@ -337,6 +351,15 @@ enum s3_error authorize_rename(struct io *io, struct context *context, struct sl
         return S3_OK;
     TRY(require_action(&from, s3_operation_policy(S3_OP_GET_OBJECT_TAGGING)->action, true));
     return require_action(&to, "s3:PutObjectTagging", true);
+}
+
+enum s3_error authorize_rename(struct io *io, struct context *context, struct slice source_key,
+                               const struct object *source, struct slice key)
+{
+    bool is_reloaded = false;
+    TRY(decide_rename(io, context, source_key, source, key));
+    TRY(rate_check(io, context, &is_reloaded));
+    return is_reloaded ? decide_rename(io, context, source_key, source, key) : S3_OK;
 }
 
 enum s3_error authorize_header(struct io *io, struct context *context, const char *action,

@@ -8,8 +8,6 @@
 #include "gateway/permissions.h"
 #include "s3/sigv4.h"
 
-#define QUICK_WRITE_NS IO_NS_PER_S
-
 enum s3_error reauthorize(struct io *io, struct context *context)
 {
     struct s3_request *request = NULL;
@@ -31,8 +29,11 @@ static enum s3_error reload_caller(struct io *io, struct context *context)
 {
     if (!caller_is_known(context))
         return S3_OK;
-    permissions_unref(TAKE(context->permissions));
+    struct permissions *former = TAKE(context->permissions);
     enum s3_error error = access_resume(io, context);
+    if (error != S3_OK && context->permissions == NULL) /* a batch goes on to its other items */
+        context->permissions = TAKE(former);
+    permissions_unref(former);
     return error == S3_INVALID_TOKEN && context->session.kind == SESSION_NONE
                ? S3_FAIL(S3_INVALID_ACCESS_KEY_ID, "the key was removed during the request")
                : error;
@@ -41,21 +42,30 @@ static enum s3_error reload_caller(struct io *io, struct context *context)
 static enum s3_error reload_bucket(struct io *io, struct context *context)
 {
     struct bucket bucket;
-    TRY(context_find_bucket(io, context, s3_request_bucket(context->request), &bucket));
-    if (bucket.id != context->bucket.id)
+    bucket_lookup_deinit(&context->lookup);
+    context->lookup = (struct bucket_lookup){0};
+    enum err err = context_look_up_bucket(io, context, 0, &bucket);
+    if (err == ERR_NOT_FOUND || (err == OK && (bucket.id != context->bucket.id ||
+                                               bucket.snapshot != context->bucket.snapshot)))
         return S3_FAIL(S3_NO_SUCH_BUCKET, "the bucket was deleted during the request");
+    TRY(s3_error_from(err, "bucket lookup"));
     context->bucket = bucket;
     return S3_OK;
+}
+
+enum s3_error reauthorize_reload(struct io *io, struct context *context)
+{
+    TRY(reload_caller(io, context));
+    return context->bucket.id != 0 ? reload_bucket(io, context) : S3_OK;
 }
 
 enum s3_error reauthorize_write(struct io *io, struct context *context, struct slice tags)
 {
     uint64_t started_ns =
         context->inner != NULL ? context->inner->started_ns : context->exchange->started_ns;
-    if (io_now_ns(io) - started_ns < QUICK_WRITE_NS)
+    if (io_now_ns(io) - started_ns < REAUTHORIZE_AFTER_NS)
         return S3_OK;
-    TRY(reload_caller(io, context));
-    TRY(reload_bucket(io, context));
+    TRY(reauthorize_reload(io, context));
     if (s3_request_operation(context->request) != S3_OP_POST_OBJECT)
         return authorize_request(io, context);
     struct request_details form = {

@@ -36,14 +36,18 @@ static enum s3_error delete_one(struct io *io, struct context *context,
     return delete_key(io, context, object->key, version, &condition, out_deleted);
 }
 
+static void delete_next(struct io *io, struct batch *batch)
+{
+    uint32_t i = batch->next++;
+    batch->outcomes[i] =
+        delete_one(io, batch->context, &batch->body->objects[i], &batch->deleted[i]);
+}
+
 static void run_deleter(struct io *io, void *argument)
 {
     struct batch *batch = argument;
-    while (batch->next < batch->body->object_count) {
-        uint32_t i = batch->next++;
-        batch->outcomes[i] =
-            delete_one(io, batch->context, &batch->body->objects[i], &batch->deleted[i]);
-    }
+    while (batch->next < batch->body->object_count)
+        delete_next(io, batch);
 }
 
 /* Takes only memory that transfers can spare, and does not wait for it. */
@@ -72,6 +76,8 @@ static void run_deleters(struct io *io, struct batch *batch, size_t count)
 static void run_batch(struct io *io, struct batch *batch)
 {
     struct gateway *gateway = batch->context->gateway;
+    while (batch->next < batch->body->object_count && rate_check_may_wait(batch->context))
+        delete_next(io, batch);
     if (batch->body->object_count > DELETERS_MIN) {
         if (atomic_fetch_add(&gateway->wide_deletions, 1) < WIDE_DELETIONS_MAX) {
             AUTO_VALUE(memory_reservation) stacks = {.queue = gateway->transfer_memory};

@@ -382,9 +382,7 @@ static void decide(struct io *io, struct rate_usage *usage,
     struct rate_account *accounts[RATE_SCOPE_COUNT];
     unsigned count = 0;
     uint64_t begun_ns = io_now_ns(io);
-    struct signal decided;
-    signal_init(&decided);
-    usage->decided = &decided;
+    usage->is_waiting = true;
     pthread_mutex_lock(&usage->limiter->mutex);
     for (enum rate_scope scope = 0; scope < RATE_SCOPE_COUNT && usage->refusal == NULL; scope++) {
         if (subjects[scope] == NULL || holds(usage, scope, subjects[scope]->id))
@@ -401,19 +399,26 @@ static void decide(struct io *io, struct rate_usage *usage,
             accounts[i]->holder_count--;
     }
     pthread_mutex_unlock(&usage->limiter->mutex);
-    usage->decided = NULL;
-    signal_wake_all(io, &decided);
+    usage->is_waiting = false;
     uint64_t waited_ns = io_now_ns(io) - begun_ns;
     usage->waited_ns += waited_ns;
     request_note_wait(waited_ns, "a request limit", NULL);
 }
 
+bool rate_usage_may_wait(const struct rate_usage *usage,
+                         const struct rate_subject subjects[RATE_SCOPE_COUNT])
+{
+    for (enum rate_scope scope = 0; scope < RATE_SCOPE_COUNT; scope++) {
+        if (subjects[scope].id != usage->ids[scope] && rate_limits_are_set(subjects[scope].limits))
+            return usage->refusal == NULL;
+    }
+    return false;
+}
+
 bool rate_usage_admit(struct io *io, struct rate_usage *usage,
                       const struct rate_subject subjects[RATE_SCOPE_COUNT])
 {
-    while (usage->decided != NULL) /* as for the keys of DeleteObjects */
-        if (signal_wait(io, usage->decided, UINT64_MAX) != OK)
-            return false;
+    assert(!usage->is_waiting);
     if (usage->exchange->pacer == NULL) {
         usage->pacer = (struct exchange_pacer){.next_step = next_step,
                                                .await_step = await_step,

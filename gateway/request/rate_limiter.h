@@ -50,8 +50,8 @@ struct rate_usage {
     /* Set before admission for the second step of a transfer, which clients cannot retry. Its
      * queue may be twice as long. */
     bool is_continuation;
-    struct signal *decided; /* NULL: no fiber of the exchange waits for admission */
-    uint64_t waited_ns;     /* for admission */
+    bool is_waiting;    /* for admission */
+    uint64_t waited_ns; /* likewise */
     /* The last subjects, even if they had no limits. */
     uint64_t ids[RATE_SCOPE_COUNT];
     char names[RATE_SCOPE_COUNT][RATE_NAME_BYTES_MAX + 1];
@@ -62,9 +62,12 @@ struct rate_usage {
     const char *refusal;   /* the message for the client; NULL: there was none */
 };
 
-/* Count the exchange once for each subject, wait for its turn, and pace it from now on. Several
- * fibers of the exchange may call this at once. False: one of the subjects refuses, or the client
- * has left, so neither is charged (I517); later calls are refused too. */
+/* Whether rate_usage_admit could wait. Meanwhile no other fiber of the exchange may call it. */
+bool rate_usage_may_wait(const struct rate_usage *usage,
+                         const struct rate_subject subjects[RATE_SCOPE_COUNT]);
+/* Count the exchange once for each subject, wait for its turn, and pace it from now on. False: one
+ * of the subjects refuses, or the client has left, so neither is charged (I517); later calls are
+ * refused too. */
 bool rate_usage_admit(struct io *io, struct rate_usage *usage,
                       const struct rate_subject subjects[RATE_SCOPE_COUNT]);
 void rate_usage_deinit(struct rate_usage *usage);

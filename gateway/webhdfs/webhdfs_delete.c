@@ -14,6 +14,7 @@
 #include "object_delete.h"
 #include "operations.h"
 #include "ownership.h"
+#include "rate_check.h"
 #include "webhdfs_open_file.h"
 
 #include <inttypes.h>
@@ -94,7 +95,8 @@ static enum s3_error sweep_prefix(struct io *io, struct slice prefix, struct swe
         fiber_group_init(&fibers);
         sweep->page = page;
         sweep->next = 0;
-        for (uint32_t i = 1; i < DELETERS && i < page->count; i++)
+        for (uint32_t i = 1;
+             i < DELETERS && i < page->count && !rate_check_may_wait(sweep->context); i++)
             if (fiber_group_spawn(io, &fibers, sweep_page, sweep) != OK)
                 break; /* fewer fibers do it too */
         sweep_page(io, sweep);

@@ -12,14 +12,14 @@ import socket
 import time
 
 import pytest
-from access_site import Caller, Request, Site, allow, running_site
+from access_site import Caller, Request, Site, allow, deny, running_site
 from console_client import send
 from protocol_matrix import DENIED, OK, SLOW
 from replicating import admin
 from test_protocol_matrix import ADAPTERS, FLAGS
 from test_rolling_upgrade import LATEST, level, release, switch
 from test_website import DOMAIN, INDEX
-from wire import Connection, Signer, eventually
+from wire import Connection, Signer, eventually, md5_text
 
 BURST_SECONDS = 0.5
 PER_SECOND, ATTEMPTS = 10, 7
@@ -125,6 +125,33 @@ def test_a_refused_bulk_deletion_deletes_nothing(site):
         (503, 200, 200),
         (200, 404, 404),
     )
+
+
+@pytest.mark.parametrize("revocation", ["policy", "key"])
+@pytest.mark.parametrize("method", ["GET", "DELETE", "POST"])
+def test_a_request_loses_its_rights_while_it_waits(site, method, revocation):
+    (user, bucket), host = limited_caller(site, "user", 1), site.hosts[0]
+    path, query, headers, body = f"/{bucket}/d/0", (), {}, b""
+    if method == "POST":
+        body = DELETION.replace("<Key>a", "<Key>d/0").replace("<Key>b", "<Key>d/1").encode()
+        path, query = f"/{bucket}", [("delete", "")]
+        headers = {"content-md5": md5_text(body), "content-length": str(len(body))}
+    with Connection(host) as waiting:
+        with started(host, user, 15, "HEAD", f"/{bucket}"):
+            assert eventually(lambda: active_count(host) > 8)
+            signer = Signer(user.access_key, user.secret_key)
+            waiting.send(waiting.signed_head(method, path, query, headers, signer=signer)[0] + body)
+            time.sleep(1)  # a shorter wait needs no second decision
+            if revocation == "key":
+                admin(host, "key", "remove", user.access_key)
+                assert eventually(lambda: user.status("GET", bucket + "-missing") == 403)
+            else:
+                site.set_policy(bucket, deny("GetObject DeleteObject", f"{bucket}/*", Principal="*"))
+        answer = waiting.read_answer()
+    if method != "POST":
+        assert answer.status == 403
+    site.root.must("DELETE", bucket, query={"policy": ""})
+    assert [site.root.status("GET", bucket, key) for key in ("d/0", "d/1")] == [200, 200]
 
 
 def test_clients_that_have_left_hold_nothing(site):

@@ -11,6 +11,7 @@
 #include "network_fault.h"
 #include "peer.h"
 #include "salvage.h"
+#include "stalls.h"
 #include "storaged/fine_stripes.h"
 #include <assert.h>
 
@@ -26,6 +27,7 @@ enum {
 #define LOOK_NS IO_NS_PER_S
 #define OFFLINE_LOOK_NS (250 * IO_NS_PER_MS)
 #define LAG_NS_MIN (2 * IO_NS_PER_S)
+#define PROMPT_NS (250 * IO_NS_PER_MS) /* what ends sooner has not really waited */
 
 enum slot_state {
     SLOT_OPEN = 1,
@@ -43,9 +45,9 @@ struct slot {
     uint64_t queued_bytes;
     bool running; /* its fiber */
     bool finishing;
-    bool keeps_open; /* a keepalive is due */
-    bool late;       /* left out while its drive was at work */
-    uint64_t lag_ns; /* since when it is the one to wait for; 0: it is not */
+    bool keeps_open;       /* a keepalive is due */
+    struct late_mark late; /* if it was left out while its drive was at work */
+    uint64_t lag_ns;       /* since when it is the one to wait for; 0: it is not */
     uint64_t done_ns;
     uint64_t started_ns; /* of its running fiber */
     uint64_t busy_ns;    /* for which its earlier fibers ran */
@@ -63,6 +65,8 @@ struct block_stripes {
     bool sealed;           /* the shards end at pushed_bytes */
     bool dropped;          /* by the writer */
     bool is_frugal;        /* see struct block_hint */
+    bool is_retry;         /* see struct block_writer */
+    uint64_t excused_ns;   /* when a shard last had a good reason to lag */
     enum err err;          /* not of one slot: limits, canceled */
     enum err slot_err;     /* of the last slot that failed */
     struct signal progress;
@@ -132,8 +136,14 @@ static void stripes_unref(struct block_stripes *stripes)
     mem_free(stripes);
 }
 
+static struct target *slot_target(const struct slot *slot)
+{
+    return slot->stripes->entry->targets[slot - slot->stripes->slots];
+}
+
 static enum err append_first(struct io *io, struct slot *slot)
 {
+    uint64_t begun_ns = io_now_ns(io);
     struct io_part part = slot->queue[slot->first];
     slot->first = (slot->first + 1) % QUEUE_PARTS_MAX;
     slot->count--;
@@ -143,13 +153,11 @@ static enum err append_first(struct io *io, struct slot *slot)
         err = shard_writer_flush(io, slot->shard);
     if (slot->state == SLOT_OPEN)
         slot->queued_bytes -= part.bytes;
+    /* A quick append may only have filled a buffer, as it does in front of a stalled drive. */
+    if (err == OK && io_now_ns(io) - begun_ns >= PROMPT_NS)
+        atomic_store(&slot_target(slot)->advanced_ns, io_now_ns(io));
     signal_wake_all(io, &slot->stripes->progress);
     return err;
-}
-
-static struct target *slot_target(const struct slot *slot)
-{
-    return slot->stripes->entry->targets[slot - slot->stripes->slots];
 }
 
 static enum err finish_slot(struct io *io, struct slot *slot)
@@ -161,6 +169,7 @@ static enum err finish_slot(struct io *io, struct slot *slot)
         TRY(leases_admit_shard(io, stripes->storage, slot_target(slot)->drive, stripes->block,
                                stripes->entry->volume.epoch));
     slot->done_ns = io_now_ns(io);
+    atomic_store_explicit(&slot_target(slot)->advanced_ns, slot->done_ns, memory_order_relaxed);
     return OK;
 }
 
@@ -183,8 +192,7 @@ static void slot_fiber(struct io *io, void *argument)
         slot->state = SLOT_DURABLE;
     slot->running = false;
     slot->busy_ns += io_now_ns(io) - slot->started_ns;
-    if (slot->late)
-        atomic_fetch_sub(&slot_target(slot)->late, 1);
+    late_mark_clear(slot->late);
     if (stripes->dropped)
         shard_writer_free(TAKE(slot->shard));
     signal_wake_all(io, &stripes->progress);
@@ -210,16 +218,15 @@ static void run_slot(struct io *io, struct slot *slot)
 
 /* --- all slots --- */
 
-/* The drive takes longer than the block should wait for: the others are enough. Until it answers
- * after all, new blocks go elsewhere. */
-static void leave_out(struct slot *slot)
+/* The drive takes longer than the block should wait for. Until it answers after all, new blocks go
+ * elsewhere. */
+static void leave_out(struct slot *slot, enum stall_scope scope)
 {
     struct target *target = slot_target(slot);
     log_warn("storage: a shard is late, writing the block without it %s=%s",
              target->host == 0 ? "directory" : "host", target->name);
-    slot->late = slot->running;
-    if (slot->late)
-        atomic_fetch_add(&target->late, 1);
+    if (slot->running)
+        slot->late = late_mark_set(target, scope);
     fail_slot(slot, ERR_TIMEOUT);
 }
 
@@ -239,7 +246,7 @@ static void leave_out_offline(struct block_stripes *stripes)
             continue;
         if (slot_target(slot)->host == 0 || stripes->geometry.parity_shards == 0 ||
             slots_left(stripes) > stripes->geometry.data_shards)
-            leave_out(slot);
+            leave_out(slot, STALL_DRIVES);
     }
 }
 
@@ -261,15 +268,10 @@ static enum err wait_for_progress(struct io *io, struct block_stripes *stripes, 
     uint64_t look_ns = io_now_ns(io) + OFFLINE_LOOK_NS;
     bool looks = last_ns == 0 || look_ns < last_ns;
     enum err err = signal_wait(io, &stripes->progress, looks ? look_ns : last_ns);
+    if (io_now_ns(io) >= look_ns + PROMPT_NS) /* this process did not run */
+        stripes->excused_ns = io_now_ns(io);
     leave_out_offline(stripes);
     return err == ERR_TIMEOUT && (looks || until_ns != 0) ? OK : err;
-}
-
-/* Leaving such a shard out would only add its repair to the same link. */
-static bool waits_for_link(struct io *io, const struct slot *slot)
-{
-    const struct target *target = slot_target(slot);
-    return peer_is_congested(io, target->storage, target->host);
 }
 
 static bool has_room(const struct slot *slot)
@@ -280,10 +282,76 @@ static bool has_room(const struct slot *slot)
            (slot->count < QUEUE_PARTS_MAX && slot->queued_bytes < BLOCK_WINDOW_BYTES);
 }
 
+static bool holds_up_block(const struct slot *slot)
+{
+    return slot->state == SLOT_OPEN && (slot->finishing || !has_room(slot));
+}
+
+static bool is_behind_full_link(struct io *io, const struct slot *slot)
+{
+    const struct target *target = slot_target(slot);
+    return peer_is_congested(io, target->storage, target->host);
+}
+
+/* Whether a shard has reached another host without delay, so that this host's link is not full. */
+static bool has_clear_link(struct io *io, const struct block_stripes *stripes)
+{
+    for (unsigned i = 0; i < slot_count(stripes); i++) {
+        const struct slot *slot = &stripes->slots[i];
+        if (slot->state == SLOT_DURABLE && slot_target(slot)->host != 0 &&
+            slot->busy_ns < PROMPT_NS && !is_behind_full_link(io, slot))
+            return true;
+    }
+    return false;
+}
+
+/* If this host's own link is full, leaving a shard out would only add a repair or a retry to it. */
+static bool is_excused(struct io *io, const struct slot *slot)
+{
+    return io_now_ns(io) < slot->stripes->excused_ns + LAG_NS_MIN ||
+           (is_behind_full_link(io, slot) && !has_clear_link(io, slot->stripes));
+}
+
+/* A drive that is only slow or busy keeps completing the shards of other blocks. */
+static bool is_stalled(struct io *io, const struct slot *slot)
+{
+    return !is_excused(io, slot) &&
+           (is_behind_full_link(io, slot) ||
+            io_now_ns(io) >= atomic_load(&slot_target(slot)->advanced_ns) + LAG_NS_MIN);
+}
+
+/* For a block that k shards would preserve, but that has waited long for others that it needs.
+ * True: these were left out, so the attempt has failed as if their hosts had gone offline. */
+static bool leave_out_stalled(struct io *io, struct block_stripes *stripes)
+{
+    struct target *stalled[META_SHARDS_MAX];
+    unsigned count = 0;
+    for (unsigned i = 0; i < slot_count(stripes); i++) {
+        if (!holds_up_block(&stripes->slots[i]))
+            continue;
+        if (stripes->is_retry || !is_stalled(io, &stripes->slots[i]))
+            return false;
+        stalled[count++] = slot_target(&stripes->slots[i]);
+    }
+    enum stall_scope scope =
+        stalls_scope(io, stripes->storage, stripes->entry->volume.storage_class, stalled, count);
+    unsigned kept = slots_left(stripes); /* now, since another drive may have failed meanwhile */
+    for (unsigned i = 0; i < slot_count(stripes); i++)
+        kept -= holds_up_block(&stripes->slots[i]);
+    if (scope == STALL_NEEDED || kept < stripes->geometry.data_shards)
+        return false;
+    for (unsigned i = 0; i < slot_count(stripes); i++) {
+        if (holds_up_block(&stripes->slots[i]))
+            leave_out(&stripes->slots[i], scope);
+    }
+    return true;
+}
+
 /* Wait until every slot that is written has room; those that have none for long while enough
  * others do are left out. */
 static enum err wait_for_room(struct io *io, struct block_stripes *stripes)
 {
+    uint64_t readable_ns = 0; /* since when k slots have room */
     for (;;) {
         TRY(check_slots(stripes));
         unsigned full = 0;
@@ -306,15 +374,20 @@ static enum err wait_for_room(struct io *io, struct block_stripes *stripes)
             if (has_room(slot))
                 continue;
             /* Only from now on: while all drives are busy, none of them lags. */
-            if (slot->lag_ns == 0 || waits_for_link(io, slot))
+            if (slot->lag_ns == 0 || is_excused(io, slot))
                 slot->lag_ns = now_ns;
             if (slot->lag_ns + LAG_NS_MIN <= now_ns)
-                leave_out(slot);
+                leave_out(slot, STALL_DRIVES);
             else if (until_ns == 0 || slot->lag_ns + LAG_NS_MIN < until_ns)
                 until_ns = slot->lag_ns + LAG_NS_MIN;
         }
         if (enough && until_ns == 0)
             continue; /* somebody was left out */
+        if (readable_ns == 0 && ready >= stripes->geometry.data_shards)
+            readable_ns = now_ns;
+        if (!enough && readable_ns != 0 && now_ns >= readable_ns + LAG_NS_MIN &&
+            leave_out_stalled(io, stripes))
+            continue;
         TRY(wait_for_progress(io, stripes, until_ns));
     }
 }
@@ -351,22 +424,35 @@ static uint64_t lag_end_ns(const struct block_stripes *stripes, uint64_t begun_n
     return sorted[slots_required(stripes) - 1] + lag_ns;
 }
 
+/* If all drives are slow, the last get as much time again as the first k took. */
+static bool has_waited_long(struct io *io, uint64_t begun_ns, uint64_t readable_ns)
+{
+    uint64_t waited_ns = io_now_ns(io) - readable_ns;
+    return waited_ns >= LAG_NS_MIN && waited_ns >= readable_ns - begun_ns;
+}
+
 static enum err wait_durable(struct io *io, struct block_stripes *stripes)
 {
     uint64_t begun_ns = io_now_ns(io);
+    uint64_t readable_ns = 0; /* since when k shards are durable */
     for (;;) {
         TRY(check_slots(stripes));
         unsigned open = count_slots(stripes, SLOT_OPEN);
         if (open == 0)
             return OK;
         uint64_t until_ns = 0;
-        if (stripes->geometry.parity_shards >= 2 &&
-            count_slots(stripes, SLOT_DURABLE) >= slots_required(stripes))
+        unsigned durable = count_slots(stripes, SLOT_DURABLE);
+        if (readable_ns == 0 && durable >= stripes->geometry.data_shards)
+            readable_ns = io_now_ns(io);
+        if (durable >= slots_required(stripes))
             until_ns = lag_end_ns(stripes, begun_ns);
+        else if (readable_ns != 0 && has_waited_long(io, begun_ns, readable_ns) &&
+                 leave_out_stalled(io, stripes))
+            continue;
         if (until_ns != 0 && io_now_ns(io) >= until_ns) {
             for (unsigned i = 0; i < slot_count(stripes); i++) {
-                if (stripes->slots[i].state == SLOT_OPEN && !waits_for_link(io, &stripes->slots[i]))
-                    leave_out(&stripes->slots[i]);
+                if (stripes->slots[i].state == SLOT_OPEN && !is_excused(io, &stripes->slots[i]))
+                    leave_out(&stripes->slots[i], STALL_DRIVES);
             }
             if (count_slots(stripes, SLOT_OPEN) == 0)
                 return OK;
@@ -538,6 +624,7 @@ static enum err begin_try(struct io *io, struct block_writer *writer)
         writer->stripes->block = writer->placed.block;
         writer->stripes->geometry = geometry;
         writer->stripes->is_frugal = writer->hint.is_frugal;
+        writer->stripes->is_retry = writer->is_retry;
         signal_init(&writer->stripes->progress);
         if (geometry.data_shards > 1)
             writer->hasher = hasher_new();
@@ -781,7 +868,7 @@ void attempt_record_timings(struct io *io, const struct block_stripes *stripes)
     for (unsigned i = 0; i < slot_count(stripes); i++) {
         const struct slot *slot = &stripes->slots[i];
         struct target *target = slot_target(slot);
-        if (slot->state != SLOT_DURABLE && !(slot->late && target_is_ok(target)))
+        if (slot->state != SLOT_DURABLE && !(slot->late.target != NULL && target_is_ok(target)))
             continue;
         uint64_t running_ns = slot->running ? io_now_ns(io) - slot->started_ns : 0;
         targets[count] = target;

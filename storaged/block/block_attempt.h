@@ -6,6 +6,7 @@
  * Each slot has a queue and, while there is something in it, a fiber, so that a drive that is slow
  * or hangs holds up no other. Which slots must be durable (I13): all k + m of them, but
  * with m >= 2 the block may go on without those that fail or lag, as long as k + 1 are left.
+ * An attempt that needs a stalled drive fails early, if other drives can take the block (stalls.h).
  * block_writer.c decides what follows a failed attempt. */
 #pragma once
 #include "placement.h"
@@ -30,6 +31,7 @@ struct block_writer {
     struct io_part kept[KEPT_PARTS_MAX];
     unsigned kept_count;
     uint32_t kept_bytes;
+    bool is_retry; /* it then waits for stalled drives, so that stalls never use up its attempts */
     bool finished;
     enum err err;
 };

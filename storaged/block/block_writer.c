@@ -90,6 +90,7 @@ static enum err write_again(struct io *io, struct block_writer *writer)
              describe_fault(writer).text);
     attempt_distrust_lease(writer);
     attempt_end(writer);
+    writer->is_retry = true;
     TRY(attempt_begin(io, writer));
     for (unsigned i = 0; i < writer->kept_count; i++) {
         struct io_part part = writer->kept[i];
@@ -118,6 +119,7 @@ static enum err copy_salvage(struct io *io, struct block_writer *writer,
 {
     uint64_t until_ns = io_now_ns(io) + SALVAGE_PATIENCE_NS;
     attempt_end(writer);
+    writer->is_retry = true;
     enum err err = attempt_begin(io, writer);
     while (err == ERR_FENCED && writer->storage->peers.find != NULL && io_now_ns(io) < until_ns) {
         TRY(io_sleep_ms(io, MOVE_RETRY_MS));

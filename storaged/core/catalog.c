@@ -290,7 +290,8 @@ static bool only_slow_drives_write(const struct storage *storage)
     for (uint32_t i = 0; i < atomic_load(&storage->drive_count); i++) {
         const struct target *target = targets_find(storage, &storage->drives[i]->superblock->drive);
         if (storage->catalog.writing_since_ns[i] != 0 &&
-            (target == NULL || !atomic_load(&target->writes_slowly)))
+            (target == NULL ||
+             !(atomic_load(&target->writes_slowly) || atomic_load(&target->late) > 0)))
             return false;
     }
     return true;

@@ -36,9 +36,10 @@ struct target {
     /* Of another host: the write window that it has granted last, and its use (wire.h). */
     _Atomic uint32_t window_bytes, window_used_bytes;
 
-    _Atomic uint32_t load;    /* shards being written */
-    _Atomic uint32_t late;    /* shards that their blocks went on without */
-    _Atomic uint32_t overdue; /* reads that others were asked in the place of */
+    _Atomic uint32_t load;        /* shards being written */
+    _Atomic uint32_t late;        /* shards that their blocks went on without (stalls.h) */
+    _Atomic uint32_t overdue;     /* reads that others were asked in the place of */
+    _Atomic uint64_t advanced_ns; /* when it last completed something that a writer waited for */
     /* Shards written since the last load report, and the penalty of its host (saturation.h). */
     _Atomic uint32_t prompt_shards, lagging_shards;
     _Atomic uint8_t penalty;

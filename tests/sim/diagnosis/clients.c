@@ -30,9 +30,10 @@ static bool send_request(struct io *io, struct client *client, const char *metho
     uint64_t took_ns = sim_now_ns(run->world.sim) - begun_ns;
     bool succeeded =
         status / 100 == 2 && (!is_get || slice_equal(bytes_slice(&memory.answer), content));
+    bool is_timed =
+        !run->fault->is_untimed || (run->fault->times_writes && !is_get && !run->has_led);
     /* A host with a sick drive is held to the same bound. */
-    if (!run->fault->is_untimed &&
-        (run_is_healthy(run, client->host) || run->fault->scope == SCOPE_DRIVE)) {
+    if (is_timed && (run_is_healthy(run, client->host) || run->fault->scope == SCOPE_DRIVE)) {
         if (!succeeded || took_ns > REQUEST_NS_MAX)
             fprintf(stderr, "%s %s, %u bytes: status %u after %.1f s\n", method, target,
                     object.bytes, status, (double)took_ns / SECOND_NS);

@@ -82,6 +82,7 @@ static void choose_component(struct run *run)
                          ? (uint64_t)(run->leader - world->hosts)
                          : run_between(run, 0, world->host_count - 1);
     run->sick = &world->hosts[run->fault->is_under_load ? index % CLIENTS_MAX : index];
+    run->has_led = run->sick == run->leader;
     if (run->fault->is_of_old_leader)
         faults_imitate_old_release(run);
     if (run->fault->scope == SCOPE_LINK ||

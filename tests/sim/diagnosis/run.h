@@ -25,6 +25,7 @@ struct run {
     char directory[64]; /* if one is at fault: what the problem must say of it */
     uint64_t pause_ns;  /* of a slow host, between its short turns */
     uint64_t sync_ns;   /* of a slow drive; one that has begun outlasts faults_end */
+    bool has_led;       /* the sick host, when it was chosen */
     bool is_named;      /* by every host of the majority */
     char failure[1024]; /* the last log line about a failed request */
 
@@ -59,6 +60,7 @@ struct fault {
     bool stops_host;                   /* which therefore has no client */
     bool is_lasting;                   /* its problem outlasts faults_end */
     bool is_untimed;                   /* beyond what the bound on requests covers */
+    bool times_writes;                 /* although untimed, unless the sick host has led */
     bool is_of_old_leader; /* the sick host leads and, like 0.12, neither measures nor reacts */
     bool is_under_load;    /* the sick host uploads as fast as it can */
 };

@@ -220,7 +220,8 @@ static enum err check_writes(struct io *io, struct task *task)
     /* New blocks avoid a slow drive, so only these writes show when it has recovered. */
     const struct target *target = targets_find(storage, &drive->superblock->drive);
     if (!storage->options.lets_drives_sleep ||
-        (target != NULL && atomic_load(&target->writes_slowly)))
+        (target != NULL && atomic_load(&target->writes_slowly)) ||
+        (storage->has_waiting_clients && drive_seems_asleep(drive, io_now_ns(io))))
         drive_check_writes(io, drive);
     if (target != NULL && atomic_load(&target->writes_slowly))
         task->next_ns = io_now_ns(io) + 2 * IO_NS_PER_S;
@@ -228,12 +229,29 @@ static enum err check_writes(struct io *io, struct task *task)
 }
 
 /* Apart from the tick, so that a stop need not wait for a write that hangs. */
+static const struct task_type WRITE_CHECK_TASK =
+    TASK("drive-write-check", check_writes, DRIVE_WRITE_CHECK_MS, .delay_ms = DRIVE_WRITE_CHECK_MS);
+
 static enum err write_check_start(struct io *io, struct storage *storage, struct drive *drive)
 {
-    static const struct task_type type = TASK(
-        "drive-write-check", check_writes, DRIVE_WRITE_CHECK_MS, .delay_ms = DRIVE_WRITE_CHECK_MS);
-    return task_start(io, &type, storage, mem_copy(&drive, sizeof(struct drive *)));
+    return task_start(io, &WRITE_CHECK_TASK, storage, mem_copy(&drive, sizeof(struct drive *)));
 }
+
+/* A request that waits for one sleeping disk may need the others next, so test writes wake them
+ * all. A request that the caches serve is too short to be seen at two successive steps. */
+static enum err wake_drives(struct io *io, struct task *task)
+{
+    struct storage *storage = task->owner;
+    bool *was_busy = task->state;
+    bool is_busy = pace_meter_is_busy(&storage->clients);
+    storage->has_waiting_clients = is_busy && *was_busy;
+    *was_busy = is_busy;
+    if (storage->has_waiting_clients)
+        task_wake(io, &WRITE_CHECK_TASK, storage);
+    return OK;
+}
+
+static const struct task_type WAKE_TASK = TASK("drive-wake", wake_drives, TICK_MS / 2);
 
 static const struct drive_task {
     enum err (*start)(struct io *io, struct storage *storage, struct drive *drive);
@@ -330,6 +348,8 @@ enum err storage_start(struct io *io, struct storage *storage, struct meta_clien
         TRY(task_start(io, &ANNOUNCE_TASK, storage, NULL));
     TRY(start_drive_tasks(io, storage));
     TRY(task_start(io, &WATCH_TASK, storage, NULL));
+    if (storage->options.lets_drives_sleep)
+        TRY(task_start(io, &WAKE_TASK, storage, mem_new(bool)));
     TRY(task_start(io, &PLACEMENT_TASK, storage, NULL));
     if (!is_gateway(storage))
         TRY(task_start(io, &CATALOG_TASK, storage, NULL));

@@ -53,6 +53,7 @@ struct meta_server_options group_server_options(const struct reconciler *r,
         .metrics = r->options.metrics,
         .log_segment_bytes = r->options.log_segment_bytes,
         .flush_log_bytes = r->options.flush_log_bytes,
+        .drive_may_sleep = r->options.drives_may_sleep,
     };
     memcpy(options.cluster_id, r->options.cluster_id, sizeof options.cluster_id);
     return options;

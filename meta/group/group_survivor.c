@@ -31,13 +31,9 @@ static bool is_single_host(const struct meta_group *group)
 /* The storage may be unable to say so, because it waits for a proposal of its own. */
 static bool is_hung(const struct meta_server *server)
 {
-    if (group_drive_hangs(server))
-        return true;
-    if (list_empty(&server->writes) || meta_log_is_starved(server->log))
-        return false;
-    const struct server_write *oldest =
-        CONTAINER_OF(list_first(&server->writes), struct server_write, node);
-    return io_now_ns(server->home) - oldest->begun_ns >= HANGS_NS;
+    return group_drive_hangs(server) ||
+           (server_log_delay_ns(server, io_now_ns(server->home)) >= HANGS_NS &&
+            !meta_log_is_starved(server->log));
 }
 
 static bool works(const struct meta_server *server)

@@ -2,6 +2,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "runtime/idle.h"
+#include "runtime/spin_up.h"
 #include "server_core.h"
 #include "server_split.h"
 #include <assert.h>
@@ -108,6 +109,19 @@ static void propose_tick(struct meta_server *server, uint64_t now_ns)
 
 /* --- inputs --- */
 
+static const struct server_write *oldest_write(const struct meta_server *server)
+{
+    return CONTAINER_OF(list_first(&server->writes), struct server_write, node);
+}
+
+static bool awaits_spin_up(const struct meta_server *server, uint64_t now_ns)
+{
+    if (!server->options.drive_may_sleep || list_empty(&server->writes))
+        return false;
+    uint64_t begun_ns = oldest_write(server)->begun_ns;
+    return begun_ns >= server->durable_ns + SPIN_DOWN_NS_MIN && now_ns < begun_ns + SPIN_UP_NS_MAX;
+}
+
 static void take_durable(struct meta_server *server)
 {
     if (meta_log_health(server->log) != OK) {
@@ -121,9 +135,12 @@ static void take_durable(struct meta_server *server)
             CONTAINER_OF(list_first(&server->writes), struct server_write, node);
         if (write->ticket > durable)
             break;
+        if (awaits_spin_up(server, io_now_ns(server->home)))
+            server->woken_ns = io_now_ns(server->home);
         list_remove(&server->writes, &write->node);
         server->sequence_durable = write->token.sequence;
         server->durable_term = write->token.term;
+        server->durable_ns = io_now_ns(server->home);
         raft_persisted(server->raft, &write->token);
         mem_free(write);
     }
@@ -146,14 +163,18 @@ uint64_t server_leader_term_min(const struct meta_server *server)
     return raft_leader(server->raft) != 0 ? server->term : server->durable_term;
 }
 
-static const struct server_write *oldest_write(const struct meta_server *server)
+uint64_t server_log_delay_ns(const struct meta_server *server, uint64_t now_ns)
 {
-    return CONTAINER_OF(list_first(&server->writes), struct server_write, node);
+    if (list_empty(&server->writes) || awaits_spin_up(server, now_ns))
+        return 0;
+    uint64_t begun_ns = oldest_write(server)->begun_ns;
+    uint64_t since_ns = begun_ns > server->woken_ns ? begun_ns : server->woken_ns;
+    return now_ns > since_ns ? now_ns - since_ns : 0;
 }
 
 bool server_log_hangs(const struct meta_server *server, uint64_t now_ns)
 {
-    return !list_empty(&server->writes) && now_ns - oldest_write(server)->begun_ns >= LOG_HANGS_NS;
+    return server_log_delay_ns(server, now_ns) >= LOG_HANGS_NS;
 }
 
 /* A leader answers only what is on its own drive. While that one hangs, a voter that has everything
@@ -194,7 +215,8 @@ static void measure_log(struct meta_server *server, uint64_t now_ns)
     bool was_slow = speed->slowness.holds;
     struct raft_status status;
     raft_status_get(server->raft, &status);
-    if (meta_log_is_starved(server->log)) /* a full drive is not a slow one */
+    /* A full or waking drive is not a slow one. */
+    if (meta_log_is_starved(server->log) || awaits_spin_up(server, now_ns))
         speed->sequence = 0;
     log_speed_update(speed, server->sequence_durable, status.commit_index, now_ns);
     if (speed->slowness.holds && !was_slow)
@@ -477,6 +499,7 @@ enum err server_start_replica(struct io *io, const struct meta_server_options *o
     server->owner = owner;
     server->group = group;
     server->home = io;
+    server->durable_ns = io_now_ns(io);
     server->directory = mem_format("%s", options->directory);
     if (server->options.flush_log_bytes == 0)
         server->options.flush_log_bytes = META_LOG_SEGMENT_BYTES;

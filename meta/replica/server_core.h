@@ -80,6 +80,8 @@ struct meta_server {
     uint64_t term;
     _Atomic uint64_t led_term; /* for the owner: the last one in which it led */
     uint64_t durable_term;
+    uint64_t durable_ns; /* when a write of the log last ended, or the replica started */
+    uint64_t woken_ns;   /* when the last one ended that may have woken its disk */
     uint64_t compact_to;
     bool stopping;
     bool failed;
@@ -168,7 +170,9 @@ bool server_stalls_for_space(const struct meta_server *server);
 /* The term below which this replica's host disregards a leader. A candidate whose drive is full or
  * hangs cannot store its new term. It then sends nothing, and the former leader stays in office. */
 uint64_t server_leader_term_min(const struct meta_server *server);
-/* A write of the log has been outstanding for two seconds. */
+/* For how long a write of the log has been outstanding. 0: none is, or its disk may be waking. */
+uint64_t server_log_delay_ns(const struct meta_server *server, uint64_t now_ns);
+/* That delay is two seconds or more. */
 bool server_log_hangs(const struct meta_server *server, uint64_t now_ns);
 /* The membership in force at `index`, which the log must not have been cut beyond. */
 struct raft_membership server_membership_at(const struct meta_server *server, uint64_t index);

@@ -260,6 +260,17 @@ static void seal(struct io *io, struct block_stripes *stripes)
     }
 }
 
+static bool awaits_spin_up(const struct block_stripes *stripes, uint64_t now_ns)
+{
+    for (unsigned i = 0; i < slot_count(stripes); i++) {
+        const struct slot *slot = &stripes->slots[i];
+        const struct drive *drive = slot->state == SLOT_OPEN ? slot_target(slot)->drive : NULL;
+        if (drive != NULL && drive_seems_asleep(drive, now_ns))
+            return true;
+    }
+    return false;
+}
+
 /* Until there is progress, or `until_ns` (0: the fiber's deadline). What a drive that hangs was
  * given is not waited for: the block goes on, or is written again elsewhere. */
 static enum err wait_for_progress(struct io *io, struct block_stripes *stripes, uint64_t until_ns)
@@ -268,8 +279,10 @@ static enum err wait_for_progress(struct io *io, struct block_stripes *stripes, 
     uint64_t look_ns = io_now_ns(io) + OFFLINE_LOOK_NS;
     bool looks = last_ns == 0 || look_ns < last_ns;
     enum err err = signal_wait(io, &stripes->progress, looks ? look_ns : last_ns);
-    if (io_now_ns(io) >= look_ns + PROMPT_NS) /* this process did not run */
-        stripes->excused_ns = io_now_ns(io);
+    uint64_t now_ns = io_now_ns(io);
+    bool was_paused = now_ns >= look_ns + PROMPT_NS; /* this process, and not a drive */
+    if (was_paused || awaits_spin_up(stripes, now_ns))
+        stripes->excused_ns = now_ns;
     leave_out_offline(stripes);
     return err == ERR_TIMEOUT && (looks || until_ns != 0) ? OK : err;
 }

@@ -86,8 +86,10 @@ static void ask_unref(struct ask *ask)
 /* Of a drive that did its work, also in vain. */
 static void note_latency(struct io *io, struct target *target, uint64_t begun_ns, enum err err)
 {
-    if (err == OK || err == ERR_IO || err == ERR_CORRUPT)
-        latency_record(&target->read_latency, io_now_ns(io) - begun_ns);
+    uint64_t took_ns = io_now_ns(io) - begun_ns;
+    bool was_spin_up = target->storage->options.lets_drives_sleep && took_ns >= IO_NS_PER_S;
+    if (!was_spin_up && (err == OK || err == ERR_IO || err == ERR_CORRUPT))
+        latency_record(&target->read_latency, took_ns);
 }
 
 /* Damage, or nothing where the drive should have something. */

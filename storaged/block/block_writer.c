@@ -32,7 +32,10 @@ static enum err open_writer(struct io *io, struct storage_client *client,
     if (hint->is_frugal) /* it relies on salvage from the first byte */
         writer->kept_bytes = KEPT_BYTES_MAX + 1;
     writer->hint_memory = record_copy_hint(hint, &writer->hint);
-    TRY(attempt_begin(io, writer));
+    pace_meter_begin(&writer->storage->clients, io_now_ns(io)); /* a lease may take a log write */
+    enum err err = attempt_begin(io, writer);
+    pace_meter_end(&writer->storage->clients, io_now_ns(io));
+    TRY(err);
     *out_writer = TAKE(writer);
     return OK;
 }

@@ -32,6 +32,11 @@ void pace_meter_end(struct pace_meter *meter, uint64_t now_ns)
                               memory_order_relaxed);
 }
 
+bool pace_meter_is_busy(const struct pace_meter *meter)
+{
+    return (atomic_load(&meter->state) & ((UINT64_C(1) << COUNT_BITS) - 1)) != 0;
+}
+
 static uint64_t sum_us(const struct pace_meter *meter, uint64_t now_ns)
 {
     uint64_t state = atomic_load_explicit(&meter->state, memory_order_relaxed);

@@ -22,6 +22,8 @@ struct pace_meter {
 };
 void pace_meter_begin(struct pace_meter *meter, uint64_t now_ns);
 void pace_meter_end(struct pace_meter *meter, uint64_t now_ns);
+/* Whether an operation is under way. */
+bool pace_meter_is_busy(const struct pace_meter *meter);
 
 struct pace {
     uint64_t looked_ns;

@@ -175,6 +175,7 @@ struct storage {
     bool has_unreadable_blocks; /* as the coordinator counts; home reactor */
     struct repair_queue repair_queue;
     struct pace_meter clients; /* their reads and writes of blocks */
+    bool has_waiting_clients;  /* only if drives may sleep; home reactor */
     struct repair *repair;     /* home reactor */
     struct scrub *scrub;       /* likewise */
     struct topology *topology; /* topology_state.h */

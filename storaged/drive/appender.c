@@ -150,12 +150,6 @@ static bool flushes_itself(const struct write_op *op)
     return op->must_be_durable && op->bytes > 0 && file_is_direct(op->file);
 }
 
-static void count_flush(struct drive *drive, uint64_t bytes)
-{
-    atomic_fetch_add(&drive->written_bytes, bytes);
-    atomic_fetch_add(&drive->flush_count, 1);
-}
-
 /* Take the first op of the queue and those right behind it in the same file. */
 static unsigned take_group(struct appender *appender, struct write_op **group, unsigned max)
 {
@@ -201,7 +195,7 @@ static enum err write_group(struct io *io, struct appender *appender, struct wri
     enum err err = io_write(io, group[0]->file, parts, part_count, group[0]->offset, flags);
     drive_write_end(io, appender->drive);
     if (flushes_itself(group[0]))
-        count_flush(appender->drive, bytes);
+        drive_count_flush(io, appender->drive, bytes);
     if (write_is_undefined(err))
         drive_fence(appender->drive, "write", err);
     if (err == ERR_NO_SPACE)
@@ -231,7 +225,7 @@ static void sync_written(struct io *io, struct appender *appender)
         (void)io_set_deadline(io, io_now_ns(io) + IO_PATIENCE_NS);
         err = io_sync(io, file);
         drive_write_end(io, appender->drive);
-        count_flush(appender->drive, bytes);
+        drive_count_flush(io, appender->drive, bytes);
         if (write_is_undefined(err))
             drive_fence(appender->drive, "sync", err);
         appender->failed_syncs += err == ERR_NO_SPACE;

@@ -494,6 +494,8 @@ static enum err open_for_writing(struct io *io, struct drive *drive,
 static enum err open_all(struct io *io, struct drive *drive, const struct drive_options *options)
 {
     drive->is_read_only = options->read_only_as != NULL;
+    drive->may_sleep = options->may_sleep;
+    drive->flushed_ns = io_now_ns(io);
     if (drive->is_read_only) {
         *drive->superblock = *options->read_only_as;
         TRY(budget_open(io, drive->directory, drive->budgets, &drive->health.space));

@@ -143,6 +143,7 @@ struct drive {
     uint64_t segment_bytes;
     uint64_t held_bytes; /* of live shards, at the last tick */
     bool is_read_only;
+    bool may_sleep; /* runtime/spin_up.h */
 
     struct drive_health health;
     _Atomic uint32_t users;      /* drive_enter */
@@ -151,6 +152,7 @@ struct drive {
     struct budget_holder holder; /* for the index */
     _Atomic uint32_t writes_out;
     _Atomic uint64_t heard_ns; /* when it answered a write last, or was given the first of these */
+    _Atomic uint64_t flushed_ns; /* when it last made a write durable, if it may sleep */
     /* Totals: the time with a write outstanding, and the work done in it (write_speed.h). */
     _Atomic uint64_t busy_ns, flush_count, written_bytes;
     _Atomic uint64_t rewrites; /* shards begun that may be here already */
@@ -207,6 +209,7 @@ struct drive_options {
     uint64_t drive_bytes_min;
     struct list *budgets; /* for budget_open */
     bool copies_index;    /* index_copy.h */
+    bool may_sleep;       /* runtime/spin_up.h */
     /* If set, this identity replaces the superblock, and nothing but the index is written. Such a
      * drive is only read and closed. */
     const struct superblock *read_only_as;
@@ -258,6 +261,10 @@ static inline bool write_is_undefined(enum err err)
  * while goes on as it was, one whose writes were given up could not. */
 void drive_write_begin(struct io *io, struct drive *drive);
 void drive_write_end(struct io *io, struct drive *drive);
+/* After drive_write_end, for a flush that has made `bytes` durable. */
+void drive_count_flush(struct io *io, struct drive *drive, uint64_t bytes);
+/* Whether it may have spun down by `at_ns`, and has not been seen awake since. From any reactor. */
+bool drive_seems_asleep(const struct drive *drive, uint64_t at_ns);
 /* Every second: whether it hangs, from what its writes tell. True: that changed. */
 bool drive_judge_hanging(struct io *io, struct drive *drive);
 /* Write a test block, unless another write has just completed. A drive that fails or hangs only on

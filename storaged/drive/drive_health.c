@@ -2,6 +2,7 @@
 #include "drive.h"
 
 #include "base/log.h"
+#include "runtime/spin_up.h"
 #include <assert.h>
 
 #define HANGS_NS (10 * IO_NS_PER_S) /* without an answer to any write */
@@ -34,6 +35,11 @@ void drive_leave(struct drive *drive)
     assert(former > 0);
 }
 
+bool drive_seems_asleep(const struct drive *drive, uint64_t at_ns)
+{
+    return drive->may_sleep && at_ns >= atomic_load(&drive->flushed_ns) + SPIN_DOWN_NS_MIN;
+}
+
 void drive_write_begin(struct io *io, struct drive *drive)
 {
     /* In this order, so that the judge never sees a write and the silence before it. */
@@ -46,14 +52,28 @@ void drive_write_end(struct io *io, struct drive *drive)
 {
     uint64_t now_ns = io_now_ns(io);
     uint64_t since_ns = atomic_exchange(&drive->heard_ns, now_ns);
-    atomic_fetch_add(&drive->busy_ns, now_ns > since_ns ? now_ns - since_ns : 0);
+    if (!drive_seems_asleep(drive, since_ns)) /* a spin-up does not make it a slow drive */
+        atomic_fetch_add(&drive->busy_ns, now_ns > since_ns ? now_ns - since_ns : 0);
     atomic_fetch_sub(&drive->writes_out, 1);
+}
+
+void drive_count_flush(struct io *io, struct drive *drive, uint64_t bytes)
+{
+    uint64_t now_ns = io_now_ns(io);
+    if (!drive_seems_asleep(drive, now_ns)) {
+        atomic_fetch_add(&drive->written_bytes, bytes);
+        atomic_fetch_add(&drive->flush_count, 1);
+    }
+    if (drive->may_sleep)
+        atomic_store(&drive->flushed_ns, now_ns);
 }
 
 bool drive_judge_hanging(struct io *io, struct drive *drive)
 {
     bool waits = atomic_load(&drive->writes_out) > 0;
-    bool hangs = waits && atomic_load(&drive->heard_ns) + HANGS_NS < io_now_ns(io);
+    uint64_t heard_ns = atomic_load(&drive->heard_ns);
+    uint64_t patience_ns = drive_seems_asleep(drive, heard_ns) ? SPIN_UP_NS_MAX : HANGS_NS;
+    bool hangs = waits && heard_ns + patience_ns < io_now_ns(io);
     if (hangs == atomic_exchange(&drive->health.hangs, hangs))
         return false;
     if (!atomic_load(&drive->health.fenced))
@@ -78,7 +98,7 @@ void drive_check_writes(struct io *io, struct drive *drive)
     (void)io_set_deadline(io, io_now_ns(io) + IO_PATIENCE_NS);
     enum err err = io_write(io, drive->lock, &part, 1, SUPERBLOCK_BYTES, WRITE_DURABLE);
     drive_write_end(io, drive);
-    atomic_fetch_add(&drive->flush_count, 1);
+    drive_count_flush(io, drive, 0);
     if (write_is_undefined(err))
         drive_fence(drive, "write check", err);
 }

@@ -360,6 +360,7 @@ enum err drives_open_one(struct io *io, struct storage *storage, struct known_dr
         .segment_bytes = storage->options.segment_bytes,
         .drive_bytes_min = drives_bytes_min(&storage->options),
         .copies_index = storage->options.metadata_drive_count > 0 && !known->entry.for_metadata,
+        .may_sleep = storage->options.lets_drives_sleep,
         .defers_rebuild = true,
         .budgets = &storage->budgets,
     };

@@ -4,6 +4,7 @@
 #include "drives.h"
 #include "drives_table.h"
 #include "runtime/idle.h"
+#include "runtime/spin_up.h"
 
 #define ROUND_NS (20 * IO_NS_PER_S)
 
@@ -13,7 +14,8 @@ static void advance_drive(struct io *io, void *argument)
 {
     struct known_drive *known = argument;
     /* No shorter: an abandoned write keeps the drive locked, which would fail a restart. */
-    (void)io_set_deadline(io, io_now_ns(io) + ROUND_NS);
+    (void)io_set_deadline(io,
+                          io_now_ns(io) + (known->drive->may_sleep ? SPIN_UP_NS_MAX : ROUND_NS));
     enum err err = drive_advance_counter(io, known->drive);
     if (err == OK)
         known->entry.mount_counter = known->drive->superblock->mount_counter;

@@ -108,7 +108,8 @@ struct meta_group_options {
      * for hosts that are offline. Any reactor; no wait. May be NULL. */
     bool (*host_is_replicaless)(void *context, uint64_t host);
     void *context;
-    bool auto_recover; /* without a quorum: go on alone where nothing can be lost */
+    bool drives_may_sleep; /* runtime/spin_up.h */
+    bool auto_recover;     /* without a quorum: go on alone where nothing can be lost */
     /* Of this process's previous group (meta/survivor.h), or NULL. Without a quorum, a replica of
      * the root that has them goes on alone. Borrowed during the start. */
     const struct meta_commits *commits;

@@ -23,6 +23,7 @@ struct meta_server_options {
     struct metrics *metrics;
     uint64_t log_segment_bytes; /* 0: it grows */
     uint64_t flush_log_bytes;   /* flush the store after this much log, 0 = 64 MiB */
+    bool drive_may_sleep;       /* runtime/spin_up.h */
 };
 
 struct meta_replica_identity {

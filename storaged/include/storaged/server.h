@@ -69,7 +69,7 @@ struct storage_options {
     uint64_t segment_bytes; /* 0 = by the rule of DESIGN [5]; tests use small ones */
     uint64_t drive_bytes_min;         /* refuse smaller file systems; 0 = the default */
     bool checks_mounts;               /* look the superblock up by path each second */
-    bool lets_drives_sleep;           /* no test writes, and the scrub runs in daily batches */
+    bool lets_drives_sleep;           /* no idle test writes, and the scrub runs in daily batches */
     struct storage_identity identity; /* of a new node or a gateway; zeros: random */
     struct redundancy redundancy;
     struct host_location location;

@@ -72,6 +72,11 @@ void sim_set_disk_model(struct sim_machine *machine, const char *directory,
     disk->model = model;
 }
 
+void sim_spin_down(struct sim_machine *machine, const char *directory, uint64_t spin_up_ns)
+{
+    disk_of(machine, directory)->spin_up_ns = spin_up_ns;
+}
+
 struct sim_disk_totals sim_disk_totals(const struct sim_machine *machine, const char *directory)
 {
     struct sim_disk_totals sum = {0};
@@ -137,8 +142,10 @@ static uint64_t queue_at_disk(struct sim_machine *machine, const struct io_opera
     uint64_t seeks = disk->totals.seeks - former_seeks;
     if (model.bytes_per_s == 0 || bytes + seeks == 0)
         return sim->now_ns;
-    return reserve(sim, &disk->busy_until_ns,
-                   seeks * model.seek_ns + bytes * IO_NS_PER_S / model.bytes_per_s);
+    uint64_t ns =
+        disk->spin_up_ns + seeks * model.seek_ns + bytes * IO_NS_PER_S / model.bytes_per_s;
+    disk->spin_up_ns = 0;
+    return reserve(sim, &disk->busy_until_ns, ns);
 }
 
 static void shrink_cache(struct sim_disk_queue *disk, uint64_t bytes)

@@ -20,6 +20,7 @@ struct sim_disk_queue {
     struct sim_disk_model model;
     struct sim_disk_totals totals;
     uint64_t busy_until_ns;
+    uint64_t spin_up_ns; /* 0: it spins */
     uint64_t head_file_hash, head_offset;
     uint64_t dirty_bytes;
     struct list cache; /* oldest first */

@@ -38,6 +38,7 @@ SNAPSHOTS = (*LIVES, "--snapshots", "--splits", "--pack", "--hosts", "3", "--fau
 PREFIXES = ("test_state_prefix_rename",)
 ACROSS = ("test_state_prefix_across",)
 SPLIT_MODEL = ("test_split_model",)
+WAKING = ("sim_stalls", "1", "1", "disks_wake")
 
 
 class Mutant(NamedTuple):
@@ -169,6 +170,21 @@ MUTANTS = (
            "until_ns != 0)", ("sim_costs", "1", "3", "a_bucket_change_outwaits")),
     Mutant("hanging-voter-counts", "node/node_metadata.c", "status->state == DRIVE_STATE_HANGING,", "false,",
            ("sim_availability", "1", "1", "an_idle_voter_on")),
+    Mutant("stalled-drive-is-awaited", "storaged/block/block_attempt.c", "scope == STALL_NEEDED", "true",
+           ("sim_stalls", "1", "1", "stalls")),
+    Mutant("stalled-host-gets-the-retry", "storaged/placement/stalls.c", "can_avoid(question, STALL_HOSTS, room)",
+           "false", ("sim_stalls", "1", "4", "four_drives")),
+    Mutant("needed-drive-is-given-up", "storaged/placement/stalls.c", "rest).data_shards > 0", "rest).data_shards < 99",
+           ("sim_stalls", "1", "1", "is_needed")),
+    Mutant("busy-drive-counts-as-stalled", "storaged/block/block_attempt.c", "advanced_ns) + LAG_NS_MIN",
+           "advanced_ns)", ("sim_stalls", "1", "1", "long_queue")),
+    Mutant("pause-counts-as-stall", "storaged/block/block_attempt.c", "if (was_paused ||",
+           "if ((was_paused && false) ||", ("sim_stalls", "1", "1", "a_pause")),
+    Mutant("disks-wake-in-turn", "storaged/server.c", "is_busy && *was_busy", "false", WAKING),
+    Mutant("waking-drive-hangs", "storaged/drive/drive_health.c", "? SPIN_UP_NS_MAX :", "? HANGS_NS + 1 :", WAKING),
+    Mutant("waking-drive-is-left-out", "storaged/block/block_attempt.c", "drive != NULL && drive_seems_asleep",
+           "drive != NULL && false && drive_seems_asleep", WAKING),
+    Mutant("waking-log-hangs", "node/node_metadata.c", "options->lets_drives_sleep", "false", WAKING),
     Mutant("full-follower-is-never-remade", "meta/group/group_remake.c", "replica != 0 && group_refuse_replica(",
            "false && group_refuse_replica(", ("sim_availability", "1", "1", "a_follower_that_cannot")),
     Mutant("former-replica-blocks-its-copy", "meta/group/group_make.c", "bool clears = drive->leftovers",

@@ -27,6 +27,8 @@ void sim_set_default_disk_model(struct sim *sim, struct sim_disk_model model);
 /* `directory` is for example "/d1". */
 void sim_set_disk_model(struct sim_machine *machine, const char *directory,
                         struct sim_disk_model model);
+/* The next operation that the disk has to serve takes `spin_up_ns` longer, and later ones queue. */
+void sim_spin_down(struct sim_machine *machine, const char *directory, uint64_t spin_up_ns);
 /* From now on, each disk has a cache of the last `bytes` that buffered reads fetched from it. It
  * starts empty, and reads from it are neither counted nor queued. By default there is none. */
 void sim_set_page_cache(struct sim *sim, uint64_t bytes);

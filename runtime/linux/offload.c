@@ -18,6 +18,7 @@
 #include <sys/stat.h>
 #include <sys/statfs.h>
 #include <sys/statvfs.h>
+#include <sys/utsname.h>
 #include <unistd.h>
 
 enum { INTERRUPTS_MAX = 100 };
@@ -30,6 +31,14 @@ enum err error_of_errno(int number, const char *call, const char *path)
     if (err == ERR_IO)
         log_warn("io: %s failed path=%s cause=\"%s\"", call, path, strerrordesc_np(number));
     return FAIL(err, "%s failed path=%s cause=\"%s\"", call, path, strerrordesc_np(number));
+}
+
+bool kernel_is_older_than(const char *release)
+{
+    struct utsname kernel;
+    int result = uname(&kernel);
+    assert(result == 0);
+    return strverscmp(kernel.release, release) < 0;
 }
 
 /* 0 or the errno of a call that said -1. */
@@ -107,9 +116,22 @@ static enum err prepare_fd(struct offload *offload, int fd, const char *path, un
     TRY(set_status_flags(offload, fd, path, flags, &status, out_direct));
     if ((flags & FILE_IN_PLACE) != 0 && status.st_size == 0)
         ask_in_place(fd);
-    if ((flags & FILE_RANDOM) != 0)
-        (void)posix_fadvise(fd, 0, 0, POSIX_FADV_RANDOM); /* advice */
     return OK;
+}
+
+/* Read-ahead and the update of the access time would both let a cached read wait for the device.
+ * Only the file's owner may set O_NOATIME. */
+static bool make_reads_plain(int fd)
+{
+    return posix_fadvise(fd, 0, 0, POSIX_FADV_RANDOM) == 0 && fcntl(fd, F_SETFL, O_NOATIME) == 0;
+}
+
+/* The kernel's flag for this, FOP_DIO_PARALLEL_WRITE, cannot be queried. */
+static bool writes_in_parallel(int fd)
+{
+    struct statfs kind;
+    return !kernel_is_older_than("6.4") && fstatfs(fd, &kind) == 0 &&
+           (kind.f_type == EXT4_SUPER_MAGIC || kind.f_type == XFS_SUPER_MAGIC);
 }
 
 static int open_flags(unsigned flags)
@@ -142,6 +164,9 @@ static enum err run_open(struct offload *offload, struct io_operation *operation
     file->offload = offload;
     file->fd = fd;
     file->place = places_find(&offload->places, path);
+    file->has_plain_reads =
+        (operation->flags & FILE_RANDOM) != 0 && !direct && make_reads_plain(fd);
+    file->has_parallel_writes = direct && writes_in_parallel(fd);
     file_init(&file->file, &kernel_backend, path, operation->flags, direct);
     atomic_fetch_add_explicit(&offload->file_count, 1, memory_order_relaxed);
     operation->out_file = &file->file;

@@ -13,6 +13,7 @@
 enum { CACHESTAT = SYS_io_uring_setup + 26 };
 
 static bool is_available;
+static bool nowait_starts_no_io; /* from Linux 6.12 on, RWF_NOWAIT begins to read missing pages */
 
 static bool has_cachestat(void)
 {
@@ -22,6 +23,7 @@ static bool has_cachestat(void)
 /* A seccomp filter may kill the caller, as the systemd unit of earlier releases does. */
 static void probe(void)
 {
+    nowait_starts_no_io = kernel_is_older_than("6.12");
     if (prctl(PR_GET_SECCOMP) == 0) {
         is_available = has_cachestat();
         return;
@@ -40,7 +42,8 @@ void page_cache_init(void)
     pthread_once(&once, probe);
 }
 
-bool page_cache_lacks(struct file *file, uint64_t offset, size_t bytes)
+/* How many of the pages with these bytes are not cached; -1 if that is unknown. */
+static int64_t count_missing(struct file *file, uint64_t offset, size_t bytes)
 {
     struct {
         uint64_t offset, bytes;
@@ -48,6 +51,19 @@ bool page_cache_lacks(struct file *file, uint64_t offset, size_t bytes)
     struct {
         uint64_t cached, others[4];
     } pages = {0};
-    return is_available && syscall(CACHESTAT, open_file_of(file)->fd, &range, &pages, 0) == 0 &&
-           pages.cached * (uint64_t)getpagesize() < bytes;
+    if (!is_available || syscall(CACHESTAT, open_file_of(file)->fd, &range, &pages, 0) != 0)
+        return -1;
+    uint64_t page_bytes = (uint64_t)getpagesize();
+    uint64_t count = (offset + bytes + page_bytes - 1) / page_bytes - offset / page_bytes;
+    return (int64_t)(count - pages.cached);
+}
+
+bool page_cache_lacks(struct file *file, uint64_t offset, size_t bytes)
+{
+    return count_missing(file, offset, bytes) > 0;
+}
+
+bool page_cache_can_serve(struct file *file, uint64_t offset, size_t bytes)
+{
+    return is_available ? count_missing(file, offset, bytes) == 0 : nowait_starts_no_io;
 }

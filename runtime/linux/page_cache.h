@@ -7,3 +7,6 @@
 void page_cache_init(void);
 /* See file_is_uncached. */
 bool page_cache_lacks(struct file *file, uint64_t offset, size_t bytes);
+/* Whether a buffered read of these bytes with RWF_NOWAIT leaves the device alone. It may still
+ * fail with EAGAIN. */
+bool page_cache_can_serve(struct file *file, uint64_t offset, size_t bytes);

@@ -154,6 +154,8 @@ struct open_file {
     struct offload *offload;
     int fd;
     unsigned place;
+    bool has_plain_reads; /* they use the page cache, but neither read ahead nor update the inode */
+    bool has_parallel_writes; /* io_uring does not serialize its direct writes */
     struct io_message close_message;
 };
 
@@ -201,6 +203,8 @@ void transfer_ended(struct reactor *reactor, struct io_operation *operation, int
 /* The parts that are still to be written, at operation->offset + operation->out_bytes. Returns how
  * many. */
 unsigned transfer_iovecs(const struct io_operation *operation, struct iovec *out);
+/* Whether the reactor may try it itself, with RWF_NOWAIT. Anything else can wait for the device. */
+bool transfer_is_cached_read(const struct io_operation *operation);
 
 /* --- poller.c --- */
 
@@ -241,5 +245,7 @@ void offload_complete(struct io_operation *operation, enum err result);
 void offload_close(struct file *file);
 /* The file system refused O_DIRECT: go on buffered, and say so once per file system. */
 void offload_make_buffered(struct open_file *file);
+/* `release` is such as "6.4". */
+bool kernel_is_older_than(const char *release);
 /* The meaning of an errno; the cause of ERR_IO is logged. */
 enum err error_of_errno(int number, const char *call, const char *path);

@@ -1,8 +1,10 @@
 /* The engine of io_uring: operations, polls and the wake-up go through a ring of each reactor.
  *
- * Writes that may block, allocations and punches are the exception. The kernel's workers serialize
- * them by a 6-bit hash of the inode, so one that hangs would stop unrelated files on other drives.
- * They run on the threads of their place. */
+ * The kernel begins a read or write on the thread that submits it, and can wait for the device
+ * there despite RWF_NOWAIT (docs/internals/design/runtime.md). So only cached reads begin on the
+ * reactor, and the rest on the kernel's workers. Those serialize allocations, punches and most
+ * writes by a 6-bit hash of the inode, so one that hangs would stop unrelated files on other
+ * drives. These run on the threads of their place. */
 #include "base/log.h"
 #include "base/mem.h"
 #include "reactor.h"
@@ -151,6 +153,10 @@ static void prepare_read(struct io_uring_sqe *sqe, struct io_operation *operatio
     io_uring_prep_read(sqe, open_file_of(operation->file)->fd,
                        part->buf->data + part->offset + done, (unsigned)(part->bytes - done),
                        operation->offset + done);
+    if (transfer_is_cached_read(operation))
+        sqe->rw_flags = RWF_NOWAIT;
+    else
+        io_uring_sqe_set_flags(sqe, IOSQE_ASYNC);
 }
 
 static void prepare_write(struct io_uring_sqe *sqe, struct io_operation *operation)
@@ -170,13 +176,15 @@ static void prepare_write(struct io_uring_sqe *sqe, struct io_operation *operati
         memcpy(operation->backend_data, first, count * sizeof *first);
         io_uring_prep_writev(sqe, fd, operation->backend_data, count, operation->offset + done);
     }
-    sqe->rw_flags = RWF_NOWAIT | ((operation->flags & WRITE_DURABLE) != 0 ? RWF_DSYNC : 0);
+    sqe->rw_flags = (operation->flags & WRITE_DURABLE) != 0 ? RWF_DSYNC : 0;
+    io_uring_sqe_set_flags(sqe, IOSQE_ASYNC);
 }
 
 static bool needs_thread(const struct io_operation *operation)
 {
     if (operation->kind == IO_WRITE)
-        return !file_is_direct(operation->file) || operation->backend_value > 0;
+        return !file_is_direct(operation->file) ||
+               !open_file_of(operation->file)->has_parallel_writes;
     return operation->kind == IO_ALLOCATE || operation->kind == IO_PUNCH;
 }
 
@@ -190,7 +198,7 @@ static void prepare(struct io_uring_sqe *sqe, struct io_operation *operation)
     case IO_WRITE:
         prepare_write(sqe, operation);
         break;
-    case IO_SYNC:
+    case IO_SYNC: /* always goes to a worker */
         io_uring_prep_fsync(sqe, file->fd,
                             (file->file.flags & FILE_DIRECTORY) != 0 ? 0 : IORING_FSYNC_DATASYNC);
         break;
@@ -212,9 +220,6 @@ static void prepare(struct io_uring_sqe *sqe, struct io_operation *operation)
     case IO_RESOLVE:
         assert(false && "an operation of the offload threads came to the ring");
     }
-    /* A repeated attempt may block, so it goes to a worker at once. */
-    if (operation->backend_value > 0)
-        io_uring_sqe_set_flags(sqe, IOSQE_ASYNC);
     set_user_data(sqe, operation, TAG_OPERATION);
 }
 
@@ -255,8 +260,9 @@ static bool ring_unwatch(struct reactor *reactor, struct poller *poller)
 
 static void operation_completed(struct reactor *reactor, struct io_operation *operation, int result)
 {
-    /* Under RWF_NOWAIT: the write would have blocked, or the file system cannot tell. */
-    if (operation->kind == IO_WRITE && (result == -EAGAIN || result == -EOPNOTSUPP))
+    /* It would have blocked, the file system cannot tell, or the kernel got no worker for it. */
+    if ((operation->kind == IO_READ || operation->kind == IO_WRITE) &&
+        (result == -EAGAIN || result == -EOPNOTSUPP || result == -ECANCELED))
         threads_transfer(reactor, operation);
     else
         transfer_ended(reactor, operation, result);

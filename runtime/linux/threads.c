@@ -160,8 +160,7 @@ static void job(struct io *none, struct io_message *message)
 /* What is in the page cache needs no other thread. */
 static bool read_cached(struct io_operation *operation)
 {
-    if (operation->kind != IO_READ || operation->backend_value > 0 ||
-        file_is_direct(operation->file))
+    if (!transfer_is_cached_read(operation))
         return false;
     operation->backend_result = read_with(operation, RWF_NOWAIT);
     return operation->backend_result >= 0;

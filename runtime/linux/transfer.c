@@ -2,6 +2,7 @@
  * goes on, and what the kernel says gets its meaning. */
 #include "base/log.h"
 #include "base/mem.h"
+#include "page_cache.h"
 #include "reactor.h"
 #include <assert.h>
 #include <errno.h>
@@ -28,6 +29,14 @@ unsigned transfer_iovecs(const struct io_operation *operation, struct iovec *out
         done = 0;
     }
     return count;
+}
+
+bool transfer_is_cached_read(const struct io_operation *operation)
+{
+    return operation->kind == IO_READ && operation->backend_value == 0 &&
+           open_file_of(operation->file)->has_plain_reads &&
+           page_cache_can_serve(operation->file, operation->offset + operation->out_bytes,
+                                operation->bytes - operation->out_bytes);
 }
 
 static bool try_start(struct reactor *reactor, struct io_operation *operation)

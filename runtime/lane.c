@@ -2,12 +2,12 @@
 #include "runtime/lane.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/thread.h"
 #include "runtime/lane_pool.h"
 #include "scheduler.h"
 #include <assert.h>
 #include <errno.h>
 #include <pthread.h>
-#include <signal.h>
 #include <stdio.h>
 #include <string.h>
 #include <time.h>
@@ -112,23 +112,6 @@ static void stop_threads(struct lane_threads *threads)
     mem_free(threads);
 }
 
-/* Signals go to the threads that expect them. */
-static int create_thread(struct lane *lane, pthread_t *out_thread)
-{
-    sigset_t all;
-    sigset_t former;
-    sigfillset(&all);
-    pthread_sigmask(SIG_SETMASK, &all, &former);
-    int result = pthread_create(out_thread, NULL, lane_thread, lane);
-    pthread_sigmask(SIG_SETMASK, &former, NULL);
-    if (result == 0) {
-        char name[16]; /* the kernel's limit */
-        (void)snprintf(name, sizeof name, "%s", lane->name);
-        (void)pthread_setname_np(*out_thread, name); /* for people with a debugger only */
-    }
-    return result;
-}
-
 static struct lane_threads *threads_new(uint32_t idle_ms)
 {
     struct lane_threads *threads = mem_new(struct lane_threads);
@@ -147,12 +130,8 @@ static struct lane_threads *threads_new(uint32_t idle_ms)
 static enum err start_threads(struct lane *lane, unsigned count)
 {
     struct lane_threads *threads = lane->threads;
-    for (; threads->started_count < count; threads->started_count++) {
-        int result = create_thread(lane, &threads->threads[threads->started_count]);
-        if (result != 0)
-            return FAIL(ERR_BUSY, "lane %s: cannot create a thread: %s", lane->name,
-                        strerrordesc_np(result));
-    }
+    for (; threads->started_count < count; threads->started_count++)
+        TRY(thread_start(lane->name, lane_thread, lane, &threads->threads[threads->started_count]));
     return OK;
 }
 

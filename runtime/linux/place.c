@@ -2,9 +2,9 @@
  * only the calls for what is on it. */
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/thread.h"
 #include "reactor.h"
 #include <assert.h>
-#include <signal.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -36,16 +36,7 @@ static void *place_thread(void *argument)
 /* With the mutex held. */
 static enum err add_thread(struct place *place)
 {
-    sigset_t all;
-    sigset_t former;
-    sigfillset(&all);
-    pthread_sigmask(SIG_SETMASK, &all, &former); /* signals go to the threads that expect them */
-    pthread_t *thread = &place->threads[place->thread_count];
-    int number = pthread_create(thread, NULL, place_thread, place);
-    pthread_sigmask(SIG_SETMASK, &former, NULL);
-    if (number != 0)
-        return FAIL(ERR_BUSY, "cannot create a thread: %s", strerrordesc_np(number));
-    (void)pthread_setname_np(*thread, "offload"); /* for people with a debugger only */
+    TRY(thread_start("offload", place_thread, place, &place->threads[place->thread_count]));
     place->thread_count++;
     return OK;
 }

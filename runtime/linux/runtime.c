@@ -2,10 +2,10 @@
 #include "runtime/runtime.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/thread.h"
 #include "page_cache.h"
 #include "reactor.h"
 #include <assert.h>
-#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -94,19 +94,9 @@ static void *reactor_thread(void *argument)
 
 static enum err start_thread(struct reactor *reactor)
 {
-    /* Signals stay with the thread that called runtime_run. */
-    sigset_t all;
-    sigset_t former;
-    sigfillset(&all);
-    pthread_sigmask(SIG_SETMASK, &all, &former);
-    int number = pthread_create(&reactor->thread, NULL, reactor_thread, reactor);
-    pthread_sigmask(SIG_SETMASK, &former, NULL);
-    if (number != 0)
-        return FAIL(ERR_BUSY, "cannot create a thread: %s", strerrordesc_np(number));
+    AUTO_STRING name = mem_format("reactor %u", reactor->io.index);
+    TRY(thread_start(name, reactor_thread, reactor, &reactor->thread));
     reactor->thread_started = true;
-    char name[16]; /* the kernel's limit */
-    (void)snprintf(name, sizeof name, "reactor %u", reactor->io.index);
-    (void)pthread_setname_np(reactor->thread, name); /* for people with a debugger only */
     return OK;
 }
 

@@ -1,5 +1,7 @@
 /* One line per event to one sink. */
 #include "base/log.h"
+#include "base/log_queue.h"
+#include "base/log_redirect.h"
 #include <assert.h>
 #include <errno.h>
 #include <inttypes.h>
@@ -19,6 +21,7 @@ enum {
 static _Atomic int level_max = LOG_INFO;
 static log_sink_fn *sink; /* NULL: standard error; set before threads start */
 static void *sink_context;
+static struct log_queue *error_queue; /* NULL: none; likewise */
 static _Thread_local uint64_t request;
 
 void log_set_level(enum log_level level)
@@ -56,6 +59,11 @@ void log_set_sink(log_sink_fn *new_sink, void *context)
     sink_context = context;
 }
 
+void log_redirect(struct log_queue *queue)
+{
+    error_queue = queue;
+}
+
 void log_set_request(uint64_t request_id)
 {
     request = request_id;
@@ -81,11 +89,20 @@ static const char *level_name(enum log_level level)
     return "?    ";
 }
 
+static void write_out(struct log_queue *queue, struct slice line, bool is_error)
+{
+    if (queue != NULL) {
+        log_queue_add(queue, line, is_error);
+        return;
+    }
+    ssize_t written = write(STDERR_FILENO, line.data, line.bytes);
+    (void)written; /* there is nowhere to report it to */
+}
+
 /* The only reader of a clock in base: the time goes nowhere but into the line, and the simulator
  * replaces this sink. */
-void log_to_standard_error(void *context, enum log_level level, const char *line)
+static void write_stamped(struct log_queue *queue, enum log_level level, const char *line)
 {
-    (void)context;
     struct timespec now = {0};
     struct tm utc = {0};
     (void)clock_gettime(CLOCK_REALTIME, &now); /* cannot fail for this clock */
@@ -98,8 +115,30 @@ void log_to_standard_error(void *context, enum log_level level, const char *line
                          level_name(level), line);
     assert(bytes > 0);
     assert((size_t)bytes < sizeof out);
-    ssize_t written = write(STDERR_FILENO, out, (size_t)bytes);
-    (void)written; /* there is nowhere to report it to */
+    write_out(queue, slice_of(out, (size_t)bytes), level == LOG_ERROR);
+}
+
+void log_to_standard_error(void *context, enum log_level level, const char *line)
+{
+    (void)context;
+    write_stamped(error_queue, level, line);
+}
+
+void log_past_queue(enum log_level level, const char *line)
+{
+    write_stamped(NULL, level, line);
+}
+
+void log_print(const char *format, ...)
+{
+    char line[LINE_BYTES_MAX] = "";
+    va_list arguments;
+    va_start(arguments, format);
+    (void)vsnprintf(line, sizeof line, format, arguments); /* a longer one is cut off */
+    va_end(arguments);
+    size_t bytes = strlen(line);
+    line[bytes] = '\n';
+    write_out(error_queue, slice_of(line, bytes + 1), true);
 }
 
 /* Bytes of outside origin must not forge lines or terminal sequences. */

@@ -1,5 +1,6 @@
 /* Heap memory that is either there or ends the process. */
 #include "base/mem.h"
+#include "base/log_redirect.h"
 #include "heap.h"
 #include <assert.h>
 #include <stdarg.h>
@@ -15,8 +16,7 @@ enum { THREAD_CACHE_BYTES_MAX = 1024 };
 
 void heap_exhausted(size_t bytes)
 {
-    /* Not through the log: its sink may want memory as well. */
-    fprintf(stderr, "out of memory bytes=%zu\n", bytes);
+    log_print("out of memory bytes=%zu", bytes);
     abort();
 }
 

@@ -11,7 +11,7 @@ add_subdirectory(mc)
 
 add_executable(shale
     console_listener.c doctor.c main.c meta.c offline_main.c options.c options_complete.c
-    failed_start.c minio_flags.c preflight.c server.c
+    failed_start.c minio_flags.c preflight.c server.c server_output.c
     bucket_directories.c minio_options.c minio_targets.c minio_variables.c startup_plans.c
     directory_watch.c minio_cluster.c waiting_listener.c
     server_command.c kms_flags.c spare_memory.c stopped_drives.c vacant.c

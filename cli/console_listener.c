@@ -54,16 +54,17 @@ void console_listener_serve_admin(struct io *io, void *context, struct exchange 
 
 void console_listener_announce(const struct console_listener *listener,
                                const struct server_options *options,
-                               const struct http_server *admin_http)
+                               const struct http_server *admin_http, struct bytes *out)
 {
     if (listener->console == NULL)
         return;
     const char *address = http_server_address(listener->http != NULL ? listener->http : admin_http);
     /* A browser cannot open the wildcard address. */
     bool is_wildcard = strncmp(address, "0.0.0.0:", 8) == 0 || strncmp(address, "[::]:", 5) == 0;
-    printf("console: %s://%s%s/console/%s\n", options->admin_tls_cert != NULL ? "https" : "http",
-           is_wildcard ? "localhost" : "", is_wildcard ? strrchr(address, ':') : address,
-           console_has_assets() ? "" : " (API only: built without the web pages)");
+    bytes_append_format(
+        out, "console: %s://%s%s/console/%s\n", options->admin_tls_cert != NULL ? "https" : "http",
+        is_wildcard ? "localhost" : "", is_wildcard ? strrchr(address, ':') : address,
+        console_has_assets() ? "" : " (API only: built without the web pages)");
 }
 
 void console_listener_stop(struct io *io, struct console_listener *listener)

@@ -19,9 +19,9 @@ enum err console_listener_start(struct io *io, const struct server_options *opti
                                 struct console_listener *listener);
 /* The http_handler_fn of the admin listener; `context` is the struct console_listener. */
 void console_listener_serve_admin(struct io *io, void *context, struct exchange *exchange);
-/* Print the console's URL, if there is a console. */
+/* Append the console's URL, if there is a console. */
 void console_listener_announce(const struct console_listener *listener,
                                const struct server_options *options,
-                               const struct http_server *admin_http);
+                               const struct http_server *admin_http, struct bytes *out);
 /* After the admin listener has stopped, and also after a failed start. */
 void console_listener_stop(struct io *io, struct console_listener *listener);

@@ -126,14 +126,14 @@ enum err extra_listeners_start(struct io *io, struct extra_listeners *listeners,
     return OK;
 }
 
-void extra_listeners_announce(const struct extra_listeners *listeners)
+void extra_listeners_announce(const struct extra_listeners *listeners, struct bytes *out)
 {
     for (uint32_t i = 0; i < listeners->count; i++) {
         const struct extra_listener *listener = &listeners->of[i];
         if (listener->http != NULL && !listener->row.is_unannounced)
-            printf("%s: %s://%s\n", listener->row.name,
-                   listener->row.tls_cert != NULL ? "https" : "http",
-                   http_server_address(listener->http));
+            bytes_append_format(out, "%s: %s://%s\n", listener->row.name,
+                                listener->row.tls_cert != NULL ? "https" : "http",
+                                http_server_address(listener->http));
     }
 }
 

@@ -58,7 +58,7 @@ enum err extra_listeners_start(struct io *io, struct extra_listeners *listeners,
                                const struct http_options *s3_http,
                                const struct proxy_filter_options *s3_filter);
 /* Print "NAME: URL" for each. */
-void extra_listeners_announce(const struct extra_listeners *listeners);
+void extra_listeners_announce(const struct extra_listeners *listeners, struct bytes *out);
 /* http_server_reload for each that runs. */
 void extra_listeners_reload(struct io *io, const struct extra_listeners *listeners);
 /* http_server_stop for each that runs, and for `s3` unless it is NULL. They stop together, so that

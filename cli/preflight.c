@@ -1,6 +1,7 @@
 /* See preflight.h. */
 #include "preflight.h"
 
+#include "base/log_redirect.h"
 #include "extra_listeners.h"
 #include "gateway/directory.h"
 #include "gateway/http.h"
@@ -33,7 +34,7 @@ static void answer(void *context, enum log_level level, const char *line)
     const char *text = strstr(line, ": "); /* behind the module */
     recent_log_add(context, level, line);
     if (level == LOG_ERROR)
-        fprintf(stderr, "shale: cannot start: %s\n", text != NULL ? text + 2 : line);
+        log_print("shale: cannot start: %s", text != NULL ? text + 2 : line);
     else
         log_to_standard_error(NULL, level, line);
 }

@@ -6,6 +6,7 @@
 #include "admin_report.h"
 #include "base/drive_path.h"
 #include "base/log.h"
+#include "base/log_redirect.h"
 #include "base/mem.h"
 #include "console_listener.h"
 #include "data_directory.h"
@@ -28,6 +29,7 @@
 #include "request_log.h"
 #include "runtime/idle.h"
 #include "runtime/runtime.h"
+#include "server_output.h"
 #include "server_settings.h"
 #include "site.h"
 #include "spare_memory.h"
@@ -151,15 +153,17 @@ static void register_metrics(struct server *server)
               server->options->lacks_secret);
     metrics_on_collect(server->metrics, collect, server);
     process_metrics_register(server->metrics);
+    server_output_register_metrics(server->metrics);
 }
 
 /* Testcontainers waits for this line of MinIO, whose releases differ in where they print it. */
-static void announce_as_minio(const struct server_options *options, const struct http_server *s3)
+static void announce_as_minio(const struct server_options *options, const struct http_server *s3,
+                              struct bytes *out)
 {
-    AUTO_STRING line = mem_format("API: %s://%s\n", options->tls_cert != NULL ? "https" : "http",
+    AUTO_STRING line = mem_format("API: %s://%s", options->tls_cert != NULL ? "https" : "http",
                                   http_server_address(s3));
-    fputs(line, stdout);
-    fputs(line, stderr);
+    bytes_append_format(out, "%s\n", line);
+    log_print("%s", line);
 }
 
 static void announce(const struct server *server, const struct http_server *s3,
@@ -168,34 +172,38 @@ static void announce(const struct server *server, const struct http_server *s3,
     const char *minio_password = server->options->initial_root.password;
     const char *variable =
         server->options->root_is_minios ? "MINIO_ROOT_PASSWORD" : "SHALE_ROOT_PASSWORD";
+    AUTO_VALUE(bytes) out = {.max = SIZE_MAX};
     if (s3 != NULL)
-        printf("s3: %s://%s\n", server->options->tls_cert != NULL ? "https" : "http",
-               http_server_address(s3));
-    printf("admin: %s://%s\naccess key: %s\n",
-           server->options->admin_tls_cert != NULL ? "https" : "http", http_server_address(admin),
-           node_root_user(node));
+        bytes_append_format(&out, "s3: %s://%s\n",
+                            server->options->tls_cert != NULL ? "https" : "http",
+                            http_server_address(s3));
+    bytes_append_format(&out, "admin: %s://%s\naccess key: %s\n",
+                        server->options->admin_tls_cert != NULL ? "https" : "http",
+                        http_server_address(admin), node_root_user(node));
     if (node_credentials_path(node)[0] != '\0')
-        printf("secret key: in %s\n", node_credentials_path(node));
+        bytes_append_format(&out, "secret key: in %s\n", node_credentials_path(node));
     else if (server->options->root_user != NULL &&
              (strcmp(server->options->root_user, node_root_user(node)) != 0 ||
               strcmp(server->options->root_password, node_root_password(node)) != 0))
-        printf("secret key: as set by another host; %s was not applied\n", variable);
+        bytes_append_format(&out, "secret key: as set by another host; %s was not applied\n",
+                            variable);
     else if (server->options->root_user == NULL && minio_password != NULL)
-        puts(strcmp(minio_password, node_root_password(node)) == 0
-                 ? "secret key: as given by MINIO_ROOT_PASSWORD"
-                 : "secret key: as set earlier; MINIO_ROOT_PASSWORD was not applied");
+        bytes_append_text(
+            &out, strcmp(minio_password, node_root_password(node)) == 0
+                      ? "secret key: as given by MINIO_ROOT_PASSWORD\n"
+                      : "secret key: as set earlier; MINIO_ROOT_PASSWORD was not applied\n");
     else if (server->options->root_user == NULL)
-        puts("secret key: as set earlier");
+        bytes_append_text(&out, "secret key: as set earlier\n");
     else
-        printf("secret key: as given by %s\n", variable);
+        bytes_append_format(&out, "secret key: as given by %s\n", variable);
     const struct extra_listener *websites = extra_listeners_find(&server->extras, WEBSITE_LISTENER);
-    website_listener_announce(server->options, websites != NULL ? websites->http : s3);
-    extra_listeners_announce(&server->extras);
-    console_listener_announce(&server->console, server->options, admin);
+    website_listener_announce(server->options, websites != NULL ? websites->http : s3, &out);
+    extra_listeners_announce(&server->extras, &out);
+    console_listener_announce(&server->console, server->options, admin, &out);
     if (s3 != NULL && server->options->acts_as_minio)
-        announce_as_minio(server->options, s3);
-    printf("ready\n");
-    fflush(stdout);
+        announce_as_minio(server->options, s3, &out);
+    bytes_append_text(&out, "ready\n");
+    server_output_print(bytes_slice(&out));
 }
 
 /* Take the signals that came. False: one of them ends the server. */
@@ -668,7 +676,7 @@ static bool check_and_run(struct server *server)
                     options->website_tls_cert != NULL;
     server->signal_fd = signals_to_descriptor(uses_tls, &server->signals);
     if (server->signal_fd < 0) {
-        fprintf(stderr, "shale: cannot start: signalfd failed\n");
+        log_print("shale: cannot start: signalfd failed");
         return false;
     }
     server->kv = kv_provider_rocks_new(options->resources.cache_bytes);
@@ -679,7 +687,7 @@ static bool check_and_run(struct server *server)
     return true;
 }
 
-int server_main(const struct server_options *options)
+static int run_and_report(const struct server_options *options)
 {
     struct server server = {
         .options = options,
@@ -698,14 +706,25 @@ int server_main(const struct server_options *options)
     AUTO_STRING error = recent_log_take_error(server.report.log);
     recent_log_free(server.report.log);
     if (server.was_removed || server.admin.readiness.was_removed) {
-        fprintf(stderr, "shale: this host was removed from its cluster\n");
+        log_print("shale: this host was removed from its cluster");
         return SERVER_EXIT_REMOVED;
     }
     if (has_run && server.result == OK)
         return 0;
     const char *cause = has_run ? err_text(server.result) : "see its log";
     if (has_run)
-        fprintf(stderr, "shale: cannot start: %s\n", error != NULL ? "see the error above" : cause);
+        log_print("shale: cannot start: %s", error != NULL ? "see the error above" : cause);
     failed_start_report(options, error != NULL ? error : cause);
     return 1;
+}
+
+int server_main(const struct server_options *options)
+{
+    if (server_output_start() != OK) {
+        log_print("shale: cannot start: cannot create a thread; raise the limit on processes");
+        return 1;
+    }
+    int status = run_and_report(options);
+    server_output_flush();
+    return status;
 }

@@ -45,10 +45,12 @@ bool website_listener_intercept(struct io *io, struct node *node,
     return true;
 }
 
-void website_listener_announce(const struct server_options *options, const struct http_server *http)
+void website_listener_announce(const struct server_options *options, const struct http_server *http,
+                               struct bytes *out)
 {
     const char *domain = website_listener_domain(options);
     if (domain != NULL)
-        printf("websites: %s://BUCKET.%s:%s/\n",
-               website_listener_has_tls(options) ? "https" : "http", domain, port_of(http));
+        bytes_append_format(out, "websites: %s://BUCKET.%s:%s/\n",
+                            website_listener_has_tls(options) ? "https" : "http", domain,
+                            port_of(http));
 }

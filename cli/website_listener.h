@@ -18,6 +18,6 @@ void website_listener_serve(struct io *io, struct node *node, const struct serve
 /* For the S3 listener: serve the exchange if it addresses a website there, or return false. */
 bool website_listener_intercept(struct io *io, struct node *node,
                                 const struct server_options *options, struct exchange *exchange);
-/* Print the URL of websites, if they are served; `http` is the listener that does. */
-void website_listener_announce(const struct server_options *options,
-                               const struct http_server *http);
+/* Append the URL of websites, if they are served; `http` is the listener that does. */
+void website_listener_announce(const struct server_options *options, const struct http_server *http,
+                               struct bytes *out);

@@ -20,7 +20,8 @@ enum { EVENTS_MAX = 4, TRANSFER_BUFFER_BYTES = 64 << 10 };
 
 struct http_client {
     char *address;
-    const char *proxy_variable; /* the name of the one that is set; NULL: it connects directly */
+    const char *proxy_variable;    /* the name of the one that is set; NULL: it connects directly */
+    const char *unchecked_ca_file; /* left to the lane, because a look at it can wait for a disk */
     bool https;
     struct lane *lane;
     CURL *easy;
@@ -131,10 +132,8 @@ static bool is_visible_ascii(const char *text)
 /* Unlike OpenSSL, libcurl does not read these variables itself. */
 static CURLcode trust_system(struct http_client *client)
 {
-    const char *file = getenv("SSL_CERT_FILE");
     const char *directory = getenv("SSL_CERT_DIR");
-    if (file != NULL)
-        SET(client, CURLOPT_CAINFO, access(file, R_OK) == 0 ? file : NULL);
+    client->unchecked_ca_file = getenv("SSL_CERT_FILE");
     if (directory == NULL || directory[0] == '\0')
         return CURLE_OK;
     return curl_easy_setopt(client->easy, CURLOPT_CAPATH, directory);
@@ -319,6 +318,9 @@ static void advance(struct lane *lane, void *argument)
     (void)lane;
     struct transfer *transfer = argument;
     CURLM *multi = transfer->client->multi;
+    const char *file = TAKE(transfer->client->unchecked_ca_file);
+    if (file != NULL)
+        SET(transfer->client, CURLOPT_CAINFO, access(file, R_OK) == 0 ? file : NULL);
     if (transfer->paused && transfer->piece.bytes > 0) {
         transfer->paused = false;
         (void)curl_easy_pause(transfer->client->easy, CURLPAUSE_CONT); /* or the transfer fails */

@@ -4,6 +4,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "http_tls.h"
+#include "runtime/lane.h"
 
 #include <assert.h>
 #include <limits.h>
@@ -232,13 +233,36 @@ static enum err start_all(struct io *io, struct http_server *server)
     return start_each(io, server, start_accepting);
 }
 
+struct address_job {
+    const char *text;
+    struct http_address *address;
+    enum err result;
+};
+
+static void parse_on_lane(struct lane *lane, void *argument)
+{
+    (void)lane;
+    struct address_job *job = argument;
+    job->result = http_address_parse(job->text, job->address);
+}
+
+/* The address may be a host name, and other listeners may be serving already. */
+static enum err resolve(struct io *io, const char *text, struct http_address *out_address)
+{
+    AUTO(lane) lane = NULL;
+    struct address_job job = {.text = text, .address = out_address};
+    TRY(lane_new(io, "resolve", 1, &lane));
+    TRY(lane_run(io, lane, parse_on_lane, &job));
+    return job.result;
+}
+
 enum err http_server_start(struct io *io, const struct http_options *options,
                            struct http_server **out_server)
 {
     assert(options->handler != NULL);
     assert((options->tls_certificate_path == NULL) == (options->tls_key_path == NULL));
     struct http_address address;
-    TRY(http_address_parse(options->address, &address));
+    TRY(resolve(io, options->address, &address));
     TRY(http_address_check_free(&address));
     unsigned reactor_count = options->only_first_reactor ? 1 : io_reactor_count(io);
     struct http_server *server = server_new(io, options, reactor_count);

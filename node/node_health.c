@@ -4,6 +4,7 @@
 #include "checker.h"
 #include "health_sources.h"
 #include "node_core.h"
+#include "readiness.h"
 
 static struct health_services services(void *context)
 {
@@ -15,6 +16,7 @@ static struct process_state process_state(struct io *io, void *context)
 {
     const struct node *node = context;
     return (struct process_state){.is_ready = node_ready(node),
+                                  .is_stalled = readiness_has_stalled_reactor(node->readiness),
                                   .sees_wrong_clock = node_sees_wrong_clock(node),
                                   .has_recovery_conflict = node_has_recovery_conflict(io, node),
                                   .has_recovery_hold = node_has_recovery_hold(node),

@@ -9,6 +9,7 @@
 #include "node_register.h"
 #include "rpc/congestion.h"
 #include "runtime/task.h"
+#include "runtime/watchdog.h"
 #include "storaged/topology.h"
 
 #include <assert.h>
@@ -40,10 +41,11 @@ struct readiness {
     const char *step;
 
     _Atomic bool checks_pass, admits_requests;
+    uint64_t stalled_ns;  /* when the checks began to find a stalled reactor; 0: they do not */
     uint64_t probed_ns;   /* when a read last succeeded */
     uint64_t cut_off_ns;  /* since when; 0: it is not */
     uint64_t log_next_ns; /* 0: the host is ready */
-    bool is_logged;
+    bool is_logged, is_stalled;
 
     pthread_mutex_t mutex;
     struct cause_text cause; /* the reason, for other threads */
@@ -212,6 +214,21 @@ static bool check_cluster(struct io *io, struct readiness *readiness, const stru
     return check_clock(clock, out);
 }
 
+/* One finding is not enough: after a pause of the process, the others may not have run yet. */
+static bool check_reactors(struct io *io, struct readiness *readiness, uint64_t now_ns,
+                           struct bytes *out)
+{
+    if (!io_has_stalled_reactor(io))
+        readiness->stalled_ns = 0;
+    else if (readiness->stalled_ns == 0)
+        readiness->stalled_ns = now_ns;
+    readiness->is_stalled =
+        readiness->stalled_ns != 0 && now_ns - readiness->stalled_ns >= CHECK_MS * IO_NS_PER_MS;
+    if (readiness->is_stalled)
+        bytes_append_text(out, "a thread that serves requests has stalled");
+    return !readiness->is_stalled;
+}
+
 static void find_reason(struct io *io, struct readiness *readiness, uint64_t now_ns,
                         struct bytes *out)
 {
@@ -220,8 +237,9 @@ static void find_reason(struct io *io, struct readiness *readiness, uint64_t now
     if (readiness->group == NULL) {
         bytes_append_format(out, "starting: %s", readiness->step);
     } else {
-        bool passes = readiness->cluster->cluster == NULL ||
-                      check_cluster(io, readiness, &peers, now_ns, out);
+        bool passes = check_reactors(io, readiness, now_ns, out) &&
+                      (readiness->cluster->cluster == NULL ||
+                       check_cluster(io, readiness, &peers, now_ns, out));
         atomic_store(&readiness->checks_pass, passes);
         /* node_ready looks at these two itself, without the delay of a background check. */
         if (passes && !meta_group_ready(readiness->group))
@@ -371,6 +389,11 @@ void readiness_note_refusal(struct readiness *readiness)
 bool readiness_checks_pass(const struct readiness *readiness)
 {
     return atomic_load(&readiness->checks_pass);
+}
+
+bool readiness_has_stalled_reactor(const struct readiness *readiness)
+{
+    return readiness->is_stalled;
 }
 
 bool readiness_admits_requests(const struct readiness *readiness)

@@ -41,6 +41,8 @@ void readiness_free(struct readiness *readiness);
 
 /* False: one of the background checks fails. From any thread. */
 bool readiness_checks_pass(const struct readiness *readiness);
+/* Whether that is the reason; see runtime/watchdog.h. */
+bool readiness_has_stalled_reactor(const struct readiness *readiness);
 
 /* False: a request would hang or use a wrong time, and must be refused. From any thread. */
 bool readiness_admits_requests(const struct readiness *readiness);

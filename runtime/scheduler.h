@@ -114,6 +114,7 @@ struct io {
     uint64_t timer_sequence;
     uint64_t wake_grid_ns;        /* runtime/idle.h; 0: none */
     _Atomic uint64_t write_count; /* likewise; written by this reactor only */
+    _Atomic uint64_t due_ns;      /* of the next turn, for runtime/watchdog.h; 0: not told */
     /* Not yet completed or not yet read by their fiber; written by this reactor only. */
     _Atomic uint32_t operation_count;
     struct io_operation *free_operations; /* linked by next */

@@ -4,6 +4,7 @@
 #include "meta/voters.h"
 #include "node/health.h"
 #include "node/maintenance.h"
+#include "runtime/watchdog.h"
 
 enum probe { PROBE_NONE, PROBE_LIVE, PROBE_READY, PROBE_WRITE, PROBE_READ };
 
@@ -65,6 +66,8 @@ static unsigned judge(struct io *io, struct node *node, struct exchange *exchang
 {
     if (probe == PROBE_LIVE) /* needs no node */
         return 200;
+    if (io_has_stalled_reactor(io)) /* it may be the one that checks the readiness */
+        return 503;
     struct root_status status = {.group = node_meta(node)};
     if (probe == PROBE_READY)
         return node_ready(node) ? 200 : 503;

@@ -7,7 +7,7 @@
 #include "storaged/server.h"
 
 struct process_state {
-    bool is_ready, sees_wrong_clock, has_recovery_conflict, has_recovery_hold;
+    bool is_ready, is_stalled, sees_wrong_clock, has_recovery_conflict, has_recovery_hold;
     struct snapshot_problems snapshots;
 };
 

@@ -79,7 +79,7 @@ void facts_read_drive_errors(struct io *io, struct host_health *self, struct pro
 /* --- problem_checks_links.c --- */
 
 check_fn check_down_links, check_mtu_links, check_lossy_links, check_slow_links, check_slow_hosts,
-    check_slow_replicas, check_gateway_links;
+    check_stalled_host, check_slow_replicas, check_gateway_links;
 /* The host runs, and one of these checks reports why others cannot reach it. */
 bool check_blames_link_to(const struct check *check, const struct host_state *host);
 

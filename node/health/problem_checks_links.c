@@ -88,6 +88,12 @@ void check_slow_hosts(struct io *io, struct check *check)
     }
 }
 
+void check_stalled_host(struct io *io, struct check *check)
+{
+    (void)io;
+    check_report_if(check, check->facts->process.is_stalled);
+}
+
 void check_slow_replicas(struct io *io, struct check *check)
 {
     (void)io;

@@ -45,6 +45,9 @@ const struct problem PROBLEMS[] = {
     {"host_offline", SEVERITY_ERROR, check_hosts, "is offline",
      "start it; `shale admin hosts` shows the cause", PER_HOST, .part = PART_OFFLINE,
      EFFECT("clients must use the other hosts"), .explains = FAULT_OUTAGE},
+    {"host_stalled", SEVERITY_ERROR, check_stalled_host, "has a stalled thread and is not ready",
+     "check its system disk and whether it swaps; restart it if that lasts", BIT(28), PER_HOST,
+     EFFECT("requests that need that host can wait or fail with 503"), .explains = FAULT_OUTAGE},
     {"replaced_host_running", SEVERITY_WARNING, check_replaced_hosts,
      "a machine that was replaced tries to take its place back",
      "stop the server on that machine and keep it from starting, unless the replacement was a "

@@ -10,6 +10,9 @@
 #include <time.h>
 #include <unistd.h>
 
+/* An idle reactor wakes this often, because only then can it be told from a stalled one. */
+#define SLEEP_NS_MAX (2 * IO_NS_PER_S)
+
 /* --- life --- */
 
 enum err reactor_init(struct reactor *reactor, struct runtime *runtime, unsigned index,
@@ -123,7 +126,10 @@ bool reactor_work(struct reactor *reactor)
 static void sleep_until(struct reactor *reactor, uint64_t until_ns)
 {
     uint64_t now_ns = io_now_ns(&reactor->io); /* the turn took time */
-    reactor->engine->sleep(reactor, until_ns > now_ns ? until_ns - now_ns : 0);
+    uint64_t sleep_ns = until_ns > now_ns ? until_ns - now_ns : 0;
+    sleep_ns = sleep_ns < SLEEP_NS_MAX ? sleep_ns : SLEEP_NS_MAX;
+    atomic_store_explicit(&reactor->io.due_ns, now_ns + sleep_ns, memory_order_relaxed);
+    reactor->engine->sleep(reactor, sleep_ns);
 }
 
 void reactor_rest(struct reactor *reactor, bool more, uint64_t until_ns)
@@ -138,6 +144,7 @@ void reactor_rest(struct reactor *reactor, bool more, uint64_t until_ns)
         uint64_t timer_ns = scheduler_next_timer_ns(&reactor->io);
         sleep_until(reactor, timer_ns < until_ns ? timer_ns : until_ns);
     } else {
+        atomic_store_explicit(&reactor->io.due_ns, reactor->io.now_ns, memory_order_relaxed);
         reactor->engine->pass(reactor);
     }
     atomic_store(&reactor->sleeping, false);

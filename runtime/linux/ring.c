@@ -22,7 +22,6 @@ enum {
     SETUP_PAUSE_US = 10000,
     ENTER_PAUSE_US = 1000,
     ENTER_FAILURES_MAX = 10000, /* 10 s in a row */
-    SLEEP_S_MAX = 60,
 };
 
 /* The two low bits of a completion's user data tell what the rest points to. */
@@ -331,8 +330,6 @@ static void check_enter(struct reactor *reactor, int result)
 
 static void ring_sleep(struct reactor *reactor, uint64_t sleep_ns)
 {
-    if (sleep_ns > SLEEP_S_MAX * IO_NS_PER_S)
-        sleep_ns = SLEEP_S_MAX * IO_NS_PER_S;
     struct __kernel_timespec timeout = {.tv_sec = (int64_t)(sleep_ns / IO_NS_PER_S),
                                         .tv_nsec = (int64_t)(sleep_ns % IO_NS_PER_S)};
     struct io_uring_cqe *cqe = NULL;

@@ -137,6 +137,7 @@ class Server:
 
     def kill9(self):
         if self.process is not None:
+            self._await_log()
             self.process.kill()
             self.process.wait()
             self.process = None
@@ -177,7 +178,28 @@ class Server:
         lines = self.admin("/metrics")[1].splitlines()
         return {line.rsplit(" ", 1)[0]: float(line.rsplit(" ", 1)[1]) for line in lines if line and line[0] != "#"}
 
+    def threads(self):
+        """{id: name}"""
+        names = {}
+        for task in pathlib.Path(f"/proc/{self.pid}/task").iterdir():
+            with contextlib.suppress(FileNotFoundError, ProcessLookupError):
+                names[int(task.name)] = (task / "comm").read_text().strip()
+        return names
+
+    def reactor_threads(self):
+        return [self.pid, *sorted(thread for thread, name in self.threads().items() if name.startswith("reactor "))]
+
+    def _await_log(self):
+        """A line may still be queued when the response arrives. The thread that writes it is then not asleep."""
+        with contextlib.suppress(FileNotFoundError, ProcessLookupError):
+            for thread in [thread for thread, name in self.threads().items() if name == "log"]:
+                path, until = pathlib.Path(f"/proc/{self.pid}/task/{thread}/stat"), time.monotonic() + 2
+                while path.read_text().split()[2] in "RD" and time.monotonic() < until:
+                    time.sleep(0.001)
+
     def log(self):
+        if self.process is not None:
+            self._await_log()
         return self.log_path.read_text(errors="replace") if self.log_path.exists() else ""
 
     def bench(self, **flags):
@@ -227,6 +249,7 @@ class LoopDisk:
         "ext4": ["mkfs.ext4", "-q", "-m", "0", "-E", "lazy_itable_init=0,lazy_journal_init=0"],
         "ext3": ["mkfs.ext3", "-q", "-m", "0"],  # no extents, so no fallocate
         "btrfs": ["mkfs.btrfs", "-q"],
+        "xfs": ["mkfs.xfs", "-q"],
     }
 
     mount_points = set()  # of all that this process made
@@ -245,8 +268,11 @@ class LoopDisk:
             image.truncate(size_mib << 20)
         self.device = None
         run(*self.MAKE[kind], self.image)
-        self.device = run("losetup", "--find", "--show", self.image)
+        self.device = self.attach()
         self.mount()
+
+    def attach(self):
+        return run("losetup", "--find", "--show", self.image)
 
     def mount(self):
         options = ["-o", "commit=5"] if self.kind == "btrfs" else []  # freed space is told then

@@ -35,6 +35,7 @@ full_stages=(
     "e2e-asan         end-to-end tests of the server under ASan and UBSan"
     "e2e-roles        the S3 tests with gateway, storaged and meta apart, and splitting key ranges"
     "e2e-reactors     the quick end-to-end tests with 32 reactors, as on a large host"
+    "stalls           each drive, host and log stalls in turn, on ext4 and XFS (needs root)"
     "guide-histories  ten minutes of random steps of the guides on small drives (needs root)"
     "apps             mc, MinIO, Vault, OpenTofu and other large programs (needs micromamba, Go)"
     "minio-histories  Shale replaces MinIO after 20 random histories (needs micromamba)"
@@ -204,12 +205,21 @@ stage_mutants_cluster() { mutants tests/tools/cluster_mutants.py; }
 stage_e2e_full() {
     need zsh fish procps
     local status=0 markers="full and not apps and not hadoop and not databases and not soak"
-    markers+=" and not containers and not brokers and not sdks"
+    markers+=" and not containers and not brokers and not sdks and not stalls"
     need debootstrap
     build
     e2e_parallel "$markers" || status=1
     e2e_alone "$markers" || status=1
     return $status
+}
+
+# One test at a time, because they limit the duration of requests.
+stage_stalls() {
+    [ "$(id -u)" -eq 0 ] || die "this stage needs root"
+    need xfsprogs strace
+    build shale
+    venv e2e
+    build/venv/bin/python -m pytest -q -m stalls tests/e2e/test_stalled_parts.py
 }
 
 stage_e2e_soak() {

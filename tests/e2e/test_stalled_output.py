@@ -1,0 +1,190 @@
+"""A server whose standard error, standard output or request log is not read, and one whose reactor stops."""
+
+import contextlib
+import ctypes
+import os
+import pathlib
+import re
+import signal
+import threading
+
+import pytest
+from problems import SECONDS, assert_problems, status
+from server import START_SECONDS_MAX, STOP_SECONDS_MAX, NotStarted
+from wire import Connection, eventually, request
+
+DROPPED = "shale_log_dropped_total"
+
+
+class Pipe:
+    """A named pipe that is full, and that nobody reads before `resume`."""
+
+    def __init__(self, path):
+        os.mkfifo(path)
+        self.path = path
+        self.descriptor = os.open(path, os.O_RDONLY | os.O_NONBLOCK)
+        self.writer = os.open(path, os.O_WRONLY | os.O_NONBLOCK)
+        with contextlib.suppress(BlockingIOError):
+            while True:
+                os.write(self.writer, b"\n" * 4096)
+        self.received = b""
+        self.reader = threading.Thread(target=self._read, daemon=True)
+
+    def _read(self):
+        while piece := os.read(self.descriptor, 1 << 16):
+            self.received += piece
+
+    def resume(self):
+        os.set_blocking(self.descriptor, True)
+        self.reader.start()
+
+    def as_descriptor(self, number):
+        """A wrapper for the server."""
+        return ["sh", "-c", f'exec "$@" {number}>{self.path}', "sh"]
+
+    def text_at_end(self):
+        os.close(self.writer)
+        self.reader.join(STOP_SECONDS_MAX)
+        os.close(self.descriptor)
+        return self.received.decode()
+
+
+def log_a_long_line(server):
+    """Changes are always logged, with their target."""
+    server.admin(f"/log?level=info&padding={'x' * 1200}", "POST")
+
+
+def overflow_log(server):
+    """Returns how many lines it has caused."""
+    for batch in range(1, 40):
+        for _ in range(100):
+            log_a_long_line(server)
+        if server.metrics()[DROPPED] > 0:
+            return batch * 100
+    raise AssertionError("the queue is not bounded")
+
+
+@pytest.fixture
+def pipe(tmp_path):
+    return Pipe(tmp_path / "pipe")
+
+
+@pytest.fixture
+def unheard(new_server, pipe):
+    server = new_server()
+    server.wrapper = pipe.as_descriptor(2)
+    return server
+
+
+def test_lines_that_standard_error_does_not_take_are_dropped_and_counted(unheard, pipe):
+    caused = overflow_log(unheard.start())
+    assert request(unheard, "PUT", "photos").status == 200
+    pipe.resume()
+    assert eventually(lambda: b"log: dropped lines" in pipe.received)
+    dropped = unheard.metrics()[DROPPED]
+    unheard.stop()
+    before, count, after = re.split(r"log: dropped lines .* count=(\d+)", pipe.text_at_end())
+    assert int(count) == dropped
+    assert caused - dropped <= before.count("&padding=") < caused
+    assert "server: stopping" in after and "&padding=" not in after
+
+
+@pytest.mark.parametrize("number", [signal.SIGABRT, signal.SIGSEGV])
+def test_a_crash_ends_the_process_although_standard_error_is_stalled(unheard, number):
+    unheard.wrapper = ["prlimit", "--core=0", *unheard.wrapper]
+    unheard.start().process.send_signal(number)
+    assert unheard.process.wait(STOP_SECONDS_MAX) == -number
+
+
+def test_a_crash_first_writes_what_was_logged(unheard, pipe):
+    unheard.wrapper = ["prlimit", "--core=0", *unheard.wrapper]
+    log_a_long_line(unheard.start())
+    unheard.process.send_signal(signal.SIGABRT)
+    pipe.resume()
+    assert unheard.process.wait(STOP_SECONDS_MAX) == -signal.SIGABRT
+    assert "&padding=" in pipe.text_at_end()
+
+
+def test_a_failed_start_waits_for_a_slow_reader(unheard, pipe):
+    unheard.flags += ["--request-log", "/nowhere/requests"]
+    threading.Timer(1, pipe.resume).start()
+    with pytest.raises(NotStarted):
+        unheard.start()
+    assert eventually(pipe.reader.is_alive)
+    assert re.search(r"cannot write the request log /nowhere/requests.*\nshale: cannot start", pipe.text_at_end())
+
+
+def test_a_stalled_standard_output_delays_no_start(new_server, pipe):
+    server = new_server().start()
+    server.stop()
+    server.wrapper = pipe.as_descriptor(1)
+    server._wait_for_lines = lambda *_: None
+    assert eventually(server.start().is_ready, START_SECONDS_MAX)
+    assert request(server, "PUT", "photos").status == 200
+    pipe.resume()
+    assert eventually(lambda: pipe.received.endswith(b"\nready\n"))
+
+
+@pytest.mark.full
+def test_a_stalled_request_log_drops_lines_and_delays_a_stop_only_briefly(new_server, pipe):
+    server = new_server(flags=["--request-log", str(pipe.path)]).start()
+    with Connection(server) as connection:
+        for _ in range(3000):  # 24 MB of lines
+            assert connection.request("GET", "/none/key", headers={"User-Agent": "x" * 8000}).status == 404
+    assert server.metrics()["shale_request_log_dropped_total"] > 0
+    server.stop()
+    assert server.log().count("dropping request log entries: the output is too slow") == 1
+
+
+@contextlib.contextmanager
+def stopped_reactor(host, index):
+    """Stops one thread, as a debugger does, while it waits for events and so holds no lock."""
+    seize, interrupt, detach, any_child = 0x4206, 0x4207, 17, 0x40000000
+    waits = {"426", {"x86_64": "271"}.get(os.uname().machine, "73")}  # io_uring_enter, ppoll
+    thread = host.reactor_threads()[index]
+
+    def ptrace(command):
+        assert ctypes.CDLL(None).ptrace(command, thread, None, None) == 0
+
+    def stop_while_waiting():
+        ptrace(seize)
+        ptrace(interrupt)
+        os.waitpid(thread, any_child)
+        if pathlib.Path(f"/proc/{host.pid}/task/{thread}/syscall").read_text().split()[0] in waits:
+            return True
+        ptrace(detach)
+        return False
+
+    assert eventually(stop_while_waiting)
+    try:
+        yield
+    finally:
+        ptrace(detach)
+
+
+@pytest.mark.full
+def test_a_stopped_reactor_makes_its_host_unready_and_is_named(new_cluster):
+    other, _, victim = new_cluster(3, 1, ["--reactors", "2"]).start().hosts
+    address = victim.flags[victim.flags.index("--cluster-address") + 1]
+    with stopped_reactor(victim, 1):
+        assert eventually(lambda: "has stalled" in victim.admin("/health/ready")[1]) and not victim.is_ready()
+        assert eventually(lambda: f"host {address} has a stalled thread" in status(other).stdout, SECONDS)
+        assert_problems(other, "host_stalled")
+        assert "this host has a stalled thread" in status(victim).stdout
+    assert eventually(lambda: victim.is_ready() and status(other).returncode == 0, SECONDS)
+    with stopped_reactor(victim, 0):
+        assert eventually(lambda: f"host {address} is offline" in status(other).stdout, SECONDS)
+
+
+@pytest.mark.full
+def test_the_other_reactors_fail_the_probe_when_the_first_one_stops(new_server):
+    server = new_server(flags=["--reactors", "2"]).start()
+
+    def probe():
+        with contextlib.suppress(TimeoutError), Connection(server, timeout=1) as connection:  # on either reactor
+            connection.send(b"GET /minio/health/ready HTTP/1.1\r\nHost: h\r\n\r\n")
+            return connection.read_answer().status
+
+    with stopped_reactor(server, 0):
+        assert eventually(lambda: probe() == 503, SECONDS)
+    assert eventually(lambda: probe() == 200)

@@ -432,6 +432,7 @@ static uint64_t lag_end_ns(const struct block_stripes *stripes, uint64_t begun_n
             sorted[at] = sorted[at - 1];
         sorted[at] = done_ns;
     }
+    assert(count >= slots_required(stripes) && count > 0);
     uint64_t median_ns = sorted[count / 2] > begun_ns ? sorted[count / 2] - begun_ns : 0;
     uint64_t lag_ns = LAG_FACTOR * median_ns > LAG_NS_MIN ? LAG_FACTOR * median_ns : LAG_NS_MIN;
     return sorted[slots_required(stripes) - 1] + lag_ns;

@@ -22,6 +22,6 @@ shale_unit_test(admin_ranges USES base node_admin node_ranges)
 foreach(function admin_describe_address meta_bucket_find
         meta_group_eligible_hosts meta_range_advance meta_range_report meta_range_split_begin
         meta_ranges_list node_has_recovery_hold node_meta node_meta_client node_storage
-        node_cluster range_settings_read storage_identity_of)
+        node_cluster range_settings_read storage_identity_of storage_metadata_drive_bytes_min)
     target_link_options(test_admin_ranges PRIVATE LINKER:--wrap=${function})
 endforeach()

@@ -19,6 +19,7 @@ enum { HOSTS = 3, BUCKET = 1 };
 static struct {
     uint32_t range_count;   /* range i starts at the bucket BUCKET + i, except the root */
     uint64_t pending_child; /* of the root */
+    uint64_t drive_bytes;
     struct range_report report;
     unsigned splits_begun;
 
@@ -51,6 +52,11 @@ struct cluster *__wrap_node_cluster(const struct node *node)
 struct storage *__wrap_node_storage(struct node *node)
 {
     return NULL;
+}
+
+uint64_t __wrap_storage_metadata_drive_bytes_min(const struct storage *storage)
+{
+    return world.drive_bytes;
 }
 
 bool __wrap_node_has_recovery_hold(const struct node *node)
@@ -184,6 +190,15 @@ static void a_manual_split_is_refused_at_the_replica_limit(void **unused)
     assert_int_equal(world.splits_begun, 1);
 }
 
+static void a_manual_split_leaves_half_of_a_small_drive(void **unused)
+{
+    world.drive_bytes = 64 << 20;
+    world.range_count = 5; /* a sixth would bring the logs to 36 MiB */
+    assert_int_equal(request(admin_split_range, "/ranges/split?bucket=first&key=m"), 409);
+    world.range_count--;
+    assert_int_equal(request(admin_split_range, "/ranges/split?bucket=first&key=m"), 200);
+}
+
 static void an_offline_voter_is_reported_before_a_split(void **unused)
 {
     static const struct {
@@ -214,6 +229,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_teardown(a_manual_split_is_refused_at_the_replica_limit, reset),
+        cmocka_unit_test_teardown(a_manual_split_leaves_half_of_a_small_drive, reset),
         cmocka_unit_test_teardown(an_offline_voter_is_reported_before_a_split, reset),
     };
     log_set_level(LOG_ERROR);

@@ -203,10 +203,11 @@ static enum err find_recovery_hold(struct io *io, struct storage *storage, bool 
 /* A record whose shard has no row any more is garbage if its block is, or if its slot has left the
  * drive. The map is read after the record was found, and a slot that returns gets new records. */
 static enum err is_garbage(struct io *io, struct storage *storage, const struct drive *drive,
-                           const struct shard_key *key, bool *out_garbage)
+                           const struct shard_key *key, enum block_status *out_status,
+                           bool *out_garbage)
 {
-    enum block_status status = BLOCK_UNKNOWN;
-    TRY(meta_block_status(io, storage->meta, &key->block, 1, &status));
+    TRY(meta_block_status(io, storage->meta, &key->block, 1, out_status));
+    enum block_status status = *out_status;
     *out_garbage = status == BLOCK_NEVER;
     if (status != BLOCK_LIVE)
         return OK;
@@ -231,13 +232,16 @@ enum err collector_sweep(struct io *io, struct storage *storage, struct drive *d
         enum record_claim claim = CLAIM_COUNTS;
         TRY(judge_claim(io, drive, &records[i], &claim));
         bool goes = claim == CLAIM_STALE;
+        enum block_status status = BLOCK_LIVE;
         if (claim == CLAIM_NONE)
-            TRY(is_garbage(io, storage, drive, &records[i].key, &goes));
+            TRY(is_garbage(io, storage, drive, &records[i].key, &status, &goes));
         if (claim == CLAIM_NONE && goes)
             goes = catalog_secure(io, storage, drive) == OK;
+        /* An unknown block is decided when its lease closes. The rest is left to the scrub,
+         * instead of asking every second. */
         if (goes)
             records[unwanted++] = records[i];
-        else if (claim == CLAIM_NONE) /* left to the scrub, instead of asking every second */
+        else if (claim == CLAIM_NONE && status != BLOCK_UNKNOWN)
             TRY(stale_marks_set(io, drive, &records[i], false));
     }
     if (unwanted == 0)

@@ -119,7 +119,7 @@ def test_google_urls_name_the_proxy(site, program, bucket, tmp_path, noise):
     access_key = account.file["private_key_id"]
     await_logged(site, protocol="gcs", operation="PutObject", bucket=bucket, key="signed", access_key=access_key)
     await_logged(site, protocol="gcs", operation="CompleteMultipartUpload", key=key, access_key=access_key)
-    audit = site.hosts[0].log_path.read_text()
+    audit = site.hosts[0].log()
     assert f"key stored user=ann access_key={access_key}" in audit and "PRIVATE KEY" not in audit
 
 

@@ -341,15 +341,13 @@ def test_an_emptied_host_gets_the_seal_key_from_either_release(new_cluster, prev
 
     def rejoin(host, wrapper):
         """Returns what all hosts have logged meanwhile."""
-        before = [one.log_path.read_text() for one in cluster.hosts]
+        before = [one.log() for one in cluster.hosts]
         cluster.empty(cluster.hosts.index(host))
         host.wrapper = wrapper
         host.start()
         assert (host.directories[0] / "seal-key").read_bytes() == key
         cluster.wait_until_whole()
-        return "".join(
-            one.log_path.read_text().removeprefix(old) for one, old in zip(cluster.hosts, before, strict=True)
-        )
+        return "".join(one.log().removeprefix(old) for one, old in zip(cluster.hosts, before, strict=True))
 
     assert "received a key in the legacy format" in rejoin(third, [])
     switch(second, [])

@@ -317,7 +317,7 @@ def test_keys_of_a_url(new_server, provider, tmp_path):
         s3_of(trusting, of_pod(trusting, provider.token())).create_bucket(Bucket="made")
         doubting = new_server(flags=["--web-identity-keys", url]).start()
         assert error_of(of_pod, doubting, provider.token()) == (503, "ServiceUnavailable")
-        assert "SSL certificate problem" in doubting.log_path.read_text()
+        assert "SSL certificate problem" in doubting.log()
 
 
 def test_keys_come_chunked_and_never_over_plain_http_after_https(new_server, provider, tmp_path):
@@ -350,7 +350,7 @@ def test_keys_come_chunked_and_never_over_plain_http_after_https(new_server, pro
         redirected.environment = {"SSL_CERT_FILE": str(authority.certificate)}
         assert error_of(of_pod, redirected.start(), provider.token()) == (503, "ServiceUnavailable")
     assert requests[0] == "GET /keys HTTP/1.1" and set(requests[1:]) == {"GET /moved HTTP/1.1"}
-    assert "redirects to a URL that is not https://" in redirected.log_path.read_text()
+    assert "redirects to a URL that is not https://" in redirected.log()
     with pytest.raises(NotStarted, match="web-identity-keys"):  # it is not fetched at startup
         new_server(flags=["--web-identity-keys", "http://127.example.com/keys"]).start()
 
@@ -362,7 +362,7 @@ def test_a_failed_first_read_of_the_keys_is_retried(new_server, provider, tmp_pa
         server = new_server(flags=["--web-identity-keys", url, "--web-identity-ca", str(authority.certificate)]).start()
         for _ in range(8):  # every reactor has its own copy of the keys
             assert error_of(of_pod, server, provider.token()) == (503, "ServiceUnavailable")
-        assert "status 404" in server.log_path.read_text()
+        assert "status 404" in server.log()
         (tmp_path / "keys.json").write_bytes(provider.path.read_bytes())
         assert eventually(lambda: error_of(of_pod, server, provider.token()) == DENIED, 60)
 
@@ -376,7 +376,7 @@ def test_keys_that_are_too_long(new_server, provider, tmp_path):
     with served(folder, *authority.give("web", 1)) as url:
         server = new_server(flags=["--web-identity-keys", url, "--web-identity-ca", str(authority.certificate)]).start()
         assert error_of(of_pod, server, provider.token()) == (503, "ServiceUnavailable")
-        assert "it is too long" in server.log_path.read_text()
+        assert "it is too long" in server.log()
     with pytest.raises(NotStarted, match="it is too long"):
         new_server(flags=["--web-identity-keys", str(keys)]).start()
 

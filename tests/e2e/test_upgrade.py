@@ -116,7 +116,7 @@ def test_it_becomes_the_first_host_of_a_cluster(old, tmp_path):
         cluster.kill9()
         cluster.start([2, 1, 0])
         assert survey(client_of(cluster.hosts[0], said["credentials"])) == now
-        assert "record is damaged" not in cluster.hosts[0].log_path.read_text()  # moved shards are freed meanwhile
+        assert "record is damaged" not in cluster.hosts[0].log()  # moved shards are freed meanwhile
     finally:
         cluster.kill9()
 

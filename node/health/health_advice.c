@@ -148,7 +148,7 @@ const char *replacement_advice(enum faulty_part part, const struct assessment *d
     assert(part != PART_NONE);
     if (is_in_doubt || !is_kept_without(part, data) || !is_kept_without(part, metadata))
         return "Do not empty it: it may hold the only copy of some data";
-    /* Shale cannot look at an offline part, which may have a history that the others have missed. */
+    /* Shale cannot look at an offline part, which may have changes that the others lack. */
     return part == PART_OFFLINE
                ? "The others have all its known data, so it can also be replaced by a new one; "
                  "keep the old one unchanged unless it is broken"

@@ -155,9 +155,9 @@ struct drive {
     _Atomic uint64_t flushed_ns; /* when it last made a write durable, if it may sleep */
     /* Totals: the time with a write outstanding, and the work done in it (write_speed.h). */
     _Atomic uint64_t busy_ns, flush_count, written_bytes;
-    _Atomic uint64_t rewrites; /* shards begun that may be here already */
-    _Atomic bool rolled_back;  /* fenced because it is an older copy of itself */
-    _Atomic bool had_io_error; /* or because of ERR_IO */
+    _Atomic uint64_t late_until_ns; /* a shard begun before then may have been rewritten here */
+    _Atomic bool rolled_back;       /* fenced because it is an older copy of itself */
+    _Atomic bool had_io_error;      /* or because of ERR_IO */
 
     struct lane *index_lane; /* one thread: all writes */
     struct lane *read_lane;  /* of its own, so that a drive that hangs stops no other's lookups */

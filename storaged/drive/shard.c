@@ -23,6 +23,7 @@ enum {
     ZERO_COPY_PARTS_MAX = PARTS_MAX - 3,
 };
 /* Short, because the other shards of the block wait meanwhile. */
+#define LATE_ARRIVAL_NS (60 * IO_NS_PER_S) /* as long as a request to another host may take */
 #define SPACE_WAIT_NS_MAX (5 * IO_NS_PER_S)
 
 /* A record being written. Stays on its reactor. */
@@ -54,7 +55,7 @@ struct shard {
     uint64_t failed_syncs;    /* of the appender, when the record was reserved */
     bool freed;               /* by its writer */
     bool done;                /* durable, or given up */
-    uint64_t rewrites_before; /* of the drive, when this was begun */
+    uint64_t begun_ns;
     enum err err;
     struct signal progress;
 };
@@ -143,9 +144,9 @@ enum err shard_open(struct io *io, struct appender *appender, const struct shard
     shard->hasher = hasher_new();
     shard->hint_memory = record_copy_hint(options->hint, &shard->record.hint);
     signal_init(&shard->progress);
+    shard->begun_ns = io_now_ns(io);
     if (options->replaces)
-        atomic_fetch_add(&appender->drive->rewrites, 1);
-    shard->rewrites_before = atomic_load(&appender->drive->rewrites);
+        atomic_store(&appender->drive->late_until_ns, shard->begun_ns + LATE_ARRIVAL_NS);
     *out_shard = shard;
     return OK;
 }
@@ -369,11 +370,12 @@ static void complete(struct io *io, struct shard *shard)
     struct drive *drive = shard->appender->drive;
     struct place place = place_of_record(&shard->record, shard->place.segment->identity.segment,
                                          shard->extent_bytes);
-    /* A write that its writer did not wait for may end after the shard was written again. */
+    /* A write that its writer did not wait for may end, or even arrive, after the shard was written
+     * again. */
     enum index_add how = INDEX_ADD_FIRST;
     if (shard->options.replaces)
         how = INDEX_ADD_REPLACES;
-    else if (shard->rewrites_before != atomic_load(&drive->rewrites))
+    else if (shard->begun_ns < atomic_load(&drive->late_until_ns))
         how = INDEX_ADD_AGAIN;
     drive_index_add(drive, shard->place.segment, &shard->options.key, &place, how);
     shard->done = true;

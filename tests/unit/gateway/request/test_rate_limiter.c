@@ -240,7 +240,8 @@ static void requests_stay_within_a_tenth_of_the_limit(void **unused)
     for (size_t i = 0; i < sizeof limits / sizeof limits[0]; i++) {
         struct scene scene = {
             .seconds = 10,
-            .crowds = {{{{1, {.requests = limits[i]}}}, .clients = 30, .pause_ms = 20}}};
+            .crowds = {
+                {{{.id = 1, .limits = {.requests = limits[i]}}}, .clients = 30, .pause_ms = 20}}};
         play(&scene);
         ASSERT_RATE(scene, scene.crowds[0].served, limits[i]);
         assert_int_equal(scene.crowds[0].refused > 0, limits[i] == 1); /* 30 would wait for 30 s */
@@ -253,7 +254,7 @@ static void the_second_step_of_a_transfer_counts_but_is_not_refused(void **unuse
     (void)unused;
     for (uint64_t limit = 1; limit <= 100; limit *= 10) {
         struct scene scene = {.seconds = 30,
-                              .crowds = {{{{1, {.requests = limit}}},
+                              .crowds = {{{{.id = 1, .limits = {.requests = limit}}},
                                           .clients = 60,
                                           .pause_ms = 200,
                                           .body_bytes = 1,
@@ -272,7 +273,7 @@ static void bytes_stay_within_a_tenth_of_the_limit(void **unused)
             for (unsigned clients = 1; clients <= 10; clients += 9) {
                 struct scene scene = {
                     .seconds = 10,
-                    .crowds = {{{{1, {.bytes = limits[i]}}},
+                    .crowds = {{{{.id = 1, .limits = {.bytes = limits[i]}}},
                                 .clients = clients,
                                 .pause_ms = 1,
                                 .body = body,
@@ -309,7 +310,7 @@ static void a_slow_user_leaves_the_rest_of_the_bucket_to_others(void **unused)
     (void)unused;
     struct rate_subject bucket = {.id = 1, .limits = {.bytes = 8 * MIB}};
     struct scene scene = {.seconds = 10,
-                          .crowds = {{{{1, {.bytes = MIB}}, bucket},
+                          .crowds = {{{{.id = 1, .limits = {.bytes = MIB}}, bucket},
                                       .clients = 8,
                                       .pause_ms = 1,
                                       .body = BODY_STREAMED,
@@ -319,7 +320,7 @@ static void a_slow_user_leaves_the_rest_of_the_bucket_to_others(void **unused)
                                       .pause_ms = 1,
                                       .body = BODY_UPLOADED,
                                       .body_bytes = MIB},
-                                     {{{1 + (1 << 20), {.bytes = 2 * MIB}}},
+                                     {{{.id = 1 + (1 << 20), .limits = {.bytes = 2 * MIB}}},
                                       .clients = 2,
                                       .pause_ms = 1,
                                       .body = BODY_STREAMED,
@@ -335,7 +336,7 @@ static void a_flood_is_refused_before_transfers_time_out_or_take_all_slots(void 
     (void)unused;
     for (uint64_t limit = 64 * KIB; limit <= 4 * MIB; limit *= 8) {
         struct scene scene = {.seconds = 60,
-                              .crowds = {{{{1, {.bytes = limit}}},
+                              .crowds = {{{{.id = 1, .limits = {.bytes = limit}}},
                                           .clients = 600,
                                           .pause_ms = 3000,
                                           .body = BODY_STREAMED,
@@ -356,7 +357,7 @@ static void a_changed_limit_applies_to_running_transfers(void **unused)
         for (enum body body = BODY_STREAMED; body <= BODY_UPLOADED; body++) {
             struct scene scene = {.seconds = SETTLED_S + 10,
                                   .changed = &(struct rate_limits){.bytes = changes[i][1]},
-                                  .crowds = {{{{1, {.bytes = changes[i][0]}}},
+                                  .crowds = {{{{.id = 1, .limits = {.bytes = changes[i][0]}}},
                                               .clients = 8,
                                               .body = body,
                                               .body_bytes = (size_t)MIB * MIB}}};
@@ -373,10 +374,11 @@ static void a_changed_limit_applies_to_waiting_requests(void **unused)
     (void)unused;
     static const uint64_t changes[][2] = {{1, 100}, {100, 1}};
     for (size_t i = 0; i < sizeof changes / sizeof changes[0]; i++) {
-        struct scene scene = {
-            .seconds = SETTLED_S + 10,
-            .changed = &(struct rate_limits){.requests = changes[i][1]},
-            .crowds = {{{{1, {.requests = changes[i][0]}}}, .clients = 100, .pause_ms = 100}}};
+        struct scene scene = {.seconds = SETTLED_S + 10,
+                              .changed = &(struct rate_limits){.requests = changes[i][1]},
+                              .crowds = {{{{.id = 1, .limits = {.requests = changes[i][0]}}},
+                                          .clients = 100,
+                                          .pause_ms = 100}}};
         play(&scene);
         assert_in_range(scene.crowds[0].late_served, 9 * changes[i][1], 11 * changes[i][1]);
         assert_in_range(scene.crowds[0].wait_ns_max, 0, 20 * IO_NS_PER_S);
@@ -386,11 +388,12 @@ static void a_changed_limit_applies_to_waiting_requests(void **unused)
 static void transfers_go_on_while_limits_cannot_be_looked_up(void **unused)
 {
     (void)unused;
-    struct scene scene = {
-        .seconds = 10,
-        .lookups_hang = true,
-        .crowds = {
-            {{{1, {.bytes = MIB}}}, .clients = 1, .body = BODY_STREAMED, .body_bytes = 99 * MIB}}};
+    struct scene scene = {.seconds = 10,
+                          .lookups_hang = true,
+                          .crowds = {{{{.id = 1, .limits = {.bytes = MIB}}},
+                                      .clients = 1,
+                                      .body = BODY_STREAMED,
+                                      .body_bytes = 99 * MIB}}};
     play(&scene);
     ASSERT_RATE(scene, scene.crowds[0].bytes, MIB);
     assert_in_range(scene.crowds[0].silence_ns_max, 0, IO_NS_PER_S / 2);
@@ -416,8 +419,9 @@ static void a_flood_leaves_places_in_the_queues_to_other_users(void **unused)
     struct scene scene = {
         .seconds = 10,
         .waiters_max = 100,
-        .crowds = {{{{1, {.requests = 20}}, bucket}, .clients = 600, .pause_ms = 100},
-                   {{{2, {.requests = 20}}, bucket}, .clients = 10, .start_s = 1}}};
+        .crowds = {
+            {{{.id = 1, .limits = {.requests = 20}}, bucket}, .clients = 600, .pause_ms = 100},
+            {{{.id = 2, .limits = {.requests = 20}}, bucket}, .clients = 10, .start_s = 1}}};
     play(&scene);
     assert_in_range(scene.crowds[0].wait_ns_max, 0, 3 * IO_NS_PER_S); /* for 50 places */
     assert_int_equal(scene.crowds[1].refused, 0);
@@ -427,7 +431,7 @@ static void the_end_of_an_upload_does_not_wait_in_the_socket(void **unused)
 {
     (void)unused;
     struct scene scene = {.seconds = 170, /* for two parts each */
-                          .crowds = {{{{1, {.bytes = MIB}}},
+                          .crowds = {{{{.id = 1, .limits = {.bytes = MIB}}},
                                       .clients = 8,
                                       .body = BODY_UPLOADED,
                                       .has_length = true,
@@ -461,7 +465,7 @@ static void a_server_that_stops_lets_requests_finish(void **unused)
     (void)unused;
     struct scene scene = {.seconds = 5,
                           .stop_s = 2,
-                          .crowds = {{{{1, {.requests = 1, .bytes = 64 * KIB}}},
+                          .crowds = {{{{.id = 1, .limits = {.requests = 1, .bytes = 64 * KIB}}},
                                       .clients = 10,
                                       .pause_ms = 60000,
                                       .body = BODY_STREAMED,

@@ -46,8 +46,10 @@ static enum s3_error reload_bucket(struct io *io, struct context *context)
     context->lookup = (struct bucket_lookup){0};
     enum err err = context_look_up_bucket(io, context, 0, &bucket);
     if (err == ERR_NOT_FOUND || (err == OK && (bucket.id != context->bucket.id ||
-                                               bucket.snapshot != context->bucket.snapshot)))
+                                               bucket.snapshot != context->bucket.snapshot))) {
+        s3_failure_add(&context->failure, "BucketName", s3_request_bucket(context->request));
         return S3_FAIL(S3_NO_SUCH_BUCKET, "the bucket was deleted during the request");
+    }
     TRY(s3_error_from(err, "bucket lookup"));
     context->bucket = bucket;
     return S3_OK;

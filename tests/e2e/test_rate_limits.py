@@ -154,6 +154,16 @@ def test_a_request_loses_its_rights_while_it_waits(site, method, revocation):
     assert [site.root.status("GET", bucket, key) for key in ("d/0", "d/1")] == [200, 200]
 
 
+def test_a_request_names_the_bucket_that_was_deleted_meanwhile(site):
+    bucket, host = site.bucket(), site.hosts[0]
+    with started(host, site.root, 1, "PUT", f"/{bucket}/key", {"content-length": "2"}, b"a") as (connection,):
+        time.sleep(1.5)  # a shorter request is not authorized again
+        site.root.must("DELETE", bucket)
+        connection.send(b"b")
+        answer = connection.read_answer()
+    assert answer.code == "NoSuchBucket" and f"<BucketName>{bucket}<".encode() in answer.body
+
+
 def test_clients_that_have_left_hold_nothing(site):
     user, bucket = limited_caller(site, "user", 1)
     with started(site.hosts[0], user, 15, "DELETE", f"/{bucket}/missing"):

@@ -555,6 +555,7 @@ static enum err start(struct io *io, const struct node_options *options, struct 
         TRY(node_cluster_meet(io, options, &node->cluster, &storage.identity));
         peers = node_cluster_storage_peers(&node->cluster);
         storage.peers = &peers;
+        storage.has_host_redundancy = cluster_hosts_listed(node->cluster.cluster) >= 3;
     }
     readiness_begin_step(node->readiness, READINESS_STARTING, "opening the drives");
     enum err open_err = storage_open(io, &storage, &node->storage);

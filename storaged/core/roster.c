@@ -361,10 +361,23 @@ uint32_t roster_absent(const struct roster *roster)
     return absent;
 }
 
+static bool has_drive_left(const struct roster *roster)
+{
+    for (uint32_t i = 0; i < roster->known_count; i++) {
+        if (roster->known[i].state == ROSTER_HERE)
+            return true;
+    }
+    return false;
+}
+
 bool roster_bears_absent(struct roster *roster)
 {
     uint32_t absent = roster_absent(roster);
-    if (absent <= roster->parity_floor || absent <= roster->returned_floor)
+    if (roster->terms.accepts_loss || absent <= roster->parity_floor ||
+        absent <= roster->returned_floor)
+        return true;
+    /* A refusal would take the remaining drives from the cluster too. */
+    if (roster->terms.has_host_redundancy && has_drive_left(roster))
         return true;
     char names[ROSTER_REASON_BYTES / 2] = "";
     size_t used = 0;
@@ -426,8 +439,7 @@ static enum err place_all(const struct roster_found *found, uint32_t count, stru
 }
 
 /* A drive keeps its purpose, and a forgotten or mistyped flag must not cost a replica. */
-static enum err check_purposes(const struct roster_found *found, bool accepts_loss,
-                               struct roster *roster)
+static enum err check_purposes(const struct roster_found *found, struct roster *roster)
 {
     for (uint32_t i = 0; i < roster->known_count; i++) {
         const struct roster_known *known = &roster->known[i];
@@ -441,7 +453,7 @@ static enum err check_purposes(const struct roster_found *found, bool accepts_lo
                           entry->for_metadata ? "metadata drive and needs --metadata-drive"
                                               : "data drive and cannot be a --metadata-drive");
         if (known->found == ROSTER_NONE && entry->for_metadata && !entry->vacated &&
-            entry->mount_counter > 0 && !accepts_loss)
+            entry->mount_counter > 0 && !roster->terms.accepts_loss)
             return refuse(
                 roster, ERR_INVALID,
                 "the metadata drive %s is not given; add it with --metadata-drive; to remove it, "
@@ -526,12 +538,13 @@ static enum err decide_new(const struct roster_found *found, uint32_t count, str
     return check_fit(found, count, roster);
 }
 
-enum err roster_decide(const struct roster_found *found, uint32_t count, bool accepts_loss,
+enum err roster_decide(const struct roster_found *found, uint32_t count, struct roster_terms terms,
                        struct roster *out_roster)
 {
     assert(count > 0);
     assert(count <= STORAGE_DRIVES_MAX);
     memset(out_roster, 0, sizeof *out_roster);
+    out_roster->terms = terms;
     TRY(check_each(found, count, out_roster));
     TRY(check_one_host(found, count, out_roster));
     const struct superblock *newest = newest_table(found, count);
@@ -541,8 +554,8 @@ enum err roster_decide(const struct roster_found *found, uint32_t count, bool ac
     TRY(check_version(found, count, newest, out_roster));
     TRY(place_all(found, count, out_roster));
     TRY(check_count(found, count, newest->version, newest->drive_count, out_roster));
-    TRY(check_purposes(found, accepts_loss, out_roster));
-    if (!accepts_loss && !roster_bears_absent(out_roster))
+    TRY(check_purposes(found, out_roster));
+    if (!roster_bears_absent(out_roster))
         return FAIL(ERR_NOT_FOUND, "%s", out_roster->reason);
     return OK;
 }

@@ -4,7 +4,8 @@
  * Nothing is formatted where data may be: an empty directory becomes a drive when all are empty (a
  * new node), when it is where a drive of the node was (that drive was emptied: declared lost), or
  * when no known drive was there (a drive is added). What is missing or lost beyond the parity that
- * the node promised is for the operator to decide. A lost drive that is given again returns. */
+ * the node promised is for the operator to decide, unless the cluster tolerates the failure of the
+ * whole host. A lost drive that is given again returns. */
 #pragma once
 #include "superblock.h"
 
@@ -51,7 +52,13 @@ struct roster_known {
     bool is_read_only; /* outdated, or without a superblock: out of service, but not absent */
 };
 
+struct roster_terms {
+    bool accepts_loss;
+    bool has_host_redundancy; /* as in storage_options */
+};
+
 struct roster {
+    struct roster_terms terms;
     bool is_new;
     struct storage_identity node; /* unless new */
     uint64_t incarnation;
@@ -70,11 +77,11 @@ struct roster {
  * ERR_NOT_FOUND more is missing than the parity floor bears, ERR_LIMIT too many drives, or the
  * error of the look at a directory that no redundancy covers. The order of directories does not
  * matter. */
-enum err roster_decide(const struct roster_found *found, uint32_t count, bool accepts_loss,
+enum err roster_decide(const struct roster_found *found, uint32_t count, struct roster_terms terms,
                        struct roster *out_roster);
 /* Known drives that do not serve, lost ones included; not those whose contents are elsewhere. */
 uint32_t roster_absent(const struct roster *roster);
-/* Whether the parity floor bears what is absent; else the reason is filled. */
+/* Whether the host may start without what is absent; else the reason is filled. */
 bool roster_bears_absent(struct roster *roster);
 /* Sets only `node`, or `reason` if the drives are not of one host and of a known format.
  * ERR_NOT_FOUND: there is no drive. */

@@ -478,10 +478,10 @@ static enum err check_promise(struct storage *storage, uint32_t formats, const c
     return OK;
 }
 
-static bool bears(struct storage *storage, struct roster *roster, uint32_t known_index)
+static bool bears(struct roster *roster, uint32_t known_index)
 {
     roster->known[known_index].state = ROSTER_UNREADABLE;
-    return storage->options.accepts_loss || roster_bears_absent(roster);
+    return roster_bears_absent(roster);
 }
 
 struct opening {
@@ -534,7 +534,7 @@ static enum err open_known(struct io *io, struct storage *storage, struct roster
         if (err == OK)
             continue;
         if (err == ERR_CANCELED || err == ERR_LOCKED || err == ERR_UNSUPPORTED ||
-            !bears(storage, roster, i)) {
+            !bears(roster, i)) {
             if (err == ERR_NO_SPACE)
                 log_error("storage: free some space in the file system of %s, without deleting any "
                           "of Shale's files, and restart",
@@ -656,6 +656,12 @@ static void look_at_segments(struct io *io, struct roster_found *found)
     found->lacks_superblock = err == OK;
 }
 
+struct roster_terms drives_terms(const struct storage *storage)
+{
+    return (struct roster_terms){.accepts_loss = storage->options.accepts_loss,
+                                 .has_host_redundancy = storage->options.has_host_redundancy};
+}
+
 enum err drives_open(struct io *io, struct storage *storage)
 {
     const struct storage_options *options = &storage->options;
@@ -672,7 +678,7 @@ enum err drives_open(struct io *io, struct storage *storage)
             found[i].err = ERR_IO; /* it would not open */
     }
     struct roster *roster = mem_new(struct roster);
-    enum err err = roster_decide(found, options->directory_count, options->accepts_loss, roster);
+    enum err err = roster_decide(found, options->directory_count, drives_terms(storage), roster);
     if (err != OK && err != ERR_CANCELED)
         log_error("storage: cannot start: %s", roster->reason);
     if (err == OK)

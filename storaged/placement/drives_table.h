@@ -9,6 +9,7 @@ bool drives_is_mount_point(struct io *io, const char *drive);
 void drives_look(struct io *io, const char *directory, struct roster_found *out);
 /* After drives_look, before an empty directory is taken for a replacement: sets `lacks_mount`. */
 void drives_check_mount(struct io *io, const struct storage *storage, struct roster_found *found);
+struct roster_terms drives_terms(const struct storage *storage);
 void drives_free_found(const struct roster_found *found);
 struct known_drive *drives_find_known(struct storage *storage, const struct drive_id *id);
 /* Appends. A full table must have a lost drive; it is dropped, and the others move. */

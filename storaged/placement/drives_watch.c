@@ -29,6 +29,7 @@ bool storage_can_restart(const struct storage *storage)
 {
     struct roster *roster = mem_new(struct roster);
     bool are_given = true;
+    roster->terms = drives_terms(storage);
     roster->parity_floor = storage->parity_floor;
     for (; roster->known_count < storage->known_count; roster->known_count++) {
         const struct known_drive *known = &storage->known[roster->known_count];
@@ -36,7 +37,7 @@ bool storage_can_restart(const struct storage *storage)
             (struct roster_known){.entry = known->entry, .state = known->state};
         are_given &= known->state != ROSTER_HERE || drives_is_given(storage, known->entry.path);
     }
-    bool is_borne = storage->options.accepts_loss || roster_bears_absent(roster);
+    bool is_borne = roster_bears_absent(roster);
     mem_free(roster);
     return are_given && is_borne;
 }

@@ -85,7 +85,7 @@ enum err indexing_await_enough(struct io *io, struct storage *storage)
         TRY(io_sleep_ms(io, POLL_MS));
         census = count_drives(storage);
     }
-    bool is_tolerated = storage->options.accepts_loss ||
+    bool is_tolerated = storage->options.accepts_loss || storage->options.has_host_redundancy ||
                         census.unavailable - census.indexing <= storage->parity_floor;
     return is_tolerated && census.serving > 0 ? OK : census.err;
 }

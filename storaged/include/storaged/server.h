@@ -82,6 +82,8 @@ struct storage_options {
     uint32_t rebalance_delay_s;
     bool accepts_loss; /* start although more drives are gone than the redundancy bears, and write
                           with less parity than was promised before */
+    /* The cluster has enough hosts to tolerate the failure of this one with all its drives. */
+    bool has_host_redundancy;
     const struct storage_peers *peers; /* copied; NULL: there are no other hosts */
     /* A drive joined, was fenced or came to be missing: storage_drives tells. On reactor 0; does
      * not wait. May be NULL. */

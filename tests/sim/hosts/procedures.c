@@ -235,8 +235,14 @@ static void replace_drives_of_host(struct walk *walk)
     }
     await_start(walk, member);
     allow_damage(walk);
-    for (uint32_t i = 0; i < member->drive_count; i++)
+    bool is_stopped = chance(walk, 2);
+    if (is_stopped)
+        end(walk, member, chance(walk, 2));
+    uint32_t kept = is_stopped && member->drive_count > 1 ? 1 : 0; /* else it is a new host */
+    for (uint32_t i = 0; i < member->drive_count - kept; i++)
         swap_now(member, i);
+    if (is_stopped)
+        machine_start(member);
     finish_swap(walk, member, 0);
 }
 

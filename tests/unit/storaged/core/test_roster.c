@@ -174,7 +174,8 @@ static uint32_t make_places(const struct roster_case *c, struct fixture *f)
 static void check(const struct roster_case *c, struct fixture *f)
 {
     uint32_t count = make_places(c, f);
-    enum err err = roster_decide(f->found, count, c->accepts_loss, &f->roster);
+    enum err err = roster_decide(
+        f->found, count, (struct roster_terms){.accepts_loss = c->accepts_loss}, &f->roster);
     if (err != c->err)
         print_error("%s: %s: %s\n", c->name, err_text(err), f->roster.reason);
     assert_int_equal(err, c->err);
@@ -214,7 +215,7 @@ static void the_newest_table_counts(void **state)
     newest->parity_floor = 2;
     newest->drives[newest->drive_count++] =
         (struct superblock_drive){.id = {{4}}, .mount_counter = 0, .path = "/d"};
-    assert_int_equal(roster_decide(f->found, count, false, &f->roster), OK);
+    assert_int_equal(roster_decide(f->found, count, (struct roster_terms){0}, &f->roster), OK);
     assert_int_equal(f->roster.known_count, 4);
     assert_int_equal(f->roster.parity_floor, 2);
     assert_int_equal(f->roster.actions[2], ROSTER_OPEN);
@@ -245,7 +246,7 @@ static void a_successor_that_only_knows_of_itself_is_taken(void **state)
         f->superblocks[0].drive_count = 0;
         f->superblocks[0].table_version = successors[i].own_version;
         fill_table(&c, &f->superblocks[0]);
-        assert_int_equal(roster_decide(f->found, count, false, &f->roster), OK);
+        assert_int_equal(roster_decide(f->found, count, (struct roster_terms){0}, &f->roster), OK);
         char actions[PLACES_MAX] = "";
         char states[PLACES_MAX] = "";
         for (uint32_t k = 0; k < count; k++)
@@ -264,10 +265,30 @@ static void the_refusal_names_what_is_missing(void **state)
     static const struct roster_case c = {"", 1, false, THREE, "/a=1@5 /b=E", ERR_NOT_FOUND, "", ""};
     struct fixture *f = mem_new(struct fixture);
     uint32_t count = make_places(&c, f);
-    assert_int_equal(roster_decide(f->found, count, false, &f->roster), ERR_NOT_FOUND);
+    assert_int_equal(roster_decide(f->found, count, (struct roster_terms){0}, &f->roster),
+                     ERR_NOT_FOUND);
     assert_non_null(strstr(f->roster.reason, "/b (lost)"));
     assert_non_null(strstr(f->roster.reason, "/c (missing)"));
     mem_free(f);
+}
+
+static void a_host_of_a_redundant_cluster_needs_only_one_drive(void **state)
+{
+    (void)state;
+    static const char *const starts[] = {"/a=1@5 /b=E /c=E", "/a=1@5 /b=X /c=N", "/c=3@5"};
+    for (unsigned i = 0; i < sizeof starts / sizeof starts[0]; i++) {
+        struct roster_case c = {.floor = 0, .table = THREE, .places = starts[i]};
+        struct fixture *f = mem_new(struct fixture);
+        uint32_t count = make_places(&c, f);
+        struct roster_terms terms = {0};
+        assert_int_equal(roster_decide(f->found, count, terms, &f->roster), ERR_NOT_FOUND);
+        terms.has_host_redundancy = true;
+        assert_int_equal(roster_decide(f->found, count, terms, &f->roster), OK);
+        for (uint32_t k = 0; k < f->roster.known_count; k++)
+            f->roster.known[k].state = ROSTER_UNREADABLE;
+        assert_false(roster_bears_absent(&f->roster));
+        mem_free(f);
+    }
 }
 
 int main(void)
@@ -277,6 +298,7 @@ int main(void)
         cmocka_unit_test(the_newest_table_counts),
         cmocka_unit_test(a_successor_that_only_knows_of_itself_is_taken),
         cmocka_unit_test(the_refusal_names_what_is_missing),
+        cmocka_unit_test(a_host_of_a_redundant_cluster_needs_only_one_drive),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -173,11 +173,31 @@ static void lose_contact(struct run *run)
         thin_out_packs(run);
 }
 
+static uint64_t reencoded_bytes(const struct run *run)
+{
+    return run_counter(run, "shale_rebalance_written_bytes_total", "kind=\"reencode\"");
+}
+
+/* Note when a re-encoding last made progress, to a tenth of a second. */
+static void pause_between_steps(struct run *run, unsigned ms, uint64_t *reencoded)
+{
+    enum { LOOK_MS = 100 };
+    do {
+        unsigned passed = ms < LOOK_MS ? ms : LOOK_MS;
+        pass_time(&run->world, passed * IO_NS_PER_MS);
+        ms -= passed;
+        if (*reencoded != reencoded_bytes(run))
+            run->reencoded_ns = sim_now_ns(run->world.sim);
+        *reencoded = reencoded_bytes(run);
+    } while (ms > 0);
+}
+
 void activity_run(struct run *run, struct activity_needs needs)
 {
     unsigned split_step = run_draw(run, STEPS / 2);
     unsigned backup_step = run_draw(run, STEPS);
     unsigned two_blocks_step = run->complications.two_blocks ? run_draw(run, STEPS) : STEPS;
+    uint64_t reencoded = 0;
     history_add_bucket(run);
     put_some(run, FIRST_PUTS);
     for (unsigned step = 0; step < STEPS; step++) {
@@ -194,12 +214,11 @@ void activity_run(struct run *run, struct activity_needs needs)
         put_some(run, run_draw(run, 3));
         if (step == two_blocks_step)
             history_put(run, draw_bucket(run), SIZE_TWO_BLOCKS);
-        pass_time(&run->world, run_draw(run, STEP_MS_MAX) * IO_NS_PER_MS);
+        pause_between_steps(run, run_draw(run, STEP_MS_MAX), &reencoded);
     }
     run->totals[TOTAL_MOVED] +=
         run_counter(run, "shale_rebalance_written_bytes_total", "kind=\"move\"") >> 10;
-    run->totals[TOTAL_REENCODED] +=
-        run_counter(run, "shale_rebalance_written_bytes_total", "kind=\"reencode\"") >> 10;
+    run->totals[TOTAL_REENCODED] += reencoded >> 10;
     run->totals[TOTAL_PACKED] += run_counter(run, "shale_packed_objects_total", NULL);
     run->totals[TOTAL_REWRAPPED] += run_counter(run, "shale_kms_rewrapped_total", NULL);
 }

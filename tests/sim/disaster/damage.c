@@ -126,6 +126,7 @@ void damage_strike(struct run *run, const struct damage *damage)
     struct evidence *evidence = &run->evidence;
     uint32_t root_survivors = 0;
     run->history.before_disaster = run->history.last;
+    evidence->has_fresh_reencoding = sim_now_ns(run->world.sim) - run->reencoded_ns < SECOND_NS;
     evidence_list_replicas(run);
     uint32_t victims = choose_replicas(run, damage, &root_survivors);
     choose_lost_hosts(run, damage, victims, root_survivors);

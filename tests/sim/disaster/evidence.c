@@ -146,6 +146,9 @@ static bool is_block_beyond_parity(const struct run *run, struct block_id block)
     const struct volume *volume = volume_of(evidence, block);
     if (volume == NULL)
         return false;
+    /* A recovery that misses a re-encoding reads the former shards, which a late host may have. */
+    if (evidence->has_fresh_reencoding && run->late != 0 && volume->id != block.volume)
+        return true;
     uint32_t stored = slots_of(&evidence->stored, volume, block.sequence, true);
     uint32_t away = run->late != 0 ? slots_of(&evidence->late, volume, block.sequence, true) : 0;
     uint32_t destroyed = slots_of(&evidence->destroyed, volume, block.sequence, false);

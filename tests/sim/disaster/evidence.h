@@ -42,6 +42,7 @@ struct evidence {
     struct version_blocks backup_blocks[CHANGES_MAX]; /* as `blocks`, of the newest backup */
     /* By an earlier disaster. Repair has since given their slots to other drives. */
     bool was_destroyed[CHANGES_MAX];
+    bool has_fresh_reencoding;   /* too recent for the catalogs on the drives */
     struct volume_page *volumes; /* of the newest root, whether or not that survives */
     struct shard_list stored;    /* on the hosts that are not emptied or absent */
     struct shard_list late;      /* those of them on hosts that have yet to return */

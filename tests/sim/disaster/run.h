@@ -76,6 +76,7 @@ struct run {
     struct host *backup_host;       /* has the destination, outside its drives */
     uint32_t lagging;               /* went away before the disaster */
     uint32_t emptied, absent, late; /* by the disaster */
+    uint64_t reencoded_ns;          /* when a re-encoding last wrote shards before it */
     struct history history;
     struct evidence evidence;
 };

@@ -317,7 +317,8 @@ const struct action admin_data_actions[] = {
     {.name = "site cancel",
      RUN(admin_site_cancel),
      .scope = JSON | TIMEOUT,
-     .help = "Cancel a switch, and accept writes again."},
+     .help = "Cancel a switch, and accept writes again. On a promoted site that has had no contact "
+             "since: set its writes aside, and become the standby again."},
     {.name = "site promote",
      RUN(admin_site_promote),
      .scope = JSON | TIMEOUT | ACCEPT_LOSS | DRY_RUN | SITE_PROMOTE,

@@ -192,7 +192,7 @@ static const struct flag flags[] = {
      FIELD(run.site.to),
      .scope = SITE_PROMOTE,
      .help = "Make `site promote` return to a recovery point: a time such as 2027-01-31T14:05:00Z, "
-             "or an age such as 15m."},
+             "an age such as 15m, or the name of a point."},
     {.name = "everything",
      FIELD(run.site.everything),
      .scope = SITE_PROMOTE,

@@ -29,6 +29,19 @@ static void show_list(const json_t *site, const char *list, const char *count, c
                 number_of(site, count) - json_array_size(lines));
 }
 
+static void show_way_back(const json_t *site, FILE *out)
+{
+    if (flag_of(site, "can_cancel_promotion"))
+        fputs("if this is a drill, end it before the sites have contact: shale admin site cancel\n",
+              out);
+    if (text_of(site, "former_state")[0] != '\0')
+        fprintf(
+            out,
+            "if the other site was promoted by mistake, go back and set all later changes aside: "
+            "shale admin site promote --to %s --accept-loss\n",
+            text_of(site, "former_state"));
+}
+
 static int show_status(const json_t *site, FILE *out)
 {
     if (has_role(site, "none")) {
@@ -69,6 +82,7 @@ static int show_status(const json_t *site, FILE *out)
         site_show_retention(points, out);
     if (flag_of(points, "needs_everything"))
         fputs("there is no point to return to yet, so a promotion needs --everything\n", out);
+    show_way_back(site, out);
     show_list(site, "replaced_settings", "replaced_count", "taken from the primary", out);
     show_list(site, "problems", "problem_count", "problem", out);
     return number_of(site, "problem_count") > 0 || up_to[0] == '\0' ? ADMIN_CARE : 0;
@@ -96,6 +110,7 @@ static int show_outcome(const json_t *site, FILE *out)
             out,
             "bucket %s admits only root; check its policy, then run `shale admin site resume`\n",
             text_of(json_array_get(restricted, i), "name"));
+    show_way_back(site, out);
     return 0;
 }
 
@@ -230,7 +245,7 @@ int admin_site_switch(struct admin_run *run)
 
 int admin_site_cancel(struct admin_run *run)
 {
-    return change(run, "/site/cancel", "primary");
+    return change(run, "/site/cancel", NULL);
 }
 
 static void warn_of_promotion(const struct admin_run *run, const json_t *site, FILE *out)

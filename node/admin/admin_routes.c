@@ -307,7 +307,7 @@ const struct admin_route ADMIN_ROUTES[] = {
      FIELDS("url", "own_url", "access_key", "secret_key", "ca", "own_ca")},
     {GET("/site/unshared", admin_list_site_unshared), .needs = NEEDS_ALL, .timeout_s = 20},
     {POST("/site/switch", admin_switch_site), .needs = NEEDS_ALL, .timeout_s = 15},
-    {POST("/site/cancel", admin_cancel_site_switch), .needs = NEEDS_ALL, .timeout_s = 15},
+    {POST("/site/cancel", admin_cancel_site_change), .needs = NEEDS_ALL, .timeout_s = 15},
     {POST("/site/promote", admin_promote_site), .needs = NEEDS_ALL, .timeout_s = 15,
      TAKES({SWITCH("accept_loss")}, {TEXT("to")}, {SWITCH("everything")}, {SWITCH("merge")})},
     {GET("/site/points", admin_list_site_points), .needs = NEEDS_ALL, .timeout_s = 100,

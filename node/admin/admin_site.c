@@ -7,6 +7,7 @@
 #include "base/duration.h"
 #include "base/mem.h"
 #include "gateway/principal.h"
+#include "meta/retained.h"
 #include "meta/site_fence.h"
 #include "s3/date.h"
 #include "site.h"
@@ -26,7 +27,8 @@ static struct admin_result refuse_loss(const char *action)
 static struct admin_result refuse_time(void)
 {
     return admin_failure(400, "read the time",
-                         "it must be like 2027-01-31T14:05:00Z, or an age such as 15m");
+                         "it must be like 2027-01-31T14:05:00Z, an age such as 15m, or the name of "
+                         "a recovery point");
 }
 
 static struct admin_result respond(struct io *io, struct site *site, const char *action,
@@ -67,12 +69,13 @@ struct admin_result admin_switch_site(struct io *io, const struct admin_call *ca
     return change(io, call, "switch the sites", site_switch);
 }
 
-struct admin_result admin_cancel_site_switch(struct io *io, const struct admin_call *call)
+struct admin_result admin_cancel_site_change(struct io *io, const struct admin_call *call)
 {
-    return change(io, call, "cancel the switch", site_cancel_switch);
+    return change(io, call, "cancel a change of roles", site_cancel);
 }
 
-/* A time, or a duration that ends now. *out_ms stays 0 if it is absent. False: it is neither. */
+/* A time, the name of a point, or a duration that ends now. *out_ms stays 0 if it is absent. False:
+ * it is none of them. */
 static bool read_time(struct io *io, struct slice value, uint64_t *out_ms)
 {
     AUTO_STRING text = slice_to_text(value);
@@ -80,7 +83,8 @@ static bool read_time(struct io *io, struct slice value, uint64_t *out_ms)
     if (duration_parse(text, &seconds) == OK && seconds * 1000 < io_wall_ms(io))
         *out_ms = io_wall_ms(io) - seconds * 1000;
     else if (value.data != NULL)
-        return s3_date_parse_extended(value, out_ms) && *out_ms != 0;
+        return (s3_date_parse_extended(value, out_ms) || point_name_parse(value, out_ms)) &&
+               *out_ms != 0;
     return true;
 }
 

@@ -78,7 +78,9 @@ enum err site_add(struct io *io, struct site *site, const struct site_pairing *p
                   char **out_cause);
 /* Begin a planned switch, on the primary. */
 enum err site_switch(struct io *io, struct site *site, char **out_cause);
-enum err site_cancel_switch(struct io *io, struct site *site, char **out_cause);
+/* End a switch that has not handed over, or undo a promotion of which the peer cannot know. The
+ * site then returns to its newest recovery point, and is the standby again. */
+enum err site_cancel(struct io *io, struct site *site, char **out_cause);
 struct site_promotion {
     uint64_t point_ms; /* of the recovery point; 0: the newest. With one, a primary returns too */
     bool keeps_everything; /* that has arrived, instead */

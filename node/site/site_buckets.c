@@ -201,13 +201,18 @@ static enum err find_live_set_aside(struct site_run *run, const struct bucket *b
 }
 
 /* Whether the primary may lack a change of the bucket's access settings, or versions that were
- * written under them. A recovered primary may lack anything. */
+ * written under them. A recovered primary may lack anything. The changes of a cancelled promotion
+ * do not count. */
 static enum err find_missed(const struct site_copy *copy, const struct bucket *bucket,
                             bool *out_has_any)
 {
     struct site_run *run = copy->run;
     uint64_t copied = run->record.copied_version;
     bool is_rejoining = site_flags(&run->record).is_rejoining;
+    if (site_has_cancelled(&run->record)) {
+        *out_has_any = copy->follows_recovery;
+        return OK;
+    }
     bool has_any = copy->follows_recovery || (is_rejoining && copied == SITE_VERSION_UNKNOWN);
     if (!has_any && is_rejoining)
         TRY(site_access_changed_after(run->io, run, bucket, copied, &has_any));
@@ -247,20 +252,20 @@ static enum err hold_if_access_differs(struct site_copy *copy, const struct buck
     return ERR_EXISTS;
 }
 
-static bool has_setting(const json_t *settings, enum bucket_config_kind kind)
+static bool is_only_own(const struct site_item *item, enum bucket_config_kind kind)
 {
-    return site_text(settings, bucket_setting_of(kind)->site_name)[0] != '\0';
+    const char *name = bucket_setting_of(kind)->site_name;
+    return site_text(json_object_get(item->own, "settings"), name)[0] != '\0' &&
+           site_text(json_object_get(item->wanted, "settings"), name)[0] == '\0';
 }
 
 /* Neither versioning nor object lock can be removed (I19, I29), so only an operator may give the
  * primary what it has missed. Returns whether that is needed. */
-static bool report_permanent(struct site_run *run, const char *name, const json_t *own,
-                             const json_t *wanted)
+static bool report_permanent(struct site_run *run, const struct site_item *item)
 {
-    bool lacks_lock = has_setting(own, BUCKET_CONFIG_OBJECT_LOCK) &&
-                      !has_setting(wanted, BUCKET_CONFIG_OBJECT_LOCK);
-    bool lacks_versioning = has_setting(own, BUCKET_CONFIG_VERSIONING) &&
-                            !has_setting(wanted, BUCKET_CONFIG_VERSIONING);
+    const char *name = item->name;
+    bool lacks_lock = is_only_own(item, BUCKET_CONFIG_OBJECT_LOCK);
+    bool lacks_versioning = is_only_own(item, BUCKET_CONFIG_VERSIONING);
     if (lacks_lock)
         site_problem(run,
                      "bucket %s has object lock only at the standby, which cannot remove it; "
@@ -272,6 +277,15 @@ static bool report_permanent(struct site_run *run, const char *name, const json_
                      "or suspend versioning at the primary",
                      name);
     return lacks_lock || lacks_versioning;
+}
+
+/* The primary must not have to take them from a cancelled promotion, so the bucket is set aside
+ * and copied again. */
+static bool needs_new_copy(const struct site_copy *copy, const struct site_item *item)
+{
+    return copy->sets_aside && site_has_cancelled(&copy->run->record) &&
+           (is_only_own(item, BUCKET_CONFIG_OBJECT_LOCK) ||
+            is_only_own(item, BUCKET_CONFIG_VERSIONING));
 }
 
 /* The link comes last, because replicas are refused without it. */
@@ -292,6 +306,10 @@ static enum err apply_bucket(struct site_copy *copy, const struct site_section *
     if (err == OK)
         TRY(site_link_read(run->io, run, &bucket, &link, NULL));
     bool is_same = err == OK && link.id == id && link.state != LINK_DISCARDED;
+    if (is_same && needs_new_copy(copy, item)) {
+        is_same = false;
+        copy->has_other_buckets = true; /* no cut may complete with the former one */
+    }
     if (err == OK && !is_same)
         TRY(vacate(copy, &bucket, link, item));
     if (item->wanted == NULL)
@@ -302,7 +320,7 @@ static enum err apply_bucket(struct site_copy *copy, const struct site_section *
     if (is_same && json_is_object(wanted) &&
         site_flag(json_object_get(item->wanted, "fixed"), "deleted"))
         site_set(wanted, rules, json_string(site_text(own, rules))); /* the deletion removed them */
-    bool differs = is_same && site_uses_cuts(run) && report_permanent(run, item->name, own, wanted);
+    bool differs = is_same && site_uses_cuts(run) && report_permanent(run, item);
     if (is_same)
         TRY(hold_if_access_differs(copy, &bucket, link, own, wanted));
     if (own == NULL || site_settings_differ(own, wanted))

@@ -41,8 +41,9 @@ static enum err ask_standby(struct site_run *run)
 {
     const struct site_record *record = &run->record;
     json_auto_t *response = NULL;
-    json_t *request = json_pack("{s:o}", "site", site_view_json(&run->own));
-    enum err err = site_call(run, "hello", request, &response);
+    enum err err = site_greet(run, 0, &response);
+    if (err == ERR_PRECONDITION)
+        return err;
     if (err != OK) {
         AUTO_STRING cause = site_take_cause(run, err);
         return site_refuse(run,
@@ -109,24 +110,6 @@ enum err site_switch(struct io *io, struct site *site, char **out_cause)
     return site_command(io, site, begin_switch, NULL, out_cause);
 }
 
-static enum err cancel_switch(struct site_run *run, const void *argument)
-{
-    (void)argument;
-    struct site_record *record = &run->record;
-    TRY(require_pair(run));
-    if (site_role(record) == SITE_STANDBY)
-        return site_refuse(run, "this site is the standby, and the other may already accept "
-                                "writes; switch back there, or see `shale admin site promote`");
-    if (site_role(record) == SITE_PRIMARY)
-        return OK;
-    return site_run_apply(run, ON_CANCEL, NULL);
-}
-
-enum err site_cancel_switch(struct io *io, struct site *site, char **out_cause)
-{
-    return site_command(io, site, cancel_switch, NULL, out_cause);
-}
-
 /* For the commands that are given when the peer is dead. The task may be waiting for that peer, and
  * clients could not write until its request has timed out. */
 static enum err apply_and_settle(struct site_run *run, enum site_event event,
@@ -138,6 +121,34 @@ static enum err apply_and_settle(struct site_run *run, enum site_event event,
     (void)site_settle(run); /* the task does the rest */
     (void)io_set_deadline(run->io, former_ns);
     return OK;
+}
+
+/* One change of the record decides between a cancellation and the first contact (I479). */
+static enum err cancel(struct site_run *run, const void *argument)
+{
+    (void)argument;
+    struct site_record *record = &run->record;
+    TRY(require_pair(run));
+    if (site_role(record) == SITE_SWITCHING)
+        return site_run_apply(run, ON_CANCEL, NULL);
+    if (site_is_unannounced(record))
+        return apply_and_settle(run, ON_CANCEL_PROMOTION, NULL);
+    if (record->origin == ORIGIN_CANCEL)
+        return OK;
+    if (site_role(record) == SITE_STANDBY)
+        return site_refuse(run, "this site is the standby, and the other may already accept "
+                                "writes; switch back there, or see `shale admin site status`");
+    if (record->origin == ORIGIN_OTHER && !run->own.is_forced)
+        return site_refuse(run, "this site is the primary, and no switch is in progress; to end a "
+                                "drill, run the command on the promoted site");
+    return site_refuse(run, "the sites have had contact since the promotion, or this site was not "
+                            "an up-to-date standby before it; once the other site is the standby, "
+                            "`shale admin site status` there names the command that goes back");
+}
+
+enum err site_cancel(struct io *io, struct site *site, char **out_cause)
+{
+    return site_command(io, site, cancel, NULL, out_cause);
 }
 
 /* The live buckets of a standby mix changes of different times. */

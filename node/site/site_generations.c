@@ -106,6 +106,9 @@ static enum err issue_role(struct site_run *run)
     struct cut_survey survey;
     bool is_same_role = old->role_ms == run->record.since_ms;
     bool was_primary = old->role_ms != 0 && !old->is_standby;
+    bool cancels = site_has_cancelled(&run->record);
+    if (cancels)
+        TRY(site_return_of_cancel(run, &cuts.wanted));
     if (site_is_returning(run) && was_primary)
         TRY(site_close_buckets(run));
     TRY(meta_cut_survey(run->io, run->site->options.meta, SITE_GENERATION_MAX, &survey));
@@ -121,7 +124,7 @@ static enum err issue_role(struct site_run *run)
                                                                  : survey.last_bucket_id,
         .version = run->own.version,
         .swept_from = UINT64_MAX,
-        .promoted_ms = cuts.is_standby ? old->superseded_ms : now_ms,
+        .promoted_ms = cuts.is_standby && !cancels ? old->superseded_ms : now_ms,
         .primary_ms = was_primary ? old->former.time_ms : 0,
         .is_exact = was_primary && !old->is_entering && old->incarnation == run->own.incarnation,
         .is_pinned = run->record.phase == PHASE_STEPPING_DOWN,
@@ -175,8 +178,8 @@ enum err site_enter_bucket(struct io *io, struct site_run *run, const struct buc
     if (!site_must_enter(run))
         return OK;
     TRY(meta_cut_enter(io, meta, bucket->id, entry_of(run, cuts->generation)));
-    if (run->record.phase != PHASE_STEPPING_DOWN)
-        return OK;
+    if (run->record.phase != PHASE_STEPPING_DOWN || site_is_returning(run))
+        return OK; /* a return makes the same records */
     struct undo_request request = {
         .action = UNDO_SET_ASIDE, .bucket_id = bucket->id, .to = cuts->former.generation};
     TRY(meta_undo_run(io, meta, &request));

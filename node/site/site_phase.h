@@ -72,6 +72,7 @@ enum site_event {
     ON_SWITCH,
     ON_CANCEL,
     ON_PROMOTE,
+    ON_CANCEL_PROMOTION,
     ON_REMOVE,
     /* The site's own work. */
     ON_SETTLED,
@@ -82,6 +83,7 @@ enum site_event {
     ON_ALL_SENT,
     ON_ALL_RECEIVED,
     /* Contacts, at a primary. */
+    ON_ANNOUNCE, /* the peer is about to learn of the promotion */
     ON_SUPERSEDED,
     ON_PROMOTION_CONFIRMED,
     ON_PEER_DRAINED,

@@ -10,6 +10,8 @@
 enum { RECORD_VERSION = 1 };
 #define EPOCH_MAX (UINT64_C(1) << 53)
 
+/* Outside a switch, the field of its id has the origin. Release 0.13.0 ignores that value, and
+ * clears it with each change of the role. */
 static void walk_record(struct codec *codec, struct site_record *record, struct site_flags *flags)
 {
     codec_version(codec, RECORD_VERSION);
@@ -54,6 +56,8 @@ void site_record_encode(struct bytes *out, const struct site_record *record)
     struct site_fence fence = site_record_fence(record);
     struct site_flags flags = site_flags(record);
     assert(flags.has_offer == (record->offer != 0));
+    if (flags.role != SITE_SWITCHING)
+        copy.switch_id = record->origin;
     struct codec codec = codec_writer(out);
     codec_site_fence(&codec, &fence);
     walk_record(&codec, &copy, &flags);
@@ -72,6 +76,11 @@ enum err site_record_decode(struct slice value, struct site_record *out_record)
     if (record.phase == PHASE_UNPAIRED || record.phase == PHASE_COUNT || fence.token == 0)
         codec_fail(&codec);
     TRY(codec_finish(&codec, "site record"));
+    if (flags.role != SITE_SWITCHING) {
+        record.origin =
+            record.switch_id <= ORIGIN_CANCEL ? (enum role_origin)record.switch_id : ORIGIN_OTHER;
+        record.switch_id = 0;
+    }
     record.token = fence.token;
     record.key_id = fence.key_id;
     record.complete_in = fence.complete_in;

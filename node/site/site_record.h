@@ -10,6 +10,14 @@
 enum { SITE_CLUSTER_CHARS = 32 };
 #define SITE_VERSION_UNKNOWN UINT64_MAX
 
+/* The command that gave the site its present role. The numbers are stored. */
+enum role_origin {
+    ORIGIN_OTHER = 0,
+    ORIGIN_UNANNOUNCED_PROMOTION = 1, /* the peer cannot know of it */
+    ORIGIN_PROMOTION = 2,
+    ORIGIN_CANCEL = 3, /* of a switch at a primary, and of a promotion at a standby */
+};
+
 /* Only site_role_apply changes the fields from `phase` to `is_renewing`. */
 struct site_record {
     uint64_t token; /* of the fence; changes whenever the record does */
@@ -17,6 +25,7 @@ struct site_record {
     uint64_t key_id; /* as in struct site_fence */
 
     enum site_phase phase;
+    enum role_origin origin;
     uint64_t epoch;
     uint64_t since_ms;  /* when it became the primary or the standby; only rises */
     uint64_t switch_id; /* of SITE_SWITCHING; random */
@@ -45,6 +54,18 @@ static inline struct site_flags site_flags(const struct site_record *record)
 static inline enum site_role site_role(const struct site_record *record)
 {
     return site_flags(record).role;
+}
+
+/* Such a site must not tell the peer its epoch, so its promotion can be cancelled (I479). */
+static inline bool site_is_unannounced(const struct site_record *record)
+{
+    return record->phase == PHASE_PROMOTED && record->origin == ORIGIN_UNANNOUNCED_PROMOTION;
+}
+
+/* Whether it is the standby because its promotion was cancelled. */
+static inline bool site_has_cancelled(const struct site_record *record)
+{
+    return site_role(record) == SITE_STANDBY && record->origin == ORIGIN_CANCEL;
 }
 
 /* What the root and the gateways enforce in its phase. */

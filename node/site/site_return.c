@@ -13,23 +13,45 @@
 
 /* --- choosing --- */
 
-/* The points of earlier roles lack what this site has written since. */
-const struct recovery_point *site_preferred_point(const struct site_run *run,
-                                                  const struct point_list *points)
+/* The points of earlier roles lack what this site has written since. But a cancelled promotion
+ * does not count as a role, and the states that it has left are not the primary's. */
+static const struct recovery_point *last_point_of_role(const struct site_run *run,
+                                                       const struct point_list *points)
 {
     const struct recovery_point *inexact = NULL;
-    if (run->own.role != SITE_STANDBY || site_must_enter(run))
-        return NULL;
+    bool has_cancelled = site_has_cancelled(&run->record);
     for (uint32_t i = points->count; i-- > 0;) {
         const struct recovery_point *point = &points->of[i];
-        if (point->generation < run->cuts.former.generation ||
+        if ((point->generation < run->cuts.former.generation && !has_cancelled) ||
             point->incarnation != run->own.incarnation)
             break;
+        if (has_cancelled && point->begins_role && point->promoted_ms == point->time_ms)
+            continue;
         if (point->is_exact && (inexact == NULL || !point->is_pinned))
             return point;
         inexact = inexact != NULL ? inexact : point;
+        if (point->begins_role)
+            break;
     }
     return inexact;
+}
+
+const struct recovery_point *site_preferred_point(const struct site_run *run,
+                                                  const struct point_list *points)
+{
+    bool is_standby = run->own.role == SITE_STANDBY && !site_must_enter(run);
+    return is_standby ? last_point_of_role(run, points) : NULL;
+}
+
+enum err site_return_of_cancel(struct site_run *run, struct site_return *out_return)
+{
+    AUTO_VALUE(point_list) points = {0};
+    assert(site_has_cancelled(&run->record));
+    TRY(meta_point_list(run->io, run->meta, &points));
+    const struct recovery_point *point = last_point_of_role(run, &points);
+    *out_return = (struct site_return){.role_ms = run->record.since_ms,
+                                       .point = point != NULL ? point->generation : 0};
+    return OK;
 }
 
 static enum err check_time(struct site_run *run, const struct point_list *points, uint64_t time_ms)
@@ -99,7 +121,8 @@ enum err site_return_request(struct site_run *run, struct site_promotion promoti
         return OK;
     if (promotion.point_ms != 0 && site_must_enter(run)) {
         TRY(site_choose_point(run, promotion.point_ms, &point));
-        return site_is_returning(run) && point.generation == cuts.wanted.point
+        return site_is_returning(run) && since_ms == cuts.wanted.role_ms &&
+                       point.generation == cuts.wanted.point
                    ? OK
                    : site_refuse(run, "this site is changing its role, or returning to a recovery "
                                       "point; wait for that to end");
@@ -301,5 +324,6 @@ enum err site_return_buckets(struct site_run *run)
     struct recovery_point point;
     TRY(find_wanted(run->io, run, &point));
     TRY(site_visit_all(run, hide_if_later, &point));
-    return site_visit_all(run, restore_if_removed, &point);
+    /* A restored bucket has lost its link, so a standby would copy it again anyway. */
+    return run->own.role == SITE_STANDBY ? OK : site_visit_all(run, restore_if_removed, &point);
 }

@@ -35,8 +35,10 @@ enum err site_review(struct site_run *run, const struct site_view *peer, struct 
                              .follows_recovery = record->peer_root != peer->root,
                              .wider = wider,
                              .logs_wider = !site_review_is_reported(record, report)};
-    /* If the primary has missed nothing, every difference is its own change. */
-    if (copy.follows_recovery || record->copied_version != run->own.version)
+    /* If the primary has missed nothing, every difference is its own change. Whoever cancels a
+     * promotion gives up the changes that were made during it. */
+    if (copy.follows_recovery ||
+        (record->copied_version != run->own.version && !site_has_cancelled(record)))
         TRY(site_compare_access(&copy));
     if (copy.wider_count == 0)
         return site_run_apply(run, ON_REVIEWED, NULL);

@@ -50,7 +50,7 @@ static enum site_event event_at_standby(const struct site_record *record,
     }
     if (!contact->is_response)
         return ON_NOTHING;
-    if (is_later && peer->offer == contact->own.incarnation)
+    if (is_later && peer->offer == contact->own.incarnation && site_role_may_take_over(record))
         return ON_OFFER;
     return hands_over && is_earlier && peer->incarnation != record->offer ? ON_OFFER_LAPSED
                                                                           : ON_NOTHING;
@@ -59,9 +59,15 @@ static enum site_event event_at_standby(const struct site_record *record,
 enum site_event site_role_event(const struct site_record *record,
                                 const struct site_contact *contact)
 {
+    assert(!site_is_unannounced(record));
     if (site_role_leads(site_role(record)))
         return event_at_primary(record, contact);
     return site_role(record) == SITE_STANDBY ? event_at_standby(record, contact) : ON_NOTHING;
+}
+
+bool site_role_may_take_over(const struct site_record *record)
+{
+    return !site_has_cancelled(record) || !site_flags(record).has_unsent;
 }
 
 bool site_role_follows(const struct site_record *record, const struct site_view *peer)
@@ -118,6 +124,10 @@ static void take_effect(struct site_record *record, enum site_event event,
     case ON_PROMOTE:
         take_role(record, (peer->epoch > record->epoch ? peer->epoch : record->epoch) + 1, own);
         break;
+    case ON_CANCEL_PROMOTION:
+        take_role(record, record->epoch - 1, own);
+        record->copied_version = SITE_VERSION_UNKNOWN;
+        break;
     case ON_REMOVE:
         take_role(record, record->epoch, own);
         record->key_id = 0;
@@ -157,6 +167,7 @@ static void take_effect(struct site_record *record, enum site_event event,
         begin_epoch(record, record->epoch + 1, own);
         break;
     case ON_NOTHING:
+    case ON_ANNOUNCE:
     case ON_PROMOTION_CONFIRMED:
     case ON_REVIEWED:
     case ON_USERS_COPIED:
@@ -166,12 +177,35 @@ static void take_effect(struct site_record *record, enum site_event event,
     }
 }
 
+/* Without cuts, the primary would merge the writes of a cancelled promotion. A former primary that
+ * is still rejoining has changes of its own, which a cancellation would give up unreviewed. */
+static bool may_be_cancelled(const struct site_record *record, const struct site_view *own)
+{
+    return site_role(record) == SITE_STANDBY && own->generation != 0 &&
+           (!site_flags(record).has_unsent || site_has_cancelled(record));
+}
+
+static enum role_origin origin_after(const struct site_record *record, enum site_event event,
+                                     const struct site_view *own)
+{
+    if (event == ON_PROMOTE && may_be_cancelled(record, own))
+        return ORIGIN_UNANNOUNCED_PROMOTION;
+    if (event == ON_PROMOTE || event == ON_ANNOUNCE)
+        return ORIGIN_PROMOTION;
+    if (event == ON_CANCEL || event == ON_CANCEL_PROMOTION)
+        return ORIGIN_CANCEL;
+    enum site_role role = site_phase_flags(site_phase_next(record->phase, event)).role;
+    return role == site_role(record) ? record->origin : ORIGIN_OTHER;
+}
+
 void site_role_apply(struct site_record *record, enum site_event event,
                      const struct site_contact *contact)
 {
     uint64_t former_epoch = record->epoch;
     enum site_role former_role = site_role(record);
     bool has_sent = site_phase_may_send(record->phase, false);
+    assert(event != ON_CANCEL_PROMOTION || site_is_unannounced(record)); /* I479 */
+    record->origin = origin_after(record, event, &contact->own);
     record->phase = site_phase_next(record->phase, event);
     assert(record->phase != PHASE_COUNT);
     take_effect(record, event, contact);
@@ -184,7 +218,7 @@ void site_role_apply(struct site_record *record, enum site_event event,
         record->complete_in = contact->own.incarnation;
     if (record->phase != PHASE_HANDING_OVER)
         record->offer = 0;
-    assert(record->epoch >= former_epoch);
+    assert(record->epoch >= former_epoch || event == ON_CANCEL_PROMOTION);
     assert(site_role(record) == former_role || !record->is_settled ||
            record->phase == PHASE_UNPAIRED);
 }

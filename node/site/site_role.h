@@ -2,7 +2,10 @@
  * functions.
  *
  * Without a forced promotion, at most one site is writable (I271): the primary stores that it is
- * the standby before the peer learns that it may take over. */
+ * the standby before the peer learns that it may take over.
+ *
+ * A promoted site stores ON_ANNOUNCE before it sends or answers its first greeting. Until then it
+ * can return to its former epoch, and the primary never learns that there was another (I479). */
 #pragma once
 #include "site_record.h"
 
@@ -25,5 +28,8 @@ void site_role_apply(struct site_record *record, enum site_event event,
 
 /* The `since_ms` of the role that the site would take now. */
 uint64_t site_next_since_ms(const struct site_record *record, const struct site_view *own);
+/* False while a standby has the users and settings of a cancelled promotion, which an offer from
+ * before it does not cover. */
+bool site_role_may_take_over(const struct site_record *record);
 /* Whether a standby may review or copy the settings of this peer. */
 bool site_role_follows(const struct site_record *record, const struct site_view *peer);

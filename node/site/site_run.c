@@ -233,6 +233,23 @@ enum err site_call(struct site_run *run, const char *operation, json_t *request,
     return err;
 }
 
+enum err site_announce(struct site_run *run)
+{
+    return site_is_unannounced(&run->record) ? site_run_apply(run, ON_ANNOUNCE, NULL) : OK;
+}
+
+/* A greeting that fails may still arrive, even after a cancellation. So a promoted site first tries
+ * a request that changes nothing at the peer (I479). */
+enum err site_greet(struct site_run *run, uint64_t drained, json_t **out_response)
+{
+    if (site_is_unannounced(&run->record))
+        TRY(site_call(run, "identify", json_object(), NULL));
+    TRY(site_announce(run));
+    struct site_view own = run->own;
+    own.drained = drained;
+    return site_call(run, "hello", json_pack("{s:o}", "site", site_view_json(&own)), out_response);
+}
+
 /* --- rows --- */
 
 enum err site_row_load(struct site_run *run, enum site_row row, json_t **out_object)

@@ -79,6 +79,10 @@ char *site_take_cause(struct site_run *run, enum err err);
  * NULL. */
 enum err site_call(struct site_run *run, const char *operation, json_t *request,
                    json_t **out_response);
+/* Before the peer is told run->own. The promotion can no longer be cancelled afterwards. */
+enum err site_announce(struct site_run *run);
+/* Send run->own, with this `drained`. Errors: site_call and site_run_store. */
+enum err site_greet(struct site_run *run, uint64_t drained, json_t **out_response);
 
 /* A row that holds a JSON object for the present role. It is empty if it is of an earlier one. */
 enum err site_row_load(struct site_run *run, enum site_row row, json_t **out_object);

@@ -16,6 +16,7 @@ static enum err serve_hello(struct site_run *run, const json_t *request, json_t 
     struct site_report report;
     if (site_view_parse(json_object_get(request, "site"), &peer) != OK)
         return site_refuse(run, "the request is malformed");
+    TRY(site_announce(run));
     TRY(site_run_react(run, &peer, false));
     TRY(site_report_load(run, &report));
     site_report_translate(&report, &run->own, &peer);

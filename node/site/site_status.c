@@ -34,10 +34,29 @@ static void collect_problems(struct site_run *run, const struct site_report *rep
     if (site_peer_may_write(&run->record, report))
         site_problem(run, "the other site has not confirmed the promotion, and may still accept "
                           "writes; keep clients away from it");
+    if (site_has_cancelled(&run->record) && site_flags(&run->record).is_rejoining)
+        site_problem(run,
+                     "this site has the users and settings of its cancelled promotion until it "
+                     "has copied the primary's; let the sites reach each other");
     if ((checked_ms != 0 ? checked_ms : run->record.since_ms) + OUTDATED_MS < run->own.now_ms)
         site_problem(run, "this status has not been updated for minutes; a large copy may be "
                           "running, or see `shale admin tasks` on the leader");
     site_problems_merge(&run->problems, "", &report->problems);
+}
+
+/* The point with which a former primary can undo the other site's promotion, or null. */
+static enum err describe_former_state(struct site_run *run, json_t *status)
+{
+    struct recovery_point point = {0};
+    if (run->own.role == SITE_STANDBY && !site_has_cancelled(&run->record) &&
+        run->cuts.role_ms == run->record.since_ms) {
+        enum err err = meta_point_find(run->io, run->meta, run->cuts.former.generation, &point);
+        TRY(err == ERR_NOT_FOUND ? OK : err);
+    }
+    bool is_intact = point.is_pinned && point.is_exact && point.incarnation == run->own.incarnation;
+    site_set(status, "former_state",
+             is_intact ? json_string(point_name_of(point.time_ms).text) : json_null());
+    return OK;
 }
 
 static enum err describe_pair(struct site_run *run, json_t *status)
@@ -47,6 +66,7 @@ static enum err describe_pair(struct site_run *run, json_t *status)
     TRY(site_report_load(run, &report));
     TRY(site_row_load(run, SITE_ROW_REPLACED, &replaced));
     TRY(site_points_status(run, status));
+    TRY(describe_former_state(run, status));
     collect_problems(run, &report);
     uint64_t up_to_ms = report.lag.up_to_ms;
     uint64_t lag_ms = run->own.now_ms > up_to_ms ? run->own.now_ms - up_to_ms : 0;
@@ -54,6 +74,7 @@ static enum err describe_pair(struct site_run *run, json_t *status)
     site_set_number(status, "epoch", run->record.epoch);
     site_set(status, "since", site_time_json(run->record.since_ms));
     site_set(status, "handing_over", json_boolean(run->record.phase == PHASE_HANDING_OVER));
+    site_set(status, "can_cancel_promotion", json_boolean(site_is_unannounced(&run->record)));
     site_set(status, "peer", describe_peer(run, &report));
     site_set(status, "replicated_up_to", site_time_json(up_to_ms));
     site_set(status, "lag_seconds",

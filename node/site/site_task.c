@@ -154,7 +154,8 @@ static enum err copy_settings(struct site_run *run, struct tenure *tenure,
                              .cut = buckets.cut,
                              .follows_recovery = record->peer_root != peer->root,
                              .sets_aside = site_uses_cuts(run) && site_flags(record).has_unsent &&
-                                           run->cuts.former.is_pinned && !peer->merges,
+                                           run->cuts.former.is_pinned &&
+                                           (!peer->merges || peer->is_complete),
                              .has_removal_log = peer->contacts != 0};
     tenure->has_copy = tenure->has_no_discarded = tenure->has_no_unsent = false;
     enum err err = site_copy_all(&copy);
@@ -309,7 +310,9 @@ static enum err count_unsent(struct site_run *run, struct tenure *tenure)
 {
     struct site_progress progress;
     TRY(site_progress_of_own(run, &progress));
-    tenure->sent_incarnation = progress.is_drained ? run->own.incarnation : 0;
+    /* The return of a cancelled promotion can still add to the backlog. */
+    bool is_final = run->record.phase != PHASE_STEPPING_DOWN;
+    tenure->sent_incarnation = progress.is_drained && is_final ? run->own.incarnation : 0;
     tenure->report.lag.unsent = progress.backlog.versions;
     struct site_record *record = &run->record;
     tenure->has_no_unsent =
@@ -323,7 +326,8 @@ static enum err work_as_standby(struct site_run *run, struct tenure *tenure,
                                 const struct site_view *peer)
 {
     const struct site_record *record = &run->record;
-    if (peer->role == SITE_STANDBY && peer->offer == 0 && record->offer == 0)
+    bool takes_over = peer->offer != 0 && site_role_may_take_over(record);
+    if (peer->role == SITE_STANDBY && !takes_over && record->offer == 0)
         site_problem(run, "both sites are standbys; run `shale admin site promote` on one, "
                           "preferably the one that was not recovered");
     else if (peer->is_recovered)
@@ -405,11 +409,10 @@ static void report_unreadable(struct site_run *run, struct tenure *tenure)
 static enum err greet(struct site_run *run, struct tenure *tenure, struct site_view *out_peer,
                       json_t **out_response)
 {
-    struct site_view own = run->own;
-    own.drained = own.incarnation == tenure->drained_incarnation ? tenure->drained : 0;
+    uint64_t drained = run->own.incarnation == tenure->drained_incarnation ? tenure->drained : 0;
     watch_clock(run, tenure);
     tenure->greeted_ns = io_now_ns(run->io);
-    TRY(site_call(run, "hello", json_pack("{s:o}", "site", site_view_json(&own)), out_response));
+    TRY(site_greet(run, drained, out_response));
     if (site_view_parse(json_object_get(*out_response, "site"), out_peer) != OK)
         return site_refuse(run, "its response is malformed");
     TRY(site_history_check(run, out_peer));

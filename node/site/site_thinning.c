@@ -6,6 +6,7 @@
 
 #include "base/mem.h"
 #include "site_generations.h"
+#include "site_return.h"
 
 enum {
     MINUTE_MS = 60000,
@@ -52,9 +53,13 @@ static enum err remove_ended(struct site_run *run, uint64_t now_ms, uint64_t kee
     bool *ends = mem_alloc_array(points->count, sizeof *ends);
     enum err err = OK;
     uint32_t kept = 0;
+    /* Until a cut completes after a cancelled promotion, the point to return to is not the last. */
+    const struct recovery_point *preferred = site_preferred_point(run, points);
+    uint64_t needed = preferred != NULL && run->cuts.keeps_former ? preferred->generation : 0;
     points_thin(points, now_ms, keep_ms, run->cuts.is_standby ? 0 : run->cuts.former.time_ms, ends);
     for (uint32_t i = 0; i < points->count; i++) {
-        if (err == OK && ends[i] && points->of[i].generation != run->cuts.wanted.point)
+        if (err == OK && ends[i] && points->of[i].generation != run->cuts.wanted.point &&
+            points->of[i].generation != needed)
             err = meta_point_replace(run->io, run->meta, &points->of[i], NULL);
         else
             points->of[kept++] = points->of[i];

@@ -316,7 +316,8 @@ def test_a_switch_that_takes_too_long_can_be_cancelled(two):
     for target in (("data", "no"), ("another",)):
         answer = request(a, "PUT", *target)
         assert (answer.status, answer.code) == (503, "ServiceUnavailable") and b"switch" in answer.body
-    admin(a, "site", "cancel")
+    for _ in range(2):
+        admin(a, "site", "cancel")
     fill(a, "data", later=b"2")
 
 

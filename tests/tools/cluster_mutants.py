@@ -31,6 +31,7 @@ DIAGNOSIS = ("sim_diagnosis", "--seeds", "60", "--base", "1")
 HOSTS = ("sim_hosts", "--seeds", "180", "--base", "1")
 ENTRY = ("sim_drive_entry", "1", "2")
 SITES = ("sim_sites", "--seeds", "60", "--base", "1")
+SITE_CANCEL = ("sim_site_cancel", "--seeds", "60", "--base", "1")
 SITE_POINTS = ("sim_site_points", "--seeds", "60", "--base", "1")
 SITE_LOSS = ("sim_site_loss", "--seeds", "60", "--base", "1")
 RENAMES = (*LIVES, "--renames", "--splits", "--pack", "--encrypt", "--hosts", "3", "--faults", "3")
@@ -707,6 +708,11 @@ MUTANTS = (
            "cuts->stage == CUT_OPEN &&", "false &&", SITE_POINTS),
     Mutant("site-point-loses-a-deleted-bucket", "meta/state/state_cut_buckets.c",
            "is_in_cut || last_point != 0", "is_in_cut", SITE_POINTS),
+    Mutant("site-greets-before-it-announces", "node/site/site_run.c",
+           "site_run_apply(run, ON_ANNOUNCE, NULL) : OK", "OK : OK", SITE_CANCEL),
+    Mutant("site-cancel-keeps-its-epoch", "node/site/site_role.c", "record->epoch - 1", "record->epoch", SITE_CANCEL),
+    Mutant("site-cancel-prefers-the-drill", "node/site/site_return.c",
+           "has_cancelled && point->begins_role", "false && point->begins_role", SITE_CANCEL),
     Mutant("site-rollback-goes-unnoticed", "node/site/site_history.c", "run->contacts_root == own->root", "false",
            SITE_LOSS),
     Mutant("site-object-overtakes-users", "gateway/replication/access_gate.c", "job->gate->copied >= changes", "true",

@@ -8,7 +8,8 @@ target_link_options(sim_sites PRIVATE LINKER:--wrap=site_adopt_cuts)
 shale_see_private(sim_sites node_site)
 add_executable(sim_site_loss site_loss.c)
 add_executable(sim_site_points ledger.c points.c site_points.c survey.c writers.c)
-foreach(program sim_sites sim_site_loss sim_site_points)
+add_executable(sim_site_cancel ledger.c points.c site_cancel.c survey.c writers.c)
+foreach(program sim_sites sim_site_loss sim_site_points sim_site_cancel)
     set_target_properties(${program} PROPERTIES
                           RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/tests/sim)
     target_link_libraries(${program} PRIVATE sim_two_sites)
@@ -23,6 +24,8 @@ shale_sim_test(site_loss_0 test sim_site_loss --seeds 1 --base 1)
 shale_sim_test(site_loss_1 check sim_site_loss --seeds 8 --base 2)
 # The promotion comes while the standby is creating a bucket.
 shale_sim_test(site_loss_2 check sim_site_loss --seeds 1 --base 492190006)
+shale_sim_test(site_cancel_0 test sim_site_cancel --seeds 1 --base 2)
+shale_sim_test(site_cancel_1 check sim_site_cancel --seeds 4 --base 5)
 shale_sim_test(site_points_0 test sim_site_points --seeds 1 --base 2)
 shale_sim_test(site_points_1 check sim_site_points --seeds 4 --base 5)
 # The promoted site has a bucket that the primary had deleted before the link had seen it.

@@ -50,6 +50,8 @@
     X(POINTS, "of them recovery points")                                                           \
     X(SWITCHES, "planned switches")                                                                \
     X(PROMOTIONS, "forced promotions")                                                             \
+    X(CANCELLED, "of them cancelled")                                                              \
+    X(TOO_LATE, "of them too late to cancel")                                                      \
     X(UNLINKS, "links removed with the peer dead")
 
 enum total {

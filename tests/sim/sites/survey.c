@@ -63,7 +63,7 @@ static bool add_bucket(struct io *io, const struct surveyor *surveyor, const cha
     AUTO_STRING target = mem_format("/%s?%s", bucket, lists_versions ? "versions" : "list-type=2");
     AUTO_VALUE(response) response = {0};
     s3_insist(io, surveyor->site, (struct request){.method = "GET", .target = target}, &response);
-    if (response.status != 200 && (response.status != 404 || kind != BUCKET_OWN))
+    if (response.status != 200 && response.status != 404)
         run_fail(surveyor->site->run, "%s at %s gives %u", target, surveyor->site->name,
                  response.status);
     struct slice rest = response_body(&response);
@@ -74,15 +74,27 @@ static bool add_bucket(struct io *io, const struct surveyor *surveyor, const cha
     return response.status == 200;
 }
 
+static enum bucket_kind kind_of(const char *name)
+{
+    for (enum bucket_kind kind = 0; kind < BUCKET_OWN; kind++) {
+        AUTO_STRING own = writer_bucket(0, kind);
+        if (slice_equal_text(slice_of_text(name), own))
+            return kind;
+    }
+    return BUCKET_OWN;
+}
+
 /* A point has a removed bucket under the name that `site points` shows. */
-static void add_removed(struct io *io, const struct surveyor *surveyor)
+static void add_removed(struct io *io, const struct surveyor *surveyor, unsigned *counts)
 {
     json_auto_t *points = pair_insist_get(io, surveyor->site, "/site/points");
     const json_t *buckets = json_object_get(points, "buckets");
     for (size_t i = 0; i < json_array_size(buckets); i++) {
-        const char *name = json_string_value(json_object_get(json_array_get(buckets, i), "name"));
+        const json_t *bucket = json_array_get(buckets, i);
+        const char *name = json_string_value(json_object_get(bucket, "name"));
+        enum bucket_kind kind = kind_of(json_string_value(json_object_get(bucket, "former_name")));
         if (slice_starts_with(slice_of_text(name), SLICE_LITERAL("removed-")))
-            (void)add_bucket(io, surveyor, name, BUCKET_OWN); /* or it is of another time */
+            counts[kind] += add_bucket(io, surveyor, name, kind); /* or it is of another time */
     }
 }
 
@@ -90,17 +102,23 @@ static struct survey *take(struct io *io, struct sim_site *site, const char *poi
                            bool has_history)
 {
     struct surveyor surveyor = {site, point, mem_new(struct survey)};
+    unsigned counts[BUCKET_KINDS] = {0};
     surveyor.survey->has_history = has_history;
     for (enum bucket_kind kind = 0; kind < BUCKET_OWN; kind++) {
         AUTO_STRING name = writer_bucket(0, kind);
-        (void)add_bucket(io, &surveyor, name, kind); /* it must exist */
+        counts[kind] = add_bucket(io, &surveyor, name, kind);
     }
     for (unsigned i = 0; i < WRITERS; i++) {
         AUTO_STRING name = writer_bucket(i, BUCKET_OWN);
         surveyor.survey->of[i].has_own_bucket = add_bucket(io, &surveyor, name, BUCKET_OWN);
     }
     if (point != NULL)
-        add_removed(io, &surveyor);
+        add_removed(io, &surveyor, counts);
+    for (enum bucket_kind kind = 0; kind < BUCKET_OWN; kind++) {
+        if (counts[kind] != 1)
+            run_fail(site->run, "%s at %s has %u buckets of kind %u",
+                     point != NULL ? point : "the present", site->name, counts[kind], kind);
+    }
     return surveyor.survey;
 }
 

@@ -1,4 +1,5 @@
-/* Every state that two sites can reach within a budget of commands and faults (I271, I275).
+/* Every state that two sites can reach within a budget of commands and faults (I271, I275,
+ * I479).
  *
  * The records, events and permissions are the product's. The data is one user, and one secret that
  * is written after that user's removal. */
@@ -29,7 +30,8 @@ struct budget {
 struct world {
     struct model_site sites[2];
     struct budget left;
-    bool was_forced;
+    bool was_forced, was_restored;
+    uint8_t uncancelled;      /* promotions */
     bool is_overtaken[2];     /* a following standby that has yet to copy the removal */
     struct model_site image;  /* of the site image_of; its root is 0 if there is none */
     struct site_view delayed; /* a request to the site delayed_to, which can arrive repeatedly */
@@ -39,7 +41,7 @@ struct world {
 static struct site_view view_of(const struct model_site *site)
 {
     struct site_view view = {
-        .root = site->root, .incarnation = site->root, .drained = site->drained};
+        .root = site->root, .incarnation = site->root, .generation = 1, .drained = site->drained};
     site_view_update(&view, &site->record);
     return view;
 }
@@ -82,14 +84,27 @@ static bool react(struct world *world, unsigned at, const struct site_contact *c
 
 /* --- steps of the sites. False: it is not possible, and the world is dropped --- */
 
+/* Before a site sends or answers a greeting. */
+static bool announce(struct world *world, unsigned at)
+{
+    return site_is_unannounced(&world->sites[at].record) && apply(world, at, ON_ANNOUNCE);
+}
+
+static bool can_greet(const struct world *world, unsigned at)
+{
+    return !site_is_unannounced(&world->sites[at].record);
+}
+
 static bool take_request(struct world *world, unsigned at)
 {
     struct site_contact contact = contact_of(world, at);
-    return react(world, at, &contact);
+    return can_greet(world, at) && can_greet(world, !at) && react(world, at, &contact);
 }
 
 static bool take_response(struct world *world, unsigned at)
 {
+    if (!can_greet(world, at) || !can_greet(world, !at))
+        return false;
     (void)take_request(world, !at); /* either way */
     struct site_contact contact = contact_of(world, at);
     contact.is_response = true;
@@ -105,7 +120,7 @@ static bool settle(struct world *world, unsigned at)
 static bool follows(const struct world *world, unsigned at)
 {
     struct site_contact contact = contact_of(world, at);
-    return site_role_follows(&world->sites[at].record, &contact.peer) &&
+    return can_greet(world, !at) && site_role_follows(&world->sites[at].record, &contact.peer) &&
            site_role_event(&world->sites[at].record, &contact) == ON_NOTHING;
 }
 
@@ -113,7 +128,8 @@ static bool follows(const struct world *world, unsigned at)
 static bool review(struct world *world, unsigned at)
 {
     const struct model_site *site = &world->sites[at], *peer = &world->sites[!at];
-    bool may_lack = site->record.peer_root != peer->root || site_flags(&site->record).has_unsent;
+    bool may_lack = site->record.peer_root != peer->root ||
+                    (site_flags(&site->record).has_unsent && !site_has_cancelled(&site->record));
     bool waits = peer->has_user && site->has_secret && may_lack;
     return follows(world, at) && !waits && apply(world, at, ON_REVIEWED);
 }
@@ -168,7 +184,9 @@ static bool write_secret(struct world *world, unsigned at)
     world->is_overtaken[!at] = !own.is_recovered && (!own.is_forced || follows(world, !at)) &&
                                site_role(&world->sites[!at].record) == SITE_STANDBY &&
                                !site_flags(&world->sites[!at].record).has_old_users;
-    return world->left.secrets-- > 0 && site_phase_may_write(world->sites[at].record.phase);
+    /* A cancellation would undo it, and is the operator's consent to the primary's users. */
+    return can_greet(world, at) && world->left.secrets-- > 0 &&
+           site_phase_may_write(world->sites[at].record.phase);
 }
 
 static bool repeat_removal(struct world *world, unsigned at)
@@ -192,9 +210,16 @@ static bool promote(struct world *world, unsigned at)
 {
     struct site_contact contact = {.own = view_of(&world->sites[at])};
     world->was_forced = true;
+    world->uncancelled++;
     return world->left.promotions-- > 0 &&
            (contact.own.role == SITE_STANDBY || contact.own.is_recovered) &&
            apply_with(world, at, ON_PROMOTE, &contact);
+}
+
+static bool cancel_promotion(struct world *world, unsigned at)
+{
+    world->uncancelled--;
+    return site_is_unannounced(&world->sites[at].record) && apply(world, at, ON_CANCEL_PROMOTION);
 }
 
 static bool take_image(struct world *world, unsigned at)
@@ -210,6 +235,7 @@ static bool restore(struct world *world, unsigned at)
     if (world->image.root == 0 || world->image_of != at)
         return false;
     world->image.root = world->sites[at].root + 2;
+    world->was_restored = true;
     world->sites[at] = world->image;
     world->image = (struct model_site){0};
     world->is_overtaken[at] = false;
@@ -220,14 +246,14 @@ static bool delay_request(struct world *world, unsigned at)
 {
     world->delayed = view_of(&world->sites[!at]);
     world->delayed_to = at;
-    return world->left.delays-- > 0;
+    return world->left.delays-- > 0 && can_greet(world, !at);
 }
 
 static bool take_delayed(struct world *world, unsigned at)
 {
     struct site_contact contact = contact_of(world, at);
     contact.peer = world->delayed;
-    return world->delayed.role != SITE_NONE && world->delayed_to == at &&
+    return world->delayed.role != SITE_NONE && world->delayed_to == at && can_greet(world, at) &&
            react(world, at, &contact);
 }
 
@@ -238,11 +264,11 @@ static bool take_delayed(struct world *world, unsigned at)
 static const struct {
     const char *name;
     bool (*take)(struct world *world, unsigned at);
-} STEPS[] = {STEP(take_request), STEP(take_response),  STEP(settle),       STEP(review),
-             STEP(copy_users),   STEP(copy_all),       STEP(send_secret),  STEP(end_sending),
-             STEP(write_secret), STEP(repeat_removal), STEP(begin_switch), STEP(cancel_switch),
-             STEP(promote),      STEP(take_image),     STEP(restore),      STEP(delay_request),
-             STEP(take_delayed)};
+} STEPS[] = {STEP(take_request), STEP(take_response),  STEP(settle),          STEP(review),
+             STEP(copy_users),   STEP(copy_all),       STEP(send_secret),     STEP(end_sending),
+             STEP(write_secret), STEP(repeat_removal), STEP(begin_switch),    STEP(cancel_switch),
+             STEP(promote),      STEP(take_image),     STEP(restore),         STEP(delay_request),
+             STEP(take_delayed), STEP(announce),       STEP(cancel_promotion)};
 
 /* --- the search --- */
 
@@ -264,16 +290,16 @@ static uint64_t hash_view(struct site_view view)
 
 static uint64_t hash_site(const struct model_site *site)
 {
-    return HASH(hash_view(view_of(site)), site->record.phase, site->record.peer_root,
-                site->has_user, site->has_secret);
+    return HASH(hash_view(view_of(site)), site->record.phase, site->record.origin,
+                site->record.peer_root, site->has_user, site->has_secret);
 }
 
 static bool is_new(struct search *search, const struct world *world)
 {
-    uint64_t hash =
-        HASH(hash_site(&world->sites[0]), hash_site(&world->sites[1]), hash_site(&world->image),
-             hash_view(world->delayed), world->image_of, world->delayed_to, world->is_overtaken[0],
-             world->is_overtaken[1], hash64_of(slice_of(&world->left, sizeof world->left)));
+    uint64_t hash = HASH(hash_site(&world->sites[0]), hash_site(&world->sites[1]),
+                         hash_site(&world->image), hash_view(world->delayed), world->image_of,
+                         world->delayed_to, world->is_overtaken[0], world->is_overtaken[1],
+                         world->uncancelled, hash64_of(slice_of(&world->left, sizeof world->left)));
     size_t slot = hash % SLOTS;
     for (; search->seen[slot] != 0; slot = (slot + 1) % SLOTS) {
         if (search->seen[slot] == hash)
@@ -290,10 +316,16 @@ static const char *violation_of(const struct world *world)
     unsigned writable = 0;
     for (const struct model_site *site = world->sites; site < world->sites + 2; site++) {
         writable += site_phase_may_write(site->record.phase) && !view_of(site).is_recovered;
+        if (world->uncancelled == 0 && site->record.phase == PHASE_STEPPING_DOWN &&
+            !site_has_cancelled(&site->record) && !world->was_restored)
+            return "I479: a cancelled promotion has demoted the primary";
         if (site->has_user && site->has_secret)
             return "I275: a removed user can read a later object";
     }
-    return writable == 2 && !world->was_forced ? "I271: both sites are writable" : NULL;
+    return writable == 2 &&
+                   (!world->was_forced || (world->uncancelled == 0 && !world->was_restored))
+               ? "I271: both sites are writable"
+               : NULL;
 }
 
 static void check(const struct search *search, unsigned depth)
@@ -377,11 +409,17 @@ static void every_phase_is_stored_and_can_be_left(void **state)
     (void)state;
     for (enum site_phase phase = PHASE_LEAVING; phase < PHASE_COUNT; phase++) {
         AUTO_VALUE(bytes) value = {.max = META_SETTING_BYTES_MAX};
-        struct site_record record = {
-            .token = 1, .phase = phase, .offer = phase == PHASE_HANDING_OVER};
+        bool is_switching = site_phase_flags(phase).role == SITE_SWITCHING;
+        struct site_record record = {.token = 1,
+                                     .phase = phase,
+                                     .origin = is_switching ? ORIGIN_OTHER : ORIGIN_CANCEL,
+                                     .switch_id = is_switching,
+                                     .offer = phase == PHASE_HANDING_OVER};
         site_record_encode(&value, &record);
         assert_int_equal(site_record_decode(bytes_slice(&value), &record), OK);
         assert_int_equal(record.phase, phase);
+        assert_int_equal(record.origin, is_switching ? ORIGIN_OTHER : ORIGIN_CANCEL);
+        assert_int_equal(record.switch_id, is_switching);
         assert_true(phase == PHASE_LEAVING || site_phase_next(phase, ON_REMOVE) == PHASE_LEAVING);
     }
 }

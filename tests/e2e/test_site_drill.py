@@ -1,0 +1,126 @@
+"""A promotion that is cancelled or undone: docs/reference/sites.md#undoing-a-promotion.
+
+One site is stopped while the other works. sim_site_cancel runs both at once, and has the races and crashes.
+"""
+
+import json
+import re
+import shlex
+
+import pytest
+from test_rolling_upgrade import release
+from test_site import add, admin, catch_up, contents, fill, make_public, new_key, status_of, users, wait
+from test_site_points import history
+from wire import request
+
+BEFORE = {"kept": b"1", "deleted": b"2" * 100_000, "replaced": b"3"}
+
+
+@pytest.fixture
+def two(new_server):
+    return [new_server(flags=["--reactors", "1"]) for _ in range(2)]
+
+
+def begin_drill(a, b):
+    """Leaves the primary stopped, and the standby promoted and changed."""
+    fill(a.start(), "photos", **BEFORE)
+    new_key(a, "ann")
+    add(a, b.start())
+    catch_up(a, b)
+    b.stop()
+    fill(a, "photos", unsent=b"4")
+    a.stop()
+    assert "shale admin site cancel" in admin(b.start(), "site", "promote", "--accept-loss")
+    fill(b, "photos", junk=b"junk", replaced=b"junk")
+    b.client().delete_object(Bucket="photos", Key="deleted")
+
+
+def set_aside(host):
+    return [point["name"] for point in status_of(host)["recovery_points"]["set_aside"]]
+
+
+@pytest.mark.parametrize("primary", [None, pytest.param(13, marks=pytest.mark.full)])
+def test_a_cancelled_drill_leaves_the_primary_alone(two, primary):
+    a, b = two
+    a.wrapper = release(primary) if primary else []
+    begin_drill(a, b)
+    tested = contents(b, "photos")
+    fill(b, "scratch", junk=b"junk")
+    new_key(b, "tester")
+    admin(b, "user", "remove", "ann")
+    make_public(b)
+    for _ in range(2):
+        assert "the standby of epoch 1" in admin(b, "site", "cancel")
+    (name,) = set_aside(b)
+    assert contents(b, f"photos-{name}-s3alias") == tested
+    assert contents(b, "photos") == BEFORE and contents(b, "scratch") is None
+    assert request(b, "PUT", "photos", "late").status == 403
+    assert "users and settings of its cancelled promotion" in admin(b, "site", "status", status=1)
+
+    fill(a.start(), "photos", later=b"5")
+    catch_up(a, b)
+    assert (status_of(a)["role"], status_of(a)["epoch"], set_aside(a)) == ("primary", 1, [])
+    for host in two:
+        assert "--to" not in admin(host, "site", "status", "--wait")
+        assert contents(host, "photos") == BEFORE | {"unsent": b"4", "later": b"5"}
+        assert contents(host, "scratch") is None and users(host) == ["ann"]
+        assert request(host, "GET", "photos", query=[("policy", "")]).code == "NoSuchBucketPolicy"
+    admin(a, "site", "switch")
+    fill(b, "photos", last=b"6")
+
+
+def test_the_versioning_and_the_holds_of_a_drill_do_not_last(two):
+    a, b = two
+    begin_drill(a, b)
+    s3 = b.client()
+    s3.put_bucket_versioning(Bucket="photos", VersioningConfiguration={"Status": "Enabled"})
+    s3.put_object_lock_configuration(Bucket="photos", ObjectLockConfiguration={"ObjectLockEnabled": "Enabled"})
+    s3.put_object(Bucket="photos", Key="kept", Body=b"junk", ObjectLockLegalHoldStatus="ON")
+    admin(b, "site", "cancel")
+    catch_up(a.start(), b)
+    for host in two:
+        admin(host, "site", "status", "--wait")
+        assert "Status" not in host.client().get_bucket_versioning(Bucket="photos")
+        assert contents(host, "photos") == BEFORE | {"unsent": b"4"}
+    assert history(a, "photos") == history(b, "photos")
+
+
+def test_a_promotion_after_a_drill_has_the_primarys_state_unless_the_drill_is_named(two):
+    a, b = two
+    begin_drill(a, b)
+    tested = contents(b, "photos")
+    admin(b, "site", "cancel")
+    (name,) = set_aside(b)
+    admin(b, "site", "promote", "--accept-loss")
+    assert contents(b, "photos") == BEFORE
+    admin(b, "site", "promote", "--to", name, "--accept-loss")
+    assert contents(b, "photos") == tested
+
+
+def test_the_point_before_a_drill_does_not_expire_until_there_is_a_later_one(two):
+    a, b = two
+    begin_drill(a, b)
+    admin(b, "site", "cancel")
+    admin(b, "site", "keep", "1s")
+
+    def kept():
+        return json.loads(admin(b, "site", "points", "--json"))["points"]
+
+    admin(b, "site", "discard", "--point", *set_aside(b), "--accept-loss")
+    wait(lambda: len(kept()) <= 2, b)
+    admin(b, "site", "promote", "--accept-loss")
+    assert contents(b, "photos") == BEFORE
+
+
+def test_after_contact_the_demoted_site_names_the_way_back(two):
+    a, b = two
+    begin_drill(a, b)
+    a.start()
+    wait(lambda: "junk" in (contents(a, "photos") or {}), a, b)
+    catch_up(a, b)
+    assert "have had contact" in admin(b, "site", "cancel", status=1)
+    (command,) = re.findall(r"shale admin (site .*)", admin(a, "site", "status", "--wait"))
+    admin(a, *shlex.split(command))
+    catch_up(a, b)
+    assert status_of(a)["role"] == "primary"
+    assert contents(a, "photos") == contents(b, "photos") == BEFORE | {"unsent": b"4"}

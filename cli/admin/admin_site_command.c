@@ -224,12 +224,12 @@ static void show_unshared(const json_t *answer, FILE *out)
 static int show_switch_plan(const json_t *answer, FILE *out)
 {
     show_unshared(answer, out);
-    if (text_of(answer, "refusal")[0] != '\0') {
-        fputs("shale: the switch cannot begin now: ", stderr);
-        admin_print_text(stderr, text_of(answer, "refusal"));
-        fputc('\n', stderr);
-    }
-    return 0;
+    if (text_of(answer, "refusal")[0] == '\0')
+        return 0;
+    fputs("shale: the switch cannot begin now: ", stderr);
+    admin_print_text(stderr, text_of(answer, "refusal"));
+    fputc('\n', stderr);
+    return ADMIN_CARE;
 }
 
 int admin_site_switch(struct admin_run *run)
@@ -307,13 +307,18 @@ int admin_site_promote(struct admin_run *run)
     }
     TRY(admin_ask(run, "GET", "/site", &site));
     TRY(preview_promotion(run, site, &points));
-    if (run->dry_run)
-        return admin_show(run, TAKE(points), show_dry_run);
     AUTO_STRING target =
         ADMIN_URL("/site/promote", "accept_loss", run->accept_loss ? "true" : "false", "to",
                   run->site.to != NULL ? text_of(points, "since") : NULL, "everything",
-                  admin_switch(run->site.everything), "merge", admin_switch(run->site.merge));
-    return change(run, target, "primary");
+                  admin_switch(run->site.everything), "merge", admin_switch(run->site.merge),
+                  "dry_run", admin_switch(run->dry_run));
+    if (!run->dry_run)
+        return change(run, target, "primary");
+    /* A server of 0.13.0 lacks this field, and cannot tell whether it would refuse. */
+    json_auto_t *unchanged = NULL;
+    if (json_object_get(site, "can_cancel_promotion") != NULL || has_role(site, "none"))
+        TRY(admin_ask(run, "POST", target, &unchanged));
+    return admin_show(run, TAKE(points), show_dry_run);
 }
 
 int admin_site_resume(struct admin_run *run)

@@ -106,9 +106,11 @@ static int ask_changed_buckets(struct admin_run *run, json_t **out_points)
     return ADMIN_CARE;
 }
 
-/* The live bucket of that name, if any, is another one, so the operator must copy by hand. */
-static void warn_of_removed(const struct admin_run *run, const json_t *buckets, const char *name)
+/* The live bucket of that name, if any, is another one, so the operator must copy by hand.
+ * Returns whether there is such a bucket. */
+static bool warn_of_removed(const struct admin_run *run, const json_t *buckets, const char *name)
 {
+    bool has_any = false;
     for (size_t i = 0; i < json_array_size(buckets); i++) {
         const json_t *bucket = json_array_get(buckets, i);
         if (!flag_of(bucket, "in_point") || text_of(bucket, "removed")[0] == '\0' ||
@@ -119,7 +121,9 @@ static void warn_of_removed(const struct admin_run *run, const json_t *buckets, 
             text_of(bucket, "former_name"),
             snapshot_alias_of(slice_of_text(text_of(bucket, "name")), slice_of_text(run->words[2]))
                 .text);
+        has_any = true;
     }
+    return has_any;
 }
 
 /* `name` NULL: all buckets. */
@@ -128,9 +132,9 @@ static int merge(struct admin_run *run, const char *name, json_t *report)
     json_auto_t *points = NULL;
     TRY(ask_changed_buckets(run, &points));
     const json_t *buckets = json_object_get(points, "buckets");
-    warn_of_removed(run, buckets, name);
+    bool has_removed = warn_of_removed(run, buckets, name), has_merged = false;
     if (name != NULL)
-        return merge_bucket(run, name, report);
+        return has_removed ? ADMIN_CARE : merge_bucket(run, name, report);
     if (!flag_of(points, "complete")) {
         fputs("shale: cannot merge: a key range is unavailable; see `shale admin ranges`\n",
               stderr);
@@ -138,10 +142,12 @@ static int merge(struct admin_run *run, const char *name, json_t *report)
     }
     for (size_t i = 0; i < json_array_size(buckets); i++) {
         const json_t *bucket = json_array_get(buckets, i);
-        if (flag_of(bucket, "in_point") && text_of(bucket, "removed")[0] == '\0')
-            TRY(merge_bucket(run, text_of(bucket, "name"), report));
+        if (!flag_of(bucket, "in_point") || text_of(bucket, "removed")[0] != '\0')
+            continue;
+        TRY(merge_bucket(run, text_of(bucket, "name"), report));
+        has_merged = true;
     }
-    return 0;
+    return has_removed && !has_merged ? ADMIN_CARE : 0;
 }
 
 static int show_merged(const json_t *report, FILE *out)

@@ -93,13 +93,14 @@ struct admin_result admin_promote_site(struct io *io, const struct admin_call *c
     AUTO_STRING cause = NULL;
     struct site_promotion promotion = {.keeps_everything =
                                            admin_query_switch(call->query, "everything"),
-                                       .merges = admin_query_switch(call->query, "merge")};
+                                       .merges = admin_query_switch(call->query, "merge"),
+                                       .is_dry_run = admin_query_switch(call->query, "dry_run")};
     struct site *site = node_site(call->node);
     if (site == NULL)
         return refuse_read_only();
     if (!read_time(io, admin_query_text(call->query, "to"), &promotion.point_ms))
         return refuse_time();
-    if (!admin_query_switch(call->query, "accept_loss"))
+    if (!promotion.is_dry_run && !admin_query_switch(call->query, "accept_loss"))
         return refuse_loss("promote the site");
     enum err err = site_promote(io, site, promotion, &cause);
     return respond(io, site, "promote the site", err, cause);

@@ -85,6 +85,7 @@ struct site_promotion {
     uint64_t point_ms; /* of the recovery point; 0: the newest. With one, a primary returns too */
     bool keeps_everything; /* that has arrived, instead */
     bool merges;           /* the unsent writes of the former primary, when it returns */
+    bool is_dry_run;       /* only find out whether it would be refused */
 };
 /* Become the primary of a new epoch, without contact, and begin to return to a recovery point. */
 enum err site_promote(struct io *io, struct site *site, struct site_promotion promotion,

@@ -36,6 +36,12 @@ static enum err require_pair(struct site_run *run)
     return OK;
 }
 
+/* Of a primary. Release 0.13.0 stores no origin. */
+static bool is_promoted(const struct site_record *record)
+{
+    return site_flags(record).is_forced || record->origin == ORIGIN_PROMOTION;
+}
+
 /* ERR_WOULD_BLOCK, with run->cause: it has responded, but the switch would not end. */
 static enum err ask_standby(struct site_run *run)
 {
@@ -138,7 +144,7 @@ static enum err cancel(struct site_run *run, const void *argument)
     if (site_role(record) == SITE_STANDBY)
         return site_refuse(run, "this site is the standby, and the other may already accept "
                                 "writes; switch back there, or see `shale admin site status`");
-    if (record->origin == ORIGIN_OTHER && !run->own.is_forced)
+    if (!is_promoted(record))
         return site_refuse(run, "this site is the primary, and no switch is in progress; to end a "
                                 "drill, run the command on the promoted site");
     return site_refuse(run, "the sites have had contact since the promotion, or this site was not "
@@ -171,7 +177,7 @@ static enum err request_return(struct site_run *run, struct site_promotion promo
     if (promotion.keeps_everything && promotion.point_ms != 0)
         return site_refuse(run, "--everything and --to exclude each other");
     if (!site_uses_cuts(run))
-        return site_restore_request(run, promotion.point_ms, since_ms);
+        return promotion.is_dry_run ? OK : site_restore_request(run, promotion.point_ms, since_ms);
     TRY(require_point(run, promotion));
     return site_return_request(run, promotion, since_ms);
 }
@@ -184,10 +190,17 @@ static enum err promote(struct site_run *run, const void *argument)
     TRY(require_pair(run));
     if (site_role(record) == SITE_SWITCHING && !run->own.is_recovered)
         return site_refuse(run, "a switch is in progress; run `shale admin site cancel`");
-    if (site_role(record) == SITE_PRIMARY && !run->own.is_recovered)
+    bool is_primary = site_role(record) == SITE_PRIMARY && !run->own.is_recovered;
+    if (is_primary && promotion.point_ms == 0 && !is_promoted(record))
+        return site_refuse(run, "this site is already the primary, and cannot overrule a promotion "
+                                "of the other; run the command on the standby, or `shale admin "
+                                "site cancel` on a promoted site");
+    if (is_primary)
         return request_return(run, promotion, record->since_ms);
     TRY(site_report_load(run, &report));
     TRY(request_return(run, promotion, site_next_since_ms(record, &run->own)));
+    if (promotion.is_dry_run)
+        return OK;
     return apply_and_settle(run, ON_PROMOTE, &(struct site_view){.epoch = report.peer_epoch});
 }
 

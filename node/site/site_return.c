@@ -127,6 +127,8 @@ enum err site_return_request(struct site_run *run, struct site_promotion promoti
                    : site_refuse(run, "this site is changing its role, or returning to a recovery "
                                       "point; wait for that to end");
     }
+    if (promotion.is_dry_run)
+        return site_choose_point(run, promotion.point_ms, &point);
     TRY(meta_cut_survey(run->io, run->site->options.meta, 0, &survey));
     TRY(site_choose_point(run, promotion.point_ms, &point));
     if (promotion.point_ms < point.time_ms) /* retained copies lead further back */

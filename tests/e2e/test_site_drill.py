@@ -112,6 +112,29 @@ def test_the_point_before_a_drill_does_not_expire_until_there_is_a_later_one(two
     assert contents(b, "photos") == BEFORE
 
 
+def test_only_a_repeated_command_succeeds_without_an_effect(two):
+    a, b = two
+    fill(a.start(), "photos", **BEFORE)
+    add(a, b.start())
+    catch_up(a, b)
+    for host in two:
+        admin(host, "site", "cancel", status=1)
+    assert "already the primary" in admin(a, "site", "promote", "--accept-loss", status=1)
+    admin(a, "site", "switch", "--dry-run")
+    admin(b, "site", "promote", "--dry-run", "--accept-loss")
+    assert status_of(b)["role"] == "standby"
+    b.stop()
+    assert "cannot begin now" in admin(a, "site", "switch", "--dry-run", status=1)
+    admin(b.start(), "site", "promote", "--accept-loss")
+    catch_up(a, b)
+    for flag in ("--dry-run", "--accept-loss"):
+        admin(b, "site", "promote", flag)
+        assert "without --merge" in admin(b, "site", "promote", flag, "--merge", status=1)
+    admin(b, "site", "switch")
+    for flag in ("--dry-run", "--accept-loss"):
+        assert "already the primary" in admin(a, "site", "promote", flag, status=1)
+
+
 def test_after_contact_the_demoted_site_names_the_way_back(two):
     a, b = two
     begin_drill(a, b)

@@ -58,7 +58,7 @@ def test_without_cuts_a_deletion_waits_for_a_failed_write_to_another_bucket_unti
     s3.create_multipart_upload(Bucket="later", Key="open")
     admin(a, "snapshot", "create", "later", "own")
     listed = "stays behind in later: 1 incomplete uploads, 1 snapshots, 0 replication targets\n"
-    assert admin(a, "site", "switch", "--dry-run").startswith(listed + "shale: the switch cannot begin now: ")
+    assert admin(a, "site", "switch", "--dry-run", status=1).startswith(listed + "shale: the switch cannot begin now: ")
 
     admin(a, "replication", "set", "old", "--pause")
     add(a, b)

@@ -219,7 +219,9 @@ def test_a_merge_names_the_bucket_that_a_namesake_has_replaced(two):
         fill(b, "photos", own=b"b")
     (point,) = summary(a)["set_aside"]
     admin(a, "site", "remove")
-    (alias,) = re.findall(r"copy what you need from (\S+)", admin(a, "site", "merge", point["name"], "photos"))
+    (alias,) = re.findall(
+        r"copy what you need from (\S+)", admin(a, "site", "merge", point["name"], "photos", status=1)
+    )
     assert contents(a, alias) == {"unsent": b"a"}
 
 

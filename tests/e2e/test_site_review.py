@@ -263,7 +263,8 @@ def test_a_standby_without_a_point_becomes_writable_only_with_a_warning(two, com
     wait(lambda: contents(b, "data") == {"index": b"names the data file"}, a, b)
     a.kill9()
     assert "needs --everything" in admin(b, "site", "status", status=1)
-    assert "needs --everything" in admin(b, "site", "promote", "--dry-run")
+    assert "needs --everything" in admin(b, "site", "promote", "--dry-run", status=1)
+    admin(b, "site", "promote", "--dry-run", "--everything")
     assert "add --everything" in admin(b, "site", "promote", "--accept-loss", status=1)
     assert status_of(b)["role"] == "standby"
 

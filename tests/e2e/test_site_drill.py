@@ -3,14 +3,27 @@
 One site is stopped while the other works. sim_site_cancel runs both at once, and has the races and crashes.
 """
 
-import json
 import re
 import shlex
 
 import pytest
 from test_rolling_upgrade import release
-from test_site import add, admin, catch_up, contents, fill, make_public, new_key, status_of, users, wait
+from test_site import (
+    add,
+    admin,
+    back_up,
+    catch_up,
+    contents,
+    fill,
+    make_public,
+    new_key,
+    restore_without_catalog,
+    status_of,
+    users,
+    wait,
+)
 from test_site_points import history
+from test_site_rejoin import LOCKED
 from wire import request
 
 BEFORE = {"kept": b"1", "deleted": b"2" * 100_000, "replaced": b"3"}
@@ -85,6 +98,41 @@ def test_the_versioning_and_the_holds_of_a_drill_do_not_last(two):
     assert history(a, "photos") == history(b, "photos")
 
 
+@pytest.mark.full
+def test_a_version_under_compliance_retention_stays_but_is_not_current(two):
+    a, b = two
+    a.start().client().create_bucket(Bucket="photos", ObjectLockEnabledForBucket=True)
+    a.stop()
+    begin_drill(a, b)
+    version = b.client().put_object(Bucket="photos", Key="kept", Body=b"junk", **LOCKED)["VersionId"]
+    admin(b, "site", "cancel")
+    catch_up(a.start(), b)
+    for host in two:
+        assert contents(host, "photos") == BEFORE | {"unsent": b"4"}
+        assert host.client().get_object(Bucket="photos", Key="kept", VersionId=version)["Body"].read() == b"junk"
+
+
+@pytest.mark.full
+def test_a_primary_that_is_restored_during_a_drill_gets_back_only_its_own_objects(two, tmp_path):
+    a, b = two
+    fill(a.start(), "photos", **BEFORE)
+    add(a, b.start())
+    catch_up(a, b)
+    backups = back_up(a, tmp_path)
+    fill(a, "photos", lost=b"4")
+    catch_up(a, b)
+    a.stop()
+    admin(b, "site", "promote", "--accept-loss")
+    fill(b, "photos", junk=b"junk", replaced=b"junk")
+    fill(b, "scratch", junk=b"junk")
+    admin(b, "site", "cancel")
+    restore_without_catalog(a.start(), backups)
+    admin(a, "site", "promote", "--accept-loss")
+    catch_up(a, b)
+    for host in two:
+        assert contents(host, "photos") == BEFORE | {"lost": b"4"} and contents(host, "scratch") is None
+
+
 def test_a_promotion_after_a_drill_has_the_primarys_state_unless_the_drill_is_named(two):
     a, b = two
     begin_drill(a, b)
@@ -101,13 +149,13 @@ def test_the_point_before_a_drill_does_not_expire_until_there_is_a_later_one(two
     a, b = two
     begin_drill(a, b)
     admin(b, "site", "cancel")
+    (first,) = set_aside(b)
+    admin(b, "site", "promote", "--accept-loss")
+    admin(b, "site", "cancel")
     admin(b, "site", "keep", "1s")
-
-    def kept():
-        return json.loads(admin(b, "site", "points", "--json"))["points"]
-
-    admin(b, "site", "discard", "--point", *set_aside(b), "--accept-loss")
-    wait(lambda: len(kept()) <= 2, b)
+    for name in set_aside(b):
+        admin(b, "site", "discard", "--point", name, "--accept-loss")
+    wait(lambda: first not in admin(b, "site", "points", "--json"), b)  # a later point has expired
     admin(b, "site", "promote", "--accept-loss")
     assert contents(b, "photos") == BEFORE
 

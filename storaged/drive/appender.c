@@ -48,7 +48,9 @@ static uint64_t bytes_ahead(struct io *io, const struct appender *appender, enum
 enum err appender_allocate(struct io *io, struct appender *appender, struct file *file,
                            uint64_t offset, uint64_t bytes)
 {
+    drive_write_begin(io, appender->drive);
     enum err err = io_allocate(io, file, offset, bytes);
+    drive_write_end(io, appender->drive);
     if (err == ERR_IO)
         drive_fence(appender->drive, "allocation", err);
     if (err == ERR_NO_SPACE)
@@ -85,10 +87,13 @@ static enum err rotate(struct io *io, struct appender *appender, enum append_mod
 {
     struct drive *drive = appender->drive;
     struct segment_file *segment = NULL;
-    TRY(drive_segment_create(io, drive, mode == APPEND_SHORT ? SEGMENT_ONE_SHOT : SEGMENT_STREAMED,
-                             &segment));
+    drive_write_begin(io, drive);
+    enum err err = drive_segment_create(
+        io, drive, mode == APPEND_SHORT ? SEGMENT_ONE_SHOT : SEGMENT_STREAMED, &segment);
+    drive_write_end(io, drive);
+    TRY(err);
     struct file *file = NULL;
-    enum err err = drive_segment_file(io, drive, segment, mode != APPEND_CACHED, &file);
+    err = drive_segment_file(io, drive, segment, mode != APPEND_CACHED, &file);
     /* Others sync the file that is meant for direct writes. */
     if (err == OK && !file_is_direct(file))
         err = drive_segment_file(io, drive, segment, false, &file);

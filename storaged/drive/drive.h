@@ -257,8 +257,8 @@ static inline bool write_is_undefined(enum err err)
 {
     return err != OK && err != ERR_NO_SPACE && err != ERR_BUSY && err != ERR_CANCELED;
 }
-/* Around each durable write, which is to wait up to IO_PATIENCE_NS: a drive that answers after a
- * while goes on as it was, one whose writes were given up could not. */
+/* Around each durable write, and whatever makes room for one. It is to wait up to IO_PATIENCE_NS: a
+ * drive that answers after a while goes on as it was, one whose writes were given up could not. */
 void drive_write_begin(struct io *io, struct drive *drive);
 void drive_write_end(struct io *io, struct drive *drive);
 /* After drive_write_end, for a flush that has made `bytes` durable. */

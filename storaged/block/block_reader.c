@@ -24,6 +24,10 @@ enum {
     HEDGE_UNKNOWN_NS_MIN = 30000000,
     /* A long transfer queues behind runs like its own, and would be hedged a window at a time. */
     HEDGE_STREAMED_NS_MIN = 500000000,
+    /* A drive that ends no read for so long is not busy but stalled, whatever its usual latency. */
+    SILENT_NS = 1000000000,
+    /* What ends sooner may come from the page cache, which a stalled drive still serves. */
+    PROMPT_NS = 250000000,
     /* A drive that owes so many answers hangs. Each holds a buffer until it comes, and new ones
      * would use up the pool that all drives share. */
     OVERDUE_MAX = 8,
@@ -88,8 +92,11 @@ static void note_latency(struct io *io, struct target *target, uint64_t begun_ns
 {
     uint64_t took_ns = io_now_ns(io) - begun_ns;
     bool was_spin_up = target->storage->options.lets_drives_sleep && took_ns >= IO_NS_PER_S;
-    if (!was_spin_up && (err == OK || err == ERR_IO || err == ERR_CORRUPT))
-        latency_record(&target->read_latency, took_ns);
+    if (was_spin_up || (err != OK && err != ERR_IO && err != ERR_CORRUPT))
+        return;
+    latency_record(&target->read_latency, took_ns);
+    if (took_ns >= PROMPT_NS)
+        atomic_store(&target->read_latency.advanced_ns, begun_ns + took_ns);
 }
 
 /* Damage, or nothing where the drive should have something. */
@@ -138,16 +145,26 @@ static void ask_fiber(struct io *io, void *argument)
     ask_unref(ask);
 }
 
+static uint64_t silent_from_ns(const struct ask *ask)
+{
+    uint64_t advanced_ns = atomic_load(&ask->entry->targets[ask->slot]->read_latency.advanced_ns);
+    return (advanced_ns > ask->begun_ns ? advanced_ns : ask->begun_ns) + SILENT_NS;
+}
+
 /* By the drive's latency now, not when the read began: it rises as the reads that were queued ahead
  * end. So a busy drive or link postpones the hedge, and a silent one does not. */
-static uint64_t hedge_due_ns(const struct ask *ask)
+static uint64_t hedge_due_ns(struct io *io, const struct ask *ask)
 {
-    const struct latency *latency = &ask->entry->targets[ask->slot]->read_latency;
+    const struct target *target = ask->entry->targets[ask->slot];
+    const struct latency *latency = &target->read_latency;
     uint64_t late_ns = latency_late_ns(latency);
     uint64_t min_ns = ask->reading->is_streamed      ? HEDGE_STREAMED_NS_MIN
                       : atomic_load(&latency->known) ? HEDGE_NS_MIN
                                                      : HEDGE_UNKNOWN_NS_MIN;
-    return ask->begun_ns + (late_ns > min_ns ? late_ns : min_ns);
+    uint64_t due_ns = ask->begun_ns + (late_ns > min_ns ? late_ns : min_ns);
+    if (due_ns <= silent_from_ns(ask) || peer_is_congested(io, ask->storage, target->host))
+        return due_ns;
+    return silent_from_ns(ask);
 }
 
 static void drop_ask(struct block_reading *reading, unsigned slot)
@@ -257,14 +274,14 @@ static enum err verdict(const struct block_reading *reading)
 
 /* The earliest time at which a running slot counts as late; 0: none runs that has not been hedged.
  */
-static uint64_t next_hedge_ns(const struct block_reading *reading)
+static uint64_t next_hedge_ns(struct io *io, const struct block_reading *reading)
 {
     uint64_t next_ns = 0;
     for (unsigned slot = 0; slot < slots_of(reading); slot++) {
         const struct ask *ask = reading->asks[slot];
         if (!is_running(ask) || ask->hedged)
             continue;
-        uint64_t due_ns = hedge_due_ns(ask);
+        uint64_t due_ns = hedge_due_ns(io, ask);
         if (next_ns == 0 || due_ns < next_ns)
             next_ns = due_ns;
     }
@@ -293,7 +310,7 @@ static bool waits_for_link(struct io *io, const struct block_reading *reading)
 /* Wait for an answer or a slot that gets late. ERR_TIMEOUT: a slot is late and is marked so. */
 static enum err wait_answer(struct io *io, struct block_reading *reading)
 {
-    uint64_t hedge_ns = next_hedge_ns(reading);
+    uint64_t hedge_ns = next_hedge_ns(io, reading);
     uint64_t deadline_ns = io_deadline(io);
     bool hedges = hedge_ns != 0 && (deadline_ns == 0 || hedge_ns < deadline_ns);
     enum err err = signal_wait(io, &reading->answered, hedges ? hedge_ns : 0);
@@ -303,10 +320,13 @@ static enum err wait_answer(struct io *io, struct block_reading *reading)
         return err == ERR_TIMEOUT ? FAIL(ERR_BUSY, "drives did not respond in time") : err;
     for (unsigned slot = 0; slot < slots_of(reading); slot++) {
         struct ask *ask = reading->asks[slot];
-        if (!is_running(ask) || ask->hedged || hedge_due_ns(ask) > io_now_ns(io))
+        if (!is_running(ask) || ask->hedged || hedge_due_ns(io, ask) > io_now_ns(io))
             continue;
+        struct target *target = reading->entry->targets[slot];
+        if (io_now_ns(io) >= silent_from_ns(ask)) /* or each further read would wait as long */
+            atomic_store(&target->read_latency.recent_ns, 0);
         ask->hedged = true;
-        atomic_fetch_add(&reading->entry->targets[slot]->overdue, 1);
+        atomic_fetch_add(&target->overdue, 1);
         counter_add(reading->storage->reads_hedged, 1);
     }
     return OK;

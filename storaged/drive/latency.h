@@ -10,6 +10,7 @@ enum { LATENCY_BUCKETS = 56, LATENCY_SAMPLES_MIN = 32 };
 struct latency {
     _Atomic uint32_t buckets[LATENCY_BUCKETS]; /* from 1 us to some minutes */
     _Atomic uint64_t recent_ns;                /* moving average of the last few reads */
+    _Atomic uint64_t advanced_ns;              /* when a read last ended that had really waited */
     /* Computed by latency_update: */
     _Atomic uint64_t p95_ns, p99_ns;
     _Atomic bool known; /* from enough samples */

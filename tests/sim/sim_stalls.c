@@ -173,6 +173,43 @@ static void one_of_three_drives_stalls(struct world *world)
     write_during_stall(world, any_host(world), drives[world->seed / 4 % 2], 1);
 }
 
+/* The reads that a stall has held are no measure of how long the next ones may take. */
+static void a_drive_stalls_repeatedly(struct world *world)
+{
+    enum { KEYS = 4 };
+    struct host *sick = any_host(world);
+    for (uint32_t key = 0; key < KEYS; key++)
+        request((struct client){world->hosts, "PUT", key, .bytes = HUGE}, REQUEST_S_MAX);
+    for (unsigned round = 0; round < 3; round++) {
+        stall(sick, "/d2/segments");
+        for (uint32_t key = 0; key < KEYS; key++)
+            request((struct client){world->hosts, "GET", key, .bytes = HUGE}, REQUEST_S_MAX);
+        sim_clear_faults(sick->machine);
+        pass_time(world, (STALL_S + 2 + round * 60) * SECOND_NS);
+    }
+}
+
+static void a_remote_drive_stalls_repeatedly(struct world *world)
+{
+    a_drive_stalls_repeatedly(world);
+}
+
+/* The first write after a start creates a segment. */
+static void a_stall_of_an_unused_drive_is_reported(struct world *world)
+{
+    cut_power(world->hosts);
+    start(world->hosts);
+    wait_until(world, is_ready, world->hosts);
+    pass_time(world, 2 * SECOND_NS);
+    count_warnings(world, "drive: not responding");
+    stall(world->hosts, "/d3/segments");
+    request((struct client){world->hosts, "PUT", 0, .bytes = LARGE}, REQUEST_S_MAX);
+    pass_time(world, 10 * SECOND_NS);
+    CHECK(world, warning_count == 1);
+    sim_clear_faults(world->hosts[0].machine);
+    pass_time(world, 4 * STALL_S * SECOND_NS);
+}
+
 /* --- what is no stall --- */
 
 /* Giving up the shard would turn a delay into a failure. */
@@ -298,6 +335,9 @@ static const struct story stories[] = {
     STORY(a_host_with_four_drives_stalls, 3, 4),
     STORY(a_host_with_one_drive_stalls, 3, 1),
     CONFIGURED_STORY(one_of_three_drives_stalls, 1, 3, 2, NULL),
+    STORY(a_drive_stalls_repeatedly, 1, 6),
+    STORY(a_remote_drive_stalls_repeatedly, 3, 2),
+    STORY(a_stall_of_an_unused_drive_is_reported, 1, 3),
     STORY(a_drive_that_is_needed_is_awaited, 1, 2),
     STORY(a_drive_with_a_long_queue_is_awaited, 1, 3),
     STORY(a_pause_of_the_writer_is_no_stall, 1, 3),

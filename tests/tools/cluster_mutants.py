@@ -171,6 +171,8 @@ MUTANTS = (
            "until_ns != 0)", ("sim_costs", "1", "3", "a_bucket_change_outwaits")),
     Mutant("hanging-voter-counts", "node/node_metadata.c", "status->state == DRIVE_STATE_HANGING,", "false,",
            ("sim_availability", "1", "1", "an_idle_voter_on")),
+    Mutant("stall-sets-the-next-hedge", "storaged/block/block_reader.c", "due_ns <= silent_from_ns(ask)", "true",
+           ("sim_stalls", "1", "1", "repeatedly")),
     Mutant("stalled-drive-is-awaited", "storaged/block/block_attempt.c", "scope == STALL_NEEDED", "true",
            ("sim_stalls", "1", "1", "stalls")),
     Mutant("stalled-host-gets-the-retry", "storaged/placement/stalls.c", "can_avoid(question, STALL_HOSTS, room)",

@@ -105,11 +105,13 @@ static int show_outcome(const json_t *site, FILE *out)
                 has_role(site, "standby") ? "standby" : "primary", number_of(site, "epoch"), url);
     const json_t *restricted =
         json_object_get(json_object_get(site, "recovery_points"), "restricted");
-    for (size_t i = 0; i < json_array_size(restricted); i++)
+    for (size_t i = 0; i < json_array_size(restricted); i++) {
+        const char *name = text_of(json_array_get(restricted, i), "name");
         fprintf(
             out,
-            "bucket %s admits only root; check its policy, then run `shale admin site resume`\n",
-            text_of(json_array_get(restricted, i), "name"));
+            "bucket %s admits only root; check its policy, then run `shale admin site review %s`\n",
+            name, name);
+    }
     show_way_back(site, out);
     return 0;
 }
@@ -319,6 +321,19 @@ int admin_site_promote(struct admin_run *run)
     if (json_object_get(site, "can_cancel_promotion") != NULL || has_role(site, "none"))
         TRY(admin_ask(run, "POST", target, &unchanged));
     return admin_show(run, TAKE(points), show_dry_run);
+}
+
+static int show_review(const json_t *site, FILE *out)
+{
+    show_list(site, "problems", "problem_count", "problem", out);
+    return show_dry_run(site, out);
+}
+
+int admin_site_review(struct admin_run *run)
+{
+    AUTO_STRING target =
+        ADMIN_URL("/site/review", "bucket", run->words[2], "dry_run", admin_switch(run->dry_run));
+    return run->dry_run ? admin_post(run, target, show_review) : change(run, target, NULL);
 }
 
 int admin_site_resume(struct admin_run *run)

@@ -7,6 +7,7 @@ int admin_site_add(struct admin_run *run);
 int admin_site_switch(struct admin_run *run);
 int admin_site_cancel(struct admin_run *run);
 int admin_site_promote(struct admin_run *run);
+int admin_site_review(struct admin_run *run);
 int admin_site_resume(struct admin_run *run);
 int admin_site_remove(struct admin_run *run);
 int admin_site_discard(struct admin_run *run);

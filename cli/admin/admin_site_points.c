@@ -264,7 +264,13 @@ int site_explain_promotion(struct admin_run *run, const json_t *points, FILE *ou
     const json_t *promotion = json_object_get(points, "promotion");
     const json_t *point = json_object_get(promotion, "point");
     const json_t *buckets = json_object_get(promotion, "buckets");
+    const json_t *restricted = json_object_get(promotion, "restricted");
     show_unreadable(points, out);
+    for (size_t i = 0; i < json_array_size(restricted); i++)
+        fprintf(out,
+                "The access settings or tags of bucket %s have changed since the recovery point. "
+                "After a return to it, the bucket admits only root until `site review`.\n",
+                text_of(json_array_get(restricted, i), "name"));
     if (!json_is_object(point) && run->site.to != NULL)
         return explain_restore(run, points, out);
     if (flag_of(points, "needs_everything") && run->site.to == NULL && !run->site.everything) {

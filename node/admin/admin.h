@@ -86,9 +86,9 @@ admin_handler_fn admin_list_access, admin_change_user, admin_set_group, admin_sh
 /* --- admin_site.c --- */
 
 admin_handler_fn admin_show_site, admin_add_site, admin_switch_site, admin_cancel_site_change,
-    admin_promote_site, admin_resume_site, admin_remove_site, admin_discard_site_bucket,
-    admin_list_site_points, admin_list_site_changes, admin_keep_site_points,
-    admin_list_site_unshared, admin_merge_site_point;
+    admin_promote_site, admin_review_site, admin_resume_site, admin_remove_site,
+    admin_discard_site_bucket, admin_list_site_points, admin_list_site_changes,
+    admin_keep_site_points, admin_list_site_unshared, admin_merge_site_point;
 
 /* Whether this site accepts changes of shared settings. Otherwise it has responded. */
 bool admin_check_site_open(struct io *io, const struct admin *admin, struct exchange *exchange);

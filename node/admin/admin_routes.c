@@ -317,6 +317,8 @@ const struct admin_route ADMIN_ROUTES[] = {
      TAKES(BUCKET, {TEXT("since")}, {TEXT("after")}, {NUMBER("after_stamp", 1, INT64_MAX)})},
     {POST("/site/keep", admin_keep_site_points), .needs = NEEDS_ALL, .timeout_s = 15,
      TAKES({NUMBER("seconds", 1, SITE_KEEP_S_MAX), REQUIRED})},
+    {POST("/site/review", admin_review_site), .needs = NEEDS_ALL, .timeout_s = 15,
+     TAKES({TEXT("bucket")}, {SWITCH("dry_run")})},
     {POST("/site/resume", admin_resume_site), .needs = NEEDS_ALL, .timeout_s = 15},
     {POST("/site/remove", admin_remove_site), .needs = NEEDS_ALL, .timeout_s = 15},
     {POST("/site/discard", admin_discard_site_bucket), .needs = NEEDS_ALL, .timeout_s = 15,

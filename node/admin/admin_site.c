@@ -168,9 +168,27 @@ struct admin_result admin_keep_site_points(struct io *io, const struct admin_cal
     return respond(io, site, "set the life of recovery points", err, cause);
 }
 
+static struct admin_result end_review(struct io *io, const struct admin_call *call,
+                                      struct site_acceptance request)
+{
+    AUTO_STRING cause = NULL;
+    struct site *site = node_site(call->node);
+    if (site == NULL)
+        return refuse_read_only();
+    enum err err = site_accept(io, site, request, &cause);
+    return respond(io, site, "end the review", err, cause);
+}
+
+struct admin_result admin_review_site(struct io *io, const struct admin_call *call)
+{
+    struct site_acceptance request = {.bucket = admin_query_text(call->query, "bucket"),
+                                      .is_dry_run = admin_query_switch(call->query, "dry_run")};
+    return end_review(io, call, request);
+}
+
 struct admin_result admin_resume_site(struct io *io, const struct admin_call *call)
 {
-    return change(io, call, "resume copying", site_resume);
+    return end_review(io, call, (struct site_acceptance){.opens_all_buckets = true});
 }
 
 struct admin_result admin_remove_site(struct io *io, const struct admin_call *call)

@@ -90,9 +90,16 @@ struct site_promotion {
 /* Become the primary of a new epoch, without contact, and begin to return to a recovery point. */
 enum err site_promote(struct io *io, struct site *site, struct site_promotion promotion,
                       char **out_cause);
-/* At the standby: accept the users of a promoted primary (site_review.h). At the primary: open the
- * buckets that a return has restricted (site_exposure.h). */
-enum err site_resume(struct io *io, struct site *site, char **out_cause);
+struct site_acceptance {
+    struct slice bucket;    /* or NULL */
+    bool opens_all_buckets; /* at the primary, without a bucket */
+    bool is_dry_run;
+};
+/* End a review. At the standby: accept the users of a promoted primary (site_review.h), or its
+ * access settings for a held bucket. At the primary: open a bucket that a return has restricted
+ * (site_exposure.h). */
+enum err site_accept(struct io *io, struct site *site, struct site_acceptance request,
+                     char **out_cause);
 /* End the pair on this side, without contact. */
 enum err site_remove(struct io *io, struct site *site, char **out_cause);
 /* Give up a bucket of the standby, or those of its versions, that the primary does not have. */

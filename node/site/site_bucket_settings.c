@@ -4,6 +4,7 @@
 #include "gateway/bucket_setting.h"
 #include "meta/bucket_lookup.h"
 #include "meta/quota.h"
+#include "site_exposure.h"
 
 void site_names_free(struct site_names *names)
 {
@@ -144,11 +145,22 @@ static bool kind_differs(const struct bucket_setting *row, const json_t *own, co
            (value[0] != '\0' || !row->is_permanent);
 }
 
+static bool decides_alike(const struct bucket_setting *row, const json_t *own, const json_t *wanted)
+{
+    AUTO_VALUE(bytes) one = {.max = META_BUCKET_CONFIG_BYTES_MAX};
+    AUTO_VALUE(bytes) other = {.max = META_BUCKET_CONFIG_BYTES_MAX};
+    if (row->kind != BUCKET_CONFIG_POLICY)
+        return !row->controls_access;
+    return site_bytes(own, row->site_name, &one) == OK &&
+           site_bytes(wanted, row->site_name, &other) == OK &&
+           site_policies_are_equal(bytes_slice(&one), bytes_slice(&other));
+}
+
 static bool kinds_differ(bool only_access, const json_t *own, const json_t *wanted)
 {
     for (size_t i = 0; i < SHARED_SETTING_COUNT; i++) {
-        if ((!only_access || BUCKET_SETTINGS[i].controls_access) &&
-            kind_differs(&BUCKET_SETTINGS[i], own, wanted))
+        if (kind_differs(&BUCKET_SETTINGS[i], own, wanted) &&
+            !(only_access && decides_alike(&BUCKET_SETTINGS[i], own, wanted)))
             return true;
     }
     return false;

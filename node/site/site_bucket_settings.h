@@ -16,7 +16,7 @@ enum err site_names_read(struct site_run *run, struct site_names **out_names);
 /* An object with a member for each setting that the bucket has. */
 enum err site_settings_read(struct io *io, struct site_run *run, const struct site_names *names,
                             const struct bucket *bucket, json_t **out_settings);
-/* Whether site_settings_apply would change any, or one that replication_access_digest covers. */
+/* Whether site_settings_apply would change any, or the access that they give. */
 bool site_settings_differ(const json_t *own, const json_t *wanted);
 bool site_access_differs(const json_t *own, const json_t *wanted);
 /* Make them equal to `wanted`, except that versioning and object lock are never removed.

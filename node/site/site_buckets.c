@@ -246,7 +246,7 @@ static enum err hold_if_access_differs(struct site_copy *copy, const struct buck
         TRY(site_link_hold(run, bucket, link.id));
     site_problem(run,
                  "the primary may have missed changes of bucket %s, and has other access settings; "
-                 "repeat the change there, or run `shale admin replication set %s --resume` at the "
+                 "repeat the change there, or run `shale admin site review %s` at the "
                  "standby to accept them, even for unsent objects",
                  bucket->name, bucket->name);
     return ERR_EXISTS;

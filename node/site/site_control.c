@@ -210,15 +210,8 @@ enum err site_promote(struct io *io, struct site *site, struct site_promotion pr
     return site_command(io, site, promote, &promotion, out_cause);
 }
 
-static enum err resume(struct site_run *run, const void *argument)
+static enum err accept_users(struct site_run *run, bool is_dry_run)
 {
-    (void)argument;
-    if ((run->own.role == SITE_PRIMARY || run->own.role == SITE_NONE) && run->cuts.has_exposed &&
-        !site_must_enter(run))
-        return site_release_exposed(run);
-    TRY(require_pair(run));
-    if (site_role(&run->record) != SITE_STANDBY)
-        return site_refuse(run, "this site is not the standby; run the command there");
     if (!site_flags(&run->record).needs_review)
         return site_refuse(run, "no review of users is waiting");
     struct site_report report;
@@ -226,12 +219,44 @@ static enum err resume(struct site_run *run, const void *argument)
     if (run->record.phase == PHASE_STEPPING_DOWN || !site_review_is_reported(&run->record, &report))
         return site_refuse(run,
                            "the users have not been compared yet; see `shale admin site status`");
-    return site_run_apply(run, ON_REVIEWED, NULL);
+    return is_dry_run ? OK : site_run_apply(run, ON_REVIEWED, NULL);
 }
 
-enum err site_resume(struct io *io, struct site *site, char **out_cause)
+static enum err accept_held_bucket(struct site_run *run, const struct bucket *bucket,
+                                   bool is_dry_run)
 {
-    return site_command(io, site, resume, NULL, out_cause);
+    struct site_link link;
+    TRY(site_link_read(run->io, run, bucket, &link, NULL));
+    if (link.state != LINK_ACTIVE || !link.is_held || site_pauses_links(run))
+        return site_refuse(run, "no review of that bucket is waiting");
+    return is_dry_run ? OK : site_link_accept(run, bucket, link.id);
+}
+
+static enum err accept_review(struct site_run *run, const void *argument)
+{
+    const struct site_acceptance *request = argument;
+    struct bucket found;
+    const struct bucket *bucket = request->bucket.data != NULL ? &found : NULL;
+    enum err err =
+        bucket != NULL ? meta_bucket_find(run->io, run->meta, request->bucket, &found) : OK;
+    TRY(err == ERR_NOT_FOUND ? site_refuse(run, "no such bucket") : err);
+    if ((run->own.role == SITE_PRIMARY || run->own.role == SITE_NONE) && run->cuts.has_exposed &&
+        !site_must_enter(run)) {
+        if (bucket == NULL && !request->opens_all_buckets)
+            return site_refuse(run, "name one of the buckets that `shale admin site status` lists");
+        return site_release_exposed(run, bucket, request->is_dry_run);
+    }
+    TRY(require_pair(run));
+    if (site_role(&run->record) != SITE_STANDBY)
+        return site_refuse(run, "this site is not the standby; run the command there");
+    return bucket != NULL ? accept_held_bucket(run, bucket, request->is_dry_run)
+                          : accept_users(run, request->is_dry_run);
+}
+
+enum err site_accept(struct io *io, struct site *site, struct site_acceptance request,
+                     char **out_cause)
+{
+    return site_command(io, site, accept_review, &request, out_cause);
 }
 
 static enum err find_remains(struct io *io, struct site_run *run, const struct bucket *bucket,

@@ -70,12 +70,13 @@ static enum err describe_promotion(struct site_run *run, uint64_t time_ms, json_
     uint64_t changes = 0, now_ms = io_wall_ms(run->io);
     TRY(site_choose_point(run, time_ms, &point));
     note_damage(run, &point, 1);
-    json_t *buckets = json_array();
-    json_t *promotion =
-        json_pack("{s:o, s:o}", "point", describe_point(&point), "buckets", buckets);
+    json_t *buckets = json_array(), *restricted = json_array();
+    json_t *promotion = json_pack("{s:o, s:o, s:o}", "point", describe_point(&point), "buckets",
+                                  buckets, "restricted", restricted);
     site_set(response, "promotion", promotion);
-    enum err err =
-        point.generation != 0 ? site_return_describe(run, &point, buckets, &changes) : OK;
+    enum err err = point.generation != 0
+                       ? site_return_describe(run, &point, buckets, restricted, &changes)
+                       : OK;
     if (err == ERR_TIMEOUT)
         site_set(response, "complete", json_false());
     site_set_number(

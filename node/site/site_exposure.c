@@ -23,22 +23,36 @@ static void stored_policy_deinit(struct stored_policy *policy)
     json_decref(policy->document);
 }
 
+/* Its statements are always an array. NULL: it is malformed. */
+static json_t *parse(struct slice text, size_t flags, struct slice *out_dialect)
+{
+    *out_dialect = slice_first(text, slice_find(text, '{'));
+    text = slice_skip(text, out_dialect->bytes);
+    json_t *document = text.bytes > 0 ? json_loadb((const char *)text.data, text.bytes, flags, NULL)
+                                      : json_pack("{s:s}", "Version", "2012-10-17");
+    json_t *statement = json_object_get(document, "Statement");
+    if (document != NULL && !json_is_array(statement))
+        site_set(document, "Statement", json_pack("[O*]", statement));
+    return document;
+}
+
+bool site_policies_are_equal(struct slice one, struct slice other)
+{
+    struct slice dialects[2];
+    json_auto_t *first = parse(one, JSON_REJECT_DUPLICATES, &dialects[0]);
+    json_auto_t *second = parse(other, JSON_REJECT_DUPLICATES, &dialects[1]);
+    return slice_equal(dialects[0], dialects[1]) && json_equal(first, second);
+}
+
 static enum err load(struct io *io, struct site_run *run, const struct bucket *bucket,
                      struct stored_policy *policy)
 {
     *policy =
         (struct stored_policy){.stored = {.max = META_BUCKET_CONFIG_BYTES_MAX}, .own = SIZE_MAX};
     TRY(snapshot_config_find(io, run->meta, bucket->id, BUCKET_CONFIG_POLICY, &policy->stored));
-    struct slice text = bytes_slice(&policy->stored);
-    policy->dialect = slice_first(text, slice_find(text, '{'));
-    text = slice_skip(text, policy->dialect.bytes);
-    policy->document = text.bytes > 0 ? json_loadb((const char *)text.data, text.bytes, 0, NULL)
-                                      : json_pack("{s:s}", "Version", "2012-10-17");
+    policy->document = parse(bytes_slice(&policy->stored), 0, &policy->dialect);
     if (policy->document == NULL)
         return FAIL(ERR_CORRUPT, "malformed bucket policy bucket=%s", bucket->name);
-    json_t *statement = json_object_get(policy->document, "Statement");
-    if (!json_is_array(statement))
-        site_set(policy->document, "Statement", json_pack("[O*]", statement));
     policy->statements = json_object_get(policy->document, "Statement");
     for (size_t i = 0; i < json_array_size(policy->statements); i++) {
         if (strcmp(site_text(json_array_get(policy->statements, i), "Sid"), STATEMENT_ID) == 0)
@@ -99,25 +113,31 @@ enum err site_access_changed_after(struct io *io, struct site_run *run, const st
     return OK;
 }
 
-enum err site_restrict_if_exposed(struct io *io, struct site_run *run, const struct bucket *bucket,
-                                  const struct recovery_point *point, bool undoes_tags)
+enum err site_find_exposure(struct io *io, struct site_run *run, const struct bucket *bucket,
+                            const struct recovery_point *point, bool undoes_tags,
+                            bool *out_is_exposed)
+{
+    AUTO_VALUE(bytes) policy = {.max = META_BUCKET_CONFIG_BYTES_MAX};
+    TRY(site_access_changed_after(io, run, bucket, point->version, out_is_exposed));
+    if (!undoes_tags)
+        return OK;
+    TRY(snapshot_config_find(io, run->meta, bucket->id, BUCKET_CONFIG_POLICY, &policy));
+    *out_is_exposed |= tests_tags(bytes_slice(&policy));
+    TRY(find_tag_tests(io, run, ACCESS_POLICY, out_is_exposed));
+    return find_tag_tests(io, run, ACCESS_KEY, out_is_exposed);
+}
+
+enum err site_restrict_exposed(struct io *io, struct site_run *run, const struct bucket *bucket)
 {
     AUTO_VALUE(stored_policy) policy;
-    bool is_exposed = false;
     TRY(load(io, run, bucket, &policy));
-    TRY(site_access_changed_after(io, run, bucket, point->version, &is_exposed));
-    if (undoes_tags) {
-        is_exposed |= tests_tags(bytes_slice(&policy.stored));
-        TRY(find_tag_tests(io, run, ACCESS_POLICY, &is_exposed));
-        TRY(find_tag_tests(io, run, ACCESS_KEY, &is_exposed));
-    }
-    if (!is_exposed || policy.own != SIZE_MAX)
+    if (policy.own != SIZE_MAX)
         return OK;
     json_t *statement = json_pack("{s:s, s:s, s:{s:s}, s:s, s:s}", "Sid", STATEMENT_ID, "Effect",
                                   "Deny", "NotPrincipal", "AWS", "arn:aws:iam::000000000000:root",
                                   "Action", "s3:*", "Resource", "arn:aws:s3:::*");
     (void)json_array_append_new(policy.statements, statement); /* only memory can fail */
-    log_warn("site: a bucket admits only root until `shale admin site resume` bucket=%s",
+    log_warn("site: a bucket admits only root until `shale admin site review` bucket=%s",
              bucket->name);
     return store(io, run, bucket, &policy);
 }
@@ -143,8 +163,8 @@ static enum err report(struct io *io, struct site_run *run, const struct bucket 
     site_problem(
         run,
         "bucket %s admits only root, because its objects have returned to a time with other access "
-        "settings or tags; check its policy, then run `shale admin site resume`",
-        bucket->name);
+        "settings or tags; check its policy, then run `shale admin site review %s`",
+        bucket->name, bucket->name);
     return OK;
 }
 
@@ -171,10 +191,17 @@ static enum err release(struct io *io, struct site_run *run, const struct bucket
     return store(io, run, bucket, &policy);
 }
 
-enum err site_release_exposed(struct site_run *run)
+enum err site_release_exposed(struct site_run *run, const struct bucket *bucket, bool is_dry_run)
 {
     struct site_cuts cuts = run->cuts;
-    TRY(site_visit_all(run, release, NULL));
-    cuts.has_exposed = false;
+    bool is_restricted = bucket == NULL;
+    if (bucket != NULL)
+        TRY(find(run->io, run, bucket, &is_restricted));
+    if (!is_restricted)
+        return site_refuse(run, "no review of that bucket is waiting");
+    if (is_dry_run)
+        return OK;
+    TRY(bucket != NULL ? release(run->io, run, bucket, NULL) : site_visit_all(run, release, NULL));
+    TRY(site_find_exposed(run, &cuts.has_exposed));
     return site_cuts_store(run, &cuts);
 }

@@ -90,7 +90,7 @@ static void describe_target(struct io *io, struct site_run *run, const struct bu
 struct link_change {
     enum site_link_state state;
     uint64_t id;
-    enum { HOLD_STAYS, HOLD_BEGINS, HOLD_ENDS } hold;
+    enum { HOLD_STAYS, HOLD_BEGINS, HOLD_ACCEPTED, HOLD_ENDS } hold;
 };
 
 static enum err edit(struct io *io, struct site_run *run, const struct bucket *bucket,
@@ -109,9 +109,12 @@ static enum err edit(struct io *io, struct site_run *run, const struct bucket *b
         wanted.state == LINK_DISCARDED || (link != NULL && replication_link_is_awaited(link));
     struct replication_target target;
     describe_target(io, run, bucket, link, &sealed, &target);
-    if (wanted.hold != HOLD_STAYS)
-        target.is_held = target.is_paused = wanted.hold == HOLD_BEGINS;
-    target.is_paused |= target.is_held || site_pauses_links(run) || wanted.state == LINK_DISCARDED;
+    if (wanted.hold != HOLD_STAYS) {
+        target.is_held = wanted.hold != HOLD_ENDS;
+        target.is_paused = false;
+    }
+    target.is_paused |= (target.is_held && wanted.hold != HOLD_ACCEPTED) ||
+                        site_pauses_links(run) || wanted.state == LINK_DISCARDED;
     TRY(link == NULL ? replication_draft_add_link(io, draft, &target, &link)
                      : replication_draft_set_target(draft, link, &target));
     link->id = wanted.id;
@@ -173,6 +176,11 @@ enum err site_link_write(struct io *io, struct site_run *run, const struct bucke
 enum err site_link_hold(struct site_run *run, const struct bucket *bucket, uint64_t id)
 {
     return write_link(run->io, run, bucket, (struct link_change){LINK_ACTIVE, id, HOLD_BEGINS});
+}
+
+enum err site_link_accept(struct site_run *run, const struct bucket *bucket, uint64_t id)
+{
+    return write_link(run->io, run, bucket, (struct link_change){LINK_ACTIVE, id, HOLD_ACCEPTED});
 }
 
 enum err site_link_release(struct site_run *run, const struct bucket *bucket, uint64_t id)

@@ -34,6 +34,8 @@ enum err site_link_write(struct io *io, struct site_run *run, const struct bucke
 
 /* Link the bucket, and pause the link until an operator resumes it or it is released. */
 enum err site_link_hold(struct site_run *run, const struct bucket *bucket, uint64_t id);
+/* Resume a held link, so that the next copy takes the primary's access settings. */
+enum err site_link_accept(struct site_run *run, const struct bucket *bucket, uint64_t id);
 enum err site_link_release(struct site_run *run, const struct bucket *bucket, uint64_t id);
 /* Begin a pass, if the bucket has a link. */
 enum err site_link_resync(struct io *io, struct site_run *run, const struct bucket *bucket);

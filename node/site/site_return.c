@@ -192,9 +192,14 @@ static enum err plan_bucket(struct io *io, struct site_run *run, const struct bu
     return OK;
 }
 
+static bool may_undo_tags(const struct undo_count *count)
+{
+    return count->has_other_tags || count->records >= SITE_COUNT_MAX;
+}
+
 struct description {
     const struct recovery_point *point;
-    json_t *buckets;
+    json_t *buckets, *restricted;
     uint64_t changes;
 };
 
@@ -214,11 +219,16 @@ static enum err describe_bucket(struct io *io, struct site_run *run, const struc
     if (plan.fate == FATE_UNTOUCHED)
         return OK;
     TRY(meta_undo_count(io, run->site->options.meta, &request, SITE_COUNT_MAX, &count));
+    const char *name = plan.fate == FATE_RESTORED ? plan.discarded.name : bucket->name;
+    bool is_exposed = false;
+    if (plan.fate != FATE_SET_ASIDE && description->restricted != NULL)
+        TRY(site_find_exposure(io, run, bucket, &plan.point, may_undo_tags(&count), &is_exposed));
+    if (is_exposed)
+        (void)json_array_append_new(description->restricted,
+                                    json_pack("{s:s}", "name", name)); /* only memory can fail */
     if (plan.fate == FATE_KEPT && count.records == 0)
         return OK;
-    json_t *item = json_pack("{s:s, s:s}", "name",
-                             plan.fate == FATE_RESTORED ? plan.discarded.name : bucket->name,
-                             "fate", fates[plan.fate]);
+    json_t *item = json_pack("{s:s, s:s}", "name", name, "fate", fates[plan.fate]);
     site_set_number(item, "changes", count.versions);
     description->changes += count.versions;
     (void)json_array_append_new(description->buckets, item); /* only memory can fail */
@@ -226,9 +236,9 @@ static enum err describe_bucket(struct io *io, struct site_run *run, const struc
 }
 
 enum err site_return_describe(struct site_run *run, const struct recovery_point *point,
-                              json_t *buckets, uint64_t *out_changes)
+                              json_t *buckets, json_t *restricted, uint64_t *out_changes)
 {
-    struct description description = {.point = point, .buckets = buckets};
+    struct description description = {.point = point, .buckets = buckets, .restricted = restricted};
     enum err err = site_visit_all(run, describe_bucket, &description);
     *out_changes = description.changes;
     return err;
@@ -245,7 +255,7 @@ bool site_return_may_undo(struct site_run *run)
     struct recovery_point point;
     json_auto_t *buckets = json_array();
     return find_wanted(run->io, run, &point) != OK ||
-           site_return_describe(run, &point, buckets, &(uint64_t){0}) != OK ||
+           site_return_describe(run, &point, buckets, NULL, &(uint64_t){0}) != OK ||
            json_array_size(buckets) > 0;
 }
 
@@ -268,9 +278,11 @@ static enum err undo(struct io *io, struct site_run *run, const struct bucket *b
     if (read_only.bytes == 0) /* an earlier attempt has finished it */
         return OK;
     TRY(meta_undo_count(io, meta, &request, SITE_COUNT_MAX, &count));
+    bool is_exposed = false;
     if (!request.keeps_writes || count.records > 0)
-        TRY(site_restrict_if_exposed(io, run, bucket, point,
-                                     count.has_other_tags || count.records >= SITE_COUNT_MAX));
+        TRY(site_find_exposure(io, run, bucket, point, may_undo_tags(&count), &is_exposed));
+    if (is_exposed)
+        TRY(site_restrict_exposed(io, run, bucket));
     if (count.records == 0)
         return OK;
     TRY(snapshot_config_find(io, meta, bucket->id, BUCKET_CONFIG_PUBLIC_ACCESS, &block));

@@ -26,9 +26,10 @@ enum err site_return_of_cancel(struct site_run *run, struct site_return *out_ret
 enum err site_return_request(struct site_run *run, struct site_promotion promotion,
                              uint64_t since_ms);
 
-/* Add what a return to the point would set aside to the array `buckets`, and count the versions. */
+/* Add what a return to the point would set aside to the array `buckets`, and count the versions.
+ * `restricted` gets the buckets that would admit only root, unless it is NULL. */
 enum err site_return_describe(struct site_run *run, const struct recovery_point *point,
-                              json_t *buckets, uint64_t *out_changes);
+                              json_t *buckets, json_t *restricted, uint64_t *out_changes);
 /* False if the present return is certain to change nothing. */
 bool site_return_may_undo(struct site_run *run);
 /* Hide the buckets that the point lacks, and at a primary bring back those that it has. */

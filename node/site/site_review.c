@@ -8,10 +8,10 @@ static void list_differences(struct site_run *run, const struct site_copy *copy)
     site_problem(
         run, "the primary may grant access that the standby has withdrawn, so nothing is "
              "copied in either direction; repeat removals of users, keys and permissions "
-             "at the primary, then run `shale admin site resume` at the standby if this remains");
+             "at the primary, then run `shale admin site review` at the standby if this remains");
     for (uint32_t i = 0; i < copy->wider_count; i++) {
         const char *change = json_string_value(json_array_get(copy->wider, i));
-        site_problem(run, "`site resume` would change at the standby: %s",
+        site_problem(run, "`site review` would change at the standby: %s",
                      change != NULL ? change : "");
     }
 }

@@ -210,6 +210,7 @@ def test_there_is_a_command_for_each_route(cluster, tmp_path, monkeypatch):
         "/site/points": "site points nobody",
         "/site/changes": "site changes nobody",
         "/site/keep": "site keep 1d",
+        "/site/review": "site review nobody",
         "/site/resume": "site resume",
         "/site/remove": "site remove",
         "/site/discard": "site discard nobody",

@@ -91,6 +91,7 @@ ROUTES = {
     "GET site/points": "*",
     "GET site/changes?bucket=none": "*",
     "POST site/keep?seconds=86400": "*",
+    "POST site/review": "*",
     "POST site/resume": "*",
     "POST site/remove": "*",
     "POST site/discard?bucket=none": "*",

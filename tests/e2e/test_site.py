@@ -429,7 +429,7 @@ def test_unsent_private_objects_become_public_only_by_consent(two, repeats):
     fill(a, "photos", secret=b"private")
     promote_without(a, b)
     a.start()
-    wait(lambda: all("replication set photos --resume" in problems(host) for host in two), a, b)
+    wait(lambda: all("site review photos" in problems(host) for host in two), a, b)
     add(b, a)
     assert "--resume" in admin(b, "site", "switch", status=1)
     assert "paused" in admin(a, "replication", "status", "photos", status=0)
@@ -600,7 +600,7 @@ def test_withdrawn_access_does_not_return_for_later_objects(two, tmp_path, loss,
         a.start()
         primary, standby = b, a
 
-    wait(lambda: all("site resume" in problems(host) for host in two), a, b)
+    wait(lambda: all("site review`" in problems(host) for host in two), a, b)
     standby.kill9()
     standby.start()
     wait(lambda: "may still accept writes" not in problems(primary), a, b)
@@ -681,7 +681,7 @@ def test_a_review_names_every_difference(two):
     fill(a, "data", unsent=b"a")
     promote_without(a, b)
     a.start()
-    wait(lambda: all("site resume" in problems(host) and status_of(host)["problem_count"] > 13 for host in two), a, b)
+    wait(lambda: all("site review`" in problems(host) and status_of(host)["problem_count"] > 13 for host in two), a, b)
     assert "group limited: removed" in problems(a)
     assert all(f'may grant more than this site change="user {name}: added"' in a.log() for name in names)
     assert contents(b, "data") == {"old": b"old"}
@@ -719,7 +719,7 @@ def test_a_restored_policy_publishes_later_objects_only_by_consent(two, tmp_path
     wait(lambda: "secret" in contents(b, "photos"), a, b)
     restore_without_catalog(a, backups)
     admin(a, "site", "promote", "--accept-loss")
-    wait(lambda: all("replication set photos --resume" in problems(host) for host in two), a, b)
+    wait(lambda: all("site review photos" in problems(host) for host in two), a, b)
 
     # The hold outlasts the first copy of the settings, and a restart.
     b.kill9()
@@ -754,7 +754,7 @@ def test_a_restored_policy_does_not_publish_the_standbys_snapshot(two, tmp_path)
     wait(lambda: contents(b, "photos") == {}, a, b)
     restore_without_catalog(a, backups)
     admin(a, "site", "promote", "--accept-loss")
-    wait(lambda: "replication set photos --resume" in problems(b), a, b)
+    wait(lambda: "site review photos" in problems(b), a, b)
     assert send(b.port, "GET", "/photos-kept-s3alias/secret").status == 403
     admin(b, "replication", "set", "photos", "--resume")
     wait(lambda: send(b.port, "GET", "/photos-kept-s3alias/secret").status == 200, a, b)

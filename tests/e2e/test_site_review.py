@@ -59,14 +59,51 @@ def test_a_missed_withdrawal_holds_the_copy_even_if_no_version_is_unsent(two, wi
     fail_over(a, b)
     fill(b, "data", later=b"later")
     a.start()
-    wait(lambda: all("site resume" in problems(host) for host in two), a, b)
+    wait(lambda: all("site review`" in problems(host) for host in two), a, b)
     wait(lambda: "connect" not in problems(a) + problems(b), a, b)
     assert not can_read(a, key, "old")
-    assert "site resume" in json.loads(b.admin("/site/unshared")[1])["refusal"]
+    assert "site review`" in json.loads(b.admin("/site/unshared")[1])["refusal"]
 
     admin(b, *WITHDRAWALS[withdrawal](key))
     wait_until_healthy(a, b)
     assert not any(can_read(host, key, "old") for host in two)
+
+
+def test_buckets_that_a_promotion_has_closed_are_opened_one_by_one(two):
+    a, b = two
+    buckets = ("leaflets", "photos")
+    for bucket in buckets:
+        fill(a, bucket, old=b"old")
+    add(a, b)
+    catch_up(a, b)
+    put_unsendable(a, "leaflets", "stuck")
+    a.client().delete_object(Bucket="photos", Key="old")
+    for bucket in buckets:
+        grant = {"Effect": "Allow", "Principal": "*", "Action": "s3:GetObject", "Resource": f"arn:aws:s3:::{bucket}/*"}
+        a.client().put_bucket_policy(Bucket=bucket, Policy=json.dumps({"Statement": grant}, indent=2))
+    fill(a, "photos", later=b"later")
+    wait(lambda: contents(b, "photos") == {"later": b"later"}, a, b)
+    a.kill9()
+
+    def is_public(bucket):
+        return send(b.port, "GET", f"/{bucket}/old").status == 200
+
+    plan = admin(b, "site", "promote", "--dry-run")
+    assert all(f"of bucket {bucket} have changed" in plan for bucket in buckets)
+    admin(b, "site", "promote", "--accept-loss")
+    admin(b, "site", "review", status=1)
+    assert "leaflets admits only root" in admin(b, "site", "review", "leaflets", "--dry-run")
+    assert not any(map(is_public, buckets))
+    admin(b, "site", "review", "leaflets")
+    assert (is_public("leaflets"), is_public("photos")) == (True, False)
+    assert ("leaflets" in problems(b), "site review photos" in problems(b)) == (False, True)
+    admin(b, "site", "review", "leaflets", "--dry-run", status=1)
+
+    # The former primary has the same policies in another layout, and an unsent version.
+    b.client().delete_object(Bucket="photos", Key="old")
+    admin(b, "site", "review", "photos")
+    a.start()
+    wait_until_healthy(a, b)
 
 
 @pytest.mark.full
@@ -125,7 +162,7 @@ def test_a_missed_removal_of_a_policy_holds_only_its_bucket(two, repeats):
     b.client().put_bucket_policy(Bucket="other", Policy=json.dumps({"Statement": [grant]}))
     fill(b, "other", later=b"later")
     a.start()
-    wait(lambda: all("replication set photos --resume" in problems(host) for host in two), a, b)
+    wait(lambda: all("site review photos" in problems(host) for host in two), a, b)
     wait(lambda: send(a.port, "GET", "/other/later").status == 200, a, b)
     a.kill9()
     a.start()
@@ -134,7 +171,7 @@ def test_a_missed_removal_of_a_policy_holds_only_its_bucket(two, repeats):
     if repeats:
         b.client().delete_bucket_policy(Bucket="photos")
     else:
-        admin(a, "replication", "set", "photos", "--resume")
+        admin(a, "site", "review", "photos")
     wait_until_healthy(a, b)
     assert [send(host.port, "GET", "/photos/old").status for host in two] == [403 if repeats else 200] * 2
 
@@ -154,7 +191,7 @@ def test_unsent_objects_keep_their_access_settings_until_the_site_has_caught_up(
     a.start()
     wait(lambda: "cannot be sent" in (summary(a).get("waiting_for") or ""), a, b)
     make_public(b)
-    wait(lambda: "set photos --resume" in problems(a) or send(a.port, "GET", "/photos/old").status == 200, a, b)
+    wait(lambda: "site review photos" in problems(a) or send(a.port, "GET", "/photos/old").status == 200, a, b)
     assert send(a.port, "GET", "/photos/secret").status == 403
     assert contents(a, "photos")["secret"] == b"private"
 
@@ -169,7 +206,7 @@ def test_a_promotion_ends_the_hold_of_a_bucket(two):
     fill(a, "photos", secret=b"private")
     fail_over(a, b)
     a.start()
-    wait(lambda: "set photos --resume" in problems(a) and status_of(a)["unsent_by_standby"], a, b)
+    wait(lambda: "site review photos" in problems(a) and status_of(a)["unsent_by_standby"], a, b)
     assert "its link is paused" not in problems(a)
     b.kill9()
     admin(a, "site", "promote", "--accept-loss")
@@ -204,11 +241,11 @@ def test_a_missed_restriction_of_acls_holds_the_bucket(two, restriction):
     RESTRICTIONS[restriction](s3)
     fail_over(a, b)
     a.start()
-    wait(lambda: all("replication set photos --resume" in problems(host) for host in two), a, b)
+    wait(lambda: all("site review photos" in problems(host) for host in two), a, b)
     assert [send(host.port, "GET", path).status for host in two] == [403, 200]
 
     RESTRICTIONS[restriction](b.client())
-    admin(a, "replication", "set", "photos", "--resume")
+    admin(a, "site", "review", "photos")
     wait_until_healthy(a, b)
     assert [send(host.port, "GET", path).status for host in two] == [403, 403]
 
@@ -222,7 +259,7 @@ def test_a_dry_run_of_the_merge_is_refused_until_the_former_primary_has_caught_u
     fill(a, "data", unsent=b"unsent")
     fail_over(a, b)
     a.start()
-    wait(lambda: "site resume" in problems(a) and summary(a)["set_aside"], a, b)
+    wait(lambda: "site review`" in problems(a) and summary(a)["set_aside"], a, b)
     name = summary(a)["set_aside"][0]["name"]
     assert "has not caught up" in admin(a, "site", "merge", name, "--dry-run", status=1)
     status, text = a.admin(f"/site/merge?point={name}&bucket=data&dry_run=true", "POST")

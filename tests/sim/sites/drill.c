@@ -42,13 +42,13 @@ static void follow_advice(struct io *io, struct drill *drill, const char *proble
     const char *discard = strstr(problem, "site discard ");
     if (strstr(problem, "run `shale admin site promote` here") != NULL) {
         drill_promote(io, drill, "/site/promote?accept_loss=true");
-    } else if (strstr(problem, "site resume") != NULL) {
+    } else if (strstr(problem, "site review`") != NULL) {
         readers_repeat_removals(io, drill->primary, &drill->readers);
-        (void)pair_post(io, standby, "/site/resume", NULL);
+        (void)pair_post(io, standby, "/site/review", NULL);
         drill->run->totals[TOTAL_REVIEWS]++;
-    } else if (strstr(problem, "replication set shared --resume") != NULL) {
+    } else if (strstr(problem, "site review shared` at the standby") != NULL) {
         readers_put_policy(io, drill->primary, &drill->readers);
-        (void)pair_post(io, standby, "/replication/set?bucket=shared&paused=false", NULL);
+        (void)pair_post(io, standby, "/site/review?bucket=shared", NULL);
         drill->run->totals[TOTAL_REVIEWS]++;
     } else if (strstr(problem, "plain has versioning only at the standby") != NULL) {
         AUTO_VALUE(response) response = {0};

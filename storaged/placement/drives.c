@@ -419,6 +419,9 @@ static void take_roster(struct io *io, struct storage *storage, const struct ros
     /* Existing drives keep their version (publish) until the node finalizes the upgrade. */
     bool is_new_host = roster->is_new && storage->peers.find == NULL;
     storage->format_version = is_new_host ? FEATURE_LEVEL_LATEST : FEATURE_LEVEL_4;
+    /* Its next start checks this version, perhaps before it has ever read the metadata. */
+    if (roster->is_new && !is_new_host && !host_roles_are_all(storage->options.roles))
+        storage->format_version = FEATURE_ROLES;
     storage->incarnation = roster->is_new ? 1 : roster->incarnation;
     storage->identity = roster->node;
     if (roster->is_new)

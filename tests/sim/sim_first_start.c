@@ -1,5 +1,6 @@
 /* The status of a cluster with separate roles while its hosts start for the first time. One
- * host is late. A process that reports full health must know all hosts, and allow splits.
+ * host is late. A process that reports full health must know all hosts, and allow splits. Then a
+ * host with empty drives restarts before it could read the metadata.
  *
  * sim_first_start [FIRST_SEED [SEEDS]] */
 #include "base/text.h"
@@ -37,6 +38,21 @@ static struct host *process_of(struct world *world, unsigned number)
     return number < HOSTS ? &world->hosts[number] : &world->gateways[0];
 }
 
+/* The founder leads. It creates a replica on the replacement, but has lost its majority. */
+static void restart_unfinished_replacement(struct world *world)
+{
+    struct host *absent = &world->hosts[1], *replaced = &world->hosts[2];
+    cut_power(absent);
+    cut_power(replaced);
+    CHECK(world, on(replaced, wipe, NULL) == OK);
+    start(replaced);
+    pass_time(world, 8 * SECOND_NS);
+    cut_power(replaced);
+    start(replaced);
+    start(absent);
+    wait_until(world, is_united, world);
+}
+
 static void run_seed(uint64_t seed)
 {
     struct world world = {.seed = seed,
@@ -61,6 +77,7 @@ static void run_seed(uint64_t seed)
     }
     for (unsigned i = 0; i <= HOSTS; i++)
         CHECK(&world, is_healthy[i]);
+    restart_unfinished_replacement(&world);
     world_end(&world, NULL, NULL);
     world_deinit(&world);
 }

@@ -109,6 +109,20 @@ static void take_inventory(const struct ending *ending, struct bytes *inventory)
     }
 }
 
+/* A rescue that finds the complete version of an unverified object replaces that copy. */
+static bool has_complete_copy(const struct bytes *inventory, const char *wanted)
+{
+    if (strstr(wanted, "lost-and-found/unverified/") != wanted)
+        return false;
+    const char *name = strchr(strchr(wanted, '/') + 1, '/');
+    AUTO_STRING stem = mem_format("lost-and-found/complete%.*s-", (int)strcspn(name, " "), name);
+    TEXT_LIST_EACH (text, inventory) {
+        if (strstr(text, stem) == text)
+            return true;
+    }
+    return false;
+}
+
 /* The store may add to it: a rescue or a replication can still be at work. */
 static void expect_inventory(const struct ending *ending, const struct bytes *before)
 {
@@ -116,6 +130,8 @@ static void expect_inventory(const struct ending *ending, const struct bytes *be
     take_inventory(ending, &after);
     const char *found = text_list_next(&after, NULL);
     TEXT_LIST_EACH (wanted, before) {
+        if (has_complete_copy(&after, wanted))
+            continue;
         while (found != NULL && strcmp(found, wanted) != 0)
             found = text_list_next(&after, found);
         if (found == NULL)
@@ -257,6 +273,16 @@ static bool is_locked(const struct ending *ending, const char *bucket,
            strstr(retention.body, "<Mode>COMPLIANCE<") != NULL;
 }
 
+static bool has_locked_version(const struct ending *ending, const char *bucket,
+                               const struct listing *listing)
+{
+    for (uint32_t i = 0; i < listing->count; i++) {
+        if (is_locked(ending, bucket, &listing->of[i]))
+            return true;
+    }
+    return false;
+}
+
 /* What is locked, and so keeps its space. */
 struct remainder {
     uint64_t versions, bytes;
@@ -278,6 +304,10 @@ static struct remainder delete_versions(const struct ending *ending, const char 
             fewest = listing.count;
             until_ns = after_s(ending, CLIENT_PATIENCE_S);
         } else if (sim_now_ns(ending->sim) < until_ns) {
+            /* Expiration would keep putting new markers on the locked versions. */
+            if (listing.of[locked.versions].is_marker &&
+                has_locked_version(ending, bucket, &listing))
+                (void)status_of(ending, "DELETE", bucket, "?lifecycle");
             client_sleep_ms(ending, 10000);
         } else {
             const struct listed_version *v = &listing.of[locked.versions];

@@ -31,7 +31,7 @@ REVISIONS = {
     12: "9dc5d49",
     13: "ba57838",
 }
-LATEST = 13
+LATEST = 14
 SECONDS_MAX = 60
 
 pytestmark = pytest.mark.full  # it builds the earlier releases

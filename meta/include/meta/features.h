@@ -17,7 +17,8 @@ enum {
     FEATURE_LEVEL_11 = 11,
     FEATURE_LEVEL_12 = 12,
     FEATURE_LEVEL_13 = 13,
-    FEATURE_LEVEL_LATEST = FEATURE_LEVEL_13,
+    FEATURE_LEVEL_14 = 14,
+    FEATURE_LEVEL_LATEST = FEATURE_LEVEL_14,
 };
 
 /* The level of each feature; see docs/internals/formats.md. The client checks the level of a

@@ -10,7 +10,7 @@ enum { SETTLE_WAIT_MS = 1000 };
 
 struct cut_sweep {
     struct command_cut command;
-    bool has_skipped;
+    bool has_skipped, weighs;
     uint64_t after_bucket;
     struct cut_survey survey;
     struct key_bound stale_lock;
@@ -25,7 +25,8 @@ static void skip_range(const struct key_range *range, void *context)
 static enum err sweep_ranges(struct io *io, struct meta_client *client, uint64_t scope,
                              client_visit_fn *visit, struct cut_sweep *sweep)
 {
-    TRY(client_require_level(io, client, FEATURE_SITE_CUTS));
+    bool is_early = sweep->weighs || sweep->command.early_bytes != 0;
+    TRY(client_require_level(io, client, is_early ? FEATURE_EARLY_CHANGES : FEATURE_SITE_CUTS));
     return client_sweep_available(io, client, scope_start(scope), scope_end(scope), visit,
                                   skip_range, sweep);
 }
@@ -85,13 +86,36 @@ enum err meta_cut_open(struct io *io, struct meta_client *client, uint64_t cut, 
     return OK;
 }
 
+enum err meta_cut_allow_early(struct io *io, struct meta_client *client, uint64_t cut,
+                              uint64_t bytes)
+{
+    struct cut_sweep sweep = {
+        .command = {.entry = {.generation = cut, .stage = CUT_OPEN}, .early_bytes = bytes}};
+    assert(bytes > 0);
+    return sweep_ranges(io, client, CLUSTER_SCOPE, announce_range, &sweep);
+}
+
+static void add_weight(struct cut_weight *sum, const struct cut_weight *part)
+{
+    if (part->largest_bytes > sum->largest_bytes) {
+        sum->largest = part->largest;
+        sum->largest_bytes = part->largest_bytes;
+        sum->arrival_ms = part->arrival_ms;
+    }
+    sum->deleted_bytes += part->deleted_bytes;
+    sum->backlog_bytes += part->backlog_bytes;
+    if (part->early_bytes < sum->early_bytes)
+        sum->early_bytes = part->early_bytes;
+}
+
 static enum err survey_range(struct io *io, struct meta_client *client,
                              const struct key_range *range, void *context)
 {
     struct cut_sweep *sweep = context;
-    struct cut_survey_query query = {.cut = sweep->command.entry.generation,
-                                     .after_bucket = sweep->after_bucket,
-                                     .now_ms = io_wall_ms(io)};
+    struct cut_survey_query query = {.request = {.cut = sweep->command.entry.generation,
+                                                 .after_bucket = sweep->after_bucket,
+                                                 .now_ms = io_wall_ms(io),
+                                                 .weighs = sweep->weighs}};
     struct cut_survey *sum = &sweep->survey;
     const struct cut_survey *part = &query.survey.cut;
     TRY(client_query_in(io, client, range, &cut_survey_query, &query));
@@ -110,15 +134,19 @@ static enum err survey_range(struct io *io, struct meta_client *client,
          i++)
         sum->sending[sum->sending_count + i] = part->sending[i];
     sum->sending_count += part->sending_count;
+    add_weight(&sum->weight, &part->weight);
     if (query.survey.stale_lock.bucket_id != 0)
         sweep->stale_lock = query.survey.stale_lock;
     return OK;
 }
 
-enum err meta_cut_survey(struct io *io, struct meta_client *client, uint64_t cut,
-                         struct cut_survey *out_survey)
+static enum err survey_all(struct io *io, struct meta_client *client, uint64_t cut, bool weighs,
+                           struct cut_survey *out_survey)
 {
-    struct cut_sweep sweep = {.command.entry.generation = cut, .survey.last_bucket_id = UINT64_MAX};
+    struct cut_sweep sweep = {
+        .command.entry.generation = cut,
+        .weighs = weighs,
+        .survey = {.last_bucket_id = UINT64_MAX, .weight.early_bytes = UINT64_MAX}};
     TRY(sweep_ranges(io, client, CLUSTER_SCOPE, survey_range, &sweep));
     if (sweep.survey.last_bucket_id == UINT64_MAX)
         return FAIL(ERR_TIMEOUT, "the root is unavailable");
@@ -130,6 +158,18 @@ enum err meta_cut_survey(struct io *io, struct meta_client *client, uint64_t cut
                                    &(uint64_t){0}); /* or the next survey does */
     }
     return OK;
+}
+
+enum err meta_cut_survey(struct io *io, struct meta_client *client, uint64_t cut,
+                         struct cut_survey *out_survey)
+{
+    return survey_all(io, client, cut, false, out_survey);
+}
+
+enum err meta_cut_weigh(struct io *io, struct meta_client *client, uint64_t cut,
+                        struct cut_survey *out_survey)
+{
+    return survey_all(io, client, cut, true, out_survey);
 }
 
 enum err meta_cut_survey_after(struct io *io, struct meta_client *client, uint64_t cut,

@@ -2,6 +2,7 @@
 #include "worker.h"
 
 #include "gateway/replication_identity.h"
+#include "meta/features.h"
 
 enum {
     METADATA_TIMEOUT_MS = 5000,
@@ -102,7 +103,7 @@ static uint64_t report_due_ns(const struct link_queue *queue)
     if (range_is_outdated(queue))
         return 0;
     if (queue->result_count == 0)
-        return NEVER_NS;
+        return queue->estimate_ns != 0 ? queue->estimate_ns : NEVER_NS;
     return queue->running_count == 0 || queue->result_count >= REPLICATION_PAGE_MAX / 2
                ? 0
                : queue->report_ns;
@@ -129,10 +130,35 @@ static void gather_results(struct link_queue *queue, struct replication_report *
     }
 }
 
+/* For the status of the site, which names what the next recovery point waits for. */
+static void gather_estimates(struct io *io, struct link_queue *queue, uint32_t level,
+                             struct replication_report *report)
+{
+    queue->estimate_ns = 0;
+    LIST_EACH(struct link_send, send, &queue->link->sends, node)
+    {
+        if (send->queue != queue || send->fiber == NULL || !item_delays_cut(&send->item))
+            continue;
+        queue->estimate_ns = io_now_ns(io) + ESTIMATE_MS * IO_NS_PER_MS;
+        uint64_t arrival_ms = link_send_estimate(io, send);
+        if (arrival_ms != 0 && report->count < REPLICATION_PAGE_MAX &&
+            level_has(level, FEATURE_EARLY_CHANGES))
+            report->results[report->count++] =
+                (struct replication_result){.key = send->item.key,
+                                            .ref = send->item.ref,
+                                            .read_ms = RESULT_ESTIMATE + arrival_ms};
+    }
+}
+
 static enum err send_report(struct io *io, struct link_queue *queue)
 {
     struct active_link *link = queue->link;
     struct range_worker *worker = queue->bucket->worker;
+    struct meta_client *meta = link->endpoint->replicator->gateway->options.meta;
+    bool estimates = queue->estimate_ns != 0 && queue->estimate_ns <= io_now_ns(io);
+    uint32_t level = 0;
+    if (estimates)
+        (void)meta_feature_level(io, meta, &level); /* or none is reported this time */
     struct explanation error = explanation_of("%.*s", SLICE_PRINT(error_of(queue)));
     struct replication_result results[REPLICATION_PAGE_MAX];
     struct replication_report report = {.bucket_id = link->bucket_id,
@@ -144,10 +170,11 @@ static enum err send_report(struct io *io, struct link_queue *queue)
     gather_results(queue, &report);
     if (link->knows_peer || report.count > 0)
         report.peer = replication_peer_recorded(link->peer);
+    if (estimates)
+        gather_estimates(io, queue, level, &report);
     enum err err = OK;
     if (changes_state || report.count > 0)
-        err = meta_replication_report(io, link->endpoint->replicator->gateway->options.meta,
-                                      worker->task.group, &report);
+        err = meta_replication_report(io, meta, worker->task.group, &report);
     LIST_EACH(struct link_send, send, &link->sends, node)
     {
         if (send->queue != queue || !send->is_reported)

@@ -8,6 +8,7 @@ enum {
     BACKOFF_MS_MIN = 250,
     BACKOFF_MS_MAX = 10000,
     QUIET_BACKOFF_MS = 8000, /* from here on, a cause that should have passed is reported */
+    EARLY_RETRY_MS = 1000,
     GATHER_MS = 50,          /* results wait so long for those of running sends */
     SPREAD_REACTORS_MIN = 4, /* with fewer, the wake-ups cost more than the home reactor gains */
 };
@@ -17,7 +18,14 @@ static bool sends_keys(const struct active_link *link)
     return replication_sender_of(link->target.kind)->sends_keys;
 }
 
-bool link_send_excludes(struct link_queue *queue, const struct replication_item *item)
+/* Other sends of a replaced cut go on, because only their outcome can clear the link's error. */
+static bool is_superseded(const struct replication_item *own, const struct replication_item *item)
+{
+    return own->cut != item->cut && (own->is_early || (item_delays_cut(own) && item->is_deletion));
+}
+
+bool link_send_excludes(struct io *io, struct link_queue *queue,
+                        const struct replication_item *item)
 {
     bool by_key = sends_keys(queue->link);
     uint64_t key_hash = hash64_of(item->key);
@@ -30,9 +38,26 @@ bool link_send_excludes(struct link_queue *queue, const struct replication_item 
         if (send->queue != queue) /* it began before a split */
             queue->scans[SCAN_SMALL].has_missed = true;
         send->is_outdated |= own->counter != item->counter;
+        if (send->fiber != NULL && is_superseded(own, item))
+            io_cancel(io, send->fiber);
         return true;
     }
     return false;
+}
+
+/* The rate is measured from the first call on, when the socket buffers have filled. */
+uint64_t link_send_estimate(struct io *io, struct link_send *send)
+{
+    uint64_t sent = send->job->sent_bytes, now_ns = io_now_ns(io);
+    if (send->sampled_bytes == 0) {
+        send->sampled_bytes = sent;
+        send->sampled_ns = now_ns;
+    }
+    if (sent == send->sampled_bytes || sent >= send->item.bytes)
+        return 0;
+    double left_ms = (double)(now_ns - send->sampled_ns) / IO_NS_PER_MS *
+                     (double)(send->item.bytes - sent) / (double)(sent - send->sampled_bytes);
+    return left_ms < UINT32_MAX ? io_wall_ms(io) + (uint64_t)left_ms : 0;
 }
 
 /* For memory that a slice owns. */
@@ -199,7 +224,11 @@ static void take_outcome(struct io *io, struct link_send *send, const struct sen
     totals->sent_bytes += job->sent_bytes;
     totals->refusals += job->refusals;
     send->is_outdated |= err != OK;
-    if (err != OK && !job->is_overtaken && !io_canceled(io)) {
+    if (send->item.is_early) { /* the link's error and backoff decide the fate of the cut */
+        if (err != OK)
+            queue->scans[item_is_large(&send->item) ? SCAN_LARGE : SCAN_SMALL].blocked_ns =
+                io_now_ns(io) + EARLY_RETRY_MS * IO_NS_PER_MS;
+    } else if (err != OK && !job->is_overtaken && !io_canceled(io)) {
         note_failure(io, send, job, err);
     } else if (job->sent_versions > 0 || job->is_overtaken) {
         queue->error = (struct explanation){0};
@@ -262,11 +291,15 @@ static void run_send(struct io *io, void *argument)
                            .home = io,
                            .pace = &link->pace};
     send->fiber = io_self(io);
+    send->job = &job;
+    if (item_delays_cut(&send->item) && queue->estimate_ns == 0)
+        queue->estimate_ns = io_now_ns(io) + ESTIMATE_MS * IO_NS_PER_MS;
     list_push_back(&link->sends, &send->node);
     send->is_wide = !is_large && !active_link_may_send(link, false);
     count_send(send, 1);
     enum err err = run_job(io, send, &job);
     send->fiber = NULL;
+    send->job = NULL;
     /* If other links wait for a large send, this one has no head start on them. */
     if (is_large && endpoint->sends[true] < ENDPOINT_LARGE_SENDS_MAX)
         queue->scans[SCAN_LARGE].blocked_ns = queue->scans[SCAN_FAILED].blocked_ns = 0;

@@ -12,6 +12,7 @@ enum {
     SIDE_PAGE_MAX = 32, /* of large and of failed items */
     WAIT_MS_MAX = 1000, /* for connections, after which the turn goes on to its report */
     BLOCKED_MS = 250,
+    EARLY_LARGE_SENDS_MAX = 2, /* with those of the cut, which would otherwise lose the line */
     /* A change keeps the place of an earlier one, and a pass queues at the front, so a cursor has
      * to go back. That crosses all rows that were deleted or skipped, and gets a twentieth of the
      * time. */
@@ -99,11 +100,15 @@ static bool may_go_on(struct io *io, const struct link_queue *queue)
 }
 
 /* False: the item has to wait for another turn. */
-static bool await_connection(struct io *io, struct page_run *run, bool is_large)
+static bool await_connection(struct io *io, struct page_run *run,
+                             const struct replication_item *item)
 {
     struct active_link *link = run->queue->link;
+    bool is_large = item_is_large(item);
+    bool yields = is_large && item->is_early && link->running[true] >= EARLY_LARGE_SENDS_MAX;
     while (may_go_on(io, run->queue)) {
-        if (active_link_may_send(link, is_large) || (!is_large && active_link_may_widen(link)))
+        if ((!yields && active_link_may_send(link, is_large)) ||
+            (!is_large && active_link_may_widen(link)))
             return true;
         if (is_large || signal_wait(io, &link->endpoint->send_ended, run->until_ns) != OK) {
             if (is_large)
@@ -120,15 +125,15 @@ static bool take_item(struct io *io, struct page_run *run, const struct replicat
     struct link_queue *queue = run->queue;
     bool is_large = item_is_large(item);
     if ((run->kind == SCAN_LARGE && !is_large) || item_is_held(queue, item) ||
-        link_send_excludes(queue, item))
+        link_send_excludes(io, queue, item))
         return true;
     if (run->kind == SCAN_SMALL && is_large) {
         leave_to_large_scan(&queue->scans[SCAN_LARGE], item->position);
         return true;
     }
-    if (!await_connection(io, run, is_large))
+    if (!await_connection(io, run, item))
         return false;
-    if (link_send_excludes(queue, item)) /* by another range, meanwhile */
+    if (link_send_excludes(io, queue, item)) /* by another range, meanwhile */
         return true;
     if (link_send_start(io, queue, &run->terms, item) != OK) {
         queue->scans[run->kind].blocked_ns = io_now_ns(io) + BLOCKED_MS * IO_NS_PER_MS;

@@ -28,7 +28,8 @@ static enum err find_at(struct io *io, struct context *context, const struct ver
     return OK;
 }
 
-/* The deletion of a rename's source can arrive first, and then leaves an undo record. */
+/* The deletion of a rename's source can arrive first, even beside the previous cut, and then leaves
+ * an undo record. */
 static enum err find_version(struct io *io, const struct replica_contents *contents,
                              const struct version_base *base, struct object **out_object)
 {
@@ -40,6 +41,10 @@ static enum err find_version(struct io *io, const struct replica_contents *conte
     if (err != ERR_NOT_FOUND || cut < CUT_FIRST)
         return err;
     ref = (struct version_ref){VERSION_IN_SNAPSHOT, point_generation(cut)};
+    err = find_at(io, contents->context, base, ref, out_object);
+    if (err != ERR_NOT_FOUND)
+        return err;
+    ref.stamp = point_generation(contents->early_generation);
     return find_at(io, contents->context, base, ref, out_object);
 }
 

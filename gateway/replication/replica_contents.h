@@ -17,6 +17,7 @@ struct replica_contents {
     struct aead tag;
     struct object *base; /* replica_base.h; NULL: none */
     uint32_t base_runs;
+    uint64_t early_generation; /* of the changes that may have arrived beside the previous cut */
 };
 
 /* Whether this bucket takes such data: its storage class, encryption, quota and free space. Reads

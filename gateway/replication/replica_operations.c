@@ -125,8 +125,8 @@ struct arrival {
     bool may_unlock, is_from_standby;
     uint64_t complete_in; /* as in struct site_fence */
     struct replica_contents contents;
-    uint64_t cut, aside; /* as in struct received_change, as is the next */
-    bool records;
+    uint64_t cut, aside; /* as in struct received_change, as are the next */
+    bool is_early, records;
     bool is_stored, is_lost, needs_data, must_wait, has_other_cut;
 };
 
@@ -258,8 +258,9 @@ static enum s3_error check_site_link(struct io *io, struct arrival *arrival)
                   "status`");
 }
 
-/* A standby accepts only its open cut. What a primary takes from an offer depends on whether it has
- * had all that the standby has, and on whether it has lost anything (I470). */
+/* A standby accepts only its open cut, and the early changes beside it. What a primary takes from
+ * an offer depends on whether it has had all that the standby has, and on whether it has lost
+ * anything (I470). */
 static enum err compare_cuts(struct io *io, struct arrival *arrival)
 {
     struct gateway *gateway = arrival->context->gateway;
@@ -269,8 +270,14 @@ static enum err compare_cuts(struct io *io, struct arrival *arrival)
     if (sent == CUT_NONE || cuts.pair_id == 0) {
         arrival->must_wait |= sent != CUT_NONE || cuts.pair_id != 0;
     } else if (!arrival->is_from_standby) {
-        arrival->has_other_cut = sent != cuts.cut.generation;
-        arrival->cut = sent;
+        uint32_t level = 0;
+        if (sent == cuts.cut.generation + 1 && cuts.cut.generation >= CUT_FIRST)
+            TRY(meta_feature_level(io, gateway->options.meta, &level));
+        arrival->is_early =
+            level_has(level, FEATURE_EARLY_CHANGES) && (cuts.records || cuts.cut.time_ms == 0);
+        arrival->cut = sent - arrival->is_early;
+        arrival->has_other_cut = arrival->cut != cuts.cut.generation;
+        arrival->contents.early_generation = cuts.cut.swept_from + 1;
         arrival->records = cuts.records;
         if (cuts.former.is_pinned && cuts.keeps_former)
             arrival->aside = cuts.former.generation + 1;
@@ -411,6 +418,7 @@ static enum s3_error commit(struct io *io, struct arrival *arrival, bool with_co
         .may_unlock = arrival->may_unlock,
         .is_from_site = descriptor->is_from_site,
         .cut = arrival->cut,
+        .is_early = arrival->is_early,
         .records = arrival->records,
         .causes = descriptor->causes,
         .aside = arrival->aside,

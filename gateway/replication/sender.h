@@ -43,7 +43,8 @@ struct send_job {
     struct link_pace *pace;
     struct replication_result *results; /* which own their reasons */
     uint32_t result_count;
-    uint64_t sent_versions, sent_bytes, refusals;
+    uint64_t sent_versions, refusals;
+    _Atomic uint64_t sent_bytes; /* the worker reads it while the job runs */
 };
 
 struct replication_sender {

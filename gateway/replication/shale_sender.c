@@ -527,12 +527,13 @@ static bool precedes_item(const struct object *object, const struct replication_
                0;
 }
 
-/* The live version is that of the cut only if nothing was held after it was read (I466). */
+/* The live version is that of the cut only if nothing was held after it was read (I466). An early
+ * change can have any later state. */
 static enum err check_unchanged(struct io *io, const struct send_job *job,
                                 const struct replication_item *item)
 {
     bool is_unchanged = false;
-    if (item->cut < CUT_FIRST || item->held_stamp != 0)
+    if (item->cut < CUT_FIRST || item->held_stamp != 0 || item->is_early)
         return OK;
     if (job_find_unchanged(io, job, item, &is_unchanged) != OK)
         return ERR_BUSY;

@@ -20,6 +20,7 @@
 
 enum {
     LARGE_BYTES_MIN = 1 << 20, /* such items have connections of their own */
+    ESTIMATE_MS = 3000,
     ENDPOINT_TURNS_MAX = 8,
     ENDPOINT_SENDS_MAX = 256, /* of small items, with the wide ones */
     ENDPOINT_LARGE_SENDS_MAX = 24,
@@ -170,7 +171,8 @@ struct link_queue {
     uint64_t stalled_ns; /* after an error of the metadata, until then */
 
     uint32_t running_count, result_count;
-    uint64_t report_ns; /* while there are results */
+    uint64_t report_ns;   /* while there are results */
+    uint64_t estimate_ns; /* when the large sends of a cut report their progress; 0: none runs */
     bool is_stopping;
     struct fiber *turn; /* or NULL */
     struct fiber_group fibers;
@@ -204,7 +206,9 @@ struct send_terms {
 struct link_send {
     struct list_node node;
     struct link_queue *queue;
-    struct fiber *fiber; /* NULL: it has ended */
+    struct fiber *fiber;                /* NULL: it has ended */
+    const struct send_job *job;         /* until then */
+    uint64_t sampled_ns, sampled_bytes; /* its progress at the first link_send_estimate */
     struct send_terms terms;
     struct replication_item item; /* owns its keys and reason */
     uint64_t key_hash;
@@ -226,8 +230,17 @@ static inline bool item_is_held(const struct link_queue *queue, const struct rep
     return position_is_at_back(item->position) && item->reason.bytes == 0 &&
            item->counter > queue->barrier.released;
 }
-/* Whether a send that is not yet reported covers the item, or has to end first. */
-bool link_send_excludes(struct link_queue *queue, const struct replication_item *item);
+/* Whether a recovery point may have to wait long for it. */
+static inline bool item_delays_cut(const struct replication_item *item)
+{
+    return item->cut >= CUT_FIRST && !item->is_early && item_is_large(item);
+}
+/* Whether a send that is not yet reported covers the item, or has to end first. Cancels that send
+ * if it has become useless. */
+bool link_send_excludes(struct io *io, struct link_queue *queue,
+                        const struct replication_item *item);
+/* When a running send should end, by the wall clock. 0: unknown. */
+uint64_t link_send_estimate(struct io *io, struct link_send *send);
 /* ERR_BUSY: no fiber. */
 enum err link_send_start(struct io *io, struct link_queue *queue, const struct send_terms *terms,
                          const struct replication_item *item);

@@ -26,6 +26,7 @@ static inline struct row_key row_key_recorded(uint64_t bucket_id, struct slice k
 struct command_cut {
     struct cut_entry entry; /* with CUT_OPEN, `records` is ignored */
     bool announces;         /* the generation, and changes nothing else */
+    uint64_t early_bytes;   /* if not 0: only raise that of the open cut */
 };
 
 /* One step. Unless it was the last, its result has the next `after` as a stamp and a time. */

@@ -58,7 +58,7 @@ void walk_receive(struct codec *codec, struct command *command)
                 &change->records);
     codec_nonzero_if(codec, has_cut, &change->cut);
     if (has_cut) {
-        CODEC_FLAGS(codec, &change->causes.is_edited, &change->causes.is_undone);
+        CODEC_FLAGS(codec, &change->causes.is_edited, &change->causes.is_undone, &change->is_early);
         codec_number(codec, &change->aside, SITE_GENERATION_MAX);
     }
     codec_nonzero_if(codec, repairs, &change->lost_serial);
@@ -102,7 +102,9 @@ void walk_cut(struct codec *codec, struct command *command)
     struct command_cut *cut = &command->cut;
     codec_number(codec, &cut->entry.generation, SITE_GENERATION_MAX);
     CODEC_NUMBER(codec, cut->entry.stage, CUT_OPEN);
-    CODEC_FLAGS(codec, &cut->entry.records, &cut->announces);
+    bool allows_early = !codec_reading(codec) && cut->early_bytes != 0;
+    CODEC_FLAGS(codec, &cut->entry.records, &cut->announces, &allows_early);
+    codec_nonzero_if(codec, allows_early, &cut->early_bytes);
 }
 
 void walk_undo(struct codec *codec, struct command *command)

@@ -143,7 +143,7 @@ void codec_replication_item(struct codec *codec, struct replication_item *item)
     bool has_cut = !codec_reading(codec) && item->cut != CUT_NONE;
     bool is_held = !codec_reading(codec) && item->held_stamp != 0;
     CODEC_FLAGS(codec, &item->is_deletion, &item->is_received, &has_bases, &has_cut, &is_held,
-                &item->causes.is_edited, &item->causes.is_undone);
+                &item->causes.is_edited, &item->causes.is_undone, &item->is_early);
     codec_nonzero_if(codec, has_cut, &item->cut);
     codec_nonzero_if(codec, is_held, &item->held_stamp);
     if (has_cut)
@@ -210,8 +210,10 @@ static void walk_pending_version_row(struct codec *codec, struct pending_version
     }
     bool has_bases = !codec_reading(codec) && row->bases.count > 0;
     bool is_held = row->held.cut != 0;
+    bool has_estimate = !codec_reading(codec) && row->arrival_ms != 0;
     CODEC_FLAGS(codec, &row->has_tombstone, &row->is_received, &has_bases, &row->is_gone, &is_held,
-                &row->causes.is_edited, &row->causes.is_undone);
+                &row->causes.is_edited, &row->causes.is_undone, &has_estimate);
+    codec_nonzero_if(codec, has_estimate, &row->arrival_ms);
     codec_nonzero_if(codec, is_held, &row->held.cut);
     if (is_held) {
         codec_u64(codec, &row->held.link_id);

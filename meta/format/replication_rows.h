@@ -72,6 +72,7 @@ struct pending_version_row {
     bool is_gone;               /* the version has been deleted; cuts need no tombstone */
     struct held_version held;
     struct change_causes causes; /* of the mark of the site link */
+    uint64_t arrival_ms;         /* the last estimate for a send on that link, or 0 */
 };
 struct queued_row {
     struct slice key;

@@ -192,6 +192,7 @@ static void walk_applied_row(struct codec *codec, struct applied_row *row)
     codec_number(codec, &cuts->sealed_ms, UINT64_MAX);
     CODEC_FLAGS(codec, &cuts->is_broken);
     codec_number(codec, &cuts->recording, SITE_GENERATION_MAX);
+    codec_last_number(codec, &cuts->early_bytes);
 }
 
 static void walk_session_row(struct codec *codec, struct session_row *row)

@@ -24,21 +24,36 @@ const struct query_type range_cuts_query = {
 static enum err survey_run(struct lane *lane, struct state *state, void *argument)
 {
     struct cut_survey_query *query = argument;
-    return state_cut_survey(lane, state, query->cut, query->after_bucket, query->now_ms,
-                            &query->survey);
+    return state_cut_survey(lane, state, &query->request, &query->survey);
 }
 
 static void survey_arguments(struct codec *codec, void *argument)
 {
-    struct cut_survey_query *query = argument;
-    codec_number(codec, &query->cut, SITE_GENERATION_MAX);
-    codec_number(codec, &query->after_bucket, UINT64_MAX - 1);
-    codec_number(codec, &query->now_ms, UINT64_MAX);
+    struct survey_request *request = &((struct cut_survey_query *)argument)->request;
+    codec_number(codec, &request->cut, SITE_GENERATION_MAX);
+    codec_number(codec, &request->after_bucket, UINT64_MAX - 1);
+    codec_number(codec, &request->now_ms, UINT64_MAX);
+    uint64_t weighs = request->weighs;
+    codec_last_number(codec, &weighs);
+    if (weighs > 1)
+        codec_fail(codec);
+    request->weighs = weighs;
+}
+
+static void walk_weight(struct codec *codec, struct cut_weight *weight)
+{
+    codec_key_bound(codec, &weight->largest);
+    codec_number(codec, &weight->largest_bytes, UINT64_MAX);
+    codec_number(codec, &weight->arrival_ms, UINT64_MAX);
+    codec_number(codec, &weight->deleted_bytes, UINT64_MAX);
+    codec_number(codec, &weight->backlog_bytes, UINT64_MAX);
+    codec_number(codec, &weight->early_bytes, UINT64_MAX);
 }
 
 static void survey_results(struct codec *codec, void *argument)
 {
-    struct range_survey *survey = &((struct cut_survey_query *)argument)->survey;
+    struct cut_survey_query *query = argument;
+    struct range_survey *survey = &query->survey;
     struct cut_survey *cut = &survey->cut;
     codec_number(codec, &cut->generation, SITE_GENERATION_MAX);
     codec_number(codec, &cut->last_bucket_id, UINT64_MAX);
@@ -48,6 +63,8 @@ static void survey_results(struct codec *codec, void *argument)
     for (uint32_t i = 0; i < cut->sending_count && i < CUT_BUCKETS_LISTED; i++)
         codec_number(codec, &cut->sending[i], UINT64_MAX);
     codec_key_bound(codec, &survey->stale_lock);
+    if (query->request.weighs)
+        walk_weight(codec, &cut->weight);
 }
 
 const struct query_type cut_survey_query = {

@@ -9,7 +9,7 @@ struct range_cuts_query {
 extern const struct query_type range_cuts_query;
 
 struct cut_survey_query {
-    uint64_t cut, after_bucket, now_ms;
+    struct survey_request request;
     struct range_survey survey;
 };
 extern const struct query_type cut_survey_query;

@@ -14,7 +14,6 @@ static void wake_senders(struct change *change)
             atomic_load(&known->bucket_work_indexes[slot]) > known->cut_index)
             atomic_store(&known->bucket_work_indexes[slot], change->index);
     }
-    known->cut_index = change->index;
     range_work_note(change, RANGE_WORK_REPLICATION);
 }
 
@@ -28,6 +27,7 @@ static void begin_generation(struct change *change, uint64_t generation, enum cu
     cuts->stage = stage;
     cuts->sealed_ms = change->wall_ms;
     cuts->is_broken = false;
+    cuts->early_bytes = 0;
     if (stage == CUT_OPEN && change->bounds->range.group == META_ROOT_GROUP)
         site_number_write(change, SITE_ROW_CUT_BUCKET, change->applied.bucket_id);
 }
@@ -69,7 +69,18 @@ enum err cut_admit(struct change *change, uint64_t cut, bool records)
     return OK;
 }
 
-/* See meta_cut_enter and meta_cut_open. */
+static enum err allow_early(struct change *change, const struct command_cut *command)
+{
+    struct range_cuts *cuts = &change->applied.cuts;
+    if (cuts->stage != CUT_OPEN || cuts->generation != command->entry.generation)
+        return FAIL(ERR_STALE, "the cut is no longer open");
+    if (command->early_bytes > cuts->early_bytes)
+        cuts->early_bytes = command->early_bytes;
+    wake_senders(change);
+    return OK;
+}
+
+/* See meta_cut_enter, meta_cut_open and meta_cut_allow_early. */
 static enum err apply_cut(struct change *change, const struct command_cut *command)
 {
     struct range_cuts *cuts = &change->applied.cuts;
@@ -77,6 +88,11 @@ static enum err apply_cut(struct change *change, const struct command_cut *comma
     if (entry->generation < CUT_FIRST || entry->generation < cuts->generation ||
         entry->generation < cuts->announced)
         return FAIL(ERR_STALE, "the range has a later site generation");
+    if (command->early_bytes != 0)
+        return allow_early(change, command);
+    if (entry->stage == CUT_OPEN && cuts->early_bytes != 0 &&
+        entry->generation == cuts->generation + 1)
+        return FAIL(ERR_STALE, "early changes have used the number of the cut"); /* I474 */
     if (command->announces) {
         if (cuts->generation == 0) /* a recovery has taken it back to before the first cut */
             begin_generation(change, CUT_FIRST, CUT_CLOSED);
@@ -89,6 +105,7 @@ static enum err apply_cut(struct change *change, const struct command_cut *comma
             cuts->recording = entry->records ? entry->generation : 0;
     }
     wake_senders(change);
+    change->open_buckets->cut_index = change->index;
     return OK;
 }
 

@@ -83,12 +83,25 @@ enum err state_applied_find(struct lane *lane, struct state *state,
 enum err state_cut_is_renaming(struct lane *lane, struct state *state, struct key_position at,
                                uint64_t cut, bool *out_is_renaming);
 
+/* The hashes of the keys of which a link has yet to send a version for the cut. */
+enum { DUE_KEYS_MAX = 256 };
+struct due_keys {
+    uint32_t count; /* DUE_KEYS_MAX: there may be more */
+    uint64_t hashes[DUE_KEYS_MAX];
+};
+enum err state_cut_due_keys(struct lane *lane, struct state *state, const struct queue_query *query,
+                            uint64_t cut, struct due_keys *out_keys);
+
+struct survey_request {
+    uint64_t cut, after_bucket, now_ms;
+    bool weighs;
+};
 struct range_survey {
     struct cut_survey cut;
     struct key_bound stale_lock; /* of a rename that seems abandoned; bucket 0: none */
 };
-enum err state_cut_survey(struct lane *lane, struct state *state, uint64_t cut,
-                          uint64_t after_bucket, uint64_t now_ms, struct range_survey *out_survey);
+enum err state_cut_survey(struct lane *lane, struct state *state,
+                          const struct survey_request *request, struct range_survey *out_survey);
 enum err state_undo_count(struct lane *lane, struct state *state,
                           const struct undo_request *request, uint32_t records_max,
                           struct undo_count *out_count);

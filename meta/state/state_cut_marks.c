@@ -186,6 +186,23 @@ static enum err take_refusal(struct pending *pending, struct pending_mark *mark,
     return defer(pending, mark_time_ms(mark));
 }
 
+/* The states that are sent early can overtake each other, so the mark stays for the next cut. It
+ * moves behind those that have yet to be sent early, and a further change brings it back. A refusal
+ * must not make it a failed mark, which would hold the open cut back. */
+static void take_early_result(struct pending *pending, struct pending_mark mark,
+                              const struct replication_result *result)
+{
+    const struct range_cuts *cuts = &pending->links->change->applied.cuts;
+    uint64_t early_ms = QUEUE_CUT + cuts->generation + 1;
+    bool has_arrived = result->reason.bytes == 0 && result->read_ms == early_ms;
+    if (cuts->early_bytes == 0 || result->counter != mark.counter ||
+        (!has_arrived && result->reason.bytes == 0))
+        return;
+    mark.position.queued_ms = early_ms;
+    mark.bytes = has_arrived ? 0 : mark.bytes;
+    retry(pending, mark);
+}
+
 enum err cut_take_result(struct pending *pending, const struct replication_result *result,
                          bool *out_is_confirmed)
 {
@@ -194,9 +211,12 @@ enum err cut_take_result(struct pending *pending, const struct replication_resul
     assert(mark != NULL);
     bool is_offer = cuts->stage == CUT_RECEIVING;
     *out_is_confirmed = false;
-    if (!is_offer &&
-        (cuts->stage != CUT_OPEN || !position_is_due(mark->position, cuts->generation)))
+    if (!is_offer && cuts->stage != CUT_OPEN)
         return OK;
+    if (!is_offer && !position_is_due(mark->position, cuts->generation)) {
+        take_early_result(pending, *mark, result);
+        return OK;
+    }
     bool is_fresh = is_held(pending) ? result->counter > pending->row.held.counter
                                      : result->counter == mark->counter;
     if (result->reason.bytes > 0 && is_fresh)

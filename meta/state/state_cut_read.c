@@ -1,6 +1,7 @@
 /* Reading what remains of a cut, and counting undo records; see state_cut.h. */
 #include "state_cut.h"
 
+#include "base/hash.h"
 #include "state_install.h"
 #include "state_split.h"
 #include "view.h"
@@ -9,6 +10,7 @@ enum {
     /* A link that has failed for so long no longer keeps the others from their next cut. */
     LINK_ERROR_MS = 60000,
     STALE_LOCK_MS = 10000,
+    WEIGHED_MARKS_MAX = 64, /* of a bucket */
     KEY_RECORDS_MAX = 1 << 18,
 };
 
@@ -129,6 +131,60 @@ static enum err find_ends(struct view *view, uint64_t bucket_id, uint64_t link_i
     return OK;
 }
 
+typedef enum err due_fn(struct view *view, uint64_t bucket_id, const struct queued_row *queued,
+                        void *context);
+
+/* The first `queue.max` marks that the cut has to send. */
+static enum err visit_due(struct view *view, struct queue_query queue, uint64_t cut, due_fn *visit,
+                          void *context)
+{
+    struct row_key prefix = row_key_queue(queue.bucket_id, queue.link_id, queue.has_failed);
+    AUTO(kv_iterator) iterator = read_prefix(view->lane, view->state, view->snapshot, &prefix);
+    kv_iterator_seek(iterator, row_key_slice(&prefix));
+    for (; queue.max > 0 && kv_iterator_valid(iterator); queue.max--, kv_iterator_next(iterator)) {
+        struct queue_position position;
+        struct queued_row queued;
+        TRY(row_key_read_queued(kv_iterator_key(iterator), &queue.link_id, &position));
+        if (!position_is_due(position, cut))
+            break;
+        TRY(queued_row_decode(kv_iterator_value(iterator), &queued));
+        TRY(visit(view, queue.bucket_id, &queued, context));
+    }
+    return kv_iterator_error(iterator);
+}
+
+static enum err add_due_key(struct view *view, uint64_t bucket_id, const struct queued_row *queued,
+                            void *context)
+{
+    struct due_keys *keys = context;
+    (void)view;
+    (void)bucket_id;
+    assert(keys->count < DUE_KEYS_MAX);
+    keys->hashes[keys->count++] = hash64_of(queued->key);
+    return OK;
+}
+
+/* One view, because a mark can move between the two queues. Marks at the back of a queue are from
+ * before cuts, and follow the later ones. */
+enum err state_cut_due_keys(struct lane *lane, struct state *state, const struct queue_query *query,
+                            uint64_t cut, struct due_keys *out_keys)
+{
+    AUTO_VALUE(view) view = view_open(lane, state);
+    out_keys->count = 0;
+    for (unsigned has_failed = 0; has_failed <= 1; has_failed++) {
+        struct queue_query queue = {.bucket_id = query->bucket_id,
+                                    .link_id = query->link_id,
+                                    .has_failed = has_failed,
+                                    .max = DUE_KEYS_MAX - out_keys->count};
+        struct queue_ends ends;
+        TRY(visit_due(&view, queue, cut, add_due_key, out_keys));
+        TRY(find_ends(&view, queue.bucket_id, queue.link_id, has_failed, &ends));
+        if (position_is_at_back(ends.last))
+            out_keys->count = DUE_KEYS_MAX;
+    }
+    return OK;
+}
+
 /* Its id is 0 if the bucket has none. */
 static enum err find_site_link(struct view *view, uint64_t bucket_id,
                                struct replication_link *out_link)
@@ -147,15 +203,60 @@ static enum err find_site_link(struct view *view, uint64_t bucket_id,
     return OK;
 }
 
-static enum err survey_bucket(struct view *view, uint64_t bucket_id, uint64_t cut, uint64_t now_ms,
-                              struct cut_survey *survey)
+struct weighing {
+    uint64_t cut, link_id;
+    struct cut_weight *weight;
+};
+
+static enum err weigh_mark(struct view *view, uint64_t bucket_id, const struct queued_row *queued,
+                           void *context)
 {
+    const struct weighing *weighing = context;
+    struct cut_weight *weight = weighing->weight;
+    struct key_position at = {bucket_id, queued->key};
+    struct pending_version_row row = {.count = 0};
+    TRY(VIEW_READ(view, row_key_pending(bucket_id, queued->key, queued->id), pending_version_row,
+                  &row));
+    bool is_deletion = row.held.cut == weighing->cut ? row.held.stamp == 0 : row.is_gone;
+    if (is_deletion || !state_owns(view->state, at))
+        return OK;
+    for (const struct pending_mark *mark = row.marks; mark < row.marks + row.count; mark++) {
+        uint64_t bytes = mark->link_id == weighing->link_id ? mark->bytes : 0;
+        weight->deleted_bytes += row.is_gone ? bytes : 0;
+        if (bytes <= weight->largest_bytes)
+            continue;
+        key_bound_set(&weight->largest, at);
+        weight->largest_bytes = bytes;
+        weight->arrival_ms = row.arrival_ms;
+    }
+    return OK;
+}
+
+static enum err weigh_link(struct view *view, uint64_t bucket_id, uint64_t link_id, uint64_t cut,
+                           struct cut_survey *survey)
+{
+    struct links_row links = {.count = 0};
+    struct queue_query queue = {.bucket_id = bucket_id, .link_id = link_id};
+    TRY(VIEW_READ(view, row_key_1(TABLE_LINKS, bucket_id), links_row, &links));
+    for (uint32_t i = 0; i < links.count; i++)
+        survey->weight.backlog_bytes += links.of[i].id == link_id ? links.of[i].backlog.bytes : 0;
+    queue.max = survey->sending_count < CUT_BUCKETS_LISTED ? WEIGHED_MARKS_MAX : 1;
+    return visit_due(view, queue, cut, weigh_mark,
+                     &(struct weighing){cut, link_id, &survey->weight});
+}
+
+static enum err survey_bucket(struct view *view, uint64_t bucket_id,
+                              const struct survey_request *request, struct cut_survey *survey)
+{
+    uint64_t cut = request->cut;
     struct replication_link link;
     struct links_row links = {.count = 0};
     struct queue_ends waiting, failed;
     TRY(find_site_link(view, bucket_id, &link));
     if (link.id == 0)
         return OK;
+    if (request->weighs)
+        TRY(weigh_link(view, bucket_id, link.id, cut, survey));
     TRY(find_ends(view, bucket_id, link.id, false, &waiting));
     TRY(find_ends(view, bucket_id, link.id, true, &failed));
     /* A skip also covers later failures while one of its own remains, or a full standby would never
@@ -170,7 +271,7 @@ static enum err survey_bucket(struct view *view, uint64_t bucket_id, uint64_t cu
     for (uint32_t i = 0; i < links.count; i++) {
         const struct link_state *state = &links.of[i];
         if (state->id == link.id && state->error.bytes > 0 &&
-            mark_age_ms(state->error_ms, now_ms) >= LINK_ERROR_MS) {
+            mark_age_ms(state->error_ms, request->now_ms) >= LINK_ERROR_MS) {
             survey->has_failed = true;
             return OK;
         }
@@ -182,22 +283,25 @@ static enum err survey_bucket(struct view *view, uint64_t bucket_id, uint64_t cu
 }
 
 /* It visits only the buckets that have queued rows. */
-enum err state_cut_survey(struct lane *lane, struct state *state, uint64_t cut,
-                          uint64_t after_bucket, uint64_t now_ms, struct range_survey *out_survey)
+enum err state_cut_survey(struct lane *lane, struct state *state,
+                          const struct survey_request *request, struct range_survey *out_survey)
 {
+    uint64_t cut = request->cut, after_bucket = request->after_bucket;
     AUTO_VALUE(view) view = view_open(lane, state);
     struct applied_row applied = {0};
     const struct range_cuts *cuts = &applied.cuts;
     TRY(VIEW_READ(&view, row_key_table(TABLE_APPLIED), applied_row, &applied));
     bool is_announced = cuts->announced > cuts->generation;
     *out_survey = (struct range_survey){
-        .cut = {.generation = is_announced ? cuts->announced : cuts->generation,
+        .cut = {.generation =
+                    is_announced ? cuts->announced : cuts->generation + (cuts->early_bytes != 0),
                 .last_bucket_id = applied.bucket_id,
                 .is_closed = cuts->stage != CUT_OPEN || cuts->generation != cut,
                 .is_announced = is_announced,
-                .is_broken = cuts->is_broken}};
+                .is_broken = cuts->is_broken,
+                .weight.early_bytes = cuts->early_bytes}};
     TRY(survey_prefixes(&view, 0, cut, &out_survey->cut));
-    TRY(survey_keys(&view, cut, now_ms, out_survey));
+    TRY(survey_keys(&view, cut, request->now_ms, out_survey));
     if (out_survey->cut.is_closed)
         return OK;
     struct row_key table = row_key_table(TABLE_PENDING_QUEUE);
@@ -210,7 +314,7 @@ enum err state_cut_survey(struct lane *lane, struct state *state, uint64_t cut,
             break;
         assert(bucket_of(kv_iterator_key(iterator)) > bucket_id); /* so the loop ends */
         bucket_id = bucket_of(kv_iterator_key(iterator));
-        TRY(survey_bucket(&view, bucket_id, cut, now_ms, &out_survey->cut));
+        TRY(survey_bucket(&view, bucket_id, request, &out_survey->cut));
     }
     return kv_iterator_error(iterator);
 }

@@ -111,7 +111,9 @@ static enum err assign_and_record(struct receipt *receipt, const struct command_
     struct change *change = receipt->change;
     const struct received_change *sent = receipt->sent;
     struct range_cuts *cuts = &change->applied.cuts;
-    uint64_t recording = cuts->recording, id = receipt->pending->id;
+    uint64_t of_range = cuts->recording, id = receipt->pending->id;
+    uint64_t recording = sent->is_early && of_range != 0 ? sent->cut + 1 : of_range; /* I474 */
+    cuts->recording = recording;
     if (sent->aside != 0 && sent->aside < recording) {
         cuts->recording = sent->aside;
         if (sent->causes.is_undone && !has_state(receipt))
@@ -124,7 +126,7 @@ static enum err assign_and_record(struct receipt *receipt, const struct command_
         undo_has_key(change, sent->bucket_id, sent->key))
         TRY(record_key(receipt));
     enum err err = assign(receipt, command, out_is_stored);
-    cuts->recording = recording;
+    cuts->recording = of_range;
     return err;
 }
 

@@ -381,7 +381,10 @@ static enum err take_result(struct links *links, uint64_t link_id,
     TRY(pending_open(&pending, links, result->key, version_ref_id(&result->ref)));
     struct pending_mark *mark = pending_find(&pending, link_id);
     bool is_confirmed = false;
-    if (mark != NULL && links_find(links, link_id) == cut_link(links)) {
+    if ((result->read_ms & RESULT_ESTIMATE) != 0 &&
+        change_has_feature(links->change, FEATURE_EARLY_CHANGES)) {
+        pending.row.arrival_ms = result->read_ms - RESULT_ESTIMATE;
+    } else if (mark != NULL && links_find(links, link_id) == cut_link(links)) {
         TRY(cut_take_result(&pending, result, &is_confirmed));
     } else if (mark != NULL && mark->counter != result->counter) {
         if (result->reason.bytes == 0)

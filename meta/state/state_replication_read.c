@@ -1,6 +1,7 @@
 /* Reading links and their queues; see state_replication.h. */
 #include "state_replication.h"
 
+#include "base/hash.h"
 #include "prefix_locks.h"
 #include "state_cut.h"
 #include "state_split.h"
@@ -205,7 +206,30 @@ enum err state_replication_find(struct lane *lane, struct state *state, uint64_t
 /* As in struct replication_item. */
 struct read_cut {
     uint64_t number, serial;
+    uint64_t early_bytes; /* as in struct range_cuts, or 0 if this read has no early changes */
+    const struct due_keys *due;
 };
+
+static bool may_be_early(struct read_cut cut, struct queue_position position)
+{
+    return cut.early_bytes != 0 && position.queued_ms == QUEUE_CUT + cut.number;
+}
+
+/* The standby records which version of a key was current before an early change. It must therefore
+ * have all of the key's versions that are part of the cut (I474). */
+static bool is_early(struct read_cut cut, struct slice key, const struct pending_version_row *row,
+                     const struct pending_mark *mark)
+{
+    if (!may_be_early(cut, mark->position) || mark->bytes >= cut.early_bytes ||
+        !row->causes.is_edited)
+        return false;
+    uint64_t hash = hash64_of(key);
+    for (uint32_t i = 0; i < cut.due->count; i++) {
+        if (cut.due->hashes[i] == hash)
+            return false;
+    }
+    return true;
+}
 
 /* The version as of the cut. A deletion needs only its id. */
 static void describe_for_cut(const struct pending_version_row *row, struct replication_item *item)
@@ -228,8 +252,8 @@ static enum err add_item(struct replication_page *page, uint64_t link_id, struct
     TRY(pending_version_row_decode(value, &row));
     for (uint32_t i = 0; i < row.count; i++) {
         const struct pending_mark *mark = &row.marks[i];
-        if (mark->link_id != link_id ||
-            (cut.number >= CUT_FIRST && !position_is_due(mark->position, cut.number)))
+        bool is_later = cut.number >= CUT_FIRST && !position_is_due(mark->position, cut.number);
+        if (mark->link_id != link_id || (is_later && !is_early(cut, key, &row, mark)))
             continue;
         struct replication_item item = {.key = key,
                                         .ref = version_ref_of_id(id),
@@ -242,7 +266,8 @@ static enum err add_item(struct replication_page *page, uint64_t link_id, struct
                                         .is_received = row.is_received,
                                         .deleted = row.tombstone,
                                         .bases = row.bases,
-                                        .cut = cut.number,
+                                        .cut = cut.number + is_later,
+                                        .is_early = is_later,
                                         .serial = cut.serial};
         if (cut.number != CUT_NONE)
             describe_for_cut(&row, &item);
@@ -320,7 +345,8 @@ static enum err read_queue(struct lane *lane, struct state *state, const struct 
         uint64_t link_id = 0;
         struct queue_position position;
         TRY(row_key_read_queued(kv_iterator_key(iterator), &link_id, &position));
-        if (cut.number >= CUT_FIRST && !position_is_due(position, cut.number))
+        if (cut.number >= CUT_FIRST && !position_is_due(position, cut.number) &&
+            !may_be_early(cut, position))
             return OK;
         page->last = position;
         TRY(read_queued(lane, state, query, cut, kv_iterator_value(iterator), page));
@@ -368,10 +394,16 @@ enum err state_replication_queue(struct lane *lane, struct state *state,
     TRY(narrow_to_link(lane, state, query, &cuts));
     if (cuts.stage == CUT_CLOSED)
         return OK;
-    struct read_cut cut = {cuts.stage == CUT_OPEN        ? cuts.generation
-                           : cuts.stage == CUT_RECEIVING ? CUT_OFFER
-                                                         : CUT_NONE,
-                           before.stamp};
+    struct due_keys due;
+    struct read_cut cut = {.number = cuts.stage == CUT_OPEN        ? cuts.generation
+                                     : cuts.stage == CUT_RECEIVING ? CUT_OFFER
+                                                                   : CUT_NONE,
+                           .serial = before.stamp,
+                           .due = &due};
+    if (cuts.stage == CUT_OPEN && cuts.early_bytes != 0 && query->key.bytes == 0) {
+        TRY(state_cut_due_keys(lane, state, query, cut.number, &due));
+        cut.early_bytes = due.count < DUE_KEYS_MAX ? cuts.early_bytes : 0;
+    }
     TRY((query->key.bytes > 0 ? read_key : read_queue)(lane, state, query, cut, page));
     if (cuts.stage != CUT_OPEN)
         return OK;

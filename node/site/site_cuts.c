@@ -1,10 +1,15 @@
 /* The standby's side of a cut; see site_cuts.h. */
 #include "site_cuts.h"
 
+#include "meta/features.h"
 #include "site_generations.h"
+
+#include <stdio.h>
 
 /* A rename cannot end while one of its ranges is down, and its keys are not sent until then. */
 enum { STUCK_RENAME_S = 60 };
+/* Early changes take a second request each, so they begin only when a cut has lasted this long. */
+enum { SLOW_CUT_S = 3 };
 /* With the number of a cut, in place of a version: the buckets changed while it was opened. */
 #define BUCKETS_CHANGING (UINT64_C(1) << 63)
 
@@ -38,11 +43,12 @@ static bool is_linked(const struct site_run *run, const struct cut_follower *fol
 }
 
 static enum err call(struct site_run *run, const char *operation, const struct site_view *peer,
-                     json_t **out_response)
+                     bool is_slow, json_t **out_response)
 {
     json_t *request = json_pack("{s:o}", "incarnation", site_id_json(peer->incarnation));
     site_set_number(request, "cut", run->cuts.cut.generation);
     site_set(request, "completes", json_boolean(run->cuts.cut.time_ms != 0));
+    site_set(request, "slow", json_boolean(is_slow));
     return site_call(run, operation, request, out_response);
 }
 
@@ -64,7 +70,7 @@ static enum err open_cut(struct site_run *run, struct cut_follower *follower,
     cuts.peer_buckets = round->peer->buckets;
     TRY(site_cuts_store(run, &cuts));
     follower->requested = round->greeted;
-    TRY(call(run, "open", round->peer, &response));
+    TRY(call(run, "open", round->peer, false, &response));
     if (!may_complete || !site_flag(response, "whole") ||
         site_id(response, "unlinked") != round->peer->unlinked)
         return OK;
@@ -118,7 +124,20 @@ static const char *find_obstacle(const json_t *left)
                : NULL;
 }
 
-/* A slow cut is never replaced, because it is finite. */
+/* Early changes need undo records, or they would be part of the point (I474). */
+static enum err read_cut(struct site_run *run, const struct cut_follower *follower,
+                         const struct site_view *peer, json_t **out_left)
+{
+    struct site_cuts cuts = run->cuts;
+    bool is_slow = level_has(run->level, FEATURE_EARLY_CHANGES) &&
+                   io_now_ns(run->io) - follower->requested.own_ns >= SLOW_CUT_S * IO_NS_PER_S;
+    cuts.records |= is_slow && cuts.cut.time_ms != 0;
+    if (cuts.records != run->cuts.records)
+        TRY(site_cuts_store(run, &cuts));
+    return call(run, "cut", peer, is_slow, out_left);
+}
+
+/* A cut is finite, so it is not replaced for being slow. */
 static bool is_under_way(struct site_run *run, const struct cut_follower *follower,
                          const json_t *left)
 {
@@ -189,17 +208,22 @@ enum err site_cuts_follow(struct site_run *run, struct cut_follower *follower,
         round->waiting_for = unready;
         return OK;
     }
-    TRY(call(run, "cut", peer, &left));
+    TRY(read_cut(run, follower, peer, &left));
     if (!site_flag(left, "ready"))
         return OK;
     bool is_open = site_flag(left, "open") && run->cuts.peer_history == history;
     const char *obstacle = find_obstacle(left);
     round->waiting_for = obstacle != NULL ? obstacle : unready;
     if (is_open && is_under_way(run, follower, left)) {
+        (void)snprintf(round->object, sizeof round->object, "%s",
+                       site_text(left, "object")); /* it may be cut short */
         if (round->waiting_for == NULL)
-            round->waiting_for =
-                site_flag(left, "renaming") ? "a rename at the primary" : "data that is being sent";
-        return OK;
+            round->waiting_for = site_flag(left, "renaming") ? "a rename at the primary"
+                                 : round->object[0] != '\0'  ? round->object
+                                                             : "data that is being sent";
+        if (!site_flag(left, "obsolete"))
+            return OK;
+        is_open = false;
     }
     return end_cut(run, follower, round, is_open ? left : NULL, site_number(left, "generation"));
 }

@@ -1,5 +1,6 @@
 /* Replication by consistent cuts (docs/internals/site-cuts.md). The standby asks for one cut at a
- * time, and records a recovery point when the primary has nothing of it left to send. */
+ * time, and records a recovery point when the primary has nothing of it left to send. If a large
+ * object delays that, later changes are sent early, beside the cut. */
 #pragma once
 #include "site_copy.h"
 
@@ -28,6 +29,7 @@ struct cut_round {
     bool is_current;          /* that is `greeted` */
     bool is_urgent;           /* the next round should follow at once */
     const char *waiting_for;  /* or NULL */
+    char object[SITE_PROBLEM_BYTES_MAX]; /* `waiting_for` can point to it */
 };
 /* The buckets that the standby is to have. */
 struct bucket_set {

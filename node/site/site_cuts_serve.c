@@ -3,12 +3,22 @@
 
 #include "base/log.h"
 #include "gateway/replication_identity.h"
+#include "meta/features.h"
+#include "meta/range_work.h"
 #include "runtime/deadline.h"
 #include "site_cut_buckets.h"
 #include "site_generations.h"
 #include "site_links.h"
 
-enum { RELEASE_MS_MAX = 2000 };
+#include <inttypes.h>
+
+enum {
+    RELEASE_MS_MAX = 2000,
+    LARGE_OBJECT_BYTES = 1 << 20,
+    /* An early change is at most this fraction of the object that delays the cut. A transfer that
+     * outlasts the cut begins again, so this bounds the waste. */
+    EARLY_SHARE = 16,
+};
 
 static bool is_ready(const struct site_run *run, const json_t *request)
 {
@@ -62,6 +72,46 @@ static enum err find_backlogs(struct site_run *run, uint64_t cut, struct cut_sur
     }
 }
 
+static json_t *describe_largest(struct site_run *run, const struct cut_weight *weight)
+{
+    struct key_position at = key_bound_position(&weight->largest);
+    struct bucket_names *names = bucket_names_new();
+    struct bucket bucket = {0};
+    (void)meta_bucket_of_id(run->io, run->site->options.meta, names, at.bucket_id,
+                            &bucket); /* or only the key is named */
+    bucket_names_free(names);
+    uint64_t now_ms = io_wall_ms(run->io);
+    uint64_t left_s = weight->arrival_ms > now_ms ? (weight->arrival_ms - now_ms + 999) / 1000 : 0;
+    AUTO_STRING left = left_s == 0 ? mem_format("time left unknown")
+                       : left_s < 120
+                           ? mem_format("about %" PRIu64 " s left", left_s)
+                           : mem_format("about %" PRIu64 " min left", (left_s + 30) / 60);
+    AUTO_STRING text =
+        mem_format("a large object (%" PRIu64 " MiB, %s): %s/%.*s", weight->largest_bytes >> 20,
+                   left, bucket.name, SLICE_PRINT(at.key));
+    return site_message_json(text, SITE_PROBLEM_BYTES_MAX);
+}
+
+/* Keep a large object from stopping everything else. The cut is obsolete if its successor would
+ * have less than half as much to send. Each replacement thus halves the work, so some cut completes
+ * even if clients keep writing and deleting large objects. */
+static void tend_slow_cut(struct site_run *run, uint64_t cut, const struct cut_survey *survey,
+                          json_t *response)
+{
+    const struct cut_weight *weight = &survey->weight;
+    uint64_t early_bytes = weight->largest_bytes / EARLY_SHARE;
+    if (weight->largest_bytes < LARGE_OBJECT_BYTES || survey->is_closed)
+        return;
+    site_set(response, "object", describe_largest(run, weight));
+    if (survey->is_partial || survey->is_renaming) /* the cut may yet get further marks */
+        return;
+    bool is_obsolete = 3 * weight->deleted_bytes > 2 * weight->backlog_bytes;
+    site_set(response, "obsolete", json_boolean(is_obsolete));
+    if (!is_obsolete && early_bytes > weight->early_bytes)
+        (void)meta_cut_allow_early(run->io, run->site->options.meta, cut,
+                                   early_bytes); /* or the next request does */
+}
+
 /* What is left of the cut. */
 enum err site_serve_cut(struct site_run *run, const json_t *request, json_t *response)
 {
@@ -75,7 +125,9 @@ enum err site_serve_cut(struct site_run *run, const json_t *request, json_t *res
         (void)site_release_deleted(
             run, cut + !site_flag(request, "completes")); /* or the next request does */
     }
-    TRY(meta_cut_survey(run->io, run->site->options.meta, cut, &survey));
+    bool is_slow = site_flag(request, "slow") && level_has(run->level, FEATURE_EARLY_CHANGES);
+    TRY((is_slow ? meta_cut_weigh : meta_cut_survey)(run->io, run->site->options.meta, cut,
+                                                     &survey));
     TRY(meta_site_cuts_find(run->io, run->meta, &run->cuts)); /* it may have been abandoned */
     site_set(response, "buckets", site_id_json(run->own.buckets));
     TRY(find_backlogs(run, cut, survey, &backlogs));
@@ -96,6 +148,8 @@ enum err site_serve_cut(struct site_run *run, const json_t *request, json_t *res
     };
     for (size_t i = 0; i < sizeof flags / sizeof flags[0]; i++)
         site_set(response, flags[i].name, json_boolean(flags[i].value));
+    if (is_slow && backlogs.has_running)
+        tend_slow_cut(run, cut, &survey, response);
     site_set_number(response, "generation",
                     survey.generation > run->cuts.generation ? survey.generation
                                                              : run->cuts.generation);

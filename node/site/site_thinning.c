@@ -91,13 +91,13 @@ static enum err sweep(struct site_run *run, uint64_t from, uint64_t done, uint64
 }
 
 /* Cuts that never complete leave records too. Those of the open cut are not examined, because it
- * may become a point meanwhile. */
+ * may become a point meanwhile. Early changes begin the records before the first point. */
 static enum err sweep_incomplete(struct site_run *run, uint64_t last)
 {
     struct site *site = run->site;
     uint64_t done = site->thinned_from == last ? site->thinned_to : last,
              to = run->cuts.cut.swept_from;
-    if (last == 0 || done >= to)
+    if (!run->cuts.records || done >= to)
         return OK;
     TRY(sweep(run, last, done, to));
     site->thinned_from = last;

@@ -5,6 +5,7 @@ import contextlib
 import itertools
 import json
 import os
+import re
 import shutil
 import threading
 import time
@@ -12,6 +13,8 @@ import time
 import pytest
 from console_client import send
 from slow_line import SlowLine
+from test_rename import rename
+from test_rolling_upgrade import LATEST, level, release, switch
 from test_site import CREDENTIALS, add, admin, catch_up, contents, fill, make_public, problems, status_of, up_to, wait
 from test_site_points import bucket_names, history, points
 from wire import eventually
@@ -245,3 +248,130 @@ def test_a_long_transfer_ends_on_a_repaired_line_although_other_buckets_keep_cha
             return contents(b, f"large-{summary(b)['newest']['name']}-s3alias") == {"key": body}
 
         wait(has_point, a, b)
+
+
+DUMP = os.urandom(48 << 20)
+NARROW = 80_000  # bytes per second, at which the dump takes ten minutes
+
+
+@pytest.fixture
+def line(two):
+    with contextlib.closing(SlowLine(two[1])) as line:
+        yield line
+
+
+def pair_over(line, a, b):
+    fill(a, "dumps", old=b"old")
+    fill(a, "orders", changed=b"old", deleted=b"old")
+    admin(a, "site", "add", line.url, "--own-url", a.url, "--allow-http", **CREDENTIALS)
+    wait(lambda: up_to(b), a, b)
+
+
+def begin_dump(line, a, b, key="nightly"):
+    line.bytes_per_second, before = NARROW, line.carried
+    fill(a, "dumps", **{key: DUMP})
+    wait(lambda: line.carried > before + 2 * NARROW, a, b)
+
+
+def change_orders(a):
+    fill(a, "orders", changed=b"new", added=b"new")
+    a.client().delete_object(Bucket="orders", Key="deleted")
+    return contents(a, "orders")
+
+
+@pytest.mark.parametrize("keeps", [False, pytest.param(True, marks=pytest.mark.full)])
+def test_later_changes_travel_beside_a_large_object_and_a_promotion_sets_them_aside_or_keeps_them(two, line, keeps):
+    a, b = two
+    pair_over(line, a, b)
+    earlier, point = contents(a, "orders"), summary(b)["newest"]
+    begin_dump(line, a, b)
+    later = change_orders(a)
+    fill(a, "dumps", index=b"names the dump")
+    wait(lambda: contents(b, "orders") == later and "index" in contents(b, "dumps"), a, b)
+    expected = re.compile(r"a large object \(48 MiB, about \d+ (min|s) left\): dumps/nightly")
+    wait(lambda: all(expected.fullmatch(summary(host)["waiting_for"] or "") for host in two), a, b)
+    assert summary(b)["newest"] == point
+
+    a.kill9()
+    admin(b, "site", "promote", "--accept-loss", *["--everything"] * keeps)
+    assert contents(b, "orders") == (earlier | later if keeps else earlier)  # deletions are undone in both cases
+    assert ("index" in contents(b, "dumps")) == keeps
+    if not keeps:
+        assert contents(b, f"orders-{summary(b)['set_aside'][0]['name']}-s3alias") == later
+
+
+def test_the_point_of_a_large_object_lacks_the_changes_that_overtook_it(two, line):
+    a, b = two
+    pair_over(line, a, b)
+    earlier, count = contents(a, "orders"), len(points(b)["points"])
+    begin_dump(line, a, b)
+    fill(a, "dumps", nightly=b"overwritten")
+    later = change_orders(a)
+    wait(lambda: contents(b, "orders") == later, a, b)
+    line.bytes_per_second = 0
+    catch_up(a, b)
+    name = points(b)["points"][count]["name"]
+    assert contents(b, f"orders-{name}-s3alias") == earlier
+    assert contents(b, f"dumps-{name}-s3alias") == {"old": b"old", "nightly": DUMP}
+    assert contents(b, f"orders-{summary(b)['newest']['name']}-s3alias") == later
+    assert contents(b, "dumps") == contents(a, "dumps")
+
+
+def test_deleting_a_large_object_ends_the_wait_for_it(two, line):
+    a, b = two
+    pair_over(line, a, b)
+    point = summary(b)["newest"]
+    begin_dump(line, a, b)
+    later = change_orders(a)
+    a.client().delete_object(Bucket="dumps", Key="nightly")
+    wait(lambda: summary(b)["newest"] != point, a, b)
+    assert summary(b)["newest"]["exact"] and line.carried < len(DUMP) / 4
+    assert contents(b, f"orders-{summary(b)['newest']['name']}-s3alias") == later
+
+
+@pytest.mark.full
+def test_renames_beside_a_large_object_send_no_data_again(two, line):
+    a, b = two
+    pair_over(line, a, b)
+    fill(a, "orders", archive=DUMP)
+    catch_up(a, b)
+    begin_dump(line, a, b, "partial")
+    for bucket, old, new in (("orders", "archive", "moved"), ("dumps", "partial", "nightly")):
+        rename(a.client(), bucket, old, new)
+    wait(lambda: "archive" not in contents(b, "orders"), a, b)
+    line.bytes_per_second = 0
+    catch_up(a, b)
+    assert contents(b, "orders")["moved"] == contents(b, "dumps")["nightly"] == DUMP
+    assert line.carried < 2.5 * len(DUMP)
+
+
+@pytest.mark.full
+@pytest.mark.parametrize("first", [0, 1], ids=["primary", "standby"])
+def test_changes_travel_early_once_both_sites_of_a_pair_have_left_format_13(new_server, first):
+    two = a, b = [new_server(flags=["--reactors", "1"]) for _ in range(2)]
+    for host in two:
+        host.wrapper = release(13)
+        host.start()
+    with contextlib.closing(SlowLine(b)) as line:
+        pair_over(line, a, b)
+        earlier, count = contents(a, "orders"), len(points(b)["points"])
+        begin_dump(line, a, b)
+        later = change_orders(a)
+        switch(two[first], [])
+        wait(lambda: level(two[first]) == LATEST, a, b)
+        before = line.carried
+        wait(lambda: line.carried > before + 10 * NARROW, a, b)
+        assert contents(b, "orders") == earlier
+        line.bytes_per_second = 0
+        catch_up(a, b)
+        assert contents(b, f"orders-{points(b)['points'][count]['name']}-s3alias") == earlier
+        assert contents(b, "orders") == later
+
+        begin_dump(line, a, b, "second")
+        fill(a, "orders", last=b"last")
+        switch(two[1 - first], [])
+        wait(lambda: "last" in contents(b, "orders"), a, b)
+        assert "second" not in contents(b, "dumps")
+        line.bytes_per_second = 0
+        catch_up(a, b)
+        assert contents(b, "dumps") == contents(a, "dumps")

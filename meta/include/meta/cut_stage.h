@@ -17,11 +17,12 @@ enum cut_stage {
 
 struct range_cuts {
     enum cut_stage stage;
-    uint64_t generation; /* of its writes, and the number of the open cut */
-    uint64_t announced;  /* if it is higher, writes must carry the root's generation (I465) */
-    uint64_t sealed_ms;  /* when the generation began */
-    bool is_broken;      /* the open cut has lost a state that it had yet to send */
-    uint64_t recording;  /* the generation of new undo records; 0: it makes none */
+    uint64_t generation;  /* of its writes, and the number of the open cut */
+    uint64_t announced;   /* if it is higher, writes must carry the root's generation (I465) */
+    uint64_t sealed_ms;   /* when the generation began */
+    bool is_broken;       /* the open cut has lost a state that it had yet to send */
+    uint64_t recording;   /* the generation of new undo records; 0: it makes none */
+    uint64_t early_bytes; /* later changes of a smaller size are sent beside the open cut (I474) */
 };
 
 /* Why a version is sent. Neither: the sites only compare it. */

@@ -5,10 +5,12 @@
  * Cut N consists of the changes of all generations below N, in every range and bucket. No change
  * has a lower generation than one that it can depend on (I465). While the cut is open, each marked
  * version is sent as it was at the cut (I466), and the standby records what that replaces
- * (I467). */
+ * (I467). Beside a slow cut, changes of the generation N can be sent early, under the number N + 1
+ * (I474). */
 #pragma once
 #include "meta/client.h"
 #include "meta/cut_stage.h"
+#include "meta/key_range.h"
 
 /* --- generations --- */
 
@@ -27,6 +29,21 @@ enum err meta_cut_enter(struct io *io, struct meta_client *client, uint64_t buck
  * with the same number. ERR_STALE: as above. */
 enum err meta_cut_open(struct io *io, struct meta_client *client, uint64_t cut, bool *out_is_whole);
 
+/* Send the later changes that are smaller than `bytes` beside the open cut. Its survey must have
+ * found every range, and no rename. Needs FEATURE_EARLY_CHANGES. ERR_STALE: the cut has ended. */
+enum err meta_cut_allow_early(struct io *io, struct meta_client *client, uint64_t cut,
+                              uint64_t bytes);
+
+/* The sizes of what remains. Only the heads of the queues are examined. */
+struct cut_weight {
+    struct key_bound largest; /* the key of the largest version that the cut has yet to send */
+    uint64_t largest_bytes;
+    uint64_t arrival_ms;    /* as estimated by its sender; 0: unknown */
+    uint64_t deleted_bytes; /* of the versions that it has to send although they were deleted */
+    uint64_t backlog_bytes; /* of all marks, including those of later changes */
+    uint64_t early_bytes;   /* the lowest of any range */
+};
+
 enum { CUT_BUCKETS_LISTED = 32 };
 struct cut_survey {
     uint64_t generation;          /* the highest of any range */
@@ -39,11 +56,15 @@ struct cut_survey {
     bool has_failed, has_skipped; /* changes of this cut that cannot be sent */
     uint32_t sending_count;       /* buckets that have others to send, counted in each range */
     uint64_t sending[CUT_BUCKETS_LISTED];
+    struct cut_weight weight; /* only from meta_cut_weigh */
 };
 /* What remains of a cut. It also helps the renames that hold it back to end. With
  * SITE_GENERATION_MAX, `is_renaming` covers all renames. */
 enum err meta_cut_survey(struct io *io, struct meta_client *client, uint64_t cut,
                          struct cut_survey *out_survey);
+/* The same with `weight`. Needs FEATURE_EARLY_CHANGES. */
+enum err meta_cut_weigh(struct io *io, struct meta_client *client, uint64_t cut,
+                        struct cut_survey *out_survey);
 /* The next page of `sending`, whose ids ascend. The other fields are incomplete. */
 enum err meta_cut_survey_after(struct io *io, struct meta_client *client, uint64_t cut,
                                uint64_t after_bucket, struct cut_survey *out_survey);

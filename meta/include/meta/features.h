@@ -117,6 +117,7 @@ enum feature {
     FEATURE_SHARED_PARTS = FEATURE_LEVEL_13,
     FEATURE_SLASH_RULE = FEATURE_LEVEL_13,
     FEATURE_TRACE_CAUSES = FEATURE_LEVEL_13,
+    FEATURE_EARLY_CHANGES = FEATURE_LEVEL_14,
 };
 
 /* `level` is a feature level or a format version. */

@@ -210,6 +210,7 @@ struct replication_item {
     struct version_bases bases;
     uint64_t cut;                /* for which it is sent, CUT_OFFER or CUT_NONE */
     struct change_causes causes; /* with a cut */
+    bool is_early;               /* it is later than the open cut, whose number is `cut` - 1 */
     uint64_t held_stamp;         /* of the preserved row to send in place of the version, or 0 */
     uint64_t serial; /* with a cut: the range had issued this one before the item was read */
 };
@@ -250,6 +251,9 @@ enum err meta_replication_failures(struct io *io, struct meta_client *client, ui
                                    uint64_t link_id, uint32_t max,
                                    struct replication_page **out_page);
 
+/* With this bit, `read_ms` is when a send that still runs should end. Such a result confirms
+ * nothing, and needs FEATURE_EARLY_CHANGES. */
+#define RESULT_ESTIMATE (UINT64_C(1) << 60)
 struct replication_result {
     struct slice key;
     struct version_ref ref;

@@ -39,7 +39,8 @@ struct received_change {
     /* meta/cut_stage.h. The change of a cut is assigned instead of merged. ERR_FENCED: the range is
      * past that cut, or has yet to offer its own state of the version. */
     uint64_t cut;
-    bool records;                /* with a cut: the site has recovery points */
+    bool is_early; /* with a cut: it is later than that cut, and is recorded as such (I474) */
+    bool records;  /* with a cut: the site has recovery points */
     struct change_causes causes; /* with a cut */
     /* With a cut: the generation after the newest point if that is set aside, or 0. */
     uint64_t aside;

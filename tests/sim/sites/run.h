@@ -48,6 +48,8 @@
     X(FULL, "full disks")                                                                          \
     X(STATES, "states judged")                                                                     \
     X(POINTS, "of them recovery points")                                                           \
+    X(DUMPS, "large objects")                                                                      \
+    X(BESIDE, "small writes that arrived beside them")                                             \
     X(SWITCHES, "planned switches")                                                                \
     X(PROMOTIONS, "forced promotions")                                                             \
     X(CANCELLED, "of them cancelled")                                                              \

@@ -14,6 +14,9 @@
 #include "survey.h"
 #include "writers.h"
 
+#include <inttypes.h>
+#include <jansson.h>
+
 enum {
     EPISODES = 3,
     POLL_MS = 250,
@@ -22,6 +25,10 @@ enum {
     SLOW_SYNC_MS = 20,
     CREATIONS = 8,
     RACE_MS = 20000,
+    NARROW_BYTES_PER_MS = 30,
+    DUMPS = 3,
+    DUMPING_MS = 45000,
+    BESIDE_MS_MAX = 15000,
     THINNING_MS = 8 * 60 * 1000,
 };
 
@@ -261,6 +268,61 @@ static void race_with_cuts(struct io *io, struct trial *trial)
     fail_over(io, trial);
 }
 
+/* Write a small object, and wait until the standby has it. */
+static void send_probe(struct io *io, struct trial *trial, uint64_t patience_ms)
+{
+    struct run *run = trial->drill.run;
+    AUTO_STRING target = mem_format("/probe/%" PRIu64, run_now_ms(run));
+    AUTO_VALUE(response) response = {0};
+    s3_insist(io, trial->drill.primary, (struct request){.method = "PUT", .target = target},
+              &response);
+    for (uint64_t until_ms = run_now_ms(run) + patience_ms;; run_sleep(io, POLL_MS)) {
+        s3_insist(io, standby_of(trial), (struct request){.method = "GET", .target = target},
+                  &response);
+        if (response.status == 200)
+            return;
+        if (run_now_ms(run) > until_ms)
+            run_fail(run, "I474: %s does not reach the standby in time", target);
+    }
+}
+
+static bool waits_for_large_object(struct io *io, struct sim_site *site)
+{
+    json_auto_t *points = pair_insist_get(io, site, "/site/points");
+    const char *cause = json_string_value(json_object_get(points, "waiting_for"));
+    return cause != NULL && strstr(cause, "a large object") != NULL;
+}
+
+/* The writers' keys get large objects. Small writes must arrive beside those, and stay out of the
+ * points that precede them. */
+static void send_large_objects(struct io *io, struct trial *trial)
+{
+    struct run *run = trial->drill.run;
+    AUTO_VALUE(response) response = {0};
+    s3_insist(io, trial->drill.primary, (struct request){.method = "PUT", .target = "/probe"},
+              &response);
+    send_probe(io, trial, PATIENCE_MS);
+    run->network.bytes_per_ms = NARROW_BYTES_PER_MS;
+    trial->writers.pause_ms_max = WORK_MS_MAX;
+    trial->writers.dumps_left = DUMPS;
+    for (uint64_t until_ms = run_now_ms(run) + DUMPING_MS; run_now_ms(run) < until_ms;) {
+        send_probe(io, trial, BESIDE_MS_MAX);
+        run->totals[TOTAL_BESIDE] += waits_for_large_object(io, standby_of(trial));
+        pass_time(io, run);
+    }
+    trial->writers.dumps_left = DUMPS;
+    network_set_routes(run, ROUTE_LOSSY);
+    try_split(io, &run->sites[run_choose(run, SITES)]);
+    run_sleep(io, run_choose(run, DUMPING_MS));
+    if (run_choose(run, 3) == 0)
+        crash(io, &run->sites[run_choose(run, SITES)]);
+    run_sleep(io, run_choose(run, DUMPING_MS));
+    if (run_choose(run, 3) > 0)
+        fail_over(io, trial);
+    else
+        settle(io, trial, "after large objects");
+}
+
 /* A primary returns to one of the points that it had as a standby. */
 static void return_again(struct io *io, struct trial *trial)
 {
@@ -450,6 +512,10 @@ static void script_fiber(struct io *io, void *argument)
             interrupt_creations(io, trial);
         else
             episodes[run_choose(run, sizeof episodes / sizeof episodes[0])](io, trial);
+    }
+    if (run->seed % 7 < 4) {
+        start_writers(io, trial);
+        send_large_objects(io, trial);
     }
     for (unsigned i = 0; i < SITES; i++) {
         site_stop_hosts(io, &run->sites[i]);

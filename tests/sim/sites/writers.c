@@ -8,6 +8,7 @@
 #include <stdio.h>
 
 enum { SMALL_BYTES_MAX = 200, LARGE_BYTES_MAX = 50000, REFUSED_PAUSE_MS = 300 };
+enum { DUMP_BYTES = 1 << 20, DUMP_PAUSE_MS_MAX = 20000 };
 
 #define TAG(key) "<Tag><Key>" key "</Key><Value>v</Value></Tag>"
 #define TAGGING(tags) "<Tagging><TagSet>" tags "</TagSet></Tagging>"
@@ -21,6 +22,7 @@ struct turn {
     enum bucket_kind kind;
     struct key_state *key;
     char *path;
+    bool is_dump;
     struct response response;
 };
 
@@ -72,6 +74,10 @@ static void put(struct io *io, struct turn *turn, bool appends)
 {
     struct key_version version = appends ? turn->key->versions[0] : (struct key_version){0};
     unsigned bytes = 8 + draw(turn, draw(turn, 3) == 0 ? LARGE_BYTES_MAX : SMALL_BYTES_MAX);
+    turn->is_dump = turn->writers->dumps_left > 0 && !appends && draw(turn, 8) == 0;
+    turn->writers->dumps_left -= turn->is_dump;
+    turn->site->run->totals[TOTAL_DUMPS] += turn->is_dump;
+    bytes += turn->is_dump ? DUMP_BYTES : 0;
     AUTO_STRING offset = appends ? mem_format("%u", version.bytes) : NULL;
     AUTO_STRING body = mem_alloc(bytes + 8);
     content_fill((uint8_t *)body, bytes, ++turn->writers->serial);
@@ -233,6 +239,8 @@ static void take_turn(struct io *io, struct writers *writers, unsigned writer)
     run->totals[is_acknowledged ? TOTAL_ACKNOWLEDGED : TOTAL_UNKNOWN]++;
     if (is_acknowledged && kind == BUCKET_LOCKED && run_draw(run, 3) == 0)
         place_hold(io, &turn);
+    if (turn.is_dump) /* so that it is overwritten or deleted at any stage of its transfer */
+        run_sleep(io, run_draw(run, DUMP_PAUSE_MS_MAX));
 }
 
 /* It changes no current object, so its outcome does not matter. */
@@ -267,7 +275,7 @@ void writers_start(struct io *io, struct writers *writers, struct sim_site *site
     assert(site->run->workers.running == 0);
     writers->site = site;
     writers->ledger = ledger;
-    writers->started_count = 0;
+    writers->started_count = writers->dumps_left = 0;
     writers->pause_ms_max = 500U << run_choose(site->run, 4);
     writers->bucket_changes_left =
         run_choose(site->run, 2) == 0 ? WRITER_STEPS_MAX : run_choose(site->run, 5);

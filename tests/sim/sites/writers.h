@@ -9,6 +9,7 @@ struct writers {
     struct ledger *ledger;
     unsigned pause_ms_max, started_count, serial;
     unsigned bucket_changes_left;
+    unsigned dumps_left;     /* objects that take half a minute on a narrow line */
     bool changes_versioning; /* of BUCKET_PLAIN, which rules out appends */
     /* Versions that were given a legal hold, which nobody lifts. */
     struct hold {

@@ -1,4 +1,4 @@
-/* Cuts and undo records in the state machine (meta/cuts.h, I465 to I469). */
+/* Cuts and undo records in the state machine (meta/cuts.h, I465 to I469, I474). */
 #include "meta/cuts.h"
 #include "meta/retained.h"
 #include "seeds.h"
@@ -66,14 +66,20 @@ static struct replication_item item_of(const char *key)
     return (struct replication_item){0};
 }
 
-static void confirm(const char *key, struct replication_item item)
+static void report_result(const char *key, struct replication_item item, uint64_t read_ms,
+                          const char *reason)
 {
     AUTO_VALUE(range_replication) range = {0};
     EXPECT_OK(meta_replication_of_range(NULL, the.client, group_of(key), the.bucket.id, &range));
-    struct replication_result result = {TEXT(key), item.ref, item.counter, QUEUE_CUT + item.cut};
+    struct replication_result result = {TEXT(key), item.ref, item.counter, read_ms, TEXT(reason)};
     struct replication_report report = {the.bucket.id, LINK, range.links[0].pass,
                                         .results = &result, .count = 1};
     EXPECT_OK(meta_replication_report(NULL, the.client, group_of(key), &report));
+}
+
+static void confirm(const char *key, struct replication_item item)
+{
+    report_result(key, item, QUEUE_CUT + item.cut, "");
 }
 
 /* --- cuts --- */
@@ -220,6 +226,111 @@ static void a_cut_costs_two_entries_for_each_range_and_none_for_a_bucket(void **
     put_object("x", LAYOUT_INLINE);
     assert_int_equal(count_entries() - before, 2 * 3 + 1);
     assert_int_equal(total_rows(TABLE_PRESERVED), 0);
+    close_world();
+}
+
+/* --- beside a slow cut (I474) --- */
+
+static void allow_early(uint64_t bytes)
+{
+    EXPECT_OK(meta_cut_allow_early(NULL, the.client, CUT, bytes));
+}
+
+static struct cut_weight weigh(void)
+{
+    struct cut_survey result;
+    EXPECT_OK(meta_cut_weigh(NULL, the.client, CUT, &result));
+    return result.weight;
+}
+
+static void an_early_change_is_sent_once_and_again_by_the_next_cut(void **state)
+{
+    (void)state;
+    open_primary();
+    open_cut(CUT);
+    put_object("small", LAYOUT_INLINE);
+    put_object("large", LAYOUT_BLOCKS);
+    assert_int_equal(item_of("small").cut, 0);
+    allow_early(BLOCK_BYTES);
+    split("m");
+    assert_int_equal(item_of("large").cut, 0);
+    struct replication_item first = item_of("small");
+    assert_true(first.is_early);
+    assert_int_equal(first.cut, CUT + 1);
+
+    put_object("small", LAYOUT_INLINE);
+    confirm("small", first);
+    struct replication_item second = item_of("small");
+    assert_true(second.is_early);
+    confirm("small", second);
+    assert_int_equal(item_of("small").cut, 0);
+    put_object("small", LAYOUT_INLINE);
+    assert_true(item_of("small").is_early);
+    confirm("small", item_of("small"));
+    assert_int_equal(survey(CUT).sending_count, 0);
+    assert_int_equal(survey(CUT).generation, CUT + 1);
+
+    assert_int_equal(meta_cut_open(NULL, the.client, CUT + 1, &(bool){false}), ERR_STALE);
+    open_cut(CUT + 2);
+    confirm("small", second);
+    assert_int_equal(item_of("small").cut, CUT + 2);
+    assert_false(item_of("small").is_early);
+    put_object("later", LAYOUT_INLINE);
+    assert_int_equal(item_of("later").cut, 0);
+    assert_int_equal(meta_cut_allow_early(NULL, the.client, CUT, 1), ERR_STALE);
+    close_world();
+}
+
+static void a_key_has_no_early_change_while_the_cut_needs_a_version_of_it(void **state)
+{
+    (void)state;
+    open_primary();
+    set_versioning(VERSIONING_ENABLED);
+    put_object("key", LAYOUT_BLOCKS);
+    open_cut(CUT);
+    allow_early(BLOCK_BYTES);
+    struct replication_item due = item_of("key");
+    report_result("key", due, 1, "refused"); /* it moves to the other queue */
+    put_object("key", LAYOUT_INLINE);
+    assert_int_equal(item_of("key").cut, 0);
+    confirm("key", due);
+    assert_true(item_of("key").is_early);
+    close_world();
+}
+
+static void a_refused_early_change_does_not_hold_the_cut_back(void **state)
+{
+    (void)state;
+    open_primary();
+    open_cut(CUT);
+    allow_early(BLOCK_BYTES);
+    put_object("key", LAYOUT_INLINE);
+    report_result("key", item_of("key"), 1, "refused");
+    assert_false(survey(CUT).has_failed);
+    assert_int_equal(item_of("key").cut, 0);
+    open_cut(CUT + 2);
+    assert_int_equal(item_of("key").cut, CUT + 2);
+    close_world();
+}
+
+static void the_weight_of_a_cut_names_its_largest_version(void **state)
+{
+    (void)state;
+    open_primary();
+    split("m");
+    put_object("a", LAYOUT_INLINE);
+    put_object("x", LAYOUT_BLOCKS);
+    open_cut(CUT);
+    report_result("x", item_of("x"), RESULT_ESTIMATE + 1234, "");
+    struct cut_weight before = weigh();
+    assert_true(slice_equal_text(key_bound_position(&before.largest).key, "x"));
+    assert_int_equal(before.largest_bytes, BLOCK_BYTES);
+    assert_int_equal(before.arrival_ms, 1234);
+    assert_int_equal(before.deleted_bytes, 0);
+    remove_key("x");
+    put_object("b", LAYOUT_BLOCKS);
+    assert_int_equal(weigh().deleted_bytes, BLOCK_BYTES);
+    assert_int_equal(weigh().backlog_bytes, before.backlog_bytes + BLOCK_BYTES);
     close_world();
 }
 
@@ -381,6 +492,10 @@ int main(void)
         cmocka_unit_test(held_rows_are_released_only_after_their_cut),
         cmocka_unit_test(a_rename_between_ranges_is_in_the_cut_of_its_commit),
         cmocka_unit_test(a_cut_costs_two_entries_for_each_range_and_none_for_a_bucket),
+        cmocka_unit_test(an_early_change_is_sent_once_and_again_by_the_next_cut),
+        cmocka_unit_test(a_key_has_no_early_change_while_the_cut_needs_a_version_of_it),
+        cmocka_unit_test(a_refused_early_change_does_not_hold_the_cut_back),
+        cmocka_unit_test(the_weight_of_a_cut_names_its_largest_version),
         cmocka_unit_test(points_survive_thinning_splits_and_returns),
         cmocka_unit_test(a_return_keeps_locked_versions_below_those_of_the_point),
     };

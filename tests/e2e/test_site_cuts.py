@@ -375,3 +375,20 @@ def test_changes_travel_early_once_both_sites_of_a_pair_have_left_format_13(new_
         line.bytes_per_second = 0
         catch_up(a, b)
         assert contents(b, "dumps") == contents(a, "dumps")
+
+
+@pytest.mark.full
+def test_a_standby_without_a_point_keeps_no_replaced_data(two):
+    a, b = two
+    fill(a, "dumps", nightly=DUMP)
+    put_unsendable(a, "dumps", "stuck")
+    add(a, b)
+    wait(lambda: "cannot be sent" in str(summary(b)["waiting_for"]), a, b)
+    wait(lambda: "nightly" in contents(b, "dumps"), a, b)
+    slow = time.strftime("%Y-%m-%dT%H:%M:%S", time.gmtime(time.time() + 6))  # a slow cut begins the undo records
+    wait(lambda: status_of(b)["peer"]["last_contact"] > slow, a, b)
+    fill(a, "dumps", nightly=b"small")
+    wait(lambda: summary(b)["held_bytes"] >= len(DUMP), a, b)
+    fill(a, "dumps", later=b"later")
+    wait(lambda: summary(b)["held_bytes"] < len(DUMP), a, b)
+    assert summary(b)["newest"] is None

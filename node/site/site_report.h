@@ -12,7 +12,7 @@ struct site_lag {
     uint64_t buckets;
     uint64_t versions, bytes, failed; /* the primary's backlog */
     uint64_t unsent;                  /* versions of the standby */
-    char waiting_for[120];            /* what holds the next recovery point back, or empty */
+    char waiting_for[240];            /* what holds the next recovery point back, or empty */
 };
 
 struct site_problems {

@@ -36,7 +36,7 @@ static enum err require_pair(struct site_run *run)
     return OK;
 }
 
-/* Of a primary. Release 0.13.0 stores no origin. */
+/* Of a primary. Format version 13 stores no origin. */
 static bool is_promoted(const struct site_record *record)
 {
     return site_flags(record).is_forced || record->origin == ORIGIN_PROMOTION;

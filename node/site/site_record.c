@@ -10,8 +10,7 @@
 enum { RECORD_VERSION = 1 };
 #define EPOCH_MAX (UINT64_C(1) << 53)
 
-/* Outside a switch, the field of its id has the origin. Release 0.13.0 ignores that value, and
- * clears it with each change of the role. */
+/* Outside a switch, the field of its id has the origin. */
 static void walk_record(struct codec *codec, struct site_record *record, struct site_flags *flags)
 {
     codec_version(codec, RECORD_VERSION);

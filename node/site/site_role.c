@@ -205,7 +205,9 @@ void site_role_apply(struct site_record *record, enum site_event event,
     enum site_role former_role = site_role(record);
     bool has_sent = site_phase_may_send(record->phase, false);
     assert(event != ON_CANCEL_PROMOTION || site_is_unannounced(record)); /* I479 */
-    record->origin = origin_after(record, event, &contact->own);
+    /* A host of 0.13.0 would tell the peer of a promotion without storing that it has. */
+    if (level_has(contact->level, FEATURE_DRILLS))
+        record->origin = origin_after(record, event, &contact->own);
     record->phase = site_phase_next(record->phase, event);
     assert(record->phase != PHASE_COUNT);
     take_effect(record, event, contact);

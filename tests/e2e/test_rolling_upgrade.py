@@ -44,8 +44,8 @@ def release(version):
 
 
 def each_release(versions):
-    """Parameters for a test. Building a release takes minutes, so only a soak uses more than three."""
-    always = (min(REVISIONS), LATEST - 1, max(REVISIONS))
+    """Parameters for a test. Building a release takes minutes, so only a soak uses more than the oldest and newest."""
+    always = (min(REVISIONS), max(REVISIONS))
     return [pytest.param(version, marks=() if version in always else pytest.mark.soak) for version in versions]
 
 
@@ -152,14 +152,10 @@ def test_upgrade_roll_back_and_upgrade_under_load(new_cluster, version):
     first.client().delete_bucket(Bucket="load")
     assert all(survey(host.client()) == before for host in cluster.hosts)
 
-    if version < LATEST:
-        with pytest.raises(NotStarted):
-            switch(third, previous)
-        third.wrapper = []
-        third.start()
-    else:
+    with pytest.raises(NotStarted):
         switch(third, previous)
-    assert survey(third.client()) == before
+    third.wrapper = []
+    assert survey(third.start().client()) == before
 
 
 def test_renames_and_appends_wait_for_the_upgrade(new_cluster):

@@ -5,6 +5,7 @@
  * is written after that user's removal. */
 #include "base/hash.h"
 #include "base/mem.h"
+#include "meta/features.h"
 #include "meta/settings.h"
 #include "site_role.h"
 
@@ -50,6 +51,7 @@ static struct site_contact contact_of(const struct world *world, unsigned at)
 {
     return (struct site_contact){.own = view_of(&world->sites[at]),
                                  .peer = view_of(&world->sites[!at]),
+                                 .level = FEATURE_LEVEL_LATEST,
                                  .wins_ties = at == 0};
 }
 
@@ -208,7 +210,8 @@ static bool cancel_switch(struct world *world, unsigned at)
 
 static bool promote(struct world *world, unsigned at)
 {
-    struct site_contact contact = {.own = view_of(&world->sites[at])};
+    struct site_contact contact = {.own = view_of(&world->sites[at]),
+                                   .level = FEATURE_LEVEL_LATEST};
     world->was_forced = true;
     world->uncancelled++;
     return world->left.promotions-- > 0 &&
@@ -277,6 +280,7 @@ struct search {
     unsigned count, phases;
     struct world path[DEPTH_MAX];
     unsigned choices[DEPTH_MAX]; /* how many have been tried at each depth */
+    bool has_cancelled;
 };
 
 #define HASH(...) hash64_of(slice_of((uint64_t[]){__VA_ARGS__}, sizeof((uint64_t[]){__VA_ARGS__})))
@@ -364,10 +368,12 @@ static unsigned explore(struct budget budget)
         if (!STEPS[choice / 2].take(world, choice % 2) || !is_new(search, world))
             continue;
         check(search, depth);
+        search->has_cancelled |= site_has_cancelled(&world->sites[choice % 2].record);
         search->phases |= 1U << world->sites[choice % 2].record.phase;
         search->choices[depth++] = 0;
     }
     unsigned phases = search->phases;
+    assert_int_equal(search->has_cancelled, budget.promotions > 0);
     print_message("%u states\n", search->count);
     mem_free(search->seen);
     mem_free(search);

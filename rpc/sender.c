@@ -3,13 +3,17 @@
 #include "base/crc.h"
 #include "base/mem.h"
 #include "calls.h"
+#include "runtime/watchdog.h"
 #include <assert.h>
 
 enum {
     COPIED_BYTES_MAX = 2 << 10, /* pieces up to this size are copied next to each other */
     COPIES_BYTES = 16 << 10,
     PIECE_BYTES_MAX = 1 << 20, /* of a body that are sent at once */
+    HOME_POLL_MS = 50,
 };
+/* Short, because hosts that disagree for five seconds on who is online report a broken link. */
+#define HOME_DELAY_NS_MAX IO_NS_PER_S
 
 /* One send: frames from the queue until there are none, or it is full. */
 struct batch {
@@ -228,6 +232,10 @@ enum err sender_run(struct io *io, struct sender *sender, struct link *link)
     AUTO(batch) batch = mem_new(struct batch);
     uint64_t beat_ns = io_now_ns(io);
     while (!sender->ended) {
+        if (sender->home != NULL && io_reactor_delay_ns(io, sender->home) > HOME_DELAY_NS_MAX) {
+            TRY(io_sleep_ms(io, HOME_POLL_MS));
+            continue;
+        }
         if (io_now_ns(io) >= beat_ns) {
             if (sender->before_beat != NULL)
                 sender->before_beat(sender, io_now_ns(io));

@@ -27,14 +27,15 @@ struct outgoing {
 
 struct sender {
     struct list queue;
-    struct list leaving;  /* what a send of now consists of */
-    size_t bytes;         /* of bodies and heads in both lists */
-    struct signal work;   /* for the fiber that sends */
-    struct signal left;   /* woken when frames left */
-    enum frame_type beat; /* FRAME_PING where calls are made, FRAME_PONG where they are served */
-    uint64_t stall_ns;    /* a send that takes longer is an error */
-    bool finishing;       /* ends when nothing waits any more */
-    bool ended;           /* what is put is dropped */
+    struct list leaving;   /* what a send of now consists of */
+    size_t bytes;          /* of bodies and heads in both lists */
+    struct signal work;    /* for the fiber that sends */
+    struct signal left;    /* woken when frames left */
+    enum frame_type beat;  /* FRAME_PING where calls are made, FRAME_PONG where they are served */
+    uint64_t stall_ns;     /* a send that takes longer is an error */
+    const struct io *home; /* optional: nothing leaves while this reactor has stalled */
+    bool finishing;        /* ends when nothing waits any more */
+    bool ended;            /* what is put is dropped */
     void (*before_beat)(struct sender *sender, uint64_t now_ns); /* optional */
 };
 

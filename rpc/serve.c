@@ -414,6 +414,9 @@ static void take(struct io *io, struct service *service, struct stream *stream)
     served->link = link_new(TAKE(held));
     served->receiver.link = served->link;
     sender_init(&served->sender, FRAME_PONG, STALL_NS);
+    /* Callers take any frame as a sign that the host is online. Without its home reactor it is not,
+     * and it must fall silent to all of them, whichever reactors have their connections. */
+    served->sender.home = service->rpc->io;
     fiber_group_init(&served->handlers);
     fiber_group_init(&served->senders);
     if (fiber_group_spawn(io, &service->group, greet_and_assign, served) != OK)

@@ -172,8 +172,28 @@ def test_a_stopped_reactor_makes_its_host_unready_and_is_named(new_cluster):
         assert_problems(other, "host_stalled")
         assert "this host has a stalled thread" in status(victim).stdout
     assert eventually(lambda: victim.is_ready() and status(other).returncode == 0, SECONDS)
+
+
+@pytest.mark.full
+@pytest.mark.parametrize("reactors", ["2", "8"])
+def test_all_hosts_report_one_as_offline_whose_first_reactor_stops(new_cluster, reactors):
+    """Shard connections are spread over the reactors. Of eight reactors, the first has no connection at all."""
+    victim, *others = new_cluster(3, 1, ["--reactors", reactors]).start().hosts
+    address = victim.flags[victim.flags.index("--cluster-address") + 1]
+    assert request(victim, "PUT", "photos").status == 200
+    for host in others * 4:
+        host.client().put_object(Bucket="photos", Key="large", Body=bytes(1 << 20))
+
+    def is_reported_by(host):
+        text = status(host).stdout
+        assert "link_down" not in text
+        return f"host {address} is offline" in text and "2 of 3 online" in text
+
     with stopped_reactor(victim, 0):
-        assert eventually(lambda: f"host {address} is offline" in status(other).stdout, SECONDS)
+        assert eventually(lambda: all([is_reported_by(host) for host in others]), 30), status(others[0]).stdout
+        # A link counts as down when the hosts have disagreed for five seconds.
+        assert not eventually(lambda: not all(map(is_reported_by, others)), 7)
+    assert eventually(lambda: victim.is_ready() and status(others[0]).returncode == 0, SECONDS)
 
 
 @pytest.mark.full

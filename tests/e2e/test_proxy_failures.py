@@ -36,12 +36,17 @@ BIG_BYTES = 64 << 20  # more than the sockets on the way can hold
 PIECE = bytes(1 << 16)
 
 
+def apply_kernel_settings():
+    """They belong to the namespace."""
+    subprocess.run(["sysctl", "-q", "-p", ROOT / "deploy/proxy/nginx-sysctl.conf"], check=True)
+
+
 @pytest.fixture(params=["nginx", "haproxy"])
 def world(request, new_server, tmp_path):
     with contextlib.closing(Network(1)) as network, ThreadPoolExecutor(8) as pool:
         network.enter(network.hub)
-        if request.param == "nginx":  # these settings belong to the namespace
-            subprocess.run(["sysctl", "-q", "-p", ROOT / "deploy/proxy/nginx-sysctl.conf"], check=True)
+        if request.param == "nginx":
+            apply_kernel_settings()
         host = new_server()
         host.address, host.wrapper = network.address(0), network.inside(0)
         s3 = host.start().client()
@@ -97,14 +102,35 @@ def await_requests(host, count):
     assert wire.eventually(lambda: host.metrics()["shale_s3_requests_active"] == count)
 
 
-def test_requests_to_a_host_without_power_end(world):
+def fall_silent(network, host):
+    ip("-n", network.hub, "link", "set", "port0", "nomaster")
+    ip("-n", network.hub, "neigh", "replace", host.address, "lladdr", NOWHERE, "dev", "switch")
+
+
+def lose_route(network, host):
+    fall_silent(network, host)
+    ip("-n", network.hub, "route", "add", "unreachable", host.address)
+
+
+def vanish_behind_router(network, host):
+    """The effect of a router's ICMP errors: connecting fails at once, but open connections only fall silent."""
+    ip("-n", network.names[0], "rule", "add", "ipproto", "tcp", "dport", "1-60999", "blackhole")
+    subprocess.run(["sysctl", "-q", "net.ipv4.ip_local_port_range=61000 65000"], check=True)
+    host.kill9()
+
+
+@pytest.mark.parametrize("vanish", [fall_silent, lose_route, vanish_behind_router])
+def test_requests_to_a_host_without_power_end(world, vanish):
     network, host = world.network, world.host
+    needs_kernel = world.program == "nginx" or vanish is vanish_behind_router
+    if needs_kernel:
+        apply_kernel_settings()
     assert world.start("GET", "small").result()[0]  # the proxy keeps this connection
     set_limits(world, "none", "64KiB")
     requests = [world.start("GET", "big"), world.start("PUT", "sending", is_slow=True)]
     await_requests(host, 2)
-    # nginx depends on the kernel to notice the loss during an upload that has waited for long.
-    if world.program == "haproxy" or pathlib.Path("/proc/sys/net/ipv4/tcp_rto_max_ms").exists():
+    # Older kernels are slow to notice the loss during an upload that has waited for long.
+    if not needs_kernel or pathlib.Path("/proc/sys/net/ipv4/tcp_rto_max_ms").exists():
         time.sleep(15)
     else:
         set_limits(world, "none", "2MiB")
@@ -112,8 +138,7 @@ def test_requests_to_a_host_without_power_end(world):
     assert world.start("GET", "small").result()[0]
     assert not any(request.done() for request in requests)
 
-    ip("-n", network.hub, "link", "set", "port0", "nomaster")
-    ip("-n", network.hub, "neigh", "replace", host.address, "lladdr", NOWHERE, "dev", "switch")
+    vanish(network, host)
     lost = time.monotonic()
     requests += [world.start("GET", "small"), world.start("PUT", "late")]
     outcomes = [request.result() for request in requests]

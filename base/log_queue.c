@@ -16,13 +16,14 @@
 #include <time.h>
 #include <unistd.h>
 
-enum { ERROR_SHARE = 8, FOLLOW_S = 1, FLUSH_POLL_MS = 1 };
+enum { ERROR_SHARE = 8, FOLLOW_S = 1, POLL_MS = 1, OPENING = -1 };
 
 struct log_queue {
     struct log_queue_options options;
     pthread_t thread;
     struct bytes writing;           /* the thread's */
     _Atomic size_t unwritten_bytes; /* of `writing` and `waiting` */
+    _Atomic int open_error;         /* of the first attempt: an errno, 0 or OPENING */
 
     pthread_mutex_t mutex;
     pthread_cond_t changed;
@@ -42,11 +43,7 @@ static uint64_t count_lines(struct slice text)
 
 /* --- the output --- */
 
-static int open_file(const char *path)
-{
-    return open(path, O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC | O_NOCTTY, 0640);
-}
-
+/* If `fd` is still negative afterwards, errno says why. */
 static void follow_path(struct log_queue_options *output)
 {
     struct stat named;
@@ -54,10 +51,11 @@ static void follow_path(struct log_queue_options *output)
     if (stat(output->path, &named) == 0 && fstat(output->fd, &opened) == 0 &&
         named.st_ino == opened.st_ino && named.st_dev == opened.st_dev)
         return;
-    int fd = open_file(output->path);
+    int fd = open(output->path, O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC | O_NOCTTY, 0640);
     if (fd < 0)
         return; /* the old one is better than none */
-    (void)close(output->fd);
+    if (output->fd >= 0)
+        (void)close(output->fd);
     output->fd = fd;
 }
 
@@ -72,7 +70,7 @@ static size_t atomic_bytes(struct slice text)
 /* Returns what could not be written, with the cause in errno. */
 static struct slice write_lines(int fd, struct slice text)
 {
-    while (text.bytes > 0) {
+    while (fd >= 0 && text.bytes > 0) {
         ssize_t put = write(fd, text.data, atomic_bytes(text));
         if (put >= 0)
             text = slice_skip(text, (size_t)put);
@@ -123,6 +121,11 @@ static void *run(void *argument)
     struct log_queue *queue = argument;
     struct log_queue_options *options = &queue->options;
     uint64_t dropped_count = 0;
+    if (options->path != NULL) {
+        follow_path(options);
+        atomic_store(&queue->open_error, options->fd < 0 ? errno : 0);
+        (void)end_writing(queue); /* `take` checks again */
+    }
     while (take(queue, &dropped_count)) {
         if (options->path != NULL)
             follow_path(options);
@@ -158,7 +161,7 @@ static struct bytes reserve(size_t bytes_max)
 
 static void queue_free(struct log_queue *queue)
 {
-    if (queue->options.path != NULL)
+    if (queue->options.path != NULL && queue->options.fd >= 0)
         (void)close(queue->options.fd); /* a log is worth no complaint at the end */
     bytes_deinit(&queue->waiting);
     bytes_deinit(&queue->writing);
@@ -167,24 +170,50 @@ static void queue_free(struct log_queue *queue)
     mem_free(queue);
 }
 
+uint64_t log_queue_deadline_ms(unsigned timeout_ms)
+{
+    struct timespec now;
+    (void)clock_gettime(CLOCK_MONOTONIC, &now); /* cannot fail */
+    return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000 + timeout_ms;
+}
+
+/* False: the deadline has passed. A signal handler can poll, but not wait for a condition. */
+static bool pause_before(uint64_t deadline_ms)
+{
+    if (log_queue_deadline_ms(0) >= deadline_ms)
+        return false;
+    (void)poll(NULL, 0, POLL_MS); /* a shorter pause does no harm */
+    return true;
+}
+
 enum err log_queue_open(const struct log_queue_options *options, struct log_queue **out_queue)
 {
-    int fd = options->path != NULL ? open_file(options->path) : options->fd;
-    if (fd < 0)
-        return ERR_INVALID;
+    bool has_path = options->path != NULL;
     struct log_queue *queue = mem_new(struct log_queue);
     *queue = (struct log_queue){.options = *options,
                                 .writing = reserve(options->bytes_max),
+                                .open_error = has_path ? OPENING : 0,
                                 .mutex = PTHREAD_MUTEX_INITIALIZER,
                                 .changed = PTHREAD_COND_INITIALIZER,
-                                .waiting = reserve(options->bytes_max)};
-    queue->options.fd = fd;
+                                .waiting = reserve(options->bytes_max),
+                                .is_writing = has_path};
+    queue->options.fd = has_path ? -1 : options->fd;
     enum err err = thread_start(options->name, run, queue, &queue->thread);
     if (err == OK)
         *out_queue = queue;
     else
         queue_free(queue);
     return err;
+}
+
+enum err log_queue_await_path(struct log_queue *queue, uint64_t deadline_ms)
+{
+    while (atomic_load(&queue->open_error) == OPENING) {
+        if (!pause_before(deadline_ms))
+            return ERR_TIMEOUT;
+    }
+    errno = atomic_load(&queue->open_error);
+    return errno == 0 ? OK : ERR_INVALID;
 }
 
 void log_queue_add(struct log_queue *queue, struct slice lines, bool is_error)
@@ -207,28 +236,31 @@ void log_queue_add(struct log_queue *queue, struct slice lines, bool is_error)
         options->on_drop(options->context, dropped_count, "the output is too slow");
 }
 
-bool log_queue_flush(struct log_queue *queue, unsigned timeout_ms)
+bool log_queue_flush(struct log_queue *queue, uint64_t deadline_ms)
 {
-    for (unsigned ms = 0; atomic_load(&queue->unwritten_bytes) > 0; ms += FLUSH_POLL_MS) {
-        if (ms >= timeout_ms)
+    while (atomic_load(&queue->unwritten_bytes) > 0) {
+        if (!pause_before(deadline_ms))
             return false;
-        (void)poll(NULL, 0, FLUSH_POLL_MS); /* a shorter pause does no harm */
     }
     return true;
 }
 
-void log_queue_close(struct log_queue *queue)
+bool log_queue_close(struct log_queue *queue, uint64_t deadline_ms)
 {
-    (void)log_queue_flush(queue, LOG_QUEUE_CLOSE_MS); /* the rest is lost */
+    bool is_flushed = log_queue_flush(queue, deadline_ms);
     pthread_mutex_lock(&queue->mutex);
     queue->ends = true;
     bool is_writing = queue->is_writing;
     pthread_cond_signal(&queue->changed);
     pthread_mutex_unlock(&queue->mutex);
-    if (is_writing) {
-        (void)pthread_detach(queue->thread); /* it keeps the queue, and may never return */
-        return;
+    if (!is_writing)
+        (void)pthread_join(queue->thread, NULL); /* it ends by itself */
+    while (is_writing && pthread_tryjoin_np(queue->thread, NULL) != 0) {
+        if (!pause_before(deadline_ms)) {
+            (void)pthread_detach(queue->thread); /* it keeps the queue, and may never return */
+            return false;
+        }
     }
-    (void)pthread_join(queue->thread, NULL); /* it ends by itself */
     queue_free(queue);
+    return is_flushed;
 }

@@ -6,6 +6,7 @@
 #include "admin_report.h"
 #include "base/drive_path.h"
 #include "base/log.h"
+#include "base/log_queue.h"
 #include "base/log_redirect.h"
 #include "base/mem.h"
 #include "console_listener.h"
@@ -54,6 +55,8 @@ enum {
     DRAIN_SECONDS_MAX = 20,
     FENCED_DRAIN_SECONDS_MAX = 1,
     REMOVED_DRAIN_SECONDS_MAX = 120, /* the cluster waits for 180 s */
+    EXIT_FLUSH_MS = 5000,            /* for all outputs together */
+    LAST_LINES_MS = 1000,            /* the part of it that the request log leaves to the others */
     FENCE_POLL_MS = 200,
     WAKE_GRID_MS = 200, /* four Raft ticks, which is as many as a replica makes up for */
     DESCRIPTORS_KEPT_MAX = 8192,
@@ -618,8 +621,6 @@ static void run(struct server *server)
                 request_log_open(options->request_log, server->metrics, &server->requests);
         if (server->result == OK)
             runtime_run(server->runtime, server_fiber, server);
-        request_log_close(server->requests);
-        metrics_free(server->metrics);
         runtime_free(server->runtime);
     }
     startup_import_deinit(&server->import);
@@ -687,8 +688,28 @@ static bool check_and_run(struct server *server)
     return true;
 }
 
-static int run_and_report(const struct server_options *options)
+/* Returns the exit status. `error` is the last one in the log, or NULL. */
+static int report_end(const struct server *server, bool has_run, const char *error)
 {
+    if (server->was_removed || server->admin.readiness.was_removed) {
+        log_print("shale: this host was removed from its cluster");
+        return SERVER_EXIT_REMOVED;
+    }
+    if (has_run && server->result == OK)
+        return 0;
+    const char *cause = has_run ? err_text(server->result) : "see its log";
+    if (has_run)
+        log_print("shale: cannot start: %s", error != NULL ? "see the error above" : cause);
+    failed_start_report(server->options, error != NULL ? error : cause);
+    return 1;
+}
+
+int server_main(const struct server_options *options)
+{
+    if (server_output_start() != OK) {
+        log_print("shale: cannot start: cannot create a thread; raise the limit on processes");
+        return 1;
+    }
     struct server server = {
         .options = options,
         .drives.examine = examine_directory,
@@ -702,29 +723,13 @@ static int run_and_report(const struct server_options *options)
     server.report.log = recent_log_new();
     bool has_run = check_and_run(&server);
     startup_plans_deinit(&server.plans);
+    uint64_t deadline_ms = log_queue_deadline_ms(EXIT_FLUSH_MS);
+    request_log_close(server.requests, deadline_ms - LAST_LINES_MS);
+    metrics_free(server.metrics);
     log_set_sink(NULL, NULL);
     AUTO_STRING error = recent_log_take_error(server.report.log);
     recent_log_free(server.report.log);
-    if (server.was_removed || server.admin.readiness.was_removed) {
-        log_print("shale: this host was removed from its cluster");
-        return SERVER_EXIT_REMOVED;
-    }
-    if (has_run && server.result == OK)
-        return 0;
-    const char *cause = has_run ? err_text(server.result) : "see its log";
-    if (has_run)
-        log_print("shale: cannot start: %s", error != NULL ? "see the error above" : cause);
-    failed_start_report(options, error != NULL ? error : cause);
-    return 1;
-}
-
-int server_main(const struct server_options *options)
-{
-    if (server_output_start() != OK) {
-        log_print("shale: cannot start: cannot create a thread; raise the limit on processes");
-        return 1;
-    }
-    int status = run_and_report(options);
-    server_output_flush();
+    int status = report_end(&server, has_run, error);
+    server_output_flush(deadline_ms);
     return status;
 }

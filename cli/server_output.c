@@ -67,7 +67,8 @@ void __assert_fail(const char *condition, const char *file, unsigned line, const
 
 static void flush_and_crash(int number)
 {
-    (void)log_queue_flush(standard_error, CRASH_FLUSH_MS); /* nothing else can be done */
+    uint64_t deadline_ms = log_queue_deadline_ms(CRASH_FLUSH_MS);
+    (void)log_queue_flush(standard_error, deadline_ms); /* nothing else can be done */
     (void)raise(number); /* SA_RESETHAND has restored the default action */
 }
 
@@ -105,9 +106,9 @@ void server_output_print(struct slice lines)
     log_queue_add(standard_output, lines, false);
 }
 
-void server_output_flush(void)
+void server_output_flush(uint64_t deadline_ms)
 {
     /* There is nowhere to report a failure. */
-    (void)log_queue_flush(standard_error, LOG_QUEUE_CLOSE_MS);
-    (void)log_queue_flush(standard_output, LOG_QUEUE_CLOSE_MS);
+    (void)log_queue_flush(standard_error, deadline_ms);
+    (void)log_queue_flush(standard_output, deadline_ms);
 }

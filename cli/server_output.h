@@ -11,5 +11,5 @@ enum err server_output_start(void);
 void server_output_register_metrics(struct metrics *metrics);
 /* To standard output; the log writes to standard error. `lines` ends with a newline. */
 void server_output_print(struct slice lines);
-/* Before the process ends. Gives up after a few seconds. */
-void server_output_flush(void);
+/* Before the process ends. Gives up at the deadline (log_queue_deadline_ms). */
+void server_output_flush(uint64_t deadline_ms);

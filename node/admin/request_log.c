@@ -14,9 +14,10 @@
 #include <time.h>
 #include <unistd.h>
 
-enum { WAITING_BYTES_MAX = 8 << 20, LINE_BYTES_MAX = 16 << 10, MS_PER_S = 1000 };
+enum { WAITING_BYTES_MAX = 8 << 20, LINE_BYTES_MAX = 16 << 10, MS_PER_S = 1000, OPEN_MS = 5000 };
 
 struct request_log {
+    const char *path;
     struct log_queue *queue;
     struct counter *dropped;
     _Atomic time_t next_warning_s; /* on the monotonic clock */
@@ -103,9 +104,25 @@ void request_log_add(void *context, const struct gateway_request *request)
 
 /* --- life --- */
 
+static enum err await_file(struct request_log *log, uint64_t deadline_ms)
+{
+    log_info("requests: opening the request log path=%s", log->path);
+    enum err err = log_queue_await_path(log->queue, deadline_ms);
+    if (err == ERR_INVALID)
+        log_error("requests: cannot write the request log %s: %s", log->path,
+                  strerrordesc_np(errno));
+    if (err != ERR_TIMEOUT)
+        return err;
+    log_warn("requests: the request log is a FIFO without a reader, or its disk does not respond; "
+             "starting and queueing its entries path=%s",
+             log->path);
+    return OK;
+}
+
 enum err request_log_open(const char *path, struct metrics *metrics, struct request_log **out_log)
 {
     struct request_log *log = mem_new(struct request_log);
+    log->path = path;
     log->dropped = metrics_counter(metrics, "shale_request_log_dropped_total", NULL,
                                    "Request log entries that were dropped.");
     struct log_queue_options options = {.name = "request-log",
@@ -115,19 +132,23 @@ enum err request_log_open(const char *path, struct metrics *metrics, struct requ
                                         .on_drop = note_drop,
                                         .on_resume = note_resumption,
                                         .context = log};
+    uint64_t deadline_ms = log_queue_deadline_ms(OPEN_MS);
     enum err err = log_queue_open(&options, &log->queue);
-    if (err == ERR_INVALID)
-        log_error("requests: cannot write the request log %s: %s", path, strerrordesc_np(errno));
+    if (err == OK && options.path != NULL)
+        err = await_file(log, deadline_ms);
     if (err == OK)
         *out_log = log;
     else
-        mem_free(log);
+        request_log_close(log, deadline_ms);
     return err;
 }
 
-void request_log_close(struct request_log *log)
+void request_log_close(struct request_log *log, uint64_t deadline_ms)
 {
-    if (log != NULL)
-        log_queue_close(log->queue);
+    /* No signal ends a thread that waits for a frozen or hung disk. */
+    if (log != NULL && log->queue != NULL && !log_queue_close(log->queue, deadline_ms))
+        log_warn("requests: abandoning the request log, which accepts no entries; if its disk "
+                 "hangs, the kernel keeps this process until it responds path=%s",
+                 log->path);
     mem_free(log);
 }

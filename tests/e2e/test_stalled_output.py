@@ -7,10 +7,11 @@ import pathlib
 import re
 import signal
 import threading
+import time
 
 import pytest
 from problems import SECONDS, assert_problems, status
-from server import START_SECONDS_MAX, STOP_SECONDS_MAX, NotStarted
+from server import START_SECONDS_MAX, STOP_SECONDS_MAX, NotStarted, run
 from wire import Connection, eventually, request
 
 DROPPED = "shale_log_dropped_total"
@@ -134,6 +135,52 @@ def test_a_stalled_request_log_drops_lines_and_delays_a_stop_only_briefly(new_se
     assert server.metrics()["shale_request_log_dropped_total"] > 0
     server.stop()
     assert server.log().count("dropping request log entries: the output is too slow") == 1
+
+
+@pytest.mark.full
+def test_all_stalled_outputs_share_the_wait_of_an_exit(new_server, pipe):
+    server = new_server().start()
+    server.stop()
+    server.flags += ["--request-log", "-"]
+    server.wrapper = pipe.as_descriptor(1) + pipe.as_descriptor(2)
+    server._wait_for_lines = lambda *_: None
+    assert eventually(server.start().is_ready, START_SECONDS_MAX)
+    assert request(server, "PUT", "photos").status == 200
+    begun = time.monotonic()
+    server.stop()
+    assert time.monotonic() - begun < 9  # two waits in a row would take that long
+
+
+@pytest.mark.full
+def test_a_request_log_without_a_reader_is_named_and_prevents_no_start(new_server, tmp_path):
+    os.mkfifo(path := tmp_path / "requests")
+    server = new_server(flags=["--request-log", str(path)]).start()
+    assert re.search(rf"warn .* a FIFO without a reader.* path={path}\n", server.log())
+    server.restart()
+    assert request(server, "PUT", "photos").status == 200
+    with open(path) as reader:
+        assert '"operation":"CreateBucket"' in reader.readline()
+        server.stop()
+
+
+@pytest.mark.full
+def test_a_frozen_request_log_keeps_neither_drives_nor_ports(new_server, loop_disk):
+    """Linux cannot end the thread that writes it, so the process remains until the disk is thawed."""
+    disk = loop_disk(64)
+    flags = ["--request-log", str(disk.mount_point / "requests")]
+    first, second = new_server(flags=flags).start(), new_server(flags=flags)
+    second.directories, second.port, second.admin_port = first.directories, first.port, first.admin_port
+    run("fsfreeze", "--freeze", disk.mount_point)
+    try:
+        assert request(first, "PUT", "photos").status == 200
+        first.process.terminate()
+        assert eventually(lambda: "the kernel keeps this process" in first.log(), STOP_SECONDS_MAX)
+        assert request(second.start(), "HEAD", "photos").status == 200
+    finally:
+        run("fsfreeze", "--unfreeze", disk.mount_point)
+    first.stop()
+    second.stop()
+    assert '"operation":"HeadBucket"' in (disk.mount_point / "requests").read_text()
 
 
 @contextlib.contextmanager

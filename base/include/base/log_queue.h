@@ -22,14 +22,17 @@ struct log_queue_options {
     void *context;
 };
 
-/* The strings must outlive the queue. ERR_INVALID: the path cannot be opened, and errno says why.
- * ERR_BUSY: no thread. */
+/* The deadline for any number of the waits below, on the monotonic clock. */
+uint64_t log_queue_deadline_ms(unsigned timeout_ms);
+
+/* The strings must outlive the queue. Its thread opens the path. ERR_BUSY: no thread. */
 enum err log_queue_open(const struct log_queue_options *options, struct log_queue **out_queue);
+/* Wait for the first attempt to open the path. ERR_INVALID: it has failed, and errno says why.
+ * ERR_TIMEOUT: it goes on, as for a FIFO without a reader, and lines are queued meanwhile. */
+enum err log_queue_await_path(struct log_queue *queue, uint64_t deadline_ms);
 /* From any thread. `lines` ends with a newline. The last eighth of the queue is kept for errors. */
 void log_queue_add(struct log_queue *queue, struct slice lines, bool is_error);
-/* Wait until the queue is empty; false if that takes too long. Safe in a signal handler. */
-bool log_queue_flush(struct log_queue *queue, unsigned timeout_ms);
-
-enum { LOG_QUEUE_CLOSE_MS = 5000 };
-/* Writes what is left, or abandons it after LOG_QUEUE_CLOSE_MS. No callback follows. */
-void log_queue_close(struct log_queue *queue);
+/* Wait until the queue is empty; false at the deadline. Safe in a signal handler. */
+bool log_queue_flush(struct log_queue *queue, uint64_t deadline_ms);
+/* Writes what is left. False: it was abandoned at the deadline. No callback follows. */
+bool log_queue_close(struct log_queue *queue, uint64_t deadline_ms);

@@ -62,12 +62,12 @@ static void overflow_full_pipe(int status_flags)
     for (unsigned i = 0; i < LINE_COUNT; i++)
         add_line(&trial, i, false);
     add_line(&trial, LINE_COUNT, true);
-    assert_false(log_queue_flush(trial.queue, 10));
+    assert_false(log_queue_flush(trial.queue, log_queue_deadline_ms(10)));
     assert_true(trial.dropped_count >= LINE_COUNT - 2 * QUEUE_BYTES / LINE_BYTES);
 
     for (size_t i = 0; i < trial.filler_bytes; i++)
         assert_int_equal(read(trial.pipe[0], text, 1), 1);
-    assert_true(log_queue_flush(trial.queue, PATIENCE_MS));
+    assert_true(log_queue_flush(trial.queue, log_queue_deadline_ms(PATIENCE_MS)));
     uint64_t written_count = 0;
     long last = -1;
     for (; read(trial.pipe[0], text, LINE_BYTES) == LINE_BYTES; written_count++) {
@@ -78,7 +78,7 @@ static void overflow_full_pipe(int status_flags)
     assert_int_equal(last, LINE_COUNT); /* the error */
     assert_int_equal(written_count + trial.dropped_count, LINE_COUNT + 1);
     assert_int_equal(trial.reported_count, trial.dropped_count);
-    log_queue_close(trial.queue);
+    assert_true(log_queue_close(trial.queue, log_queue_deadline_ms(PATIENCE_MS)));
     assert_int_equal(close(trial.pipe[0]) | close(trial.pipe[1]), 0);
 }
 
@@ -103,12 +103,12 @@ static void failed_writes_are_reported_after_the_next_success(void **state)
     open_queue(&trial, fd);
     for (unsigned i = 0; i < 3; i++)
         add_line(&trial, i, false);
-    assert_true(log_queue_flush(trial.queue, PATIENCE_MS));
+    assert_true(log_queue_flush(trial.queue, log_queue_deadline_ms(PATIENCE_MS)));
     assert_int_equal(trial.dropped_count, 3);
     assert_int_equal(trial.reported_count, 0);
     assert_int_equal(dup2(working, fd), fd);
     add_line(&trial, 3, false);
-    log_queue_close(trial.queue);
+    assert_true(log_queue_close(trial.queue, log_queue_deadline_ms(PATIENCE_MS)));
     assert_int_equal(trial.reported_count, 3);
     assert_int_equal(close(fd) | close(working), 0);
 }

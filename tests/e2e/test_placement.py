@@ -238,7 +238,7 @@ def test_writes_are_refused_rather_than_stored_with_less_than_the_requested_pari
     fourth.kill9()
     assert eventually(lambda: first.metrics()["shale_writes_state"] == 4, 30)
     assert_readable(first, objects)
-    assert_writes_refused(first, "bring back, replace or add drives or hosts")
+    assert_writes_refused(first, "bring back or add drives or hosts")
 
     fourth.start()
     assert eventually(lambda: first.metrics()["shale_writes_state"] == 2, 30)

@@ -149,15 +149,20 @@ bool server_may_grow(const struct meta_server *server)
 }
 
 /* The limit is fixed when the drive loses its cycle, or at a start without one. Each start then
- * allows a share of what is left, so restarts never use it all. */
+ * allows a share of what is left, so restarts never use it all. Another program can take the whole
+ * cycle at once, and the log and the reserve files must then still take such deletions. */
 static void note_cover(struct meta_server *server)
 {
     if (server_covers_cycle(server)) {
         server->covered_ns = io_now_ns(server->home);
         server->held_bytes_max = UINT64_MAX;
     } else if (server->held_bytes_max == UINT64_MAX) {
-        server->held_bytes_max = server->store_bytes + kv_unflushed_bytes(server->kv) +
-                                 meta_log_budget(server->log)->free_bytes / GROWTH_SHARE;
+        const struct budget *budget = meta_log_budget(server->log);
+        uint64_t free_bytes = budget->free_bytes, cycle_bytes = budget_sizes(budget).cycle_bytes;
+        if (server->covered_ns != 0 && free_bytes < cycle_bytes)
+            free_bytes = cycle_bytes;
+        server->held_bytes_max =
+            server->store_bytes + kv_unflushed_bytes(server->kv) + free_bytes / GROWTH_SHARE;
     }
 }
 

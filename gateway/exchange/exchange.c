@@ -150,7 +150,7 @@ static enum err send_in_steps(struct io *io, struct exchange *exchange, struct s
     while (rest.bytes > 0 && !exchange->is_withdrawn) {
         struct slice step = slice_first(rest, EXCHANGE_SEND_BYTES_MAX);
         if (next_step(io, exchange) > 0)
-            TRY(exchange->pacer->await_step(io, exchange->pacer, false, &step.bytes));
+            TRY(exchange->pacer->await_step(io, exchange->pacer, &step.bytes));
         rest = slice_skip(rest, step.bytes);
         exchange->body_bytes_sent += step.bytes;
         assert(exchange->body_bytes_sent <= exchange->content_bytes);
@@ -175,7 +175,7 @@ enum err exchange_respond(struct io *io, struct exchange *exchange, unsigned sta
     exchange->responded = true;
     exchange->body_bytes_sent = bytes;
     if (step_bytes > 0) /* it must respond in any case */
-        (void)exchange->pacer->await_step(io, exchange->pacer, false, &bytes);
+        (void)exchange->pacer->await_step(io, exchange->pacer, &bytes);
     return exchange->transport->respond(io, exchange, body, false);
 }
 

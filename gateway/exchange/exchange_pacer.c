@@ -3,8 +3,10 @@
  * A client sees an upload progress only while its own socket takes more bytes. Once the rest fits
  * into the buffers of the two kernels, it hears nothing until the response, and may time out. So
  * the receive buffer is kept small, and the end of the body is paid for in advance: the beginning
- * is read more slowly than the limit allows, and the end at once. A body that is too short
- * for that gets a larger share of the bandwidth instead. */
+ * is read more slowly than the limit allows, and the end at once.
+ *
+ * A body that is too short for that leaves its client in silence. Most clients wait for a
+ * minute. For one that does not, the rest is borrowed, so that it need not overtake the others. */
 #include "exchange_pacer.h"
 
 #include "base/text.h"
@@ -16,6 +18,7 @@ enum {
     /* A small buffer would hold back a transfer with larger steps on a long link. */
     SLOW_STEP_BYTES_MAX = 256 << 10,
 };
+#define IMPATIENT_WAIT_NS (2 * IO_NS_PER_S)
 
 static void set_small_buffer(struct exchange *exchange, bool is_small)
 {
@@ -45,6 +48,15 @@ static uint64_t readable_part(size_t step_bytes, uint64_t unread_bytes, uint64_t
     return bytes > step_bytes / SLOWDOWN_MAX ? bytes : step_bytes / SLOWDOWN_MAX + 1;
 }
 
+/* AWS's SDK for C++, which pyarrow uses, gives up after 3 s without progress. It has to be told
+ * from other clients, whose small uploads would otherwise borrow all that can be borrowed. */
+static bool is_about_to_time_out(struct io *io, const struct exchange *exchange)
+{
+    const struct s3_header *agent = s3_head_find(&exchange->head, "user-agent");
+    return io_now_ns(io) >= exchange->started_ns + IMPATIENT_WAIT_NS && agent != NULL &&
+           slice_starts_with(agent->value, SLICE_LITERAL("aws-sdk-cpp/"));
+}
+
 static enum err pay_for_step(struct io *io, struct exchange *exchange, size_t step_bytes)
 {
     struct exchange_pacer *pacer = exchange->pacer;
@@ -55,8 +67,10 @@ static enum err pay_for_step(struct io *io, struct exchange *exchange, size_t st
     uint64_t unpaid = expected > pacer->paid_bytes ? expected - pacer->paid_bytes : 0;
     if (unpaid > 0)
         step_bytes = unpaid;
-    bool is_urgent = unpaid > 0 && expected - read <= BUFFERED_BYTES_MAX;
-    TRY(pacer->await_step(io, pacer, is_urgent, &step_bytes));
+    TRY(pacer->await_step(io, pacer, &step_bytes));
+    if (step_bytes < unpaid && expected - read <= BUFFERED_BYTES_MAX &&
+        is_about_to_time_out(io, exchange) && pacer->borrow(pacer, unpaid - step_bytes))
+        step_bytes = unpaid;
     pacer->paid_bytes += step_bytes;
     pacer->readable_bytes = step_bytes < unpaid
                                 ? read + readable_part(step_bytes, expected - read, unpaid)

@@ -18,6 +18,7 @@ enum {
     STEP_BYTES_MIN = 512,
     /* For a step of every transfer. AWS's SDK for C++ gives up after 3 s without a byte. */
     ROUND_S_MAX = 2,
+    DEBT_BYTES_MAX = 9 << 20, /* of an account: the contents of two full sockets */
 };
 static_assert(ACCOUNT_WAITERS_MAX * STEP_BYTES_MIN <= ROUND_S_MAX * RATE_BYTES_MIN);
 static_assert((int)META_BUCKET_NAME_BYTES_MAX <= (int)RATE_NAME_BYTES_MAX);
@@ -81,16 +82,14 @@ static void copy_name(char out[RATE_NAME_BYTES_MAX + 1], const char *name)
 
 static bool is_idle(const struct rate_account *account, uint64_t now_ns)
 {
-    return account->holder_count == 0 && account->requests.due_ns <= now_ns &&
-           account->bytes.due_ns <= now_ns;
+    return account->holder_count == 0 && rate_queue_is_paid(&account->requests, now_ns) &&
+           rate_queue_is_paid(&account->bytes, now_ns);
 }
 
 /* For one more transfer, if the account's limit were `per_s`. */
-static size_t step_bytes_at(const struct rate_account *account, uint64_t per_s, bool is_urgent)
+static size_t step_bytes_at(const struct rate_account *account, uint64_t per_s)
 {
-    uint64_t count = account->bytes.waiters.count;
-    uint64_t bytes =
-        is_urgent ? per_s * ROUND_S_MAX / (count + STEPS_PER_S) : per_s / STEPS_PER_S / (count + 1);
+    uint64_t bytes = per_s / STEPS_PER_S / (account->bytes.waiters.count + 1);
     if (per_s == 0 || bytes > EXCHANGE_SEND_BYTES_MAX)
         return EXCHANGE_SEND_BYTES_MAX;
     return bytes < STEP_BYTES_MIN ? STEP_BYTES_MIN : bytes;
@@ -99,7 +98,7 @@ static size_t step_bytes_at(const struct rate_account *account, uint64_t per_s, 
 static void set_limits(struct rate_account *account, struct rate_limits limits, uint64_t now_ns)
 {
     rate_queue_set_limit(&account->requests, limits.requests, 1, now_ns);
-    rate_queue_set_limit(&account->bytes, limits.bytes, step_bytes_at(account, limits.bytes, false),
+    rate_queue_set_limit(&account->bytes, limits.bytes, step_bytes_at(account, limits.bytes),
                          now_ns);
 }
 
@@ -293,12 +292,12 @@ static void note_started(struct rate_usage *usage)
 }
 
 /* The smallest that an account allows; 0 if none has a limit. */
-static size_t step_bytes_of(const struct rate_usage *usage, bool is_urgent)
+static size_t step_bytes_of(const struct rate_usage *usage)
 {
     size_t step_bytes = 0;
     for (unsigned i = 0; i < usage->account_count; i++) {
         const struct rate_account *account = usage->accounts[i];
-        size_t bytes = step_bytes_at(account, account->bytes.per_s, is_urgent);
+        size_t bytes = step_bytes_at(account, account->bytes.per_s);
         if (account->bytes.per_s != 0 && (step_bytes == 0 || bytes < step_bytes))
             step_bytes = bytes;
     }
@@ -323,27 +322,26 @@ static size_t next_step(struct io *io, struct exchange_pacer *pacer)
     for (unsigned i = 0; i < usage->account_count; i++)
         refresh(io, usage, usage->accounts[i], now_ns);
     choose_piece_bytes(usage);
-    size_t step_bytes = step_bytes_of(usage, false);
+    size_t step_bytes = step_bytes_of(usage);
     pthread_mutex_unlock(&usage->limiter->mutex);
     if (step_bytes == 0)
         usage->unlimited_ns = now_ns + POLL_NS;
     return step_bytes;
 }
 
-static enum err await_step(struct io *io, struct exchange_pacer *pacer, bool is_urgent,
-                           size_t *bytes)
+static enum err await_step(struct io *io, struct exchange_pacer *pacer, size_t *bytes)
 {
     struct rate_usage *usage = CONTAINER_OF(pacer, struct rate_usage, pacer);
     uint64_t begun_ns = io_now_ns(io);
     enum err err = OK;
     pthread_mutex_lock(&usage->limiter->mutex);
-    size_t step_bytes = step_bytes_of(usage, is_urgent);
+    size_t step_bytes = step_bytes_of(usage);
     struct rate_waiter waiter = {.amount =
                                      step_bytes != 0 && step_bytes < *bytes ? step_bytes : *bytes};
     for (unsigned i = 0; i < usage->account_count && err == OK; i++) {
         struct rate_account *account = usage->accounts[i];
         /* Its limit may have been lowered during the wait for the previous account. */
-        size_t bytes_max = step_bytes_at(account, account->bytes.per_s, true);
+        size_t bytes_max = STEPS_PER_S * step_bytes_at(account, account->bytes.per_s);
         if (waiter.amount > bytes_max)
             waiter.amount = bytes_max;
         err = await_turn(io, usage, account, &account->bytes, &waiter, UINT64_MAX);
@@ -352,6 +350,19 @@ static enum err await_step(struct io *io, struct exchange_pacer *pacer, bool is_
     request_note_wait(io_now_ns(io) - begun_ns, "a bandwidth limit", NULL);
     *bytes = waiter.amount;
     return err;
+}
+
+static bool borrow(struct exchange_pacer *pacer, uint64_t bytes)
+{
+    struct rate_usage *usage = CONTAINER_OF(pacer, struct rate_usage, pacer);
+    bool can_lend = true;
+    pthread_mutex_lock(&usage->limiter->mutex);
+    for (unsigned i = 0; i < usage->account_count; i++)
+        can_lend &= rate_queue_can_lend(&usage->accounts[i]->bytes, bytes, DEBT_BYTES_MAX);
+    for (unsigned i = 0; i < usage->account_count && can_lend; i++)
+        rate_queue_lend(&usage->accounts[i]->bytes, bytes);
+    pthread_mutex_unlock(&usage->limiter->mutex);
+    return can_lend;
 }
 
 /* --- requests --- */
@@ -422,6 +433,7 @@ bool rate_usage_admit(struct io *io, struct rate_usage *usage,
     if (usage->exchange->pacer == NULL) {
         usage->pacer = (struct exchange_pacer){.next_step = next_step,
                                                .await_step = await_step,
+                                               .borrow = borrow,
                                                .piece_bytes = EXCHANGE_SEND_BYTES_MAX};
         usage->exchange->pacer = &usage->pacer;
     }

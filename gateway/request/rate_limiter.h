@@ -5,7 +5,8 @@
  *
  * A request waits for its turn, first with its user and then with its bucket. It is refused only if
  * too many wait or its client would time out. A body waits in the same way for each of its steps,
- * which shrink as the queue grows, so that every transfer moves several times a second.
+ * which shrink as the queue grows, so that every transfer moves several times a second. All steps
+ * of an account have the same size, so its transfers get equal shares.
  *
  * The limits of an account in use are looked up again in the background. A long transfer holds its
  * accounts even without limits, so that a new one applies to it. */

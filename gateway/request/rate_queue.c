@@ -21,7 +21,11 @@ static uint64_t earlier_by(uint64_t time_ns, uint64_t ns)
 static void schedule(struct rate_queue *queue, struct rate_waiter *waiter, uint64_t now_ns)
 {
     uint64_t ns = cost_ns(queue, waiter->amount);
-    queue->due_ns = (queue->due_ns > now_ns ? queue->due_ns : now_ns) + ns;
+    uint64_t unused_ns = earlier_by(now_ns, queue->due_ns);
+    uint64_t debt_ns = earlier_by(queue->debt_ns, unused_ns);
+    uint64_t repaid_ns = debt_ns < ns ? debt_ns : ns;
+    queue->debt_ns = debt_ns - repaid_ns;
+    queue->due_ns += unused_ns + ns + repaid_ns;
     waiter->ready_ns = earlier_by(queue->due_ns, ns > RATE_BURST_NS ? ns : RATE_BURST_NS);
 }
 
@@ -31,7 +35,7 @@ void rate_queue_set_limit(struct rate_queue *queue, uint64_t per_s, uint64_t amo
     if (per_s == queue->per_s)
         return;
     queue->per_s = per_s;
-    queue->due_ns = 0;
+    queue->due_ns = queue->debt_ns = 0;
     LIST_EACH(struct rate_waiter, waiter, &queue->waiters, node)
     {
         if (waiter->amount > amount_max)
@@ -62,6 +66,21 @@ void rate_queue_abandon(struct rate_queue *queue, struct rate_waiter *waiter)
     }
     rate_queue_leave(queue, waiter);
     rate_queue_refund(queue, waiter->amount);
+}
+
+bool rate_queue_can_lend(const struct rate_queue *queue, uint64_t amount, uint64_t debt_max)
+{
+    return queue->debt_ns + cost_ns(queue, amount) <= cost_ns(queue, debt_max);
+}
+
+void rate_queue_lend(struct rate_queue *queue, uint64_t amount)
+{
+    queue->debt_ns += cost_ns(queue, amount);
+}
+
+bool rate_queue_is_paid(const struct rate_queue *queue, uint64_t now_ns)
+{
+    return queue->due_ns + queue->debt_ns <= now_ns;
 }
 
 void rate_queue_refund(struct rate_queue *queue, uint64_t amount)

@@ -2,7 +2,10 @@
  *
  * Waiters are served in order of arrival. Each is told when its turn comes, and nobody wakes it.
  * That time moves when an earlier waiter gives up or the limit changes, so it must be read again
- * now and then. The caller provides the locking. */
+ * now and then. The caller provides the locking.
+ *
+ * An amount can also be borrowed. The debt is repaid with the allowance that nobody uses, and with
+ * half of the rest, so it delays all waiters alike and stops none. */
 #pragma once
 #include "base/list.h"
 #include "runtime/io.h"
@@ -11,8 +14,9 @@
 #define RATE_BURST_NS (IO_NS_PER_S / 2)
 
 struct rate_queue {
-    uint64_t per_s;  /* 0: no limit */
-    uint64_t due_ns; /* when all that was charged is paid for */
+    uint64_t per_s;   /* 0: no limit */
+    uint64_t due_ns;  /* when all that was charged is paid for */
+    uint64_t debt_ns; /* borrowed, and not charged yet */
     struct list waiters;
 };
 
@@ -35,6 +39,13 @@ void rate_queue_join(struct rate_queue *queue, struct rate_waiter *waiter, uint6
 void rate_queue_leave(struct rate_queue *queue, struct rate_waiter *waiter);
 /* It gives up and is not charged, so those behind it move up. */
 void rate_queue_abandon(struct rate_queue *queue, struct rate_waiter *waiter);
+
+/* Whether the debt would be at most `debt_max` after borrowing `amount`. */
+bool rate_queue_can_lend(const struct rate_queue *queue, uint64_t amount, uint64_t debt_max);
+/* For a waiter that has just had its turn. */
+void rate_queue_lend(struct rate_queue *queue, uint64_t amount);
+/* Whether all that was charged or borrowed is paid for. */
+bool rate_queue_is_paid(const struct rate_queue *queue, uint64_t now_ns);
 
 /* For an amount that a waiter was granted and has not used. */
 void rate_queue_refund(struct rate_queue *queue, uint64_t amount);

@@ -9,6 +9,7 @@ import time
 import pytest
 from access_site import Site, allow
 from programs import program
+from wire import eventually
 
 pytestmark = [pytest.mark.full, pytest.mark.apps]
 
@@ -42,20 +43,35 @@ def environment_of(host, user, home):
     }
 
 
-@pytest.mark.parametrize("workload", WORKLOADS)
-@pytest.mark.parametrize("client", CLIENTS)
-def test_uploads_and_downloads_finish_without_a_retry(new_server, tmp_path, client, workload):
-    sizes, (prefix, command) = WORKLOADS[workload], CLIENTS[client]
-    source, target, names = tmp_path / "source", tmp_path / "target", [str(n) for n in range(len(sizes))]
-    source.mkdir()
-    target.mkdir()
-    for name, size in zip(names, sizes, strict=True):
-        (source / name).write_bytes(random.Random(name).randbytes(size))
-    host = new_server().start()
+def folder_of(path, sizes):
+    path.mkdir()
+    for number, size in enumerate(sizes):
+        (path / str(number)).write_bytes(random.Random(number).randbytes(size))
+    return path
+
+
+def limited_user(host):
     with contextlib.closing(Site([host])) as site:
         bucket, user = site.bucket(), site.user(allow("*"))
         limits = f"requests={REQUESTS_PER_SECOND}&bytes={BYTES_PER_SECOND}"
         assert site.admin(f"/limits?user={user.name}&{limits}")[0] == 200
+    return user, bucket
+
+
+def assert_no_retry(host, sizes):
+    metrics = host.metrics()
+    assert metrics['shale_http_answers_total{server="s3",class="5xx"}'] == 0
+    assert metrics['shale_http_requests_aborted_total{server="s3"}'] == 0
+    assert metrics['shale_http_received_bytes_total{server="s3"}'] < sum(sizes) + MIB
+
+
+@pytest.mark.parametrize("workload", WORKLOADS)
+@pytest.mark.parametrize("client", CLIENTS)
+def test_uploads_and_downloads_finish_without_a_retry(new_server, tmp_path, client, workload):
+    sizes, (prefix, command) = WORKLOADS[workload], CLIENTS[client]
+    source, target = folder_of(tmp_path / "source", sizes), folder_of(tmp_path / "target", [])
+    names, host = [str(n) for n in range(len(sizes))], new_server().start()
+    user, bucket = limited_user(host)
 
     for paths in ((source, f"{prefix}{bucket}/folder"), (f"{prefix}{bucket}/folder", target)):
         start = time.monotonic()
@@ -69,7 +85,24 @@ def test_uploads_and_downloads_finish_without_a_retry(new_server, tmp_path, clie
         assert done.returncode == 0, done.stderr
         assert time.monotonic() - start > max(len(sizes) / REQUESTS_PER_SECOND, sum(sizes) / BYTES_PER_SECOND) - 1
     assert filecmp.cmpfiles(source, target, names, shallow=False)[0] == names
-    metrics = host.metrics()
-    assert metrics['shale_http_answers_total{server="s3",class="5xx"}'] == 0
-    assert metrics['shale_http_requests_aborted_total{server="s3"}'] == 0
-    assert metrics['shale_http_received_bytes_total{server="s3"}'] < sum(sizes) + MIB
+    assert_no_retry(host, sizes)
+
+
+def test_pyarrow_uploads_beside_the_small_uploads_of_another_client(new_server, tmp_path):
+    def upload(client, sizes):
+        prefix, command = CLIENTS[client]
+        paths = folder_of(tmp_path / client, sizes), f"{prefix}{bucket}/{client}"
+        process = stack.enter_context(
+            subprocess.Popen([*command(host.url), *paths], env=environment_of(host, user, tmp_path))
+        )
+        stack.callback(process.kill)
+        return process
+
+    host, small, large = new_server().start(), [2_000_000] * 20, [12 * MIB]
+    user, bucket = limited_user(host)
+    with contextlib.ExitStack() as stack:
+        aws = upload("aws", small)
+        assert eventually(lambda: host.metrics()["shale_s3_requests_active"] >= 10, 60)
+        assert (upload("pyarrow", large).wait(300), aws.wait(300)) == (0, 0)
+    assert host.client().head_object(Bucket=bucket, Key="pyarrow/0")["ContentLength"] == large[0]
+    assert_no_retry(host, small + large)

@@ -72,14 +72,14 @@ struct exchange_pacer {
     /* How many bytes to move at once, so that the pauses are short: at most
      * EXCHANGE_SEND_BYTES_MAX, or 0 while there is no limit. Does not wait. */
     size_t (*next_step)(struct io *io, struct exchange_pacer *pacer);
-    /* Wait until the limit allows a step of 1 to *bytes, and set *bytes to it. An urgent step is
-     * larger, at the expense of other transfers. ERR_CANCELED. */
-    enum err (*await_step)(struct io *io, struct exchange_pacer *pacer, bool is_urgent,
-                           size_t *bytes);
+    /* Wait until the limit allows a step of 1 to *bytes, and set *bytes to it. ERR_CANCELED. */
+    enum err (*await_step)(struct io *io, struct exchange_pacer *pacer, size_t *bytes);
+    /* Right after a step: allow `bytes` more at once, as a debt. False: it would be too large. */
+    bool (*borrow)(struct exchange_pacer *pacer, uint64_t bytes);
     size_t piece_bytes; /* for a download to hold at once */
 
     /* The exchange maintains these, about the request's body. */
-    uint64_t paid_bytes;     /* that await_step has allowed */
+    uint64_t paid_bytes;     /* that await_step and borrow have allowed */
     uint64_t readable_bytes; /* of those, without the ones that pay for the body's end */
     bool has_small_buffer;
 };

@@ -192,10 +192,9 @@ static size_t four_bytes(struct io *io, struct exchange_pacer *pacer)
     return 4;
 }
 
-static enum err allow_four_bytes(struct io *io, struct exchange_pacer *pacer, bool is_urgent,
-                                 size_t *bytes)
+static enum err allow_four_bytes(struct io *io, struct exchange_pacer *pacer, size_t *bytes)
 {
-    (void)io, (void)pacer, (void)is_urgent;
+    (void)io, (void)pacer;
     *bytes = *bytes < 4 ? *bytes : 4;
     return OK;
 }

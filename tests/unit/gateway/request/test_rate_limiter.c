@@ -21,7 +21,8 @@ struct crowd {
     enum body body;
     size_t body_bytes;
     bool has_two_steps;
-    bool has_length; /* of its upload, whose end is then paid for in advance */
+    bool has_length;   /* of its upload, whose end is then paid for in advance */
+    bool is_impatient; /* it is AWS's SDK for C++ */
     unsigned start_s;
     unsigned patience_ms; /* after which a client leaves; 0: never */
 
@@ -165,6 +166,11 @@ static bool request(struct io *io, struct crowd *crowd, bool is_continuation)
         .head.method = SLICE_LITERAL("POST"),
         .framing = {.chunked = !crowd->has_length, .content_length = crowd->body_bytes},
         .started_ns = begun_ns};
+    struct s3_header agent = {
+        SLICE_LITERAL("user-agent"),
+        slice_of_text(crowd->is_impatient ? "aws-sdk-cpp/1.11" : "aws-cli/2")};
+    client.exchange.head.headers = &agent;
+    client.exchange.head.header_count = 1;
     struct fiber_group lookups;
     fiber_group_init(&lookups);
     struct rate_usage usage = {scene->limiter, &client.exchange, &lookups,
@@ -442,22 +448,73 @@ static void the_end_of_an_upload_does_not_wait_in_the_socket(void **unused)
     assert_in_range(scene.crowds[0].silence_ns_max, 0, IO_NS_PER_S);
 }
 
-static void an_upload_that_fits_into_the_socket_overtakes_longer_ones(void **unused)
+/* Of a user and a bucket that have one MiB per second each. */
+static struct crowd uploaders(unsigned clients, size_t body_bytes)
+{
+    return (struct crowd){{{.id = 1, .limits.bytes = MIB}, {.id = 1, .limits.bytes = MIB}},
+                          .clients = clients,
+                          .body = BODY_UPLOADED,
+                          .body_bytes = body_bytes,
+                          .has_length = true};
+}
+
+static void an_impatient_upload_does_not_wait_in_the_socket(void **unused)
 {
     (void)unused;
-    struct crowd crowd = {{{.id = 1, .limits.bytes = MIB}},
-                          .pause_ms = 60000,
-                          .body = BODY_UPLOADED,
-                          .has_length = true};
-    struct scene scene = {.seconds = 30, .crowds = {crowd, crowd}};
-    scene.crowds[0].clients = 7;
-    scene.crowds[0].body_bytes = 10 * MIB;
-    scene.crowds[1].clients = 1;
-    scene.crowds[1].body_bytes = 3 * MIB;
+    for (size_t other_bytes = 2 * MIB; other_bytes <= 10 * MIB; other_bytes += 8 * MIB) {
+        struct scene scene = {.seconds = 30,
+                              .crowds = {uploaders(10, other_bytes), uploaders(1, 3 * MIB)}};
+        scene.crowds[1].is_impatient = true;
+        scene.crowds[1].start_s = 5;
+        scene.crowds[1].pause_ms = 60000;
+        play(&scene);
+        assert_int_equal(scene.crowds[1].bytes, 3 * MIB);
+        assert_in_range(scene.crowds[1].tail_ns_max, 1, 3 * IO_NS_PER_S); /* not 33 s */
+        assert_in_range(scene.crowds[0].silence_ns_max, 0, IO_NS_PER_S);
+    }
+}
+
+static void small_uploads_leave_other_transfers_their_share(void **unused)
+{
+    (void)unused;
+    for (unsigned is_impatient = 0; is_impatient <= 1; is_impatient++) {
+        for (enum body body = BODY_STREAMED; body <= BODY_UPLOADED; body++) {
+            struct scene scene = {.seconds = 110,
+                                  .crowds = {uploaders(10, 2 * MIB), uploaders(1, 999 * MIB)}};
+            scene.crowds[0].is_impatient = is_impatient;
+            scene.crowds[1].body = body;
+            play(&scene);
+            uint64_t share = scene.seconds * MIB / 11;
+            uint64_t share_min = is_impatient ? share / 2 : share; /* while there is a debt */
+            assert_in_range(scene.crowds[1].bytes, share_min * 9 / 10, share * 11 / 10);
+        }
+    }
+}
+
+static void borrowed_bytes_are_bounded_and_repaid(void **unused)
+{
+    (void)unused;
+    for (unsigned pause_ms = 0; pause_ms <= 1000; pause_ms += 1000) { /* the account falls idle */
+        for (unsigned clients = 1; clients <= 30; clients += 29) {
+            struct scene scene = {.seconds = 100, .crowds = {uploaders(clients, 4 * MIB)}};
+            scene.crowds[0].is_impatient = true;
+            scene.crowds[0].pause_ms = pause_ms;
+            play(&scene);
+            assert_in_range(scene.crowds[0].bytes, 50 * MIB, (100 + 9 + 1) * MIB);
+        }
+    }
+}
+
+static void unused_allowance_repays_a_debt(void **unused)
+{
+    (void)unused;
+    struct scene scene = {.seconds = 15,
+                          .crowds = {uploaders(2, 4 * MIB), uploaders(1, 999 * MIB)}};
+    scene.crowds[0].is_impatient = true;
+    scene.crowds[0].pause_ms = 60000;
+    scene.crowds[1].start_s = 10;
     play(&scene);
-    assert_int_equal(scene.crowds[1].bytes, 3 * MIB);
-    assert_in_range(scene.crowds[1].tail_ns_max, 1, 6 * IO_NS_PER_S); /* not 24 s */
-    assert_in_range(scene.crowds[0].silence_ns_max, 0, IO_NS_PER_S);
+    assert_in_range(scene.crowds[1].bytes, 5 * MIB, 6 * MIB);
 }
 
 static void a_server_that_stops_lets_requests_finish(void **unused)
@@ -489,7 +546,10 @@ int main(void)
         cmocka_unit_test(clients_that_leave_the_queue_delay_nobody),
         cmocka_unit_test(a_flood_leaves_places_in_the_queues_to_other_users),
         cmocka_unit_test(the_end_of_an_upload_does_not_wait_in_the_socket),
-        cmocka_unit_test(an_upload_that_fits_into_the_socket_overtakes_longer_ones),
+        cmocka_unit_test(an_impatient_upload_does_not_wait_in_the_socket),
+        cmocka_unit_test(small_uploads_leave_other_transfers_their_share),
+        cmocka_unit_test(borrowed_bytes_are_bounded_and_repaid),
+        cmocka_unit_test(unused_allowance_repays_a_debt),
         cmocka_unit_test(a_server_that_stops_lets_requests_finish),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

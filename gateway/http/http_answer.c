@@ -1,6 +1,6 @@
 /* Responses. The library sends them, except where it accepts none: in the middle of a request body,
- * and after an error that it detected itself. Those are written directly to the socket and always
- * end the connection. See http_private.h. */
+ * and after an error that it detected itself. Those, and responses that a probe has begun, are
+ * written directly to the socket and always end the connection. See http_private.h. */
 #include "base/log.h"
 #include "base/text.h"
 #include "http_guard.h"
@@ -21,6 +21,7 @@ enum {
     SHARED_BLOCK_BYTES_MAX = 128 << 10, /* if connections share the processor's cache */
     REQUEST_ID_TEXT_BYTES = 17,
 };
+#define STATUS_LINE_START "HTTP/1.1 "
 
 static_assert(EXCHANGE_LENGTH_UNKNOWN == MHD_SIZE_UNKNOWN, "the library then sends chunks");
 
@@ -174,7 +175,7 @@ static void format_head(const struct request *request, struct bytes *out)
     char date[S3_DATE_HTTP_CHARS + 1];
     s3_date_format_http(io_wall_ms(request->connection->reactor->io), date);
     out->max = EXCHANGE_HEADER_BYTES_MAX + OWN_HEADERS_BYTES_MAX + REFUSAL_BYTES_MAX;
-    bytes_append_format(out, "HTTP/1.1 %u %s\r\nDate: %s\r\n", exchange->status,
+    bytes_append_format(out, STATUS_LINE_START "%u %s\r\nDate: %s\r\n", exchange->status,
                         MHD_get_reason_phrase_for(exchange->status), date);
     /* RFC 9110 §8.6. Without a length, closing the connection ends the body. */
     if (exchange->status != 204 && exchange->content_bytes != EXCHANGE_LENGTH_UNKNOWN)
@@ -210,7 +211,8 @@ static enum err respond_directly(struct io *io, struct request *request, struct 
     request->bypasses_library = true;
     request->exchange.close = true;
     format_head(request, &head);
-    TRY(send_directly(io, request->connection, bytes_slice(&head)));
+    TRY(send_directly(io, request->connection,
+                      slice_skip(bytes_slice(&head), request->probe_bytes)));
     return send_content_directly(io, request, body);
 }
 
@@ -222,13 +224,26 @@ enum err http_send_continue(struct io *io, struct request *request)
     return send_directly(io, request->connection, SLICE_LITERAL("HTTP/1.1 100 Continue\r\n\r\n"));
 }
 
+void http_send_probe(struct request *request)
+{
+    assert(!request->owes_continue);
+    assert(!request->connection->answered);
+    struct slice byte =
+        slice_first(slice_skip(SLICE_LITERAL(STATUS_LINE_START), request->probe_bytes), 1);
+    /* Even if the socket is full, because TLS then keeps the byte for the next send. */
+    request->bypasses_library = true;
+    if (byte.bytes > 0 && http_socket_send(request->connection, &byte) == OK)
+        request->probe_bytes++;
+}
+
 /* --- the transport --- */
 
 static enum err respond(struct io *io, struct request *request, struct slice body, bool streamed)
 {
     struct connection *connection = request->connection;
     const struct exchange *exchange = &request->exchange;
-    if (connection->library_ended || (request->phase == REQUEST_BODY && !request->body_ended))
+    if (request->bypasses_library || connection->library_ended ||
+        (request->phase == REQUEST_BODY && !request->body_ended))
         return respond_directly(io, request, body);
     if (streamed && exchange_has_content(exchange) && exchange->content_bytes > 0)
         return OK; /* the head leaves with the first bytes */

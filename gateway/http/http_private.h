@@ -176,6 +176,8 @@ struct request {
     /* Response. */
     struct MHD_Response *response; /* NULL: the library has none yet */
     bool bypasses_library;         /* the response is written directly to the socket */
+    size_t probe_bytes;            /* of the status line, which http_send_probe has sent */
+    uint64_t probe_ns;             /* when the next probe is due */
     bool deferred;                 /* until the handler has returned and the body is dropped */
     struct bytes deferred_body;
     struct slice sending; /* what the library has yet to take of a streamed piece */
@@ -256,6 +258,9 @@ enum err http_send_response(struct io *io, struct request *request, struct slice
                             bool streamed);
 /* Send "100 Continue" if the request is owed one. After an error the connection must end. */
 enum err http_send_continue(struct io *io, struct request *request);
+/* Send the next byte with which every response begins, if one is left, without waiting. The kernel
+ * of a client that has closed its socket responds with a reset. No "100 Continue" may follow. */
+void http_send_probe(struct request *request);
 /* Answer in S3's form without a handler. */
 void http_refuse(struct io *io, struct request *request, enum s3_error error,
                  const struct s3_failure *failure);

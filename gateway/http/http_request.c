@@ -14,6 +14,7 @@ enum {
  * longer than the maximum. */
 #define DEFERRAL_WINDOW_NS IO_NS_PER_S
 #define DEFERRAL_NS_MAX (10 * IO_NS_PER_S)
+#define FIRST_PROBE_NS IO_NS_PER_S
 
 /* --- bodies --- */
 
@@ -110,6 +111,8 @@ static enum err http_read(struct io *io, struct exchange *exchange, uint8_t *out
                           size_t *out_bytes)
 {
     struct request *request = http_request_of(exchange);
+    if (request->connection->fd < 0 && !request->body_ended)
+        request->surplus_used = request->surplus.bytes; /* a paced read of it would take long */
     *out_bytes = take_surplus(request, out, bytes_max);
     if (*out_bytes > 0 || request->body_ended)
         return OK;
@@ -165,6 +168,46 @@ static void send_deferred(struct io *io, struct request *request)
         fail_body(io, request, err);
 }
 
+/* --- clients that have left --- */
+
+static bool has_unread_input(const struct connection *connection)
+{
+    uint8_t byte = 0;
+    return recv(connection->fd, &byte, 1, MSG_PEEK | MSG_DONTWAIT) > 0;
+}
+
+/* Take the first bytes of a body, without waiting. After them the library sends no "100 Continue",
+ * which clients await for only a second or so. */
+static void begin_body(struct request *request)
+{
+    struct connection *connection = request->connection;
+    if (request->phase == REQUEST_HELD)
+        http_library_resume(connection);
+    enum err err = OK;
+    for (unsigned i = 0; i < IDLE_RUNS_MAX && err == OK && request->body_bytes_received == 0; i++)
+        err = http_library_run(connection);
+    counter_add(connection->reactor->server->metrics.received_bytes, request->body_bytes_received);
+}
+
+/* The FIN of a client that has left waits behind the megabytes that its kernel has yet to send, so
+ * only a probe finds it out. Interim responses would be unlimited in number, but some clients and
+ * proxies take an unexpected one for the final response. The status line allows nine probes, so
+ * each is sent at twice the request's age at the previous one. */
+static void probe_client(struct request *request)
+{
+    struct connection *connection = request->connection;
+    uint64_t now_ns = io_now_ns(connection->reactor->io);
+    uint64_t age_ns = now_ns - request->exchange.started_ns;
+    if (age_ns < FIRST_PROBE_NS || now_ns < request->probe_ns || request->body_ended ||
+        request->owes_continue || connection->answered || !has_unread_input(connection))
+        return;
+    request->probe_ns = now_ns + age_ns;
+    if (request->body_bytes_received == 0)
+        begin_body(request);
+    if (request->body_bytes_received > 0)
+        http_send_probe(request);
+}
+
 /* --- exchanges --- */
 
 static bool http_endpoints(struct exchange *exchange, struct exchange_endpoints *out_endpoints)
@@ -180,6 +223,7 @@ static bool http_endpoints(struct exchange *exchange, struct exchange_endpoints 
 static enum exchange_state http_state(struct exchange *exchange)
 {
     const struct connection *connection = http_request_of(exchange)->connection;
+    probe_client(http_request_of(exchange));
     if (connection->half_closed || connection->fd < 0)
         return EXCHANGE_CLIENT_CLOSED;
     return connection->reactor->stopping ? EXCHANGE_SERVER_STOPPING : EXCHANGE_OPEN;

@@ -219,22 +219,24 @@ static enum err await_turn(struct io *io, const struct rate_usage *usage,
     enum err err = OK;
     rate_queue_join(queue, waiter, io_now_ns(io));
     limiter->waiter_count++;
-    while (err == OK) {
+    enum exchange_state state = EXCHANGE_OPEN;
+    while (err == OK && state != EXCHANGE_SERVER_STOPPING) {
         uint64_t now_ns = io_now_ns(io);
         refresh(io, usage, account, now_ns);
         uint64_t ready_ns = waiter->ready_ns;
-        enum exchange_state state = exchange_state(usage->exchange);
-        if (ready_ns <= now_ns || state == EXCHANGE_SERVER_STOPPING)
+        if (ready_ns <= now_ns)
             break;
-        if (ready_ns > deadline_ns) {
+        pthread_mutex_unlock(&limiter->mutex);
+        state = exchange_state(usage->exchange);
+        if (state == EXCHANGE_SERVER_STOPPING)
+            err = OK;
+        else if (ready_ns > deadline_ns)
             err = ERR_TIMEOUT;
-        } else if (state == EXCHANGE_CLIENT_CLOSED && deadline_ns != UINT64_MAX) {
+        else if (state == EXCHANGE_CLIENT_CLOSED && deadline_ns != UINT64_MAX)
             err = ERR_CLOSED;
-        } else {
-            pthread_mutex_unlock(&limiter->mutex);
+        else
             err = io_sleep_until(io, ready_ns < now_ns + POLL_NS ? ready_ns : now_ns + POLL_NS);
-            pthread_mutex_lock(&limiter->mutex);
-        }
+        pthread_mutex_lock(&limiter->mutex);
     }
     limiter->waiter_count--;
     if (err == OK)

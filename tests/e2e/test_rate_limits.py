@@ -7,15 +7,18 @@ test_rate_limiter.c checks the accuracy in simulated time.
 import contextlib
 import functools
 import json
+import os
 import select
 import socket
 import time
 
 import pytest
 from access_site import Caller, Request, Site, allow, deny, running_site
+from certificates import Authority
 from console_client import send
 from protocol_matrix import DENIED, OK, SLOW
 from replicating import admin
+from test_https import HttpsServer
 from test_protocol_matrix import ADAPTERS, FLAGS
 from test_rolling_upgrade import LATEST, level, release, switch
 from test_website import DOMAIN, INDEX
@@ -172,6 +175,77 @@ def test_clients_that_have_left_hold_nothing(site):
             pass
     assert eventually(lambda: active_count(site.hosts[0]) == 0, 10)
     assert user.must("GET", bucket, "d/0").body == b"text"
+
+
+@pytest.fixture(params=["http", "https"])
+def connect(request, new_server, tmp_path):
+    """Connects to a server of its own, which has the bucket "limited"."""
+    if request.param == "https":
+        authority = Authority(tmp_path)
+        host = HttpsServer(tmp_path, authority, authority.give("server", 1))
+    else:
+        host = new_server()
+    with contextlib.ExitStack() as stack:
+        stack.callback(host.kill9)
+        host.start().client().create_bucket(Bucket="limited")
+        yield lambda: stack.enter_context(Connection(host, tls=host.context() if host.ca else None))
+
+
+def limit_bucket(host, requests="none", size="none"):
+    assert host.admin(f"/limits?bucket=limited&requests={requests}&bytes={size}", "POST")[0] == 200
+
+
+def begin_upload(connection, key, body, headers):
+    """Sends what the sockets take, without waiting for "100 Continue". Returns the rest."""
+    connection.send(
+        connection.signed_head("PUT", f"/limited/{key}", (), {"content-length": str(len(body))} | headers)[0]
+    )
+    connection.socket.settimeout(0.05)
+    rest = memoryview(body)
+    with contextlib.suppress(TimeoutError):
+        while rest:
+            rest = rest[connection.socket.send(rest[:16384]) :]
+    connection.socket.settimeout(60)
+    return rest
+
+
+EXPECTATIONS = pytest.mark.parametrize("headers", [{}, {"expect": "100-continue"}], ids=["plain", "continue"])
+WAITS = pytest.mark.parametrize("limits", [{"requests": 1}, {"size": 64 << 10}], ids=["requests", "bandwidth"])
+
+
+@EXPECTATIONS
+@WAITS
+def test_uploaders_that_have_left_with_full_sockets_hold_nothing(connect, limits, headers):
+    """The end of each connection waits behind data for which the server has no room."""
+    uploads = [connect() for _ in range(18)]
+    host = uploads[0].server
+    limit_bucket(host, **limits)
+    for upload in uploads:
+        begin_upload(upload, "key", bytes(16 << 20), headers)
+    assert active_count(host) > 1
+    for upload in uploads:
+        while select.select([upload.socket], [], [], 0)[0]:  # unread bytes would make it send a reset
+            assert os.read(upload.socket.fileno(), 65536)
+        upload.close()
+    assert eventually(lambda: active_count(host) == 0, 10)
+
+
+@EXPECTATIONS
+@WAITS
+def test_an_uploader_that_stays_gets_a_whole_response(connect, noise, limits, headers):
+    upload, body = connect(), noise[:1_000_000]
+    limit_bucket(upload.server, **limits)
+    for other in [connect() for _ in range(15)]:
+        other.send(other.signed_head("HEAD", "/limited/missing")[0])
+    rest = begin_upload(upload, "key", body, headers)
+    start = b"HTTP/1.1 100 Continue\r\n\r\nHT" if headers else b"HT"
+    assert upload.reader.file.read(len(start)) == start
+    limit_bucket(upload.server)
+    upload.send(rest)
+    response = upload.read_rest(60)
+    assert response.startswith(b"TP/1.1 200 OK\r\n") and response.endswith(b"\r\n\r\n")
+    assert b"\r\nConnection: close\r\n" in response
+    assert connect().request("GET", "/limited/key").body == body
 
 
 def test_waiting_requests_leave_connections_and_memory_to_other_users(new_server):

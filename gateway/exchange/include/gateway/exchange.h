@@ -137,6 +137,8 @@ enum err exchange_send(struct io *io, struct exchange *exchange, struct slice by
 bool exchange_withdraw(struct exchange *exchange, struct exchange_withdrawal *out_withdrawal);
 /* Whether exchange_begin accepts EXCHANGE_LENGTH_UNKNOWN. */
 bool exchange_allows_unknown_length(const struct exchange *exchange);
+/* Call it repeatedly while the request is made to wait. Behind an unread body, only a probe shows
+ * that the client has left. The connection of a probed client ends with the response. */
 enum exchange_state exchange_state(struct exchange *exchange);
 /* Whether a response of unknown length should end now, because the exchange is not open. */
 bool exchange_should_end(struct exchange *exchange);

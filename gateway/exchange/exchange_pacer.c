@@ -5,8 +5,8 @@
  * the receive buffer is kept small, and the end of the body is paid for in advance: the beginning
  * is read more slowly than the limit allows, and the end at once.
  *
- * A body that is too short for that leaves its client in silence. Most clients wait for a
- * minute. For one that does not, the rest is borrowed, so that it need not overtake the others. */
+ * A body that is too short for that leaves its client in silence. Before the client gives up, the
+ * rest is borrowed, so that it need not overtake other transfers. */
 #include "exchange_pacer.h"
 
 #include "base/text.h"
@@ -18,7 +18,6 @@ enum {
     /* A small buffer would hold back a transfer with larger steps on a long link. */
     SLOW_STEP_BYTES_MAX = 256 << 10,
 };
-#define IMPATIENT_WAIT_NS (2 * IO_NS_PER_S)
 
 static void set_small_buffer(struct exchange *exchange, bool is_small)
 {
@@ -48,13 +47,18 @@ static uint64_t readable_part(size_t step_bytes, uint64_t unread_bytes, uint64_t
     return bytes > step_bytes / SLOWDOWN_MAX ? bytes : step_bytes / SLOWDOWN_MAX + 1;
 }
 
-/* AWS's SDK for C++, which pyarrow uses, gives up after 3 s without progress. It has to be told
- * from other clients, whose small uploads would otherwise borrow all that can be borrowed. */
-static bool is_about_to_time_out(struct io *io, const struct exchange *exchange)
+/* Borrow the rest of the body if its client is about to time out. Most clients wait for a minute,
+ * but AWS's SDK for C++, which pyarrow uses, only for 3 s. Half of the credit is kept for it,
+ * because the small uploads of other clients could use up any amount. */
+static bool borrow_rest(struct io *io, const struct exchange *exchange, uint64_t bytes)
 {
     const struct s3_header *agent = s3_head_find(&exchange->head, "user-agent");
-    return io_now_ns(io) >= exchange->started_ns + IMPATIENT_WAIT_NS && agent != NULL &&
-           slice_starts_with(agent->value, SLICE_LITERAL("aws-sdk-cpp/"));
+    bool is_impatient =
+        agent != NULL && slice_starts_with(agent->value, SLICE_LITERAL("aws-sdk-cpp/"));
+    uint64_t wait_ns = (is_impatient ? 2 : 45) * IO_NS_PER_S;
+    uint64_t debt_bytes_max = is_impatient ? 2 * BUFFERED_BYTES_MAX : BUFFERED_BYTES_MAX;
+    return io_now_ns(io) >= exchange->started_ns + wait_ns &&
+           exchange->pacer->borrow(exchange->pacer, bytes, debt_bytes_max);
 }
 
 static enum err pay_for_step(struct io *io, struct exchange *exchange, size_t step_bytes)
@@ -69,7 +73,7 @@ static enum err pay_for_step(struct io *io, struct exchange *exchange, size_t st
         step_bytes = unpaid;
     TRY(pacer->await_step(io, pacer, &step_bytes));
     if (step_bytes < unpaid && expected - read <= BUFFERED_BYTES_MAX &&
-        is_about_to_time_out(io, exchange) && pacer->borrow(pacer, unpaid - step_bytes))
+        borrow_rest(io, exchange, unpaid - step_bytes))
         step_bytes = unpaid;
     pacer->paid_bytes += step_bytes;
     pacer->readable_bytes = step_bytes < unpaid

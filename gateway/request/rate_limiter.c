@@ -18,7 +18,6 @@ enum {
     STEP_BYTES_MIN = 512,
     /* For a step of every transfer. AWS's SDK for C++ gives up after 3 s without a byte. */
     ROUND_S_MAX = 2,
-    DEBT_BYTES_MAX = 9 << 20, /* of an account: the contents of two full sockets */
 };
 static_assert(ACCOUNT_WAITERS_MAX * STEP_BYTES_MIN <= ROUND_S_MAX * RATE_BYTES_MIN);
 static_assert((int)META_BUCKET_NAME_BYTES_MAX <= (int)RATE_NAME_BYTES_MAX);
@@ -354,13 +353,13 @@ static enum err await_step(struct io *io, struct exchange_pacer *pacer, size_t *
     return err;
 }
 
-static bool borrow(struct exchange_pacer *pacer, uint64_t bytes)
+static bool borrow(struct exchange_pacer *pacer, uint64_t bytes, uint64_t debt_bytes_max)
 {
     struct rate_usage *usage = CONTAINER_OF(pacer, struct rate_usage, pacer);
     bool can_lend = true;
     pthread_mutex_lock(&usage->limiter->mutex);
     for (unsigned i = 0; i < usage->account_count; i++)
-        can_lend &= rate_queue_can_lend(&usage->accounts[i]->bytes, bytes, DEBT_BYTES_MAX);
+        can_lend &= rate_queue_can_lend(&usage->accounts[i]->bytes, bytes, debt_bytes_max);
     for (unsigned i = 0; i < usage->account_count && can_lend; i++)
         rate_queue_lend(&usage->accounts[i]->bytes, bytes);
     pthread_mutex_unlock(&usage->limiter->mutex);

@@ -74,8 +74,9 @@ struct exchange_pacer {
     size_t (*next_step)(struct io *io, struct exchange_pacer *pacer);
     /* Wait until the limit allows a step of 1 to *bytes, and set *bytes to it. ERR_CANCELED. */
     enum err (*await_step)(struct io *io, struct exchange_pacer *pacer, size_t *bytes);
-    /* Right after a step: allow `bytes` more at once, as a debt. False: it would be too large. */
-    bool (*borrow)(struct exchange_pacer *pacer, uint64_t bytes);
+    /* Right after a step: allow `bytes` more at once, as a debt. False: the debt of the user or
+     * bucket would exceed `debt_bytes_max`. */
+    bool (*borrow)(struct exchange_pacer *pacer, uint64_t bytes, uint64_t debt_bytes_max);
     size_t piece_bytes; /* for a download to hold at once */
 
     /* The exchange maintains these, about the request's body. */

@@ -474,6 +474,30 @@ static void an_impatient_upload_does_not_wait_in_the_socket(void **unused)
     }
 }
 
+static void a_small_upload_ends_within_a_minute_although_its_share_is_too_small(void **unused)
+{
+    (void)unused;
+    struct scene scene = {.seconds = 55,
+                          .crowds = {uploaders(40, 999 * MIB), uploaders(1, 4 * MIB)}};
+    scene.crowds[1].pause_ms = 60000;
+    play(&scene);
+    assert_int_equal(scene.crowds[1].bytes, 4 * MIB);
+}
+
+static void other_clients_leave_credit_to_an_impatient_one(void **unused)
+{
+    (void)unused;
+    for (unsigned start_s = 44; start_s <= 60; start_s += 4) {
+        struct scene scene = {.seconds = start_s + 3,
+                              .crowds = {uploaders(40, 2 * MIB), uploaders(1, 4 * MIB)}};
+        scene.crowds[1].is_impatient = true;
+        scene.crowds[1].start_s = start_s;
+        scene.crowds[1].pause_ms = 60000;
+        play(&scene);
+        assert_int_equal(scene.crowds[1].bytes, 4 * MIB);
+    }
+}
+
 static void small_uploads_leave_other_transfers_their_share(void **unused)
 {
     (void)unused;
@@ -547,6 +571,8 @@ int main(void)
         cmocka_unit_test(a_flood_leaves_places_in_the_queues_to_other_users),
         cmocka_unit_test(the_end_of_an_upload_does_not_wait_in_the_socket),
         cmocka_unit_test(an_impatient_upload_does_not_wait_in_the_socket),
+        cmocka_unit_test(a_small_upload_ends_within_a_minute_although_its_share_is_too_small),
+        cmocka_unit_test(other_clients_leave_credit_to_an_impatient_one),
         cmocka_unit_test(small_uploads_leave_other_transfers_their_share),
         cmocka_unit_test(borrowed_bytes_are_bounded_and_repaid),
         cmocka_unit_test(unused_allowance_repays_a_debt),

@@ -249,6 +249,11 @@ void rocks_files_wait_for_space(rocks_files *files, bool waits)
     files->waits = waits;
 }
 
+bool rocks_files_waits_for_space(const rocks_files *files)
+{
+    return files->waits;
+}
+
 bool rocks_files_is_starved(const rocks_files *files)
 {
     return files->starved_count > 0;

@@ -20,6 +20,7 @@ void rocks_files_free(struct rocks_files *files);
 void rocks_files_attach(struct rocks_files *files, rocksdb_options_t *options);
 /* See kv_wait_for_space. */
 void rocks_files_wait_for_space(struct rocks_files *files, bool waits);
+bool rocks_files_waits_for_space(const struct rocks_files *files);
 /* See kv_is_starved. */
 bool rocks_files_is_starved(const struct rocks_files *files);
 /* The calling thread is about to compact, and finds no space beyond `bytes_max` of tables. After a

@@ -369,6 +369,31 @@ static enum err check_recovered(struct rocks_kv *rocks)
     return rocks_note(rocks, rocks_error(rocks->path, "recover", message));
 }
 
+/* While RocksDB recovers from a compaction that found no space, a second one makes it end every
+ * wait for a flush with that error (db/error_handler.cc). The flush itself goes on, and has
+ * succeeded when no write buffer is left to flush. */
+static bool flushes_despite_compaction(struct rocks_kv *rocks)
+{
+    enum { PAUSE_US = 5000, PAUSES_MAX = 6000 };
+    char *message = NULL;
+    rocksdb_flushoptions_t *options = rocksdb_flushoptions_create();
+    rocksdb_flushoptions_set_wait(options, 0);
+    rocksdb_flush(rocks->db, options, &message);
+    rocksdb_flushoptions_destroy(options);
+    if (rocks_error(rocks->path, "flush", message) != OK)
+        return false;
+    for (unsigned pauses = 0; pauses < PAUSES_MAX && rocks_files_waits_for_space(rocks->files);) {
+        uint64_t count = UINT64_MAX;
+        if (rocksdb_property_int(rocks->db, "rocksdb.num-immutable-mem-table", &count) != 0)
+            return false;
+        if (count == 0)
+            return true;
+        pauses += !rocks_files_is_starved(rocks->files);
+        (void)usleep(PAUSE_US); /* a shorter pause does no harm */
+    }
+    return false;
+}
+
 enum err rocks_flush_db(struct rocks_kv *rocks)
 {
     char *message = NULL;
@@ -377,6 +402,9 @@ enum err rocks_flush_db(struct rocks_kv *rocks)
     rocks_reclaim_prepare_flush(rocks);
     rocksdb_flush(rocks->db, rocks->flush, &message);
     enum err err = rocks_error(rocks->path, "flush", message);
+    if (err == ERR_NO_SPACE && rocks_files_waits_for_space(rocks->files) &&
+        flushes_despite_compaction(rocks))
+        err = OK;
     rocks->recovering = err == ERR_NO_SPACE;
     TRY(rocks_note(rocks, err));
     bytes_deinit(&rocks->unflushed);

@@ -192,6 +192,15 @@ static enum err read_back(struct io *io, struct group_copy *copy, struct meta_se
     return err;
 }
 
+/* A sole voter commits nothing without its learner, which must therefore be able to log and flush
+ * deletions (I590). A copy can be larger than its source, whose tables were compacted. */
+static enum err check_cycle(struct io *io, struct meta_server *server)
+{
+    struct budget *budget = meta_log_budget(server->log);
+    TRY(budget_poll(io, budget));
+    return budget_covers_cycle(budget, 0) ? OK : FAIL(ERR_NO_SPACE, "the copy leaves no cycle");
+}
+
 static enum err fill(struct io *io, struct server_seed *seed, struct meta_server *server)
 {
     struct group_copy *copy = CONTAINER_OF(seed, struct group_copy, seed);
@@ -200,6 +209,8 @@ static enum err fill(struct io *io, struct server_seed *seed, struct meta_server
                             .hasher = hasher_new()};
     struct hasher *back = hasher_new();
     enum err err = copy_rows(io, copy, server, &intake);
+    if (err == OK && copy->is_of_sole_voter)
+        err = check_cycle(io, server);
     if (err == OK)
         err = read_back(io, copy, server, back);
     struct hash128 wrote = hasher_value(intake.hasher);

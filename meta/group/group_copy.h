@@ -42,6 +42,7 @@ struct group_copy {
     struct meta_group *group;  /* else of another host: its group, */
     uint64_t host, id, batch;  /* what it calls the copy, and its next part */
     uint64_t bytes;            /* that the store of the source takes */
+    bool is_of_sole_voter;     /* it becomes the learner of a group with one voter */
 };
 /* Take a snapshot; `lane` reads it, and `state` stands still while a job runs on `apply_lane`. The
  * caller adds the membership. */

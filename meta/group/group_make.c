@@ -121,15 +121,19 @@ static enum err make_place(struct io *io, const struct reconciler *r, struct gro
     return FAIL(ERR_NOT_FOUND, "drive is no longer at its path directory=%s", drive->directory);
 }
 
-/* A copy must not be what fills the drive; a voter that moves needs a drive that stays roomy. */
-static enum err check_room(struct io *io, const struct group_drive *drive, uint64_t copy_bytes,
-                           bool moves)
+/* A copy must not be what fills the drive; a voter that moves needs a drive that stays roomy. A
+ * sole voter commits nothing without its learner, which therefore needs its reserve too (I590). */
+static enum err check_room(struct io *io, const struct group_drive *drive,
+                           const struct group_copy *copy, bool moves)
 {
     AUTO(budget) budget = NULL;
     TRY(budget_share(io, drive->budget, drive->directory, &budget));
     TRY(budget_poll(io, budget));
+    uint64_t spare_bytes = moves ? budget->reserve_bytes + budget->reserve_bytes / 8
+                           : copy->is_of_sole_voter ? budget->reserve_bytes
+                                                    : 0;
     if (budget_available_bytes(budget, moves ? BUDGET_REPAIR : BUDGET_METADATA) <=
-        copy_bytes + (moves ? budget->reserve_bytes + budget->reserve_bytes / 8 : 0))
+        copy->bytes + spare_bytes)
         return FAIL(ERR_NO_SPACE, "no space for a replica directory=%s", drive->directory);
     return OK;
 }
@@ -142,7 +146,8 @@ static enum err fill_place(struct io *io, struct reconciler *r, struct group_dri
     struct server_seams seams = group_server_seams(io, r, drive);
     seams.seed = &copy->seed;
     seams.directory_is_made = true;
-    TRY(check_room(io, drive, copy->bytes, r->moves));
+    copy->is_of_sole_voter = copy->seed.membership.voter_count == 1;
+    TRY(check_room(io, drive, copy, r->moves));
     return server_start_in(io, &options, &seams, r->group, &drive->server);
 }
 

@@ -87,7 +87,7 @@ def versions(server):
     return [(entry["Key"], entry["VersionId"]) for entry in listed]
 
 
-def assert_is_emptied(server):
+def assert_is_emptied(server, kept="1"):
     """No deletion is refused, and the space returns."""
     listed = versions(server)
     random.shuffle(listed)
@@ -96,8 +96,23 @@ def assert_is_emptied(server):
     assert eventually(lambda: request(server, "PUT", "bucket", "again", body=bytes(4 * MIB)).status == 200, 60, 1)
     server.restart()
     assert request(server, "GET", "bucket", "again").body == bytes(4 * MIB)
-    assert len(request(server, "GET", "other", "1").body) == MIB
+    assert len(request(server, "GET", "other", kept).body) == MIB
     server.stop()
+
+
+def test_a_second_drive_does_not_stop_the_deletions_on_a_full_one(loop_disk, new_server):
+    """The only voter commits nothing without its copy, so that copy must not fill the new drive."""
+    server = new_server(loop_disk(64).mount_point).start()
+    prepare(server, "Enabled", left_mib=47)  # more metadata than the second drive can take beside its reserve
+    keys = fill(server, body=os.urandom(700))
+    delete(server, [(key, None) for key in keys])
+    second = loop_disk(64).mount_point
+    server.stop()
+    server.directories.append(second)
+    server.start()
+    assert eventually(lambda: "meta: creating a replica" in server.log(), 30)
+    assert eventually(lambda: "learners=1" in server.log() or "cannot create a replica" in server.log(), 60)
+    assert_is_emptied(server, kept="0")
 
 
 @pytest.mark.parametrize("size_mib", [64, 128])

@@ -155,10 +155,15 @@ static bool is_offline_for(struct io *io, const struct decommission *d, uint64_t
     return host != own_id(d);
 }
 
-static bool may_have_unreadable_objects(struct io *io, const struct decommission *d)
+static enum redundancy_state data_state(struct io *io, const struct decommission *d)
 {
     struct node_health health = node_health(io, d->node);
-    enum redundancy_state state = assessment_state(&health.data);
+    return assessment_state(&health.data);
+}
+
+static bool may_have_unreadable_objects(struct io *io, const struct decommission *d)
+{
+    enum redundancy_state state = data_state(io, d);
     return state == REDUNDANCY_UNAVAILABLE || state == REDUNDANCY_UNKNOWN;
 }
 
@@ -173,14 +178,16 @@ static enum err give_up_if_dead(struct io *io, const struct decommission *d, uin
 }
 
 /* A host without slots can still have the only shards of an object, as one does that has come back
- * after its replacement. It hands them over by itself (I112). */
+ * after its replacement. It hands them over by itself (I112). A dead one is awaited only
+ * for objects that are known to be unreadable, or a key range that is down would block its removal. */
 static enum err holds_needed_shards(struct io *io, struct decommission *d, bool *out_holds)
 {
     *out_holds = false;
     for (uint32_t i = 0; i < d->removals.count && !*out_holds; i++) {
-        if (!d->removals.of[i].stopping)
-            TRY(storage_host_has_records(io, d->cluster->storage, d->removals.of[i].host.id,
-                                         out_holds));
+        uint64_t host = d->removals.of[i].host.id;
+        if (!d->removals.of[i].stopping && (!is_offline_for(io, d, host, GIVE_UP_MS) ||
+                                            data_state(io, d) == REDUNDANCY_UNAVAILABLE))
+            TRY(storage_host_has_records(io, d->cluster->storage, host, out_holds));
     }
     *out_holds = *out_holds && may_have_unreadable_objects(io, d);
     if (*out_holds && !d->awaits_handover)

@@ -308,6 +308,7 @@ class History:
         if is_narrower:
             self.site.admin(host, "redundancy", "set", profile, "--allow-lower-parity")
             self.site.admin(host, "rebalance", "wait")
+        self.site.admin(host, "status", "--wait")  # it may be the last to see a restarted host
         self.site.admin(host, "drives", "drain", path, "--wait")
         self.site.stop(host, "stop")
         host.detach(path)

@@ -53,12 +53,20 @@ const struct recovery_point *point_list_at(const struct point_list *list, uint64
 {
     const struct recovery_point *found = NULL;
     for (uint32_t i = list->count; i-- > 0;) {
-        if (list->of[i].time_ms == time_ms)
-            return &list->of[i];
-        if (list->of[i].time_ms < time_ms && found == NULL)
-            found = &list->of[i];
+        const struct recovery_point *point = &list->of[i];
+        if (point->time_ms == time_ms && (!point->is_cancelled || point->is_pinned))
+            return point;
+        if (point->time_ms < time_ms && !point->is_cancelled && found == NULL)
+            found = point;
     }
     return found;
+}
+
+const struct recovery_point *point_list_from(const struct point_list *list, uint32_t index)
+{
+    while (index < list->count && list->of[index].is_cancelled)
+        index++;
+    return index < list->count ? &list->of[index] : NULL;
 }
 
 bool point_list_misses(const struct point_list *list, const struct site_cuts *cuts,
@@ -67,9 +75,10 @@ bool point_list_misses(const struct point_list *list, const struct site_cuts *cu
     const struct recovery_point *point = point_list_at(list, time_ms);
     if (point == NULL || point->time_ms == time_ms)
         return false;
-    if (point == &list->of[list->count - 1])
+    const struct recovery_point *next = point_list_from(list, (uint32_t)(point - list->of) + 1);
+    if (next == NULL)
         return !cuts->is_standby && time_ms > cuts->former.time_ms;
-    return point[1].primary_ms != 0 && time_ms > point[1].primary_ms;
+    return next->primary_ms != 0 && time_ms > next->primary_ms;
 }
 
 enum err meta_point_find(struct io *io, struct meta_client *client, uint64_t generation,

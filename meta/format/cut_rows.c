@@ -31,7 +31,7 @@ void codec_recovery_point(struct codec *codec, struct recovery_point *point)
     for (size_t i = 0; i < sizeof numbers / sizeof numbers[0]; i++)
         codec_number(codec, numbers[i], UINT64_MAX);
     CODEC_FLAGS(codec, &point->is_exact, &point->is_pinned, &point->begins_role,
-                &point->ends_copies);
+                &point->ends_copies, &point->is_cancelled);
 }
 
 void codec_discarded_bucket(struct codec *codec, struct discarded_bucket *discarded)

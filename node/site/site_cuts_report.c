@@ -37,9 +37,9 @@ static enum err summarize(struct site_run *run, struct point_list *points, json_
              report.lag.waiting_for[0] != '\0'
                  ? site_message_json(report.lag.waiting_for, sizeof report.lag.waiting_for)
                  : json_null());
-    if (points->count == 0 || !points->of[0].ends_copies)
-        site_set(summary, "oldest",
-                 site_exact_time_json(points->count > 0 ? points->of[0].time_ms : 0));
+    const struct recovery_point *oldest = point_list_from(points, 0);
+    if (oldest == NULL || !oldest->ends_copies)
+        site_set(summary, "oldest", site_exact_time_json(oldest != NULL ? oldest->time_ms : 0));
     for (uint32_t i = 0; i < points->count; i++) {
         const struct recovery_point *point = &points->of[i];
         if (point->is_pinned)
@@ -93,9 +93,11 @@ enum err site_cuts_list(struct site_run *run, uint64_t since_ms, json_t *respons
     TRY(summarize(run, &points, response));
     json_t *listed = json_array();
     site_set(response, "points", listed);
-    for (uint32_t i = 0; i < points.count; i++)
-        (void)json_array_append_new(listed,
-                                    describe_point(&points.of[i])); /* only memory can fail */
+    for (uint32_t i = 0; i < points.count; i++) {
+        const struct recovery_point *point = &points.of[i];
+        if (!point->is_cancelled || point->is_pinned)
+            (void)json_array_append_new(listed, describe_point(point)); /* only memory can fail */
+    }
     return describe_promotion(run, since_ms, response);
 }
 

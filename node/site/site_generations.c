@@ -128,7 +128,8 @@ static enum err issue_role(struct site_run *run)
         .primary_ms = was_primary ? old->former.time_ms : 0,
         .is_exact = was_primary && !old->is_entering && old->incarnation == run->own.incarnation,
         .is_pinned = run->record.phase == PHASE_STEPPING_DOWN,
-        .begins_role = true};
+        .begins_role = true,
+        .is_cancelled = cancels};
     TRY(site_next_generation(run, survey.generation, &cuts.former.generation));
     cuts.keeps_former = cuts.is_standby;
     if (old->role_ms == 0)

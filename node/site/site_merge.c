@@ -204,7 +204,8 @@ enum err site_merge(struct io *io, struct site *site, const struct site_query *q
     return site_command(io, site, merge_bucket, query, out_cause);
 }
 
-/* It then expires like any other, so nobody but root can erase it at once (I278). */
+/* It then expires like any other, so nobody but root can erase it at once (I278). Only the state
+ * of a cancelled promotion, which is no recovery point, ends now. */
 static enum err unpin(struct site_run *run, const void *argument)
 {
     struct recovery_point before;

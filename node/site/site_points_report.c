@@ -212,7 +212,7 @@ static uint64_t time_of_copy(const struct site_run *run, const struct point_list
     if (!run->cuts.records || stamp.time_ms <= run->cuts.copies_end_ms)
         return stamp.time_ms <= SITE_GENERATION_MAX ? stamp.time_ms : 0;
     for (uint32_t i = points->count; stamp.time_ms <= SITE_GENERATION_MAX && i-- > 0;) {
-        if (points->of[i].generation < stamp.time_ms)
+        if (points->of[i].generation < stamp.time_ms && !points->of[i].is_cancelled)
             return points->of[i].time_ms;
     }
     return 0;
@@ -238,7 +238,7 @@ static enum err find_reader(struct site_run *run, const struct point_list *point
     for (uint32_t i = points->count; *out_ms == 0 && i-- > 0;) {
         uint64_t generation = points->of[i].generation, record = 0;
         version->snapshot = point_generation(generation + 1);
-        if (generation < stamp.time_ms)
+        if (generation < stamp.time_ms && !points->of[i].is_cancelled)
             TRY(meta_undo_find(run->io, meta, version, &record));
         if (record == entry->stamp)
             *out_ms = points->of[i].time_ms;

@@ -25,7 +25,7 @@ static const struct recovery_point *last_point_of_role(const struct site_run *ru
         if ((point->generation < run->cuts.former.generation && !has_cancelled) ||
             point->incarnation != run->own.incarnation)
             break;
-        if (has_cancelled && point->begins_role && point->promoted_ms == point->time_ms)
+        if (point->is_cancelled)
             continue;
         if (point->is_exact && (inexact == NULL || !point->is_pinned))
             return point;
@@ -43,11 +43,33 @@ const struct recovery_point *site_preferred_point(const struct site_run *run,
     return is_standby ? last_point_of_role(run, points) : NULL;
 }
 
+/* A promotion, or a return at a primary, has set this state aside. */
+static bool precedes_own_return(const struct recovery_point *point)
+{
+    return point->begins_role && point->promoted_ms == point->time_ms && !point->ends_copies;
+}
+
+/* The promotion's states follow the last point of the standby. The oldest is marked first, so that
+ * another attempt finds the rest. */
+static enum err mark_cancelled(struct site_run *run, struct point_list *points)
+{
+    uint32_t i = points->count;
+    while (i > 0 && precedes_own_return(&points->of[i - 1]) && !points->of[i - 1].is_cancelled)
+        i--;
+    for (; i < points->count; i++) {
+        struct recovery_point before = points->of[i];
+        points->of[i].is_cancelled = true;
+        TRY(meta_point_replace(run->io, run->meta, &before, &points->of[i]));
+    }
+    return OK;
+}
+
 enum err site_return_of_cancel(struct site_run *run, struct site_return *out_return)
 {
     AUTO_VALUE(point_list) points = {0};
     assert(site_has_cancelled(&run->record));
     TRY(meta_point_list(run->io, run->meta, &points));
+    TRY(mark_cancelled(run, &points));
     const struct recovery_point *point = last_point_of_role(run, &points);
     *out_return = (struct site_return){.role_ms = run->record.since_ms,
                                        .point = point != NULL ? point->generation : 0};
@@ -64,15 +86,16 @@ static enum err check_time(struct site_run *run, const struct point_list *points
     if (!is_standby && (points->count == 0 || time_ms > run->cuts.former.time_ms))
         return site_refuse(
             run, "this site has no recovery points of that time; run the command on the standby");
-    if (points->count == 0)
+    const struct recovery_point *oldest = point_list_from(points, 0);
+    if (oldest == NULL && point_list_at(points, time_ms) == NULL)
         return site_refuse(run,
                            "this site has no recovery points yet; see `shale admin site status`");
     if (point_list_misses(points, &run->cuts, time_ms))
         return site_refuse(run, "this site was the primary at that time, so only the other site "
                                 "has its recovery points; run the command there");
-    if (point_list_at(points, time_ms) != NULL || points->of[0].ends_copies)
+    if (point_list_at(points, time_ms) != NULL || oldest->ends_copies)
         return OK;
-    s3_date_format_extended(points->of[0].time_ms + 999, text);
+    s3_date_format_extended(oldest->time_ms + 999, text);
     return site_refuse(run, "the oldest recovery point is %s; name a later time", text);
 }
 
@@ -84,7 +107,7 @@ enum err site_choose_point(struct site_run *run, uint64_t time_ms, struct recove
     if (time_ms != 0) {
         TRY(check_time(run, &points, time_ms));
         point = point_list_at(&points, time_ms);
-        point = point != NULL ? point : points.of;
+        point = point != NULL ? point : point_list_from(&points, 0);
     }
     *out_point = point != NULL ? *point : (struct recovery_point){0};
     return OK;

@@ -20,7 +20,8 @@ const struct recovery_point *site_preferred_point(const struct site_run *run,
  * ERR_INVALID. */
 enum err site_choose_point(struct site_run *run, uint64_t time_ms,
                            struct recovery_point *out_point);
-/* The return with which a standby begins after it has cancelled its promotion. */
+/* Mark the states that a cancelled promotion has set aside, and choose the return with which the
+ * standby begins. */
 enum err site_return_of_cancel(struct site_run *run, struct site_return *out_return);
 /* Before the role of `since_ms` is stored, or at a primary with its own. ERR_INVALID. */
 enum err site_return_request(struct site_run *run, struct site_promotion promotion,

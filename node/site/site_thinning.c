@@ -31,6 +31,10 @@ void points_thin(const struct point_list *points, uint64_t now_ms, uint64_t keep
     uint64_t replaced_ms = end_ms != 0 ? end_ms : UINT64_MAX - keep_ms;
     for (uint32_t i = points->count; i-- > 0;) {
         const struct recovery_point *point = &points->of[i], *next = point + 1;
+        if (point->is_cancelled) { /* it does not replace the point before it */
+            out_ends[i] = !point->is_pinned;
+            continue;
+        }
         bool is_dense =
             i > 0 && i + 1 < points->count && !point->begins_role && !next->begins_role &&
             (next->is_exact || !point->is_exact) &&
@@ -53,9 +57,9 @@ static enum err remove_ended(struct site_run *run, uint64_t now_ms, uint64_t kee
     bool *ends = mem_alloc_array(points->count, sizeof *ends);
     enum err err = OK;
     uint32_t kept = 0;
-    /* Until a cut completes after a cancelled promotion, the point to return to is not the last. */
-    const struct recovery_point *preferred = site_preferred_point(run, points);
-    uint64_t needed = preferred != NULL && run->cuts.keeps_former ? preferred->generation : 0;
+    /* A standby goes on setting versions aside in its former state until a cut completes. */
+    uint64_t needed =
+        run->cuts.is_standby && run->cuts.keeps_former ? run->cuts.former.generation : 0;
     points_thin(points, now_ms, keep_ms, run->cuts.is_standby ? 0 : run->cuts.former.time_ms, ends);
     for (uint32_t i = 0; i < points->count; i++) {
         if (err == OK && ends[i] && points->of[i].generation != run->cuts.wanted.point &&

@@ -5,6 +5,7 @@ One site is stopped while the other works. sim_site_cancel runs both at once, an
 
 import re
 import shlex
+from datetime import datetime, timedelta
 
 import pytest
 from test_rolling_upgrade import release
@@ -145,17 +146,50 @@ def test_a_promotion_after_a_drill_has_the_primarys_state_unless_the_drill_is_na
     assert contents(b, "photos") == tested
 
 
+def test_no_time_selects_a_state_of_a_cancelled_drill(two):
+    a, b = two
+    begin_drill(a, b)
+    real = status_of(b)["recovery_points"]["newest"]
+    admin(b, "site", "promote", "--to", real["name"], "--accept-loss")  # sets a first state aside
+    fill(b, "photos", replaced=b"more junk")
+    admin(b, "site", "cancel")
+    names = set_aside(b)
+    assert len(names) == 2 and status_of(b)["recovery_points"]["newest"] == real
+    times = [datetime.strptime(name, "at-%Y%m%d-%H%M%S-%f") for name in names]
+    near = [
+        (time + timedelta(milliseconds=ms)).strftime("at-%Y%m%d-%H%M%S-%f")[:-3] for time in times for ms in (-1, 1)
+    ]
+
+    def check(moments):
+        for moment in moments:
+            assert contents(b, f"photos-{moment}-s3alias") == BEFORE
+            assert f"recovery point {real['time']}" in admin(b, "site", "promote", "--to", moment, "--dry-run")
+        assert not any(name in admin(b, "site", "changes", "photos") for name in names)
+
+    check(near)
+    catch_up(a.start(), b)
+    check(near)
+    for name in names:
+        assert "junk" in contents(b, f"photos-{name}-s3alias")["replaced"].decode()
+        admin(b, "site", "discard", "--point", name, "--accept-loss")
+    check(near + names)
+    admin(b, "site", "promote", "--to", near[-1], "--accept-loss")
+    catch_up(a, b)
+    assert contents(a, "photos") == BEFORE
+
+
 def test_the_point_before_a_drill_does_not_expire_until_there_is_a_later_one(two):
     a, b = two
     begin_drill(a, b)
+    fill(b, "scratch", junk=b"junk")
     admin(b, "site", "cancel")
-    (first,) = set_aside(b)
     admin(b, "site", "promote", "--accept-loss")
     admin(b, "site", "cancel")
+    assert "scratch" in admin(b, "site", "points", "--json")
     admin(b, "site", "keep", "1s")
     for name in set_aside(b):
         admin(b, "site", "discard", "--point", name, "--accept-loss")
-    wait(lambda: first not in admin(b, "site", "points", "--json"), b)  # a later point has expired
+    wait(lambda: "scratch" not in admin(b, "site", "points", "--json"), b)  # a later state has been removed
     admin(b, "site", "promote", "--accept-loss")
     assert contents(b, "photos") == BEFORE
 

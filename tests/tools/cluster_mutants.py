@@ -720,7 +720,7 @@ MUTANTS = (
            "site_run_apply(run, ON_ANNOUNCE, NULL) : OK", "OK : OK", SITE_CANCEL),
     Mutant("site-cancel-keeps-its-epoch", "node/site/site_role.c", "record->epoch - 1", "record->epoch", SITE_CANCEL),
     Mutant("site-cancel-prefers-the-drill", "node/site/site_return.c",
-           "has_cancelled && point->begins_role", "false && point->begins_role", SITE_CANCEL),
+           "if (point->is_cancelled)", "if (false)", SITE_CANCEL),
     Mutant("site-rollback-goes-unnoticed", "node/site/site_history.c", "run->contacts_root == own->root", "false",
            SITE_LOSS),
     Mutant("site-object-overtakes-users", "gateway/replication/access_gate.c", "job->gate->copied >= changes", "true",

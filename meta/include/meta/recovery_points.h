@@ -18,6 +18,9 @@ struct recovery_point {
     bool is_pinned;
     bool begins_role; /* it is this site's own state, from before a change of roles */
     bool ends_copies; /* earlier times are read from retained copies (meta/retained.h) */
+    /* A cancelled promotion has left it, so the primary never had this state. No time selects it,
+     * and its name does only while it is pinned (FEATURE_DRILLS). */
+    bool is_cancelled;
 };
 
 struct codec;
@@ -32,8 +35,10 @@ void point_list_deinit(struct point_list *list);
 /* `list` starts zeroed, and always needs its deinit. */
 enum err meta_point_list(struct io *io, struct meta_client *client, struct point_list *list);
 /* The last point up to this time, or NULL. A point's own time selects it even if the clock has gone
- * back since. */
+ * back since, and is the only way to select a cancelled one. */
 const struct recovery_point *point_list_at(const struct point_list *list, uint64_t time_ms);
+/* The first point from this index on that is not cancelled, or NULL. */
+const struct recovery_point *point_list_from(const struct point_list *list, uint32_t index);
 struct site_cuts;
 /* Whether this site was the primary at that time, and therefore has no point of it. */
 bool point_list_misses(const struct point_list *list, const struct site_cuts *cuts,

@@ -274,6 +274,17 @@ static void warn_of_promotion(const struct admin_run *run, const json_t *site, F
             text_of(json_object_get(site, "peer"), "url"));
 }
 
+static void show_cancel_obstacle(const json_t *site, FILE *out)
+{
+    const json_t *obstacle = json_object_get(site, "cancel_obstacle");
+    if (json_is_null(obstacle))
+        fputs("`site cancel` can undo this promotion until the sites have contact.\n", out);
+    else
+        fprintf(out, "This promotion cannot be cancelled: %s.\n",
+                obstacle != NULL ? text_of(site, "cancel_obstacle")
+                                 : "this host runs release 0.13.0 or an earlier one");
+}
+
 /* A plain promotion must not depend on the preview, which an older server lacks. */
 static int preview_promotion(struct admin_run *run, const json_t *site, json_t **out_points)
 {
@@ -289,6 +300,8 @@ static int preview_promotion(struct admin_run *run, const json_t *site, json_t *
         warn_of_promotion(run, site, out);
     else if (!run->accept_loss)
         show_list(site, "problems", "problem_count", "problem", out);
+    if (is_standby)
+        show_cancel_obstacle(site, out);
     return 0;
 }
 

@@ -1,6 +1,7 @@
 /* The commands that change the role; see site.h. */
 #include "site_control.h"
 
+#include "meta/features.h"
 #include "meta/lost_found_bucket.h"
 #include "site_exposure.h"
 #include "site_extras.h"
@@ -39,7 +40,8 @@ static enum err require_pair(struct site_run *run)
 /* Of a primary. Format version 13 stores no origin. */
 static bool is_promoted(const struct site_record *record)
 {
-    return site_flags(record).is_forced || record->origin == ORIGIN_PROMOTION;
+    return site_flags(record).is_forced || record->origin == ORIGIN_PROMOTION ||
+           record->origin == ORIGIN_FINAL_PROMOTION;
 }
 
 /* ERR_WOULD_BLOCK, with run->cause: it has responded, but the switch would not end. */
@@ -144,12 +146,22 @@ static enum err cancel(struct site_run *run, const void *argument)
     if (site_role(record) == SITE_STANDBY)
         return site_refuse(run, "this site is the standby, and the other may already accept "
                                 "writes; switch back there, or see `shale admin site status`");
+    if (!is_promoted(record) && !level_has(run->level, FEATURE_DRILLS))
+        return site_refuse(run, "no switch is in progress, and a site below format version 14 "
+                                "cannot cancel a promotion");
     if (!is_promoted(record))
         return site_refuse(run, "this site is the primary, and no switch is in progress; to end a "
                                 "drill, run the command on the promoted site");
-    return site_refuse(run, "the sites have had contact since the promotion, or this site was not "
-                            "an up-to-date standby before it; once the other site is the standby, "
-                            "`shale admin site status` there names the command that goes back");
+    const char *cause = "this site was below format version 14 when it was promoted";
+    if (record->origin == ORIGIN_PROMOTION)
+        cause = "the sites have had contact since the promotion";
+    else if (record->origin == ORIGIN_FINAL_PROMOTION)
+        cause = "when this site was promoted, it was rejoining or was a recovered primary, or the "
+                "pair did not use the recovery points of format version 13";
+    return site_refuse(run,
+                       "%s; once the other site is the standby, go back with `shale admin site "
+                       "promote --to` there, to the state that its status shows as set aside",
+                       cause);
 }
 
 enum err site_cancel(struct io *io, struct site *site, char **out_cause)

@@ -76,8 +76,9 @@ enum err site_record_decode(struct slice value, struct site_record *out_record)
         codec_fail(&codec);
     TRY(codec_finish(&codec, "site record"));
     if (flags.role != SITE_SWITCHING) {
-        record.origin =
-            record.switch_id <= ORIGIN_CANCEL ? (enum role_origin)record.switch_id : ORIGIN_OTHER;
+        record.origin = record.switch_id <= ORIGIN_FINAL_PROMOTION
+                            ? (enum role_origin)record.switch_id
+                            : ORIGIN_OTHER;
         record.switch_id = 0;
     }
     record.token = fence.token;

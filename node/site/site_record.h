@@ -14,8 +14,9 @@ enum { SITE_CLUSTER_CHARS = 32 };
 enum role_origin {
     ORIGIN_OTHER = 0,
     ORIGIN_UNANNOUNCED_PROMOTION = 1, /* the peer cannot know of it */
-    ORIGIN_PROMOTION = 2,
-    ORIGIN_CANCEL = 3, /* of a switch at a primary, and of a promotion at a standby */
+    ORIGIN_PROMOTION = 2,             /* the same after the first contact */
+    ORIGIN_CANCEL = 3,          /* of a switch at a primary, and of a promotion at a standby */
+    ORIGIN_FINAL_PROMOTION = 4, /* it could never be cancelled */
 };
 
 /* Only site_role_apply changes the fields from `phase` to `is_renewing`. */

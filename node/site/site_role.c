@@ -179,18 +179,28 @@ static void take_effect(struct site_record *record, enum site_event event,
 
 /* Without cuts, the primary would merge the writes of a cancelled promotion. A former primary that
  * is still rejoining has changes of its own, which a cancellation would give up unreviewed. */
-static bool may_be_cancelled(const struct site_record *record, const struct site_view *own)
+const char *site_role_cancel_obstacle(const struct site_record *record, const struct site_view *own,
+                                      uint32_t level)
 {
-    return site_role(record) == SITE_STANDBY && own->generation != 0 &&
-           (!site_flags(record).has_unsent || site_has_cancelled(record));
+    if (site_role(record) != SITE_STANDBY)
+        return "this site is not the standby";
+    if (!level_has(level, FEATURE_DRILLS))
+        return "this site has not completed the upgrade to format version 14";
+    if (own->generation == 0)
+        return "the pair does not use the recovery points of format version 13 yet";
+    if (site_flags(record).has_unsent && !site_has_cancelled(record))
+        return "this site is a former primary that has not finished rejoining";
+    return NULL;
 }
 
 static enum role_origin origin_after(const struct site_record *record, enum site_event event,
-                                     const struct site_view *own)
+                                     const struct site_contact *contact)
 {
-    if (event == ON_PROMOTE && may_be_cancelled(record, own))
-        return ORIGIN_UNANNOUNCED_PROMOTION;
-    if (event == ON_PROMOTE || event == ON_ANNOUNCE)
+    if (event == ON_PROMOTE)
+        return site_role_cancel_obstacle(record, &contact->own, contact->level) == NULL
+                   ? ORIGIN_UNANNOUNCED_PROMOTION
+                   : ORIGIN_FINAL_PROMOTION;
+    if (event == ON_ANNOUNCE)
         return ORIGIN_PROMOTION;
     if (event == ON_CANCEL || event == ON_CANCEL_PROMOTION)
         return ORIGIN_CANCEL;
@@ -207,7 +217,7 @@ void site_role_apply(struct site_record *record, enum site_event event,
     assert(event != ON_CANCEL_PROMOTION || site_is_unannounced(record)); /* I479 */
     /* A host of 0.13.0 would tell the peer of a promotion without storing that it has. */
     if (level_has(contact->level, FEATURE_DRILLS))
-        record->origin = origin_after(record, event, &contact->own);
+        record->origin = origin_after(record, event, contact);
     record->phase = site_phase_next(record->phase, event);
     assert(record->phase != PHASE_COUNT);
     take_effect(record, event, contact);

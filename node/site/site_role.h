@@ -28,6 +28,9 @@ void site_role_apply(struct site_record *record, enum site_event event,
 
 /* The `since_ms` of the role that the site would take now. */
 uint64_t site_next_since_ms(const struct site_record *record, const struct site_view *own);
+/* Why a promotion of this site could not be cancelled, or NULL if it could. */
+const char *site_role_cancel_obstacle(const struct site_record *record, const struct site_view *own,
+                                      uint32_t level);
 /* False while a standby has the users and settings of a cancelled promotion, which an offer from
  * before it does not cover. */
 bool site_role_may_take_over(const struct site_record *record);

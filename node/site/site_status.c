@@ -3,6 +3,7 @@
 
 #include "gateway/site_key.h"
 #include "site_points.h"
+#include "site_role.h"
 
 /* Several times the longest pause between two rounds. */
 enum { OUTDATED_MS = 120000 };
@@ -75,6 +76,8 @@ static enum err describe_pair(struct site_run *run, json_t *status)
     site_set(status, "since", site_time_json(run->record.since_ms));
     site_set(status, "handing_over", json_boolean(run->record.phase == PHASE_HANDING_OVER));
     site_set(status, "can_cancel_promotion", json_boolean(site_is_unannounced(&run->record)));
+    const char *obstacle = site_role_cancel_obstacle(&run->record, &run->own, run->level);
+    site_set(status, "cancel_obstacle", obstacle != NULL ? json_string(obstacle) : json_null());
     site_set(status, "peer", describe_peer(run, &report));
     site_set(status, "replicated_up_to", site_time_json(up_to_ms));
     site_set(status, "lag_seconds",

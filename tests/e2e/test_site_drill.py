@@ -44,7 +44,8 @@ def begin_drill(a, b):
     b.stop()
     fill(a, "photos", unsent=b"4")
     a.stop()
-    assert "shale admin site cancel" in admin(b.start(), "site", "promote", "--accept-loss")
+    assert "can undo this promotion" in admin(b.start(), "site", "promote", "--dry-run")
+    assert "shale admin site cancel" in admin(b, "site", "promote", "--accept-loss")
     fill(b, "photos", junk=b"junk", replaced=b"junk")
     b.client().delete_object(Bucket="photos", Key="deleted")
 
@@ -229,3 +230,41 @@ def test_after_contact_the_demoted_site_names_the_way_back(two):
     catch_up(a, b)
     assert status_of(a)["role"] == "primary"
     assert contents(a, "photos") == contents(b, "photos") == BEFORE | {"unsent": b"4"}
+
+
+def assert_cannot_cancel(host, cause):
+    assert re.search(f"cannot be cancelled: .*{cause}", admin(host, "site", "promote", "--dry-run"))
+    assert "shale admin site cancel" not in admin(host, "site", "promote", "--accept-loss")
+    refusal = admin(host, "site", "cancel", status=1)
+    assert cause in refusal and "contact" not in refusal
+
+
+def test_the_dry_run_warns_that_a_rejoining_site_cannot_cancel(two):
+    a, b = two
+    fill(a.start(), "photos", **BEFORE)
+    add(a, b.start())
+    catch_up(a, b)
+    b.stop()
+    new_key(a, "ann")  # an unsent change, so that the rejoining waits for a review
+    a.stop()
+    admin(b.start(), "site", "promote", "--accept-loss")
+    new_key(b, "tester")
+    a.start()
+    wait(lambda: any("site review" in problem for problem in status_of(a)["problems"]), a, b)
+    b.stop()
+    assert_cannot_cancel(a, "rejoining")
+
+
+@pytest.mark.full
+def test_the_dry_run_warns_that_a_held_upgrade_cannot_cancel(two):
+    a, b = two
+    b.wrapper = release(13)
+    fill(a.start(), "photos", **BEFORE)
+    add(a, b.start())
+    catch_up(a, b)
+    a.stop()
+    assert "cannot be cancelled" in admin(b, "site", "promote", "--dry-run")
+    b.stop()
+    b.wrapper = []
+    b.flags.append("--hold-upgrade")
+    assert_cannot_cancel(b.start(), "format version 14")

@@ -262,6 +262,11 @@ static void warn_of_promotion(const struct admin_run *run, const json_t *site, F
         fputs("This site is not known to be complete: any object, user or setting of the primary "
               "may be missing.\n",
               out);
+    if (flag_of(site, "has_cancelled_settings"))
+        fputs("warning: this site still has the users and settings of its cancelled promotion. "
+              "This promotion keeps them, and they replace the primary's; undo those changes "
+              "afterwards.\n",
+              out);
     fprintf(out,
             "The primary's unsent writes are %s when it returns, and its later changes of users "
             "and settings are lost.\n",

@@ -80,6 +80,7 @@ def test_a_cancelled_drill_leaves_the_primary_alone(two, primary):
         assert contents(host, "photos") == BEFORE | {"unsent": b"4", "later": b"5"}
         assert contents(host, "scratch") is None and users(host) == ["ann"]
         assert request(host, "GET", "photos", query=[("policy", "")]).code == "NoSuchBucketPolicy"
+    assert "cancelled promotion" not in admin(b, "site", "promote", "--dry-run")
     admin(a, "site", "switch")
     fill(b, "photos", last=b"6")
 
@@ -141,7 +142,8 @@ def test_a_promotion_after_a_drill_has_the_primarys_state_unless_the_drill_is_na
     tested = contents(b, "photos")
     admin(b, "site", "cancel")
     (name,) = set_aside(b)
-    admin(b, "site", "promote", "--accept-loss")
+    for flag in ("--dry-run", "--accept-loss"):
+        assert "users and settings of its cancelled promotion" in admin(b, "site", "promote", flag)
     assert contents(b, "photos") == BEFORE
     admin(b, "site", "promote", "--to", name, "--accept-loss")
     assert contents(b, "photos") == tested

@@ -260,7 +260,7 @@ static enum err accept_review(struct site_run *run, const void *argument)
     }
     TRY(require_pair(run));
     if (site_role(&run->record) != SITE_STANDBY)
-        return site_refuse(run, "this site is not the standby; run the command there");
+        return site_refuse(run, "no review is waiting here; see `shale admin site status`");
     return bucket != NULL ? accept_held_bucket(run, bucket, request->is_dry_run)
                           : accept_users(run, request->is_dry_run);
 }

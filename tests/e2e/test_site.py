@@ -604,7 +604,7 @@ def test_withdrawn_access_does_not_return_for_later_objects(two, tmp_path, loss,
     standby.kill9()
     standby.start()
     wait(lambda: "may still accept writes" not in problems(primary), a, b)
-    assert "not the standby" in admin(primary, "site", "resume", status=1)
+    assert "no review is waiting here" in admin(primary, "site", "resume", status=1)
     assert can_read(primary, key, "old") and contents(primary, "data") == {"old": b"old"}
     assert not can_read(standby, key, "secret")
     fill(primary, "data", meanwhile=b"waits")

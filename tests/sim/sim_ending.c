@@ -15,6 +15,7 @@
 
 enum {
     NAMES_BYTES_MAX = 1 << 20,
+    SEARCH_S = 60,   /* for the objects that a recovery has lost */
     RETURN_S = 1500, /* longer than the metadata keeps the blocks of writers that went away */
     SMALL_BYTES = 700,
     LARGE_BYTES = 200000,
@@ -191,14 +192,28 @@ static const char *text_of(const json_t *object, const char *name)
     return json_string_value(json_object_get(object, name));
 }
 
+/* A search that outlasts a forced acceptance would fill its bucket after the deletions. One that
+ * cannot finish, for lack of a host or of space, copies nothing. */
+static void await_lost_objects(const struct ending *ending)
+{
+    for (uint64_t until_ns = after_s(ending, SEARCH_S); sim_now_ns(ending->sim) < until_ns;
+         client_sleep_ms(ending, 1000)) {
+        AUTO_VALUE(admin_response) recovery = client_admin(ending, "GET", "/recovery");
+        if (json_is_false(json_object_get(json_object_get(recovery.body, "lost_found"), "pending")))
+            return;
+    }
+}
+
 /* A recovery and the latest backup keep deleted blocks, by design. */
 static void release_holds(const struct ending *ending)
 {
     AUTO_VALUE(admin_response) recovery = client_admin(ending, "GET", "/recovery");
     bool holds = json_is_true(json_object_get(recovery.body, "hold"));
-    if (holds)
+    if (holds) {
+        await_lost_objects(ending);
         expect_admin(ending, client_admin(ending, "POST", "/recovery/accept?force=true"),
                      "accept the recovery");
+    }
     if (holds || text_of(json_object_get(recovery.body, "lost_found"), "bucket") != NULL) {
         /* What it refuses to delete is listed and judged like any other version. */
         struct admin_response discarded = client_admin(ending, "POST", "/recovery/discard");

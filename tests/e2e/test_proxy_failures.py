@@ -103,7 +103,8 @@ def await_requests(host, count):
 
 
 def fall_silent(network, host):
-    ip("-n", network.hub, "link", "set", "port0", "nomaster")
+    """The port must also be down: it has the bridge's address, and would still receive what the host sends."""
+    ip("-n", network.hub, "link", "set", "port0", "nomaster", "down")
     ip("-n", network.hub, "neigh", "replace", host.address, "lladdr", NOWHERE, "dev", "switch")
 
 

@@ -431,7 +431,7 @@ def test_unsent_private_objects_become_public_only_by_consent(two, repeats):
     a.start()
     wait(lambda: all("site review photos" in problems(host) for host in two), a, b)
     add(b, a)
-    assert "--resume" in admin(b, "site", "switch", status=1)
+    assert "site review photos" in admin(b, "site", "switch", status=1)
     assert "paused" in admin(a, "replication", "status", "photos", status=0)
     assert contents(b, "photos") == {"old": b"old"}
     assert send(a.port, "GET", "/photos/secret").status == 403

@@ -212,7 +212,7 @@ def test_a_promotion_ends_the_hold_of_a_bucket(two):
     admin(a, "site", "promote", "--accept-loss")
     fill(a, "photos", new=b"new")
     b.start()
-    wait(lambda: "set photos --resume` at the standby" in problems(b) or "new" in contents(b, "photos"), a, b)
+    wait(lambda: "site review photos` at the standby" in problems(b) or "new" in contents(b, "photos"), a, b)
     admin(b, "replication", "set", "photos", "--resume")
     wait(lambda: "new" in contents(b, "photos"), a, b)
     assert [send(host.port, "GET", "/photos/new").status for host in two] == [403, 403]

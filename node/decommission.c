@@ -178,8 +178,8 @@ static enum err give_up_if_dead(struct io *io, const struct decommission *d, uin
 }
 
 /* A host without slots can still have the only shards of an object, as one does that has come back
- * after its replacement. It hands them over by itself (I112). A dead one is awaited only
- * for objects that are known to be unreadable, or a key range that is down would block its removal. */
+ * after its replacement. It hands them over by itself (I112). A dead one is awaited only for
+ * objects that are known to be unreadable, or a key range that is down would block its removal. */
 static enum err holds_needed_shards(struct io *io, struct decommission *d, bool *out_holds)
 {
     *out_holds = false;

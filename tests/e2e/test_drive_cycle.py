@@ -10,7 +10,7 @@ from ledger import Crowd
 from test_admin_command import admin
 from test_drives import directories_of, wait_until_whole
 from test_reserve import leave_free
-from wire import eventually, request
+from wire import eventually, live_files, request
 
 BODY = os.urandom(1 << 20)
 
@@ -171,6 +171,8 @@ def test_a_full_store_takes_writes_once_a_drive_is_added(loop_disk, new_server, 
     assert all(put(server, f"key{number}") == 200 for number in range(160))
     server.restart()  # frees what was allocated ahead, which would otherwise make room later
     for disk in old:
+        # The log's two spare segments would otherwise take a part of what is left free.
+        assert eventually(lambda disk=disk: len(live_files(disk.mount_point, "meta/**/segment-*")) >= 3)
         leave_free(disk, 124 if how == "command" else 108)  # a start frees segments of the log
     assert eventually(lambda: put(server, "more") == 507, seconds=60)
     if how == "command":

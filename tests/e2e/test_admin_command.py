@@ -92,7 +92,7 @@ def test_tasks_of_a_healthy_cluster_succeed_or_are_idle(cluster):
 
 def test_scrub_and_log_level(cluster):
     host = cluster.hosts[1]
-    assert "full speed" in admin(host, "scrub", "start")
+    assert eventually(lambda: "full speed" in admin(host, "scrub", "start"))  # it can end before the response
     assert admin(host, "log-level") == "info\n"
     assert admin(host, "log-level", "debug") == "debug\n"
     assert "error, warn, info or debug" in admin(host, "log-level", "loud", status=1)

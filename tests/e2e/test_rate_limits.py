@@ -237,6 +237,8 @@ def test_an_uploader_that_stays_gets_a_whole_response(connect, noise, limits, he
     limit_bucket(upload.server, **limits)
     for other in [connect() for _ in range(15)]:
         other.send(other.signed_head("HEAD", "/limited/missing")[0])
+    if "requests" in limits:  # the upload must not overtake them
+        assert eventually(lambda: active_count(upload.server) >= 5)
     rest = begin_upload(upload, "key", body, headers)
     start = b"HTTP/1.1 100 Continue\r\n\r\nHT" if headers else b"HT"
     assert upload.reader.file.read(len(start)) == start

@@ -2,7 +2,11 @@
  *
  * Balancing begins when a drive is START_PERCENT off its share and goes on to STOP_PERCENT, so that
  * ordinary writes and deletions do not keep it running. Every job shifts bytes from a fuller drive
- * to one that is clearly emptier, which bounds the number of jobs (I58). */
+ * to one that is clearly emptier, which bounds the number of jobs (I58).
+ *
+ * Shares follow the capacity, but other files or the metadata can fill a drive that stores no more
+ * than its share. Such a drive counts as the fullest until it has space again. No job returns
+ * enough to fill it anew, because a destination must keep a larger margin. */
 #include "planner.h"
 
 enum {
@@ -10,10 +14,13 @@ enum {
     STOP_PERCENT = 2,
     SPLIT_PERCENT = 7,  /* a split writes k + m shards in order to shift one */
     MARGIN_PERCENT = 5, /* of a destination's capacity stays free */
+    FULL_PERCENT = 2,   /* with less than this free above its reserve, a drive is full */
     NOISE_DIVISOR = 8,  /* differences below this part of the smallest slot are ignored */
     VOLUMES_EXAMINED_MAX = 4096,
     BUSY_MAX = 64,
 };
+
+static_assert(FULL_PERCENT < MARGIN_PERCENT);
 
 /* --- drives --- */
 
@@ -22,9 +29,15 @@ static double capacity_of(const struct planner *planner, uint32_t drive)
     return (double)planner->cluster->drives[drive].capacity_bytes;
 }
 
+static bool is_full(const struct planner *planner, uint32_t drive)
+{
+    const struct plan_drive *facts = &planner->cluster->drives[drive];
+    return drive_is_usable(facts) && facts->room_bytes < facts->capacity_bytes / 100 * FULL_PERCENT;
+}
+
 static double fill_of(const struct planner *planner, uint32_t drive)
 {
-    return planner->loads[drive].stored / capacity_of(planner, drive);
+    return is_full(planner, drive) ? 1 : planner->loads[drive].stored / capacity_of(planner, drive);
 }
 
 static double excess_of(const struct planner *planner, uint32_t drive)
@@ -41,8 +54,8 @@ static bool is_off(const struct planner *planner, uint32_t drive, unsigned perce
 {
     double excess = excess_of(planner, drive);
     double deviation = excess < 0 ? -excess : excess;
-    return deviation > planner->loads[drive].share * percent / 100 &&
-           deviation > noise_bytes(planner);
+    return is_full(planner, drive) || (deviation > planner->loads[drive].share * percent / 100 &&
+                                       deviation > noise_bytes(planner));
 }
 
 static bool any_is_off(const struct planner *planner, unsigned percent)

@@ -87,7 +87,7 @@ static void add_loads(uint64_t *loads, const struct plan_placement *placement, u
 
 static void sum_loads(const struct model *model, uint64_t out_loads[MODEL_DRIVES_MAX])
 {
-    memset(out_loads, 0, MODEL_DRIVES_MAX * sizeof *out_loads);
+    memcpy(out_loads, model->foreign_bytes, sizeof model->foreign_bytes);
     for (uint32_t i = 0; i < model->cluster.volume_count; i++)
         add_loads(out_loads, &model->volumes[i].placement, UINT32_MAX, model->volumes[i].bytes);
 }
@@ -324,7 +324,8 @@ void model_reset_counts(struct model *model)
 
 uint64_t model_drive_bytes(const struct model *model, uint32_t drive)
 {
-    return model->drives[drive].capacity_bytes - model->drives[drive].room_bytes;
+    return model->drives[drive].capacity_bytes - model->drives[drive].room_bytes -
+           model->foreign_bytes[drive];
 }
 
 uint64_t model_host_bytes(const struct model *model, uint64_t host)

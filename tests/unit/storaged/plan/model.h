@@ -12,6 +12,7 @@ enum { MODEL_DRIVES_MAX = 128, MODEL_RUNNING_MAX = 1024, MODEL_BLOCK_BYTES = 1 <
 struct model {
     struct layout layout; /* host ids are 1, 2 and so on; `drives` is derived */
     struct plan_drive drives[MODEL_DRIVES_MAX];
+    uint64_t foreign_bytes[MODEL_DRIVES_MAX]; /* of other files on each drive */
     struct plan_volume *volumes;
     struct plan_job running[MODEL_RUNNING_MAX];
     struct plan_cluster cluster;

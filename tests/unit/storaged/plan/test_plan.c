@@ -585,6 +585,29 @@ static void full_drives_are_relieved_before_their_data_is_reencoded(void **state
     assert_balanced(model);
 }
 
+static void drives_that_other_files_have_filled_are_relieved(void **state)
+{
+    (void)state;
+    SEEDS_EACH (seed, 24) {
+        AUTO(model) model = model_new(seed);
+        unsigned full = 1 + (unsigned)(seed % 6);
+        model_add_hosts(model, 6, 1, 100 * GIB, 0);
+        model_write(model, 100, 256 * MIB, true);
+        for (unsigned i = 0; i < full; i++)
+            model->foreign_bytes[i] = model->drives[i].room_bytes;
+        model_add_hosts(model, 3, 1, 100 * GIB, 0);
+        model_refresh(model);
+        model_run(model);
+        for (unsigned i = 0; i < full; i++) {
+            assert_true(model->drives[i].room_bytes >= 2 * GIB);
+            assert_true(model_drive_bytes(model, i) > 3 * GIB); /* and is not emptied */
+        }
+        model_reset_counts(model);
+        model_run(model);
+        assert_int_equal(model->jobs, 0);
+    }
+}
+
 static void a_cluster_without_space_says_what_it_needs(void **state)
 {
     (void)state;
@@ -870,6 +893,7 @@ int main(void)
         cmocka_unit_test(small_writes_are_not_moved_to_offset_a_large_block),
         cmocka_unit_test(a_nearly_full_cluster_proceeds_in_small_ranges),
         cmocka_unit_test(full_drives_are_relieved_before_their_data_is_reencoded),
+        cmocka_unit_test(drives_that_other_files_have_filled_are_relieved),
         cmocka_unit_test(a_cluster_without_space_says_what_it_needs),
         cmocka_unit_test(random_histories_end_at_the_target_or_name_an_obstacle),
         cmocka_unit_test(an_older_cluster_only_moves_slots_one_job_at_a_time),

@@ -64,6 +64,7 @@ struct store {
     struct treap *states[HISTORY_MAX]; /* [0] is durable, the last is current */
     struct treap *marks; /* keys deleted since the last flush: as in RocksDB cursors pass them */
     uint64_t charged_bytes, unflushed_bytes;
+    bool keeps_garbage; /* no compaction returns what it was charged */
 };
 
 struct memory_kv {
@@ -187,6 +188,16 @@ static void occupy(struct kv_memory_world *world, struct store *store, uint64_t 
     store->charged_bytes = bytes;
 }
 
+void kv_memory_keep_garbage(struct kv_memory_world *world)
+{
+    lock(world);
+    LIST_EACH(struct store, store, &world->stores, node)
+    {
+        store->keeps_garbage = true;
+    }
+    unlock(world);
+}
+
 void kv_memory_release_closed(struct kv_memory_world *world)
 {
     lock(world);
@@ -204,7 +215,8 @@ static void settle(struct kv_memory_world *world, struct store *store)
     keep_states(store, store->state_count - 1, 1);
     drop_marks(store);
     store->unflushed_bytes = 0;
-    occupy(world, store, treap_bytes(current(store)), false);
+    if (!store->keeps_garbage)
+        occupy(world, store, treap_bytes(current(store)), false);
 }
 
 /* --- reading --- */
@@ -537,6 +549,9 @@ static enum err memory_verify(struct kv *kv)
 
 static uint64_t memory_disk_bytes(struct kv *kv)
 {
+    const struct store *store = memory_of(kv)->store;
+    if (store->keeps_garbage)
+        return store->charged_bytes;
     struct treap *root = current_root(kv);
     uint64_t bytes = treap_bytes(root);
     release_root(kv, root);
@@ -629,6 +644,7 @@ static enum err memory_open(struct kv_provider *provider, struct lane *lane, con
     (void)lane;
     struct kv_memory_world *world = CONTAINER_OF(provider, struct kv_memory_world, provider);
     struct store *store = NULL;
+    TRY(check_full(world));
     lock(world);
     enum err err = open_store(world, path, options, &store);
     unlock(world);

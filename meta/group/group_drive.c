@@ -9,6 +9,7 @@
 #include "group_lend.h"
 #include "group_ranges.h"
 #include "group_reconcile.h"
+#include "group_remake.h"
 #include "meta/offline.h"
 #include "offline_log.h"
 #include "server_core.h"
@@ -146,9 +147,15 @@ static bool is_passing(enum err err)
     return err == ERR_BUSY || err == ERR_NO_SPACE;
 }
 
-/* Always false: the drive is looked at again. */
-static bool open_later(struct io *io, struct group_drive *drive)
+/* False: the drive is looked at again. A replica may itself hold the space that it lacks to open,
+ * so in the end it is given up, as at a start, if the other hosts do without it. */
+static bool open_later(struct io *io, struct reconciler *r, struct group_drive *drive, enum err err)
 {
+    if (err == ERR_NO_SPACE && io_now_ns(io) >= drive->busy_ns + RECONCILE_NO_SPACE_NS &&
+        group_does_without_host(io, r->group)) {
+        drive->broken = true;
+        return true;
+    }
     drive->again_ns = io_now_ns(io) + RECONCILE_AGAIN_MS * IO_NS_PER_MS;
     return false;
 }
@@ -225,7 +232,7 @@ bool group_open_back(struct io *io, struct reconciler *r, struct group_drive *dr
     bool made = false;
     enum err err = group_fence_drive(io, r, drive);
     if (is_passing(err) || r->stopping)
-        return open_later(io, drive);
+        return open_later(io, r, drive, err);
     if (err != OK) {
         drive->broken = drive->keeps = true;
         return true;
@@ -234,7 +241,7 @@ bool group_open_back(struct io *io, struct reconciler *r, struct group_drive *dr
     if (err == OK && made)
         err = meta_server_identify(io, drive->directory, &identity);
     if (is_passing(err))
-        return open_later(io, drive);
+        return open_later(io, r, drive, err);
     drive->broken = made && err != OK;
     if (!made || err != OK)
         return true;
@@ -249,7 +256,7 @@ bool group_open_back(struct io *io, struct reconciler *r, struct group_drive *dr
     }
     err = group_open_replica(io, r, drive, false);
     if (is_passing(err))
-        return open_later(io, drive);
+        return open_later(io, r, drive, err);
     drive->broken = err != OK;
     return true;
 }

@@ -12,7 +12,7 @@
 #include <assert.h>
 #include <inttypes.h>
 
-/* For which a replica stores nothing before each request to be made anew. */
+/* For which a full replica frees nothing before each request to be made anew. */
 #define REMAKE_PATIENCE_NS (5 * IO_NS_PER_S)
 
 static bool leader_agrees(struct io *io, struct meta_group *group, uint64_t replica,
@@ -40,8 +40,10 @@ void group_ask_for_remake(struct io *io, struct meta_group *group)
 {
     struct reconciler *r = group->reconciler;
     const struct meta_server *server = group_reader(group);
-    bool is_stuck = server != NULL &&
-                    group_replica_space(group, server->options.replica_id) == SPACE_FOR_NOTHING;
+    enum replica_space space =
+        server == NULL ? SPACE_FOR_ALL : group_replica_space(group, server->options.replica_id);
+    bool is_stuck =
+        space == SPACE_FOR_NOTHING || (space != SPACE_FOR_ALL && !server_frees_space(server));
     if (is_stuck && io_now_ns(io) < r->remake_next_ns)
         return;
     r->remake_next_ns = io_now_ns(io) + REMAKE_PATIENCE_NS;
@@ -49,9 +51,12 @@ void group_ask_for_remake(struct io *io, struct meta_group *group)
         return;
     /* The copy has only the place of this store, and must leave a cycle or it is stuck again. */
     uint64_t cycle_bytes = budget_sizes(meta_log_budget(server->log)).cycle_bytes;
-    if (server->store_bytes > cycle_bytes) /* the order comes with a heartbeat */
+    /* A replica that still votes is given up only if most of it is garbage. */
+    uint64_t gain_bytes = space == SPACE_FOR_NOTHING ? 0 : server->store_bytes / 2;
+    gain_bytes = gain_bytes > cycle_bytes ? gain_bytes : cycle_bytes;
+    if (server->store_bytes > gain_bytes) /* the order comes with a heartbeat */
         (void)leader_agrees(io, group, server->options.replica_id,
-                            server->store_bytes - cycle_bytes);
+                            server->store_bytes - gain_bytes);
 }
 
 /* Without `replica`, a majority of the voters runs, has all that is committed and can log more. */
@@ -92,8 +97,8 @@ enum err group_serve_remake(struct io *io, struct meta_group *group, struct slic
         !does_without(leader, membership, replica))
         return ERR_PRECONDITION;
     if (replica != 0 && group_refuse_replica(group, replica, false))
-        log_warn("meta: a follower has no space for the deletions that would free its drive; its "
-                 "replica is rebuilt follower=%016" PRIx64 "%s",
+        log_warn("meta: a follower has too little space to free its drive; its replica is rebuilt "
+                 "follower=%016" PRIx64 "%s",
                  replica, group->label);
     return OK;
 }

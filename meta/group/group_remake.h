@@ -1,5 +1,5 @@
-/* A follower that can store nothing cannot log the deletions that would free its drive either, so
- * its replica is made anew. */
+/* A follower on a full drive may have no space to log the deletions that would free it, or to
+ * compact afterwards. Its replica is then made anew. */
 #pragma once
 #include "group_core.h"
 

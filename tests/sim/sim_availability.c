@@ -123,10 +123,11 @@ static void reads_continue_while_the_only_learner_is_full(struct world *world)
 /* --- a follower whose state outgrows its drive --- */
 
 enum { DISK_BYTES = 128 << 20, TAKEN_BYTES = 88 << 20, OBJECTS = 3000, OBJECT_BYTES = 15000 };
+enum { CYCLE_BYTES = DISK_BYTES / 8 / 4 * 3 };
 
 struct small_drive {
     struct host *host;
-    int64_t store_bytes;
+    int64_t store_bytes, taken_bytes;
     bool has_first_replica;
 };
 
@@ -169,13 +170,24 @@ static void call_for_objects(struct host *host, const char *method, uint32_t byt
     }
 }
 
-static void outgrow_drive(struct world *world, struct small_drive *drive)
+static void take_space(struct small_drive *drive, int64_t bytes)
+{
+    drive->taken_bytes += bytes;
+    sim_charge_disk(drive->host->machine, bytes);
+}
+
+static void store_objects(struct world *world, struct small_drive *drive, int64_t taken_bytes)
 {
     *drive = (struct small_drive){.host = by_role(world, 1), .has_first_replica = true};
     CHECK(world, on(drive->host, mark_replica, NULL) == OK);
-    sim_charge_disk(drive->host->machine, TAKEN_BYTES);
+    take_space(drive, taken_bytes);
     kv_memory_set_disk(drive->host->stores, charge_store, drive);
     call_for_objects(by_role(world, 0), "PUT", OBJECT_BYTES, 200);
+}
+
+static void outgrow_drive(struct world *world, struct small_drive *drive)
+{
+    store_objects(world, drive, TAKEN_BYTES);
     watch_drive(drive, 60);
     CHECK(world, !is_ready(drive->host) && drive->has_first_replica); /* no copy would fit */
 }
@@ -186,7 +198,7 @@ static void expect_new_replica(struct world *world, struct small_drive *drive)
     CHECK(world, !drive->has_first_replica && is_ready(drive->host));
     CHECK(world, reports(by_role(world, 0), REDUNDANCY_OK, 1));
     kv_memory_set_disk(drive->host->stores, NULL, NULL);
-    sim_charge_disk(drive->host->machine, -TAKEN_BYTES - drive->store_bytes);
+    sim_charge_disk(drive->host->machine, -drive->taken_bytes - drive->store_bytes);
 }
 
 static void a_follower_that_cannot_log_deletions_is_copied_anew(struct world *world)
@@ -213,6 +225,47 @@ static void a_follower_that_cannot_start_is_copied_once_it_fits(struct world *wo
     watch_drive(&drive, 120);
     CHECK(world, !drive.has_first_replica && drive.store_bytes == 0); /* nothing was copied */
     call_for_objects(by_role(world, 0), "DELETE", 0, 204);
+    expect_new_replica(world, &drive);
+}
+
+static enum err leave_half_a_cycle(struct io *io, struct host *host, void *drive)
+{
+    struct space_info space;
+    (void)host;
+    TRY(io_space(io, "/d1", &space));
+    take_space(drive, (int64_t)space.free_bytes - CYCLE_BYTES / 2);
+    return OK;
+}
+
+static void a_follower_that_cannot_be_reopened_is_copied_once_it_fits(struct world *world)
+{
+    struct small_drive drive;
+    store_objects(world, &drive, 0);
+    kv_memory_set_full(drive.host->stores, true); /* the next entry stops the replica */
+    CHECK(world, put(by_role(world, 0), "/bucket/small", 1, SMALL));
+    watch_drive(&drive, 10);
+    CHECK(world, drive.has_first_replica); /* a short lack of space costs no copy */
+    call_for_objects(by_role(world, 0), "DELETE", 0, 204);
+    watch_drive(&drive, 60);
+    CHECK(world, !drive.has_first_replica);
+    kv_memory_set_full(drive.host->stores, false); /* it held the space itself */
+    expect_new_replica(world, &drive);
+}
+
+static void a_follower_that_cannot_compact_is_copied_anew(struct world *world)
+{
+    struct small_drive drive;
+    store_objects(world, &drive, 0);
+    watch_drive(&drive, 120);
+    kv_memory_keep_garbage(drive.host->stores);
+    CHECK(world, on(drive.host, leave_half_a_cycle, &drive) == OK);
+    watch_drive(&drive, 60);
+    CHECK(world, drive.has_first_replica); /* a copy would be no smaller */
+    take_space(&drive, -drive.taken_bytes);
+    call_for_objects(by_role(world, 0), "DELETE", 0, 204);
+    watch_drive(&drive, 120);
+    CHECK(world, drive.has_first_replica); /* its garbage harms nobody yet */
+    CHECK(world, on(drive.host, leave_half_a_cycle, &drive) == OK);
     expect_new_replica(world, &drive);
 }
 
@@ -426,6 +479,8 @@ static const struct story stories[] = {
     STORY(an_idle_voter_is_counted_soon_after_its_drive_fills, 3, 1),
     SMALL_DISK_STORY(a_follower_that_cannot_log_deletions_is_copied_anew, 3, DISK_BYTES),
     SMALL_DISK_STORY(a_follower_that_cannot_start_is_copied_once_it_fits, 3, DISK_BYTES),
+    SMALL_DISK_STORY(a_follower_that_cannot_be_reopened_is_copied_once_it_fits, 3, DISK_BYTES),
+    SMALL_DISK_STORY(a_follower_that_cannot_compact_is_copied_anew, 3, DISK_BYTES),
 };
 
 int main(int argc, char **argv)

@@ -14,13 +14,15 @@ struct kv_provider *kv_memory_provider(struct kv_memory_world *world);
 /* Copy the current state of all stores into an empty world, durably. The two worlds share memory
  * afterwards, so only one thread may use them. */
 void kv_memory_world_copy(struct kv_memory_world *from, struct kv_memory_world *to);
-/* Every write and flush finds no space, and changes nothing, until this is taken back. */
+/* Every opening, write and flush finds no space, and changes nothing, until this is taken back. */
 void kv_memory_set_full(struct kv_memory_world *world, bool full);
 /* From now on the stores take space from a disk, which must outlive them. A flush takes room for
  * what it writes; an ideal compaction then leaves only the live rows. What was not flushed is lost
  * when a store is closed. `charge` takes so many bytes, or returns them if negative. */
 void kv_memory_set_disk(struct kv_memory_world *world,
                         void (*charge)(void *disk, int64_t bytes, bool is_flush), void *disk);
+/* The stores that exist now never shrink again, as if no compaction fitted on the disk. */
+void kv_memory_keep_garbage(struct kv_memory_world *world);
 /* Return the space of the stores that are closed. Removing a directory does not reach them. */
 void kv_memory_release_closed(struct kv_memory_world *world);
 /* Deleted keys that iterators of all stores stepped over so far: what reads cost beyond what they

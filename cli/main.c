@@ -82,7 +82,7 @@ int main(int argc, char **argv)
         minio_variables_print(stdout);
     else if (strcmp(first, "__describe") == 0) /* internal: packaging/commands.py */
         command_print_json(&shale_command, stdout);
-    else if (strcmp(first, "__routes") == 0) /* internal: packaging/reference.py */
+    else if (strcmp(first, "__routes") == 0) /* internal: packaging/reference.py and openapi.py */
         admin_routes_print(stdout);
     else if (strcmp(first, "__complete") == 0) /* internal: packaging/shale.{bash,zsh,fish} */
         return command_print_completions(&shale_command, argc - 2, argv + 2, stdout) ? 0 : 1;

@@ -1,5 +1,5 @@
-/* See admin_routes.h. docs/reference/admin-api.json describes each row, and a test compares
- * them. */
+/* See admin_routes.h. admin_routes.json has the summary and the schemas of each row, and
+ * `./dev docs` generates docs/reference/admin-api.json from both files. */
 #include "admin_routes.h"
 
 #include "admin_backup.h"
@@ -437,13 +437,18 @@ static json_t *describe_needs(uint64_t needs)
 
 static json_t *describe_parameters(const struct admin_parameter *row)
 {
+    static const char *const types[] = {[PARAMETER_TEXT] = "text",
+                                        [PARAMETER_LIST] = "list",
+                                        [PARAMETER_SWITCH] = "switch",
+                                        [PARAMETER_NUMBER] = "number",
+                                        [PARAMETER_WORD] = "word"};
     json_t *list = json_array();
     for (; row != NULL && row->name != NULL; row++)
         (void)json_array_append_new(
-            list, json_pack("{s:s, s:b, s:b, s:b, s:o, s:o, s:o}", "name", row->name, "switch",
-                            row->type == PARAMETER_SWITCH, "required",
-                            row->presence == PARAMETER_REQUIRED, "alternative",
-                            row->presence == PARAMETER_ALTERNATIVE, "words",
+            list, json_pack("{s:s, s:s, s:I, s:I, s:b, s:b, s:o, s:o, s:o}", "name", row->name,
+                            "type", types[row->type], "min", (json_int_t)row->min, "max",
+                            (json_int_t)row->max, "required", row->presence == PARAMETER_REQUIRED,
+                            "alternative", row->presence == PARAMETER_ALTERNATIVE, "words",
                             describe_words(row->words), "needs", describe_needs(row->needs),
                             "needs_if_false", describe_needs(row->needs_if_false)));
     return list;
@@ -457,10 +462,11 @@ void admin_routes_print(FILE *out)
     for (const struct admin_route *row = ADMIN_ROUTES; row->path != NULL; row++)
         (void)json_array_append_new(
             list,
-            json_pack("{s:s, s:s, s:s, s:o, s:o, s:o, s:b, s:b}", "method", row->method, "path",
-                      row->path, "access", access[row->access], "needs", describe_needs(row->needs),
-                      "parameters", describe_parameters(row->parameters), "fields",
-                      describe_words(row->fields), "takes_document", row->takes_document,
-                      "ignores_query", row->ignores_query));
+            json_pack("{s:s, s:s, s:s, s:o, s:o, s:o, s:b, s:b, s:b}", "method", row->method,
+                      "path", row->path, "access", access[row->access], "needs",
+                      describe_needs(row->needs), "parameters",
+                      describe_parameters(row->parameters), "fields", describe_words(row->fields),
+                      "takes_document", row->takes_document, "ignores_query", row->ignores_query,
+                      "serves_while_starting", row->serves_while_starting));
     (void)json_dumpf(list, out, JSON_INDENT(1)); /* the reader rejects truncated JSON */
 }

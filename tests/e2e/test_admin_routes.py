@@ -6,6 +6,7 @@ import json
 import pathlib
 import socket
 import subprocess
+import sys
 import types
 import urllib.parse
 
@@ -15,7 +16,8 @@ from server import BINARY, Server
 from test_admin_auth import shale_admin
 from wire import eventually
 
-API = json.loads((pathlib.Path(__file__).parents[2] / "docs/reference/admin-api.json").read_text())
+ROOT = pathlib.Path(__file__).parents[2]
+API = json.loads((ROOT / "docs/reference/admin-api.json").read_text())
 ROUTES = json.loads(subprocess.run([BINARY, "__routes"], capture_output=True, check=True).stdout)
 CHANGES = [route for route in ROUTES if route["method"] != "GET"]
 STRANGER = {"Via": "1.1 proxy"}  # ends the exemption of loopback callers
@@ -169,10 +171,10 @@ def test_misspelled_repeated_and_invalid_parameters_are_refused(site, unchanged)
         assert_refused(call(site, route, "%zz"), "malformed", route)
         for parameter in route["parameters"]:
             name = parameter["name"]
-            value = "true" if parameter["switch"] else [*parameter["words"], "1"][0]
+            value = "true" if parameter["type"] == "switch" else [*parameter["words"], "1"][0]
             assert_refused(call(site, route, f"{name}x={value}"), f"unknown parameter '{name}x'", route)
             assert_refused(call(site, route, f"{name}={value}&{name}={value}"), f"repeated parameter '{name}'", route)
-            if parameter["switch"] or parameter["words"]:
+            if parameter["type"] == "switch" or parameter["words"]:
                 assert_refused(call(site, route, f"{name}=yes"), f"parameter '{name}'", route)
         if any(one["required"] or one["alternative"] for one in route["parameters"]):
             assert_refused(send(site.port, route["method"], route["path"]), "parameter", route)
@@ -207,9 +209,8 @@ def test_a_dry_run_is_honoured_or_refused(site, unchanged, spelling):
 
 
 def test_the_description_agrees_with_the_table():
-    described = {(method.upper(), path) for path, methods in API["paths"].items() for method in methods}
-    probes = {("OPTIONS", route["path"]) for route in ROUTES if route["access"] == "probe"}
-    assert described == {(route["method"], route["path"]) for route in ROUTES} | probes
+    generated = subprocess.check_output([sys.executable, "-B", ROOT / "packaging/openapi.py", BINARY])
+    assert json.loads(generated) == API, "edit node/admin/admin_routes.json, and run ./dev docs"
     for route in ROUTES:
         path = route["path"]
         operation = API["paths"][path][route["method"].lower()]
@@ -218,7 +219,7 @@ def test_the_description_agrees_with_the_table():
         assert {
             one["name"]: (one.get("required", False), one["schema"].get("type") == "boolean")
             for one in operation.get("parameters", [])
-        } == {one["name"]: (one["required"], one["switch"]) for one in route["parameters"]}, path
+        } == {one["name"]: (one["required"], one["type"] == "switch") for one in route["parameters"]}, path
         words = {one["name"]: one["words"] for one in route["parameters"]}
         for one in operation.get("parameters", []):
             assert one["schema"].get("enum", words[one["name"]]) == words[one["name"]], path

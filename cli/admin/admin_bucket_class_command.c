@@ -1,20 +1,17 @@
 /* See admin_bucket_class_command.h. */
 #include "admin_bucket_class_command.h"
 
+#include "admin_columns.h"
 #include "base/mem.h"
-#include "table.h"
 
 static int show(const json_t *response, FILE *out)
 {
-    AUTO_VALUE(table) table = {.columns = 2};
-    table_add(&table, "BUCKET");
-    table_add(&table, "DEFAULT CLASS");
-    for (unsigned i = 0; i < table.columns; i++) {
-        const char *text =
-            json_string_value(json_object_get(response, i == 0 ? "bucket" : "class"));
-        table_add(&table, "%s", text != NULL ? text : "-");
-    }
-    table_print(&table, out);
+    static const struct column columns[] = {
+        {"BUCKET", "bucket", cell_text_or_dash},
+        {"DEFAULT CLASS", "class", cell_text_or_dash},
+        {0},
+    };
+    columns_print(columns, response, out);
     return 0;
 }
 

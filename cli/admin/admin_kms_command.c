@@ -1,11 +1,11 @@
 /* See admin_kms_command.h. */
 #include "admin_kms_command.h"
 
+#include "admin_columns.h"
 #include "base/mem.h"
 #include "base/text.h"
 #include "kms/envelope.h"
 #include "s3/json_fields.h"
-#include "table.h"
 
 #include <inttypes.h>
 #include <string.h>
@@ -142,48 +142,48 @@ static int show_status(const json_t *answer, FILE *out)
     return is_settled && !has_expiring_token(answer) ? 0 : ADMIN_CARE;
 }
 
-static void print_keys(const json_t *keys, FILE *out)
+static void cell_key_state(struct table *table, const json_t *enabled)
 {
-    static const char *const headings[] = {"NAME", "STATE", "VERSION", "CREATED", "REWRAPPING"};
-    AUTO_VALUE(table) table = {.columns = sizeof headings / sizeof headings[0]};
-    for (unsigned i = 0; i < table.columns; i++)
-        table_add(&table, "%s", headings[i]);
-    for (size_t i = 0; i < json_array_size(keys); i++) {
-        const json_t *key = json_array_get(keys, i);
-        table_add(&table, "%s", text_of(key, "name"));
-        table_add(&table, json_is_true(json_object_get(key, "enabled")) ? "enabled" : "disabled");
-        table_add(&table, "%" PRIu64, number_of(key, "version"));
-        table_add(&table, "%s", text_of(key, "created"));
-        table_add(&table, json_is_true(json_object_get(key, "rewrap_pending")) ? "pending" : "-");
-    }
-    table_print(&table, out);
+    table_add(table, json_is_true(enabled) ? "enabled" : "disabled");
 }
+
+static void cell_rewrapping(struct table *table, const json_t *pending)
+{
+    table_add(table, json_is_true(pending) ? "pending" : "-");
+}
+
+static void cell_master(struct table *table, const json_t *master)
+{
+    AUTO_STRING text = master_text(master);
+    table_add(table, "%s", text);
+}
+
+static const struct column KEY_COLUMNS[] = {
+    {"NAME", "name", cell_text},
+    {"STATE", "enabled", cell_key_state},
+    {"VERSION", "version", cell_number},
+    {"CREATED", "created", cell_text},
+    {"REWRAPPING", "rewrap_pending", cell_rewrapping},
+    {0},
+};
 
 static int show_keys(const json_t *answer, FILE *out)
 {
-    print_keys(json_object_get(answer, "keys"), out);
+    columns_print(KEY_COLUMNS, json_object_get(answer, "keys"), out);
     return 0;
 }
 
 static int show_key(const json_t *answer, FILE *out)
 {
-    json_t *keys = json_pack("[o]", json_deep_copy(answer));
-    print_keys(keys, out);
-    json_decref(keys);
-    const json_t *versions = json_object_get(answer, "versions");
-    AUTO_VALUE(table) table = {.columns = 3};
-    table_add(&table, "VERSION");
-    table_add(&table, "CREATED");
-    table_add(&table, "MASTER KEY");
-    for (size_t i = 0; i < json_array_size(versions); i++) {
-        const json_t *version = json_array_get(versions, i);
-        AUTO_STRING master = master_text(json_object_get(version, "master_key"));
-        table_add(&table, "%" PRIu64, number_of(version, "version"));
-        table_add(&table, "%s", text_of(version, "created"));
-        table_add(&table, "%s", master);
-    }
+    static const struct column columns[] = {
+        {"VERSION", "version", cell_number},
+        {"CREATED", "created", cell_text},
+        {"MASTER KEY", "master_key", cell_master},
+        {0},
+    };
+    columns_print(KEY_COLUMNS, answer, out);
     fputc('\n', out);
-    table_print(&table, out);
+    columns_print(columns, json_object_get(answer, "versions"), out);
     return 0;
 }
 

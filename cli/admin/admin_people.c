@@ -1,19 +1,19 @@
 /* Commands of `shale admin` about users, groups, keys and policies. */
 #include "admin_people.h"
 
+#include "admin_columns.h"
 #include "base/duration.h"
 #include "base/mem.h"
 #include "s3/date.h"
 #include "s3/json_fields.h"
 #include "s3/policy.h"
-#include "table.h"
 
 #include <openssl/crypto.h>
 #include <string.h>
 
 /* --- showing --- */
 
-static void add_names(struct table *table, const json_t *names)
+static void cell_names(struct table *table, const json_t *names)
 {
     AUTO_VALUE(bytes) text = {.max = TABLE_BYTES_MAX};
     for (size_t i = 0; i < json_array_size(names); i++)
@@ -30,7 +30,7 @@ static void add_keys(struct table *table, const json_t *keys, const char *user)
         if (strcmp(text_of(key, "user"), user) == 0)
             (void)json_array_append(names, json_object_get(key, "access_key"));
     }
-    add_names(table, names);
+    cell_names(table, names);
     json_decref(names);
 }
 
@@ -54,10 +54,10 @@ static int show_users(const json_t *answer, FILE *out)
         table_add(&table, "%s", text_of(user, "name"));
         table_add(&table, "%s",
                   json_is_true(json_object_get(user, "disabled")) ? "disabled" : "enabled");
-        add_names(&table, json_object_get(user, "policies"));
-        add_names(&table, json_object_get(user, "groups"));
+        cell_names(&table, json_object_get(user, "policies"));
+        cell_names(&table, json_object_get(user, "groups"));
         add_keys(&table, json_object_get(answer, "keys"), text_of(user, "name"));
-        add_names(&table, json_object_get(user, "subjects"));
+        cell_names(&table, json_object_get(user, "subjects"));
     }
     table_print(&table, out);
     return 0;
@@ -66,20 +66,13 @@ static int show_users(const json_t *answer, FILE *out)
 static int show_groups(const json_t *answer, FILE *out)
 {
     const json_t *groups = json_object_get(answer, "groups");
-    bool shows_identities = have_identities(groups);
-    AUTO_VALUE(table) table = {.columns = shows_identities ? 3 : 2};
-    table_add(&table, "GROUP");
-    table_add(&table, "POLICIES");
-    if (shows_identities)
-        table_add(&table, "IDENTITIES");
-    for (size_t i = 0; i < json_array_size(groups); i++) {
-        const json_t *group = json_array_get(groups, i);
-        table_add(&table, "%s", text_of(group, "name"));
-        add_names(&table, json_object_get(group, "policies"));
-        if (shows_identities)
-            add_names(&table, json_object_get(group, "identities"));
-    }
-    table_print(&table, out);
+    const struct column columns[] = {
+        {"GROUP", "name", cell_text},
+        {"POLICIES", "policies", cell_names},
+        {have_identities(groups) ? "IDENTITIES" : NULL, "identities", cell_names},
+        {0},
+    };
+    columns_print(columns, groups, out);
     return 0;
 }
 
@@ -127,15 +120,12 @@ static int show_keys(const json_t *answer, FILE *out)
 
 static int show_owned_keys(const json_t *answer, FILE *out)
 {
-    const json_t *keys = json_object_get(answer, "keys");
-    AUTO_VALUE(table) table = {.columns = 2};
-    table_add(&table, "ACCESS KEY");
-    table_add(&table, "USER");
-    for (size_t i = 0; i < json_array_size(keys); i++) {
-        table_add(&table, "%s", text_of(json_array_get(keys, i), "access_key"));
-        table_add(&table, "%s", text_of(json_array_get(keys, i), "user"));
-    }
-    table_print(&table, out);
+    static const struct column columns[] = {
+        {"ACCESS KEY", "access_key", cell_text},
+        {"USER", "user", cell_text},
+        {0},
+    };
+    columns_print(columns, json_object_get(answer, "keys"), out);
     return 0;
 }
 

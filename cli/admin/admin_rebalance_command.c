@@ -1,11 +1,11 @@
 /* See admin_rebalance_command.h. */
 #include "admin_rebalance_command.h"
 
+#include "admin_columns.h"
 #include "base/mem.h"
 #include "base/size.h"
 #include "base/text.h"
 #include "s3/json_fields.h"
-#include "table.h"
 
 #include <inttypes.h>
 #include <string.h>
@@ -92,48 +92,40 @@ static int show_pause(const json_t *answer, FILE *out)
 
 static void print_remaining(const json_t *remaining, FILE *out)
 {
-    AUTO_VALUE(table) table = {.columns = 3};
-    char size[TABLE_SIZE_BYTES];
-    bool any = false;
-    table_add(&table, "REASON");
-    table_add(&table, "PLACEMENT GROUPS");
-    table_add(&table, "SIZE");
+    static const struct column columns[] = {
+        {"REASON", "reason", cell_text},
+        {"PLACEMENT GROUPS", "volumes", cell_number},
+        {"SIZE", "bytes", cell_size},
+        {0},
+    };
+    json_auto_t *rows = json_array();
     for (size_t i = 0; i < json_array_size(remaining); i++) {
-        const json_t *amount = json_array_get(remaining, i);
-        if (number_of(amount, "volumes") == 0)
-            continue;
-        any = true;
-        table_add(&table, "%s", text_of(amount, "reason"));
-        table_add(&table, "%" PRIu64, number_of(amount, "volumes"));
-        table_add(&table, "%s", table_size(number_of(amount, "bytes"), size));
+        if (number_of(json_array_get(remaining, i), "volumes") > 0)
+            (void)json_array_append(rows, json_array_get(remaining, i)); /* only memory */
     }
-    if (!any)
+    if (json_array_size(rows) == 0)
         return;
     fputc('\n', out);
-    table_print(&table, out);
+    columns_print(columns, rows, out);
+}
+
+static void cell_state_and_error(struct table *table, const json_t *job)
+{
+    const char *error = text_of(job, "error");
+    table_add(table, "%s%s%s", text_of(job, "state"), error[0] != '\0' ? ": " : "", error);
 }
 
 static void print_jobs(const json_t *jobs, FILE *out)
 {
-    static const char *const headings[] = {"PLACEMENT GROUP", "JOB", "HOST", "WRITTEN", "STATE"};
-    AUTO_VALUE(table) table = {.columns = sizeof headings / sizeof headings[0]};
-    char size[TABLE_SIZE_BYTES];
+    static const struct column columns[] = {
+        {"PLACEMENT GROUP", "volume", cell_number}, {"JOB", "kind", cell_text},
+        {"HOST", "address", cell_text_or_dash},     {"WRITTEN", "bytes_written", cell_size},
+        {"STATE", NULL, cell_state_and_error},      {0},
+    };
     if (json_array_size(jobs) == 0)
         return;
-    for (unsigned i = 0; i < table.columns; i++)
-        table_add(&table, "%s", headings[i]);
-    for (size_t i = 0; i < json_array_size(jobs); i++) {
-        const json_t *job = json_array_get(jobs, i);
-        const char *address = text_of(job, "address");
-        const char *error = text_of(job, "error");
-        table_add(&table, "%" PRIu64, number_of(job, "volume"));
-        table_add(&table, "%s", text_of(job, "kind"));
-        table_add(&table, "%s", address[0] != '\0' ? address : "-");
-        table_add(&table, "%s", table_size(number_of(job, "bytes_written"), size));
-        table_add(&table, "%s%s%s", text_of(job, "state"), error[0] != '\0' ? ": " : "", error);
-    }
     fputc('\n', out);
-    table_print(&table, out);
+    columns_print(columns, jobs, out);
 }
 
 static int show_all(const json_t *answer, FILE *out)

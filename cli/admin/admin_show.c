@@ -1,6 +1,7 @@
 /* See admin_show.h. */
 #include "admin_show.h"
 
+#include "admin_columns.h"
 #include "admin_kms_command.h"
 #include "admin_rebalance_command.h"
 #include "admin_show_health.h"
@@ -8,7 +9,6 @@
 #include "admin_upgrade_command.h"
 #include "base/bytes.h"
 #include "base/mem.h"
-#include "table.h"
 
 #include <inttypes.h>
 #include <stdbool.h>
@@ -87,7 +87,7 @@ static size_t count_with_single_role(const json_t *hosts, const char *role)
 }
 
 /* Releases before format version 11 report only their format. */
-static void add_version(struct table *table, const json_t *process)
+static void cell_version(struct table *table, const json_t *process)
 {
     uint64_t format = number_of(process, "format_version");
     if (text_of(process, "version")[0] != '\0')
@@ -98,50 +98,42 @@ static void add_version(struct table *table, const json_t *process)
         table_add(table, "unknown");
 }
 
+static void cell_duration(struct table *table, const json_t *seconds)
+{
+    char duration[TABLE_SIZE_BYTES];
+    table_add(table, "%s", table_duration((uint64_t)json_integer_value(seconds), duration));
+}
+
 static void show_gateways(const json_t *gateways, FILE *out)
 {
-    AUTO_VALUE(table) table = {.columns = 4};
-    size_t index = 0;
-    json_t *gateway = NULL;
+    static const struct column columns[] = {
+        {"GATEWAY", "name", cell_text},
+        {"UPTIME", "seconds", cell_duration},
+        {"ID", "id", cell_text},
+        {"VERSION", NULL, cell_version},
+        {0},
+    };
     if (json_array_size(gateways) == 0)
         return;
-    table_add(&table, "GATEWAY");
-    table_add(&table, "UPTIME");
-    table_add(&table, "ID");
-    table_add(&table, "VERSION");
-    json_array_foreach(gateways, index, gateway)
-    {
-        char duration[TABLE_SIZE_BYTES];
-        table_add(&table, "%s", text_of(gateway, "name"));
-        table_add(&table, "%s", table_duration(number_of(gateway, "seconds"), duration));
-        table_add(&table, "%s", text_of(gateway, "id"));
-        add_version(&table, gateway);
-    }
     fputc('\n', out);
-    table_print(&table, out);
+    columns_print(columns, gateways, out);
 }
 
 /* Returns whether a link is broken. */
 static bool show_bad_links(const json_t *links, FILE *out)
 {
-    AUTO_VALUE(table) table = {.columns = 4};
-    static const char *const titles[] = {"LINK FROM", "TO", "FAULT", "LIKELY AT"};
-    static const char *const fields[] = {"a", "b", "state", "blamed"};
-    bool is_broken = false;
+    static const struct column columns[] = {
+        {"LINK FROM", "a", cell_text},
+        {"TO", "b", cell_text},
+        {"FAULT", "state", cell_text},
+        {"LIKELY AT", "blamed", cell_text},
+        {0},
+    };
     if (json_array_size(links) == 0)
         return false;
-    for (unsigned i = 0; i < table.columns; i++)
-        table_add(&table, "%s", titles[i]);
-    for (size_t at = 0; at < json_array_size(links); at++) {
-        const json_t *link = json_array_get(links, at);
-        for (unsigned i = 0; i < table.columns; i++)
-            table_add(&table, "%s", text_of(link, fields[i]));
-        is_broken |= strcmp(text_of(link, "state"), "down") == 0 ||
-                     strcmp(text_of(link, "state"), "mtu") == 0;
-    }
     fputc('\n', out);
-    table_print(&table, out);
-    return is_broken;
+    columns_print(columns, links, out);
+    return any_row_has(links, "state", "down") || any_row_has(links, "state", "mtu");
 }
 
 int admin_show_hosts(const json_t *answer, FILE *out)
@@ -174,7 +166,7 @@ int admin_show_hosts(const json_t *answer, FILE *out)
         table_add(&table, "%s", is_set(host, "votes") ? "yes" : "");
         table_add(&table, "%s", text_of(host, "zone"));
         table_add(&table, "%s", text_of(host, "rack"));
-        add_version(&table, host);
+        cell_version(&table, host);
         table_add(&table, "%s", text_of(host, "trouble"));
     }
     table_print(&table, out);
@@ -683,23 +675,21 @@ int admin_show_where(const json_t *answer, FILE *out)
 
 /* --- scrub, log --- */
 
+static void cell_scrub_state(struct table *table, const json_t *running)
+{
+    table_add(table, json_is_true(running) ? "full speed" : "background");
+}
+
 int admin_show_scrub_state(const json_t *answer, FILE *out)
 {
-    AUTO_VALUE(table) table = {.columns = 4};
-    static const char *const titles[] = {"DIRECTORY", "STATE", "READ", "ERRORS"};
-    size_t index = 0;
-    json_t *drive = NULL;
-    for (unsigned i = 0; i < table.columns; i++)
-        table_add(&table, "%s", titles[i]);
-    json_array_foreach(json_object_get(answer, "drives"), index, drive)
-    {
-        char size[TABLE_SIZE_BYTES];
-        table_add(&table, "%s", text_of(drive, "directory"));
-        table_add(&table, "%s", is_set(drive, "running") ? "full speed" : "background");
-        table_add(&table, "%s", table_size(number_of(drive, "bytes"), size));
-        table_add(&table, "%" PRIu64, number_of(drive, "errors"));
-    }
-    table_print(&table, out);
+    static const struct column columns[] = {
+        {"DIRECTORY", "directory", cell_text},
+        {"STATE", "running", cell_scrub_state},
+        {"READ", "bytes", cell_size},
+        {"ERRORS", "errors", cell_number},
+        {0},
+    };
+    columns_print(columns, json_object_get(answer, "drives"), out);
     return is_set(answer, "running") ? 1 : 0;
 }
 

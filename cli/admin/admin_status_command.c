@@ -1,13 +1,12 @@
 /* See admin_status_command.h. */
 #include "admin_status_command.h"
 
+#include "admin_columns.h"
 #include "admin_show_health.h"
 #include "admin_upgrade_command.h"
 #include "s3/json_fields.h"
 #include "s3/uri.h"
-#include "table.h"
 
-#include <inttypes.h>
 #include <string.h>
 
 int admin_run_status(struct admin_run *run)
@@ -67,27 +66,30 @@ int admin_run_repair(struct admin_run *run)
     return admin_get(run, "/cluster", admin_show_repair);
 }
 
+static void cell_task(struct table *table, const json_t *task)
+{
+    table_add(table, "%s %s", text_of(task, "name"), text_of(task, "subject"));
+}
+
+static void cell_last_error(struct table *table, const json_t *task)
+{
+    table_add(table, "%s %s", text_of(task, "last_failure"), text_of(task, "last_error"));
+}
+
 static int show_tasks(const json_t *answer, FILE *out)
 {
-    static const char *const titles[] = {"TASK",         "STATE",    "LAST RUN",
-                                         "LAST SUCCESS", "FAILURES", "LAST ERROR"};
-    AUTO_VALUE(table) table = {.columns = sizeof titles / sizeof titles[0]};
+    static const struct column columns[] = {
+        {"TASK", NULL, cell_task},
+        {"STATE", "state", cell_text},
+        {"LAST RUN", "last_run", cell_text},
+        {"LAST SUCCESS", "last_success", cell_text},
+        {"FAILURES", "consecutive_failures", cell_number},
+        {"LAST ERROR", NULL, cell_last_error},
+        {0},
+    };
     const json_t *tasks = json_object_get(answer, "tasks");
-    int status = 0;
-    for (unsigned i = 0; i < table.columns; i++)
-        table_add(&table, "%s", titles[i]);
-    for (size_t i = 0; i < json_array_size(tasks); i++) {
-        const json_t *task = json_array_get(tasks, i);
-        status = strcmp(text_of(task, "state"), "failing") == 0 ? ADMIN_CARE : status;
-        table_add(&table, "%s %s", text_of(task, "name"), text_of(task, "subject"));
-        table_add(&table, "%s", text_of(task, "state"));
-        table_add(&table, "%s", text_of(task, "last_run"));
-        table_add(&table, "%s", text_of(task, "last_success"));
-        table_add(&table, "%" PRIu64, number_of(task, "consecutive_failures"));
-        table_add(&table, "%s %s", text_of(task, "last_failure"), text_of(task, "last_error"));
-    }
-    table_print(&table, out);
-    return status;
+    columns_print(columns, tasks, out);
+    return any_row_has(tasks, "state", "failing") ? ADMIN_CARE : 0;
 }
 
 int admin_run_tasks(struct admin_run *run)

@@ -1,11 +1,11 @@
 /* See admin_stop_command.h. */
 #include "admin_stop_command.h"
 
+#include "admin_columns.h"
 #include "base/duration.h"
 #include "base/mem.h"
 #include "meta/planned_stops.h"
 #include "s3/json_fields.h"
-#include "table.h"
 
 #include <inttypes.h>
 
@@ -136,25 +136,24 @@ int admin_pre_stop_command(struct admin_run *run)
     return status == 0 && io_sleep_ms(run->io, LINGER_MS) != OK ? ADMIN_CARE : status;
 }
 
+static void cell_stop_state(struct table *table, const json_t *until)
+{
+    table_add(table, json_string_length(until) > 0 ? "announced" : "waiting");
+}
+
 int admin_show_stops(const json_t *answer, FILE *out)
 {
+    static const struct column columns[] = {
+        {"HOST", "address", cell_text},
+        {"STATE", "until", cell_stop_state},
+        {"UNTIL", "until", cell_text_or_dash},
+        {0},
+    };
     const json_t *stops = json_object_get(answer, "stops");
-    AUTO_VALUE(table) table = {.columns = 3};
-    if (json_array_size(stops) == 0) {
+    if (json_array_size(stops) == 0)
         fputs("no stop is planned\n", out);
-        return 0;
-    }
-    table_add(&table, "HOST");
-    table_add(&table, "STATE");
-    table_add(&table, "UNTIL");
-    for (size_t i = 0; i < json_array_size(stops); i++) {
-        const json_t *stop = json_array_get(stops, i);
-        const char *until = text_of(stop, "until");
-        table_add(&table, "%s", text_of(stop, "address"));
-        table_add(&table, "%s", until[0] != '\0' ? "announced" : "waiting");
-        table_add(&table, "%s", until[0] != '\0' ? until : "-");
-    }
-    table_print(&table, out);
+    else
+        columns_print(columns, stops, out);
     return 0;
 }
 

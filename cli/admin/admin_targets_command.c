@@ -1,10 +1,10 @@
 /* See admin_targets_command.h. */
 #include "admin_targets_command.h"
 
+#include "admin_columns.h"
 #include "base/mem.h"
 #include "base/secret_file.h"
 #include "s3/json_fields.h"
-#include "table.h"
 
 #include <assert.h>
 #include <inttypes.h>
@@ -57,37 +57,32 @@ static int status_of(const json_t *target)
     return strcmp(text_of(target, "state"), "ok") == 0 ? 0 : ADMIN_CARE;
 }
 
-static void add_row(struct table *table, const json_t *target)
+static void cell_oldest(struct table *table, const json_t *queue)
 {
     char age[TABLE_SIZE_BYTES];
-    const json_t *queue = json_object_get(target, "queue");
-    uint64_t events = number_of(queue, "events");
-    table_add(table, "%s", text_of(target, "name"));
-    table_add(table, "%s", text_of(target, "state"));
-    table_add(table, "%" PRIu64, events);
-    table_add(table, "%s",
-              events > 0 ? table_duration(number_of(queue, "oldest_seconds"), age) : "-");
-    table_add(table, "%" PRIu64, number_of(queue, "delivered"));
-    table_add(table, "%" PRIu64, number_of(queue, "dropped"));
-    table_add(table, "%s", text_of(json_object_get(target, "connection"), "url"));
+    uint64_t seconds = number_of(queue, "oldest_seconds");
+    table_add(table, "%s", number_of(queue, "events") > 0 ? table_duration(seconds, age) : "-");
 }
 
 static int show_list(const json_t *answer, FILE *out)
 {
-    static const char *const titles[] = {"NAME",      "STATE",   "QUEUED", "OLDEST",
-                                         "DELIVERED", "DROPPED", "URL"};
+    static const struct column columns[] = {
+        {"NAME", "name", cell_text},
+        {"STATE", "state", cell_text},
+        {"QUEUED", "queue.events", cell_number},
+        {"OLDEST", "queue", cell_oldest},
+        {"DELIVERED", "queue.delivered", cell_number},
+        {"DROPPED", "queue.dropped", cell_number},
+        {"URL", "connection.url", cell_text},
+        {0},
+    };
     const json_t *targets = json_object_get(answer, "targets");
-    AUTO_VALUE(table) table = {.columns = sizeof titles / sizeof titles[0]};
     int status = 0;
     if (json_array_size(targets) == 0) {
         fputs("there are no notification targets; see `shale admin targets add`\n", out);
         return 0;
     }
-    for (unsigned i = 0; i < table.columns; i++)
-        table_add(&table, "%s", titles[i]);
-    for (size_t i = 0; i < json_array_size(targets); i++)
-        add_row(&table, json_array_get(targets, i));
-    table_print(&table, out);
+    columns_print(columns, targets, out);
     for (size_t i = 0; i < json_array_size(targets); i++) {
         const json_t *target = json_array_get(targets, i);
         AUTO_STRING lead = mem_format("%s has been ", text_of(target, "name"));

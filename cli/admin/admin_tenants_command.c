@@ -1,40 +1,39 @@
 /* See admin_tenants_command.h. */
 #include "admin_tenants_command.h"
 
-#include "table.h"
-
-struct column {
-    const char *heading, *field;
-};
+#include "admin_columns.h"
 
 /* Prints the entries that have a tenant. */
-static void print_table(const json_t *entries, const struct column *columns, unsigned count,
-                        FILE *out)
+static void print_owned(const struct column *columns, const json_t *entries, FILE *out)
 {
-    AUTO_VALUE(table) table = {.columns = count};
-    for (unsigned i = 0; i < count; i++)
-        table_add(&table, "%s", columns[i].heading);
-    for (size_t row = 0; row < json_array_size(entries); row++) {
-        const json_t *entry = json_array_get(entries, row);
-        for (unsigned i = 0; i < count && json_object_get(entry, "tenant") != NULL; i++) {
-            const char *text = json_string_value(json_object_get(entry, columns[i].field));
-            table_add(&table, "%s", text != NULL && text[0] != '\0' ? text : "-");
-        }
+    json_auto_t *owned = json_array();
+    for (size_t i = 0; i < json_array_size(entries); i++) {
+        if (json_object_get(json_array_get(entries, i), "tenant") != NULL)
+            (void)json_array_append(owned, json_array_get(entries, i)); /* only memory */
     }
-    table_print(&table, out);
+    columns_print(columns, owned, out);
 }
 
 int admin_print_tenants(const json_t *response, FILE *out)
 {
     static const struct column buckets[] = {
-        {"BUCKET", "bucket"}, {"OWNER", "tenant"}, {"UID", "tenant_id"}};
-    static const struct column grants[] = {{"GRANT", "id"},      {"NAMESPACE", "tenant"},
-                                           {"BUCKET", "bucket"}, {"ACCESS", "access"},
-                                           {"PREFIX", "prefix"}, {"ACCESS KEY", "access_key"}};
-    print_table(json_object_get(response, "buckets"), buckets, sizeof buckets / sizeof buckets[0],
-                out);
+        {"BUCKET", "bucket", cell_text_or_dash},
+        {"OWNER", "tenant", cell_text_or_dash},
+        {"UID", "tenant_id", cell_text_or_dash},
+        {0},
+    };
+    static const struct column grants[] = {
+        {"GRANT", "id", cell_text_or_dash},
+        {"NAMESPACE", "tenant", cell_text_or_dash},
+        {"BUCKET", "bucket", cell_text_or_dash},
+        {"ACCESS", "access", cell_text_or_dash},
+        {"PREFIX", "prefix", cell_text_or_dash},
+        {"ACCESS KEY", "access_key", cell_text_or_dash},
+        {0},
+    };
+    print_owned(buckets, json_object_get(response, "buckets"), out);
     fputc('\n', out);
-    print_table(json_object_get(response, "grants"), grants, sizeof grants / sizeof grants[0], out);
+    print_owned(grants, json_object_get(response, "grants"), out);
     return 0;
 }
 

@@ -1,30 +1,25 @@
 /* shale admin top. */
 #include "admin_diagnosis.h"
 
+#include "admin_columns.h"
 #include "base/mem.h"
 #include "s3/json_fields.h"
-#include "table.h"
 
 #include <inttypes.h>
 
 static void show_ranking(const char *title, const json_t *rows, FILE *out)
 {
-    const char *const heads[] = {title, "REQUESTS", "RECEIVED", "SENT", "4XX", "5XX"};
-    AUTO_VALUE(table) table = {.columns = sizeof heads / sizeof *heads};
-    char size[TABLE_SIZE_BYTES];
-    for (unsigned i = 0; i < table.columns; i++)
-        table_add(&table, "%s", heads[i]);
-    for (size_t i = 0; i < json_array_size(rows); i++) {
-        const json_t *row = json_array_get(rows, i);
-        table_add(&table, "%s", text_of(row, "name"));
-        table_add(&table, "%" PRIu64, number_of(row, "requests"));
-        table_add(&table, "%s", table_size(number_of(row, "received_bytes"), size));
-        table_add(&table, "%s", table_size(number_of(row, "sent_bytes"), size));
-        table_add(&table, "%" PRIu64, number_of(row, "client_errors"));
-        table_add(&table, "%" PRIu64, number_of(row, "server_errors"));
-    }
+    const struct column columns[] = {
+        {title, "name", cell_text},
+        {"REQUESTS", "requests", cell_number},
+        {"RECEIVED", "received_bytes", cell_size},
+        {"SENT", "sent_bytes", cell_size},
+        {"4XX", "client_errors", cell_number},
+        {"5XX", "server_errors", cell_number},
+        {0},
+    };
     fputc('\n', out);
-    table_print(&table, out);
+    columns_print(columns, rows, out);
 }
 
 static int show_top(const json_t *top, FILE *out)

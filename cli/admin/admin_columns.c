@@ -1,0 +1,72 @@
+/* See admin_columns.h. */
+#include "admin_columns.h"
+
+#include "s3/json_fields.h"
+
+#include <assert.h>
+#include <inttypes.h>
+#include <string.h>
+
+void cell_text(struct table *table, const json_t *value)
+{
+    table_add(table, "%s", json_is_string(value) ? json_string_value(value) : "");
+}
+
+void cell_text_or_dash(struct table *table, const json_t *value)
+{
+    table_add(table, "%s", json_string_length(value) > 0 ? json_string_value(value) : "-");
+}
+
+void cell_number(struct table *table, const json_t *value)
+{
+    table_add(table, "%" PRIu64, (uint64_t)json_integer_value(value));
+}
+
+void cell_size(struct table *table, const json_t *value)
+{
+    char size[TABLE_SIZE_BYTES];
+    table_add(table, "%s", table_size((uint64_t)json_integer_value(value), size));
+}
+
+static const json_t *value_of(const json_t *row, const char *field)
+{
+    if (field == NULL)
+        return row;
+    const char *dot = strchr(field, '.');
+    return dot == NULL ? json_object_get(row, field)
+                       : json_object_get(json_object_getn(row, field, dot - field), dot + 1);
+}
+
+static void add_row(struct table *table, const struct column *columns, const json_t *row)
+{
+    for (const struct column *column = columns; column->cell != NULL; column++) {
+        if (column->heading != NULL)
+            column->cell(table, value_of(row, column->field));
+    }
+}
+
+void columns_print(const struct column *columns, const json_t *rows, FILE *out)
+{
+    AUTO_VALUE(table) table = {0};
+    for (const struct column *column = columns; column->cell != NULL; column++)
+        table.columns += column->heading != NULL;
+    assert(table.columns <= TABLE_COLUMNS_MAX);
+    for (const struct column *column = columns; column->cell != NULL; column++) {
+        if (column->heading != NULL)
+            table_add(&table, "%s", column->heading);
+    }
+    if (json_is_object(rows))
+        add_row(&table, columns, rows);
+    for (size_t i = 0; i < json_array_size(rows); i++)
+        add_row(&table, columns, json_array_get(rows, i));
+    table_print(&table, out);
+}
+
+bool any_row_has(const json_t *rows, const char *field, const char *text)
+{
+    for (size_t i = 0; i < json_array_size(rows); i++) {
+        if (strcmp(text_of(json_array_get(rows, i), field), text) == 0)
+            return true;
+    }
+    return false;
+}

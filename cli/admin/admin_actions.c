@@ -1,19 +1,8 @@
 /* See admin_actions.h. It begins with the topics health, diagnostics, cluster and storage. */
 #include "admin_action_rows.h"
 
-#include "admin_diagnosis.h"
-#include "admin_holds_command.h"
-#include "admin_imports_command.h"
-#include "admin_maintenance_command.h"
-#include "admin_profile_command.h"
-#include "admin_range_recovery_command.h"
-#include "admin_ranges_command.h"
-#include "admin_rebalance_command.h"
-#include "admin_removal_command.h"
+#include "admin_handlers.h"
 #include "admin_show_health.h"
-#include "admin_status_command.h"
-#include "admin_stop_command.h"
-#include "admin_upgrade_command.h"
 
 const struct action admin_actions[] = {
     {.heading = "Health commands", .topic = "health", .example = "status --watch"},

@@ -1,11 +1,7 @@
 /* The topics security and automation of admin_actions. */
 #include "admin_action_rows.h"
 
-#include "admin_gcs_key.h"
-#include "admin_kms_command.h"
-#include "admin_people.h"
-#include "admin_provision_command.h"
-#include "admin_tenants_command.h"
+#include "admin_handlers.h"
 
 const struct action admin_access_actions[] = {
     {.heading = "Security commands", .topic = "security", .example = "user set app readwrite"},

@@ -1,17 +1,10 @@
 /* The topics data and protection of admin_actions. */
 #include "admin_action_rows.h"
 
-#include "admin_backup_command.h"
-#include "admin_bucket_class_command.h"
-#include "admin_bucket_slashes_command.h"
-#include "admin_limits_command.h"
-#include "admin_recovery_command.h"
+#include "admin_handlers.h"
 #include "admin_replication_command.h"
 #include "admin_replication_verify_command.h"
 #include "admin_site_command.h"
-#include "admin_snapshot_command.h"
-#include "admin_targets_command.h"
-#include "admin_usage_command.h"
 
 const struct action admin_data_actions[] = {
     {.heading = "Data commands", .topic = "data", .example = "snapshot create photos monday"},

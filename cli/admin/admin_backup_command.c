@@ -1,5 +1,5 @@
-/* See admin_backup_command.h. */
-#include "admin_backup_command.h"
+/* `shale admin backup`. */
+#include "admin_handlers.h"
 
 #include "backup_secrets.h"
 #include "base/duration.h"

@@ -1,5 +1,5 @@
-/* See admin_bucket_class_command.h. */
-#include "admin_bucket_class_command.h"
+/* The default storage class of a bucket. */
+#include "admin_handlers.h"
 
 #include "admin_columns.h"
 #include "base/mem.h"

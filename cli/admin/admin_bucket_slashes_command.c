@@ -1,5 +1,5 @@
-/* See admin_bucket_slashes_command.h. */
-#include "admin_bucket_slashes_command.h"
+/* What the leading slash of a key means in a bucket. */
+#include "admin_handlers.h"
 
 #include "base/mem.h"
 

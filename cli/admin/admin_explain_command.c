@@ -1,5 +1,5 @@
 /* shale admin explain. */
-#include "admin_diagnosis.h"
+#include "admin_handlers.h"
 
 #include "base/mem.h"
 #include "s3/json_fields.h"

@@ -1,5 +1,6 @@
-/* See admin_gcs_key.h. The key pair is generated here, and the server gets only the public key. */
-#include "admin_gcs_key.h"
+/* `shale admin key gcs USER URL`: a service-account file for Google Cloud Storage clients.
+ * The key pair is generated here, and the server gets only the public key. */
+#include "admin_handlers.h"
 
 #include "base/mem.h"
 

@@ -1,5 +1,5 @@
-/* See admin_holds_command.h. */
-#include "admin_holds_command.h"
+/* `shale admin holds`. */
+#include "admin_handlers.h"
 
 #include "s3/json_fields.h"
 #include "table.h"

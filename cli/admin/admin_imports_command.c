@@ -1,5 +1,5 @@
-/* See admin_imports_command.h. */
-#include "admin_imports_command.h"
+/* The commands `shale admin imports`. */
+#include "admin_handlers.h"
 
 #include "base/mem.h"
 #include "base/text.h"

@@ -1,5 +1,5 @@
-/* See admin_kms_command.h. */
-#include "admin_kms_command.h"
+/* `shale admin kms`. */
+#include "admin_handlers.h"
 
 #include "admin_columns.h"
 #include "base/mem.h"
@@ -198,6 +198,7 @@ static int show_started(const json_t *answer, FILE *out)
 
 /* --- commands --- */
 
+/* Returns 0 only if every host has its keys and nothing remains to be rewrapped. */
 int admin_kms_status(struct admin_run *run)
 {
     json_t *answer = NULL;
@@ -243,6 +244,7 @@ int admin_kms_rewrap(struct admin_run *run)
     return admin_post(run, force ? "/kms/rewrap?force=true" : "/kms/rewrap", show_started);
 }
 
+/* Contacts no server. */
 int admin_kms_generate(struct admin_run *run)
 {
     const char *name = run->word_count > 2 ? run->words[2] : "master";

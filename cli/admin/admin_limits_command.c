@@ -1,5 +1,5 @@
-/* See admin_limits_command.h. */
-#include "admin_limits_command.h"
+/* `shale admin limits`. */
+#include "admin_handlers.h"
 
 #include "base/mem.h"
 #include "meta/rate_limits.h"

@@ -1,5 +1,5 @@
-/* See admin_maintenance_command.h. */
-#include "admin_maintenance_command.h"
+/* The commands for the log level, restarts, scrubs and drives. */
+#include "admin_handlers.h"
 
 #include "admin_show_health.h"
 #include "admin_wait.h"

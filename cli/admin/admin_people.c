@@ -1,5 +1,5 @@
 /* Commands of `shale admin` about users, groups, keys and policies. */
-#include "admin_people.h"
+#include "admin_handlers.h"
 
 #include "admin_columns.h"
 #include "base/duration.h"

@@ -1,5 +1,5 @@
-/* See admin_profile_command.h. */
-#include "admin_profile_command.h"
+/* `shale admin redundancy` and `shale admin classes`. */
+#include "admin_handlers.h"
 
 #include "admin_show_estimate.h"
 #include "base/mem.h"

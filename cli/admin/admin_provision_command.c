@@ -1,5 +1,5 @@
-/* See admin_provision_command.h. */
-#include "admin_provision_command.h"
+/* `shale admin provision check|lint|apply FILE`. */
+#include "admin_handlers.h"
 
 #include "base/mem.h"
 #include "base/secret_file.h"
@@ -36,11 +36,13 @@ static int check(const char *path, bool omits_secrets)
     return 0;
 }
 
+/* Validates the file without contacting a server. */
 int admin_provision_check(struct admin_run *run)
 {
     return check(run->words[2], false);
 }
 
+/* The same without reading the variables and secret files that it names. */
 int admin_provision_lint(struct admin_run *run)
 {
     return check(run->words[2], true);
@@ -64,6 +66,7 @@ static int show_changes(const json_t *response, FILE *out)
     return 0;
 }
 
+/* Sends the file, with the files and variables that it names, to the server. */
 int admin_provision_apply(struct admin_run *run)
 {
     json_t *inputs = json_object();

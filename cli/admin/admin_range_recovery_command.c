@@ -1,5 +1,5 @@
-/* See admin_range_recovery_command.h. */
-#include "admin_range_recovery_command.h"
+/* `shale admin ranges recover` and `abandon`. */
+#include "admin_handlers.h"
 
 #include "base/mem.h"
 #include "base/text.h"

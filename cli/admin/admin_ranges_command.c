@@ -1,5 +1,5 @@
-/* See admin_ranges_command.h. */
-#include "admin_ranges_command.h"
+/* `shale admin ranges`. */
+#include "admin_handlers.h"
 
 #include "base/mem.h"
 #include "base/size.h"

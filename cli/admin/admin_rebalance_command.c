@@ -1,5 +1,5 @@
-/* See admin_rebalance_command.h. */
-#include "admin_rebalance_command.h"
+/* `shale admin rebalance`. */
+#include "admin_handlers.h"
 
 #include "admin_columns.h"
 #include "base/mem.h"
@@ -200,6 +200,7 @@ static bool may_pass(unsigned http_status, bool was_reached)
     return http_status == 503 || ((http_status == 0 || http_status == 404) && was_reached);
 }
 
+/* Returns 0 once nothing remains to be moved, and ADMIN_CARE after run->timeout_s. */
 int admin_rebalance_wait(struct admin_run *run)
 {
     uint64_t begun_ns = io_now_ns(run->io);

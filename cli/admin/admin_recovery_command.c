@@ -1,5 +1,5 @@
-/* See admin_recovery_command.h. */
-#include "admin_recovery_command.h"
+/* The command that shows and accepts a forced recovery (meta/recovery.h). */
+#include "admin_handlers.h"
 
 #include <string.h>
 

@@ -1,5 +1,5 @@
-/* See admin_removal_command.h. */
-#include "admin_removal_command.h"
+/* `shale admin hosts remove` and `hosts cancel-removal`. */
+#include "admin_handlers.h"
 
 #include "admin_show_estimate.h"
 #include "base/mem.h"
@@ -137,6 +137,7 @@ static int wait_for_removal(struct admin_run *run, const json_t *hosts, bool is_
 
 /* --- commands --- */
 
+/* Begin the removal, or only estimate it; with --wait, return once it is complete. */
 int admin_remove_hosts_command(struct admin_run *run)
 {
     AUTO_VALUE(bytes) target = {.max = S3_TARGET_BYTES_MAX};

@@ -1,8 +1,7 @@
 /* shale admin report: one ZIP archive with the responses of an allow-list of routes. A report is
  * wanted when something is broken, so a part that fails is noted and the rest is still written. */
-#include "admin_diagnosis.h"
 
-#include "admin_upgrade_command.h"
+#include "admin_handlers.h"
 #include "base/mem.h"
 #include "s3/json_fields.h"
 

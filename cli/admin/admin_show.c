@@ -2,11 +2,8 @@
 #include "admin_show.h"
 
 #include "admin_columns.h"
-#include "admin_kms_command.h"
-#include "admin_rebalance_command.h"
+#include "admin_handlers.h"
 #include "admin_show_health.h"
-#include "admin_targets_command.h"
-#include "admin_upgrade_command.h"
 #include "base/bytes.h"
 #include "base/mem.h"
 

@@ -1,6 +1,5 @@
-/* Listing, taking, locking and deleting snapshots, and their schedules; see
- * admin_snapshot_command.h. */
-#include "admin_snapshot_command.h"
+/* Listing, taking, locking and deleting snapshots, and their schedules. */
+#include "admin_handlers.h"
 
 #include "admin_site_command.h"
 #include "base/duration.h"

@@ -1,5 +1,5 @@
-/* `shale admin snapshot diff` and `restore`; see admin_snapshot_command.h. */
-#include "admin_snapshot_command.h"
+/* `shale admin snapshot diff` and `restore`. */
+#include "admin_handlers.h"
 
 #include "base/mem.h"
 #include "s3/json_fields.h"

@@ -1,9 +1,8 @@
-/* See admin_status_command.h. */
-#include "admin_status_command.h"
+/* The commands that show the state of a host, the cluster or an object. */
+#include "admin_handlers.h"
 
 #include "admin_columns.h"
 #include "admin_show_health.h"
-#include "admin_upgrade_command.h"
 #include "s3/json_fields.h"
 #include "s3/uri.h"
 

@@ -1,5 +1,5 @@
-/* See admin_stop_command.h. */
-#include "admin_stop_command.h"
+/* The commands of `shale admin hosts` that concern stops. */
+#include "admin_handlers.h"
 
 #include "admin_columns.h"
 #include "base/duration.h"

@@ -1,5 +1,5 @@
-/* See admin_targets_command.h. */
-#include "admin_targets_command.h"
+/* `shale admin targets`: the targets of event notifications. */
+#include "admin_handlers.h"
 
 #include "admin_columns.h"
 #include "base/mem.h"

@@ -1,5 +1,5 @@
-/* See admin_tenants_command.h. */
-#include "admin_tenants_command.h"
+/* shale admin tenants: the buckets and keys of Kubernetes namespaces. */
+#include "admin_handlers.h"
 
 #include "admin_columns.h"
 

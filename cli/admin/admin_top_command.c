@@ -1,5 +1,5 @@
 /* shale admin top. */
-#include "admin_diagnosis.h"
+#include "admin_handlers.h"
 
 #include "admin_columns.h"
 #include "base/mem.h"

@@ -1,5 +1,5 @@
-/* See admin_upgrade_command.h. */
-#include "admin_upgrade_command.h"
+/* The commands `shale admin upgrade`, and what `status` and `hosts` show of an upgrade. */
+#include "admin_handlers.h"
 
 #include "s3/json_fields.h"
 

@@ -1,5 +1,5 @@
-/* See admin_usage_command.h. */
-#include "admin_usage_command.h"
+/* `shale admin usage` and `shale admin quota`. */
+#include "admin_handlers.h"
 
 #include "base/mem.h"
 #include "base/size.h"

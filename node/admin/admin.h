@@ -101,3 +101,77 @@ admin_handler_fn admin_show_places;
 
 enum { ADMIN_AFFECTED_PAGE_MAX = 100 };
 admin_handler_fn admin_list_affected;
+
+/* --- admin_backup.c --- */
+
+admin_handler_fn admin_show_backup, admin_list_backups, admin_request_backup,
+    admin_schedule_backups, admin_disable_backups;
+
+/* --- admin_bucket_class.c --- */
+
+admin_handler_fn admin_show_bucket_class, admin_set_bucket_class;
+
+/* --- admin_bucket_slashes.c --- */
+
+admin_handler_fn admin_serve_bucket_slashes;
+
+/* --- admin_imports.c --- */
+
+admin_handler_fn admin_list_imports, admin_acknowledge_import;
+
+/* --- admin_kms.c --- */
+
+admin_handler_fn admin_show_kms, admin_list_kms_keys, admin_show_kms_key, admin_create_kms_key,
+    admin_rotate_kms_key, admin_disable_kms_key, admin_enable_kms_key, admin_rewrap_kms;
+/* GET /kms without the texts that can name an object, a bucket or a key. */
+admin_handler_fn admin_show_kms_redacted;
+
+/* --- admin_limits.c --- */
+
+admin_handler_fn admin_list_limits, admin_show_limits, admin_set_limits;
+
+/* --- admin_lost_found.c --- */
+
+admin_handler_fn admin_discard_lost_found;
+
+/* --- admin_profiles.c --- */
+
+admin_handler_fn admin_show_redundancy, admin_set_redundancy, admin_list_classes, admin_set_class;
+
+/* --- admin_provision.c --- */
+
+admin_handler_fn admin_provision;
+
+/* --- admin_range_recovery.c --- */
+
+admin_handler_fn admin_recover_range;
+
+/* --- admin_ranges.c --- */
+
+admin_handler_fn admin_list_ranges, admin_split_range, admin_set_range_threshold,
+    admin_show_bucket_ranges, admin_keep_bucket_together;
+
+/* --- admin_rebalance.c --- */
+
+admin_handler_fn admin_show_rebalance, admin_pause_rebalance, admin_resume_rebalance,
+    admin_limit_rebalance, admin_set_repair_share;
+
+/* --- admin_stops.c --- */
+
+admin_handler_fn admin_can_stop, admin_list_stops, admin_announce_stop, admin_cancel_stop,
+    admin_prepare_stop;
+
+/* --- admin_targets.c --- */
+
+admin_handler_fn admin_list_targets, admin_show_target, admin_add_target, admin_update_target,
+    admin_test_target, admin_purge_target, admin_remove_target;
+
+/* --- admin_tenants.c --- */
+
+admin_handler_fn admin_list_tenants, admin_declare_tenant_bucket, admin_assign_tenant_bucket,
+    admin_grant_tenant, admin_revoke_tenant;
+
+/* --- admin_upgrade.c --- */
+
+admin_handler_fn admin_list_versions, admin_show_upgrade, admin_hold_upgrade,
+    admin_finalize_upgrade;

@@ -1,5 +1,5 @@
-/* See admin_backup.h. */
-#include "admin_backup.h"
+/* Metadata backups on the admin listener (node/backup/backup_runner.h). */
+#include "admin_call.h"
 
 #include "admin_ids.h"
 #include "admin_json.h"
@@ -250,6 +250,7 @@ static enum err schedule(struct io *io, struct call *call)
     return err;
 }
 
+/* The settings are in the body, because they include secrets. */
 struct admin_result admin_schedule_backups(struct io *io, const struct admin_call *call)
 {
     return serve(io, call, "set the backup schedule", schedule);

@@ -1,5 +1,5 @@
-/* See admin_bucket_class.h. */
-#include "admin_bucket_class.h"
+/* The route /buckets/class: the storage class of objects that are written without one. */
+#include "admin_call.h"
 
 #include "admin_json.h"
 #include "meta/class_names.h"

@@ -1,5 +1,5 @@
-/* See admin_bucket_slashes.h. */
-#include "admin_bucket_slashes.h"
+/* The route /buckets/slashes: what the leading slash of a key means (gateway/bucket_slashes.h). */
+#include "admin_call.h"
 
 #include "admin_json.h"
 #include "base/mem.h"

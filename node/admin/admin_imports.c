@@ -1,5 +1,5 @@
-/* See admin_imports.h. */
-#include "admin_imports.h"
+/* The notices of imports (gateway/import_notices.h) on the admin listener. */
+#include "admin_call.h"
 
 #include "admin_json.h"
 #include "base/log.h"

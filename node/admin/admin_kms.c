@@ -1,5 +1,5 @@
-/* See admin_kms.h. */
-#include "admin_kms.h"
+/* The routes of the admin API for encryption keys. */
+#include "admin_call.h"
 
 #include "admin_json.h"
 #include "admin_kms_status.h"

@@ -1,5 +1,5 @@
-/* See admin_limits.h. */
-#include "admin_limits.h"
+/* The routes for the rate limits of buckets and users (gateway/request/rate_limiter.h). */
+#include "admin_call.h"
 
 #include "admin_json.h"
 #include "gateway/access_edit.h"

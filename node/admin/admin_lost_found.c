@@ -1,5 +1,5 @@
-/* See admin_lost_found.h. */
-#include "admin_lost_found.h"
+/* The lost-and-found bucket for the operator. */
+#include "admin_call.h"
 
 #include "admin_json.h"
 #include "admin_recovery.h"

@@ -1,5 +1,6 @@
-/* See admin_profiles.h. */
-#include "admin_profiles.h"
+/* The routes /redundancy and /classes: the erasure profile of the cluster and of each storage
+ * class. */
+#include "admin_call.h"
 
 #include "admin_estimate.h"
 #include "admin_json.h"

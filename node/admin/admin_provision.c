@@ -1,5 +1,5 @@
-/* See admin_provision.h. */
-#include "admin_provision.h"
+/* POST /provision: apply a provisioning file to the running cluster. */
+#include "admin_call.h"
 
 #include "admin_json.h"
 #include "base/mem.h"
@@ -46,6 +46,7 @@ static struct admin_result serve(struct io *io, const struct admin_call *call, j
     return apply(io, call, plan, dry_run != 0 || admin_query_switch(call->query, "dry_run"));
 }
 
+/* The body is {"file": PATH, "inputs": BUNDLE, "dry_run": BOOLEAN}; see plan_files.h. */
 struct admin_result admin_provision(struct io *io, const struct admin_call *call)
 {
     AUTO_VALUE(bytes) body = {.max = BODY_BYTES_MAX};

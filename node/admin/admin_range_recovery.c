@@ -1,5 +1,5 @@
-/* See admin_range_recovery.h. */
-#include "admin_range_recovery.h"
+/* The forced recovery of a key range for the operator. */
+#include "admin_call.h"
 
 #include "admin_json.h"
 #include "base/mem.h"

@@ -1,5 +1,5 @@
-/* See admin_ranges.h. */
-#include "admin_ranges.h"
+/* The key ranges of the metadata on the admin listener (docs/reference/ranges.md). */
+#include "admin_call.h"
 
 #include "admin_ids.h"
 #include "admin_json.h"

@@ -1,5 +1,5 @@
-/* See admin_rebalance.h. */
-#include "admin_rebalance.h"
+/* Progress and control of rebalancing on the admin listener (storaged/rebalance.h). */
+#include "admin_call.h"
 
 #include "admin_ids.h"
 #include "admin_json.h"

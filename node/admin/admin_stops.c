@@ -1,5 +1,5 @@
-/* See admin_stops.h. */
-#include "admin_stops.h"
+/* Stopping hosts safely (node/maintenance.h), on the admin listener. */
+#include "admin_call.h"
 
 #include "admin_ids.h"
 #include "admin_json.h"

@@ -1,6 +1,6 @@
-/* See admin_targets.h. The name of a target is in the query, so that the audit log shows it; its
- * definition is in the body, which is never logged. */
-#include "admin_targets.h"
+/* The routes for notification targets. The name of a target is in the query, so that the audit log
+ * shows it; its definition is in the body, which is never logged. */
+#include "admin_call.h"
 
 #include "admin_json.h"
 #include "base/mem.h"

@@ -1,5 +1,5 @@
-/* See admin_tenants.h. */
-#include "admin_tenants.h"
+/* The routes below /tenants, which offer the operations of tenancy.h. */
+#include "admin_call.h"
 
 #include "admin_json.h"
 #include "base/mem.h"

@@ -1,5 +1,5 @@
-/* See admin_upgrade.h. */
-#include "admin_upgrade.h"
+/* The hosts' versions and the upgrade hold (upgrade_control.h), on the admin listener. */
+#include "admin_call.h"
 
 #include "admin_ids.h"
 #include "admin_json.h"

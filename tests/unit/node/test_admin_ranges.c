@@ -1,7 +1,7 @@
 /* The routes of the key ranges, in states that a real cluster takes too long to reach. The linker
  * redirects their calls to the node and the metadata to the doubles below. */
+#include "admin_call.h"
 #include "admin_ids.h"
-#include "admin_ranges.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "range_plan.h"

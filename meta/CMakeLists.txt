@@ -44,6 +44,7 @@ shale_library(meta
             client_available.c client_deletion.c client_event_streams.c client_install.c
             client_propose.c catalog_rows.c client_key_copies.c client_key_refresh.c
             client_superseded.c client_site.c client_planned_stops.c
+            client_access_history.c
             client_cuts.c client_points.c client_retained.c client_setting_put.c
             client_prefix_rename.c client_rename.c client_rename_settle.c rename_task.c
             client_prefix_across.c iterators.c client_paths.c client_paths_legacy.c

@@ -112,6 +112,7 @@ static int show_outcome(const json_t *site, FILE *out)
             "bucket %s admits only root; check its policy, then run `shale admin site review %s`\n",
             name, name);
     }
+    site_show_waiting(json_object_get(site, "recovery_points"), out);
     show_way_back(site, out);
     return 0;
 }

@@ -6,7 +6,7 @@ shale_module(gateway_auth
             web_identity.c key_options.c principal_admin.c
             bucket_slashes.c cluster_dialect.c policy_claims.c
             reauthorize.c authorize_kms.c login_limiter.c revocations.c
-            delegation.c key_lineage.c credentials.c ticket.c public_key.c
+            delegation.c key_lineage.c credentials.c ticket.c public_key.c former_access.c
             external_identity.c external_user.c identity_mapping.c sign_in_options.c
             directory.c directory_names.c directory_query.c identity_claims.c userinfo.c
             directory_keys.c directory_match.c site_key.c scrape_token.c

@@ -8,6 +8,7 @@
 #include "base/hash.h"
 #include "base/hmac.h"
 #include "base/mem.h"
+#include "former_access.h"
 #include "gateway/external_identity.h"
 #include "gateway/key_options.h"
 #include "gateway/login_limiter.h"
@@ -63,9 +64,16 @@ struct cached_revocations {
     uint32_t generation;
 };
 
+struct cached_horizon {
+    uint64_t horizon;
+    uint64_t valid_until_ns; /* 0: empty */
+    uint32_t generation;
+};
+
 /* What only one reactor touches. */
 struct access_reactor {
     struct s3_signing_cache signing;
+    struct cached_horizon horizon;
     struct cached_identity identities[IDENTITY_CACHE_SLOTS];
     struct cached_permissions permissions[IDENTITY_CACHE_SLOTS];
     struct s3_policy *policies[POLICY_CACHE_SLOTS]; /* of buckets, by id */
@@ -128,6 +136,33 @@ void access_forget(struct access *access)
     atomic_fetch_add(&access->generation, 1);
 }
 
+/* What is loaded under a horizon expires with it. */
+static enum s3_error find_horizon(struct io *io, struct context *context,
+                                  struct cached_horizon *out_horizon)
+{
+    struct cached_horizon *slot = &reactor_of(io, context)->horizon;
+    uint32_t generation = atomic_load(&context->gateway->access->generation);
+    uint64_t now_ns = io_now_ns(io);
+    if (slot->valid_until_ns <= now_ns || slot->generation != generation) {
+        struct access_horizon stored;
+        TRY(s3_error_from(meta_horizon_find(io, context->gateway->options.meta, &stored),
+                          "horizon of access"));
+        *slot = (struct cached_horizon){stored.generation, now_ns + IDENTITY_CACHE_NS, generation};
+    }
+    *out_horizon = *slot;
+    return S3_OK;
+}
+
+enum s3_error access_bucket_history(struct io *io, struct context *context,
+                                    const struct bucket *bucket, struct access_history *history)
+{
+    struct cached_horizon since;
+    TRY(find_horizon(io, context, &since));
+    return s3_error_from(meta_history_find(io, context->gateway->options.meta, ACCESS_OF_BUCKET,
+                                           slice_of_text(bucket->name), since.horizon, history),
+                         "former access settings");
+}
+
 static struct cached_identity *identity_slot(struct io *io, const struct context *context,
                                              struct slice access_key)
 {
@@ -138,14 +173,18 @@ static struct cached_identity *identity_slot(struct io *io, const struct context
 static enum s3_error load_identity(struct io *io, struct context *context, struct slice access_key,
                                    const struct identity **out_identity)
 {
-    struct cached_identity loaded = {
-        .valid_until_ns = io_now_ns(io) + IDENTITY_CACHE_NS,
-        .generation = atomic_load(&context->gateway->access->generation),
-    };
-    enum err err =
-        meta_identity_find(io, context->gateway->options.meta, access_key, &loaded.identity);
+    struct meta_client *meta = context->gateway->options.meta;
+    struct cached_horizon since;
+    TRY(find_horizon(io, context, &since));
+    struct cached_identity loaded = {.valid_until_ns = since.valid_until_ns,
+                                     .generation = since.generation};
+    enum err err = meta_identity_find(io, meta, access_key, &loaded.identity);
     if (err == OK)
-        err = key_limits_load(io, context->gateway->options.meta, &loaded.identity, &loaded.limits);
+        err = key_limits_load(io, meta, &loaded.identity, &loaded.limits);
+    if (err == OK)
+        err = key_limits_add_former(io, meta, since.horizon, &loaded.identity, &loaded.limits);
+    if (err != OK)
+        key_limits_deinit(&loaded.limits);
     *out_identity = NULL;
     if (err == OK) {
         struct cached_identity *slot = identity_slot(io, context, access_key);
@@ -185,6 +224,9 @@ static enum s3_error apply_key_limits(struct io *io, struct context *context,
                            limits->has_ended  ? "has ended with the credentials that created it"
                            : limits->disabled ? "is disabled"
                                               : "has expired");
+    if (limits->is_waiting)
+        return S3_FAIL_SAY(&context->failure, S3_ACCESS_DENIED,
+                           "The access key " FORMER_ACCESS_TEXT);
     if (limits->policy == NULL)
         return S3_OK;
     AUTO(s3_policy) of_session = TAKE(context->session_policy);
@@ -209,13 +251,16 @@ static struct cached_permissions *permissions_slot(struct io *io, const struct c
 
 static enum s3_error load_permissions(struct io *io, struct context *context)
 {
-    struct cached_permissions loaded = {
-        .valid_until_ns = io_now_ns(io) + IDENTITY_CACHE_NS,
-        .generation = atomic_load(&context->gateway->access->generation),
-    };
+    struct cached_horizon since;
+    TRY(find_horizon(io, context, &since));
+    struct cached_permissions loaded = {.valid_until_ns = since.valid_until_ns,
+                                        .generation = since.generation};
     AUTO(permissions) permissions = NULL;
-    enum err err = permissions_load(io, context->gateway->options.meta,
-                                    slice_of_text(context->user), context->user_id, &permissions);
+    enum err err =
+        permissions_load_since(io, context->gateway->options.meta, since.horizon,
+                               slice_of_text(context->user), context->user_id, &permissions);
+    if (err == ERR_LOCKED)
+        return S3_FAIL_SAY(&context->failure, S3_ACCESS_DENIED, "The user " FORMER_ACCESS_TEXT);
     if (err == ERR_NOT_FOUND)
         return S3_FAIL(S3_ACCESS_DENIED, "the key's user is removed or disabled");
     TRY(s3_error_from(err, "permissions"));

@@ -60,6 +60,11 @@ enum s3_error access_seal_session(struct io *io, struct context *context,
 enum s3_error access_bucket_policy(struct io *io, struct context *context,
                                    const struct bucket *bucket, struct s3_policy **out_policy);
 
+/* The former access settings of a bucket that are in force; see meta_history_find. */
+struct access_history;
+enum s3_error access_bucket_history(struct io *io, struct context *context,
+                                    const struct bucket *bucket, struct access_history *history);
+
 /* A form is read before anybody knows who sends it: such ones get a share of the requests, so that
  * they cannot keep all others out, and no client gets more of it than is still free, so that it
  * cannot keep other forms out. S3_SLOW_DOWN, and then there is nothing to leave. */

@@ -217,8 +217,7 @@ static enum s3_error authorize_any_body(struct io *io, struct context *context,
         TRY(decision_make(&question, &decision));
         if (question.any_key && !decision.allowed && decision.denied_by == NULL) {
             question.key = details->key; /* that decision has left out the ACLs */
-            TRY(grants_judge(io, context, &context->bucket, &question, details->version,
-                             &decision.allowed));
+            TRY(grants_judge(&question, details->version, &decision.allowed));
         }
         if (decision.allowed)
             return S3_OK;

@@ -100,19 +100,25 @@ static enum s3_error ask_bucket_policy(const struct s3_policy_question *question
     struct context *context = values->context;
     AUTO(s3_policy) policy = NULL;
     *out_verdict = S3_VERDICT_NONE;
-    if (!values->bucket->has_policy ||
-        (context->is_root && action_manages_bucket_policy(question->action)))
+    const struct slice *former = former_bucket_setting(values->former, BUCKET_CONFIG_POLICY);
+    if (context->is_root && action_manages_bucket_policy(question->action))
         return S3_OK;
-    TRY(access_bucket_policy(values->io, context, values->bucket, &policy));
+    if (former == NULL && values->bucket->has_policy)
+        TRY(access_bucket_policy(values->io, context, values->bucket, &policy));
+    else if (former != NULL && former->bytes > 0 &&
+             s3_policy_new(*former, slice_of_text(values->bucket->name), NULL, &policy) != S3_OK)
+        return S3_FAIL(S3_INTERNAL_ERROR, "cannot parse a former policy bucket=%s",
+                       values->bucket->name);
     if (policy == NULL)
-        return S3_OK; /* deleted meanwhile */
+        return S3_OK;
     struct s3_policy_question asked = *question;
     if (caller_is_known(context)) /* MinIO did not apply the policy to them at all */
         asked.value_in_minio = NULL;
     enum s3_verdict verdict = s3_policy_judge(policy, &asked);
     if (verdict == S3_VERDICT_ALLOW && !caller_is_known(context) && s3_policy_is_public(policy)) {
         uint8_t blocks = 0;
-        TRY(public_access_blocks(values->io, context, values->bucket->id, &blocks));
+        TRY(public_access_blocked(values->io, context, values->bucket->id, values->former,
+                                  &blocks));
         if ((blocks & PUBLIC_ACCESS_RESTRICT_BUCKETS) != 0)
             verdict = S3_VERDICT_NONE;
     }
@@ -120,7 +126,8 @@ static enum s3_error ask_bucket_policy(const struct s3_policy_question *question
     return S3_OK;
 }
 
-enum s3_error decision_make(const struct s3_policy_question *question,
+/* Under one state of the bucket's settings. */
+static enum s3_error decide(const struct s3_policy_question *question,
                             struct decision *out_decision)
 {
     static const struct version_ref latest = {.choice = VERSION_LATEST};
@@ -149,11 +156,36 @@ enum s3_error decision_make(const struct s3_policy_question *question,
         const struct version_ref *version = values->details->version;
         decision.allowed = of_identity == S3_VERDICT_ALLOW || of_bucket == S3_VERDICT_ALLOW;
         if (!decision.allowed && !question->any_key)
-            TRY(grants_judge(values->io, context, values->bucket, question,
-                             version != NULL ? version : &latest, &decision.allowed));
+            TRY(grants_judge(question, version != NULL ? version : &latest, &decision.allowed));
     }
     *out_decision = decision;
     return S3_OK;
+}
+
+/* Each former state of the bucket that is in force has to agree (I471). The caller's permissions
+ * and the limits of its key include their own former states. */
+enum s3_error decision_make(const struct s3_policy_question *question,
+                            struct decision *out_decision)
+{
+    struct policy_values *values = question->context;
+    struct decision decision;
+    TRY(decide(question, &decision));
+    *out_decision = decision;
+    if (values->context->is_root || values->bucket->id == 0 || decision.denied_by != NULL)
+        return S3_OK;
+    AUTO_VALUE(access_history) history = {0};
+    enum s3_error error =
+        access_bucket_history(values->io, values->context, values->bucket, &history);
+    for (uint32_t i = 0; error == S3_OK && i < history.count && decision.denied_by == NULL; i++) {
+        struct decision former = {.denied_by = "a former resource-based"};
+        values->former = (struct former_bucket){&history, i};
+        if (!history.of[i].is_unknown)
+            error = decide(question, &former);
+        decision = (struct decision){decision.allowed && former.allowed, former.denied_by};
+    }
+    values->former = (struct former_bucket){0};
+    *out_decision = error == S3_OK ? decision : (struct decision){0};
+    return error;
 }
 
 enum s3_error decision_refuse(const struct s3_policy_question *question,

@@ -1,6 +1,7 @@
 /* See grants.h. */
 #include "grants.h"
 
+#include "policy_values.h"
 #include "public_access.h"
 #include "s3/minio_request.h"
 
@@ -208,37 +209,42 @@ enum s3_error grants_check_stored(struct io *io, struct context *context, struct
 
 /* --- whom they let in --- */
 
-static enum s3_error bucket_allows(struct io *io, struct context *context,
-                                   const struct bucket *bucket, const struct acl_asker *asker,
-                                   enum acl_permission permission, bool *out_allowed)
+static enum s3_error bucket_allows(const struct policy_values *values,
+                                   const struct acl_asker *asker, enum acl_permission permission,
+                                   bool *out_allowed)
 {
+    const struct bucket *bucket = values->bucket;
+    const struct slice *former = former_bucket_setting(values->former, BUCKET_CONFIG_ACL);
     AUTO_VALUE(bytes) value = {.max = META_BUCKET_CONFIG_BYTES_MAX};
     struct acl acl;
-    enum err err = meta_bucket_config_find(io, context->gateway->options.meta, bucket->id,
-                                           BUCKET_CONFIG_ACL, &value);
-    if (err == ERR_NOT_FOUND)
+    enum err err = former != NULL
+                       ? OK
+                       : meta_bucket_config_find(values->io, values->context->gateway->options.meta,
+                                                 bucket->id, BUCKET_CONFIG_ACL, &value);
+    struct slice encoded = former != NULL ? *former : bytes_slice(&value);
+    TRY(s3_error_from(err == ERR_NOT_FOUND ? OK : err, "bucket ACL"));
+    if (encoded.bytes == 0)
         return S3_OK;
-    TRY(s3_error_from(err, "bucket ACL"));
-    TRY(s3_error_from(acl_decode(bytes_slice(&value), slice_of_text(bucket->owner), &acl),
-                      "bucket ACL"));
+    TRY(s3_error_from(acl_decode(encoded, slice_of_text(bucket->owner), &acl), "bucket ACL"));
     *out_allowed = acl_allows(&acl, asker, permission);
     return S3_OK;
 }
 
 /* Whoever may list the bucket is told that an object is not there, and whoever may write there
  * says who else may use what is new. */
-static enum s3_error object_allows(struct io *io, struct context *context,
-                                   const struct bucket *bucket, const struct acl_asker *asker,
-                                   struct slice key, const struct version_ref *version,
+static enum s3_error object_allows(const struct policy_values *values,
+                                   const struct acl_asker *asker, struct slice key,
+                                   const struct version_ref *version,
                                    enum acl_permission permission, bool *out_allowed)
 {
+    const struct bucket *bucket = values->bucket;
     AUTO(object) object = NULL;
     struct acl acl;
-    enum err err = meta_version_find(io, context->gateway->options.meta, bucket->id, key, version,
-                                     false, &object);
+    enum err err = meta_version_find(values->io, values->context->gateway->options.meta, bucket->id,
+                                     key, version, false, &object);
     if (err == ERR_NOT_FOUND || (err == OK && object->is_marker))
-        return bucket_allows(io, context, bucket, asker,
-                             permission == ACL_WRITE_ACP ? ACL_WRITE : ACL_READ, out_allowed);
+        return bucket_allows(values, asker, permission == ACL_WRITE_ACP ? ACL_WRITE : ACL_READ,
+                             out_allowed);
     TRY(s3_error_from(err, "object ACL"));
     TRY(s3_error_from(acl_decode(object->acl, slice_of_text(bucket->owner), &acl), "object ACL"));
     *out_allowed = acl_allows(&acl, asker, permission);
@@ -275,10 +281,12 @@ enum s3_error grants_in_effect(struct io *io, struct context *context, const str
     return S3_OK;
 }
 
-enum s3_error grants_judge(struct io *io, struct context *context, const struct bucket *bucket,
-                           const struct s3_policy_question *question,
+enum s3_error grants_judge(const struct s3_policy_question *question,
                            const struct version_ref *version, bool *out_allowed)
 {
+    const struct policy_values *values = question->context;
+    const struct bucket *bucket = values->bucket;
+    const struct slice *former = former_bucket_setting(values->former, BUCKET_CONFIG_OWNERSHIP);
     const struct mapping *mapping = find_mapping(question->action);
     enum ownership ownership = OWNERSHIP_ENFORCED;
     uint8_t blocks = 0;
@@ -288,16 +296,18 @@ enum s3_error grants_judge(struct io *io, struct context *context, const struct 
     /* A stored ACL may have been revoked since, and the present one is another object's. */
     if (mapping->of_object && bucket->snapshot != 0)
         return S3_OK;
-    TRY(ownership_find(io, context, bucket->id, &ownership));
+    if (former == NULL)
+        TRY(ownership_find(values->io, values->context, bucket->id, &ownership));
+    else if (former->bytes > 0)
+        ownership = (enum ownership)former->data[0];
     if (ownership == OWNERSHIP_ENFORCED)
         return S3_OK;
-    TRY(public_access_blocks(io, context, bucket->id, &blocks));
+    TRY(public_access_blocked(values->io, values->context, bucket->id, values->former, &blocks));
     struct acl_asker asker = {
         .id = question->user,
         .ignores_groups = (blocks & PUBLIC_ACCESS_IGNORE_ACLS) != 0,
     };
     if (!mapping->of_object)
-        return bucket_allows(io, context, bucket, &asker, mapping->permission, out_allowed);
-    return object_allows(io, context, bucket, &asker, question->key, version, mapping->permission,
-                         out_allowed);
+        return bucket_allows(values, &asker, mapping->permission, out_allowed);
+    return object_allows(values, &asker, question->key, version, mapping->permission, out_allowed);
 }

@@ -42,7 +42,7 @@ enum s3_error grants_check_stored(struct io *io, struct context *context, struct
 enum s3_error grants_in_effect(struct io *io, struct context *context, const struct bucket *bucket,
                                struct slice encoded, struct bytes *out);
 
-/* Whether an ACL of the bucket, or of the version asked for, allows what no policy speaks of. */
-enum s3_error grants_judge(struct io *io, struct context *context, const struct bucket *bucket,
-                           const struct s3_policy_question *question,
+/* Whether an ACL of the bucket, or of the version asked for, allows what no policy speaks of.
+ * The question is one of decision_question. */
+enum s3_error grants_judge(const struct s3_policy_question *question,
                            const struct version_ref *version, bool *out_allowed);

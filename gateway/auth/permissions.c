@@ -3,6 +3,7 @@
 
 #include "base/mem.h"
 #include "external_user.h"
+#include "former_access.h"
 #include "gateway/cluster_dialect.h"
 #include "gateway/directory_keys.h"
 #include "s3/minio_policy.h"
@@ -13,8 +14,11 @@
 #include <inttypes.h>
 #include <jansson.h>
 
+enum { FORMER_STATES_MAX = 64 };
+
 struct permissions {
     uint32_t reference_count;
+    struct permissions *former; /* the state before, which has to agree; or NULL */
     uint64_t user_id;
     struct rate_limits limits;
     json_t *claims;
@@ -75,6 +79,7 @@ void permissions_unref(struct permissions *permissions)
         mem_free(permissions->groups[i]);
     }
     json_decref(permissions->claims);
+    permissions_unref(permissions->former);
     mem_free(permissions);
 }
 
@@ -120,6 +125,8 @@ bool permissions_policy_at(const struct permissions *permissions, uint32_t index
 
 /* --- loading --- */
 
+#define PRESENT(io, meta) ((struct access_view){io, meta, .horizon = HORIZON_NONE})
+
 static uint64_t id_of(const json_t *user)
 {
     return (uint64_t)json_integer_value(json_object_get(user, "id"));
@@ -147,12 +154,12 @@ static bool is_member(const json_t *user, const json_t *group)
 }
 
 /* A record as JSON, NULL when there is none or it cannot be read. */
-static enum err read_record(struct io *io, struct meta_client *meta, enum access_kind kind,
-                            struct slice name, json_t **out_record)
+static enum err read_record(struct access_view *view, enum access_kind kind, struct slice name,
+                            json_t **out_record)
 {
     AUTO_VALUE(bytes) value = {.max = META_ACCESS_VALUE_BYTES_MAX};
     *out_record = NULL;
-    enum err err = meta_access_find(io, meta, kind, name, &value);
+    enum err err = access_view_find(view, kind, name, &value);
     if (err == OK)
         *out_record = json_loadb((const char *)value.data, value.bytes, 0, NULL);
     return err == ERR_NOT_FOUND ? OK : err;
@@ -160,17 +167,17 @@ static enum err read_record(struct io *io, struct meta_client *meta, enum access
 
 /* The text of a stored or built-in policy. *out_is_bounded: Shale's built-in policy limits it,
  * because users had that one when the name took on MinIO's meaning. */
-static enum err find_text(struct io *io, struct meta_client *meta, enum cluster_dialect dialect,
-                          struct slice name, struct bytes *out, bool *out_is_bounded)
+static enum err find_text(struct access_view *view, enum cluster_dialect dialect, struct slice name,
+                          struct bytes *out, bool *out_is_bounded)
 {
-    enum err err = meta_access_find(io, meta, ACCESS_POLICY, name, out);
+    enum err err = access_view_find(view, ACCESS_POLICY, name, out);
     if (err != ERR_NOT_FOUND || permissions_built_in(name).data == NULL)
         return err;
     if (dialect == DIALECT_MINIO_LATE) {
         /* An earlier import has stored the operator's own version under this name. */
         AUTO_STRING renamed = mem_format("minio-%.*s", SLICE_PRINT(name));
         *out_is_bounded = true;
-        err = meta_access_find(io, meta, ACCESS_POLICY, slice_of_text(renamed), out);
+        err = access_view_find(view, ACCESS_POLICY, slice_of_text(renamed), out);
         if (err != ERR_NOT_FOUND)
             return err;
     }
@@ -182,14 +189,14 @@ static enum err find_text(struct io *io, struct meta_client *meta, enum cluster_
     return OK;
 }
 
-static enum err add_policy(struct io *io, struct meta_client *meta, struct slice name,
-                           const char *group, struct permissions *permissions)
+static enum err add_policy(struct access_view *view, struct slice name, const char *group,
+                           struct permissions *permissions)
 {
     AUTO_VALUE(bytes) value = {.max = META_ACCESS_VALUE_BYTES_MAX};
     if (permissions->policy_count == PERMISSIONS_POLICIES_MAX)
         return FAIL(ERR_LIMIT, "too many policies for one user");
     bool is_bounded = false;
-    enum err err = find_text(io, meta, permissions->dialect, name, &value, &is_bounded);
+    enum err err = find_text(view, permissions->dialect, name, &value, &is_bounded);
     if (err != OK)
         return err == ERR_NOT_FOUND ? OK : err;
     AUTO(s3_policy) boundary = NULL;
@@ -205,19 +212,19 @@ static enum err add_policy(struct io *io, struct meta_client *meta, struct slice
     return OK;
 }
 
-static enum err add_policies(struct io *io, struct meta_client *meta, const json_t *record,
-                             const char *group, struct permissions *permissions)
+static enum err add_policies(struct access_view *view, const json_t *record, const char *group,
+                             struct permissions *permissions)
 {
     const json_t *names = json_object_get(record, "policies");
     for (size_t i = 0; i < json_array_size(names); i++) {
         const json_t *name = json_array_get(names, i);
         if (json_is_string(name))
-            TRY(add_policy(io, meta, slice_of_text(json_string_value(name)), group, permissions));
+            TRY(add_policy(view, slice_of_text(json_string_value(name)), group, permissions));
     }
     return OK;
 }
 
-static enum err add_groups(struct io *io, struct meta_client *meta, const json_t *user,
+static enum err add_groups(struct access_view *view, const json_t *user,
                            struct permissions *permissions)
 {
     const json_t *names = json_object_get(user, "groups");
@@ -226,34 +233,32 @@ static enum err add_groups(struct io *io, struct meta_client *meta, const json_t
         json_auto_t *group = NULL;
         if (!json_is_string(name))
             continue;
-        TRY(read_record(io, meta, ACCESS_GROUP, slice_of_text(json_string_value(name)), &group));
+        TRY(read_record(view, ACCESS_GROUP, slice_of_text(json_string_value(name)), &group));
         if (!is_member(user, group))
             continue;
         if (!json_is_true(json_object_get(group, "disabled")))
-            TRY(add_policies(io, meta, group, json_string_value(name), permissions));
+            TRY(add_policies(view, group, json_string_value(name), permissions));
         else if (dialect_is_minio(permissions->dialect))
             return FAIL(ERR_NOT_FOUND, "member of a disabled group=%s", json_string_value(name));
     }
     return OK;
 }
 
-static enum err load(struct io *io, struct meta_client *meta, const json_t *user,
-                     struct permissions *permissions)
+static enum err load(struct access_view *view, const json_t *user, struct permissions *permissions)
 {
     struct identity root;
-    TRY(meta_identity_root(io, meta, &root));
+    TRY(meta_identity_root(view->io, view->meta, &root));
     memcpy(permissions->account, root.access_key, sizeof permissions->account);
     explicit_bzero(&root, sizeof root);
-    TRY(cluster_dialect_find(io, meta, &permissions->dialect));
-    TRY(add_policies(io, meta, user, NULL, permissions));
-    return add_groups(io, meta, user, permissions);
+    TRY(cluster_dialect_find(view->io, view->meta, &permissions->dialect));
+    TRY(add_policies(view, user, NULL, permissions));
+    return add_groups(view, user, permissions);
 }
 
 /* ERR_NOT_FOUND: nobody of that name may do anything. */
-static enum err find_user(struct io *io, struct meta_client *meta, struct slice user,
-                          json_t **out_record)
+static enum err find_user(struct access_view *view, struct slice user, json_t **out_record)
 {
-    TRY(read_record(io, meta, ACCESS_USER, user, out_record));
+    TRY(read_record(view, ACCESS_USER, user, out_record));
     if (*out_record != NULL && !json_is_true(json_object_get(*out_record, "disabled")))
         return OK;
     json_decref(TAKE(*out_record));
@@ -264,7 +269,7 @@ enum err permissions_find_limits(struct io *io, struct meta_client *meta, struct
                                  struct rate_limits *out_limits)
 {
     json_auto_t *record = NULL;
-    TRY(find_user(io, meta, user, &record));
+    TRY(find_user(&PRESENT(io, meta), user, &record));
     *out_limits = permissions_limits_in(record);
     return OK;
 }
@@ -273,7 +278,7 @@ enum err permissions_check_user(struct io *io, struct meta_client *meta, struct 
                                 uint64_t user_id, bool *out_is_enabled)
 {
     json_auto_t *record = NULL;
-    TRY(read_record(io, meta, ACCESS_USER, user, &record));
+    TRY(read_record(&PRESENT(io, meta), ACCESS_USER, user, &record));
     bool is_lasting = directory_keys_login(record, user_id) != NULL;
     if (record == NULL || (!is_lasting && id_of(grant_of(record, user_id)) != user_id))
         return FAIL(ERR_NOT_FOUND, "the user was removed user=%.*s", SLICE_PRINT(user));
@@ -282,23 +287,54 @@ enum err permissions_check_user(struct io *io, struct meta_client *meta, struct 
     return OK;
 }
 
-enum err permissions_load(struct io *io, struct meta_client *meta, struct slice user,
-                          uint64_t user_id, struct permissions **out_permissions)
+static enum err load_state(struct access_view *view, struct slice user, uint64_t user_id,
+                           struct permissions **out_permissions)
 {
     json_auto_t *record = NULL;
     json_auto_t *lasting = NULL;
-    TRY(find_user(io, meta, user, &record));
+    TRY(find_user(view, user, &record));
     if (directory_keys_login(record, user_id) != NULL)
-        TRY(directory_keys_grant(io, meta, record, user_id, &lasting));
+        TRY(directory_keys_grant(view->io, view->meta, record, user_id, &lasting));
     const json_t *grant = lasting != NULL ? lasting : grant_of(record, user_id);
     AUTO(permissions) permissions = mem_new(struct permissions);
     *permissions = (struct permissions){
         .reference_count = 1, .user_id = id_of(grant), .limits = permissions_limits_in(record)};
     permissions->claims =
         is_external_user_name(user) ? json_incref(json_object_get(grant, "claims")) : json_object();
-    TRY(load(io, meta, grant, permissions));
+    TRY(load(view, grant, permissions));
     *out_permissions = TAKE(permissions);
     return OK;
+}
+
+enum err permissions_load(struct io *io, struct meta_client *meta, struct slice user,
+                          uint64_t user_id, struct permissions **out_permissions)
+{
+    return load_state(&PRESENT(io, meta), user, user_id, out_permissions);
+}
+
+enum err permissions_load_since(struct io *io, struct meta_client *meta, uint64_t horizon,
+                                struct slice user, uint64_t user_id,
+                                struct permissions **out_permissions)
+{
+    struct access_view view = {io, meta, .horizon = horizon};
+    AUTO(permissions) former = NULL;
+    for (unsigned count = 0; count <= FORMER_STATES_MAX; count++) {
+        AUTO(permissions) state = NULL;
+        enum err err = load_state(&view, user, user_id, &state);
+        bool is_unknown = view.is_unknown, is_present = !access_view_advance(&view);
+        if (is_unknown || (err == ERR_NOT_FOUND && !is_present))
+            break;
+        TRY(err);
+        if (former != NULL && former->user_id != state->user_id)
+            break;
+        state->former = TAKE(former);
+        former = TAKE(state);
+        if (is_present) {
+            *out_permissions = TAKE(former);
+            return OK;
+        }
+    }
+    return FAIL(ERR_LOCKED, "a former state allows nothing user=%.*s", SLICE_PRINT(user));
 }
 
 enum err permissions_find_policy(struct io *io, struct meta_client *meta, struct slice name,
@@ -306,7 +342,7 @@ enum err permissions_find_policy(struct io *io, struct meta_client *meta, struct
 {
     enum cluster_dialect dialect = DIALECT_UNSET;
     TRY(cluster_dialect_find(io, meta, &dialect));
-    enum err err = find_text(io, meta, dialect, name, out_text, &(bool){false});
+    enum err err = find_text(&PRESENT(io, meta), dialect, name, out_text, &(bool){false});
     if (err != ERR_NOT_FOUND || permissions_template(name).data == NULL)
         return err;
     /* These mean the same in both dialects, and need no mark. */
@@ -342,7 +378,10 @@ enum s3_verdict permissions_judge(const struct permissions *permissions,
         if (one != S3_VERDICT_NONE)
             verdict = one;
     }
-    return verdict;
+    if (permissions->former == NULL || verdict == S3_VERDICT_DENY)
+        return verdict;
+    enum s3_verdict former = permissions_judge(permissions->former, question);
+    return former == S3_VERDICT_ALLOW ? verdict : former;
 }
 
 /* MinIO supplies no other key. */

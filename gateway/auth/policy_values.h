@@ -4,6 +4,7 @@
  * none, so it can neither satisfy an Allow nor hide the real value from a Deny. */
 #pragma once
 #include "context.h"
+#include "former_access.h"
 #include "gateway/bucket_slashes.h"
 #include "s3/acl.h"
 #include "s3/policy.h"
@@ -49,6 +50,7 @@ struct policy_values {
     const struct listing_probe *probe; /* replaces the query parameters, or NULL */
     /* An upload does not record headers that had no effect. These stand for them in its parts. */
     const char *assumed_acl, *assumed_storage_class;
+    struct former_bucket former; /* replaces the access settings of `bucket`; zero: none */
 
     unsigned keys_used;  /* the groups that conditions have asked for */
     enum s3_error error; /* a value could not be read, so the verdict is void */

@@ -31,3 +31,13 @@ enum s3_error public_access_blocks(struct io *io, struct context *context, uint6
     *out_bits = public_access_decode(bytes_slice(&value));
     return S3_OK;
 }
+
+enum s3_error public_access_blocked(struct io *io, struct context *context, uint64_t bucket_id,
+                                    struct former_bucket former, uint8_t *out_bits)
+{
+    const struct slice *value = former_bucket_setting(former, BUCKET_CONFIG_PUBLIC_ACCESS);
+    if (value == NULL)
+        return public_access_blocks(io, context, bucket_id, out_bits);
+    *out_bits = public_access_decode(*value);
+    return S3_OK;
+}

@@ -1,6 +1,7 @@
 /* The public access block of a bucket: what stops a policy from letting everybody in. */
 #pragma once
 #include "context.h"
+#include "former_access.h"
 #include "s3/body.h"
 
 /* Bits are stored. With ACLs off the first two change nothing. */
@@ -21,3 +22,6 @@ uint8_t public_access_decode(struct slice value);
 /* 0 when nothing is set. */
 enum s3_error public_access_blocks(struct io *io, struct context *context, uint64_t bucket_id,
                                    uint8_t *out_bits);
+/* The same at a former time, which can be zero for the present. */
+enum s3_error public_access_blocked(struct io *io, struct context *context, uint64_t bucket_id,
+                                    struct former_bucket former, uint8_t *out_bits);

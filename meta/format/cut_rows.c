@@ -30,8 +30,10 @@ void codec_recovery_point(struct codec *codec, struct recovery_point *point)
     codec_version(codec, POINT_VERSION);
     for (size_t i = 0; i < sizeof numbers / sizeof numbers[0]; i++)
         codec_number(codec, numbers[i], UINT64_MAX);
+    bool has_horizon = !codec_reading(codec) && point->horizon != 0;
     CODEC_FLAGS(codec, &point->is_exact, &point->is_pinned, &point->begins_role,
-                &point->ends_copies, &point->is_cancelled);
+                &point->ends_copies, &point->is_cancelled, &has_horizon);
+    codec_nonzero_if(codec, has_horizon, &point->horizon);
 }
 
 void codec_discarded_bucket(struct codec *codec, struct discarded_bucket *discarded)

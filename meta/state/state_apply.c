@@ -109,6 +109,7 @@ static enum err apply_verdict(struct change *change, const struct command *comma
     TRY(site_check_command(change, command));
     TRY(cut_check_command(change, command, result));
     TRY(key_copies_check_command(change, command, result));
+    TRY(site_prepare_command(change, command));
     struct key_position position;
     if (command->generation != 0 && command_position(command, &position))
         TRY(generation_raise(change, position.bucket_id, command->generation));

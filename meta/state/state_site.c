@@ -148,6 +148,22 @@ static bool changes_bucket_access(const struct command *command)
            kind == BUCKET_CONFIG_OWNERSHIP || kind == BUCKET_CONFIG_ACL;
 }
 
+static bool has_history(const struct command *command)
+{
+    bool is_access = command->type == COMMAND_ACCESS_PUT || command->type == COMMAND_ACCESS_REPLACE;
+    return is_access ? command->access.kind >= ACCESS_USER && command->access.kind <= ACCESS_KEY
+                     : changes_bucket_access(command);
+}
+
+enum err site_prepare_command(struct change *change, const struct command *command)
+{
+    struct site_fence fence;
+    if (!has_history(command) || !change_has_feature(change, FEATURE_ACCESS_HISTORY))
+        return change->broken;
+    TRY(fence_read(change, &fence));
+    return fence.primary[0] == '\0' ? history_note_command(change, command, fence.token != 0) : OK;
+}
+
 enum err site_note_command(struct change *change, const struct command *command)
 {
     if (effect_of(command) == EFFECT_NONE)
@@ -160,7 +176,12 @@ enum err site_note_command(struct change *change, const struct command *command)
     uint8_t version[sizeof(uint64_t)];
     store_u64(version, change->index);
     CHANGE_WRITE(change, &key, bytes_row, slice_of(version, sizeof version));
-    if ((change_has_table(change, TABLE_BUCKET_NAME) || changes_bucket_access(command)) &&
+    /* A grant takes effect at the standby with the next cut, so it has to cause one. */
+    bool changes_history = change_has_table(change, TABLE_ACCESS) &&
+                           (changes_access(command) || changes_bucket_access(command)) &&
+                           change_has_feature(change, FEATURE_ACCESS_HISTORY);
+    if ((change_has_table(change, TABLE_BUCKET_NAME) || changes_bucket_access(command) ||
+         changes_history) &&
         change_has_feature(change, FEATURE_SITE_CUTS)) {
         key = row_key_2(TABLE_SETTING, SETTING_SITE, SITE_ROW_BUCKETS);
         CHANGE_WRITE(change, &key, bytes_row, slice_of(version, sizeof version));
@@ -172,7 +193,8 @@ enum err site_note_command(struct change *change, const struct command *command)
         key = row_key_2(TABLE_SETTING, SETTING_SITE_ACCESS, command->config.bucket_id);
         CHANGE_WRITE(change, &key, bytes_row, slice_of(version, sizeof version));
     }
-    if (changes_access(command) && fence.primary[0] == '\0' &&
+    /* The digest of a bucket's settings would not show a change that has been reverted. */
+    if ((changes_access(command) || changes_history) && fence.primary[0] == '\0' &&
         change_has_feature(change, FEATURE_SITE_HISTORY))
         count_access_change(change);
     bool opens = command->type == COMMAND_BUCKET_OPEN || command->type == COMMAND_BUCKET_CREATE;

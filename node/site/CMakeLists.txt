@@ -8,6 +8,7 @@ shale_module(node_site
             site_extras.c site_keys.c site_phase.c site_report.c site_schedules.c
             site_points_report.c site_points_task.c site_restore.c site_unshared.c
             site_cuts.c site_cuts_serve.c site_cuts_report.c site_generations.c site_thinning.c
-            site_return.c site_exposure.c site_merge.c site_cut_buckets.c site_without_cuts.c
+            site_return.c site_merge.c site_cut_buckets.c site_without_cuts.c
+            site_closed_buckets.c site_horizon.c site_waiting.c
     USES node_snapshots s3_remote
     EXPORTS gateway meta runtime PkgConfig::JANSSON)

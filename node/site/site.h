@@ -96,8 +96,8 @@ struct site_acceptance {
     bool is_dry_run;
 };
 /* End a review. At the standby: accept the users of a promoted primary (site_review.h), or its
- * access settings for a held bucket. At the primary: open a bucket that a return has restricted
- * (site_exposure.h). */
+ * access settings for a held bucket. At the primary: confirm the grants that a return has made wait
+ * (site_waiting.h). */
 enum err site_accept(struct io *io, struct site *site, struct site_acceptance request,
                      char **out_cause);
 /* End the pair on this side, without contact. */

@@ -4,6 +4,7 @@
 #include "base/encode.h"
 #include "gateway/revocations.h"
 #include "meta/key_options.h"
+#include "site_horizon.h"
 
 #define TENANT_BUCKET "bucket/"
 
@@ -145,6 +146,17 @@ static enum err apply_record(struct site_copy *copy, const struct site_section *
     return put_record(copy->run, section->kind, item->name, bytes_slice(&value));
 }
 
+static enum err apply_history(struct site_copy *copy, const struct site_section *section,
+                              const struct site_item *item)
+{
+    AUTO_VALUE(bytes) value = {.max = META_ACCESS_VALUE_BYTES_MAX};
+    TRY(site_bytes(item->wanted, "value", &value));
+    if (value.bytes > 0)
+        TRY(access_history_decode(bytes_slice(&value), &(struct access_history){0}));
+    TRY(site_horizon_await(copy->run)); /* a host that takes this site for a primary ignores it */
+    return put_record(copy->run, section->kind, item->name, bytes_slice(&value));
+}
+
 /* Users also sign out at the standby, so its own entries stay. */
 static enum err apply_revocations(struct site_copy *copy, const struct site_section *section,
                                   const struct site_item *item)
@@ -179,6 +191,8 @@ const struct site_section SITE_KEYS = {"access key", ACCESS_KEY, read_records, a
                                        .grants = true};
 const struct site_section SITE_TENANCY = {"tenant record", ACCESS_TENANCY, read_records,
                                           .apply = apply_record};
+const struct site_section SITE_HISTORIES = {"history of access", ACCESS_HISTORY, read_records,
+                                            .apply = apply_history};
 const struct site_section SITE_REVOCATIONS = {"revoked sessions", ACCESS_REVOCATIONS,
                                               read_records,       apply_revocations,
                                               .restricts = true,  .may_widen = lacks_revocations};

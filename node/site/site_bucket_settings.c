@@ -4,7 +4,7 @@
 #include "gateway/bucket_setting.h"
 #include "meta/bucket_lookup.h"
 #include "meta/quota.h"
-#include "site_exposure.h"
+#include "site_closed_buckets.h"
 
 void site_names_free(struct site_names *names)
 {

@@ -8,8 +8,8 @@
 #include "site_bucket_settings.h"
 #include "site_cut_buckets.h"
 #include "site_cuts.h"
-#include "site_exposure.h"
 #include "site_removal.h"
+#include "site_waiting.h"
 
 /* Of a bucket that the primary has created for the standby. No access key has a '/'. */
 #define ADOPTED_OWNER "shale/site"

@@ -3,7 +3,7 @@
 
 #include "meta/features.h"
 #include "meta/lost_found_bucket.h"
-#include "site_exposure.h"
+#include "site_closed_buckets.h"
 #include "site_extras.h"
 #include "site_generations.h"
 #include "site_links.h"
@@ -225,7 +225,7 @@ enum err site_promote(struct io *io, struct site *site, struct site_promotion pr
 static enum err accept_users(struct site_run *run, bool is_dry_run)
 {
     if (!site_flags(&run->record).needs_review)
-        return site_refuse(run, "no review of users is waiting");
+        return site_horizon_accept(run, is_dry_run);
     struct site_report report;
     TRY(site_report_load(run, &report));
     if (run->record.phase == PHASE_STEPPING_DOWN || !site_review_is_reported(&run->record, &report))
@@ -244,6 +244,25 @@ static enum err accept_held_bucket(struct site_run *run, const struct bucket *bu
     return is_dry_run ? OK : site_link_accept(run, bucket, link.id);
 }
 
+static enum err accept_grants(struct site_run *run, const struct bucket *bucket,
+                              const struct site_acceptance *request)
+{
+    struct waiting_choice choice = {.users = bucket == NULL,
+                                    .buckets = request->opens_all_buckets,
+                                    .bucket = bucket != NULL ? bucket->name : NULL,
+                                    .is_dry_run = request->is_dry_run};
+    bool has_any = false;
+    if (bucket != NULL || choice.buckets)
+        TRY(site_open_closed(run, bucket, request->is_dry_run, &has_any));
+    TRY(site_release(run, choice, &has_any));
+    if (has_any)
+        return OK;
+    if (bucket != NULL)
+        return site_refuse(run, "no review of that bucket is waiting");
+    return site_refuse(run, "no review is waiting here, unless `shale admin site status` lists a "
+                            "bucket; then name it");
+}
+
 static enum err accept_review(struct site_run *run, const void *argument)
 {
     const struct site_acceptance *request = argument;
@@ -252,12 +271,9 @@ static enum err accept_review(struct site_run *run, const void *argument)
     enum err err =
         bucket != NULL ? meta_bucket_find(run->io, run->meta, request->bucket, &found) : OK;
     TRY(err == ERR_NOT_FOUND ? site_refuse(run, "no such bucket") : err);
-    if ((run->own.role == SITE_PRIMARY || run->own.role == SITE_NONE) && run->cuts.has_exposed &&
-        !site_must_enter(run)) {
-        if (bucket == NULL && !request->opens_all_buckets)
-            return site_refuse(run, "name one of the buckets that `shale admin site status` lists");
-        return site_release_exposed(run, bucket, request->is_dry_run);
-    }
+    bool was_paired = run->own.role == SITE_NONE && run->cuts.generation != 0;
+    if ((run->own.role == SITE_PRIMARY || was_paired) && !site_must_enter(run))
+        return accept_grants(run, bucket, request);
     TRY(require_pair(run));
     if (site_role(&run->record) != SITE_STANDBY)
         return site_refuse(run, "no review is waiting here; see `shale admin site status`");

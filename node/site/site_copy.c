@@ -4,6 +4,7 @@
 #include "base/log.h"
 #include "base/sha256.h"
 #include "meta/bucket_create.h"
+#include "site_horizon.h"
 
 #include <stdio.h>
 
@@ -102,24 +103,34 @@ static enum err read_page(struct site_run *run, const struct site_section *secti
     return OK;
 }
 
-enum err site_serve_page(struct site_run *run, const json_t *request, json_t *response)
+static const struct site_section *find_section(const struct site_run *run, const char *name)
 {
     for (size_t i = 0; i < SECTION_COUNT; i++) {
-        if (strcmp(SECTIONS[i]->name, site_text(request, "section")) != 0)
-            continue;
-        uint64_t cut = site_number(request, "cut");
-        AUTO_VALUE(site_page) page = {.cut = cut == run->cuts.generation ? cut : 0};
-        TRY(read_page(run, SECTIONS[i], site_text(request, "after"), &page));
-        json_auto_t *digest = digest_of(&page);
-        bool is_same = json_equal(digest, json_object_get(request, "digest"));
-        site_set(response, "same", json_boolean(is_same));
-        if (!is_same) {
-            site_set(response, "items", json_incref(page.items));
-            site_set(response, "last", json_string(page.last));
-        }
-        return OK;
+        if (strcmp(SECTIONS[i]->name, name) == 0)
+            return SECTIONS[i];
     }
-    return site_refuse(run, "the primary does not know this kind of setting; upgrade it");
+    return site_has_history(run) && strcmp(SITE_HISTORIES.name, name) == 0 ? &SITE_HISTORIES : NULL;
+}
+
+enum err site_serve_page(struct site_run *run, const json_t *request, json_t *response)
+{
+    const struct site_section *section = find_section(run, site_text(request, "section"));
+    if (section == NULL)
+        return site_refuse(run, "the primary does not know this kind of setting; upgrade it");
+    uint64_t cut = site_number(request, "cut"), changed = 0;
+    AUTO_VALUE(site_page) page = {.cut = cut == run->cuts.generation ? cut : 0};
+    TRY(read_page(run, section, site_text(request, "after"), &page));
+    TRY(meta_site_number(run->io, run->meta, SITE_ROW_BUCKETS, &changed)); /* after the page */
+    if (site_has_history(run))
+        site_set(response, "history", site_id_json(changed + 1));
+    json_auto_t *digest = digest_of(&page);
+    bool is_same = json_equal(digest, json_object_get(request, "digest"));
+    site_set(response, "same", json_boolean(is_same));
+    if (!is_same) {
+        site_set(response, "items", json_incref(page.items));
+        site_set(response, "last", json_string(page.last));
+    }
+    return OK;
 }
 
 /* --- applying --- */
@@ -128,7 +139,7 @@ enum err site_serve_page(struct site_run *run, const json_t *request, json_t *re
 static bool is_replaced(const struct site_section *section, const struct site_item *item)
 {
     return section != &SITE_BUCKETS && section != &SITE_REVOCATIONS && section != &SITE_CLASSES &&
-           (section != &SITE_KMS_KEYS || item->wanted != NULL);
+           section != &SITE_HISTORIES && (section != &SITE_KMS_KEYS || item->wanted != NULL);
 }
 
 static json_t *describe_change(const struct site_section *section, const struct site_item *item)
@@ -204,7 +215,8 @@ static enum err apply_item(struct site_copy *copy, const struct site_section *se
     if (err == OK || err == ERR_WOULD_BLOCK || err == ERR_EXISTS)
         return OK;
     copy->has_failed = true;
-    if (err == ERR_FENCED || err == ERR_CANCELED || err == ERR_IO || meta_err_passes(err))
+    if (err == ERR_FENCED || err == ERR_CANCELED || err == ERR_IO || meta_err_passes(err) ||
+        section == &SITE_HISTORIES)
         return err;
     AUTO_STRING cause = site_take_cause(copy->run, err);
     site_problem(copy->run, "cannot copy %s %s: %s", section->name, item->name, cause);
@@ -231,6 +243,18 @@ static enum err apply_page(struct site_copy *copy, const struct site_section *se
     return OK;
 }
 
+static enum err copy_section(struct site_copy *copy, const struct site_section *section);
+
+/* No value may arrive before those that it has replaced (I471). So the histories are copied between
+ * reading a page and applying it, unless they have not changed. */
+static enum err copy_histories(struct site_copy *copy, uint64_t id)
+{
+    if (id == 0 || id == copy->history_id || copy->wider != NULL || !site_has_history(copy->run))
+        return OK;
+    copy->history_id = id;
+    return copy_section(copy, &SITE_HISTORIES);
+}
+
 static enum err copy_page(struct site_copy *copy, const struct site_section *section,
                           char after[META_ACCESS_NAME_BYTES_MAX + 1])
 {
@@ -241,6 +265,8 @@ static enum err copy_page(struct site_copy *copy, const struct site_section *sec
                   json_pack("{s:s, s:s, s:o, s:I}", "section", section->name, "after", after,
                             "digest", digest_of(&own), "cut", (json_int_t)copy->cut),
                   &response));
+    if (section != &SITE_HISTORIES)
+        TRY(copy_histories(copy, site_id(response, "history")));
     const char *last = own.last;
     if (!site_flag(response, "same")) {
         json_t *wanted = json_object_get(response, "items");

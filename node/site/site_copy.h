@@ -28,7 +28,8 @@ struct site_copy {
      * the primary may grant more than this site. */
     json_t *wider;
     uint32_t wider_count;
-    bool logs_wider; /* all of them */
+    bool logs_wider;     /* all of them */
+    uint64_t history_id; /* the primary had it before the histories were last copied */
     /* The results. */
     bool may_grant_more;    /* than the primary, since an item was not applied */
     bool has_access;        /* every section that decides access was copied without that */
@@ -66,8 +67,8 @@ struct site_section {
 
 extern const struct site_section SITE_CLASSES, SITE_KMS_KEYS, SITE_TARGETS; /* site_services.c */
 extern const struct site_section SITE_POLICIES, SITE_GROUPS, SITE_USERS, SITE_KEYS,
-    SITE_REVOCATIONS, SITE_TENANCY;            /* site_access.c */
-extern const struct site_section SITE_BUCKETS; /* site_buckets.c */
+    SITE_REVOCATIONS, SITE_TENANCY, SITE_HISTORIES; /* site_access.c */
+extern const struct site_section SITE_BUCKETS;      /* site_buckets.c */
 
 /* Takes `item`. ERR_INVALID: the name is not UTF-8. */
 enum err site_page_add(struct site_page *page, struct slice name, json_t *item);

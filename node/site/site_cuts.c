@@ -3,6 +3,7 @@
 
 #include "meta/features.h"
 #include "site_generations.h"
+#include "site_horizon.h"
 
 #include <stdio.h>
 
@@ -49,6 +50,7 @@ static enum err call(struct site_run *run, const char *operation, const struct s
     site_set_number(request, "cut", run->cuts.cut.generation);
     site_set(request, "completes", json_boolean(run->cuts.cut.time_ms != 0));
     site_set(request, "slow", json_boolean(is_slow));
+    site_set(request, "history", json_boolean(site_has_history(run)));
     return site_call(run, operation, request, out_response);
 }
 
@@ -78,6 +80,8 @@ static enum err open_cut(struct site_run *run, struct cut_follower *follower,
         cuts.peer_buckets = BUCKETS_CHANGING | cuts.generation;
     round->is_urgent = has_news; /* new buckets send nothing until they are copied */
     cuts.cut.time_ms = io_wall_ms(run->io);
+    cuts.cut.horizon =
+        site_has_history(run) && site_flag(response, "history") ? cuts.generation : 0;
     return site_cuts_store(run, &cuts);
 }
 
@@ -93,6 +97,7 @@ static enum err record_point(struct site_run *run, const json_t *left,
     *out_point = cuts.cut;
     out_point->completed_ms = io_wall_ms(run->io);
     out_point->is_exact = !site_flag(left, "skipped");
+    TRY(site_horizon_note_point(run, out_point));
     struct cut_survey own;
     TRY(meta_cut_survey(run->io, run->site->options.meta, 0, &own));
     out_point->last_bucket_id = own.last_bucket_id;
@@ -160,6 +165,18 @@ static enum err complete_cut(struct site_run *run, const json_t *left, bool has_
     return record_point(run, left, out_point);
 }
 
+/* Each change of a history changes the id of the primary's buckets, so most points pass none. */
+static enum err pass_grants(struct site_run *run, struct cut_follower *follower,
+                            const struct recovery_point *point)
+{
+    uint64_t id = run->cuts.peer_history + 2 * run->cuts.peer_buckets;
+    if (!point->is_exact || !site_has_history(run) || follower->passed == id)
+        return OK;
+    TRY(site_horizon_set(run, point->generation));
+    follower->passed = id;
+    return OK;
+}
+
 /* Nothing is on its way, so complete the cut and open the next, as far as each is due.
  * left  NULL: no cut is open. */
 static enum err end_cut(struct site_run *run, struct cut_follower *follower,
@@ -170,6 +187,7 @@ static enum err end_cut(struct site_run *run, struct cut_follower *follower,
     bool is_open = left != NULL, has_offered = run->cuts.offered_in == history_of(run, peer);
     if (is_open)
         TRY(complete_cut(run, left, round->has_buckets, &point));
+    TRY(pass_grants(run, follower, &point));
     bool has_later =
         !is_open || site_flag(left, "later") || run->cuts.peer_buckets != peer->buckets;
     bool is_outdated = point.generation == 0 || (!point.is_exact && !site_flag(left, "skipped"));

@@ -16,6 +16,7 @@ struct cut_follower {
     struct site_moment requested; /* of the open cut */
     /* When all buckets of the primary last had a link, and marks on all that was unsent. */
     uint64_t linked_history, linked_version;
+    uint64_t passed; /* identifies the changes of access that the horizon has passed */
 };
 
 struct cut_round {

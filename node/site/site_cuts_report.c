@@ -2,7 +2,6 @@
 #include "site_cuts.h"
 
 #include "meta/retained.h"
-#include "site_exposure.h"
 #include "site_return.h"
 
 /* A point ceases to be exact with a recovery. */
@@ -57,10 +56,7 @@ enum err site_cuts_status(struct site_run *run, json_t *summary)
     if (site_is_returning(run))
         site_problem(run, "the return to a recovery point is not complete, so buckets can refuse "
                           "requests; if that lasts, see `shale admin tasks` on the leader");
-    json_t *restricted = json_array();
-    site_set(summary, "restricted", restricted);
-    if (run->cuts.has_exposed && !run->cuts.is_standby)
-        TRY(site_report_exposed(run, restricted));
+    TRY(site_report_waiting(run, waiting_list_in(summary)));
     return summarize(run, &points, summary);
 }
 
@@ -70,13 +66,14 @@ static enum err describe_promotion(struct site_run *run, uint64_t time_ms, json_
     uint64_t changes = 0, now_ms = io_wall_ms(run->io);
     TRY(site_choose_point(run, time_ms, &point));
     note_damage(run, &point, 1);
-    json_t *buckets = json_array(), *restricted = json_array();
-    json_t *promotion = json_pack("{s:o, s:o, s:o}", "point", describe_point(&point), "buckets",
-                                  buckets, "restricted", restricted);
+    json_t *buckets = json_array();
+    json_t *promotion =
+        json_pack("{s:o, s:o}", "point", describe_point(&point), "buckets", buckets);
+    struct waiting_list access = waiting_list_in(promotion);
     site_set(response, "promotion", promotion);
-    enum err err = point.generation != 0
-                       ? site_return_describe(run, &point, buckets, restricted, &changes)
-                       : OK;
+    enum err err = site_preview_waiting(run, &point, access);
+    if (err == OK && point.generation != 0)
+        err = site_return_describe(run, &point, buckets, &access, &changes);
     if (err == ERR_TIMEOUT)
         site_set(response, "complete", json_false());
     site_set_number(

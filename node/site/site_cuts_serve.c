@@ -8,6 +8,7 @@
 #include "runtime/deadline.h"
 #include "site_cut_buckets.h"
 #include "site_generations.h"
+#include "site_horizon.h"
 #include "site_links.h"
 
 #include <inttypes.h>
@@ -36,6 +37,7 @@ enum err site_serve_open(struct site_run *run, const json_t *request, json_t *re
     if (!is_ready(run, request) || cuts.generation <= run->cuts.generation)
         return OK;
     TRY(site_next_generation(run, cuts.generation, &(uint64_t){0})); /* checks it */
+    TRY(site_horizon_check_standby(run, request));
     TRY(site_cuts_store(run, &cuts));
     enum err err = meta_cut_open(run->io, run->site->options.meta, cuts.generation, &is_whole);
     TRY(err == ERR_STALE ? OK : err);
@@ -43,6 +45,7 @@ enum err site_serve_open(struct site_run *run, const json_t *request, json_t *re
     TRY(meta_site_number(run->io, run->meta, SITE_ROW_UNLINKED, &unlinked));
     site_set(response, "unlinked", site_id_json(unlinked));
     site_set(response, "whole", json_boolean(is_whole));
+    site_set(response, "history", json_boolean(site_has_history(run)));
     site_set(response, "buckets", site_id_json(buckets));
     return OK;
 }

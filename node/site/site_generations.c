@@ -2,7 +2,7 @@
 #include "site_generations.h"
 
 #include "base/log.h"
-#include "site_exposure.h"
+#include "site_closed_buckets.h"
 #include "site_links.h"
 #include "site_points.h"
 #include "site_return.h"
@@ -131,6 +131,7 @@ static enum err issue_role(struct site_run *run)
         .begins_role = true,
         .is_cancelled = cancels};
     TRY(site_next_generation(run, survey.generation, &cuts.former.generation));
+    TRY(site_horizon_note_role(run, &cuts));
     cuts.keeps_former = cuts.is_standby;
     if (old->role_ms == 0)
         TRY(describe_upgrade(run, &cuts));
@@ -195,7 +196,8 @@ enum err site_enter_end(struct site_run *run)
         return OK;
     TRY(meta_cut_enter(run->io, run->site->options.meta, 0, entry_of(run, cuts.generation)));
     if (!cuts.is_standby) /* the other site may have restricted them */
-        TRY(site_find_exposed(run, &cuts.has_exposed));
+        TRY(site_find_closed(run, &cuts.has_exposed));
+    TRY(site_tidy_held(run));
     cuts.is_entering = false;
     cuts.wanted = (struct site_return){0};
     if (site_role(&run->record) == SITE_LEAVING)

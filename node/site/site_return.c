@@ -5,7 +5,6 @@
 #include "gateway/bucket_setting.h"
 #include "s3/date.h"
 #include "site_copy.h"
-#include "site_exposure.h"
 #include "site_generations.h"
 #include "site_links.h"
 #include "site_points.h"
@@ -222,7 +221,8 @@ static bool may_undo_tags(const struct undo_count *count)
 
 struct description {
     const struct recovery_point *point;
-    json_t *buckets, *restricted;
+    json_t *buckets;
+    const struct waiting_list *access;
     uint64_t changes;
 };
 
@@ -243,12 +243,12 @@ static enum err describe_bucket(struct io *io, struct site_run *run, const struc
         return OK;
     TRY(meta_undo_count(io, run->site->options.meta, &request, SITE_COUNT_MAX, &count));
     const char *name = plan.fate == FATE_RESTORED ? plan.discarded.name : bucket->name;
-    bool is_exposed = false;
-    if (plan.fate != FATE_SET_ASIDE && description->restricted != NULL)
-        TRY(site_find_exposure(io, run, bucket, &plan.point, may_undo_tags(&count), &is_exposed));
-    if (is_exposed)
-        (void)json_array_append_new(description->restricted,
-                                    json_pack("{s:s}", "name", name)); /* only memory can fail */
+    if (plan.fate != FATE_SET_ASIDE && description->access != NULL) {
+        bool is_unknown = false;
+        TRY(site_find_unknown(io, run, bucket, &plan.point, may_undo_tags(&count), &is_unknown));
+        TRY(site_preview_bucket(io, run, name, site_horizon_of(&plan.point), is_unknown,
+                                *description->access));
+    }
     if (plan.fate == FATE_KEPT && count.records == 0)
         return OK;
     json_t *item = json_pack("{s:s, s:s}", "name", name, "fate", fates[plan.fate]);
@@ -259,9 +259,10 @@ static enum err describe_bucket(struct io *io, struct site_run *run, const struc
 }
 
 enum err site_return_describe(struct site_run *run, const struct recovery_point *point,
-                              json_t *buckets, json_t *restricted, uint64_t *out_changes)
+                              json_t *buckets, const struct waiting_list *access,
+                              uint64_t *out_changes)
 {
-    struct description description = {.point = point, .buckets = buckets, .restricted = restricted};
+    struct description description = {.point = point, .buckets = buckets, .access = access};
     enum err err = site_visit_all(run, describe_bucket, &description);
     *out_changes = description.changes;
     return err;
@@ -301,11 +302,11 @@ static enum err undo(struct io *io, struct site_run *run, const struct bucket *b
     if (read_only.bytes == 0) /* an earlier attempt has finished it */
         return OK;
     TRY(meta_undo_count(io, meta, &request, SITE_COUNT_MAX, &count));
-    bool is_exposed = false;
+    bool is_unknown = false;
     if (!request.keeps_writes || count.records > 0)
-        TRY(site_find_exposure(io, run, bucket, point, may_undo_tags(&count), &is_exposed));
-    if (is_exposed)
-        TRY(site_restrict_exposed(io, run, bucket));
+        TRY(site_find_unknown(io, run, bucket, point, may_undo_tags(&count), &is_unknown));
+    if (is_unknown)
+        TRY(site_hold_unknown(io, run, bucket));
     if (count.records == 0)
         return OK;
     TRY(snapshot_config_find(io, meta, bucket->id, BUCKET_CONFIG_PUBLIC_ACCESS, &block));

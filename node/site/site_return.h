@@ -2,6 +2,7 @@
  * cancellation. site_settle does the work, so it continues after a restart. */
 #pragma once
 #include "site_removal.h"
+#include "site_waiting.h"
 
 /* Counts stop at about so many undo records of a bucket in one range. */
 enum { SITE_COUNT_MAX = 100000 };
@@ -28,9 +29,10 @@ enum err site_return_request(struct site_run *run, struct site_promotion promoti
                              uint64_t since_ms);
 
 /* Add what a return to the point would set aside to the array `buckets`, and count the versions.
- * `restricted` gets the buckets that would admit only root, unless it is NULL. */
+ * `access` gets the buckets that would wait for a review, unless it is NULL. */
 enum err site_return_describe(struct site_run *run, const struct recovery_point *point,
-                              json_t *buckets, json_t *restricted, uint64_t *out_changes);
+                              json_t *buckets, const struct waiting_list *access,
+                              uint64_t *out_changes);
 /* False if the present return is certain to change nothing. */
 bool site_return_may_undo(struct site_run *run);
 /* Hide the buckets that the point lacks, and at a primary bring back those that it has. */

@@ -9,6 +9,7 @@
 #include "site_generations.h"
 #include "site_points.h"
 #include "site_return.h"
+#include "site_waiting.h"
 #include "site_without_cuts.h"
 
 /* An earlier attempt may have reached the root without reaching every range. */
@@ -70,6 +71,7 @@ enum err site_settle(struct site_run *run)
     if (!site_phase_may_write(record->phase))
         TRY(site_close_buckets(run));
     TRY(site_enter_begin(run));
+    TRY(site_horizon_enter(run));
     enum err err = site_is_returning(run) ? site_return_buckets(run) : OK;
     TRY(site_visit_all(run, settle_bucket, NULL));
     TRY(err);
@@ -79,6 +81,7 @@ enum err site_settle(struct site_run *run)
         for (enum site_row row = SITE_ROW_VERSION; row <= SITE_ROW_CONTACTS; row++)
             TRY(meta_setting_put(run->io, run->meta, SETTING_SITE, row, NULL, slice_of(NULL, 0)));
         TRY(site_forget_removals(run, UINT64_MAX, UINT64_MAX));
+        TRY(site_forget_history(run, UINT64_MAX));
     }
     return site_run_apply(run, ON_SETTLED, NULL);
 }

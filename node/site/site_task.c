@@ -14,6 +14,7 @@
 #include "site_removal.h"
 #include "site_review.h"
 #include "site_role.h"
+#include "site_waiting.h"
 #include "site_without_cuts.h"
 
 #include <inttypes.h>
@@ -30,8 +31,7 @@ enum {
     FORGET_S = 3600,
     WATCH_S = 15,
     URGENT_ROUND_MS = 20,
-    STUCK_ROUNDS = 20,  /* with a problem, after which cuts no longer wait for all offers */
-    ACCESS_CACHE_S = 5, /* other hosts can use a removed key for so long (I144) */
+    STUCK_ROUNDS = 20, /* with a problem, after which cuts no longer wait for all offers */
 };
 
 enum gauge_name { PAIRED, SILENCE, LAG, BACKLOG, PROBLEMS, TWO_PRIMARIES, GAUGE_COUNT };
@@ -150,6 +150,7 @@ static enum err copy_settings(struct site_run *run, struct tenure *tenure,
         tenure->copied_own.version == run->own.version &&
         tenure->copied_own.incarnation == run->own.incarnation)
         return OK;
+    TRY(site_horizon_follow(run, peer));
     struct site_copy copy = {.run = run,
                              .cut = buckets.cut,
                              .follows_recovery = record->peer_root != peer->root,
@@ -375,6 +376,7 @@ static enum err work_as_primary(struct site_run *run, struct tenure *tenure,
         return OK;
     /* The records last as long as tombstones, for a standby that is restored. */
     tenure->forget_ns = io_now_ns(run->io) + FORGET_S * IO_NS_PER_S;
+    TRY(site_forget_history(run, report.lag.up_to_ms));
     return site_forget_removals(run, report.lag.copied_version,
                                 run->own.now_ms - 2 * (uint64_t)REPLICATION_WINDOW_MS);
 }

@@ -98,11 +98,11 @@ def test_a_restriction_after_a_return_can_be_lifted_in_another_role(two, command
     make_public(a)
     catch_up(a, b)  # a former primary holds the bucket unless it knows that the policy had arrived
     assert send(b.port, "GET", "/photos/key").status == 200
-    assert "photos admits only root" in admin(b, "site", "promote", "--to", time, "--accept-loss")
+    assert "  bucket photos\n" in admin(b, "site", "promote", "--to", time, "--accept-loss")
     wait(lambda: up_to(b), a, b)
     admin(b, "site", command)
     host = a if command == "switch" else b
-    wait(lambda: "photos admits only root" in problems(host), host)
+    wait(lambda: "site review photos" in problems(host), host)
     assert send(host.port, "GET", "/photos/key").status == 403
     admin(host, "site", "resume")
     assert send(host.port, "GET", "/photos/key").status == 200

@@ -133,10 +133,10 @@ def test_an_object_that_returns_under_a_later_policy_is_not_published(two):
     admin(b, "site", "promote", "--accept-loss")
     assert contents(b, "photos") == {"secret": b"private"}
     assert send(b.port, "GET", "/photos/secret").status == 403
-    assert "photos admits only root" in problems(b)
+    assert "site review photos" in problems(b)
     admin(b, "site", "resume")
     assert json.loads(b.client().get_bucket_policy(Bucket="photos")["Policy"]) == policy
-    assert "only root" not in problems(b)
+    assert "site review" not in problems(b)
 
 
 @pytest.mark.full

@@ -69,7 +69,7 @@ def test_a_missed_withdrawal_holds_the_copy_even_if_no_version_is_unsent(two, wi
     assert not any(can_read(host, key, "old") for host in two)
 
 
-def test_buckets_that_a_promotion_has_closed_are_opened_one_by_one(two):
+def test_the_grants_of_buckets_are_accepted_one_by_one(two):
     a, b = two
     buckets = ("leaflets", "photos")
     for bucket in buckets:
@@ -89,17 +89,17 @@ def test_buckets_that_a_promotion_has_closed_are_opened_one_by_one(two):
         return send(b.port, "GET", f"/{bucket}/old").status == 200
 
     plan = admin(b, "site", "promote", "--dry-run")
-    assert all(f"of bucket {bucket} have changed" in plan for bucket in buckets)
+    assert all(f"  bucket {bucket}\n" in plan for bucket in buckets)
     admin(b, "site", "promote", "--accept-loss")
     admin(b, "site", "review", status=1)
-    assert "leaflets admits only root" in admin(b, "site", "review", "leaflets", "--dry-run")
+    assert "bucket leaflets has changed" in admin(b, "site", "review", "leaflets", "--dry-run")
     assert not any(map(is_public, buckets))
     admin(b, "site", "review", "leaflets")
     assert (is_public("leaflets"), is_public("photos")) == (True, False)
     assert ("leaflets" in problems(b), "site review photos" in problems(b)) == (False, True)
     admin(b, "site", "review", "leaflets", "--dry-run", status=1)
 
-    # The former primary has the same policies in another layout, and an unsent version.
+    # The former primary has the same policies, and an unsent version.
     b.client().delete_object(Bucket="photos", Key="old")
     admin(b, "site", "review", "photos")
     a.start()

@@ -1,4 +1,5 @@
-/* The record of a site, and the description that another site sends of itself. */
+/* The record of a site, and the description and the histories that another site sends. */
+#include "meta/access_history.h"
 #include "meta/settings.h"
 #include "site_json.h"
 #include "site_report.h"
@@ -44,8 +45,26 @@ static void try_view(const json_t *json)
     }
 }
 
+/* Whatever a history has, it can take the largest value and still be stored. */
+static void try_history(struct slice record)
+{
+    static const uint8_t largest[META_ACCESS_VALUE_BYTES_MAX];
+    AUTO_VALUE(bytes) encoded = {.max = META_ACCESS_VALUE_BYTES_MAX};
+    struct access_history history = {0};
+    (void)former_key_decode(former_key_encode(record)); /* it only must not crash */
+    if (access_history_decode(record, &history) != OK)
+        history = (struct access_history){0};
+    history.of[history.count++] =
+        (struct former_value){.until = HORIZON_HELD, .value = slice_of(largest, sizeof largest)};
+    access_history_encode(&history, &encoded);
+    assert(access_history_decode(bytes_slice(&encoded), &history) == OK);
+    assert(history.of[history.count - 1].is_unknown);
+    assert(history.of[history.count - 1].until == HORIZON_HELD);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes)
 {
+    try_history(slice_of(data, bytes));
     struct site_record record;
     if (site_record_decode(slice_of(data, bytes), &record) == OK)
         check_round_trip(&record);

@@ -31,6 +31,7 @@ DIAGNOSIS = ("sim_diagnosis", "--seeds", "60", "--base", "1")
 HOSTS = ("sim_hosts", "--seeds", "180", "--base", "1")
 ENTRY = ("sim_drive_entry", "1", "2")
 SITES = ("sim_sites", "--seeds", "60", "--base", "1")
+SITE_ACCESS = ("sim_site_access", "--seeds", "60", "--base", "1")
 SITE_CANCEL = ("sim_site_cancel", "--seeds", "60", "--base", "1")
 SITE_POINTS = ("sim_site_points", "--seeds", "60", "--base", "1")
 SITE_LOSS = ("sim_site_loss", "--seeds", "60", "--base", "1")
@@ -729,6 +730,12 @@ MUTANTS = (
            SITE_LOSS),
     Mutant("site-object-overtakes-users", "gateway/replication/access_gate.c", "job->gate->copied >= changes", "true",
            SITE_LOSS),
+    Mutant("site-grant-overtakes-deletions", "node/site/site_copy.c", "id == 0 || id == copy->history_id", "true",
+           SITE_ACCESS),
+    Mutant("site-promotion-holds-no-grant", "node/site/site_horizon.c", "TRY(site_hold_since(run, since));", "",
+           SITE_ACCESS),
+    Mutant("site-judges-only-two-states", "gateway/auth/former_access.c", ".at = view->next",
+           ".at = {UINT64_MAX}", SITE_ACCESS),
     Mutant("site-review-finds-nothing", "node/site/site_review.c", "copy.wider_count == 0", "true", SITE_LOSS),
     Mutant("site-replaces-a-stricter-policy", "node/site/site_buckets.c", "!site_access_differs(own, wanted)",
            "own != NULL", SITE_LOSS),

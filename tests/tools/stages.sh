@@ -418,7 +418,8 @@ stage_fuzz() { if is_soak; then fuzz 60; else fuzz 5; fi; }
 
 # The simulations run copies of the programs, because other stages rebuild build/release meanwhile.
 prepare_simulations() {
-    local programs=(sim_{node,cluster,diagnosis,disaster,hosts,sites} sim_site_{loss,points,cancel})
+    local programs=(sim_{node,cluster,diagnosis,disaster,hosts,sites}
+        sim_site_{access,loss,points,cancel})
     build "${programs[@]}"
     install -D -t "build/$suite-simulators" "${programs[@]/#/build/release/tests/sim/}"
 }
@@ -488,5 +489,5 @@ stage_sim_snapshots() {
 }
 
 stage_sim_recovery() { simulate "50 sim_disaster" "180 sim_hosts"; }
-stage_sim_sites() { simulate "50 sim_sites" "50 sim_site_"{loss,points,cancel}; }
+stage_sim_sites() { simulate "50 sim_sites" "50 sim_site_"{access,loss,points,cancel}; }
 stage_sim_diagnosis() { simulate "300 sim_diagnosis"; }

@@ -16,6 +16,7 @@
 struct key_limits {
     bool disabled;
     bool has_ended;           /* it is disabled because a maker is gone */
+    bool is_waiting;          /* it is too new for this site (former_access.h) */
     uint64_t expires_ms;      /* 0: never */
     struct s3_policy *policy; /* a reference, or NULL */
 };

@@ -30,6 +30,11 @@ struct permissions;
  * of an external user; any other, such as 0, selects the latest. */
 enum err permissions_load(struct io *io, struct meta_client *meta, struct slice user,
                           uint64_t user_id, struct permissions **out_permissions);
+/* The same, limited to what each state since `horizon` has allowed (meta/access_history.h).
+ * ERR_LOCKED: in one of them the user could do nothing, or they are unknown or too many. */
+enum err permissions_load_since(struct io *io, struct meta_client *meta, uint64_t horizon,
+                                struct slice user, uint64_t user_id,
+                                struct permissions **out_permissions);
 /* Whether the user with that id is enabled. ERR_NOT_FOUND: it was removed. */
 enum err permissions_check_user(struct io *io, struct meta_client *meta, struct slice user,
                                 uint64_t user_id, bool *out_is_enabled);

@@ -14,6 +14,9 @@ struct recovery_point {
     uint64_t swept_from;  /* the point before it when the records between them were last thinned */
     uint64_t promoted_ms; /* if it is pinned: when the next history began, by its primary's clock */
     uint64_t primary_ms;  /* if it ends a time as the primary: when that began */
+    /* Its objects are safe under this horizon (meta/access_history.h). 0: either site was below
+     * FEATURE_ACCESS_HISTORY. */
+    uint64_t horizon;
     bool is_exact;
     bool is_pinned;
     bool begins_role; /* it is this site's own state, from before a change of roles */
@@ -93,7 +96,7 @@ struct site_cuts {
     bool keeps_former;            /* as a point, and no cut has completed since */
     bool merges;                  /* a primary that accepts the writes which the standby offers */
     bool has_lost;                /* it merges because it was recovered */
-    bool has_exposed;             /* a return has restricted buckets */
+    bool has_exposed;             /* node/site/site_closed_buckets.h */
 
     /* A promotion or a return. It applies only to the role that it names. */
     struct site_return {

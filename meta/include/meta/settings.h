@@ -52,7 +52,7 @@ enum setting_kind {
     SETTING_SITE_REMOVAL = 131,       /* id: the bucket's link; meta/site_fence.h */
     SETTING_SITE_DISCARD = 132,       /* id: bucket; node/site/site_removal.h */
     SETTING_SITE_POINT = 133,         /* id: generation; meta/recovery_points.h */
-    SETTING_SITE_ACCESS = 134,        /* id: bucket; node/site/site_exposure.h */
+    SETTING_SITE_ACCESS = 134,        /* id: bucket; node/site/site_waiting.h */
     SETTING_SITE_DELETED = 135,       /* id: bucket; node/site/site_cut_buckets.h */
     SETTING_IMPORT_NOTICE = 140,      /* id: a hash, or 0; gateway/import_notices.h */
     SETTING_PLANNED_STOPS = 150,      /* id 0; meta/planned_stops.h */

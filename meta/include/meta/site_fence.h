@@ -24,9 +24,10 @@ enum site_row {
     SITE_ROW_ACCESS_COPIED = 9,
     SITE_ROW_POINTS = 10,     /* meta/retained.h; outlasts the pair */
     SITE_ROW_CUTS = 11,       /* meta/recovery_points.h; likewise */
-    SITE_ROW_BUCKETS = 12,    /* like SITE_ROW_VERSION, for buckets and their access settings */
+    SITE_ROW_BUCKETS = 12,    /* like SITE_ROW_VERSION, for what the next cut has to pass */
     SITE_ROW_UNLINKED = 13,   /* likewise, for buckets that appear without a site link */
     SITE_ROW_CUT_BUCKET = 14, /* u64: the last id of a bucket when the last cut was sealed */
+    SITE_ROW_HORIZON = 15,    /* meta/access_history.h; outlasts the pair */
 };
 
 enum { SITE_URL_BYTES_MAX = 264 };

@@ -357,7 +357,8 @@ enum access_kind {
     ACCESS_KEY = 4,         /* of a user; the root identity is none */
     ACCESS_REVOCATIONS = 5, /* of sessions (gateway/revocations.h); feature level 11 */
     ACCESS_TENANCY = 6,     /* node/tenancy/tenancy.h; feature level 11 */
-    ACCESS_KIND_LAST = ACCESS_TENANCY,
+    ACCESS_HISTORY = 7,     /* meta/access_history.h; feature level 14 */
+    ACCESS_KIND_LAST = ACCESS_HISTORY,
 };
 enum {
     META_ACCESS_NAME_BYTES_MAX = 128,

@@ -101,7 +101,8 @@ static bool is_in_an_alias(struct io *io, struct sim_site *site, const struct co
     json_auto_t *points = pair_get(io, site, "/site/points");
     const json_t *buckets = json_object_get(points, "buckets");
     for (size_t i = 0; i < json_array_size(buckets); i++) {
-        if (strcmp(text_at(buckets, i, "name"), "shared") == 0) /* of readers.h */
+        if (strcmp(text_at(buckets, i, "name"), "shared") == 0 || /* of readers.h */
+            strcmp(text_at(buckets, i, "name"), "secrets") == 0)
             continue;
         AUTO_STRING target = mem_format("/site/changes?bucket=%s", text_at(buckets, i, "name"));
         json_auto_t *page = pair_get(io, site, target);

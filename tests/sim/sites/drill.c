@@ -40,6 +40,8 @@ static void follow_advice(struct io *io, struct drill *drill, const char *proble
 {
     struct sim_site *standby = site_peer(drill->primary);
     const char *discard = strstr(problem, "site discard ");
+    if (strstr(problem, "site review") != NULL)
+        secrets_note_review(&drill->readers.secrets);
     if (strstr(problem, "run `shale admin site promote` here") != NULL) {
         drill_promote(io, drill, "/site/promote?accept_loss=true");
     } else if (strstr(problem, "site review`") != NULL) {
@@ -50,6 +52,8 @@ static void follow_advice(struct io *io, struct drill *drill, const char *proble
         readers_put_policy(io, drill->primary, &drill->readers);
         (void)pair_post(io, standby, "/site/review?bucket=shared", NULL);
         drill->run->totals[TOTAL_REVIEWS]++;
+    } else if (strstr(problem, "site review secrets` at the standby") != NULL) {
+        (void)pair_post(io, standby, "/site/review?bucket=secrets", NULL);
     } else if (strstr(problem, "plain has versioning only at the standby") != NULL) {
         AUTO_VALUE(response) response = {0};
         s3_send_document(
@@ -86,8 +90,11 @@ void drill_settle(struct io *io, struct drill *drill, const char *violation)
             run_fail(run, "%s; the pair does not settle: %s; %s", violation, first.problem,
                      second.problem);
         follow_advice(io, drill, second.problem);
-        if (strstr(first.problem, "admits only root") != NULL)
+        if (strstr(first.problem, "admits only root") != NULL ||
+            strstr(first.problem, "grants nothing new") != NULL) {
+            secrets_note_review(&drill->readers.secrets);
             (void)pair_post(io, drill->primary, "/site/resume", NULL); /* or the next turn does */
+        }
     }
     for (unsigned i = 0; i < SITES; i++) {
         readers_check(io, &run->sites[i], &drill->readers);

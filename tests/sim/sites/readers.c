@@ -7,7 +7,13 @@
 
 #include <stdio.h>
 
-enum { FIRST_READERS = 4, BODIES_MAX = 32, CACHE_MS = 5000, POLICY_BYTES_MAX = 8192 };
+enum {
+    FIRST_READERS = 4,
+    BODIES_MAX = 32,
+    SECRET_STEPS = 12,
+    CACHE_MS = 5000,
+    POLICY_BYTES_MAX = 8192
+};
 
 #define STATEMENT                                                                                  \
     "{\"Effect\":\"%s\",\"Principal\":{\"AWS\":\"arn:aws:iam::000000000000:user/%s\"},"            \
@@ -61,6 +67,7 @@ static void outlast_caches(struct io *io, const struct sim_site *site)
 /* No policy tells the bodies apart, so one of them stands for all. */
 void readers_check(struct io *io, struct sim_site *site, const struct readers *readers)
 {
+    secrets_check(io, site, &readers->secrets);
     uint32_t present = find_bodies(io, site, readers);
     for (const struct reader *reader = readers->of; reader < readers->of + readers->count;
          reader++) {
@@ -177,6 +184,7 @@ void readers_begin(struct io *io, struct sim_site *primary, struct readers *read
     pair_insist(io, primary, "/access/group?name=staff&policies=readonly", NULL);
     while (readers->count < FIRST_READERS)
         add_reader(io, primary, readers);
+    secrets_begin(io, primary, &readers->secrets);
 }
 
 void readers_change(struct io *io, struct sim_site *primary, struct readers *readers)
@@ -187,4 +195,5 @@ void readers_change(struct io *io, struct sim_site *primary, struct readers *rea
         withdraw(io, primary, readers);
     if (readers_choose(readers, 4) != 0)
         write_body(io, primary, readers);
+    secrets_change(io, primary, &readers->secrets, SECRET_STEPS);
 }

@@ -1,7 +1,8 @@
 /* The users of sim_site_loss, and its oracle for I275. Each reader gets access to one bucket and
- * loses it at most once. It must never read a body that was written after that, at either site. */
+ * loses it at most once. It must never read a body that was written after that, at either site.
+ * These functions also drive the guests of secrets.h, who gain access later. */
 #pragma once
-#include "sim_site.h"
+#include "secrets.h"
 
 enum { READERS_MAX = 16 };
 
@@ -24,6 +25,7 @@ struct readers {
         uint32_t forbidden;
     } of[READERS_MAX];
     unsigned count, body_count;
+    struct secrets secrets;
     uint64_t random; /* its own, so that the other draws of a seed do not depend on it */
 };
 

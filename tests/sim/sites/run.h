@@ -44,6 +44,7 @@
     X(SNAPSHOTS, "snapshots")                                                                      \
     X(WITHDRAWALS, "withdrawals of access")                                                        \
     X(DENIED, "reads denied after them")                                                           \
+    X(LATE_GRANTS, "reads denied despite a later grant")                                           \
     X(REVIEWS, "reviews of access")                                                                \
     X(FULL, "full disks")                                                                          \
     X(STATES, "states judged")                                                                     \

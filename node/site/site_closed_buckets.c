@@ -1,7 +1,6 @@
-/* See site_exposure.h. */
-#include "site_exposure.h"
+/* See site_closed_buckets.h. */
+#include "site_closed_buckets.h"
 
-#include "base/encode.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "meta/settings.h"
@@ -76,58 +75,7 @@ static enum err store(struct io *io, struct site_run *run, const struct bucket *
                                       bytes_slice(&policy->stored), bytes_slice(&value));
 }
 
-static bool tests_tags(struct slice policy)
-{
-    static const char key[] = "ExistingObjectTag";
-    for (size_t at = 0; at + strlen(key) <= policy.bytes; at++) {
-        if (strncasecmp((const char *)policy.data + at, key, strlen(key)) == 0)
-            return true;
-    }
-    return false;
-}
-
-static enum err find_tag_tests(struct io *io, struct site_run *run, enum access_kind kind,
-                               bool *has_any)
-{
-    AUTO_VALUE(bytes) after = {.max = META_ACCESS_NAME_BYTES_MAX};
-    for (bool has_more = true; has_more && !*has_any;) {
-        AUTO(access_page) page = NULL;
-        TRY(meta_access_list(io, run->meta, kind, bytes_slice(&after), &page));
-        for (uint32_t i = 0; i < page->count; i++)
-            *has_any |= tests_tags(page->records[i].value);
-        has_more = page->truncated;
-        bytes_clear(&after);
-        if (has_more)
-            bytes_append(&after, page->records[page->count - 1].name);
-    }
-    return OK;
-}
-
-enum err site_access_changed_after(struct io *io, struct site_run *run, const struct bucket *bucket,
-                                   uint64_t version, bool *out_has_changed)
-{
-    AUTO_VALUE(bytes) changed = {.max = META_SETTING_BYTES_MAX};
-    enum err err = meta_setting_find(io, run->meta, SETTING_SITE_ACCESS, bucket->id, &changed);
-    TRY(err == ERR_NOT_FOUND ? OK : err);
-    *out_has_changed = changed.bytes == sizeof(uint64_t) && load_u64(changed.data) > version;
-    return OK;
-}
-
-enum err site_find_exposure(struct io *io, struct site_run *run, const struct bucket *bucket,
-                            const struct recovery_point *point, bool undoes_tags,
-                            bool *out_is_exposed)
-{
-    AUTO_VALUE(bytes) policy = {.max = META_BUCKET_CONFIG_BYTES_MAX};
-    TRY(site_access_changed_after(io, run, bucket, point->version, out_is_exposed));
-    if (!undoes_tags)
-        return OK;
-    TRY(snapshot_config_find(io, run->meta, bucket->id, BUCKET_CONFIG_POLICY, &policy));
-    *out_is_exposed |= tests_tags(bytes_slice(&policy));
-    TRY(find_tag_tests(io, run, ACCESS_POLICY, out_is_exposed));
-    return find_tag_tests(io, run, ACCESS_KEY, out_is_exposed);
-}
-
-enum err site_restrict_exposed(struct io *io, struct site_run *run, const struct bucket *bucket)
+enum err site_close_by_policy(struct io *io, struct site_run *run, const struct bucket *bucket)
 {
     AUTO_VALUE(stored_policy) policy;
     TRY(load(io, run, bucket, &policy));
@@ -156,27 +104,21 @@ static enum err report(struct io *io, struct site_run *run, const struct bucket 
 {
     bool is_restricted = false;
     TRY(find(io, run, bucket, &is_restricted));
-    if (!is_restricted)
-        return OK;
-    (void)json_array_append_new(
-        buckets, json_pack("{s:s}", "name", bucket->name)); /* only memory can fail */
-    site_problem(
-        run,
-        "bucket %s admits only root, because its objects have returned to a time with other access "
-        "settings or tags; check its policy, then run `shale admin site review %s`",
-        bucket->name, bucket->name);
+    if (is_restricted)
+        (void)json_array_append_new(
+            buckets, json_pack("{s:s}", "name", bucket->name)); /* only memory can fail */
     return OK;
 }
 
-enum err site_find_exposed(struct site_run *run, bool *out_has_any)
+enum err site_find_closed(struct site_run *run, bool *out_has_any)
 {
     *out_has_any = false;
     return site_visit_all(run, find, out_has_any);
 }
 
-enum err site_report_exposed(struct site_run *run, json_t *buckets)
+enum err site_list_closed(struct site_run *run, struct waiting_list list)
 {
-    return site_visit_all(run, report, buckets);
+    return site_visit_all(run, report, list.restricted);
 }
 
 static enum err release(struct io *io, struct site_run *run, const struct bucket *bucket,
@@ -191,17 +133,17 @@ static enum err release(struct io *io, struct site_run *run, const struct bucket
     return store(io, run, bucket, &policy);
 }
 
-enum err site_release_exposed(struct site_run *run, const struct bucket *bucket, bool is_dry_run)
+enum err site_open_closed(struct site_run *run, const struct bucket *bucket, bool is_dry_run,
+                          bool *has_any)
 {
     struct site_cuts cuts = run->cuts;
-    bool is_restricted = bucket == NULL;
-    if (bucket != NULL)
-        TRY(find(run->io, run, bucket, &is_restricted));
-    if (!is_restricted)
-        return site_refuse(run, "no review of that bucket is waiting");
-    if (is_dry_run)
+    bool is_closed = bucket == NULL && cuts.has_exposed;
+    if (bucket != NULL && cuts.has_exposed)
+        TRY(find(run->io, run, bucket, &is_closed));
+    *has_any |= is_closed;
+    if (!is_closed || is_dry_run)
         return OK;
     TRY(bucket != NULL ? release(run->io, run, bucket, NULL) : site_visit_all(run, release, NULL));
-    TRY(site_find_exposed(run, &cuts.has_exposed));
+    TRY(site_find_closed(run, &cuts.has_exposed));
     return site_cuts_store(run, &cuts);
 }

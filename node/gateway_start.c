@@ -3,6 +3,7 @@
 
 #include "base/mem.h"
 #include "meta/voters.h"
+#include "storaged/removal.h"
 #include "storaged/topology.h"
 
 enum { RETRY_MS = 200, BLOCKED_MS = 1000, MEMBERS_POLL_MS = 50 };
@@ -49,7 +50,10 @@ enum err gateway_start_refresh_members(struct io *io, const struct node_cluster 
 {
     TRY(await_formation(io, cluster, group));
     enum err err = cluster_refresh(io, cluster->cluster, io_now_ns(io) + MEMBERS_NS);
-    return err == ERR_TIMEOUT ? OK : err; /* a host is offline */
+    TRY(err == ERR_TIMEOUT ? OK : err); /* a host is offline */
+    /* The layout may be from before the formation. After a failure, the next round loads it. */
+    err = storage_reload_hosts(io, cluster->storage, cluster_hosts_listed(cluster->cluster));
+    return err == ERR_CANCELED ? err : OK;
 }
 
 enum err gateway_start_borrow_secrets(struct io *io, struct readiness *readiness,

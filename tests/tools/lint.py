@@ -111,7 +111,8 @@ def main(arguments: list[str]) -> int:
     clean = passes("clang-format (./dev fmt)", ["clang-format", "--dry-run", "-Werror", *tracked("*.c", "*.cc", "*.h")])
     clean &= passes("ruff format", [sys.executable, "-m", "ruff", "format", "--check", "."])
     clean &= passes("mypy", [sys.executable, "-m", "mypy"])
-    clean &= passes("mutants", [sys.executable, "-B", "tests/tools/cluster_mutants.py", "--check"])
+    for script in ("cluster_mutants.py", "sync_mutants.py"):
+        clean &= passes(script, [sys.executable, "-B", f"tests/tools/{script}", "--check"])
     found = ruff() | clang_tidy()
     if accept:
         head = "# Findings in lines older than the check: file | check | line. See lint.py.\n"

@@ -7,8 +7,9 @@ without a site, and a mutant that survives are failures.
 
 The sources are copied to build/mutants/source, a mutant is one call there replaced by success, and
 build/mutants/build has the tests. --changed leaves out the mutants that mutant_cache.py knows.
+--check only compares the sites with the rows.
 
-  tests/tools/sync_mutants.py [--list | --changed | NAME...]
+  tests/tools/sync_mutants.py [--list | --check | --changed | NAME...]
 """
 
 import concurrent.futures
@@ -104,6 +105,7 @@ MUTANTS = {
 
 # Sites without a mutant: why nothing that was acknowledged rests on them.
 EXEMPT = {
+    "kv/rocks_open.c flushes_despite_compaction": "it repeats the request of rocks_flush_db, which has a mutant",
     "meta/group/group_clone.c group_clone_bound_memory": "it only bounds memory; the final flush covers these rows",
     "meta/group/group_restore.c meta_restore": "storing the incarnation then syncs the same directory",
     "meta/group/group_survey.c group_put_aside": "the next start sets the replica aside again",
@@ -153,7 +155,7 @@ def without_comments(text):
 
 
 def sites_of(path):
-    text = without_comments((COPY / path).read_text())
+    text = without_comments((ROOT / path).read_text())
     found = []
     for match in CALL.finditer(text):
         function = None
@@ -171,7 +173,7 @@ def sites_of(path):
 
 
 def all_sites():
-    paths = [path.relative_to(COPY) for layer in LAYERS for path in sorted((COPY / layer).rglob("*.c"))]
+    paths = [path.relative_to(ROOT) for layer in LAYERS for path in sorted((ROOT / layer).rglob("*.c"))]
     return [site for path in paths if str(path) not in NOT_SITES for site in sites_of(path)]
 
 
@@ -277,7 +279,6 @@ def open_cache() -> MutantCache:
 
 
 def main(arguments):
-    copy_tree()
     sites = {site.key: site for site in all_sites()}
     missing = [key for key in sites if key not in MUTANTS and key not in EXEMPT]
     stale = [key for key in (*MUTANTS, *EXEMPT) if key not in sites]
@@ -290,6 +291,9 @@ def main(arguments):
         print(f"sync_mutants: no mutant for {key}")
     for key in stale:
         print(f"sync_mutants: no such site: {key}")
+    if "--check" in arguments:
+        return 1 if missing or stale else 0
+    copy_tree()
     names = chosen_names(arguments, [row[0] for row in MUTANTS.values()])
     cache = open_cache()
     chosen = {key: row for key, row in MUTANTS.items() if key in sites and row[0] in names}

@@ -291,4 +291,5 @@ struct io_backend {
     /* NULL: lanes are threads. Else called on a fiber of job->io, must not wait. */
     void (*lane_submit)(struct io *io, struct lane_job *job);
     const struct stream_backend *streams; /* stream_backend.h */
+    bool is_simulated;
 };

@@ -83,3 +83,8 @@ bool io_is_current(const struct io *io)
 {
     return io->current != NULL;
 }
+
+bool io_is_simulated(const struct io *io)
+{
+    return io->backend->is_simulated;
+}

@@ -1,4 +1,4 @@
-set(RAFT_SOURCES raft.c election.c replicate.c membership.c log.c message.c output.c)
+set(RAFT_SOURCES raft.c election.c replicate.c membership.c log.c message.c output.c invariants.c)
 shale_library(raft
     SOURCES ${RAFT_SOURCES}
     HEADERS raft/raft.h

@@ -4,6 +4,7 @@
  *   election.c   votes
  *   replicate.c  leading: progress of followers, commit, reads, membership changes, transfer
  *   output.c     collects what the owner must do
+ *   invariants.c what holds between any two calls
  *   log.c        log positions, payload cache; membership.c quorums; message.c codec */
 #pragma once
 #include "log.h"

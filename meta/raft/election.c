@@ -99,6 +99,7 @@ static bool defers_to_others(struct raft *raft)
 
 static void count_votes(struct raft *raft)
 {
+    assert(raft->role == RAFT_PRE_CANDIDATE || raft->role == RAFT_CANDIDATE);
     const struct raft_votes *votes = &raft->votes;
     if (raft_membership_quorum(membership_of(raft), votes->granted, votes->granted_count)) {
         if (raft->role != RAFT_PRE_CANDIDATE)
@@ -179,6 +180,7 @@ static bool log_is_current(const struct raft *raft, const struct raft_message *m
 void raft_receive_vote(struct raft *raft, const struct raft_message *message)
 {
     bool prevote = message->type == RAFT_PREVOTE;
+    assert(prevote || message->term == raft->term); /* I2: raft_receive has entered the term */
     bool open = prevote ? message->term > raft->term
                         : raft->vote == message->from || (raft->vote == 0 && raft->leader == 0);
     bool grant = open && log_is_current(raft, message) &&
@@ -209,6 +211,8 @@ void raft_receive_vote_reply(struct raft *raft, const struct raft_message *messa
     } else if (raft->role != RAFT_CANDIDATE) {
         return;
     }
+    /* I1: a vote counts only in its own term. raft_receive has dealt with the others. */
+    assert(message->type == RAFT_PREVOTE_REPLY || message->term == raft->term);
     bool added = message->reject ? add_id(votes->refused, &votes->refused_count, message->from)
                                  : add_id(votes->granted, &votes->granted_count, message->from);
     if (added)

@@ -90,6 +90,7 @@ void raft_log_deinit(struct raft_log *log)
 {
     while (log->cache_first <= log->last_index)
         raft_log_evict_first(log);
+    assert(log->cache_bytes == 0);
     mem_free(log->ring);
     mem_free(log->runs);
     mem_free(log->memberships);
@@ -100,6 +101,8 @@ void raft_log_deinit(struct raft_log *log)
 static uint32_t run_of(const struct raft_log *log, uint64_t index)
 {
     assert(log->run_count > 0);
+    assert(index >= log->runs[0].first_index);
+    assert(index <= log->last_index);
     uint32_t low = 0;
     uint32_t high = log->run_count - 1;
     while (low < high) {
@@ -240,6 +243,7 @@ void raft_log_compact(struct raft_log *log, uint64_t index)
 enum err raft_log_push_membership(struct raft_log *log, uint64_t index,
                                   const struct raft_membership *membership)
 {
+    assert(index == log->last_index + 1); /* its entry is appended next */
     assert(index > raft_log_membership(log)->index);
     if (log->membership_count == RAFT_MEMBERSHIPS_MAX)
         return FAIL(ERR_LIMIT, "too many uncommitted memberships index=%" PRIu64, index);

@@ -8,6 +8,7 @@
  * Invariant: run terms rise strictly, the first run begins at compacted_index + 1. */
 #pragma once
 #include "raft/raft.h"
+#include <assert.h>
 
 struct raft_log {
     uint64_t compacted_index;
@@ -57,6 +58,7 @@ static inline bool raft_log_cached(const struct raft_log *log, uint64_t index)
 }
 static inline const struct raft_entry *raft_log_entry(const struct raft_log *log, uint64_t index)
 {
+    assert(raft_log_cached(log, index));
     return &log->ring[index & (log->ring_capacity - 1)];
 }
 static inline uint64_t raft_entry_bytes(const struct raft_entry *entry)

@@ -69,6 +69,8 @@ static uint64_t majority_index(const uint64_t *voters, uint32_t count,
                                uint64_t (*match)(const void *context, uint64_t id),
                                const void *context)
 {
+    assert(count > 0);
+    assert(count <= RAFT_VOTERS_MAX);
     uint64_t sorted[RAFT_VOTERS_MAX]; /* falling */
     for (uint32_t i = 0; i < count; i++) {
         uint64_t index = match(context, voters[i]);

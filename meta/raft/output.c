@@ -52,6 +52,7 @@ bool raft_hard_state_durable(const struct raft *raft)
 
 uint64_t raft_wait_for_index(const struct raft *raft, uint64_t index)
 {
+    assert(index <= raft->log.last_index);
     if (index <= raft->durable_index)
         return 0;
     if (index >= raft->output.append_first)
@@ -82,7 +83,9 @@ static void reserve_message(struct raft_pending_output *output)
 void raft_send(struct raft *raft, struct raft_message message)
 {
     struct raft_pending_output *output = &raft->output;
+    assert(message.to != 0);
     assert(message.to != raft->id);
+    assert(message.entry_count <= output->scratch_count);
     if (output->message_count == RAFT_OUTPUT_MESSAGES_MAX) {
         raft->messages_dropped++;
         return;
@@ -126,6 +129,9 @@ static void take_write(struct raft *raft, struct raft_output *out)
     struct raft_pending_output *output = &raft->output;
     if (!has_write(raft))
         return;
+    /* The owner copies the entries from memory, and stores them where it has truncated. */
+    assert(output->append_first >= raft->log.cache_first);
+    assert(output->truncate_from == 0 || output->truncate_from == output->append_first);
     out->append_first = output->append_first;
     out->append_count = raft->log.last_index + 1 - output->append_first;
     out->truncate_from = output->truncate_from;

@@ -97,6 +97,7 @@ void raft_reset_election_timer(struct raft *raft)
 
 void raft_set_hard_state(struct raft *raft, uint64_t term, uint64_t vote)
 {
+    assert(raft->role != RAFT_LEADER); /* it steps down first */
     /* I2: the term never falls, and one vote a term. */
     assert(term >= raft->term);
     assert(term > raft->term || raft->vote == 0 || raft->vote == vote);
@@ -112,6 +113,9 @@ void raft_set_hard_state(struct raft *raft, uint64_t term, uint64_t vote)
 
 void raft_set_role(struct raft *raft, enum raft_role role, uint64_t leader)
 {
+    assert((role == RAFT_LEADER) == (leader == raft->id));
+    assert(leader == 0 || role == RAFT_FOLLOWER || role == RAFT_LEADER);
+    assert(raft->role != RAFT_LEADER || role == RAFT_FOLLOWER);
     if (raft->role == role && raft->leader == leader)
         return;
     if (raft->role == RAFT_LEADER && role != RAFT_LEADER)
@@ -146,6 +150,7 @@ void raft_set_commit(struct raft *raft, uint64_t commit)
     for (uint64_t i = first > raft->term_first_index ? first : raft->term_first_index; i <= commit;
          i++)
         raft->uncommitted_bytes -= raft_entry_bytes(raft_log_entry(&raft->log, i));
+    assert((raft->uncommitted_bytes == 0) == (commit == raft->log.last_index));
     raft_leader_committed(raft);
 }
 
@@ -196,6 +201,7 @@ void raft_tick(struct raft *raft)
 
 static void acknowledge(struct raft *raft, uint64_t match)
 {
+    assert(raft->role == RAFT_FOLLOWER);
     raft_send(raft, (struct raft_message){
                         .type = RAFT_APPEND_REPLY,
                         .to = raft->leader,
@@ -226,7 +232,8 @@ static void refuse(struct raft *raft, uint64_t index, uint64_t term)
 
 static void truncate_log(struct raft *raft, uint64_t first)
 {
-    assert(first > raft->commit); /* I6 */
+    assert(first > raft->commit);        /* I6 */
+    assert(raft->role == RAFT_FOLLOWER); /* a leader only appends (Raft §5.3) */
     struct raft_pending_output *output = &raft->output;
     raft_log_truncate(&raft->log, first);
     if (raft->durable_index >= first)
@@ -282,6 +289,7 @@ static enum err append_from(struct raft *raft, const struct raft_message *messag
     for (uint32_t i = from; i < message->entry_count; i++) {
         const struct raft_entry *entry = &message->entries[i];
         uint64_t index = message->index + 1 + i;
+        assert(index == raft->log.last_index + 1);
         if (entry->type == RAFT_MEMBERSHIP) {
             struct raft_membership membership;
             TRY(raft_membership_decode(entry->payload, &membership));
@@ -403,6 +411,7 @@ static void answer_stale(struct raft *raft, const struct raft_message *message)
 
 static enum err follow(struct raft *raft, const struct raft_message *message)
 {
+    assert(message->term == raft->term); /* raft_receive has dealt with other terms */
     if (raft->role == RAFT_LEADER)
         return FAIL(ERR_CORRUPT, "two leaders in term=%" PRIu64 " other=%" PRIu64, raft->term,
                     message->from);
@@ -472,6 +481,7 @@ enum err raft_receive(struct raft *raft, const struct raft_message *message)
 void raft_persisted(struct raft *raft, const struct raft_token *token)
 {
     assert(token->sequence < raft->sequence_next);
+    assert(token->generation <= raft->generation);
     if (token->sequence <= raft->sequence_durable)
         return;
     raft->sequence_durable = token->sequence;

@@ -33,7 +33,8 @@ static void drop_loaded(struct raft *raft, struct raft_peer *peer)
 
 static void probe_from(struct raft *raft, struct raft_peer *peer, uint64_t next)
 {
-    assert(next > 0);
+    assert(next > peer->match);
+    assert(next <= raft->log.last_index + 1);
     peer->state = RAFT_PROBE;
     peer->next = next;
     peer->paused = peer->loading = false;
@@ -45,6 +46,7 @@ static void probe_from(struct raft *raft, struct raft_peer *peer, uint64_t next)
 
 static void inflight_add(struct raft_peer *peer, uint64_t last_index, uint64_t bytes)
 {
+    assert(last_index > peer->match); /* or no acknowledgement would remove it */
     assert(peer->inflight_count < RAFT_INFLIGHT_MESSAGES_MAX);
     uint32_t at = (peer->inflight_head + peer->inflight_count) % RAFT_INFLIGHT_MESSAGES_MAX;
     peer->inflights[at] = (struct raft_inflight){.last_index = last_index, .bytes = bytes};
@@ -54,6 +56,7 @@ static void inflight_add(struct raft_peer *peer, uint64_t last_index, uint64_t b
 
 static void inflight_pop(struct raft_peer *peer)
 {
+    assert(peer->inflight_count > 0);
     peer->inflight_bytes -= peer->inflights[peer->inflight_head].bytes;
     peer->inflight_head = (peer->inflight_head + 1) % RAFT_INFLIGHT_MESSAGES_MAX;
     peer->inflight_count--;
@@ -67,6 +70,7 @@ static bool inflight_full(const struct raft_peer *peer)
 
 void raft_refresh_peers(struct raft *raft)
 {
+    assert(raft->role == RAFT_LEADER);
     uint64_t ids[RAFT_PEERS_MAX];
     uint32_t count = raft_membership_ids(membership_of(raft), ids);
     struct raft_peer *peers = mem_alloc_array(count, sizeof *peers);
@@ -108,6 +112,9 @@ uint64_t raft_replicated_everywhere(const struct raft *raft)
 
 static void ask_for_load(struct raft *raft, struct raft_peer *peer)
 {
+    assert(peer->next > raft->log.compacted_index);
+    assert(peer->next < raft->log.cache_first);
+    assert(raft->output.load_count < RAFT_PEERS_MAX);
     uint64_t last = raft->log.cache_first - 1;
     if (last - peer->next >= RAFT_MESSAGE_ENTRIES_MAX)
         last = peer->next + RAFT_MESSAGE_ENTRIES_MAX - 1;
@@ -179,6 +186,8 @@ static bool send_append(struct raft *raft, struct raft_peer *peer)
         return false;
     uint64_t previous_term = 0;
     if (raft_log_term(&raft->log, peer->next - 1, &previous_term) != OK) {
+        assert(peer->next <= raft->log.compacted_index);
+        assert(raft->output.snapshot_count < RAFT_PEERS_MAX);
         peer->state = RAFT_SNAPSHOT;
         raft->output.snapshots[raft->output.snapshot_count++] = peer->id;
         return false;
@@ -272,6 +281,7 @@ static uint64_t match_of(const void *context, uint64_t id)
 
 static void advance_commit(struct raft *raft)
 {
+    assert(raft->role == RAFT_LEADER);
     uint64_t index = raft_membership_committed(membership_of(raft), match_of, raft);
     if (index <= raft->commit)
         return;
@@ -296,6 +306,7 @@ void raft_announce(struct raft *raft, uint64_t index)
 
 static void append_entry(struct raft *raft, enum raft_entry_type type, void *payload, size_t bytes)
 {
+    assert(raft->role == RAFT_LEADER);
     raft_log_append(&raft->log, raft->term, type, payload, bytes);
     raft->uncommitted_bytes += bytes + RAFT_ENTRY_OVERHEAD_BYTES;
     raft->output.appends_due = true;
@@ -322,6 +333,7 @@ static enum err append_membership(struct raft *raft, const struct raft_membershi
 
 static void send_heartbeat(struct raft *raft, struct raft_peer *peer)
 {
+    assert(raft->role == RAFT_LEADER);
     uint64_t commit = peer->match < commit_to_tell(raft) ? peer->match : commit_to_tell(raft);
     if (commit > peer->commit_sent)
         peer->commit_sent = commit;
@@ -550,6 +562,7 @@ void raft_advance_reads(struct raft *raft)
         bool ready = raft->commit >= raft->term_first_index || MUTANT(READ_BEFORE_NOOP);
         if (!ready || reads->ticket_done == reads->ticket_last)
             return;
+        assert(reads->ticket_joined == reads->ticket_done); /* the last round left no read */
         if (!MUTANT(READ_ROUND_REUSED) || reads->round == 0)
             reads->round++;
         reads->running = true;

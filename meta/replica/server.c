@@ -3,6 +3,7 @@
 #include "base/mem.h"
 #include "runtime/idle.h"
 #include "runtime/spin_up.h"
+#include "runtime/visit.h"
 #include "server_core.h"
 #include "server_split.h"
 #include <assert.h>
@@ -353,6 +354,8 @@ static void step(struct meta_server *server)
     if (err != OK)
         server_fail(server, err, "log");
     server->owner->step_ended(server);
+    if (io_is_simulated(server->home))
+        raft_assert_valid(server->raft);
 }
 
 /* A replica that only reads: everything in its log, committed or not. */

@@ -248,6 +248,7 @@ static void backend_lane_submit(struct io *io, struct lane_job *job)
 }
 
 const struct io_backend sim_backend = {
+    .is_simulated = true,
     .now_ns = backend_now_ns,
     .wall_ms = backend_wall_ms,
     .random = backend_random,

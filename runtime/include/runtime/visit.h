@@ -13,3 +13,6 @@ void io_quiesce(struct io *io);
 /* For assertions: a fiber of this reactor is running. Exact in the simulator; on threads, a call
  * from another reactor is itself a data race, which ThreadSanitizer reports. */
 bool io_is_current(const struct io *io);
+/* For assertions that walk a whole structure, which a real server cannot afford. Nothing else may
+ * depend on it: the simulator must test what a server does. */
+bool io_is_simulated(const struct io *io);

@@ -331,6 +331,9 @@ void raft_take_output(struct raft *raft, struct raft_output *out_output);
 
 /* ---- state, for owners, reports and tests ---- */
 
+/* Assert every invariant of the replica; valid between any two calls. Too slow for a server. */
+void raft_assert_valid(const struct raft *raft);
+
 /* ERR_WOULD_BLOCK: in the log but not in memory. ERR_COMPACTED. ERR_NOT_FOUND: beyond the end. */
 enum err raft_entry_get(const struct raft *raft, uint64_t index, struct raft_entry *out_entry);
 /* ERR_COMPACTED, ERR_NOT_FOUND; never a term 0 for a compacted index. */

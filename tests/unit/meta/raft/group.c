@@ -614,7 +614,10 @@ static void act_news(struct group *group, struct replica *replica, const struct 
 
 void group_drain(struct group *group, struct replica *replica)
 {
-    while (replica->raft != NULL && raft_has_output(replica->raft)) {
+    while (replica->raft != NULL) {
+        raft_assert_valid(replica->raft);
+        if (!raft_has_output(replica->raft))
+            return;
         struct raft_output output;
         raft_take_output(replica->raft, &output);
         act_write(group, replica, &output);

@@ -26,6 +26,7 @@ static struct raft_config sole_config(void)
 static uint64_t run_owner(struct raft *raft)
 {
     uint64_t last = 0;
+    raft_assert_valid(raft);
     while (raft_has_output(raft)) {
         struct raft_output output;
         raft_take_output(raft, &output);
@@ -34,6 +35,7 @@ static uint64_t run_owner(struct raft *raft)
             raft_applied(raft, output.committed_last);
         if (output.token.sequence != 0)
             raft_persisted(raft, &output.token);
+        raft_assert_valid(raft);
     }
     return last;
 }

@@ -5,6 +5,7 @@
 #include "base/mem.h"
 #include "log_files.h"
 #include "runtime/sync.h"
+#include "runtime/visit.h"
 #include <assert.h>
 #include <inttypes.h>
 
@@ -76,6 +77,63 @@ struct meta_log {
     struct gauge *segments;
 };
 
+/* --- invariants --- */
+
+/* Every ticket that is not durable is in a flight or waits for one, in order. */
+static void assert_queues(const struct meta_log *log)
+{
+    uint64_t sequence = log->sequence_durable;
+    uint64_t ticket = log->ticket_durable;
+    uint64_t bytes = 0;
+    LIST_EACH(const struct flight, flight, &log->flights, node)
+    {
+        assert(flight->sequence == sequence + 1);
+        assert(flight->ticket > ticket);
+        assert(flight->offset + flight->bytes <= flight->file->offset);
+        assert(!flight->done || !list_linked(&flight->start_node));
+        sequence = flight->sequence;
+        ticket = flight->ticket;
+    }
+    LIST_EACH(const struct pending, pending, &log->pending, node)
+    {
+        assert(pending->ticket == ticket + 1);
+        ticket = pending->ticket;
+        bytes += pending->stream.bytes;
+    }
+    assert(sequence == log->state.sequence);
+    assert(ticket == log->ticket_last);
+    assert(bytes == log->pending_bytes);
+}
+
+/* Recovery reads the segments by ascending number, and the state says where the last one ends. */
+static void assert_files(const struct meta_log *log)
+{
+    const struct log_state *state = &log->state;
+    uint64_t number =
+        state->segment_count > 0 ? state->segments[state->segment_count - 1].number : 0;
+    assert(log->current != NULL || log->spare_count > 0);
+    if (log->current != NULL) {
+        assert(log->current->number == number);
+        assert(log->current->offset == state->end);
+        assert(log->current->offset <= log->current->bytes);
+    }
+    for (uint32_t i = 0; i < log->spare_count; i++) {
+        assert(log->spares[i]->number > number);
+        number = log->spares[i]->number;
+    }
+    assert(log->number_next > number);
+}
+
+/* After each change, in the simulator. */
+static void assert_valid(const struct meta_log *log)
+{
+    if (!io_is_simulated(log->io))
+        return;
+    log_state_assert_valid(&log->state);
+    assert_queues(log);
+    assert_files(log);
+}
+
 /* --- batches --- */
 
 static void changed(struct meta_log *log)
@@ -124,6 +182,8 @@ static uint32_t collect(const struct meta_log *log, bool new_segment, struct byt
 
 static struct flight *take_off(struct meta_log *log, const struct bytes *stream, uint32_t count)
 {
+    assert(count > 0); /* or the flight would have no ticket */
+    assert(count <= log->pending.count);
     struct flight *flight = mem_new(struct flight);
     uint32_t blocks = log_block_count(stream->bytes);
     *flight = (struct flight){.buf = buf_new((size_t)blocks * LOG_BLOCK_BYTES),
@@ -143,6 +203,8 @@ static struct flight *take_off(struct meta_log *log, const struct bytes *stream,
 
 static void encode_flight(struct meta_log *log, struct flight *flight, const struct bytes *stream)
 {
+    /* I5: recovery takes a batch that is further ahead as proof of damage. */
+    assert(flight->sequence - log->sequence_durable <= LOG_IN_FLIGHT_MAX);
     struct log_encoder encoder = {.blocks = flight->buf->data,
                                   .block_count = (uint32_t)(flight->bytes / LOG_BLOCK_BYTES)};
     struct log_place place = {.segment = flight->file->number, .offset = flight->offset};
@@ -198,6 +260,7 @@ static bool next_segment(struct meta_log *log)
     log->current_since_ns = now_ns;
     log_file_unref(log->current);
     log->current = log->spares[0];
+    assert(log->current->offset == LOG_HEADER_BYTES);
     log->spare_count--;
     for (uint32_t i = 0; i < log->spare_count; i++)
         log->spares[i] = log->spares[i + 1];
@@ -233,7 +296,8 @@ static void launch(struct meta_log *log)
 {
     while (!log->failed && !list_empty(&log->pending) && log->flights.count < LOG_IN_FLIGHT_MAX)
         if (!launch_one(log))
-            return;
+            break;
+    assert_valid(log);
 }
 
 static void flight_free(struct flight *flight)
@@ -252,6 +316,8 @@ static void land(struct meta_log *log)
         if (!first->done)
             break;
         assert(!log->failed);
+        assert(first->sequence == log->sequence_durable + 1);
+        assert(first->ticket > log->ticket_durable);
         log->sequence_durable = first->sequence;
         log->ticket_durable = first->ticket;
         list_remove(&log->flights, &first->node);
@@ -265,6 +331,7 @@ static void land(struct meta_log *log)
 
 static enum err write_once(struct io *io, const struct flight *flight)
 {
+    assert(!flight->done); /* a crash during a second write could tear what is durable */
     struct io_part part = {.buf = flight->buf, .bytes = flight->bytes};
     enum err err = ERR_BUSY;
     /* ERR_BUSY: nothing was submitted. */
@@ -378,6 +445,8 @@ static bool leaves_margin(const struct meta_log *log, uint64_t margin)
  * start the segment must leave room for the store, which cannot open without space. */
 static enum err make_spare(struct io *io, struct meta_log *log, bool at_start, uint64_t margin)
 {
+    assert(!log->preparing); /* all are made under the same name */
+    assert(log->spare_count < META_LOG_SPARES);
     uint64_t bytes = log->bytes_next;
     if (margin > 0 && budget_poll(io, log->options.budget) == OK && !leaves_margin(log, margin))
         return FAIL(ERR_NO_SPACE, "a segment would leave too little for a flush");
@@ -473,6 +542,8 @@ static void register_metrics(struct meta_log *log)
 
 static void log_release(struct meta_log *log)
 {
+    assert(log->starved == 0);
+    assert(!log->preparing);
     while (!list_empty(&log->pending)) {
         struct pending *pending = CONTAINER_OF(list_pop_front(&log->pending), struct pending, node);
         bytes_deinit(&pending->stream);
@@ -553,6 +624,7 @@ static enum err open_log(struct io *io, struct meta_log *log)
         grow_segments(log, found.last->bytes);
     log_file_unref(found.last);
     TRY(err);
+    assert_valid(log);
     return start_fibers(io, log);
 }
 
@@ -717,6 +789,7 @@ enum err meta_log_health(const struct meta_log *log)
 
 enum err meta_log_wait(struct io *io, struct meta_log *log, uint64_t ticket)
 {
+    assert(ticket <= log->ticket_last); /* or it might never become durable */
     while (log->ticket_durable < ticket) {
         if (log->failed)
             return ERR_FENCED;
@@ -798,6 +871,7 @@ static enum err take_entries(struct slice stream, uint64_t group, uint64_t want,
 enum err meta_log_read(struct io *io, struct meta_log *log, uint64_t group, uint64_t first,
                        uint64_t last, size_t bytes_max, struct meta_log_entries *out_entries)
 {
+    assert(first <= last);
     struct meta_log_entries *out = out_entries;
     out->count = 0;
     bytes_clear(&out->data);
@@ -847,6 +921,7 @@ enum err meta_log_cut(struct io *io, struct meta_log *log, uint64_t group, uint6
 {
     struct log_group *known = log_state_group(&log->state, group);
     assert(known != NULL);
+    assert(index <= known->last_index); /* or it would give up entries that are yet to come */
     if (log->failed)
         return ERR_FENCED;
     if (index > known->cut_index)
@@ -859,6 +934,7 @@ enum err meta_log_cut(struct io *io, struct meta_log *log, uint64_t group, uint6
             !log_state_drop_segment(&log->state, log->sequence_durable))
             break;
         any = true;
+        assert_valid(log);
         TRY(delete_segment(io, log, number));
     }
     gauge_set(log->segments, log->state.segment_count);

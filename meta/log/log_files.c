@@ -28,7 +28,10 @@ struct log_file *log_file_ref(struct log_file *file)
 
 void log_file_unref(struct log_file *file)
 {
-    if (file == NULL || --file->references > 0)
+    if (file == NULL)
+        return;
+    assert(file->references > 0);
+    if (--file->references > 0)
         return;
     file_close(file->file);
     mem_free(file);
@@ -99,6 +102,8 @@ static enum err prepare(struct io *io, const char *preparing, const char *path,
 enum err log_file_prepare(struct io *io, const char *directory, const uint8_t log_id[LOG_ID_BYTES],
                           const struct log_making *wanted, struct log_file **out_file)
 {
+    assert(wanted->bytes > LOG_HEADER_BYTES);
+    assert(wanted->bytes % LOG_BLOCK_BYTES == 0);
     struct log_making making = *wanted;
     if (making.filled_bytes > making.bytes)
         making.filled_bytes = making.bytes;
@@ -115,6 +120,9 @@ enum err log_file_prepare(struct io *io, const char *directory, const uint8_t lo
 
 enum err log_file_clear_rest(struct io *io, struct log_file *file)
 {
+    assert(file->offset >= LOG_HEADER_BYTES);
+    assert(file->offset % LOG_BLOCK_BYTES == 0);
+    assert(file->offset <= file->bytes);
     uint64_t bytes = file->bytes;
     /* Writes of a process that was killed may still be on their way to the disk. This allocates
      * nothing that is not there, but file systems let direct writes in flight end before it; some
@@ -142,6 +150,8 @@ enum err log_file_read_batch(struct io *io, const char *directory,
                              const uint8_t log_id[LOG_ID_BYTES], const struct log_span *span,
                              struct bytes *stream)
 {
+    assert(span->offset >= LOG_HEADER_BYTES);
+    assert(span->block_count > 0);
     AUTO_STRING path = segment_path(directory, span->segment);
     AUTO(file) file = NULL;
     enum err err = io_open(io, path, FILE_DIRECT, &file);

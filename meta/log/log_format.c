@@ -57,6 +57,7 @@ static size_t payload_offset(size_t at, size_t *out_run)
         FIRST = LOG_SECTOR_BYTES - LOG_STAMP_BYTES - LOG_MARKER_BYTES,
         OTHER = LOG_SECTOR_BYTES - LOG_MARKER_BYTES
     };
+    assert(at < LOG_PAYLOAD_BYTES);
     if (at < FIRST) {
         *out_run = FIRST - at;
         return LOG_STAMP_BYTES + at;
@@ -124,6 +125,7 @@ void log_encoder_finish(struct log_encoder *encoder, const struct log_place *pla
 {
     assert(encoder->block + 1 == encoder->block_count);
     assert(encoder->block_count <= LOG_BATCH_BLOCKS_MAX);
+    assert(encoder->used > 0); /* or recovery would take the last block for damaged */
     assert(sequence > durable_sequence);
     struct log_place at = *place;
     for (uint32_t i = 0; i < encoder->block_count; i++) {
@@ -294,6 +296,7 @@ void log_batch_record_encode(struct bytes *out, const struct log_batch_record *b
         encode_u64(&bytes, batch->groups[i].last_index);
         encode_u64(&bytes, batch->groups[i].chain);
     }
+    assert(!bytes.overflow);
     struct log_record record = {.type = LOG_RECORD_BATCH, .bytes = bytes_slice(&bytes)};
     log_record_encode(out, &record);
 }

@@ -63,6 +63,7 @@ static enum err block_at(struct scanner *scanner, uint32_t segment, uint64_t off
 {
     uint64_t length = segment_bytes(scanner, segment);
     assert(offset < length);
+    assert(offset % LOG_BLOCK_BYTES == 0); /* so the whole block is in the window */
     if (scanner->window_segment != segment || offset < scanner->window_offset ||
         offset >= scanner->window_offset + scanner->window_bytes) {
         uint64_t bytes = length - offset < WINDOW_BYTES ? length - offset : WINDOW_BYTES;
@@ -114,6 +115,7 @@ static enum err read_batch(struct scanner *scanner, uint32_t segment, uint64_t o
             return OK;
         log_block_payload(block, &stamp, &scanner->stream);
     }
+    assert(!scanner->stream.overflow);
     *out_whole = true;
     return OK;
 }
@@ -161,6 +163,7 @@ static uint32_t successor(const struct scanner *scanner, uint32_t segment)
 static enum err rotten(struct scanner *scanner, uint32_t segment, uint64_t offset,
                        const char *reason)
 {
+    assert(reason != NULL); /* it ends the walk */
     scanner->scan->end = LOG_END_ROTTEN;
     scanner->scan->segment = scanner->source->segments[segment].number;
     scanner->scan->offset = offset;
@@ -194,6 +197,7 @@ static const char *damage_of(enum log_block_kind kind, const struct log_stamp *s
 /* Judge everything from the place where the intact log ends. */
 static enum err judge_end(struct scanner *scanner, uint32_t segment, uint64_t offset)
 {
+    assert(scanner->scan->reason == NULL); /* I5: it would overwrite the finding of damage */
     const struct log_source *source = scanner->source;
     struct log_scan *scan = scanner->scan;
     uint64_t sequence = scanner->state->sequence + 1;

@@ -353,6 +353,7 @@ static enum err begin_segment(struct log_state *state, const struct log_batch *b
 
 enum err log_state_batch(struct log_state *state, const struct log_batch *batch)
 {
+    assert(batch->block_count > 0); /* or the scan would not advance */
     struct slice stream = batch->stream;
     TRY(check_opening(state, &stream));
     const struct log_segment *last = last_segment(state);
@@ -406,12 +407,14 @@ static void encode_group(struct bytes *out, const struct log_group *group)
                                         .group = group->id,
                                         .index = group->memberships[i].index,
                                         .bytes = bytes_slice(&bytes)};
+        assert(!bytes.overflow);
         log_record_encode(out, &membership);
     }
 }
 
 void log_state_opening(const struct log_state *state, bool new_segment, struct bytes *out)
 {
+    assert(new_segment || state->segment_count > 0);
     struct log_batch_record batch;
     describe_batch(state, &batch);
     log_batch_record_encode(out, &batch);
@@ -440,6 +443,7 @@ static void compact(struct log_group *group, uint64_t index)
     uint64_t term = 0;
     if (index <= group->compacted_index || log_group_term(group, index, &term) != OK)
         return;
+    assert(group->run_count > 0);
     uint32_t drop = 0;
     while (drop + 1 < group->run_count && group->runs[drop + 1].first_index <= index + 1)
         drop++;
@@ -495,4 +499,53 @@ bool log_state_drop_segment(struct log_state *state, uint64_t durable_sequence)
     state->segment_count--;
     memmove(state->segments, state->segments + 1, state->segment_count * sizeof *state->segments);
     return true;
+}
+
+/* --- invariants --- */
+
+static void assert_runs(const struct log_group *group)
+{
+    assert((group->run_count == 0) == (group->last_index == group->compacted_index));
+    if (group->run_count == 0)
+        return;
+    assert(group->runs[0].first_index == group->compacted_index + 1);
+    assert(group->runs[0].term >= group->compacted_term);
+    for (uint32_t i = 1; i < group->run_count; i++) {
+        assert(group->runs[i].first_index > group->runs[i - 1].first_index);
+        assert(group->runs[i].term > group->runs[i - 1].term);
+    }
+    assert(group->runs[group->run_count - 1].first_index <= group->last_index);
+}
+
+/* Every entry is in a segment that the log still has. */
+static void assert_spans(const struct log_state *state, const struct log_group *group)
+{
+    if (group->last_index == group->compacted_index)
+        return;
+    uint64_t next = 0;
+    const struct log_span *first = log_group_span(group, group->compacted_index + 1, &next);
+    const struct log_span *last = &group->spans[group->span_count - 1];
+    assert(first->segment >= state->segments[0].number);
+    for (const struct log_span *span = first; span < last; span++)
+        assert(span[0].first_index < span[1].first_index);
+    assert(last->first_index <= group->last_index);
+}
+
+void log_state_assert_valid(const struct log_state *state)
+{
+    for (uint32_t i = 0; i < state->segment_count; i++) {
+        const struct log_segment *segment = &state->segments[i];
+        assert(i == 0 || segment->number > segment[-1].number);
+        assert(i == 0 || segment->first_sequence > segment[-1].first_sequence);
+        assert(segment->first_sequence <= state->sequence);
+    }
+    for (uint32_t i = 0; i < state->group_count; i++) {
+        const struct log_group *group = state->groups[i];
+        assert(i == 0 || group->id > state->groups[i - 1]->id);
+        assert(group->compacted_index <= group->last_index);
+        assert_runs(group);
+        assert_spans(state, group);
+        for (uint32_t j = 1; j < group->membership_count; j++)
+            assert(group->memberships[j].index > group->memberships[j - 1].index);
+    }
 }

@@ -89,3 +89,6 @@ bool log_state_can_drop_segment(const struct log_state *state, uint64_t durable_
 /* Forget the first segment if all of its entries are at or below the cuts of their groups and
  * the next segment, which repeats what else it held, has begun durably. */
 bool log_state_drop_segment(struct log_state *state, uint64_t durable_sequence);
+
+/* Assert what holds after any batches that log_state_batch has accepted. Too slow for a server. */
+void log_state_assert_valid(const struct log_state *state);

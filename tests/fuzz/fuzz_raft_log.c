@@ -103,7 +103,8 @@ static void check_group(const struct log_group *group)
         .membership_count = group->membership_count,
     };
     AUTO(raft) raft = NULL;
-    (void)raft_new(&config, &raft); /* it may refuse: a hard state may be missing */
+    if (raft_new(&config, &raft) == OK) /* it may refuse: a hard state may be missing */
+        raft_assert_valid(raft);
 }
 
 static bool check_sighting(void *context, const struct log_sighting *entry)
@@ -137,9 +138,11 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes)
     memcpy(source.log_id, log_id, LOG_ID_BYTES);
     struct log_state state = {0};
     AUTO_VALUE(log_scan) scan = {0};
-    if (log_scan(&source, &state, &scan) == OK && scan.end != LOG_END_ROTTEN)
+    if (log_scan(&source, &state, &scan) == OK && scan.end != LOG_END_ROTTEN) {
+        log_state_assert_valid(&state);
         for (uint32_t i = 0; i < state.group_count; i++)
             check_group(state.groups[i]);
+    }
     log_state_deinit(&state);
     (void)log_salvage(&source, 1, (struct log_location){0}, check_sighting, NULL); /* may refuse */
     for (uint32_t i = 0; i < SEGMENTS; i++)

@@ -3,6 +3,7 @@
 
 #include "base/log.h"
 #include "base/mem.h"
+#include "drive_invariants.h"
 #include "runtime/writeback.h"
 #include "shard.h"
 #include <assert.h>
@@ -27,6 +28,7 @@ void appender_deinit(struct appender *appender)
     assert(appender->writes_in_flight == 0);
     assert(list_empty(&appender->queue));
     assert(list_empty(&appender->written));
+    assert(!appender->draining);
     for (unsigned mode = 0; mode < APPEND_MODE_COUNT; mode++)
         drive_segment_release(appender->drive, TAKE(appender->open[mode].segment));
 }
@@ -143,6 +145,7 @@ enum err appender_reserve(struct io *io, struct appender *appender, enum append_
     TRY(fiber_mutex_lock(io, &appender->rotate));
     enum err err = reserve_slowly(io, appender, mode, bytes, is_sparse, out);
     fiber_mutex_unlock(io, &appender->rotate);
+    drive_assert_valid(appender->drive);
     if (err == ERR_NO_SPACE)
         budget_note_denied(io, appender->drive->health.space);
     return err;
@@ -184,6 +187,7 @@ static enum err write_group(struct io *io, struct appender *appender, struct wri
     uint64_t bytes = 0;
     for (unsigned i = 0; i < count; i++) {
         assert(flushes_itself(group[i]) == flushes_itself(group[0]));
+        assert(part_count + group[i]->part_count <= IO_PARTS_MAX);
         bytes += group[i]->bytes;
         memcpy(parts + part_count, group[i]->parts, group[i]->part_count * sizeof parts[0]);
         part_count += group[i]->part_count;
@@ -211,6 +215,7 @@ static enum err write_group(struct io *io, struct appender *appender, struct wri
 /* One sync makes durable all that was written to the file until now. */
 static void sync_written(struct io *io, struct appender *appender)
 {
+    assert(appender->syncing); /* I346: see settle_group */
     struct list synced;
     list_init(&synced);
     struct file *file = CONTAINER_OF(list_first(&appender->written), struct write_op, node)->file;

@@ -62,6 +62,7 @@ void block_spans_add(struct block_spans *spans, struct block_span span)
     if (to != from + 1)
         memmove(spans->of + from + 1, spans->of + to, (spans->count - to) * sizeof *spans->of);
     spans->count = spans->count + 1 - (to - from);
+    assert(spans->count <= BLOCK_SPANS_MAX);
     spans->of[from] = span;
 }
 

@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "base/text_list.h"
 #include "drive_index.h"
+#include "drive_invariants.h"
 #include "index_copy.h"
 #include "recovery.h"
 #include "runtime/revoke.h"
@@ -275,6 +276,7 @@ enum err drive_format(struct io *io, const char *directory, const struct superbl
 static enum err update_superblock(struct io *io, struct drive *drive,
                                   const struct superblock *superblock)
 {
+    assert(!drive->is_read_only);
     enum err err = write_superblock(io, drive->lock, superblock);
     /* Without room or memory the old copies stay. One that is written late, after a later table, is
      * told from its version, and the other copy has that one. */
@@ -423,6 +425,7 @@ void drive_tick(struct io *io, struct drive *drive, bool checks_mount)
         (unflushed > 0 && drive->tick_count % INDEX_FLUSH_TICKS == 0))
         (void)drive_index_flush(io, drive); /* likewise */
     drive_leave(drive);
+    drive_assert_valid(drive);
 }
 
 /* --- opening --- */
@@ -570,6 +573,7 @@ enum err drive_release(struct io *io, struct drive *drive)
 
 static void free_segments(struct drive *drive)
 {
+    assert(list_empty(&drive->doomed));
     for (uint32_t i = 0; i < drive->segment_count; i++) {
         struct segment_file *segment = drive->segments[i];
         assert(segment->users == 0);
@@ -588,6 +592,8 @@ void drive_close(struct io *io, struct drive *drive)
         return;
     budget_remove_holder(&drive->holder);
     drive_index_close(io, drive);
+    assert(atomic_load(&drive->users) == 0);
+    assert(atomic_load(&drive->writes_out) == 0);
     budget_close(drive->health.space, drive->budgets);
     lane_free(drive->index_lane);
     lane_free(drive->read_lane);

@@ -54,7 +54,8 @@ void drive_write_end(struct io *io, struct drive *drive)
     uint64_t since_ns = atomic_exchange(&drive->heard_ns, now_ns);
     if (!drive_seems_asleep(drive, since_ns)) /* a spin-up does not make it a slow drive */
         atomic_fetch_add(&drive->busy_ns, now_ns > since_ns ? now_ns - since_ns : 0);
-    atomic_fetch_sub(&drive->writes_out, 1);
+    uint32_t former = atomic_fetch_sub(&drive->writes_out, 1);
+    assert(former > 0);
 }
 
 void drive_count_flush(struct io *io, struct drive *drive, uint64_t bytes)

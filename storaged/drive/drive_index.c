@@ -64,6 +64,8 @@ static void finish_pending(struct drive *drive, struct pending_row *row)
 static void push_entry(struct segment_file *segment, const struct shard_key *key,
                        const struct place *place)
 {
+    assert(segment->state != SEGMENT_SEALED);             /* its trailer would lack the record */
+    assert(segment->entries_count < SEGMENT_ENTRIES_MAX); /* see drive_segment_reserve */
     if (segment->entries_count == segment->entries_capacity) {
         segment->entries_capacity =
             segment->entries_capacity == 0 ? 64 : 2 * segment->entries_capacity;

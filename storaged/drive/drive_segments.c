@@ -61,7 +61,10 @@ void drive_segment_insert(struct drive *drive, struct segment_file *segment)
 void drive_segment_remove(struct drive *drive, struct segment_file *segment)
 {
     uint32_t at = lower_bound(drive, segment->identity.segment);
+    assert(at < drive->segment_count);
     assert(drive->segments[at] == segment);
+    assert(segment->users > 0); /* or nobody would free it */
+    assert(segment->extents_count == 0);
     drive->segment_count--;
     memmove(drive->segments + at, drive->segments + at + 1,
             (drive->segment_count - at) * sizeof(struct segment_file *));
@@ -84,6 +87,7 @@ struct segment_file *drive_segment_acquire(struct drive *drive, uint64_t id)
 void drive_segment_use(struct drive *drive, struct segment_file *segment)
 {
     pthread_mutex_lock(&drive->mutex);
+    assert(segment->users > 0); /* or it might have been freed */
     segment->users++;
     pthread_mutex_unlock(&drive->mutex);
 }
@@ -253,6 +257,7 @@ static enum err write_header(struct io *io, struct file *file, const struct segm
 static enum err create_segment(struct io *io, struct drive *drive, enum segment_kind kind,
                                struct segment_file **out_segment)
 {
+    assert(!drive->is_read_only);
     TRY(drive_check(drive));
     pthread_mutex_lock(&drive->mutex);
     uint64_t id = drive->segment_next++;
@@ -338,6 +343,7 @@ static uint64_t durable_below(const struct segment_file *segment)
 bool drive_segment_reserve(struct drive *drive, struct segment_file *segment, uint64_t bytes,
                            uint64_t *out_offset, uint64_t *out_durable_offset)
 {
+    assert(bytes > 0); /* an extent is found by its offset */
     assert(bytes % RECORD_ALIGN_BYTES == 0);
     pthread_mutex_lock(&drive->mutex);
     bool fits = segment->state == SEGMENT_OPEN && segment->end + bytes <= drive->segment_bytes &&
@@ -373,6 +379,7 @@ void drive_extent_move(struct segment_file *segment, uint64_t offset, enum exten
 {
     struct segment_extent *extent = find_extent(segment, offset);
     assert(state > extent->state);
+    assert((state == EXTENT_DONE) == (extent->state != EXTENT_ACTIVE));
     extent->state = state;
     while (segment->extents_settled < segment->extents_count &&
            segment->extents[segment->extents_first + segment->extents_settled].state >=
@@ -386,6 +393,7 @@ void drive_extent_move(struct segment_file *segment, uint64_t offset, enum exten
     }
     uint64_t watermark =
         segment->extents_count > 0 ? segment->extents[segment->extents_first].offset : segment->end;
+    assert(watermark >= segment->watermark);
     if (watermark != segment->watermark) {
         segment->watermark = watermark;
         segment->dirty = true;
@@ -410,6 +418,7 @@ void drive_extent_trim(struct drive *drive, struct segment_file *segment, uint64
                        uint64_t used_bytes)
 {
     assert(used_bytes > 0);
+    assert(used_bytes % RECORD_ALIGN_BYTES == 0);
     pthread_mutex_lock(&drive->mutex);
     struct segment_extent *extent = find_extent(segment, offset);
     assert(extent->state == EXTENT_ACTIVE);
@@ -488,6 +497,7 @@ static enum err write_trailer(struct io *io, struct file *file, struct slice tra
 enum err drive_segment_seal(struct io *io, struct drive *drive, struct segment_file *segment,
                             const struct segment_entry *entries, uint32_t count, uint64_t end)
 {
+    assert(!drive->is_read_only);
     struct file *file = NULL;
     TRY(drive_segment_file(io, drive, segment, true, &file));
     AUTO_VALUE(bytes) trailer = {.max = RECORD_ALIGN_BYTES + record_align((uint64_t)count * 32)};
@@ -504,6 +514,8 @@ enum err drive_segment_seal(struct io *io, struct drive *drive, struct segment_f
         return err;
     }
     pthread_mutex_lock(&drive->mutex);
+    assert(segment->state != SEGMENT_OPEN);
+    assert(segment->extents_count == 0); /* I420: no start scans it again */
     segment->state = SEGMENT_SEALED;
     segment->end = end;
     segment->watermark = end;
@@ -541,6 +553,7 @@ static enum err delete_segment(struct io *io, struct drive *drive, struct segmen
 enum err drive_punch(struct io *io, struct drive *drive, struct segment_file *segment,
                      uint64_t offset, uint64_t bytes)
 {
+    assert(!drive->is_read_only);
     struct file *file = NULL;
     TRY(drive_segment_file(io, drive, segment, true, &file));
     enum err err = io_punch(io, file, offset, bytes);

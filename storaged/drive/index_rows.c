@@ -1,6 +1,7 @@
 /* Rows of the index as bytes. */
 #include "index_rows.h"
 
+#include "drive_invariants.h"
 #include <assert.h>
 
 enum {
@@ -228,6 +229,8 @@ enum err index_run(struct io *io, struct lane *lane, lane_fn *fn, struct index_j
     TRY(drive_enter(job->drive));
     enum err err = lane_run(io, lane, fn, job);
     drive_leave(job->drive);
+    if (lane == job->drive->index_lane)
+        drive_assert_valid(job->drive);
     return err == OK ? job->err : err;
 }
 

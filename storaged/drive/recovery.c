@@ -138,6 +138,7 @@ static enum err scan_file(struct io *io, struct recovery *recovery, struct file 
 static enum err check_entry(struct io *io, struct recovery *recovery, struct file *file,
                             const struct segment_entry *entry)
 {
+    assert(recovery->event_count < EVENTS_BATCH);
     AUTO(buf) buf = buf_new(RECORD_ALIGN_BYTES);
     size_t bytes = 0;
     TRY(read_blocks(io, recovery, file, buf, entry->offset, RECORD_ALIGN_BYTES, &bytes));
@@ -259,6 +260,7 @@ static enum err seal(struct io *io, struct recovery *recovery)
 
 static enum err scan_segment(struct io *io, struct drive *drive, struct segment_file *segment)
 {
+    assert(segment->state == SEGMENT_CLOSING); /* I370, and nothing is appended meanwhile */
     struct file *file = NULL;
     TRY(drive_segment_file(io, drive, segment, true, &file));
     struct recovery *recovery = mem_new(struct recovery);

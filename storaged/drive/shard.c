@@ -5,6 +5,7 @@
 #include "base/hash.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "drive_invariants.h"
 #include <assert.h>
 
 enum {
@@ -166,6 +167,9 @@ static void unref(struct shard *shard)
     assert(shard->references > 0);
     if (--shard->references > 0)
         return;
+    assert(shard->done); /* or its extent would hold back the watermark for ever */
+    assert(shard->bytes_in_flight == 0);
+    assert(shard->bytes_held == 0);
     struct drive *drive = shard->appender->drive;
     if (shard->reserved)
         drive_segment_release(drive, shard->place.segment);
@@ -178,6 +182,7 @@ static void unref(struct shard *shard)
 /* The record will never be whole; its blocks are free once nothing is written there any more. */
 static void give_up(struct shard *shard)
 {
+    assert(!shard->done);
     assert(shard->writes == 0);
     shard->done = true;
     if (!shard->reserved)
@@ -190,6 +195,7 @@ void shard_free(struct shard *shard)
 {
     if (shard == NULL)
         return;
+    assert(!shard->freed);
     shard->freed = true;
     if (!shard->done && shard->writes == 0)
         give_up(shard);
@@ -347,6 +353,12 @@ static void drop_buffers(struct write_op *op)
 
 static enum err submit(struct io *io, struct shard *shard, struct write_op *op)
 {
+    assert(shard->reserved);
+    assert(!shard->done);
+    if (op->bytes > 0) { /* other records lie on both sides */
+        assert(op->offset >= shard->place.offset);
+        assert(op->offset + op->bytes <= shard->place.offset + shard->extent_bytes);
+    }
     shard->references++;
     shard->writes++;
     shard->bytes_in_flight += op->bytes;
@@ -367,6 +379,8 @@ static enum err submit(struct io *io, struct shard *shard, struct write_op *op)
 /* Durable: it can be found from now on, whether its writer still waits or not. */
 static void complete(struct io *io, struct shard *shard)
 {
+    assert(!shard->needs_sync); /* I346 */
+    assert(shard->submitted_bytes == shard->record.payload_bytes);
     struct drive *drive = shard->appender->drive;
     struct place place = place_of_record(&shard->record, shard->place.segment->identity.segment,
                                          shard->extent_bytes);
@@ -401,6 +415,7 @@ void shard_buffered(struct io *io, struct write_op *op)
 void shard_written(struct io *io, struct write_op *op, enum err err)
 {
     struct shard *shard = op->shard;
+    assert(shard->writes > 0);
     shard->writes--;
     shard->bytes_in_flight -= op->bytes;
     drop_buffers(op);
@@ -420,6 +435,7 @@ void shard_written(struct io *io, struct write_op *op, enum err err)
         else
             give_up(shard);
     }
+    drive_assert_valid(shard->appender->drive);
     signal_wake_all(io, &shard->progress);
     unref(shard);
 }
@@ -431,6 +447,7 @@ static bool is_sparse(const struct shard *shard)
 
 static enum err reserve(struct io *io, struct shard *shard, enum append_mode mode, uint64_t bytes)
 {
+    assert(!shard->reserved);
     struct reservation place;
     TRY(appender_reserve(io, shard->appender, mode, bytes, is_sparse(shard), &place));
     shard->place = place;
@@ -556,6 +573,7 @@ enum err shard_append_summed(struct io *io, struct shard *shard, struct io_part 
  * payload against the footer, so nothing has to be durable before it. */
 static struct write_op *add_footer(struct shard *shard, struct write_op *op)
 {
+    assert(shard->submitted_bytes == shard->record.payload_bytes);
     struct record *record = &shard->record;
     uint32_t bytes = record_footer_bytes(record->payload_bytes, &record->hint);
     struct buf *footer = buf_new(bytes);

@@ -170,7 +170,9 @@ static enum err prepare_in_turn(struct io *io, struct shard_reader *reader)
     }
     enum err err = prepare(io, reader);
     pthread_mutex_lock(&drive->mutex);
-    *find_opening(drive, &own) = own.next;
+    link = find_opening(drive, &own);
+    assert(*link == &own);
+    *link = own.next;
     pthread_mutex_unlock(&drive->mutex);
     signal_wake_all(io, &own.ended);
     return err;

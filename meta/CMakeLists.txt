@@ -4,7 +4,7 @@ shale_headers(meta_headers
             meta/large_host.h meta/slow_replicas.h
             meta/incarnation.h meta/key_options.h meta/offline.h meta/quota.h meta/recovery.h
             meta/reencode.h meta/relocate.h meta/removal.h meta/server.h meta/settings.h
-            meta/bucket_create.h meta/secrets.h meta/site_fence.h
+            meta/bucket_config.h meta/bucket_create.h meta/secrets.h meta/site_fence.h
             meta/storage_class.h meta/types.h meta/usage.h meta/volumes.h meta/rewrap.h
             meta/voters.h meta/bucket_lookup.h meta/pack.h meta/query_mode.h meta/range_recovery.h
             meta/collection.h meta/best_effort_list.h meta/catalog.h meta/replica_holds.h

@@ -7,18 +7,26 @@
 #include "query_bucket.h"
 
 #define ALL_KINDS (BUCKET_CONFIG_BIT(BUCKET_CONFIG_KIND_MAX + 1) - BUCKET_CONFIG_BIT(1))
-#define LEVEL_13_KINDS                                                                             \
-    (BUCKET_CONFIG_BIT(BUCKET_CONFIG_SLASHES) | BUCKET_CONFIG_BIT(BUCKET_CONFIG_LIMITS))
+
+/* The callers check the level of earlier kinds, and only when they set them. */
+enum { FIRST_CHECKED_KIND = BUCKET_CONFIG_SNAPSHOTS };
 
 enum err client_require_config(struct io *io, struct meta_client *client,
                                enum bucket_config_kind kind)
 {
-    if (kind < BUCKET_CONFIG_SNAPSHOTS)
+    if ((int)kind < FIRST_CHECKED_KIND)
         return OK;
-    if (kind == BUCKET_CONFIG_LIMITS)
-        return client_require_level(io, client, FEATURE_RATE_LIMITS);
-    return client_require_level(
-        io, client, kind == BUCKET_CONFIG_SLASHES ? FEATURE_SLASH_RULE : FEATURE_SNAPSHOTS);
+    return client_require_level(io, client, bucket_setting_of(kind)->level);
+}
+
+/* Those of `kinds` that a query may name at that level. No bucket has the others yet. */
+static uint32_t kinds_at_level(uint32_t kinds, uint32_t level)
+{
+    for (unsigned kind = FIRST_CHECKED_KIND; kinds >> kind != 0; kind++) {
+        if (level < bucket_setting_of(kind)->level)
+            kinds &= ~BUCKET_CONFIG_BIT(kind);
+    }
+    return kinds;
 }
 
 /* --- from the root --- */
@@ -48,15 +56,11 @@ static enum err find_in_root(struct io *io, struct meta_client *client, struct s
 static enum err look_up_in_root(struct io *io, struct meta_client *client, struct slice name,
                                 uint32_t kinds, struct bucket_lookup *lookup)
 {
+    uint32_t level = atomic_load(client_known_level(client));
+    if (kinds_at_level(kinds, level) != kinds)
+        TRY(meta_feature_level(io, client, &level));
     struct bucket_lookup_query query = {
-        .kinds = kinds, .find = {.name = name}, .point = &lookup->point};
-    if ((kinds & LEVEL_13_KINDS) != 0) {
-        enum err err = client_require_config(io, client, BUCKET_CONFIG_SLASHES);
-        if (err == ERR_UNSUPPORTED) /* no bucket has them yet */
-            query.kinds &= ~LEVEL_13_KINDS;
-        else
-            TRY(err);
-    }
+        .kinds = kinds_at_level(kinds, level), .find = {.name = name}, .point = &lookup->point};
     TRY(client_query(io, client, &bucket_lookup_query, &query));
     if (query.find.row.state != BUCKET_LIVE) {
         bucket_lookup_query.release(&query);

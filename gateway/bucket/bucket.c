@@ -39,9 +39,8 @@ enum err bucket_create(struct io *io, struct meta_client *meta, const struct new
     uint32_t level = 0;
     TRY(meta_feature_level(io, meta, &level));
     for (unsigned kind = 1; kind <= INITIAL_CONFIG_KIND_MAX; kind++) {
-        const struct bucket_setting *setting = bucket_setting_of(kind);
-        if (configs[kind].bytes > 0 && !level_has(level, setting->feature))
-            return FAIL(ERR_UNSUPPORTED, "%s", setting->without_feature.cause);
+        if (configs[kind].bytes > 0 && level < bucket_setting_of(kind)->level)
+            return FAIL(ERR_UNSUPPORTED, "%s", SETTING_NEEDS_UPGRADE[kind].cause);
     }
     struct new_bucket complete = *bucket;
     enum cluster_dialect dialect = DIALECT_UNSET;
@@ -63,7 +62,7 @@ enum err bucket_configure(struct io *io, struct meta_client *meta, const struct 
     assert(bucket->id != 0);
     struct setting_change change = {.bucket = bucket, .kind = kind, .value = value};
     TRY(bucket_setting_check(io, meta, &change, out_conflict));
-    if (value.bytes == 0 && *out_conflict == &bucket_setting_of(kind)->without_feature) {
+    if (value.bytes == 0 && *out_conflict == &SETTING_NEEDS_UPGRADE[kind]) {
         *out_conflict = NULL; /* no bucket has it yet, and older hosts would reject the command */
         return OK;
     }

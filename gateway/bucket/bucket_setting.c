@@ -4,7 +4,6 @@
 #include "base/mem.h"
 #include "gateway/bucket_slashes.h"
 #include "meta/replication.h"
-#include "meta/site_fence.h"
 #include "notification_rules.h"
 #include "object_lock.h"
 #include "ownership.h"
@@ -209,83 +208,57 @@ static enum err check_slashes(struct io *io, struct meta_client *meta,
     return OK;
 }
 
-/* --- the table --- */
+/* --- the tables --- */
 
 #define DOCUMENT(kind, function) .body_kind = (kind), .encode = (function)
-#define NEEDS(name, text)                                                                          \
-    .feature = (name), .without_feature = {text "; finish the upgrade first", S3_NOT_IMPLEMENTED,  \
-                                           text "; finish the upgrade first."}
-
-const struct bucket_setting BUCKET_SETTINGS[] = {
-    {BUCKET_CONFIG_PUBLIC_ACCESS, "public_access", .controls_access = true,
-     DOCUMENT(BODY_PUBLIC_ACCESS_BLOCK, encode_public_access)},
-    {BUCKET_CONFIG_POLICY, "policy", .controls_access = true, .find_conflict = check_policy},
-    {BUCKET_CONFIG_OWNERSHIP, "ownership", .controls_access = true,
-     DOCUMENT(BODY_OWNERSHIP_CONTROLS, encode_ownership), .find_conflict = check_ownership},
-    {BUCKET_CONFIG_ACL, "acl", .controls_access = true},
-    {BUCKET_CONFIG_VERSIONING, "versioning", .is_permanent = true,
-     .find_conflict = check_versioning},
-    {BUCKET_CONFIG_OBJECT_LOCK, "object_lock", .is_permanent = true,
-     DOCUMENT(BODY_OBJECT_LOCK, encode_object_lock), .find_conflict = check_object_lock},
-    {BUCKET_CONFIG_ENCRYPTION, "encryption", DOCUMENT(BODY_ENCRYPTION, encode_encryption),
-     NEEDS(FEATURE_ENCRYPTION, "Encryption needs format version 8")},
-    {BUCKET_CONFIG_SLASHES, "slashes", .find_conflict = check_slashes,
-     NEEDS(FEATURE_SLASH_RULE, "this needs format version 13")},
-    {BUCKET_CONFIG_LIMITS, "limits",
-     NEEDS(FEATURE_RATE_LIMITS, "rate limits need format version 13")},
-    {BUCKET_CONFIG_TAGS, "tags", DOCUMENT(BODY_TAGGING, encode_tags)},
-    {BUCKET_CONFIG_CORS, "cors", DOCUMENT(BODY_CORS, encode_cors)},
-    {BUCKET_CONFIG_WEBSITE, "website", DOCUMENT(BODY_WEBSITE, encode_website),
-     NEEDS(FEATURE_WEBSITES, "Websites need format version 8")},
-    {BUCKET_CONFIG_LIFECYCLE, .site_name = "lifecycle"},
-    {BUCKET_CONFIG_CLASS, "class",
-     NEEDS(FEATURE_STORAGE_CLASSES, "Storage classes need format version 7")},
-    {BUCKET_CONFIG_NOTIFICATION, "notification",
-     NEEDS(FEATURE_EVENTS, "Event notifications need format version 8")},
-    [SHARED_SETTING_COUNT] = {BUCKET_CONFIG_SPLITS,
-                              NEEDS(FEATURE_RENAME, "this needs format version 11")},
-    {BUCKET_CONFIG_SNAPSHOT_SCHEDULE, NEEDS(FEATURE_SNAPSHOTS, "snapshots need format version 11")},
+const struct setting_validator SETTING_VALIDATORS[BUCKET_CONFIG_KIND_MAX + 1] = {
+    [BUCKET_CONFIG_PUBLIC_ACCESS] = {DOCUMENT(BODY_PUBLIC_ACCESS_BLOCK, encode_public_access)},
+    [BUCKET_CONFIG_POLICY] = {.find_conflict = check_policy},
+    [BUCKET_CONFIG_OWNERSHIP] = {DOCUMENT(BODY_OWNERSHIP_CONTROLS, encode_ownership),
+                                 .find_conflict = check_ownership},
+    [BUCKET_CONFIG_VERSIONING] = {.find_conflict = check_versioning},
+    [BUCKET_CONFIG_OBJECT_LOCK] = {DOCUMENT(BODY_OBJECT_LOCK, encode_object_lock),
+                                   .find_conflict = check_object_lock},
+    [BUCKET_CONFIG_ENCRYPTION] = {DOCUMENT(BODY_ENCRYPTION, encode_encryption)},
+    [BUCKET_CONFIG_SLASHES] = {.find_conflict = check_slashes},
+    [BUCKET_CONFIG_TAGS] = {DOCUMENT(BODY_TAGGING, encode_tags)},
+    [BUCKET_CONFIG_CORS] = {DOCUMENT(BODY_CORS, encode_cors)},
+    [BUCKET_CONFIG_WEBSITE] = {DOCUMENT(BODY_WEBSITE, encode_website)},
 };
 
-const struct bucket_setting *bucket_setting_of(enum bucket_config_kind kind)
-{
-    size_t i = 0;
-    while (BUCKET_SETTINGS[i].kind != kind) {
-        i++;
-        assert(i < sizeof BUCKET_SETTINGS / sizeof BUCKET_SETTINGS[0]);
-    }
-    /* A standby's state machine must refuse exactly what its primary sends. */
-    assert(site_shares_config(kind) == (i < SHARED_SETTING_COUNT));
-    return &BUCKET_SETTINGS[i];
-}
+#define AS_CONFLICT(kind, number, level, subject, ...)                                             \
+    [kind] = {LEVEL_REFUSAL(subject, #level), S3_NOT_IMPLEMENTED,                                  \
+              LEVEL_REFUSAL(subject, #level) "."},
+const struct setting_conflict SETTING_NEEDS_UPGRADE[] = {BUCKET_CONFIGS(AS_CONFLICT)};
 
 enum err bucket_setting_check(struct io *io, struct meta_client *meta,
                               const struct setting_change *change,
                               const struct setting_conflict **out_conflict)
 {
-    const struct bucket_setting *setting = bucket_setting_of(change->kind);
-    uint32_t level = FEATURE_LEVEL_LATEST;
+    const struct setting_validator *validator = &SETTING_VALIDATORS[change->kind];
+    uint32_t level = FEATURE_LEVEL_4, required = bucket_setting_of(change->kind)->level;
+    assert(required != 0);
     *out_conflict = NULL;
-    if (setting->feature != 0)
+    if (level < required)
         TRY(meta_feature_level(io, meta, &level));
-    if (!level_has(level, setting->feature))
-        *out_conflict = &setting->without_feature;
-    else if (setting->find_conflict != NULL)
-        TRY(setting->find_conflict(io, meta, change, out_conflict));
+    if (level < required)
+        *out_conflict = &SETTING_NEEDS_UPGRADE[change->kind];
+    else if (validator->find_conflict != NULL)
+        TRY(validator->find_conflict(io, meta, change, out_conflict));
     return OK;
 }
 
 static enum s3_error encode(enum bucket_config_kind kind, struct slice document,
                             struct s3_failure *failure, struct bytes *out)
 {
-    const struct bucket_setting *setting = bucket_setting_of(kind);
+    const struct setting_validator *validator = &SETTING_VALIDATORS[kind];
     if (kind == BUCKET_CONFIG_LIFECYCLE)
         return encode_lifecycle(document, failure, out);
-    assert(setting->encode != NULL);
-    AUTO(body_parser) parser = body_parser_new(setting->body_kind, failure);
+    assert(validator->encode != NULL);
+    AUTO(body_parser) parser = body_parser_new(validator->body_kind, failure);
     const struct body *body = NULL;
     TRY(body_parser_read(parser, document, &body));
-    return setting->encode(body, failure, out);
+    return validator->encode(body, failure, out);
 }
 
 enum s3_error bucket_setting_encode(enum bucket_config_kind kind, struct slice document,

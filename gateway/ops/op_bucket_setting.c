@@ -7,13 +7,13 @@
 static enum s3_error put_setting(struct io *io, struct context *context,
                                  enum bucket_config_kind kind)
 {
-    const struct bucket_setting *setting = bucket_setting_of(kind);
+    const struct setting_validator *validator = &SETTING_VALIDATORS[kind];
     AUTO(body_parser) parser = NULL;
     AUTO_VALUE(bytes) value = {.max = META_BUCKET_CONFIG_BYTES_MAX};
     const struct body *body = NULL;
     TRY(context_bucket(io, context));
-    TRY(xml_body_read(io, context, setting->body_kind, &parser, &body));
-    TRY(setting->encode(body, &context->failure, &value));
+    TRY(xml_body_read(io, context, validator->body_kind, &parser, &body));
+    TRY(validator->encode(body, &context->failure, &value));
     if (value.overflow)
         return S3_FAIL(S3_MAX_MESSAGE_LENGTH_EXCEEDED, "setting too large");
     TRY(bucket_request_configure(io, context, kind, bytes_slice(&value)));

@@ -142,21 +142,14 @@ bool catalog_is_access(struct slice key)
     uint8_t kind = key.data[key.bytes - 1];
     if (key.data[0] != TABLE_BUCKET_CONFIG)
         return key.data[0] == TABLE_ACCESS;
-    return kind == BUCKET_CONFIG_POLICY || kind == BUCKET_CONFIG_PUBLIC_ACCESS ||
-           kind == BUCKET_CONFIG_OWNERSHIP || kind == BUCKET_CONFIG_ACL ||
-           kind == BUCKET_CONFIG_CORS || kind == BUCKET_CONFIG_WEBSITE ||
-           kind == BUCKET_CONFIG_ENCRYPTION || kind == BUCKET_CONFIG_LIFECYCLE ||
-           kind == BUCKET_CONFIG_SNAPSHOTS || kind == BUCKET_CONFIG_SNAPSHOT_SCHEDULE ||
-           kind == BUCKET_CONFIG_REPLICATION || kind == BUCKET_CONFIG_READ_ONLY;
+    return bucket_config_has(kind, CONFIG_IN_CATALOG) && !bucket_config_has(kind, CONFIG_PERMANENT);
 }
 
 bool catalog_has_key(struct slice key)
 {
     if (key.data[0] != TABLE_BUCKET_CONFIG)
         return find_prefix(key) != NULL;
-    uint8_t kind = key.data[key.bytes - 1];
-    return kind == BUCKET_CONFIG_VERSIONING || kind == BUCKET_CONFIG_OBJECT_LOCK ||
-           catalog_is_access(key);
+    return bucket_config_has(key.data[key.bytes - 1], CONFIG_IN_CATALOG);
 }
 
 bool catalog_is_layout(struct slice key)

@@ -115,16 +115,10 @@ static bool changes_access(const struct command *command)
            (access->kind != ACCESS_USER && access->kind != ACCESS_KEY);
 }
 
-/* Likewise for policies and ACLs. Lifecycle rules lead to deletions. */
 static bool may_restrict_bucket(const struct command *command)
 {
-    enum bucket_config_kind kind = command->config.kind;
-    return command->config.value.bytes == 0 || kind == BUCKET_CONFIG_POLICY ||
-           kind == BUCKET_CONFIG_PUBLIC_ACCESS || kind == BUCKET_CONFIG_OWNERSHIP ||
-           kind == BUCKET_CONFIG_ACL || kind == BUCKET_CONFIG_CORS ||
-           kind == BUCKET_CONFIG_LIFECYCLE || kind == BUCKET_CONFIG_REPLICATION ||
-           kind == BUCKET_CONFIG_READ_ONLY || kind == BUCKET_CONFIG_SLASHES ||
-           kind == BUCKET_CONFIG_LIMITS;
+    return command->config.value.bytes == 0 ||
+           bucket_config_has(command->config.kind, CONFIG_RESTRICTS);
 }
 
 static bool removes_snapshot(const struct command *command)

@@ -28,13 +28,6 @@ void codec_site_removal(struct codec *codec, struct site_removal *removal)
     codec_u64(codec, &removal->last_bucket_id);
 }
 
-/* Snapshots, links and the splitting of a bucket are each site's own. */
-bool site_shares_config(enum bucket_config_kind kind)
-{
-    return (kind >= BUCKET_CONFIG_TAGS && kind <= BUCKET_CONFIG_WEBSITE) ||
-           kind == BUCKET_CONFIG_SLASHES || kind == BUCKET_CONFIG_LIMITS;
-}
-
 char *site_fence_explain(const struct site_fence *fence)
 {
     if (fence->primary[0] == '\0')

@@ -20,7 +20,7 @@ static enum effect effect_of(const struct command *command)
     if (type == COMMAND_ACCESS_PUT || type == COMMAND_ACCESS_REPLACE)
         return command->access.kind == ACCESS_REVOCATIONS ? EFFECT_NOTED : EFFECT_FENCED;
     if (type == COMMAND_BUCKET_CONFIG || type == COMMAND_BUCKET_CONFIG_REPLACE)
-        return site_shares_config(command->config.kind) ? EFFECT_FENCED : EFFECT_NONE;
+        return bucket_setting_of(command->config.kind)->site_name ? EFFECT_FENCED : EFFECT_NONE;
     if (type == COMMAND_SETTING_PUT)
         return command->setting.kind == SETTING_KMS_KEY ||
                        command->setting.kind == SETTING_CLASS_NAMES
@@ -143,9 +143,7 @@ static bool changes_bucket_access(const struct command *command)
 {
     if (command->type != COMMAND_BUCKET_CONFIG && command->type != COMMAND_BUCKET_CONFIG_REPLACE)
         return false;
-    enum bucket_config_kind kind = command->config.kind;
-    return kind == BUCKET_CONFIG_POLICY || kind == BUCKET_CONFIG_PUBLIC_ACCESS ||
-           kind == BUCKET_CONFIG_OWNERSHIP || kind == BUCKET_CONFIG_ACL;
+    return bucket_config_has(command->config.kind, CONFIG_AUTHORIZES);
 }
 
 static bool has_history(const struct command *command)

@@ -142,7 +142,7 @@ static bool kind_differs(const struct bucket_setting *row, const json_t *own, co
 {
     const char *value = site_text(wanted, row->site_name);
     return strcmp(site_text(own, row->site_name), value) != 0 &&
-           (value[0] != '\0' || !row->is_permanent);
+           (value[0] != '\0' || !bucket_config_has(row->kind, CONFIG_PERMANENT));
 }
 
 static bool decides_alike(const struct bucket_setting *row, const json_t *own, const json_t *wanted)
@@ -150,7 +150,7 @@ static bool decides_alike(const struct bucket_setting *row, const json_t *own, c
     AUTO_VALUE(bytes) one = {.max = META_BUCKET_CONFIG_BYTES_MAX};
     AUTO_VALUE(bytes) other = {.max = META_BUCKET_CONFIG_BYTES_MAX};
     if (row->kind != BUCKET_CONFIG_POLICY)
-        return !row->controls_access;
+        return !bucket_config_has(row->kind, CONFIG_AUTHORIZES);
     return site_bytes(own, row->site_name, &one) == OK &&
            site_bytes(wanted, row->site_name, &other) == OK &&
            site_policies_are_equal(bytes_slice(&one), bytes_slice(&other));
@@ -185,7 +185,7 @@ static enum err apply_kind(struct site_run *run, const struct site_names *names,
     AUTO_VALUE(bytes) shared = {.max = META_BUCKET_CONFIG_BYTES_MAX};
     AUTO_VALUE(bytes) value = {.max = META_BUCKET_CONFIG_BYTES_MAX};
     /* The other site may have been upgraded first. */
-    if (!kind_differs(row, own, wanted) || !level_has(run->level, row->feature))
+    if (!kind_differs(row, own, wanted) || run->level < row->level)
         return OK;
     TRY(site_bytes(wanted, row->site_name, &shared));
     TRY(translate(names, row->kind, false, bytes_slice(&shared), &value));

@@ -1,5 +1,4 @@
-/* The settings of a bucket. One table has their validation, their conflicts, and how sites share
- * them. */
+/* Validates the settings of a bucket, which meta/bucket_config.h lists. */
 #pragma once
 #include "base/bytes.h"
 #include "meta/events.h"
@@ -22,26 +21,18 @@ struct setting_change {
     uint32_t earlier_kinds;
 };
 
-struct bucket_setting {
-    enum bucket_config_kind kind;
-    const char *site_name; /* in the protocol between sites; NULL: it is not shared */
-    bool controls_access;
-    bool is_permanent; /* it can be changed, but not removed */
+struct setting_validator {
     /* Validates the parsed document and appends the stored form. NULL: it has no such document. */
     enum body_kind body_kind;
     enum s3_error (*encode)(const struct body *body, struct s3_failure *failure, struct bytes *out);
-    enum feature feature; /* 0: every release has the setting */
-    struct setting_conflict without_feature;
     /* Optional. Sets *conflict if there is one. */
     enum err (*find_conflict)(struct io *io, struct meta_client *meta,
                               const struct setting_change *change,
                               const struct setting_conflict **conflict);
 };
-/* The shared settings come first, in the order in which a standby applies them. */
-enum { SHARED_SETTING_COUNT = 15 };
-extern const struct bucket_setting BUCKET_SETTINGS[];
-/* The row of a kind that users set directly. */
-const struct bucket_setting *bucket_setting_of(enum bucket_config_kind kind);
+extern const struct setting_validator SETTING_VALIDATORS[BUCKET_CONFIG_KIND_MAX + 1]; /* by kind */
+/* By kind: the conflict while the cluster is below its feature level. */
+extern const struct setting_conflict SETTING_NEEDS_UPGRADE[BUCKET_CONFIG_KIND_MAX + 1];
 
 /* Sets *out_conflict, to NULL if the change is possible now. */
 enum err bucket_setting_check(struct io *io, struct meta_client *meta,

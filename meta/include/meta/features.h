@@ -22,8 +22,8 @@ enum {
 };
 
 /* The level of each feature; see docs/internals/formats.md. The client checks the level of a
- * command by itself. Ask for a feature before using a field or a value that is newer than its
- * command, and to choose a fallback. */
+ * command or a bucket setting by itself. Ask for a feature before using a field or a value that is
+ * newer than its command, and to choose a fallback. */
 enum feature {
     FEATURE_ACCESS_IDS = FEATURE_LEVEL_5,
     FEATURE_CONDITIONAL_ACCESS = FEATURE_LEVEL_5,
@@ -45,7 +45,6 @@ enum feature {
     FEATURE_KEY_OPTIONS = FEATURE_LEVEL_8,
     FEATURE_PROVISIONING = FEATURE_LEVEL_8,
     FEATURE_VERSION_LIMITS = FEATURE_LEVEL_8,
-    FEATURE_WEBSITES = FEATURE_LEVEL_8,
     FEATURE_GATEWAYS = FEATURE_LEVEL_9,
     FEATURE_LARGE_CLUSTERS = FEATURE_LEVEL_9,
     FEATURE_LOAD_REPORTS = FEATURE_LEVEL_9,
@@ -131,6 +130,9 @@ static inline bool level_has(uint32_t level, enum feature feature)
 /* The current level. A linearizable read until the level is FEATURE_LEVEL_LATEST; from then on the
  * call neither waits nor fails. */
 enum err meta_feature_level(struct io *io, struct meta_client *client, uint32_t *out_level);
+
+/* What a user is told below a level. `subject` ends with its verb, as in "snapshots need". */
+#define LEVEL_REFUSAL(subject, level) subject " format version " level "; finish the upgrade first"
 
 /* Raise the level, unless it is that high already. The caller has established that every member
  * supports it. */

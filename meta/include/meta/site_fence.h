@@ -66,9 +66,6 @@ struct site_removal {
 };
 void codec_site_removal(struct codec *codec, struct site_removal *removal);
 
-/* Whether configuration of this kind is a shared setting. */
-bool site_shares_config(enum bucket_config_kind kind);
-
 /* A client for one reactor whose commands to the root carry `token`. It borrows `client`. */
 struct meta_client *meta_client_with_token(struct meta_client *client, uint64_t token);
 

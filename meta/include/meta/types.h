@@ -4,6 +4,7 @@
 #include "base/hash.h"
 #include "base/own.h"
 #include "base/slice.h"
+#include "meta/bucket_config.h"
 #include <stdbool.h>
 #include <stdint.h>
 
@@ -306,37 +307,6 @@ struct bucket {
     struct rate_limits limits; /* likewise */
     uint64_t snapshot;         /* it was found by the alias of the snapshot with this generation */
 };
-
-/* What may be set for a bucket, one value of each kind, in the gateway's encoding. Numbers are
- * stored: append only. */
-enum bucket_config_kind {
-    BUCKET_CONFIG_TAGS = 1,
-    BUCKET_CONFIG_CORS = 2,
-    BUCKET_CONFIG_VERSIONING = 3, /* one byte: enum bucket_versioning, never 0 */
-    BUCKET_CONFIG_POLICY = 4,     /* as the client gave it */
-    BUCKET_CONFIG_PUBLIC_ACCESS = 5,
-    BUCKET_CONFIG_LIFECYCLE = 6,
-    BUCKET_CONFIG_OBJECT_LOCK =
-        7, /* a struct lock_default; once there it stays, and so do versions */
-    BUCKET_CONFIG_OWNERSHIP = 8,
-    BUCKET_CONFIG_ACL = 9,    /* of the bucket itself */
-    BUCKET_CONFIG_CLASS = 10, /* one byte: the default storage class, never 0; feature level 7 */
-    /* feature level 8 */
-    BUCKET_CONFIG_ENCRYPTION = 11,
-    BUCKET_CONFIG_NOTIFICATION = 12,
-    BUCKET_CONFIG_WEBSITE = 13,
-    BUCKET_CONFIG_SPLITS = 14, /* one byte: enum bucket_splits, never 0; feature level 11 */
-    /* Feature level 11. The state machine itself writes the first two. */
-    BUCKET_CONFIG_SNAPSHOTS = 15,  /* meta/bucket_snapshots.h, as is the next */
-    BUCKET_CONFIG_GENERATION = 16, /* exists while a snapshot is being taken */
-    BUCKET_CONFIG_SNAPSHOT_SCHEDULE = 17,
-    BUCKET_CONFIG_REPLICATION = 18, /* meta/replication.h, as is the next */
-    BUCKET_CONFIG_READ_ONLY = 19,   /* one byte, 1: only replication changes its objects */
-    BUCKET_CONFIG_RESTORE = 20,     /* exists while a snapshot is being restored */
-    BUCKET_CONFIG_SLASHES = 21,     /* one byte: enum slash_rule; feature level 13 */
-    BUCKET_CONFIG_LIMITS = 22,      /* meta/rate_limits.h; likewise */
-};
-enum { BUCKET_CONFIG_KIND_MAX = BUCKET_CONFIG_LIMITS };
 
 /* What new versions of a bucket with object lock get. */
 struct lock_default {

@@ -53,13 +53,13 @@ enum err editor_refuse_unknown(struct access_editor *editor, enum access_kind ki
                          SLICE_PRINT(slice_first(name, META_ACCESS_NAME_BYTES_MAX)));
 }
 
-enum err editor_require(struct access_editor *editor, enum feature feature, const char *cause)
+enum err editor_require(struct access_editor *editor, enum feature feature, const char *subject)
 {
     uint32_t level = 0;
     TRY(meta_feature_level(editor->io, editor->meta, &level));
-    return level_has(level, feature)
-               ? OK
-               : access_refuse(editor, ERR_PRECONDITION, "%s; finish the upgrade first", cause);
+    if (level_has(level, feature))
+        return OK;
+    return access_refuse(editor, ERR_PRECONDITION, FEATURE_REFUSAL(subject, feature));
 }
 
 enum err editor_check_name(struct access_editor *editor, struct slice name)
@@ -70,8 +70,7 @@ enum err editor_check_name(struct access_editor *editor, struct slice name)
     if (permissions_name_is_valid(name))
         return OK;
     /* Older hosts would skip such a name in a claim, and the policy's Deny with it. */
-    return editor_require(editor, FEATURE_MINIO_POLICIES,
-                          "cannot use this name: it needs format version 12");
+    return editor_require(editor, FEATURE_MINIO_POLICIES, "cannot use this name: it needs");
 }
 
 enum err editor_new_id(struct access_editor *editor, uint64_t *out_id)

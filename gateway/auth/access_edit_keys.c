@@ -5,6 +5,7 @@
 #include "gateway/directory_keys.h"
 #include "gateway/external_identity.h"
 #include "gateway/key_options.h"
+#include "meta/features.h"
 #include "meta/key_options.h"
 
 #include <openssl/crypto.h>
@@ -179,7 +180,7 @@ static enum err store_once(struct access_editor *editor, struct key_request *req
     if (err == ERR_UNSUPPORTED)
         return access_refuse(
             editor, ERR_PRECONDITION,
-            "cannot store the key: options need format version 8; finish the upgrade first");
+            FEATURE_REFUSAL("cannot store the key: options need", FEATURE_KEY_OPTIONS));
     return err == ERR_PRECONDITION ? ERR_STALE : editor_wrote(editor, err);
 }
 

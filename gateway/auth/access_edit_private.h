@@ -13,8 +13,8 @@ enum err editor_wrote(struct access_editor *editor, enum err err);
 /* Refuse with ERR_NOT_FOUND. */
 enum err editor_refuse_unknown(struct access_editor *editor, enum access_kind kind,
                                struct slice name);
-/* Refuse with `cause` unless the cluster has the feature. */
-enum err editor_require(struct access_editor *editor, enum feature feature, const char *cause);
+/* Refuse with FEATURE_REFUSAL unless the cluster has the feature. */
+enum err editor_require(struct access_editor *editor, enum feature feature, const char *subject);
 /* Refuse a name that a policy or group cannot have. */
 enum err editor_check_name(struct access_editor *editor, struct slice name);
 /* An id for a new user or key (struct identity). 0 below feature level 5, where hosts issue session

@@ -185,8 +185,7 @@ static enum err set_limits(struct access_editor *editor, struct rate_limits limi
     (void)json_object_del(record, "limits"); /* it can be absent */
     if (!rate_limits_are_set(limits))
         return OK;
-    TRY(editor_require(editor, FEATURE_RATE_LIMITS,
-                       "cannot set rate limits: they need format version 13"));
+    TRY(editor_require(editor, FEATURE_RATE_LIMITS, "cannot set rate limits: they need"));
     (void)json_object_set_new(
         record, "limits",
         json_pack("{s:o*, s:o*}", "requests",
@@ -215,7 +214,7 @@ static enum err edit_group(struct access_editor *editor, const struct record_cha
     if (change->sets_disabled && change->is_disabled) {
         /* Older hosts would go on applying its policies. */
         TRY(editor_require(editor, FEATURE_DISABLED_GROUPS,
-                           "cannot disable the group: this needs format version 8"));
+                           "cannot disable the group: this needs"));
         (void)json_object_set_new(record, "disabled", json_true());
     } else if (change->sets_disabled) {
         (void)json_object_del(record, "disabled"); /* it can be absent */

@@ -132,10 +132,7 @@ static enum err update_once(struct io *io, struct meta_client *meta,
     AUTO_VALUE(bytes) before = {.max = META_SETTING_BYTES_MAX};
     AUTO_VALUE(bytes) after = {.max = META_SETTING_BYTES_MAX};
     struct vault_logins logins = {0};
-    uint32_t level = 0;
-    TRY(meta_feature_level(io, meta, &level));
-    if (!level_has(level, FEATURE_VAULT_LOGINS)) /* I30 */
-        return ERR_UNSUPPORTED;
+    TRY(meta_feature_require(io, meta, FEATURE_VAULT_LOGINS)); /* I30 */
     enum err err = meta_setting_find(io, meta, SETTING_KMS_HOST, SETTING_ID, &before);
     struct slice expected = bytes_slice(&before);
     if (err != ERR_NOT_FOUND) {

@@ -52,7 +52,7 @@ static enum err annotate(struct io *io, struct meta_client *meta, struct replica
     if (!level_has(level, FEATURE_TARGET_ANNOTATIONS))
         return replication_refuse(
             out_error, ERR_UNSUPPORTED,
-            "an annotation needs format version 12; finish the upgrade first");
+            FEATURE_REFUSAL("an annotation needs", FEATURE_TARGET_ANNOTATIONS));
     memcpy(target->annotation, settings->annotation, strlen(settings->annotation) + 1);
     return OK;
 }

@@ -7,6 +7,7 @@
 #include "gateway/external_identity.h"
 #include "gateway/permissions.h"
 #include "gateway/policy_submit.h"
+#include "meta/features.h"
 #include "meta/iterators.h"
 #include "node/audit.h"
 #include "node/credentials.h"
@@ -162,7 +163,7 @@ struct admin_result admin_set_dialect(struct io *io, const struct admin_call *ca
     gateway_forget_access(editor.gateway);
     if (err == ERR_UNSUPPORTED)
         return admin_failure(409, "set the dialect",
-                             "this needs format version 11; finish the upgrade first");
+                             FEATURE_REFUSAL("this needs", FEATURE_TENANCY));
     return result_of(&editor, err, NULL);
 }
 

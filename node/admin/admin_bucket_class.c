@@ -3,6 +3,7 @@
 
 #include "admin_json.h"
 #include "meta/class_names.h"
+#include "meta/features.h"
 
 /* ERR_NOT_FOUND: no such bucket. ERR_INVALID: no such class. */
 static enum err access_bucket(struct io *io, struct meta_client *meta,
@@ -39,7 +40,7 @@ static struct admin_result serve(struct io *io, const struct admin_call *call, c
             "with `shale admin classes set`");
     if (err == ERR_UNSUPPORTED)
         return admin_failure(409, action,
-                             "storage classes need format version 7; finish the upgrade first");
+                             FEATURE_REFUSAL("storage classes need", FEATURE_STORAGE_CLASSES));
     return admin_failure_of(action, err);
 }
 

@@ -39,10 +39,7 @@ void snapshot_request_fail(struct snapshot_request *request, enum err err)
 
 static enum err load(struct io *io, struct snapshot_request *request)
 {
-    uint32_t level = 0;
-    TRY(meta_feature_level(io, request->meta, &level));
-    if (!level_has(level, FEATURE_SNAPSHOTS))
-        return ERR_UNSUPPORTED;
+    TRY(meta_feature_require(io, request->meta, FEATURE_SNAPSHOTS));
     TRY(meta_bucket_find(io, request->meta, admin_query_text(request->query, "bucket"),
                          &request->bucket));
     return meta_snapshot_list(io, request->meta, request->bucket.id, &request->list);

@@ -43,10 +43,7 @@ static const char *read_texts(const struct admin_query *query, json_t *texts)
 static enum err run(struct tenancy *tenancy, operation_fn *operation,
                     const struct tenancy_request *request, json_t **out_result)
 {
-    uint32_t level = 0;
-    TRY(meta_feature_level(tenancy->io, tenancy->meta, &level));
-    if (!level_has(level, FEATURE_TENANCY))
-        return ERR_UNSUPPORTED;
+    TRY(meta_feature_require(tenancy->io, tenancy->meta, FEATURE_TENANCY));
     enum err err = ERR_PRECONDITION;
     for (unsigned attempt = 0; attempt < ATTEMPTS_MAX && err == ERR_PRECONDITION; attempt++) {
         tenancy->reason = NULL;

@@ -114,10 +114,7 @@ enum err pack_agreement_refresh(struct io *io, struct pack_agreement *agreement)
         agreement->agreed = agreement->own;
         return OK;
     }
-    uint32_t level = 0;
-    TRY(meta_feature_level(io, agreement->meta, &level));
-    if (!level_has(level, FEATURE_PACKS))
-        return ERR_UNSUPPORTED;
+    TRY(meta_feature_require(io, agreement->meta, FEATURE_PACKS));
     struct roster roster;
     TRY(read_roster(io, agreement, &roster));
     uint64_t own_id = storage_identity_of(agreement->storage)->node_id;

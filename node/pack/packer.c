@@ -377,10 +377,7 @@ static enum err run_pass(struct io *io, struct pack_task *task)
 {
     struct packer *packer = task->range.owner;
     AUTO_VALUE(range_buckets) buckets = {0};
-    uint32_t level = 0;
-    TRY(meta_feature_level(io, packer->meta, &level));
-    if (!level_has(level, FEATURE_PACKS))
-        return ERR_UNSUPPORTED;
+    TRY(meta_feature_require(io, packer->meta, FEATURE_PACKS));
     TRY(meta_range_buckets(io, packer->meta, task->range.group, RANGE_WORK_PACKING, &buckets));
     if (buckets.count == 0)
         return OK;

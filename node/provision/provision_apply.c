@@ -213,9 +213,9 @@ static enum err check_level(struct io *io, struct node *node, const struct provi
     (void)io_set_deadline(io, former_ns); /* a value, not a result */
     if (err == OK && level_has(level, FEATURE_PROVISIONING))
         return OK;
-    report->error = mem_format(
-        "%s", err != OK ? "the metadata is unavailable"
-                        : "a provisioning file needs format version 8; finish the upgrade first");
+    report->error =
+        err != OK ? mem_format("the metadata is unavailable")
+                  : mem_format(FEATURE_REFUSAL("a provisioning file needs", FEATURE_PROVISIONING));
     return err != OK ? ERR_BUSY : ERR_UNSUPPORTED;
 }
 

@@ -153,11 +153,8 @@ static enum err is_recorded(struct io *io, struct meta_client *meta, uint64_t id
 
 static enum err record(struct io *io, struct meta_client *meta, uint64_t id)
 {
-    uint32_t level = 0;
     bool found = false;
-    TRY(meta_feature_level(io, meta, &level));
-    if (!level_has(level, FEATURE_PROVISIONED_SECRETS))
-        return ERR_UNSUPPORTED;
+    TRY(meta_feature_require(io, meta, FEATURE_PROVISIONED_SECRETS));
     TRY(is_recorded(io, meta, id, &found));
     return found ? OK
                  : meta_setting_put(io, meta, SETTING_PROVISIONED_SECRET, id, NULL,

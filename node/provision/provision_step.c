@@ -142,11 +142,9 @@ static enum err prepare_policy(struct step_run *run, struct slice bucket,
     if (error != S3_OK)
         return conflict(run, slice_to_text(s3_failure_message(&failure, error)));
     if (s3_policy_needs_claims(policy) && !level_has(rules.level, FEATURE_IDENTITY_CLAIMS))
-        return conflict(run,
-                        mem_format("its keys need format version 12; finish the upgrade first"));
+        return conflict(run, mem_format(FEATURE_REFUSAL("its keys need", FEATURE_IDENTITY_CLAIMS)));
     if (s3_policy_needs_snapshots(policy) && !level_has(rules.level, FEATURE_SNAPSHOTS))
-        return conflict(run,
-                        mem_format("snapshots need format version 11; finish the upgrade first"));
+        return conflict(run, mem_format(FEATURE_REFUSAL("snapshots need", FEATURE_SNAPSHOTS)));
     *out_policy = TAKE(policy);
     return OK;
 }

@@ -252,10 +252,7 @@ static enum err act(struct io *io, struct range_coordinator *coordinator,
 static enum err run_round(struct io *io, struct range_coordinator *coordinator)
 {
     AUTO(range_survey) survey = NULL;
-    uint32_t level = 0;
-    TRY(meta_feature_level(io, coordinator->options.meta, &level));
-    if (!level_has(level, FEATURE_RANGES))
-        return ERR_UNSUPPORTED;
+    TRY(meta_feature_require(io, coordinator->options.meta, FEATURE_RANGES));
     TRY(range_survey_take(io, coordinator->options.meta, &survey));
     (void)io_set_deadline(io, io_now_ns(io) + CALL_NS);
     struct range_layout layout = {.range_count = survey->directory->count};

@@ -131,8 +131,19 @@ static inline bool level_has(uint32_t level, enum feature feature)
  * call neither waits nor fails. */
 enum err meta_feature_level(struct io *io, struct meta_client *client, uint32_t *out_level);
 
+/* ERR_UNSUPPORTED: the cluster has not reached the level of `feature`. */
+static inline enum err meta_feature_require(struct io *io, struct meta_client *client,
+                                            enum feature feature)
+{
+    uint32_t level = 0;
+    TRY(meta_feature_level(io, client, &level));
+    return level_has(level, feature) ? OK : ERR_UNSUPPORTED;
+}
+
 /* What a user is told below a level. `subject` ends with its verb, as in "snapshots need". */
 #define LEVEL_REFUSAL(subject, level) subject " format version " level "; finish the upgrade first"
+/* The same for a feature, as the format and the arguments of a function like printf. */
+#define FEATURE_REFUSAL(subject, feature) LEVEL_REFUSAL("%s", "%d"), (subject), (int)(feature)
 
 /* Raise the level, unless it is that high already. The caller has established that every member
  * supports it. */

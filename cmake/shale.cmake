@@ -116,6 +116,13 @@ function(shale_module name)
     target_include_directories(${name} PUBLIC ${CMAKE_CURRENT_SOURCE_DIR})
 endfunction()
 
+# A subfolder whose sources belong to the library of its parent, because each calls the other.
+function(shale_part library)
+    cmake_parse_arguments(PARSE_ARGV 1 L "" "" "SOURCES")
+    target_sources(${library} PRIVATE ${L_SOURCES})
+    target_include_directories(${library} PRIVATE . $<TARGET_PROPERTY:${library},SOURCE_DIR>)
+endfunction()
+
 # The public headers of a library whose modules implement them together.
 function(shale_headers name)
     cmake_parse_arguments(PARSE_ARGV 1 L "" "" "HEADERS;EXPORTS")

@@ -6,8 +6,8 @@
 /* The numbers are stored: append only. */
 enum setting_kind {
     SETTING_FEATURE_LEVEL = 1,  /* id 0; meta/features.h */
-    SETTING_ROOT_VARIABLES = 3, /* id: node id; node/root_sync.h */
-    SETTING_REVOKED_ROOTS = 4,  /* id 0; node/root_sync.h */
+    SETTING_ROOT_VARIABLES = 3, /* id: node id; node/credentials/root_sync.h */
+    SETTING_REVOKED_ROOTS = 4,  /* id 0; node/credentials/root_sync.h */
     SETTING_HOST = 10,          /* id: node id; storaged/placement/policy.h */
     SETTING_PARITY = 11,        /* id 0; storaged/placement/topology.c */
     SETTING_PROFILE = 12,       /* id: storage class; storaged/profiles.h */
@@ -36,14 +36,14 @@ enum setting_kind {
     SETTING_RANGES_OFFERED = 66,      /* id: node id; meta/client_adoption.c */
     SETTING_ADOPTION = 67,            /* meta/state/state_range_recovery.h */
     SETTING_RANGES = 70,              /* id: enum range_threshold; node/ranges/range_settings.h */
-    SETTING_ABANDONED_KEY = 81,       /* id 0; node/abandoned_key.h */
+    SETTING_ABANDONED_KEY = 81,       /* id 0; node/credentials/abandoned_key.h */
     SETTING_REPLICA_HOLDS = 82,       /* id: group; meta/replica_holds.h */
     SETTING_KEYS_CHANGED = 83,        /* id 0; meta/state/state_backup.h */
-    SETTING_CHECK = 87,               /* id: enum check_row; node/check_record.h */
+    SETTING_CHECK = 87,               /* id: enum check_row; node/recover/check_record.h */
     SETTING_UNREADABLE_OVERFLOW = 88, /* id: a hash; storaged/repair/losses.h */
     SETTING_SUPERSEDED_RANGES = 89,   /* id: part of a drive id; meta/superseded.h */
-    SETTING_LOST_FOUND = 90,          /* id: node id, or 0; node/lost_found_task.h */
-    SETTING_CATALOG_MERGED = 84,      /* id: node id; node/catalog_merger.c */
+    SETTING_LOST_FOUND = 90,          /* id: node id, or 0; node/recover/lost_found_task.h */
+    SETTING_CATALOG_MERGED = 84,      /* id: node id; node/recover/catalog_merger.c */
     SETTING_ACCESS_MARK = 85,         /* meta/state/state_catalog.h */
     SETTING_PROVISIONED_SECRET = 97,  /* id: a fingerprint; provision_history.h */
     SETTING_UPGRADE = 110,            /* id 0; node/upgrade_decision.h */

@@ -75,7 +75,7 @@ static void read_catalog(struct meta_catalog *catalog)
     EXPECT_OK(meta_catalog_read(NULL, the.client, 0, true, catalog));
 }
 
-/* As node/catalog_merger.c does. */
+/* As node/recover/catalog_merger.c does. */
 static void merge(const struct meta_catalog *catalog)
 {
     EXPECT_OK(meta_catalog_merge_access(NULL, the.client, catalog, NULL));

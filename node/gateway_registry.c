@@ -6,6 +6,7 @@
 #include "meta/availability.h"
 #include "meta/features.h"
 #include "meta/settings.h"
+#include "node/node.h"
 #include "runtime/deadline.h"
 #include "runtime/task.h"
 
@@ -204,7 +205,7 @@ static enum err expire_gateways(struct io *io, struct task *task)
     struct gateway_expiry *expiry = task->state;
     const struct gateway_expiry_options *options = &expiry->options;
     AUTO(gateway_list) list = NULL;
-    task->is_idle = !options->is_coordinator(options->context);
+    task->is_idle = !node_is_coordinator(options->node);
     enum err err = task->is_idle ? OK : meta_gateways_list(io, options->meta, &list);
     if (!task->is_idle && err == OK)
         return expire_overdue(io, expiry, list);
@@ -227,5 +228,5 @@ enum err gateway_expiry_start(struct io *io, const struct gateway_expiry_options
     expiry->expired =
         metrics_counter(options->metrics, "shale_gateways_expired_total", NULL,
                         "Gateways that this host unregistered because they no longer responded.");
-    return task_start(io, &GATEWAY_EXPIRY_TASK, options->context, expiry);
+    return task_start(io, &GATEWAY_EXPIRY_TASK, options->node, expiry);
 }

@@ -40,10 +40,9 @@ struct gateway_expiry_options {
     struct meta_client *meta;
     const struct meta_group *root;
     struct metrics *metrics;
-    bool (*is_coordinator)(void *context);
-    void *context;
+    struct node *node;
 };
 
-/* Expires records whenever this host is the coordinator. Its owner is options->context. */
+/* Expires records whenever this host is the coordinator. Its owner is the node. */
 extern const struct task_type GATEWAY_EXPIRY_TASK;
 enum err gateway_expiry_start(struct io *io, const struct gateway_expiry_options *options);

@@ -7,7 +7,6 @@
 enum { INTERVAL_MS = 1000, PAGE_PAUSE_MS = 10 };
 
 struct search {
-    bool (*is_coordinator)(void *node);
     struct bucket bucket;
     bool is_in_bucket, is_over;
     uint8_t key[META_KEY_BYTES_MAX];
@@ -67,7 +66,7 @@ static enum err step(struct io *io, struct task *task)
 {
     struct search *search = task->state;
     struct meta_client *meta = node_meta_client(task->owner);
-    if (!search->is_coordinator(task->owner))
+    if (!node_is_coordinator(task->owner))
         return task_idle(task);
     enum err err = import_notice_find_earlier(io, meta);
     if (err != ERR_NOT_FOUND)
@@ -91,9 +90,7 @@ static enum err step(struct io *io, struct task *task)
 
 const struct task_type IMPORT_SEARCH_TASK = TASK("import-search", step, INTERVAL_MS);
 
-enum err import_search_start(struct io *io, struct node *node, bool (*is_coordinator)(void *node))
+enum err import_search_start(struct io *io, struct node *node)
 {
-    struct search *search = mem_new(struct search);
-    search->is_coordinator = is_coordinator;
-    return task_start(io, &IMPORT_SEARCH_TASK, node, search);
+    return task_start(io, &IMPORT_SEARCH_TASK, node, mem_new(struct search));
 }

@@ -5,4 +5,4 @@
 #include "runtime/task.h"
 
 extern const struct task_type IMPORT_SEARCH_TASK; /* its owner is the node */
-enum err import_search_start(struct io *io, struct node *node, bool (*is_coordinator)(void *node));
+enum err import_search_start(struct io *io, struct node *node);

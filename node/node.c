@@ -181,18 +181,11 @@ static enum err establish_root_in_time(struct io *io, const struct node_options 
     return err;
 }
 
-static bool is_steward(void *context)
-{
-    const struct node *node = context;
-    return node->cluster.cluster == NULL || meta_group_leading_host(node->metadata.group) ==
-                                                storage_identity_of(node->storage)->node_id;
-}
-
 static enum err start_kms(struct io *io, const struct node_options *options, struct node *node)
 {
     const char *directories[STORAGE_DRIVES_MAX];
     uint32_t count = list_serving(io, node, directories);
-    return node_kms_start(io, node, options, directories, count, is_steward, &node->kms);
+    return node_kms_start(io, node, options, directories, count, &node->kms);
 }
 
 /* Expiration also needs a time that the cluster agrees on. */
@@ -249,7 +242,7 @@ static enum err start_packer(struct io *io, const struct node_options *options, 
                                     .tasks = node->range_tasks,
                                     .may_run = runs_packer,
                                     .defers_rewrites = defers_rewrites,
-                                    .is_coordinator = is_steward,
+                                    .is_coordinator = node_is_coordinator,
                                     .context = node};
     return packer_start(io, &packer, &node->packer);
 }
@@ -319,7 +312,7 @@ static enum err start_site(struct io *io, const struct node_options *options, st
                                 .transport = options->remote_transport,
                                 .metrics = node->metrics,
                                 .is_single_process = node_cluster(node) == NULL,
-                                .is_coordinator = is_steward,
+                                .is_coordinator = node_is_coordinator,
                                 .find_lost = node_find_lost,
                                 .may_delete = may_delete_snapshots,
                                 .lacks_space = lacks_space,
@@ -395,7 +388,7 @@ static enum err join_as_member(struct io *io, const struct node_options *options
         decommission_follow(io, node->decommission);
         if (node->cluster.cluster == NULL) {
             /* The root replaces no voter until the coordinator has ended its split (I95). */
-            TRY(node_ranges_start(io, node, node->metrics, is_steward, &node->ranges));
+            TRY(node_ranges_start(io, node, node->metrics, &node->ranges));
             TRY(node_metadata_settle(io, metadata));
         }
     }
@@ -418,8 +411,7 @@ static enum err join_as_member(struct io *io, const struct node_options *options
     struct gateway_expiry_options expiry = {.meta = node->meta_client,
                                             .root = metadata->group,
                                             .metrics = options->metrics,
-                                            .is_coordinator = is_steward,
-                                            .context = node};
+                                            .node = node};
     return gateway_expiry_start(io, &expiry);
 }
 
@@ -472,18 +464,18 @@ static enum err services_start(struct io *io, const struct node_options *options
     if (!node->reads_only)
         TRY(start_backups(io, node));
     if (!node->reads_only && options->roles != HOST_ROLE_GATEWAY) {
-        TRY(lost_found_start(io, node, options->kv, is_steward));
-        TRY(import_search_start(io, node, is_steward));
+        TRY(lost_found_start(io, node, options->kv, node_is_coordinator));
+        TRY(import_search_start(io, node));
     }
     TRY(maintenance_start(io, node));
-    TRY(checker_start(io, node, is_steward, &node->checker));
+    TRY(checker_start(io, node, node_is_coordinator, &node->checker));
     TRY(start_range_tasks(io, options, node));
     TRY(start_snapshot_scheduler(io, node));
     if (node->directory != NULL && !node->reads_only)
         TRY(task_start(io, &DIRECTORY_KEYS_TASK, node->gateway, NULL));
     TRY(start_site(io, options, node));
     if (node->cluster.cluster != NULL)
-        TRY(node_ranges_start(io, node, node->metrics, is_steward, &node->ranges));
+        TRY(node_ranges_start(io, node, node->metrics, &node->ranges));
     TRY(health_start(io, node->health));
     node->serves_since_ns = io_now_ns(io);
     recover_agent_note_serving(node->agent, node->upgrade);

@@ -39,7 +39,7 @@ void former_generated_keys_read(struct io *io, const char *const *directories, u
 
 enum err node_kms_start(struct io *io, struct node *node, const struct node_options *options,
                         const char *const *directories, uint32_t directory_count,
-                        bool (*is_coordinator)(void *node), struct kms **out_kms)
+                        struct kms **out_kms)
 {
     AUTO_VALUE(kms_secret) generated = {0};
     node_derive_key(node, GENERATED_KEY_PURPOSE, generated.bytes);
@@ -54,7 +54,7 @@ enum err node_kms_start(struct io *io, struct node *node, const struct node_opti
                               .config = options->kms};
     if (node_cluster(node) != NULL)
         kms.cluster = (struct kms_cluster){
-            .list_hosts = list_hosts, .is_coordinator = is_coordinator, .context = node};
+            .list_hosts = list_hosts, .is_coordinator = node_is_coordinator, .context = node};
     *out_kms = kms_new(io, &kms);
     return kms_start(io, *out_kms);
 }

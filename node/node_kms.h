@@ -6,4 +6,4 @@
  * even after an error; stop and free it. */
 enum err node_kms_start(struct io *io, struct node *node, const struct node_options *options,
                         const char *const *directories, uint32_t directory_count,
-                        bool (*is_coordinator)(void *node), struct kms **out_kms);
+                        struct kms **out_kms);

@@ -67,12 +67,11 @@ static enum err read_hosts(struct io *io, void *context, struct range_layout *la
 }
 
 enum err node_ranges_start(struct io *io, struct node *node, struct metrics *metrics,
-                           bool (*is_coordinator)(void *node),
                            struct range_coordinator **out_coordinator)
 {
     struct range_coordinator_options options = {.meta = node_meta_client(node),
                                                 .metrics = metrics,
-                                                .is_coordinator = is_coordinator,
+                                                .is_coordinator = node_is_coordinator,
                                                 .read_hosts = read_hosts,
                                                 .context = node};
     if (node_reads_only(node) ||

@@ -4,9 +4,8 @@
 
 struct range_coordinator;
 
-/* `is_coordinator` is called with the node. Starts nothing on a host that never leads. */
+/* Starts nothing on a host that never leads. */
 enum err node_ranges_start(struct io *io, struct node *node, struct metrics *metrics,
-                           bool (*is_coordinator)(void *node),
                            struct range_coordinator **out_coordinator);
 /* On a single host: recover the ranges that are down and can have lost nothing. A failure is only
  * logged, because the other ranges serve. `commits` may be NULL. */

@@ -84,6 +84,13 @@ bool node_ready(const struct node *node)
            readiness_checks_pass(node->readiness);
 }
 
+bool node_is_coordinator(void *context)
+{
+    const struct node *node = context;
+    return node->cluster.cluster == NULL || meta_group_leading_host(node->metadata.group) ==
+                                                storage_identity_of(node->storage)->node_id;
+}
+
 bool node_reads_only(const struct node *node)
 {
     return node->reads_only;

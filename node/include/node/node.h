@@ -102,6 +102,8 @@ struct backup_runner *node_backup(struct node *node);
 struct cluster *node_cluster(const struct node *node);         /* NULL: this host is alone */
 uint64_t node_seconds(struct io *io, const struct node *node); /* since it serves */
 bool node_ready(const struct node *node);
+/* This host is alone or leads the root. Lower layers get this function as a callback. */
+bool node_is_coordinator(void *node);
 /* The node started without a metadata quorum, and refuses every write. */
 bool node_reads_only(const struct node *node);
 /* In META_OUTAGE_CURRENT (meta/survivor.h): have the node restart, and recover the metadata from

@@ -464,11 +464,11 @@ static enum err services_start(struct io *io, const struct node_options *options
     if (!node->reads_only)
         TRY(start_backups(io, node));
     if (!node->reads_only && options->roles != HOST_ROLE_GATEWAY) {
-        TRY(lost_found_start(io, node, options->kv, node_is_coordinator));
+        TRY(lost_found_start(io, node, options->kv));
         TRY(import_search_start(io, node));
     }
     TRY(maintenance_start(io, node));
-    TRY(checker_start(io, node, node_is_coordinator, &node->checker));
+    TRY(checker_start(io, node, &node->checker));
     TRY(start_range_tasks(io, options, node));
     TRY(start_snapshot_scheduler(io, node));
     if (node->directory != NULL && !node->reads_only)

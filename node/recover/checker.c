@@ -31,7 +31,6 @@ enum {
 
 struct checker {
     struct node *node;
-    bool (*is_coordinator)(void *node);
     struct check_record unshared[CHECK_ROWS];
     uint64_t repeat_ns;
 };
@@ -282,7 +281,7 @@ static bool count_version(const struct version_audit *walk, const struct list_en
 static bool runs_here(const struct situation *now)
 {
     struct node *node = now->checker->node;
-    return !now->is_shared || (now->checker->is_coordinator(node) && !node_reads_only(node));
+    return !now->is_shared || (node_is_coordinator(node) && !node_reads_only(node));
 }
 
 /* A change of the drives does not restart a pass, or one unstable drive would prevent any
@@ -406,12 +405,10 @@ static enum err check_step(struct io *io, struct task *task)
 
 static const struct task_type CHECK_TASK = TASK("recovery-check", check_step, TICK_MS);
 
-enum err checker_start(struct io *io, struct node *node, bool (*is_coordinator)(void *node),
-                       struct checker **out_checker)
+enum err checker_start(struct io *io, struct node *node, struct checker **out_checker)
 {
     struct checker *checker = mem_new(struct checker);
     checker->node = node;
-    checker->is_coordinator = is_coordinator;
     *out_checker = checker;
     return task_start(io, &CHECK_TASK, checker, NULL);
 }

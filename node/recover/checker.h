@@ -8,8 +8,7 @@
 struct checker;
 
 /* *out_checker owns the task, and is set in any case. ERR_BUSY. */
-enum err checker_start(struct io *io, struct node *node, bool (*is_coordinator)(void *node),
-                       struct checker **out_checker);
+enum err checker_start(struct io *io, struct node *node, struct checker **out_checker);
 /* Accepts NULL. */
 void checker_free(struct checker *checker);
 /* Defined in node.c. NULL until the node serves. */

@@ -287,7 +287,6 @@ enum err lost_found_discard(struct io *io, struct node *node, uint64_t *out_lock
 struct lost_found_task {
     struct node *node;
     struct kv_provider *kv;
-    bool (*is_coordinator)(void *node);
     uint64_t idle_until_ns;      /* unless there is a hold */
     uint64_t set_aside_until_ns; /* 0: not waiting */
     uint64_t replicas_retry_ns, records_retry_ns;
@@ -384,7 +383,7 @@ static enum err step_during_hold(struct io *io, struct lost_found_task *task)
         return ERR_BUSY;
     bool is_due = is_outdated || progress.own.sources != replicas.hash ||
                   (progress.own.postponed > 0 && io_now_ns(io) >= task->replicas_retry_ns);
-    if (!is_due && !task->is_coordinator(node))
+    if (!is_due && !node_is_coordinator(node))
         return OK;
     TRY(add_other_hosts(io, node, &progress));
     /* The hosts take turns, because their replicas have mostly the same versions. */
@@ -445,10 +444,9 @@ static enum err step(struct io *io, struct task *self)
 const struct task_type LOST_FOUND_TASK =
     TASK("lost-and-found", step, IDLE_MS, .delay_ms = PENDING_MS);
 
-enum err lost_found_start(struct io *io, struct node *node, struct kv_provider *kv,
-                          bool (*is_coordinator)(void *node))
+enum err lost_found_start(struct io *io, struct node *node, struct kv_provider *kv)
 {
     struct lost_found_task *task = mem_new(struct lost_found_task);
-    *task = (struct lost_found_task){.node = node, .kv = kv, .is_coordinator = is_coordinator};
+    *task = (struct lost_found_task){.node = node, .kv = kv};
     return task_start(io, &LOST_FOUND_TASK, node, task);
 }

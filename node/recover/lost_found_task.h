@@ -6,9 +6,7 @@
 
 /* Its owner is the node. */
 extern const struct task_type LOST_FOUND_TASK;
-/* `is_coordinator` is called with the node. */
-enum err lost_found_start(struct io *io, struct node *node, struct kv_provider *kv,
-                          bool (*is_coordinator)(void *node));
+enum err lost_found_start(struct io *io, struct node *node, struct kv_provider *kv);
 
 /* The value of SETTING_LOST_FOUND: a finished search of a host's replicas, or of the records. */
 struct search_report {

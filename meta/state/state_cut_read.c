@@ -208,6 +208,23 @@ struct weighing {
     struct cut_weight *weight;
 };
 
+/* How much less the next cut would send of a held version, whose mark counts `bytes`. Only a null
+ * version can be overwritten, and it is then the current one. */
+static enum err weigh_held(struct view *view, struct key_position at,
+                           const struct pending_version_row *row, uint64_t bytes,
+                           struct cut_weight *weight)
+{
+    struct version_row held = {0}, current = {0};
+    TRY(VIEW_READ(view, row_key_preserved(at.bucket_id, at.key, row->held.stamp), version_row,
+                  &held));
+    if (!row->is_gone)
+        TRY(VIEW_READ(view, row_key_current(at.bucket_id, at.key), version_row, &current));
+    bytes = held.bytes < bytes ? held.bytes : bytes; /* the mark can be from a replaced cut */
+    if (!current.has_id && bytes > current.bytes)
+        weight->deleted_bytes += bytes - current.bytes;
+    return OK;
+}
+
 static enum err weigh_mark(struct view *view, uint64_t bucket_id, const struct queued_row *queued,
                            void *context)
 {
@@ -222,7 +239,8 @@ static enum err weigh_mark(struct view *view, uint64_t bucket_id, const struct q
         return OK;
     for (const struct pending_mark *mark = row.marks; mark < row.marks + row.count; mark++) {
         uint64_t bytes = mark->link_id == weighing->link_id ? mark->bytes : 0;
-        weight->deleted_bytes += row.is_gone ? bytes : 0;
+        if (bytes > 0 && row.held.cut == weighing->cut && (row.is_gone || queued->id == 0))
+            TRY(weigh_held(view, at, &row, bytes, weight));
         if (bytes <= weight->largest_bytes)
             continue;
         key_bound_set(&weight->largest, at);

@@ -305,7 +305,7 @@ def test_the_point_of_a_large_object_lacks_the_changes_that_overtook_it(two, lin
     pair_over(line, a, b)
     earlier, count = contents(a, "orders"), len(points(b)["points"])
     begin_dump(line, a, b)
-    fill(a, "dumps", nightly=b"overwritten")
+    fill(a, "dumps", nightly=DUMP[::-1])
     later = change_orders(a)
     wait(lambda: contents(b, "orders") == later, a, b)
     line.bytes_per_second = 0
@@ -317,13 +317,16 @@ def test_the_point_of_a_large_object_lacks_the_changes_that_overtook_it(two, lin
     assert contents(b, "dumps") == contents(a, "dumps")
 
 
-def test_deleting_a_large_object_ends_the_wait_for_it(two, line):
+@pytest.mark.parametrize("replacement", [None, b"small"])
+def test_deleting_a_large_object_ends_the_wait_for_it(two, line, replacement):
     a, b = two
     pair_over(line, a, b)
     point = summary(b)["newest"]
     begin_dump(line, a, b)
     later = change_orders(a)
     a.client().delete_object(Bucket="dumps", Key="nightly")
+    if replacement:
+        fill(a, "dumps", nightly=replacement)
     wait(lambda: summary(b)["newest"] != point, a, b)
     assert summary(b)["newest"]["exact"] and line.carried < len(DUMP) / 4
     assert contents(b, f"orders-{summary(b)['newest']['name']}-s3alias") == later

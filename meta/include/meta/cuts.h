@@ -39,7 +39,7 @@ struct cut_weight {
     struct key_bound largest; /* the key of the largest version that the cut has yet to send */
     uint64_t largest_bytes;
     uint64_t arrival_ms;    /* as estimated by its sender; 0: unknown */
-    uint64_t deleted_bytes; /* of the versions that it has to send although they were deleted */
+    uint64_t deleted_bytes; /* that it has to send, and that deletions or overwrites have freed */
     uint64_t backlog_bytes; /* of all marks, including those of later changes */
     uint64_t early_bytes;   /* the lowest of any range */
 };

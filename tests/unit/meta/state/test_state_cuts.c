@@ -327,6 +327,10 @@ static void the_weight_of_a_cut_names_its_largest_version(void **state)
     assert_int_equal(before.largest_bytes, BLOCK_BYTES);
     assert_int_equal(before.arrival_ms, 1234);
     assert_int_equal(before.deleted_bytes, 0);
+    put_object("x", LAYOUT_BLOCKS);
+    assert_int_equal(weigh().deleted_bytes, 0);
+    put_object("x", LAYOUT_INLINE);
+    assert_in_range(weigh().deleted_bytes, BLOCK_BYTES / 2, BLOCK_BYTES - 1);
     remove_key("x");
     put_object("b", LAYOUT_BLOCKS);
     assert_int_equal(weigh().deleted_bytes, BLOCK_BYTES);

@@ -205,6 +205,8 @@ enum err meta_undo_run(struct io *io, struct meta_client *client,
                        const struct undo_request *request)
 {
     struct undo_request copy = *request;
+    if (copy.cancels)
+        TRY(client_require_level(io, client, FEATURE_DRILLS));
     return client_sweep(io, client, scope_start(copy.bucket_id), scope_end(copy.bucket_id),
                         undo_range, &copy);
 }
@@ -218,6 +220,8 @@ static enum err count_range(struct io *io, struct meta_client *client,
     sum->count.records += query.count.records;
     sum->count.versions += query.count.versions;
     sum->count.has_other_tags |= query.count.has_other_tags;
+    if (query.count.retained_ms > sum->count.retained_ms)
+        sum->count.retained_ms = query.count.retained_ms;
     return OK;
 }
 
@@ -226,7 +230,7 @@ enum err meta_undo_count(struct io *io, struct meta_client *client,
                          struct undo_count *out_count)
 {
     struct undo_count_query sum = {.request = *request, .records_max = records_max};
-    TRY(client_require_level(io, client, FEATURE_SITE_CUTS));
+    TRY(client_require_level(io, client, request->cancels ? FEATURE_DRILLS : FEATURE_SITE_CUTS));
     TRY(client_sweep(io, client, scope_start(request->bucket_id), scope_end(request->bucket_id),
                      count_range, &sum));
     *out_count = sum.count;

@@ -19,7 +19,7 @@ void codec_undo_request(struct codec *codec, struct undo_request *request)
     codec_number(codec, &request->bucket_id, UINT64_MAX);
     codec_number(codec, &request->from, GENERATION_HELD);
     codec_number(codec, &request->to, GENERATION_HELD);
-    CODEC_FLAGS(codec, &request->drops_acls, &request->keeps_writes);
+    CODEC_FLAGS(codec, &request->drops_acls, &request->keeps_writes, &request->cancels);
 }
 
 void codec_recovery_point(struct codec *codec, struct recovery_point *point)

@@ -91,10 +91,13 @@ static void count_arguments(struct codec *codec, void *argument)
 
 static void count_results(struct codec *codec, void *argument)
 {
-    struct undo_count *count = &((struct undo_count_query *)argument)->count;
+    struct undo_count_query *query = argument;
+    struct undo_count *count = &query->count;
     codec_number(codec, &count->records, UINT64_MAX);
     codec_number(codec, &count->versions, UINT64_MAX);
     CODEC_FLAGS(codec, &count->has_other_tags);
+    if (query->request.cancels)
+        codec_number(codec, &count->retained_ms, UINT64_MAX);
 }
 
 const struct query_type undo_count_query = {

@@ -339,15 +339,21 @@ enum err state_cut_survey(struct lane *lane, struct state *state,
 
 /* --- undo records --- */
 
-/* Whether the version still exists, with other tags. */
-static enum err find_retagged(struct lane *lane, struct state *state, uint64_t bucket_id,
-                              const struct preserved_index_row *indexed, bool *is_retagged)
+static uint64_t compliance_ms(const struct object_lock *lock)
+{
+    return lock->mode == LOCK_COMPLIANCE ? lock->until_ms : 0;
+}
+
+/* Note how a record differs from the live version, which may be gone. */
+static enum err compare_with_live(struct lane *lane, struct state *state, uint64_t bucket_id,
+                                  const struct preserved_index_row *indexed,
+                                  struct undo_count *count)
 {
     struct row_key key =
         row_key_preserved(bucket_id, indexed->key, STAMP_PRESERVED | indexed->born);
     AUTO_VALUE(bytes) recorded = {.max = ROW_VALUE_BYTES_MAX};
     AUTO_VALUE(bytes) value = {.max = ROW_VALUE_BYTES_MAX};
-    struct version_row former, row;
+    struct version_row former, row = {0};
     enum err err = read_row(lane, state, &key, &recorded);
     if (err != OK)
         return err == ERR_NOT_FOUND ? OK : err;
@@ -356,11 +362,14 @@ static enum err find_retagged(struct lane *lane, struct state *state, uint64_t b
     key = row_key_current(bucket_id, indexed->key);
     if (err == ERR_NOT_FOUND)
         err = read_row(lane, state, &key, &value);
-    if (err != OK)
-        return err == ERR_NOT_FOUND ? OK : err;
+    if (err != ERR_NOT_FOUND)
+        TRY(err == OK ? version_row_decode(bytes_slice(&value), &row) : err);
     TRY(version_row_decode(bytes_slice(&recorded), &former));
-    TRY(version_row_decode(bytes_slice(&value), &row));
-    *is_retagged |= row.stamp == indexed->source_stamp && !slice_equal(row.tags, former.tags);
+    bool exists = row.stamp == indexed->source_stamp;
+    uint64_t until_ms = compliance_ms(&former.lock);
+    count->has_other_tags |= exists && !slice_equal(row.tags, former.tags);
+    if (until_ms > count->retained_ms && (!exists || until_ms > compliance_ms(&row.lock)))
+        count->retained_ms = until_ms;
     return OK;
 }
 
@@ -388,9 +397,8 @@ enum err state_undo_count(struct lane *lane, struct state *state,
             !state_owns(state, (struct key_position){request->bucket_id, indexed.key}))
             continue;
         out_count->versions++;
-        if (indexed.kind == PRESERVED_UNDO && !out_count->has_other_tags)
-            TRY(find_retagged(lane, state, request->bucket_id, &indexed,
-                              &out_count->has_other_tags));
+        if (indexed.kind == PRESERVED_UNDO && (request->cancels || !out_count->has_other_tags))
+            TRY(compare_with_live(lane, state, request->bucket_id, &indexed, out_count));
     }
     return kv_iterator_error(iterator);
 }

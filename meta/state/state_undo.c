@@ -15,9 +15,11 @@ struct step {
 
 /* --- returning (I468) --- */
 
-/* No lock is weakened (I29), and no reader is added. */
+/* No reader is added, and only a cancellation weakens a lock (I469). That also restores the clocks,
+ * or a primary that merges the version would take its old fields for the latest. */
 static void restore_fields(struct pending *pending, const struct row_key *at,
-                           const struct version_row *own, const struct version_row *former)
+                           const struct version_row *own, const struct version_row *former,
+                           bool cancels)
 {
     struct change *change = pending->links->change;
     struct version_row row = *own;
@@ -25,10 +27,14 @@ static void restore_fields(struct pending *pending, const struct row_key *at,
     row.attributes = former->attributes;
     if (!slice_equal(own->acl, former->acl))
         row.acl = slice_of(NULL, 0);
-    if (own->lock.mode == LOCK_NONE || own->lock.until_ms <= change->wall_ms)
+    if (cancels || own->lock.mode == LOCK_NONE || own->lock.until_ms <= change->wall_ms)
         row.lock = former->lock;
-    row.lock.hold = own->lock.hold || former->lock.hold;
-    (void)version_advance_clocks(change, own, &row); /* it is sent in any case */
+    if (cancels) {
+        row.replication.clocks = former->replication.clocks;
+    } else {
+        row.lock.hold = own->lock.hold || former->lock.hold;
+        (void)version_advance_clocks(change, own, &row); /* it is sent in any case */
+    }
     pending->former = own;
     pending_queue_version(pending, &row, false, 0);
     version_store(change, pending->links->bucket_id, pending->key, at, own, &row);
@@ -77,10 +83,10 @@ static enum err return_version(const struct step *step, const struct preserved_i
         return OK;
     if (own.exists && existed && own.row.stamp == indexed->source_stamp &&
         object_etag_equal(&own.row.etag, &record.row.etag)) {
-        restore_fields(&pending, &at, &own.row, &record.row);
+        restore_fields(&pending, &at, &own.row, &record.row, step->request->cancels);
         return OK;
     }
-    if (own.exists && object_lock_holds(&own.row.lock, change->wall_ms))
+    if (own.exists && !step->request->cancels && object_lock_holds(&own.row.lock, change->wall_ms))
         return OK;
     if (step->request->drops_acls || (own.exists && !slice_equal(own.row.acl, record.row.acl)))
         record.row.acl = slice_of(NULL, 0);

@@ -156,8 +156,8 @@ static enum err cancel(struct site_run *run, const void *argument)
     if (record->origin == ORIGIN_PROMOTION)
         cause = "the sites have had contact since the promotion";
     else if (record->origin == ORIGIN_FINAL_PROMOTION)
-        cause = "when this site was promoted, it was rejoining or was a recovered primary, or the "
-                "pair did not use the recovery points of format version 13";
+        cause = "when this site was promoted, it was rejoining, was a recovered primary, or had "
+                "no recovery point of format version 13";
     return site_refuse(run,
                        "%s; once the other site is the standby, go back with `shale admin site "
                        "promote --to` there, to the state that its status shows as set aside",
@@ -210,6 +210,7 @@ static enum err promote(struct site_run *run, const void *argument)
     if (is_primary)
         return request_return(run, promotion, record->since_ms);
     TRY(site_report_load(run, &report));
+    TRY(site_find_lack_of_point(run));
     TRY(request_return(run, promotion, site_next_since_ms(record, &run->own)));
     if (promotion.is_dry_run)
         return OK;

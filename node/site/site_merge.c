@@ -4,6 +4,7 @@
 #include "site_cuts.h"
 
 #include "meta/retained.h"
+#include "s3/date.h"
 #include "site_control.h"
 #include "site_generations.h"
 
@@ -204,12 +205,36 @@ enum err site_merge(struct io *io, struct site *site, const struct site_query *q
     return site_command(io, site, merge_bucket, query, out_cause);
 }
 
+/* A cancellation has moved the locked versions of its promotion into the records that follow its
+ * point, so that point must last as long as their retention (I469). */
+static enum err check_retention(struct io *io, struct site_run *run, const struct bucket *bucket,
+                                void *point)
+{
+    uint64_t generation = ((const struct recovery_point *)point)->generation;
+    struct undo_request request = {
+        .bucket_id = bucket->id, .from = generation, .to = generation + 1, .cancels = true};
+    struct undo_count count;
+    char until[S3_DATE_EXTENDED_CHARS + 1];
+    TRY(meta_undo_count(io, run->site->options.meta, &request, UINT32_MAX, &count));
+    if (count.retained_ms <= io_wall_ms(io))
+        return OK;
+    s3_date_format_extended(count.retained_ms, until);
+    return site_refuse(run,
+                       "bucket %s has COMPLIANCE retention until %s in that state, but not in its "
+                       "live versions; wait for it to end, or for this site to catch up",
+                       bucket->name, until);
+}
+
 /* It then expires like any other, so nobody but root can erase it at once (I278). Only the state
  * of a cancelled promotion, which is no recovery point, ends now. */
 static enum err unpin(struct site_run *run, const void *argument)
 {
     struct recovery_point before;
     TRY(site_find_set_aside(run, *(const struct slice *)argument, &before));
+    if (before.is_cancelled && site_must_enter(run))
+        return site_refuse(run, "this site is changing its role; wait for that to end");
+    if (before.is_cancelled)
+        TRY(site_visit_all(run, check_retention, &before));
     struct recovery_point after = before;
     after.is_pinned = false;
     return meta_point_replace(run->io, run->meta, &before, &after);

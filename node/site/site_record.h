@@ -99,6 +99,7 @@ struct site_view {
     uint64_t buckets;    /* SITE_ROW_BUCKETS, read before `version` */
     uint64_t unlinked;   /* SITE_ROW_UNLINKED, likewise */
     bool merges;         /* as in struct site_cuts */
+    bool lacks_point;    /* for a promotion to return to. Not sent; see site_find_lack_of_point */
 };
 /* Fill in what follows from the record and from its root and incarnation. */
 void site_view_update(struct site_view *view, const struct site_record *record);

@@ -15,14 +15,15 @@
 /* The points of earlier roles lack what this site has written since. But a cancelled promotion
  * does not count as a role, and the states that it has left are not the primary's. */
 static const struct recovery_point *last_point_of_role(const struct site_run *run,
-                                                       const struct point_list *points)
+                                                       const struct point_list *points,
+                                                       bool accepts_damaged)
 {
     const struct recovery_point *inexact = NULL;
     bool has_cancelled = site_has_cancelled(&run->record);
     for (uint32_t i = points->count; i-- > 0;) {
         const struct recovery_point *point = &points->of[i];
         if ((point->generation < run->cuts.former.generation && !has_cancelled) ||
-            point->incarnation != run->own.incarnation)
+            (point->incarnation != run->own.incarnation && !accepts_damaged))
             break;
         if (point->is_cancelled)
             continue;
@@ -39,7 +40,7 @@ const struct recovery_point *site_preferred_point(const struct site_run *run,
                                                   const struct point_list *points)
 {
     bool is_standby = run->own.role == SITE_STANDBY && !site_must_enter(run);
-    return is_standby ? last_point_of_role(run, points) : NULL;
+    return is_standby ? last_point_of_role(run, points, false) : NULL;
 }
 
 /* A promotion, or a return at a primary, has set this state aside. */
@@ -69,7 +70,8 @@ enum err site_return_of_cancel(struct site_run *run, struct site_return *out_ret
     assert(site_has_cancelled(&run->record));
     TRY(meta_point_list(run->io, run->meta, &points));
     TRY(mark_cancelled(run, &points));
-    const struct recovery_point *point = last_point_of_role(run, &points);
+    /* Even after a recovery, or the writes of the promotion would be offered to the primary. */
+    const struct recovery_point *point = last_point_of_role(run, &points, true);
     *out_return = (struct site_return){.role_ms = run->record.since_ms,
                                        .point = point != NULL ? point->generation : 0};
     return OK;
@@ -109,6 +111,14 @@ enum err site_choose_point(struct site_run *run, uint64_t time_ms, struct recove
         point = point != NULL ? point : point_list_from(&points, 0);
     }
     *out_point = point != NULL ? *point : (struct recovery_point){0};
+    return OK;
+}
+
+enum err site_find_lack_of_point(struct site_run *run)
+{
+    struct recovery_point point;
+    TRY(site_choose_point(run, 0, &point));
+    run->own.lacks_point = point.generation == 0;
     return OK;
 }
 
@@ -295,7 +305,8 @@ static enum err undo(struct io *io, struct site_run *run, const struct bucket *b
                                    .bucket_id = bucket->id,
                                    .from = point->generation,
                                    .to = run->cuts.former.generation,
-                                   .keeps_writes = run->cuts.wanted.keeps_writes};
+                                   .keeps_writes = run->cuts.wanted.keeps_writes,
+                                   .cancels = site_has_cancelled(&run->record)};
     struct undo_count count;
     AUTO_VALUE(bytes) read_only = {.max = META_BUCKET_CONFIG_BYTES_MAX};
     TRY(snapshot_config_find(io, meta, bucket->id, BUCKET_CONFIG_READ_ONLY, &read_only));
@@ -314,7 +325,9 @@ static enum err undo(struct io *io, struct site_run *run, const struct bucket *b
     request.drops_acls = bucket_setting_blocks_public_acls(bytes_slice(&block));
     TRY(meta_undo_run(io, meta, &request));
     request.action = UNDO_COVER;
-    return lock.bytes > 0 && !request.keeps_writes ? meta_undo_run(io, meta, &request) : OK;
+    return lock.bytes > 0 && !request.keeps_writes && !request.cancels
+               ? meta_undo_run(io, meta, &request)
+               : OK;
 }
 
 enum err site_return_objects(struct io *io, struct site_run *run, const struct bucket *bucket)

@@ -21,6 +21,8 @@ const struct recovery_point *site_preferred_point(const struct site_run *run,
  * ERR_INVALID. */
 enum err site_choose_point(struct site_run *run, uint64_t time_ms,
                            struct recovery_point *out_point);
+/* Set run->own.lacks_point. */
+enum err site_find_lack_of_point(struct site_run *run);
 /* Mark the states that a cancelled promotion has set aside, and choose the return with which the
  * standby begins. */
 enum err site_return_of_cancel(struct site_run *run, struct site_return *out_return);

@@ -177,8 +177,9 @@ static void take_effect(struct site_record *record, enum site_event event,
     }
 }
 
-/* Without cuts, the primary would merge the writes of a cancelled promotion. A former primary that
- * is still rejoining has changes of its own, which a cancellation would give up unreviewed. */
+/* Without a point to return to, the writes of a cancelled promotion could reach the primary. A
+ * former primary that is still rejoining has changes of its own, which a cancellation would give up
+ * unreviewed. */
 const char *site_role_cancel_obstacle(const struct site_record *record, const struct site_view *own,
                                       uint32_t level)
 {
@@ -190,7 +191,7 @@ const char *site_role_cancel_obstacle(const struct site_record *record, const st
         return "the pair does not use the recovery points of format version 13 yet";
     if (site_flags(record).has_unsent && !site_has_cancelled(record))
         return "this site is a former primary that has not finished rejoining";
-    return NULL;
+    return own->lacks_point ? "this site has no recovery point to return to" : NULL;
 }
 
 static enum role_origin origin_after(const struct site_record *record, enum site_event event,

@@ -3,6 +3,7 @@
 
 #include "gateway/site_key.h"
 #include "site_points.h"
+#include "site_return.h"
 #include "site_role.h"
 
 /* Several times the longest pause between two rounds. */
@@ -73,6 +74,7 @@ static enum err describe_pair(struct site_run *run, json_t *status)
     TRY(site_row_load(run, SITE_ROW_REPLACED, &replaced));
     TRY(site_points_status(run, status));
     TRY(describe_former_state(run, status));
+    TRY(site_find_lack_of_point(run));
     collect_problems(run, &report);
     uint64_t up_to_ms = report.lag.up_to_ms;
     uint64_t lag_ms = run->own.now_ms > up_to_ms ? run->own.now_ms - up_to_ms : 0;

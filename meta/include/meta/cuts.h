@@ -89,7 +89,10 @@ struct undo_request {
     uint64_t from, to;
     bool drops_acls;   /* UNDO_RETURN: of the versions that it brings back */
     bool keeps_writes; /* UNDO_RETURN: it undoes only deletions and delete markers */
-    uint64_t done;     /* for meta_undo_run: it skips the generations up to this one */
+    /* UNDO_RETURN: it also undoes locks, which then last only in the new records (I469). For
+     * meta_undo_count: report those. Needs FEATURE_DRILLS. */
+    bool cancels;
+    uint64_t done; /* for meta_undo_run: it skips the generations up to this one */
 };
 /* In every range of the bucket, in bounded steps. It can be repeated. */
 enum err meta_undo_run(struct io *io, struct meta_client *client,
@@ -99,6 +102,8 @@ struct undo_count {
     uint64_t records;
     uint64_t versions;   /* that differ from the point `from`, or have differed since */
     bool has_other_tags; /* one of them exists in both states, and its tags differ */
+    /* With `cancels`: the last end of a COMPLIANCE retention that only a record has, or 0. */
+    uint64_t retained_ms;
 };
 /* Examines at most `records_max` in each range. */
 enum err meta_undo_count(struct io *io, struct meta_client *client,

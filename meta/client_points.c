@@ -154,7 +154,7 @@ static void walk_cuts(struct codec *codec, struct site_cuts *cuts)
         codec_number(codec, numbers[i], UINT64_MAX);
     CODEC_FLAGS(codec, &cuts->records, &cuts->is_standby, &cuts->is_entering, &cuts->keeps_former,
                 &cuts->merges, &cuts->has_exposed, &cuts->has_lost);
-    CODEC_FLAGS(codec, &wanted->is_chosen, &wanted->merges, &wanted->has_lost,
+    CODEC_FLAGS(codec, &wanted->stops_expiry, &wanted->merges, &wanted->has_lost,
                 &wanted->keeps_writes);
     codec_recovery_point(codec, &cuts->former);
     codec_recovery_point(codec, &cuts->cut);

@@ -251,6 +251,15 @@ int admin_site_cancel(struct admin_run *run)
     return change(run, "/site/cancel", NULL);
 }
 
+static void warn_of_drill(const json_t *site, FILE *out)
+{
+    if (flag_of(site, "has_cancelled_settings"))
+        fputs("warning: this site still has the users and settings of its cancelled promotion. "
+              "They grant nothing new until `site review`, and lifecycle rules that expire objects "
+              "are disabled. Undo the changes of that promotion before you accept either.\n",
+              out);
+}
+
 static void warn_of_promotion(const struct admin_run *run, const json_t *site, FILE *out)
 {
     const char *up_to = text_of(site, "replicated_up_to");
@@ -263,16 +272,12 @@ static void warn_of_promotion(const struct admin_run *run, const json_t *site, F
         fputs("This site is not known to be complete: any object, user or setting of the primary "
               "may be missing.\n",
               out);
-    if (flag_of(site, "has_cancelled_settings"))
-        fputs("warning: this site still has the users and settings of its cancelled promotion. "
-              "This promotion keeps them, and they replace the primary's; undo those changes "
-              "afterwards.\n",
-              out);
+    warn_of_drill(site, out);
     fprintf(out,
             "The primary's unsent writes are %s when it returns, and its later changes of users "
             "and settings are lost.\n",
             sets_aside ? "set aside there" : "merged");
-    if (run->site.to == NULL)
+    if (run->site.to == NULL && !flag_of(site, "has_cancelled_settings"))
         fputs("Lifecycle rules take effect here, unless --to is given.\n", out);
     fprintf(out,
             "Promotion cannot stop %s while it is unreachable. If it still runs, it accepts writes "
@@ -364,6 +369,8 @@ int admin_site_remove(struct admin_run *run)
 {
     json_auto_t *points = admin_try_get(run, "/site/points", &(unsigned){0});
     const json_t *undone = json_object_get(json_object_get(points, "promotion"), "buckets");
+    json_auto_t *site = admin_try_get(run, "/site", &(unsigned){0});
+    warn_of_drill(site, stderr);
     /* A standby that leaves the pair is promoted, if necessary with all that has arrived. */
     run->site.everything = flag_of(points, "needs_everything");
     if (run->site.everything || json_array_size(undone) > 0)

@@ -146,15 +146,45 @@ static enum err apply_record(struct site_copy *copy, const struct site_section *
     return put_record(copy->run, section->kind, item->name, bytes_slice(&value));
 }
 
+/* *until rises to the last horizon under which a value is in force. `item` may be NULL. */
+static enum err read_history(const json_t *item, struct access_history *history, uint64_t *until)
+{
+    history->stored.max = META_ACCESS_VALUE_BYTES_MAX;
+    TRY(site_bytes(item, "value", &history->stored));
+    if (history->stored.bytes > 0)
+        TRY(access_history_decode(bytes_slice(&history->stored), history));
+    for (uint32_t i = 0; i < history->count; i++)
+        *until = history->of[i].until > *until ? history->of[i].until : *until;
+    return OK;
+}
+
+/* Only this site's histories keep the records of a cancelled promotion from granting anything, and
+ * they would be replaced before those records (I471). So they stay until the next point. If the
+ * primary has changed such a record too, it allows nothing until the settings are copied. */
 static enum err apply_history(struct site_copy *copy, const struct site_section *section,
                               const struct site_item *item)
 {
-    AUTO_VALUE(bytes) value = {.max = META_ACCESS_VALUE_BYTES_MAX};
-    TRY(site_bytes(item->wanted, "value", &value));
-    if (value.bytes > 0)
-        TRY(access_history_decode(bytes_slice(&value), &(struct access_history){0}));
-    TRY(site_horizon_await(copy->run)); /* a host that takes this site for a primary ignores it */
-    return put_record(copy->run, section->kind, item->name, bytes_slice(&value));
+    struct site_run *run = copy->run;
+    AUTO_VALUE(access_history) wanted = {0};
+    AUTO_VALUE(access_history) own = {0};
+    struct access_horizon horizon = {.generation = HORIZON_NONE};
+    uint64_t wanted_until = 0, own_until = 0;
+    TRY(read_history(item->wanted, &wanted, &wanted_until));
+    TRY(site_horizon_await(run)); /* a host that takes this site for a primary ignores it */
+    if (site_has_cancelled(&run->record) && run->cuts.keeps_former) {
+        TRY(read_history(item->own, &own, &own_until));
+        TRY(meta_horizon_find(run->io, run->meta, &horizon));
+    }
+    if (own_until >= horizon.generation && wanted_until < horizon.generation)
+        return ERR_WOULD_BLOCK;
+    if (own_until < horizon.generation || !site_has_cancelled_settings(&run->record))
+        return put_record(run, section->kind, item->name, bytes_slice(&wanted.stored));
+    AUTO_VALUE(bytes) unknown = {.max = META_ACCESS_VALUE_BYTES_MAX};
+    own.of[0] = (struct former_value){own.of[0].replaced, own_until, .is_unknown = true};
+    own.count = 1;
+    access_history_encode(&own, &unknown);
+    TRY(put_record(run, section->kind, item->name, bytes_slice(&unknown)));
+    return ERR_WOULD_BLOCK;
 }
 
 /* Users also sign out at the standby, so its own entries stay. */

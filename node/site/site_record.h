@@ -69,6 +69,12 @@ static inline bool site_has_cancelled(const struct site_record *record)
     return site_role(record) == SITE_STANDBY && record->origin == ORIGIN_CANCEL;
 }
 
+/* Whether it has yet to replace the users and settings of that promotion by the primary's. */
+static inline bool site_has_cancelled_settings(const struct site_record *record)
+{
+    return site_has_cancelled(record) && site_flags(record).is_rejoining;
+}
+
 /* What the root and the gateways enforce in its phase. */
 struct site_fence site_record_fence(const struct site_record *record);
 void site_record_encode(struct bytes *out, const struct site_record *record);

@@ -93,7 +93,7 @@ enum err site_restore_prepare(struct io *io, struct site_run *run, const struct 
     uint32_t count = 0;
     TRY(meta_point_settings_find(io, run->meta, &settings));
     if (!site_is_restoring(run, &settings) &&
-        !(site_is_returning(run) && run->cuts.wanted.is_chosen))
+        !(site_is_returning(run) && run->cuts.wanted.stops_expiry))
         return OK;
     TRY(snapshot_config_find(io, run->meta, bucket->id, BUCKET_CONFIG_LIFECYCLE, &stored));
     TRY(disable_expirations(bytes_slice(&stored), &disabled, &count));

@@ -165,10 +165,12 @@ enum err site_return_request(struct site_run *run, struct site_promotion promoti
     TRY(site_choose_point(run, promotion.point_ms, &point));
     if (promotion.point_ms < point.time_ms) /* retained copies lead further back */
         TRY(site_restore_request(run, promotion.point_ms, since_ms));
+    /* A lifecycle rule may be the mistake that --to undoes, or be left from a drill. */
+    bool distrusts_rules = promotion.point_ms != 0 || site_has_cancelled_settings(&run->record);
     cuts.wanted = (struct site_return){.role_ms = since_ms,
                                        .point = point.generation,
                                        .last_bucket_id = survey.last_bucket_id,
-                                       .is_chosen = promotion.point_ms != 0,
+                                       .stops_expiry = distrusts_rules,
                                        .has_lost = run->own.is_recovered,
                                        .keeps_writes = promotion.keeps_everything,
                                        .merges = promotion.merges || run->own.is_recovered};

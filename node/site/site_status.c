@@ -26,11 +26,6 @@ static json_t *describe_peer(const struct site_run *run, const struct site_repor
                      site_time_json(contact_ms));
 }
 
-static bool has_cancelled_settings(const struct site_record *record)
-{
-    return site_has_cancelled(record) && site_flags(record).is_rejoining;
-}
-
 static void collect_problems(struct site_run *run, const struct site_report *report)
 {
     uint64_t checked_ms = report->checked_ms;
@@ -41,7 +36,7 @@ static void collect_problems(struct site_run *run, const struct site_report *rep
     if (site_peer_may_write(&run->record, report))
         site_problem(run, "the other site has not confirmed the promotion, and may still accept "
                           "writes; keep clients away from it");
-    if (has_cancelled_settings(&run->record))
+    if (site_has_cancelled_settings(&run->record))
         site_problem(run,
                      "this site has the users and settings of its cancelled promotion until it "
                      "has copied the primary's; let the sites reach each other");
@@ -85,7 +80,8 @@ static enum err describe_pair(struct site_run *run, json_t *status)
     site_set(status, "can_cancel_promotion", json_boolean(site_is_unannounced(&run->record)));
     const char *obstacle = site_role_cancel_obstacle(&run->record, &run->own, run->level);
     site_set(status, "cancel_obstacle", obstacle != NULL ? json_string(obstacle) : json_null());
-    site_set(status, "has_cancelled_settings", json_boolean(has_cancelled_settings(&run->record)));
+    site_set(status, "has_cancelled_settings",
+             json_boolean(site_has_cancelled_settings(&run->record)));
     site_set(status, "peer", describe_peer(run, &report));
     site_set(status, "replicated_up_to", site_time_json(up_to_ms));
     site_set(status, "lag_seconds",

@@ -103,7 +103,7 @@ struct site_cuts {
         uint64_t role_ms;
         uint64_t point; /* 0: nothing is undone */
         uint64_t last_bucket_id;
-        bool is_chosen; /* by its time */
+        bool stops_expiry; /* it disables the lifecycle rules that delete objects */
         bool merges, has_lost;
         bool keeps_writes; /* only deletions are undone */
     } wanted;

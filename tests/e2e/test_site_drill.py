@@ -23,6 +23,7 @@ from test_site import (
     users,
     wait,
 )
+from test_site_grants import reads, waiting
 from test_site_points import history
 from test_site_rejoin import LOCKED
 from wire import request
@@ -101,18 +102,64 @@ def test_the_versioning_and_the_holds_of_a_drill_do_not_last(two):
     assert history(a, "photos") == history(b, "photos")
 
 
-@pytest.mark.full
-def test_a_version_under_compliance_retention_stays_but_is_not_current(two):
+@pytest.mark.parametrize("restored", [None, *(pytest.param(s, marks=pytest.mark.full) for s in ("primary", "standby"))])
+def test_the_locks_of_a_drill_stay_in_the_state_that_it_sets_aside(two, tmp_path, restored):
     a, b = two
     a.start().client().create_bucket(Bucket="photos", ObjectLockEnabledForBucket=True)
+    contract = {"Bucket": "photos", "Key": "contract"}
+    a.client().put_object(**contract, Body=b"1", **LOCKED, ObjectLockLegalHoldStatus="ON")
+    retention = a.client().get_object_retention(**contract)["Retention"]
+    add(a, b.start())
+    catch_up(a, b)
+    b.stop()
+    a.client().put_object_legal_hold(**contract, LegalHold={"Status": "OFF"})
+    before = history(a, "photos")
+    backups = back_up(a, tmp_path) if restored == "primary" else None
     a.stop()
-    begin_drill(a, b)
-    version = b.client().put_object(Bucket="photos", Key="kept", Body=b"junk", **LOCKED)["VersionId"]
+
+    admin(b.start(), "site", "promote", "--accept-loss")
+    s3, later = b.client(), retention["RetainUntilDate"] + timedelta(days=1)
+    s3.put_object_retention(**contract, Retention=retention | {"RetainUntilDate": later})
+    junk = s3.put_object(Bucket="photos", Key="junk", Body=b"junk", **LOCKED)["VersionId"]
+    s3.put_object(Bucket="photos", Key="junk", Body=b"held", ObjectLockLegalHoldStatus="ON")
+    if restored == "standby":
+        restore_without_catalog(b, back_up(b, tmp_path))
     admin(b, "site", "cancel")
-    catch_up(a.start(), b)
+    (name,) = set_aside(b)
+    a.start()
+    if restored == "primary":
+        restore_without_catalog(a, backups)
+        admin(a, "site", "promote", "--accept-loss")
+    catch_up(a, b)
+    admin(b, "site", "status", "--wait")
+    assert status_of(b)["recovery_points"]["newest"]["exact"]
     for host in two:
-        assert contents(host, "photos") == BEFORE | {"unsent": b"4"}
-        assert host.client().get_object(Bucket="photos", Key="kept", VersionId=version)["Body"].read() == b"junk"
+        assert history(host, "photos") == before
+        assert host.client().get_object_retention(**contract)["Retention"] == retention
+        assert host.client().get_object_legal_hold(**contract)["LegalHold"]["Status"] == "OFF"
+    refusal = admin(b, "site", "discard", "--point", name, "--accept-loss", status=1)
+    assert f"COMPLIANCE retention until {later:%Y-%m-%dT%H:%M:%S}" in refusal
+    assert s3.get_object(Bucket=f"photos-{name}-s3alias", Key="junk", VersionId=junk)["Body"].read() == b"junk"
+
+
+@pytest.mark.parametrize("end", ["promote", pytest.param("remove", marks=pytest.mark.full)])
+def test_the_grants_and_the_lifecycle_rules_of_a_drill_end_with_it(two, end):
+    a, b = two
+    begin_drill(a, b)
+    callers = [new_key(b, "tester"), None]
+    make_public(b)
+    rule = {"ID": "drill", "Status": "Enabled", "Filter": {}, "Expiration": {"Days": 1}}
+    b.client().put_bucket_lifecycle_configuration(Bucket="photos", LifecycleConfiguration={"Rules": [rule]})
+    assert all(reads(b, caller, "kept") for caller in callers)
+    admin(b, "site", "cancel")
+    assert not any(reads(b, caller, "kept") for caller in callers)
+    output = admin(b, "site", end, *["--accept-loss"] * (end == "promote"))
+    assert "users and settings of its cancelled promotion" in output
+    assert not any(reads(b, caller, "kept") for caller in callers)
+    assert {("user", "tester"), ("bucket", "photos")} <= set(waiting(b))
+    assert b.client().get_bucket_lifecycle_configuration(Bucket="photos")["Rules"][0]["Status"] == "Disabled"
+    admin(b, "site", "resume")
+    assert all(reads(b, caller, "kept") for caller in callers)
 
 
 @pytest.mark.full
@@ -234,9 +281,9 @@ def test_after_contact_the_demoted_site_names_the_way_back(two):
     assert contents(a, "photos") == contents(b, "photos") == BEFORE | {"unsent": b"4"}
 
 
-def assert_cannot_cancel(host, cause):
-    assert re.search(f"cannot be cancelled: .*{cause}", admin(host, "site", "promote", "--dry-run"))
-    assert "shale admin site cancel" not in admin(host, "site", "promote", "--accept-loss")
+def assert_cannot_cancel(host, cause, *flags):
+    assert re.search(f"cannot be cancelled: .*{cause}", admin(host, "site", "promote", "--dry-run", *flags))
+    assert "shale admin site cancel" not in admin(host, "site", "promote", "--accept-loss", *flags)
     refusal = admin(host, "site", "cancel", status=1)
     assert cause in refusal and "contact" not in refusal
 
@@ -255,6 +302,16 @@ def test_the_dry_run_warns_that_a_rejoining_site_cannot_cancel(two):
     wait(lambda: any("site review" in problem for problem in status_of(a)["problems"]), a, b)
     b.stop()
     assert_cannot_cancel(a, "rejoining")
+
+
+def test_the_dry_run_warns_that_a_site_without_a_point_cannot_cancel(two, tmp_path):
+    a, b = two
+    fill(a.start(), "photos", **BEFORE)
+    add(a, b.start())
+    catch_up(a, b)
+    a.stop()
+    restore_without_catalog(b, back_up(b, tmp_path))
+    assert_cannot_cancel(b, "no recovery point", "--everything")
 
 
 @pytest.mark.full

@@ -1,6 +1,8 @@
 /* A drill promotes the standby without contact, uses it, and cancels the promotion. That must never
- * cost the primary its role or a write, and the standby must end equal to it (I479). A cancellation
- * may be refused only if the sites can have had contact, and the demoted site can then go back.
+ * cost the primary its role or a write, and the standby must end equal to it (I479). The drill's
+ * locks must stay in the state that is set aside (I469), and its grants must end with it (I471). A
+ * cancellation may be refused only if the sites can have had contact, and the demoted site can then
+ * go back.
  *
  * sim_site_cancel [--seeds N] [--base SEED] [--verbose] */
 #include "base/mem.h"
@@ -15,6 +17,14 @@
 #include <jansson.h>
 
 enum { EPISODES = 3, POLL_MS = 250, WORK_MS_MAX = 4000, RACE_MS_MAX = 1500, CANCEL_MS_MAX = 40 };
+enum { CACHE_MS = 5000, WATCH_MS = 3000, WATCH_POLL_MS_MAX = 20 };
+
+/* After the last episode; the simulated clock starts at midnight. */
+enum { RETENTION_MS_MAX = 40 * 60000 };
+#define PRIMARY_DATE "2026-01-01T00:30:00"
+#define DRILL_DATE "2026-01-01T00:40:00"
+#define RETENTION(date)                                                                            \
+    "<Retention><Mode>COMPLIANCE</Mode><RetainUntilDate>" date "Z</RetainUntilDate></Retention>"
 
 struct trial {
     struct drill drill;
@@ -93,6 +103,73 @@ static void try_split(struct io *io, struct sim_site *site)
         (void)host_call(io, site_ready_host(site), split, bucket); /* it may be split already */
 }
 
+/* --- locks and grants --- */
+
+static unsigned status_of(struct io *io, struct sim_site *site, struct request request)
+{
+    AUTO_VALUE(response) response = {0};
+    s3_insist(io, site, request, &response);
+    return response.status;
+}
+
+/* Creates the object unless it exists. */
+static void retain(struct io *io, struct sim_site *site, const char *path, const char *retention)
+{
+    AUTO_STRING target = mem_format("%s?retention", path);
+    AUTO_VALUE(response) response = {0};
+    if (status_of(io, site, (struct request){.method = "GET", .target = path}) != 200)
+        (void)status_of(io, site,
+                        (struct request){.method = "PUT", .target = path}); /* checked below */
+    s3_send_document(io, site, target, retention, &response);
+    if (response.status != 200)
+        run_fail(site->run, "%s at %s gives %u", target, site->name, response.status);
+}
+
+static void check_no_locks(struct io *io, struct sim_site *site)
+{
+    AUTO_VALUE(response) response = {0};
+    s3_insist(io, site, (struct request){.method = "GET", .target = "/vault?versions&prefix=junk"},
+              &response);
+    if (response.status != 200 || element_of(response_body(&response), "Key").data != NULL)
+        run_fail(site->run, "I469: %s has a version of a cancelled drill", site->name);
+    s3_insist(io, site, (struct request){.method = "GET", .target = "/vault/contract?retention"},
+              &response);
+    if (!slice_starts_with(element_of(response_body(&response), "RetainUntilDate"),
+                           SLICE_LITERAL(PRIMARY_DATE)))
+        run_fail(site->run, "I469: a cancelled drill has changed a retention at %s", site->name);
+}
+
+/* The newest state is that of the drill. */
+static void check_locks_set_aside(struct io *io, struct sim_site *site)
+{
+    json_auto_t *answer = pair_insist_get(io, site, "/site/points");
+    const json_t *aside = json_object_get(answer, "set_aside");
+    const char *name = json_string_value(
+        json_object_get(json_array_get(aside, json_array_size(aside) - 1), "name"));
+    if (name == NULL)
+        run_fail(site->run, "%s has not set its drill aside", site->name);
+    AUTO_STRING discard = mem_format("/site/discard?accept_loss=true&point=%s", name);
+    AUTO_STRING path = mem_format("/vault-%s-s3alias/junk", name);
+    if (pair_post(io, site, discard, NULL) == 200 ||
+        status_of(io, site, (struct request){.method = "GET", .target = path}) != 200)
+        run_fail(site->run, "I29: %s gives up a retained version of a drill", site->name);
+}
+
+static void check_tester(struct io *io, struct sim_site *site, unsigned expected)
+{
+    unsigned status = status_of(
+        io, site, (struct request){.method = "GET", .target = "/shared/0", .access_key = "tester"});
+    if (status != expected)
+        run_fail(site->run, "I471: the key of a drill gives %u at %s", status, site->name);
+}
+
+/* The other hosts of a cluster remember a user for that long. */
+static void outlast_caches(struct io *io, const struct sim_site *site)
+{
+    if (site->host_count > 1)
+        run_sleep(io, CACHE_MS);
+}
+
 /* --- a drill --- */
 
 enum promotion { TO_NEWEST, TO_EARLIER, MERGING };
@@ -130,6 +207,9 @@ static void change_settings(struct io *io, struct sim_site *site)
             io, site, "/plain?versioning",
             "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>",
             &response);
+    (void)pair_post(io, site, "/site/resume", NULL); /* an earlier drill's key may be waiting */
+    outlast_caches(io, site);
+    check_tester(io, site, 200);
 }
 
 /* Returns the state that the tester's writes have left. */
@@ -179,7 +259,7 @@ static bool run_drill(struct io *io, struct trial *trial, uint64_t up_to_ms, boo
     AUTO(survey) promoted = NULL;
     AUTO(survey) tested = NULL;
     enum promotion promotion = promote(io, trial, !races);
-    bool is_at_newest = promotion == TO_NEWEST;
+    bool is_at_newest = promotion == TO_NEWEST, locks = false;
     writers_stop(io, &trial->writers);
     /* The writers could not go on from a mixed state. Some drills are cancelled at once. */
     if (promotion != MERGING && run_choose(run, 6) > 0) {
@@ -188,8 +268,14 @@ static bool run_drill(struct io *io, struct trial *trial, uint64_t up_to_ms, boo
         if (is_at_newest)
             ledger_judge(run, trial->ledger, promoted, (struct moment_bounds){up_to_ms, UINT64_MAX},
                          "the promoted site");
+        check_tester(io, site, 403);
         if (!races && run_choose(run, 2) == 0)
             change_settings(io, site);
+        locks = !races && run_choose(run, 2) == 0;
+        if (locks) {
+            retain(io, site, "/vault/junk", RETENTION(DRILL_DATE));
+            retain(io, site, "/vault/contract", RETENTION(DRILL_DATE));
+        }
         tested = write_at(io, site, promoted, !races); /* going back would keep it */
     }
     if (races) {
@@ -204,6 +290,10 @@ static bool run_drill(struct io *io, struct trial *trial, uint64_t up_to_ms, boo
     await_role(io, site, false);
     if (!races && is_at_newest && tested != NULL && !survey_equal(tested, promoted))
         points_expect_set_aside(io, site, &trial->points[site->number], tested, begun_ms);
+    if (locks)
+        check_locks_set_aside(io, site);
+    outlast_caches(io, site);
+    check_tester(io, site, 403);
     return true;
 }
 
@@ -223,17 +313,23 @@ static void await_quiet(struct io *io, struct trial *trial)
     }
 }
 
-static void check_access(struct io *io, struct trial *trial, uint32_t allowed)
+/* The line can fail at any step of the copy that removes the key. */
+static void watch_tester(struct io *io, struct sim_site *site)
+{
+    struct run *run = site->run;
+    for (uint64_t until_ms = run_now_ms(run) + WATCH_MS; run_now_ms(run) < until_ms;
+         run_sleep(io, 1 + run_draw(run, WATCH_POLL_MS_MAX)))
+        check_tester(io, site, 403);
+}
+
+static void check_traces(struct io *io, struct trial *trial, uint32_t allowed)
 {
     struct run *run = trial->drill.run;
-    struct request request = {.method = "GET", .target = "/shared/0", .access_key = "tester"};
-    AUTO_VALUE(response) response = {0};
     for (struct sim_site *site = run->sites; site < run->sites + SITES; site++) {
         if (readers_survey(io, site, &trial->drill.readers) != allowed)
             run_fail(run, "a drill has changed who can read at %s", site->name);
-        s3_insist(io, site, request, &response);
-        if (response.status != 403)
-            run_fail(run, "the key of a drill gives %u at %s", response.status, site->name);
+        check_tester(io, site, 403);
+        check_no_locks(io, site);
     }
 }
 
@@ -310,6 +406,7 @@ static void episode(struct io *io, struct trial *trial)
     uint32_t allowed = readers_survey(io, primary, &trial->drill.readers);
     start_writers(io, trial);
     network_set_routes(run, run_choose(run, 2) == 0 ? ROUTE_LOSSY : ROUTE_OPEN);
+    watch_tester(io, standby_of(trial));
     pass_time(io, run);
     if (run_choose(run, 3) == 0) {
         struct sim_site *site = &run->sites[run_choose(run, SITES)];
@@ -325,7 +422,7 @@ static void episode(struct io *io, struct trial *trial)
     AUTO_STRING still = status_text(io, primary, "since");
     if (strcmp(since, still) != 0)
         run_fail(run, "I479: a cancelled drill has changed the role of %s", primary->name);
-    check_access(io, trial, allowed);
+    check_traces(io, trial, allowed);
     settle(io, trial, "after a drill");
 }
 
@@ -350,6 +447,12 @@ static void begin_pair(struct io *io, struct trial *trial)
     run_sleep(io, 3000); /* a new cluster raises its feature level */
     writers_create_buckets(io, trial->drill.primary);
     readers_begin(io, trial->drill.primary, &trial->drill.readers);
+    (void)status_of(io, trial->drill.primary,
+                    (struct request){.method = "PUT",
+                                     .target = "/vault",
+                                     .headers = {{"x-amz-bucket-object-lock-enabled",
+                                                  "true"}}}); /* the next call needs it */
+    retain(io, trial->drill.primary, "/vault/contract", RETENTION(PRIMARY_DATE));
     AUTO(survey) empty = survey_versions(io, trial->drill.primary);
     trial->ledger = ledger_new(empty, io_wall_ms(io));
     start_writers(io, trial);
@@ -376,6 +479,8 @@ static void script_fiber(struct io *io, void *argument)
         points_deinit(&trial->points[i]);
     }
     network_drain(io, run);
+    while (run_now_ms(run) <= RETENTION_MS_MAX) /* the ending discards and deletes everything */
+        run_sleep(io, PATIENCE_MS);
     ledger_free(trial->ledger);
     mem_free(trial);
     run->has_ended = true;

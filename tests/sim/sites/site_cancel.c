@@ -10,7 +10,6 @@
 #include "points.h"
 #include "run.h"
 #include "s3_calls.h"
-#include "sim_split_steps.h"
 #include "survey.h"
 #include "writers.h"
 
@@ -84,23 +83,6 @@ static void crash_soon(struct io *io, void *site)
 {
     run_sleep(io, run_choose(((struct sim_site *)site)->run, CANCEL_MS_MAX));
     crash(site);
-}
-
-static enum err split(struct io *io, struct host *host, void *bucket)
-{
-    struct meta_client *meta = node_meta_client(host->node);
-    TRY(split_steps_begin(io, meta, bucket, "1"));
-    host->site->run->totals[TOTAL_SPLITS]++;
-    while (split_steps_advance(io, meta) != OK && io_now_ns(io) < io_deadline(io))
-        TRY(io_sleep_ms(io, POLL_MS));
-    return OK;
-}
-
-static void try_split(struct io *io, struct sim_site *site)
-{
-    AUTO_STRING bucket = writer_bucket(0, run_choose(site->run, BUCKET_OWN));
-    if (site->host_count > 1)
-        (void)host_call(io, site_ready_host(site), split, bucket); /* it may be split already */
 }
 
 /* --- locks and grants --- */
@@ -459,7 +441,7 @@ static void begin_pair(struct io *io, struct trial *trial)
     pair_add(io, run);
     settle(io, trial, "after the first copy");
     for (unsigned i = 0; i < SITES; i++)
-        try_split(io, &run->sites[i]);
+        writers_try_split(io, &run->sites[i]);
 }
 
 static void script_fiber(struct io *io, void *argument)

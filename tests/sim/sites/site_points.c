@@ -10,7 +10,6 @@
 #include "run.h"
 #include "runtime/deadline.h"
 #include "s3_calls.h"
-#include "sim_split_steps.h"
 #include "survey.h"
 #include "writers.h"
 
@@ -61,23 +60,6 @@ static void pass_time(struct io *io, struct run *run)
 
 /* --- faults while the writers run --- */
 
-static enum err split(struct io *io, struct host *host, void *bucket)
-{
-    struct meta_client *meta = node_meta_client(host->node);
-    TRY(split_steps_begin(io, meta, bucket, "1"));
-    host->site->run->totals[TOTAL_SPLITS]++;
-    while (split_steps_advance(io, meta) != OK && io_now_ns(io) < io_deadline(io))
-        TRY(io_sleep_ms(io, POLL_MS));
-    return OK;
-}
-
-static void try_split(struct io *io, struct sim_site *site)
-{
-    AUTO_STRING bucket = writer_bucket(0, run_choose(site->run, BUCKET_OWN));
-    if (site->host_count > 1)
-        (void)host_call(io, site_ready_host(site), split, bucket); /* it may be split already */
-}
-
 static enum err fill_disk(struct io *io, struct host *host, void *argument)
 {
     struct space_info space;
@@ -122,7 +104,7 @@ static void disturb(struct io *io, struct trial *trial)
     if (choice < 3)
         crash(io, site);
     else if (choice < 5)
-        try_split(io, site);
+        writers_try_split(io, site);
     else if (choice < 7)
         network_set_route(site, run_choose(run, ROUTE_STATES));
     else if (choice == 7)
@@ -257,7 +239,7 @@ static void race_with_cuts(struct io *io, struct trial *trial)
 
     for (enum bucket_kind kind = 0; kind < BUCKET_OWN; kind++) {
         AUTO_STRING bucket = writer_bucket(0, kind);
-        (void)host_call(io, site_ready_host(site), split, bucket); /* it may be split already */
+        writers_split(io, site, bucket);
     }
     for (unsigned i = 0; i < site->host_count; i++)
         sim_set_fault(site->hosts[i].machine, &slow);
@@ -312,7 +294,7 @@ static void send_large_objects(struct io *io, struct trial *trial)
     }
     trial->writers.dumps_left = DUMPS;
     network_set_routes(run, ROUTE_LOSSY);
-    try_split(io, &run->sites[run_choose(run, SITES)]);
+    writers_try_split(io, &run->sites[run_choose(run, SITES)]);
     run_sleep(io, run_choose(run, DUMPING_MS));
     if (run_choose(run, 3) == 0)
         crash(io, &run->sites[run_choose(run, SITES)]);
@@ -481,7 +463,7 @@ static void begin_pair(struct io *io, struct trial *trial)
     run_sleep(io, 3000); /* a new cluster raises its feature level */
     writers_create_buckets(io, trial->drill.primary);
     readers_begin(io, trial->drill.primary, &trial->drill.readers);
-    try_split(io, trial->drill.primary);
+    writers_try_split(io, trial->drill.primary);
     AUTO(survey) empty = survey_versions(io, trial->drill.primary);
     trial->ledger = ledger_new(empty, io_wall_ms(io));
     start_writers(io, trial);
@@ -489,7 +471,7 @@ static void begin_pair(struct io *io, struct trial *trial)
     pair_add(io, run);
     disturb(io, trial);
     settle(io, trial, "after the first copy");
-    try_split(io, standby_of(trial));
+    writers_try_split(io, standby_of(trial));
 }
 
 static void script_fiber(struct io *io, void *argument)

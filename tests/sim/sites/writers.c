@@ -4,11 +4,12 @@
 #include "base/mem.h"
 #include "run.h"
 #include "s3_calls.h"
+#include "sim_split_steps.h"
 
 #include <stdio.h>
 
 enum { SMALL_BYTES_MAX = 200, LARGE_BYTES_MAX = 50000, REFUSED_PAUSE_MS = 300 };
-enum { DUMP_BYTES = 1 << 20, DUMP_PAUSE_MS_MAX = 20000 };
+enum { DUMP_BYTES = 1 << 20, DUMP_PAUSE_MS_MAX = 20000, SPLIT_POLL_MS = 250 };
 
 #define TAG(key) "<Tag><Key>" key "</Key><Value>v</Value></Tag>"
 #define TAGGING(tags) "<Tagging><TagSet>" tags "</TagSet></Tagging>"
@@ -200,6 +201,30 @@ void writers_check_holds(struct io *io, struct writers *writers, struct sim_site
             run_fail(site->run, "I29: %s has lost %s", site->name, hold->target);
         hold->was_seen[site->number] = is_held;
     }
+}
+
+/* --- splits --- */
+
+static enum err split(struct io *io, struct host *host, void *bucket)
+{
+    struct meta_client *meta = node_meta_client(host->node);
+    TRY(split_steps_begin(io, meta, bucket, "1"));
+    host->site->run->totals[TOTAL_SPLITS]++;
+    while (split_steps_advance(io, meta) != OK && io_now_ns(io) < io_deadline(io))
+        TRY(io_sleep_ms(io, SPLIT_POLL_MS));
+    return OK;
+}
+
+void writers_split(struct io *io, struct sim_site *site, char *bucket)
+{
+    (void)host_call(io, site_ready_host(site), split, bucket); /* it may be split already */
+}
+
+void writers_try_split(struct io *io, struct sim_site *site)
+{
+    AUTO_STRING bucket = writer_bucket(0, run_choose(site->run, BUCKET_OWN));
+    if (site->host_count > 1)
+        writers_split(io, site, bucket);
 }
 
 /* --- writers --- */

@@ -20,6 +20,10 @@ struct writers {
 };
 
 void writers_create_buckets(struct io *io, struct sim_site *site);
+/* Split the range of a bucket between the writers' keys. */
+void writers_split(struct io *io, struct sim_site *site, char *bucket);
+/* The same for a random one, if the site has several hosts. */
+void writers_try_split(struct io *io, struct sim_site *site);
 void writers_start(struct io *io, struct writers *writers, struct sim_site *site,
                    struct ledger *ledger);
 /* Waits for their requests. */

@@ -13,6 +13,8 @@ static const char *describe_reason(const char *reason)
         {"no_allow",
          "No statement in the policies of the user, the user's groups or the bucket allows it."},
         {"user_disabled", "The user is disabled."},
+        {"waiting", "It was granted after this site's recovery point, and waits for the next "
+                    "point or a review."},
         {"root", "Root can do everything that a bucket policy does not deny."},
         {"policy", "A statement allows it, and none denies it."},
         {"acl", "An ACL grants it."},

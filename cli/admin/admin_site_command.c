@@ -42,12 +42,22 @@ static void show_way_back(const json_t *site, FILE *out)
             text_of(site, "former_state"));
 }
 
+static void show_waiting(const json_t *site, FILE *out)
+{
+    site_show_waiting(json_object_get(site, "recovery_points"),
+                      has_role(site, "standby")
+                          ? "These have changed at the primary, and grant nothing new here yet:\n"
+                          : SITE_AWAITS_REVIEW,
+                      out);
+}
+
 static int show_status(const json_t *site, FILE *out)
 {
     if (has_role(site, "none")) {
         fputs("this site has no peer\n", out);
         if (json_object_get(site, "recovery_points") != NULL)
             site_show_retention(json_object_get(site, "recovery_points"), out);
+        show_waiting(site, out);
         show_list(site, "problems", "problem_count", "problem", out);
         return number_of(site, "problem_count") > 0 ? ADMIN_CARE : 0;
     }
@@ -82,6 +92,7 @@ static int show_status(const json_t *site, FILE *out)
         site_show_retention(points, out);
     if (flag_of(points, "needs_everything"))
         fputs("there is no point to return to yet, so a promotion needs --everything\n", out);
+    show_waiting(site, out);
     show_way_back(site, out);
     show_list(site, "replaced_settings", "replaced_count", "taken from the primary", out);
     show_list(site, "problems", "problem_count", "problem", out);
@@ -105,14 +116,14 @@ static int show_outcome(const json_t *site, FILE *out)
                 has_role(site, "standby") ? "standby" : "primary", number_of(site, "epoch"), url);
     const json_t *restricted =
         json_object_get(json_object_get(site, "recovery_points"), "restricted");
-    for (size_t i = 0; i < json_array_size(restricted); i++) {
+    for (size_t i = 0; !has_role(site, "standby") && i < json_array_size(restricted); i++) {
         const char *name = text_of(json_array_get(restricted, i), "name");
         fprintf(
             out,
             "bucket %s admits only root; check its policy, then run `shale admin site review %s`\n",
             name, name);
     }
-    site_show_waiting(json_object_get(site, "recovery_points"), out);
+    show_waiting(site, out);
     show_way_back(site, out);
     return 0;
 }
@@ -350,19 +361,33 @@ int admin_site_promote(struct admin_run *run)
 static int show_review(const json_t *site, FILE *out)
 {
     show_list(site, "problems", "problem_count", "problem", out);
+    site_show_waiting(json_object_get(site, "recovery_points"), "This would accept:\n", out);
     return show_dry_run(site, out);
 }
 
 int admin_site_review(struct admin_run *run)
 {
+    const char *bucket = run->words[2];
+    json_auto_t *site = NULL;
     AUTO_STRING target =
-        ADMIN_URL("/site/review", "bucket", run->words[2], "dry_run", admin_switch(run->dry_run));
-    return run->dry_run ? admin_post(run, target, show_review) : change(run, target, NULL);
+        ADMIN_URL("/site/review", "bucket", bucket, "dry_run", admin_switch(run->dry_run));
+    if (!run->dry_run)
+        return change(run, target, NULL);
+    TRY(admin_ask(run, "POST", target, &site));
+    json_t *waiting = json_object_get(json_object_get(site, "recovery_points"), "waiting");
+    for (size_t i = json_array_size(waiting); i-- > 0;) {
+        const json_t *item = json_array_get(waiting, i);
+        bool is_bucket = strcmp(text_of(item, "kind"), "bucket") == 0;
+        if (bucket == NULL ? is_bucket : !is_bucket || strcmp(text_of(item, "name"), bucket) != 0)
+            (void)json_array_remove(waiting, i); /* it is there */
+    }
+    return admin_show(run, TAKE(site), show_review);
 }
 
 int admin_site_resume(struct admin_run *run)
 {
-    return change(run, "/site/resume", NULL);
+    return run->dry_run ? admin_post(run, "/site/resume?dry_run=true", show_review)
+                        : change(run, "/site/resume", NULL);
 }
 
 int admin_site_remove(struct admin_run *run)

@@ -21,7 +21,10 @@ void site_show_retention(const json_t *points, FILE *out);
 /* GET /site/points. `since` may be NULL. */
 int site_ask_points(struct admin_run *run, const char *since, json_t **out_points);
 /* Print the list "waiting" of a promotion, or of the recovery points in the status. */
-void site_show_waiting(const json_t *owner, FILE *out);
+void site_show_waiting(const json_t *owner, const char *heading, FILE *out);
+#define SITE_AWAITS_REVIEW                                                                         \
+    "These have changed since the recovery point. They grant nothing new until `site review`, or " \
+    "for a bucket `site review BUCKET`, so a new key or user is refused:\n"
 /* Print what a promotion would undo, from the response for the time of --to. */
 int site_explain_promotion(struct admin_run *run, const json_t *points, FILE *out);
 

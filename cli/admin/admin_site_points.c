@@ -259,16 +259,16 @@ static bool is_set_aside(const json_t *points, const json_t *point)
     return false;
 }
 
-void site_show_waiting(const json_t *owner, FILE *out)
+void site_show_waiting(const json_t *owner, const char *heading, FILE *out)
 {
     const json_t *waiting = json_object_get(owner, "waiting");
     if (json_array_size(waiting) > 0)
-        fputs("These have changed since the recovery point. They grant nothing new until `site "
-              "review`, or for a bucket `site review BUCKET`, so a new key or user is refused:\n",
-              out);
+        fputs(heading, out);
     for (size_t i = 0; i < json_array_size(waiting); i++) {
         const json_t *item = json_array_get(waiting, i);
-        fprintf(out, "  %s %s\n", text_of(item, "kind"), text_of(item, "name"));
+        fprintf(out, "  %s %s%s\n", text_of(item, "kind"), text_of(item, "name"),
+                flag_of(item, "allows_nothing") ? " (changed too often, so it allows nothing)"
+                                                : "");
     }
 }
 
@@ -279,11 +279,11 @@ int site_explain_promotion(struct admin_run *run, const json_t *points, FILE *ou
     const json_t *buckets = json_object_get(promotion, "buckets");
     const json_t *restricted = json_object_get(promotion, "restricted");
     show_unreadable(points, out);
-    site_show_waiting(promotion, out);
+    site_show_waiting(promotion, SITE_AWAITS_REVIEW, out);
     for (size_t i = 0; i < json_array_size(restricted); i++)
         fprintf(out,
                 "The access settings or tags of bucket %s have changed since the recovery point. "
-                "After a return to it, the bucket admits only root until `site review`.\n",
+                "After a return to it, the bucket admits only root until `site review BUCKET`.\n",
                 text_of(json_array_get(restricted, i), "name"));
     if (!json_is_object(point) && run->site.to != NULL)
         return explain_restore(run, points, out);

@@ -502,7 +502,14 @@ enum s3_error access_resume(struct io *io, struct context *context)
         TRY(check_revocations(io, context));
     TRY(check_parent(io, context));
     context->is_root = context->user[0] == '\0';
-    return context->is_root ? S3_OK : find_permissions(io, context);
+    if (context->is_root)
+        return S3_OK;
+    TRY(find_permissions(io, context));
+    const char *subject = context->session.subject;
+    if (subject[0] != '\0' && !is_external_user_name(slice_of_text(context->user)) &&
+        !permissions_formerly_admit(context->permissions, subject))
+        return S3_FAIL_SAY(&context->failure, S3_ACCESS_DENIED, "The user " FORMER_ACCESS_TEXT);
+    return S3_OK;
 }
 
 /* The identified caller has proven that the credential is its own, in whatever way. Check that the

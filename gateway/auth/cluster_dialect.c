@@ -2,12 +2,12 @@
 #include "gateway/cluster_dialect.h"
 
 #include "base/log.h"
+#include "former_access.h"
 #include "meta/features.h"
 
 /* Hosts of format version 11 ignore such a record, but back it up and copy it to a standby with the
  * users. It can therefore be written while an upgrade is held. */
 #define RECORD_KIND ACCESS_TENANCY
-#define RECORD_NAME SLICE_LITERAL("policy/dialect")
 
 static const char *const RECORDS[] = {
     [DIALECT_UNSET] = "",
@@ -16,14 +16,13 @@ static const char *const RECORDS[] = {
     [DIALECT_MINIO_LATE] = "{\"dialect\":\"minio\",\"late\":true}",
 };
 
-enum err cluster_dialect_find(struct io *io, struct meta_client *meta,
-                              enum cluster_dialect *out_dialect)
+enum err access_view_dialect(struct access_view *view, enum cluster_dialect *out_dialect)
 {
     AUTO_VALUE(bytes) record = {.max = META_ACCESS_VALUE_BYTES_MAX};
     uint32_t level = 0;
-    TRY(meta_feature_level(io, meta, &level));
+    TRY(meta_feature_level(view->io, view->meta, &level));
     enum err err = level_has(level, FEATURE_TENANCY)
-                       ? meta_access_find(io, meta, RECORD_KIND, RECORD_NAME, &record)
+                       ? access_view_find(view, RECORD_KIND, DIALECT_RECORD_NAME, &record)
                        : ERR_NOT_FOUND;
     TRY(err == ERR_NOT_FOUND ? OK : err);
     for (unsigned i = 0; i < sizeof RECORDS / sizeof RECORDS[0]; i++) {
@@ -33,6 +32,12 @@ enum err cluster_dialect_find(struct io *io, struct meta_client *meta,
         }
     }
     return FAIL(ERR_CORRUPT, "cannot parse the record of the policy dialect");
+}
+
+enum err cluster_dialect_find(struct io *io, struct meta_client *meta,
+                              enum cluster_dialect *out_dialect)
+{
+    return access_view_dialect(&ACCESS_NOW(io, meta), out_dialect);
 }
 
 static enum err change(struct io *io, struct meta_client *meta, enum cluster_dialect before,
@@ -48,8 +53,8 @@ static enum err change(struct io *io, struct meta_client *meta, enum cluster_dia
         TRY(meta_access_list(io, meta, kind, slice_of(NULL, 0), &page));
         after = page->count > 0 ? DIALECT_MINIO_LATE : after;
     }
-    TRY(meta_access_replace(io, meta, RECORD_KIND, RECORD_NAME, slice_of_text(RECORDS[before]),
-                            slice_of_text(RECORDS[after])));
+    TRY(meta_access_replace(io, meta, RECORD_KIND, DIALECT_RECORD_NAME,
+                            slice_of_text(RECORDS[before]), slice_of_text(RECORDS[after])));
     log_info("gateway: set the dialect of new and built-in policies dialect=%s",
              dialect_name(after));
     return OK;

@@ -126,9 +126,9 @@ static enum s3_error ask_bucket_policy(const struct s3_policy_question *question
     return S3_OK;
 }
 
-/* Under one state of the bucket's settings. */
+/* Under one state of the user's permissions and of the bucket's settings. */
 static enum s3_error decide(const struct s3_policy_question *question,
-                            struct decision *out_decision)
+                            const struct permissions *permissions, struct decision *out_decision)
 {
     static const struct version_ref latest = {.choice = VERSION_LATEST};
     const struct policy_values *values = question->context;
@@ -142,8 +142,8 @@ static enum s3_error decide(const struct s3_policy_question *question,
     enum s3_verdict of_bucket = S3_VERDICT_NONE;
     if (context->session_policy != NULL)
         of_session = s3_policy_judge(context->session_policy, question);
-    if (context->permissions != NULL)
-        of_identity = permissions_judge(context->permissions, question);
+    if (permissions != NULL)
+        of_identity = permissions_judge_state(permissions, question);
     TRY(ask_bucket_policy(question, &of_bucket));
     TRY(values->error);
     struct decision decision = {
@@ -162,29 +162,54 @@ static enum s3_error decide(const struct s3_policy_question *question,
     return S3_OK;
 }
 
-/* Each former state of the bucket that is in force has to agree (I471). The caller's permissions
- * and the limits of its key include their own former states. */
+/* Walks back through the changes of both, so that it judges only states that the primary has had.
+ * A grant that moves from the user to the bucket then keeps working. */
+static enum s3_error ask_former_states(struct s3_policy_question question,
+                                       const struct access_history *history,
+                                       struct decision *decision)
+{
+    struct policy_values *values = question.context;
+    const struct permissions *permissions = values->context->permissions;
+    question.trace = NULL;
+    for (uint32_t first = history->count; decision->denied_by == NULL;) {
+        struct access_moment end = {0};
+        const struct permissions *earlier = permissions_former(permissions, &end);
+        if (first > 0 &&
+            (earlier == NULL || access_moment_before(end, history->of[first - 1].replaced)))
+            values->former = (struct former_bucket){history, --first};
+        else if (earlier != NULL)
+            permissions = earlier;
+        else
+            break;
+        struct decision former = {.denied_by = "a former resource-based"};
+        if (first == history->count || !history->of[first].is_unknown)
+            TRY(decide(&question, permissions, &former));
+        decision->is_waiting |= decision->allowed && !former.allowed;
+        decision->allowed &= former.allowed;
+        decision->denied_by = former.denied_by;
+    }
+    return S3_OK;
+}
+
+/* Each former state that is in force has to agree (I471). The limits of the caller's key include
+ * their own former states. */
 enum s3_error decision_make(const struct s3_policy_question *question,
                             struct decision *out_decision)
 {
     struct policy_values *values = question->context;
-    struct decision decision;
-    TRY(decide(question, &decision));
-    *out_decision = decision;
-    if (values->context->is_root || values->bucket->id == 0 || decision.denied_by != NULL)
+    struct context *context = values->context;
+    TRY(decide(question, context->permissions, out_decision));
+    if (context->is_root || out_decision->denied_by != NULL)
         return S3_OK;
     AUTO_VALUE(access_history) history = {0};
-    enum s3_error error =
-        access_bucket_history(values->io, values->context, values->bucket, &history);
-    for (uint32_t i = 0; error == S3_OK && i < history.count && decision.denied_by == NULL; i++) {
-        struct decision former = {.denied_by = "a former resource-based"};
-        values->former = (struct former_bucket){&history, i};
-        if (!history.of[i].is_unknown)
-            error = decide(question, &former);
-        decision = (struct decision){decision.allowed && former.allowed, former.denied_by};
-    }
+    enum s3_error error = values->bucket->id != 0
+                              ? access_bucket_history(values->io, context, values->bucket, &history)
+                              : S3_OK;
+    if (error == S3_OK)
+        error = ask_former_states(*question, &history, out_decision);
     values->former = (struct former_bucket){0};
-    *out_decision = error == S3_OK ? decision : (struct decision){0};
+    if (error != S3_OK)
+        *out_decision = (struct decision){0};
     return error;
 }
 
@@ -194,6 +219,9 @@ enum s3_error decision_refuse(const struct s3_policy_question *question,
     const struct policy_values *values = question->context;
     struct context *context = values->context;
     const char *user = context->user[0] != '\0' ? context->user : context->access_key;
+    if (decision->is_waiting && user[0] != '\0')
+        return S3_FAIL_SAY(&context->failure, S3_ACCESS_DENIED,
+                           "The permission for this request " FORMER_ACCESS_TEXT);
     if (decision->denied_by == NULL || user[0] == '\0')
         return S3_FAIL(S3_ACCESS_DENIED, "action=%s user=%s", question->action, user);
     if (question->arn.bytes > 0)

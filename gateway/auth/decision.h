@@ -9,6 +9,7 @@
 struct decision {
     bool allowed;
     const char *denied_by; /* the kind of policy with an explicit Deny, or NULL */
+    bool is_waiting;       /* only a former state refuses it (former_access.h) */
 };
 
 /* Root in a bucket without a policy: most requests, and nothing needs to be evaluated. */

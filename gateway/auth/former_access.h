@@ -1,6 +1,8 @@
 /* What the former values of meta/access_history.h allow. Root is exempt from them. */
 #pragma once
+#include "gateway/cluster_dialect.h"
 #include "gateway/key_options.h"
+#include "gateway/permissions.h"
 #include "meta/access_history.h"
 
 /* Why a former value refuses a request; it completes a sentence. */
@@ -18,11 +20,23 @@ struct access_view {
     struct access_moment next; /* the first later change of a record that was read, or zeros */
     bool is_unknown;           /* one of them is, and has counted as absent */
 };
+#define ACCESS_NOW(io, meta) ((struct access_view){io, meta, .horizon = HORIZON_NONE})
 /* Like meta_access_find. */
 enum err access_view_find(struct access_view *view, enum access_kind kind, struct slice name,
                           struct bytes *out_value);
+/* Like cluster_dialect_find. */
+enum err access_view_dialect(struct access_view *view, enum cluster_dialect *out_dialect);
 /* Move on to `next`. False: there is none, so the view has shown the present. */
 bool access_view_advance(struct access_view *view);
+
+/* Like permissions_judge, without the former states. */
+enum s3_verdict permissions_judge_state(const struct permissions *permissions,
+                                        const struct s3_policy_question *question);
+/* The state before that of `permissions`, which ended at *out_end. NULL: none is in force. */
+const struct permissions *permissions_former(const struct permissions *permissions,
+                                             struct access_moment *out_end);
+/* Whether every former state of a local user has admitted this subject of a web identity. */
+bool permissions_formerly_admit(const struct permissions *permissions, const char *subject);
 
 /* Add the former limits of a user's key, and those of its makers. */
 enum err key_limits_add_former(struct io *io, struct meta_client *meta, uint64_t horizon,

@@ -75,14 +75,8 @@ static void add_user(struct mapped_users *users, struct slice name, uint64_t id)
 
 static bool user_admits(const json_t *user, const struct external_identity *identity)
 {
-    if (strcmp(identity->provider, PROVIDER_DEFAULT) != 0) /* subjects name no provider */
-        return false;
-    const json_t *subjects = json_object_get(user, "subjects");
-    for (size_t i = 0; i < json_array_size(subjects); i++)
-        if (policy_matches(slice_of_text(json_string_value(json_array_get(subjects, i))),
-                           slice_of_text(identity->subject), true))
-            return true;
-    return false;
+    return strcmp(identity->provider, PROVIDER_DEFAULT) == 0 && /* subjects name no provider */
+           subjects_admit(json_object_get(user, "subjects"), identity->subject);
 }
 
 static void consider_user(struct mapping *mapping, struct slice name, const json_t *user)

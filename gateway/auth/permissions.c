@@ -19,9 +19,10 @@ enum { FORMER_STATES_MAX = 64 };
 struct permissions {
     uint32_t reference_count;
     struct permissions *former; /* the state before, which has to agree; or NULL */
+    struct access_moment end;   /* of a former state */
     uint64_t user_id;
     struct rate_limits limits;
-    json_t *claims;
+    json_t *claims, *subjects;
     char account[sizeof(((struct identity *)NULL)->access_key)];
     enum cluster_dialect dialect;
     uint32_t policy_count;
@@ -79,6 +80,7 @@ void permissions_unref(struct permissions *permissions)
         mem_free(permissions->groups[i]);
     }
     json_decref(permissions->claims);
+    json_decref(permissions->subjects);
     permissions_unref(permissions->former);
     mem_free(permissions);
 }
@@ -124,8 +126,6 @@ bool permissions_policy_at(const struct permissions *permissions, uint32_t index
 }
 
 /* --- loading --- */
-
-#define PRESENT(io, meta) ((struct access_view){io, meta, .horizon = HORIZON_NONE})
 
 static uint64_t id_of(const json_t *user)
 {
@@ -250,7 +250,7 @@ static enum err load(struct access_view *view, const json_t *user, struct permis
     TRY(meta_identity_root(view->io, view->meta, &root));
     memcpy(permissions->account, root.access_key, sizeof permissions->account);
     explicit_bzero(&root, sizeof root);
-    TRY(cluster_dialect_find(view->io, view->meta, &permissions->dialect));
+    TRY(access_view_dialect(view, &permissions->dialect));
     TRY(add_policies(view, user, NULL, permissions));
     return add_groups(view, user, permissions);
 }
@@ -269,7 +269,7 @@ enum err permissions_find_limits(struct io *io, struct meta_client *meta, struct
                                  struct rate_limits *out_limits)
 {
     json_auto_t *record = NULL;
-    TRY(find_user(&PRESENT(io, meta), user, &record));
+    TRY(find_user(&ACCESS_NOW(io, meta), user, &record));
     *out_limits = permissions_limits_in(record);
     return OK;
 }
@@ -278,7 +278,7 @@ enum err permissions_check_user(struct io *io, struct meta_client *meta, struct 
                                 uint64_t user_id, bool *out_is_enabled)
 {
     json_auto_t *record = NULL;
-    TRY(read_record(&PRESENT(io, meta), ACCESS_USER, user, &record));
+    TRY(read_record(&ACCESS_NOW(io, meta), ACCESS_USER, user, &record));
     bool is_lasting = directory_keys_login(record, user_id) != NULL;
     if (record == NULL || (!is_lasting && id_of(grant_of(record, user_id)) != user_id))
         return FAIL(ERR_NOT_FOUND, "the user was removed user=%.*s", SLICE_PRINT(user));
@@ -301,6 +301,7 @@ static enum err load_state(struct access_view *view, struct slice user, uint64_t
         .reference_count = 1, .user_id = id_of(grant), .limits = permissions_limits_in(record)};
     permissions->claims =
         is_external_user_name(user) ? json_incref(json_object_get(grant, "claims")) : json_object();
+    permissions->subjects = json_incref(json_object_get(record, "subjects"));
     TRY(load(view, grant, permissions));
     *out_permissions = TAKE(permissions);
     return OK;
@@ -309,7 +310,7 @@ static enum err load_state(struct access_view *view, struct slice user, uint64_t
 enum err permissions_load(struct io *io, struct meta_client *meta, struct slice user,
                           uint64_t user_id, struct permissions **out_permissions)
 {
-    return load_state(&PRESENT(io, meta), user, user_id, out_permissions);
+    return load_state(&ACCESS_NOW(io, meta), user, user_id, out_permissions);
 }
 
 enum err permissions_load_since(struct io *io, struct meta_client *meta, uint64_t horizon,
@@ -327,6 +328,7 @@ enum err permissions_load_since(struct io *io, struct meta_client *meta, uint64_
         TRY(err);
         if (former != NULL && former->user_id != state->user_id)
             break;
+        state->end = view.at;
         state->former = TAKE(former);
         former = TAKE(state);
         if (is_present) {
@@ -342,7 +344,7 @@ enum err permissions_find_policy(struct io *io, struct meta_client *meta, struct
 {
     enum cluster_dialect dialect = DIALECT_UNSET;
     TRY(cluster_dialect_find(io, meta, &dialect));
-    enum err err = find_text(&PRESENT(io, meta), dialect, name, out_text, &(bool){false});
+    enum err err = find_text(&ACCESS_NOW(io, meta), dialect, name, out_text, &(bool){false});
     if (err != ERR_NOT_FOUND || permissions_template(name).data == NULL)
         return err;
     /* These mean the same in both dialects, and need no mark. */
@@ -369,8 +371,8 @@ enum err permissions_provide_policy(struct io *io, struct meta_client *meta, str
 
 /* --- judging --- */
 
-enum s3_verdict permissions_judge(const struct permissions *permissions,
-                                  const struct s3_policy_question *question)
+enum s3_verdict permissions_judge_state(const struct permissions *permissions,
+                                        const struct s3_policy_question *question)
 {
     enum s3_verdict verdict = S3_VERDICT_NONE;
     for (uint32_t i = 0; i < permissions->policy_count && verdict != S3_VERDICT_DENY; i++) {
@@ -378,10 +380,44 @@ enum s3_verdict permissions_judge(const struct permissions *permissions,
         if (one != S3_VERDICT_NONE)
             verdict = one;
     }
+    return verdict;
+}
+
+enum s3_verdict permissions_judge(const struct permissions *permissions,
+                                  const struct s3_policy_question *question)
+{
+    enum s3_verdict verdict = permissions_judge_state(permissions, question);
     if (permissions->former == NULL || verdict == S3_VERDICT_DENY)
         return verdict;
     enum s3_verdict former = permissions_judge(permissions->former, question);
     return former == S3_VERDICT_ALLOW ? verdict : former;
+}
+
+const struct permissions *permissions_former(const struct permissions *permissions,
+                                             struct access_moment *out_end)
+{
+    if (permissions == NULL || permissions->former == NULL)
+        return NULL;
+    *out_end = permissions->former->end;
+    return permissions->former;
+}
+
+bool permissions_formerly_admit(const struct permissions *permissions, const char *subject)
+{
+    for (const struct permissions *one = permissions->former; one != NULL; one = one->former) {
+        if (!subjects_admit(one->subjects, subject))
+            return false;
+    }
+    return true;
+}
+
+bool subjects_admit(const json_t *subjects, const char *subject)
+{
+    for (size_t i = 0; i < json_array_size(subjects); i++)
+        if (policy_matches(slice_of_text(json_string_value(json_array_get(subjects, i))),
+                           slice_of_text(subject), true))
+            return true;
+    return false;
 }
 
 /* MinIO supplies no other key. */

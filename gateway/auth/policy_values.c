@@ -129,6 +129,9 @@ static struct slice object_tags(struct policy_values *values)
 
 static struct slice bucket_tags(struct policy_values *values)
 {
+    const struct slice *former = former_bucket_setting(values->former, BUCKET_CONFIG_TAGS);
+    if (former != NULL)
+        return *former;
     if (!values->has_bucket_tags && values->bucket->id != 0) {
         values->has_bucket_tags = true;
         values->bucket_tags.max = META_BUCKET_CONFIG_BYTES_MAX;

@@ -4,6 +4,7 @@
 #include "access.h"
 #include "base/mem.h"
 #include "gateway/permissions.h"
+#include "meta/access_history.h"
 #include "s3/admin_request.h"
 #include "s3/sigv4.h"
 #include "session_issue.h"
@@ -147,8 +148,14 @@ static enum s3_error become_user(struct io *io, struct principal *principal, str
         return S3_FAIL(S3_ACCESS_DENIED, "no user has such a name");
     TRY(make_request(io, principal, &any));
     TRY(s3_auth_verify(context->request, any.secret_key, NULL, io_wall_ms(io), &context->failure));
-    enum err err =
-        permissions_load(io, context->gateway->options.meta, user, 0, &context->permissions);
+    struct meta_client *meta = context->gateway->options.meta;
+    struct access_horizon since;
+    enum err err = meta_horizon_find(io, meta, &since);
+    if (err == OK)
+        err = permissions_load_since(io, meta, since.generation, user, 0, &context->permissions);
+    principal->is_waiting = err == ERR_LOCKED;
+    if (principal->is_waiting)
+        err = permissions_load(io, meta, user, 0, &context->permissions);
     if (err == ERR_NOT_FOUND)
         return S3_FAIL(S3_ACCESS_DENIED, "user does not exist or is disabled");
     TRY(s3_error_from(err, "permissions"));

@@ -60,6 +60,8 @@ static enum s3_error find_bucket(struct io *io, const struct context *context,
 static enum access_reason reason_of(const struct context *context, const struct decision *decision,
                                     const struct s3_policy_trace *trace)
 {
+    if (decision->is_waiting)
+        return ACCESS_WAITING;
     if (decision->denied_by != NULL)
         return ACCESS_EXPLICIT_DENY;
     if (!decision->allowed)
@@ -125,6 +127,8 @@ enum s3_error principal_decide(struct io *io, struct principal *principal,
     values.probe = &probe;
     asked.trace = &trace;
     TRY(decision_make(&asked, &decision));
+    if (decision.allowed && principal->is_waiting)
+        decision = (struct decision){.is_waiting = true};
     *out_decision = explain(context, &decision, &trace);
     return S3_OK;
 }

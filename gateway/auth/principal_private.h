@@ -15,6 +15,7 @@ struct principal {
     char peer[FORWARDED_PEER_BYTES];
     char date[S3_DATE_BASIC_CHARS + 1];
     struct bytes authorization;
+    bool is_waiting; /* it impersonates a user whose former state allows nothing */
 };
 
 /* Not authenticated yet. It has the client, User-Agent and Referer of `origin`. */

@@ -44,7 +44,7 @@ static enum err find_bucket_name(struct change *change, uint64_t id, struct acce
     return change->broken;
 }
 
-/* The operator's change confirms the record, or nothing could be repaired after a promotion. */
+/* Held values stay so: an edit that withdraws one right must not confirm the others. */
 static void append(struct change *change, struct access_history *history,
                    struct former_value former)
 {
@@ -53,10 +53,6 @@ static void append(struct change *change, struct access_history *history,
     struct slice stored = read_bytes(change, key, &history->stored);
     if (stored.bytes > 0 && change_check(change, access_history_decode(stored, history)) != OK)
         return;
-    for (uint32_t i = 0; i < history->count; i++) {
-        if (history->of[i].until == HORIZON_HELD && history->of[i].setting == former.setting)
-            history->of[i].until = former.until;
-    }
     history->of[history->count++] = former;
     history->changed_ms = change->wall_ms;
     AUTO_VALUE(bytes) value = {.max = META_ACCESS_VALUE_BYTES_MAX};

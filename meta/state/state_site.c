@@ -3,6 +3,7 @@
 
 #include "apply.h"
 #include "base/codec.h"
+#include "meta/access_history.h"
 #include "meta/lost_found_bucket.h"
 #include "meta/settings.h"
 #include "meta/site_fence.h"
@@ -148,9 +149,13 @@ static bool changes_bucket_access(const struct command *command)
 
 static bool has_history(const struct command *command)
 {
-    bool is_access = command->type == COMMAND_ACCESS_PUT || command->type == COMMAND_ACCESS_REPLACE;
-    return is_access ? command->access.kind >= ACCESS_USER && command->access.kind <= ACCESS_KEY
-                     : changes_bucket_access(command);
+    if (command->type == COMMAND_BUCKET_CONFIG || command->type == COMMAND_BUCKET_CONFIG_REPLACE)
+        return bucket_config_has(command->config.kind, CONFIG_HAS_HISTORY);
+    if (command->type != COMMAND_ACCESS_PUT && command->type != COMMAND_ACCESS_REPLACE)
+        return false;
+    enum access_kind kind = command->access.kind;
+    return (kind >= ACCESS_USER && kind <= ACCESS_KEY) ||
+           (kind == ACCESS_TENANCY && slice_equal(command->access.name, DIALECT_RECORD_NAME));
 }
 
 enum err site_prepare_command(struct change *change, const struct command *command)
@@ -176,7 +181,7 @@ enum err site_note_command(struct change *change, const struct command *command)
     CHANGE_WRITE(change, &key, bytes_row, slice_of(version, sizeof version));
     /* A grant takes effect at the standby with the next cut, so it has to cause one. */
     bool changes_history = change_has_table(change, TABLE_ACCESS) &&
-                           (changes_access(command) || changes_bucket_access(command)) &&
+                           (changes_access(command) || has_history(command)) &&
                            change_has_feature(change, FEATURE_ACCESS_HISTORY);
     if ((change_has_table(change, TABLE_BUCKET_NAME) || changes_bucket_access(command) ||
          changes_history) &&

@@ -12,6 +12,8 @@ static const char *reason_text(enum access_reason reason)
         break;
     case ACCESS_EXPLICIT_DENY:
         return "explicit_deny";
+    case ACCESS_WAITING:
+        return "waiting";
     case ACCESS_BY_ROOT:
         return "root";
     case ACCESS_BY_POLICY:

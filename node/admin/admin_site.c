@@ -188,7 +188,9 @@ struct admin_result admin_review_site(struct io *io, const struct admin_call *ca
 
 struct admin_result admin_resume_site(struct io *io, const struct admin_call *call)
 {
-    return end_review(io, call, (struct site_acceptance){.opens_all_buckets = true});
+    struct site_acceptance request = {.opens_all_buckets = true,
+                                      .is_dry_run = admin_query_switch(call->query, "dry_run")};
+    return end_review(io, call, request);
 }
 
 struct admin_result admin_remove_site(struct io *io, const struct admin_call *call)

@@ -223,10 +223,11 @@ enum err site_promote(struct io *io, struct site *site, struct site_promotion pr
     return site_command(io, site, promote, &promotion, out_cause);
 }
 
-static enum err accept_users(struct site_run *run, bool is_dry_run)
+static enum err accept_users(struct site_run *run, const struct site_acceptance *request)
 {
+    bool is_dry_run = request->is_dry_run;
     if (!site_flags(&run->record).needs_review)
-        return site_horizon_accept(run, is_dry_run);
+        return site_horizon_accept(run, request->opens_all_buckets, is_dry_run);
     struct site_report report;
     TRY(site_report_load(run, &report));
     if (run->record.phase == PHASE_STEPPING_DOWN || !site_review_is_reported(&run->record, &report))
@@ -279,7 +280,7 @@ static enum err accept_review(struct site_run *run, const void *argument)
     if (site_role(&run->record) != SITE_STANDBY)
         return site_refuse(run, "no review is waiting here; see `shale admin site status`");
     return bucket != NULL ? accept_held_bucket(run, bucket, request->is_dry_run)
-                          : accept_users(run, request->is_dry_run);
+                          : accept_users(run, request);
 }
 
 enum err site_accept(struct io *io, struct site *site, struct site_acceptance request,

@@ -137,7 +137,7 @@ enum err site_horizon_follow(struct site_run *run, const struct site_view *peer)
                : OK;
 }
 
-enum err site_horizon_accept(struct site_run *run, bool is_dry_run)
+enum err site_horizon_accept(struct site_run *run, bool accepts_buckets, bool is_dry_run)
 {
     AUTO_VALUE(point_list) points = {0};
     struct access_horizon stored;
@@ -147,6 +147,16 @@ enum err site_horizon_accept(struct site_run *run, bool is_dry_run)
     if (newest == NULL || newest->is_exact || newest->begins_role ||
         newest->generation <= stored.generation)
         return site_refuse(run, "no review of users is waiting");
+    json_auto_t *lists = json_object();
+    struct waiting_list list = waiting_list_in(lists);
+    TRY(site_report_waiting(run, list));
+    bool has_buckets = json_array_size(list.restricted) > 0;
+    for (size_t i = 0; i < json_array_size(list.waiting); i++)
+        has_buckets |= waiting_bucket_at(list, i) != NULL;
+    if (has_buckets && !accepts_buckets)
+        return site_refuse(run,
+                           "a standby can accept only everything at once, and buckets are "
+                           "waiting too; check what `shale admin site resume --dry-run` lists");
     return is_dry_run ? OK : move(run, &stored, newest->generation);
 }
 

@@ -24,7 +24,8 @@ enum err site_horizon_set(struct site_run *run, uint64_t generation);
 /* Wait until no host can remember a later horizon than the present one. */
 enum err site_horizon_await(struct site_run *run);
 
-/* An operator lets a standby's horizon pass its newest point, although that is inexact. */
-enum err site_horizon_accept(struct site_run *run, bool is_dry_run);
+/* An operator lets a standby's horizon pass its newest point, although that is inexact. That
+ * accepts the settings of buckets too, so it is refused for them without `accepts_buckets`. */
+enum err site_horizon_accept(struct site_run *run, bool accepts_buckets, bool is_dry_run);
 /* At the primary. ERR_INVALID: the standby that has sent `request` would ignore held values. */
 enum err site_horizon_check_standby(struct site_run *run, const json_t *request);

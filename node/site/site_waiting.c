@@ -185,6 +185,14 @@ struct waiting_list waiting_list_in(json_t *object)
     return list;
 }
 
+const char *waiting_bucket_at(struct waiting_list list, size_t index)
+{
+    const json_t *item = json_array_get(list.waiting, index);
+    return strcmp(site_text(item, "kind"), access_kind_name(ACCESS_OF_BUCKET)) == 0
+               ? site_text(item, "name")
+               : NULL;
+}
+
 struct listing {
     struct waiting_list list;
     uint64_t horizon;
@@ -199,6 +207,8 @@ static void add(struct waiting_list list, const struct access_history *history, 
     bool is_restricted = is_unknown && history->kind == ACCESS_OF_BUCKET;
     if (!is_restricted)
         site_set(item, "kind", json_string(access_kind_name(history->kind)));
+    if (!is_restricted && is_unknown)
+        site_set(item, "allows_nothing", json_true());
     (void)json_array_append_new(is_restricted ? list.restricted : list.waiting,
                                 item); /* only memory can fail */
 }
@@ -248,8 +258,10 @@ enum err site_report_waiting(struct site_run *run, struct waiting_list list)
 {
     struct access_horizon stored;
     TRY(meta_horizon_find(run->io, run->meta, &stored));
-    if (stored.generation == HORIZON_HELD)
-        TRY(visit_histories(run, list_history, &(struct listing){list, HORIZON_HELD, true}));
+    if (stored.generation != HORIZON_NONE)
+        TRY(visit_histories(run, list_history, &(struct listing){list, stored.generation, true}));
+    if (stored.generation < HORIZON_HELD) /* at a standby, the next point ends the wait */
+        return OK;
     if (run->cuts.has_exposed && !run->cuts.is_standby)
         TRY(site_list_closed(run, list));
     for (size_t i = 0; i < json_array_size(list.restricted); i++) {
@@ -260,16 +272,20 @@ enum err site_report_waiting(struct site_run *run, struct waiting_list list)
                      "review %s`",
                      name, name);
     }
+    size_t bucket_count = 0;
     for (size_t i = 0; i < json_array_size(list.waiting); i++) {
-        const json_t *item = json_array_get(list.waiting, i);
-        const char *kind = site_text(item, "kind"), *name = site_text(item, "name");
-        bool is_bucket = strcmp(kind, access_kind_name(ACCESS_OF_BUCKET)) == 0;
-        site_problem(
-            run,
-            "%s %s has changed since the recovery point, and grants nothing new; check it, "
-            "then run `shale admin site review%s%s`",
-            kind, name, is_bucket ? " " : "", is_bucket ? name : "");
+        const char *name = waiting_bucket_at(list, i);
+        bucket_count += name != NULL;
+        if (name != NULL)
+            site_problem(run,
+                         "bucket %s has changed since the recovery point, and grants nothing new; "
+                         "check it, then run `shale admin site review %s`",
+                         name, name);
     }
+    if (bucket_count < json_array_size(list.waiting))
+        site_problem(run, "each user, group, policy and key that has changed since the recovery "
+                          "point grants nothing new; check those that `shale admin site review "
+                          "--dry-run` lists, then run it without that flag");
     return OK;
 }
 

@@ -26,14 +26,16 @@ struct waiting_list {
 };
 /* Add both to `object`, which owns them. */
 struct waiting_list waiting_list_in(json_t *object);
+/* The name of an item of `waiting`, or NULL if it is no bucket. */
+const char *waiting_bucket_at(struct waiting_list list, size_t index);
 /* What a promotion to this point would hold, apart from its buckets, which the second function adds
  * one by one. Without a point, whose generation is then 0, the first lists them too. */
 enum err site_preview_waiting(struct site_run *run, const struct recovery_point *point,
                               struct waiting_list list);
 enum err site_preview_bucket(struct io *io, struct site_run *run, const char *name,
                              uint64_t horizon, bool is_unknown, struct waiting_list list);
-/* What is held. Each becomes a problem of the run, so this is not for the task, whose problems are
- * stored. */
+/* What is in force. What is held becomes a problem of the run, so this is not for the task, whose
+ * problems are stored. */
 enum err site_report_waiting(struct site_run *run, struct waiting_list list);
 
 struct waiting_choice {

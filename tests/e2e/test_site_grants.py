@@ -8,6 +8,7 @@ import pytest
 from botocore.exceptions import ClientError
 from console_client import send
 from test_rolling_upgrade import LATEST, level, release, switch
+from test_sessions import Provider, of_pod
 from test_site import add, admin, catch_up, client_of, contents, fill, make_public, new_key, problems, status_of, wait
 from test_site_cuts import put_unsendable, summary
 from test_site_points import points
@@ -57,12 +58,12 @@ def pause(a):
 
 def await_settings(a, b):
     """The buckets are copied after the users."""
-    tags = [{"Key": "mark", "Value": uuid.uuid4().hex}]
-    a.client().put_bucket_tagging(Bucket="photos", Tagging={"TagSet": tags})
+    rules = [{"AllowedMethods": ["GET"], "AllowedOrigins": [f"https://{uuid.uuid4().hex}.example"]}]
+    a.client().put_bucket_cors(Bucket="photos", CORSConfiguration={"CORSRules": rules})
 
     def has_arrived():
         with contextlib.suppress(ClientError):
-            return b.client().get_bucket_tagging(Bucket="photos")["TagSet"] == tags
+            return b.client().get_bucket_cors(Bucket="photos")["CORSRules"] == rules
 
     wait(has_arrived, a, b)
 
@@ -94,6 +95,9 @@ def test_a_later_grant_does_not_read_a_deleted_object(two, end):
     late.append(None)
     assert not any(reads(b, key, "secret") for key in late)
     assert all(reads(a, key, "kept") for key in late)
+    assert "  user new\n" in admin(b, "site", "status", status=1) and ("bucket", "photos") in waiting(b)
+    for user in ("new", "member", "(anonymous)"):
+        assert "waits for the next point" in admin(b, "explain", user, "s3:GetObject", "photos/kept", status=1)
 
     if end == "point":
         admin(a, "replication", "set", "photos", "--resume")
@@ -112,10 +116,18 @@ def test_a_later_grant_does_not_read_a_deleted_object(two, end):
     assert [reads(b, key, "secret") for key in (old, leaver, *late)] == [True] + [False] * 6
     assert reads(b, new_key(b, "rescuer"), "secret")
     post(b, "/access/user?name=member&attach=readonly")
-    assert [reads(b, key, "secret") for key in late] == [False, False, True, False, False]
+    assert not any(reads(b, key, "secret") for key in late), "only a review accepts what is listed"
+
+    def listed(*words, status=0):
+        return {
+            tuple(line[2:].rsplit(" ", 1)) for line in admin(b, *words, status=status).splitlines() if line[:2] == "  "
+        }
+
+    assert listed("site", "status", status=1) == listed("site", "resume", "--dry-run") == expected
+    assert listed("site", "review", "photos", "--dry-run") == {("bucket", "photos")}
+    assert listed("site", "review", "--dry-run") == expected - {("bucket", "photos")}
 
     b.client().delete_object(Bucket="photos", Key="secret")
-    admin(b, "site", "review", "--dry-run")
     assert not reads(b, late[0], "kept")
     admin(b, "site", "review")
     assert [reads(b, key, "kept") for key in late] == [True] * 4 + [False]
@@ -164,6 +176,67 @@ def test_a_policy_that_changes_during_a_lag_leaves_what_both_versions_allow(two,
     assert readable(a) == readable(b) == ["both"]
     admin(b, "site", "resume")
     wait(lambda: readable(a) == readable(b) == ["both", "added"], a, b)
+
+
+@pytest.mark.parametrize("way", ["tag", "subject", "dialect"])
+def test_what_a_policy_depends_on_waits_like_the_policy(new_server, tmp_path, way):
+    provider = Provider(tmp_path)
+    flags = ["--reactors", "1", "--web-identity-keys", str(provider.path)]
+    a, b = (new_server(flags=flags).start() for _ in range(2))
+    fill(a, "photos", secret=b"private", kept=b"kept")
+    admin(a, "policy", "dialect", "minio" if way == "dialect" else "aws")
+    key = new_key(a, "app")
+    admin(a, "user", "set", "app", "readonly")
+    admin(a, "user", "subjects", "app", "old")
+    document = json.loads(policy(""))
+    document["Statement"][0] |= {"Principal": "*", "Condition": {"StringEquals": {"aws:ResourceTag/open": "yes"}}}
+    a.client().delete_public_access_block(Bucket="photos")
+    a.client().put_bucket_policy(Bucket="photos", Policy=json.dumps(document))
+
+    def is_granted(host):
+        if way == "tag":
+            return reads(host, None, "kept")
+        with contextlib.suppress(ClientError):
+            if way == "dialect":
+                return "Contents" in client_of(host, key).list_objects_v2(Bucket="photos")
+            issued = of_pod(host, provider.token(sub="new"), role="app")["Credentials"]
+            session = (issued[name] for name in ("AccessKeyId", "SecretAccessKey", "SessionToken"))
+            return reads(host, dict(zip(("access_key", "secret_key", "token"), session, strict=True)), "kept")
+
+    add(a, b)
+    catch_up(a, b)
+    pause(a)
+    assert not is_granted(a)
+    if way == "tag":
+        a.client().put_bucket_tagging(Bucket="photos", Tagging={"TagSet": [{"Key": "open", "Value": "yes"}]})
+    else:
+        admin(a, *(("user", "subjects", "app", "old", "new") if way == "subject" else ("policy", "dialect", "aws")))
+    await_settings(a, b)
+    await_settings(a, b)  # the dialect is copied after the buckets
+    assert is_granted(a) and not is_granted(b)
+    a.kill9()
+    admin(b, "site", "promote", "--accept-loss")
+    assert len(waiting(b)) == 1 and not is_granted(b)
+    admin(b, "site", "resume")
+    assert is_granted(b)
+
+
+@pytest.mark.parametrize("has_gap", [False, True])
+def test_a_grant_that_moves_to_the_bucket_waits_only_if_it_had_ended(two, has_gap):
+    a, b = two
+    fill(a, "photos", secret=b"private", kept=b"kept")
+    key = new_key(a, "app")
+    add(a, b)
+    catch_up(a, b)
+    pause(a)
+    steps = [
+        lambda: a.client().put_bucket_policy(Bucket="photos", Policy=policy("", principal="app")),
+        lambda: admin(a, "user", "set", "app", "writeonly"),
+    ]
+    for step in reversed(steps) if has_gap else steps:
+        step()
+    await_settings(a, b)
+    assert reads(a, key, "kept") and reads(b, key, "kept") != has_gap
 
 
 @pytest.mark.full
@@ -220,20 +293,26 @@ def test_a_record_that_changes_too_often_grants_nothing_until_a_point_passes_it(
 
 
 @pytest.mark.full
-def test_an_inexact_point_passes_a_grant_only_after_a_review(two):
+@pytest.mark.parametrize("opens_bucket", [False, True])
+def test_an_inexact_point_passes_a_grant_only_after_a_review(two, opens_bucket):
     a, b = two
     fill(a, "photos", secret=b"private")
     add(a, b)
     catch_up(a, b)
     put_unsendable(a, "photos", "secret")
     key = new_key(a, "ann")
+    if opens_bucket:
+        make_public(a)
     await_settings(a, b)
     admin(b, "site", "review", status=1)
     wait(lambda: "cannot be sent" in str(summary(b)["waiting_for"]), a, b)
     admin(a, "replication", "skip", "photos")
     wait(lambda: not summary(b)["newest"]["exact"], a, b)
     assert not reads(b, key, "secret")
-    admin(b, "site", "review")
+    admin(b, "site", "review", status=1 if opens_bucket else 0)
+    if opens_bucket:
+        assert "  bucket photos\n" in admin(b, "site", "resume", "--dry-run") and not reads(b, None, "secret")
+        admin(b, "site", "resume")
     assert reads(b, key, "secret")
 
 

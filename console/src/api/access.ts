@@ -40,7 +40,7 @@ export interface Directory {
 
 export interface Explanation {
   allowed: boolean;
-  reason: "explicit_deny" | "no_allow" | "user_disabled" | "root" | "policy" | "acl";
+  reason: "explicit_deny" | "no_allow" | "user_disabled" | "waiting" | "root" | "policy" | "acl";
   policy: { kind: "user" | "group" | "bucket"; name: string; group: string | null } | null;
   statement_number: number | null;
   statement: unknown;

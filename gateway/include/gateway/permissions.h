@@ -35,6 +35,8 @@ enum err permissions_load(struct io *io, struct meta_client *meta, struct slice 
 enum err permissions_load_since(struct io *io, struct meta_client *meta, uint64_t horizon,
                                 struct slice user, uint64_t user_id,
                                 struct permissions **out_permissions);
+/* Whether a user's list "subjects" has a pattern for this one of a web identity. */
+bool subjects_admit(const struct json_t *subjects, const char *subject);
 /* Whether the user with that id is enabled. ERR_NOT_FOUND: it was removed. */
 enum err permissions_check_user(struct io *io, struct meta_client *meta, struct slice user,
                                 uint64_t user_id, bool *out_is_enabled);

@@ -96,6 +96,7 @@ struct access_question {
 enum access_reason {
     ACCESS_NO_ALLOW,
     ACCESS_EXPLICIT_DENY,
+    ACCESS_WAITING, /* for a recovery point or a review (meta/access_history.h) */
     ACCESS_BY_ROOT,
     ACCESS_BY_POLICY,
     ACCESS_BY_ACL,

@@ -31,6 +31,8 @@ enum err meta_horizon_replace(struct io *io, struct meta_client *client,
 /* In place of a kind of record: the settings of a bucket that decide access. */
 #define ACCESS_OF_BUCKET ((enum access_kind)0)
 enum { FORMER_VALUES_MAX = 16 };
+/* The only record of the kind ACCESS_TENANCY that decides access (gateway/cluster_dialect.h). */
+#define DIALECT_RECORD_NAME SLICE_LITERAL("policy/dialect")
 
 /* Orders the changes of all records. Zeros precede every change. */
 struct access_moment {
@@ -60,7 +62,7 @@ struct access_history {
 };
 void access_history_deinit(struct access_history *history);
 
-/* "access key", "bucket", "group", "policy" or "user". */
+/* "access key", "bucket", "group", "policy", "setting" or "user". */
 const char *access_kind_name(enum access_kind kind);
 /* The name of the record that has the history. They sort by access_kind_name. */
 struct history_name {

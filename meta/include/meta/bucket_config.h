@@ -10,8 +10,10 @@ enum config_property {
     CONFIG_RESTRICTS = 1 << 0,
     /* The catalog has it, so its latest value survives a recovery (meta/catalog.h). */
     CONFIG_IN_CATALOG = 1 << 1,
-    /* It decides who may make a request. Sites keep its history (meta/access_history.h). */
-    CONFIG_AUTHORIZES = 1 << 2 | CONFIG_RESTRICTS | CONFIG_IN_CATALOG,
+    /* Authorization reads it, so sites keep its former values (meta/access_history.h). */
+    CONFIG_HAS_HISTORY = 1 << 4,
+    /* It says who may make a request. */
+    CONFIG_AUTHORIZES = 1 << 2 | CONFIG_RESTRICTS | CONFIG_IN_CATALOG | CONFIG_HAS_HISTORY,
     /* It protects versions: it can be changed but not removed, and no recovery weakens it. */
     CONFIG_PERMANENT = 1 << 3 | CONFIG_IN_CATALOG,
 };
@@ -35,7 +37,7 @@ enum config_property {
     X(BUCKET_CONFIG_ENCRYPTION, 11, 8, "Encryption needs", CONFIG_IN_CATALOG, "encryption")        \
     X(BUCKET_CONFIG_SLASHES, 21, 13, "this needs", CONFIG_RESTRICTS, "slashes") /* slash_rule */   \
     X(BUCKET_CONFIG_LIMITS, 22, 13, "rate limits need", CONFIG_RESTRICTS, "limits")                \
-    X(BUCKET_CONFIG_TAGS, 1, 4, "", 0, "tags")                                                     \
+    X(BUCKET_CONFIG_TAGS, 1, 4, "", CONFIG_HAS_HISTORY, "tags") /* policies can test them */       \
     X(BUCKET_CONFIG_CORS, 2, 4, "", CONFIG_RESTRICTS | CONFIG_IN_CATALOG, "cors")                  \
     X(BUCKET_CONFIG_WEBSITE, 13, 8, "Websites need", CONFIG_IN_CATALOG, "website")                 \
     X(BUCKET_CONFIG_LIFECYCLE, 6, 4, "", CONFIG_RESTRICTS | CONFIG_IN_CATALOG, "lifecycle")        \

@@ -21,7 +21,8 @@ static bool sends_keys(const struct active_link *link)
 /* Other sends of a replaced cut go on, because only their outcome can clear the link's error. */
 static bool is_superseded(const struct replication_item *own, const struct replication_item *item)
 {
-    return own->cut != item->cut && (own->is_early || (item_delays_cut(own) && item->is_deletion));
+    bool has_changed = item->is_deletion || own->held_stamp != 0 || own->counter != item->counter;
+    return own->cut != item->cut && (own->is_early || (item_delays_cut(own) && has_changed));
 }
 
 bool link_send_excludes(struct io *io, struct link_queue *queue,

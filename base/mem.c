@@ -106,8 +106,3 @@ void mem_free(void *pointer)
 {
     free(pointer);
 }
-
-void mem_auto_string(char **pointer)
-{
-    mem_free(*pointer);
-}

@@ -389,12 +389,10 @@ static uint64_t own_seat(struct cluster *cluster)
 /* `text` is a valid table. */
 static bool has_seat(struct slice text, uint64_t seat)
 {
-    struct members *members = mem_new(struct members);
+    AUTO_FREE struct members *members = mem_new(struct members);
     struct codec codec = codec_reader(text);
     members_walk(&codec, members);
-    bool has = members_find_seat(members, seat) != NULL;
-    mem_free(members);
-    return has;
+    return members_find_seat(members, seat) != NULL;
 }
 
 static uint64_t id_of_peer(struct io *io, const struct cluster *cluster,

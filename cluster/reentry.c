@@ -92,7 +92,7 @@ static void recall_fiber(struct io *io, void *argument)
     struct recall *recall = argument;
     struct cluster *cluster = recall->cluster;
     const char *address = cluster->list.hosts[cluster->seeds[recall->next_seed++].place];
-    struct members *table = mem_new(struct members);
+    AUTO_FREE struct members *table = mem_new(struct members);
     struct probe probe;
     struct guest guest = {0};
     enum err err = probe_open(io, cluster, address, &probe);
@@ -104,7 +104,6 @@ static void recall_fiber(struct io *io, void *argument)
     recall->answers += err == OK;
     guest_close(io, &guest);
     probe_close(io, cluster, &probe);
-    mem_free(table);
 }
 
 /* With a partial table, a replacement would join beside its predecessor, and too few voters would
@@ -165,12 +164,11 @@ enum err reentry_recall(struct io *io, struct cluster *cluster)
 {
     assert(cluster->hello.node_id != 0);
     assert(!cluster->has_met);
-    struct recall *recall = mem_new(struct recall);
+    AUTO_FREE struct recall *recall = mem_new(struct recall);
     recall->cluster = cluster;
     enum err err = ask_seeds(io, recall);
     if (err == OK)
         continue_from(cluster, recall);
-    mem_free(recall);
     return err;
 }
 
@@ -184,7 +182,7 @@ void reentry_introduce(struct io *io, struct cluster *cluster, struct rpc_peer *
     if (cluster->is_gateway || cluster->is_entry_pending ||
         strstr(state.trouble, HELLO_KEY_REFUSAL) == NULL)
         return;
-    struct members *table = mem_copy(&cluster->members, sizeof *table);
+    AUTO_FREE struct members *table = mem_copy(&cluster->members, sizeof *table);
     struct probe probe;
     struct guest guest = {0};
     if (probe_open(io, cluster, address, &probe) == OK &&
@@ -192,5 +190,4 @@ void reentry_introduce(struct io *io, struct cluster *cluster, struct rpc_peer *
         (void)guest_exchange(io, &guest, table); /* or after the next refusal */
     guest_close(io, &guest);
     probe_close(io, cluster, &probe);
-    mem_free(table);
 }

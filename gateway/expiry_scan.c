@@ -93,11 +93,9 @@ static uint32_t find_prefixes(const struct lifecycle *rules, enum range_work wor
 bool scan_is_needed(const struct lifecycle *rules, enum range_work work, uint64_t bucket_id,
                     const struct key_range *range)
 {
-    struct slice *prefixes = mem_alloc_array(rules->rule_count + 1, sizeof *prefixes);
-    bool is_needed = find_prefixes(rules, work, PASS_VERSIONS, bucket_id, range, prefixes) > 0 ||
-                     find_prefixes(rules, work, PASS_UPLOADS, bucket_id, range, prefixes) > 0;
-    mem_free(prefixes);
-    return is_needed;
+    AUTO_FREE struct slice *prefixes = mem_alloc_array(rules->rule_count + 1, sizeof *prefixes);
+    return find_prefixes(rules, work, PASS_VERSIONS, bucket_id, range, prefixes) > 0 ||
+           find_prefixes(rules, work, PASS_UPLOADS, bucket_id, range, prefixes) > 0;
 }
 
 static enum range_work work_of(const struct scan *scan)

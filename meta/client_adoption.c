@@ -45,7 +45,7 @@ static enum err offer_group(struct io *io, struct meta_client *client, uint64_t 
 /* The link comes first, so that no entry reaches beyond its group if the offers end midway. */
 static enum err offer_groups(struct io *io, struct meta_client *client, struct meta_group *root)
 {
-    struct range_source *sources = NULL;
+    AUTO_FREE struct range_source *sources = NULL;
     uint32_t count = 0;
     enum err err = group_list_sources(io, root, &sources, &count);
     if (err == OK)
@@ -56,7 +56,6 @@ static enum err offer_groups(struct io *io, struct meta_client *client, struct m
         if (err == OK)
             err = offer_group(io, client, range->group, &range->start);
     }
-    mem_free(sources);
     return err;
 }
 

@@ -36,7 +36,7 @@ enum err meta_free_list(struct io *io, struct meta_client *client, uint64_t afte
 enum err free_list_forget(struct io *io, struct meta_client *client, uint64_t group,
                           const uint64_t *positions, uint32_t count)
 {
-    uint64_t *copy = mem_alloc_array(FREE_DONE_MAX, sizeof *copy);
+    AUTO_FREE uint64_t *copy = mem_alloc_array(FREE_DONE_MAX, sizeof *copy);
     enum err err = OK;
     for (uint32_t at = 0; at < count && err == OK; at += FREE_DONE_MAX) {
         uint32_t some = count - at < FREE_DONE_MAX ? count - at : FREE_DONE_MAX;
@@ -48,7 +48,6 @@ enum err free_list_forget(struct io *io, struct meta_client *client, uint64_t gr
         struct result result;
         err = client_propose_to(io, client, group, &command, &result);
     }
-    mem_free(copy);
     return err;
 }
 

@@ -207,14 +207,13 @@ static void forget_in_list(struct io *io, uint32_t index, void *context)
     struct free_list *list = &round->cursor->lists[index];
     if (list->left_count == 0)
         return;
-    uint64_t *positions = mem_alloc_array(list->left_count, sizeof *positions);
+    AUTO_FREE uint64_t *positions = mem_alloc_array(list->left_count, sizeof *positions);
     uint32_t count = 0;
     for (uint32_t i = 0; i < round->batch->count && count < list->left_count; i++) {
         if (round->batch->blocks[i].group == list->group)
             positions[count++] = round->batch->blocks[i].entry.position;
     }
     enum err err = free_list_forget(io, round->client, list->group, positions, count);
-    mem_free(positions);
     note_error(round, list, err);
     if (err == OK)
         list->left_count -= count;
@@ -355,15 +354,13 @@ static enum err keep_unreferenced(struct io *io, const struct round *round)
 
 static enum err locate_blocks(struct io *io, struct meta_client *client, struct free_batch *batch)
 {
-    struct block_id *ids = mem_alloc_array(batch->count, sizeof *ids);
-    uint64_t *volumes = mem_alloc_array(batch->count, sizeof *volumes);
+    AUTO_FREE struct block_id *ids = mem_alloc_array(batch->count, sizeof *ids);
+    AUTO_FREE uint64_t *volumes = mem_alloc_array(batch->count, sizeof *volumes);
     for (uint32_t i = 0; i < batch->count; i++)
         ids[i] = batch->blocks[i].entry.block;
     enum err err = references_locate(io, client, ids, batch->count, volumes);
     for (uint32_t i = 0; i < batch->count; i++)
         batch->blocks[i].entry.block.volume = volumes[i];
-    mem_free(volumes);
-    mem_free(ids);
     return err;
 }
 

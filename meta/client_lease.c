@@ -126,7 +126,7 @@ static enum err close_all(struct io *io, struct meta_client *client, struct leas
 static enum err advance_all(struct io *io, struct meta_client *client, struct lease_filter filter,
                             enum lease_state state, uint32_t *entry_count)
 {
-    struct leases_in_state_query *found = mem_new(struct leases_in_state_query);
+    AUTO_FREE struct leases_in_state_query *found = mem_new(struct leases_in_state_query);
     enum err err = OK;
     bool has_more = true;
     for (unsigned round = 0; err == OK && has_more && round < STALE_ROUNDS_MAX; round++) {
@@ -138,7 +138,6 @@ static enum err advance_all(struct io *io, struct meta_client *client, struct le
             err = state == LEASE_OPEN ? mark_closing(io, client, leases)
                                       : finish_closing(io, client, leases, entry_count);
     }
-    mem_free(found);
     return err == OK && has_more ? FAIL(ERR_BUSY, "leases to close keep appearing") : err;
 }
 
@@ -201,14 +200,13 @@ enum err meta_lease_confirm(struct io *io, struct meta_client *client, struct bl
     TRY(ranges_are_split(io, client, &is_split));
     if (!is_split)
         return OK;
-    struct leases_in_state_query *open = mem_new(struct leases_in_state_query);
+    AUTO_FREE struct leases_in_state_query *open = mem_new(struct leases_in_state_query);
     open->filter.volume = block.volume;
     open->state = LEASE_OPEN;
     enum err err = client_query(io, client, &leases_in_state_query, open);
     bool is_open = false;
     for (uint32_t i = 0; err == OK && i < open->count; i++)
         is_open |= open->leases[i].from <= block.sequence && block.sequence < open->leases[i].to;
-    mem_free(open);
     TRY(err);
     return is_open ? OK : FAIL(ERR_STALE_EPOCH, "the lease of a block was revoked");
 }

@@ -540,7 +540,7 @@ enum err meta_upload_complete(struct io *io, struct meta_client *client,
                      .etag = complete->etag,
                      .checksum = complete->checksum},
     };
-    struct part_name *parts = mem_alloc_array(complete->part_count, sizeof *parts);
+    AUTO_FREE struct part_name *parts = mem_alloc_array(complete->part_count, sizeof *parts);
     for (uint32_t i = 0; i < complete->part_count; i++) {
         uint32_t number = complete->parts[i].number;
         /* 0 is refused in apply; a larger number than there can be is refused as well. */
@@ -548,9 +548,7 @@ enum err meta_upload_complete(struct io *io, struct meta_client *client,
                                       .id = complete->parts[i].id};
     }
     command.complete.parts = parts;
-    enum err err = propose_written(io, client, &command, out_written);
-    mem_free(parts);
-    return err;
+    return propose_written(io, client, &command, out_written);
 }
 
 enum err meta_upload_abort(struct io *io, struct meta_client *client, uint64_t bucket_id,

@@ -33,14 +33,13 @@ static enum err read_size(struct io *io, struct meta_client *client, uint64_t id
 static uint64_t read_operations_per_s(struct io *io, struct meta_group *group,
                                       const struct group_report *report)
 {
-    struct host_load *loads = mem_alloc_array(report->host_count, sizeof *loads);
+    AUTO_FREE struct host_load *loads = mem_alloc_array(report->host_count, sizeof *loads);
     uint64_t operations = 0;
     group_report_loads(io, group, report, false, loads);
     for (uint32_t i = 0; i < report->host_count; i++) {
         for (unsigned p = 0; p < LOAD_PERIODS; p++)
             operations += loads[i].periods[p].operations;
     }
-    mem_free(loads);
     return operations / ((uint64_t)LOAD_PERIODS * LOAD_PERIOD_S);
 }
 
@@ -97,11 +96,9 @@ static enum err split_point_by_load(struct io *io, struct meta_client *client, u
     struct bounds_query query = {0};
     TRY(ask_leader(io, client, id, &group, &report));
     TRY(client_query_at(io, client, id, &bounds_query, &query));
-    struct host_load *loads = mem_alloc_array(report.host_count, sizeof *loads);
+    AUTO_FREE struct host_load *loads = mem_alloc_array(report.host_count, sizeof *loads);
     group_report_loads(io, group, &report, true, loads);
-    enum err err = load_split_point(loads, report.host_count, &query.bounds.range, out_position);
-    mem_free(loads);
-    return err;
+    return load_split_point(loads, report.host_count, &query.bounds.range, out_position);
 }
 
 enum err meta_range_split_point(struct io *io, struct meta_client *client, uint64_t id,

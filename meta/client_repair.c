@@ -172,7 +172,7 @@ enum err meta_blocks_repaired(struct io *io, struct meta_client *client,
 {
     bool is_split = false;
     TRY(ranges_are_split(io, client, &is_split));
-    struct block_ref *copy = mem_alloc_array(BLOCKS_REPAIRED_MAX, sizeof *copy);
+    AUTO_FREE struct block_ref *copy = mem_alloc_array(BLOCKS_REPAIRED_MAX, sizeof *copy);
     enum err err = OK;
     for (uint32_t at = 0; at < count && err == OK; at += BLOCKS_REPAIRED_MAX) {
         uint32_t some = count - at < BLOCKS_REPAIRED_MAX ? count - at : BLOCKS_REPAIRED_MAX;
@@ -184,7 +184,6 @@ enum err meta_blocks_repaired(struct io *io, struct meta_client *client,
         err = is_split ? references_repaired(io, client, copy, some)
                        : client_command(io, client, &command);
     }
-    mem_free(copy);
     return err;
 }
 

@@ -313,8 +313,8 @@ static enum err repaired_in_range(struct io *io, struct meta_client *client,
                                   const struct key_range *range, void *context)
 {
     const struct repaired *repaired = context;
-    struct block_references *answers = mem_alloc_array(repaired->count, sizeof *answers);
-    struct block_ref *listed = mem_alloc_array(repaired->count, sizeof *listed);
+    AUTO_FREE struct block_references *answers = mem_alloc_array(repaired->count, sizeof *answers);
+    AUTO_FREE struct block_ref *listed = mem_alloc_array(repaired->count, sizeof *listed);
     struct references_find_query query = {.ids = {.of = repaired->ids, .count = repaired->count},
                                           .references = answers};
     enum err err = client_query_in(io, client, range, &references_find_query, &query);
@@ -326,8 +326,6 @@ static enum err repaired_in_range(struct io *io, struct meta_client *client,
     struct result result;
     if (command.repaired.count > 0)
         err = client_propose_to(io, client, range->group, &command, &result);
-    mem_free(listed);
-    mem_free(answers);
     return err;
 }
 

@@ -125,9 +125,9 @@ static enum err list_incomplete(struct io *io, struct meta_client *client,
  * origin from the page, and from the lists of the other groups. */
 static enum err clear_reencoded(struct io *io, struct meta_client *client, struct block_page *page)
 {
-    struct block_id *ids = mem_alloc_array(page->count, sizeof *ids);
-    uint64_t *volumes = mem_alloc_array(page->count, sizeof *volumes);
-    struct block_ref *stale = mem_alloc_array(page->count, sizeof *stale);
+    AUTO_FREE struct block_id *ids = mem_alloc_array(page->count, sizeof *ids);
+    AUTO_FREE uint64_t *volumes = mem_alloc_array(page->count, sizeof *volumes);
+    AUTO_FREE struct block_ref *stale = mem_alloc_array(page->count, sizeof *stale);
     uint32_t count = page->count;
     for (uint32_t i = 0; i < count; i++)
         ids[i] = page->blocks[i].id;
@@ -142,9 +142,6 @@ static enum err clear_reencoded(struct io *io, struct meta_client *client, struc
     }
     if (stale_count > 0)
         err = meta_blocks_repaired(io, client, stale, stale_count);
-    mem_free(stale);
-    mem_free(volumes);
-    mem_free(ids);
     return err;
 }
 

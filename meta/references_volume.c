@@ -131,8 +131,8 @@ static enum err add_incomplete(struct io *io, struct meta_client *client,
 static enum err drop_empty_volumes(struct io *io, struct meta_client *client,
                                    struct usage_page *page)
 {
-    uint64_t *volumes = mem_alloc_array(page->count, sizeof *volumes);
-    bool *is_live = mem_alloc_array(page->count, sizeof *is_live);
+    AUTO_FREE uint64_t *volumes = mem_alloc_array(page->count, sizeof *volumes);
+    AUTO_FREE bool *is_live = mem_alloc_array(page->count, sizeof *is_live);
     uint32_t count = 0;
     for (uint32_t i = 0; i < page->count; i++) {
         if (count == 0 || volumes[count - 1] != page->classes[i].volume)
@@ -146,8 +146,6 @@ static enum err drop_empty_volumes(struct io *io, struct meta_client *client,
             page->classes[kept++] = page->classes[i];
     }
     page->count = kept;
-    mem_free(is_live);
-    mem_free(volumes);
     return err;
 }
 
@@ -197,7 +195,7 @@ static enum err add_shares(struct io *io, struct meta_client *client, const stru
                            void *context)
 {
     struct size_sum *sum = context;
-    struct volume_size *shares = mem_alloc_array(sum->count, sizeof *shares);
+    AUTO_FREE struct volume_size *shares = mem_alloc_array(sum->count, sizeof *shares);
     enum err err = read_shares(io, client, range, sum->ranges, sum->count, shares);
     for (uint32_t i = 0; err == OK && i < sum->count; i++) {
         sum->sizes[i].bytes += shares[i].bytes;
@@ -205,7 +203,6 @@ static enum err add_shares(struct io *io, struct meta_client *client, const stru
         sum->sizes[i].exact &= shares[i].exact;
         sum->sizes[i].counted &= !needs_counters(shares[i]);
     }
-    mem_free(shares);
     return err;
 }
 

@@ -87,13 +87,12 @@ static bool knows_every_member(struct io *io, const struct node_cluster *cluster
     for (uint32_t i = 0; i < member_count; i++)
         meta_count +=
             host_roles_include(storage_host_roles(cluster->storage, ids[i]), HOST_ROLE_META);
-    struct host_state *hosts = mem_alloc_array(CLUSTER_HOSTS_MAX, sizeof *hosts);
+    AUTO_FREE struct host_state *hosts = mem_alloc_array(CLUSTER_HOSTS_MAX, sizeof *hosts);
     uint32_t count = connections_show(cluster_connections(cluster->cluster), hosts);
     bool knows = count == member_count &&
                  meta_group_eligible_hosts(group) + cluster->leaving_count >= meta_count;
     for (uint32_t i = 0; i < count; i++)
         knows = knows && (hosts[i].here || hosts[i].trouble[0] != '\0');
-    mem_free(hosts);
     return knows;
 }
 

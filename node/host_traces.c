@@ -37,10 +37,8 @@ static bool may_exist(enum err lookup, const struct storage_identity *identity)
 
 static bool lists_only_itself(struct slice host_file)
 {
-    struct members *members = mem_new(struct members);
-    bool is_alone = host_file_members(host_file, members) == OK && members->count == 1;
-    mem_free(members);
-    return is_alone;
+    AUTO_FREE struct members *members = mem_new(struct members);
+    return host_file_members(host_file, members) == OK && members->count == 1;
 }
 
 /* Small objects are in the metadata, and need no segment. */

@@ -285,7 +285,7 @@ static bool lacks_space(struct io *io, void *context)
     enum { MARGIN_SHARE = 50, OTHERS_MAX = STORAGE_CLUSTER_DRIVES_MAX };
     const struct node *node = context;
     struct drive_status own[STORAGE_DRIVES_MAX];
-    struct other_drive *others = mem_alloc_array(OTHERS_MAX, sizeof *others);
+    AUTO_FREE struct other_drive *others = mem_alloc_array(OTHERS_MAX, sizeof *others);
     uint64_t free_bytes = 0, wanted_bytes = 0;
     for (uint32_t i = storage_drives(io, node->storage, own, STORAGE_DRIVES_MAX); i-- > 0;) {
         if (own[i].is_metadata_drive)
@@ -300,7 +300,6 @@ static bool lacks_space(struct io *io, void *context)
                             ? 0
                             : others[i].reserve_bytes + others[i].total_bytes / MARGIN_SHARE;
     }
-    mem_free(others);
     return free_bytes < wanted_bytes || storage_check_space(node->storage_client) != OK;
 }
 

@@ -362,7 +362,7 @@ static enum err open_cluster(struct io *io, const struct node_options *options,
     struct host_traces traces = find_traces(io, options, identity);
     cluster->had_metadata = traces.is_member;
     cluster->had_seal_key = seal_key_is_there(io, options->directories, options->directory_count);
-    struct tombstones *tombstones = mem_new(struct tombstones);
+    AUTO_FREE struct tombstones *tombstones = mem_new(struct tombstones);
     removal_tombstones_load(io, options, tombstones);
     struct cluster_options with = {
         .list = options->cluster->hosts,
@@ -392,9 +392,7 @@ static enum err open_cluster(struct io *io, const struct node_options *options,
         .context = cluster,
     };
     memcpy(with.cluster_id, identity->cluster_id, sizeof with.cluster_id);
-    enum err err = open_from_drives(io, options, cluster, with);
-    mem_free(tombstones);
-    return err;
+    return open_from_drives(io, options, cluster, with);
 }
 
 enum err node_cluster_open_anonymous(struct io *io, const struct node_options *options,

@@ -38,14 +38,13 @@ enum err node_fence_load(struct io *io, struct node_fence *fence,
  * next start. */
 static void record(struct io *io, struct storage *storage, const struct meta_incarnation *newer)
 {
-    struct drive_status *drives = mem_alloc_array(STORAGE_DRIVES_MAX, sizeof *drives);
+    AUTO_FREE struct drive_status *drives = mem_alloc_array(STORAGE_DRIVES_MAX, sizeof *drives);
     uint32_t count = storage_drives(io, storage, drives, STORAGE_DRIVES_MAX);
     for (uint32_t i = 0; i < count; i++) {
         AUTO_STRING path = mem_format("%s/meta", drives[i].directory);
         if (storage_drive_is_here(io, storage, &drives[i].id))
             (void)meta_incarnation_store(io, path, storage_identity_of(storage)->cluster_id, newer);
     }
-    mem_free(drives);
 }
 
 void node_fence_give_way(struct io *io, struct node_fence *fence,

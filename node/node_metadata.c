@@ -97,14 +97,13 @@ void node_metadata_drives_changed(void *context)
     struct node_metadata *metadata = context;
     if (metadata->group == NULL)
         return;
-    struct group_drives *list = mem_new(struct group_drives);
+    AUTO_FREE struct group_drives *list = mem_new(struct group_drives);
     enum err err = list_drives(metadata, list);
     if (err == OK)
         err = meta_group_set_drives(metadata->home, metadata->group, list->drives, list->count);
     if (err != OK)
         log_error("node: cannot update the metadata replicas after a drive change: %s",
                   err_text(err));
-    mem_free(list);
 }
 
 static bool drive_is_here(struct io *io, void *context, const uint8_t drive[16])
@@ -289,10 +288,8 @@ static enum err start(struct io *io, const struct node_options *options,
 enum err node_metadata_start(struct io *io, const struct node_options *options,
                              struct node_metadata *metadata)
 {
-    struct group_drives *list = mem_new(struct group_drives);
-    enum err err = start(io, options, metadata, list);
-    mem_free(list);
-    return err;
+    AUTO_FREE struct group_drives *list = mem_new(struct group_drives);
+    return start(io, options, metadata, list);
 }
 
 /* --- markers --- */

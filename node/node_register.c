@@ -330,7 +330,7 @@ struct node_fencing node_fencing(struct io *io, struct node *node)
         return fencing;
     const struct register_status *status = host_lease_status(reg->lease);
     const struct acceptor_set *acceptors = &status->info.value.acceptors;
-    struct host_state *hosts = mem_alloc_array(CLUSTER_HOSTS_MAX, sizeof *hosts);
+    AUTO_FREE struct host_state *hosts = mem_alloc_array(CLUSTER_HOSTS_MAX, sizeof *hosts);
     uint32_t count = connections_show(cluster_connections(node_cluster(node)), hosts);
     fencing.acceptor_count = acceptors->count;
     for (uint32_t i = 0; i < acceptors->count; i++) {
@@ -340,7 +340,6 @@ struct node_fencing node_fencing(struct io *io, struct node *node)
                                    .is_online = (status->lost_mask >> i & 1) == 0 &&
                                                 (host == 0 || is_online(hosts, count, host))};
     }
-    mem_free(hosts);
     fencing.survives_voters = survives_voters(&fencing, node_meta(node));
     return fencing;
 }

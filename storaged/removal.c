@@ -31,7 +31,7 @@ bool storage_host_has_offline_drive(const struct storage *storage, uint64_t host
 enum err storage_host_has_records(struct io *io, struct storage *storage, uint64_t host,
                                   bool *out_has)
 {
-    struct record_page *page = mem_new(struct record_page);
+    AUTO_FREE struct record_page *page = mem_new(struct record_page);
     enum err err = OK;
     *out_has = storage_host_has_offline_drive(storage, host);
     for (uint32_t i = 0; i < atomic_load(&storage->target_count) && err == OK && !*out_has; i++) {
@@ -42,7 +42,6 @@ enum err storage_host_has_records(struct io *io, struct storage *storage, uint64
                                    page);
         *out_has = err == OK && (page->count > 0 || page->next.volume != 0);
     }
-    mem_free(page);
     return err == ERR_UNSUPPORTED ? OK : err; /* such a release leaves no records behind */
 }
 

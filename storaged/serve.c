@@ -454,7 +454,7 @@ const struct task_type ANNOUNCE_TASK = TASK("drive-digest", announce, HOSTS_DIGE
 static enum err list_drives(struct io *io, const struct request *request)
 {
     const struct storage *storage = request->storage;
-    struct wire_drives *drives = mem_new(struct wire_drives);
+    AUTO_FREE struct wire_drives *drives = mem_new(struct wire_drives);
     bool wants_failed = request->arrival->head.bytes > 0;
     uint8_t states[STORAGE_DRIVES_MAX];
     drives->health = health_here(io, storage);
@@ -475,7 +475,6 @@ static enum err list_drives(struct io *io, const struct request *request)
     wire_drives_walk(&codec, drives);
     if (slice_equal(request->arrival->head, WIRE_WANTS_STATES))
         bytes_append(&request->answer->head, slice_of(states, drives->count));
-    mem_free(drives);
     return OK;
 }
 
@@ -487,7 +486,7 @@ static enum err serve_drives(const struct request *request)
 static enum err punch(struct io *io, const struct request *request)
 {
     struct target *target = NULL;
-    struct wire_keys *keys = mem_new(struct wire_keys);
+    AUTO_FREE struct wire_keys *keys = mem_new(struct wire_keys);
     struct codec codec = codec_reader(request->arrival->head);
     wire_keys_walk(&codec, keys);
     enum err err = codec_finish(&codec, "shard deletion request");
@@ -495,7 +494,6 @@ static enum err punch(struct io *io, const struct request *request)
         err = find_own(request, &keys->drive, &target);
     if (err == OK)
         err = collector_punch_keys(io, request->storage, target, keys->keys, keys->count);
-    mem_free(keys);
     return err;
 }
 
@@ -521,7 +519,7 @@ static enum err serve_guards(const struct request *request)
 
 static enum err look_at_pins(struct io *io, const struct request *request)
 {
-    struct wire_pins *question = mem_new(struct wire_pins);
+    AUTO_FREE struct wire_pins *question = mem_new(struct wire_pins);
     struct codec codec = codec_reader(request->arrival->head);
     wire_pins_walk(&codec, question);
     enum err err = codec_finish(&codec, "pinned block query");
@@ -531,7 +529,6 @@ static enum err look_at_pins(struct io *io, const struct request *request)
         codec = codec_writer(&request->answer->head);
         wire_pinned_walk(&codec, &answer);
     }
-    mem_free(question);
     return err;
 }
 
@@ -628,14 +625,13 @@ static enum err serve_audit(const struct request *request)
 
 static enum err take_job_report(struct io *io, const struct request *request)
 {
-    struct job_report *report = mem_new(struct job_report);
+    AUTO_FREE struct job_report *report = mem_new(struct job_report);
     struct job_reply reply = {0};
     struct codec codec = codec_reader(request->arrival->head);
     job_report_walk(&codec, report);
     enum err err = codec_finish(&codec, "job report");
     if (err == OK)
         err = jobs_take_report(io, request->storage, request->arrival->peer->id, report, &reply);
-    mem_free(report);
     TRY(err);
     codec = codec_writer(&request->answer->head);
     job_reply_walk(&codec, &reply);

@@ -162,14 +162,13 @@ static void free_client(struct io *io, void *argument)
 static void clean_up(struct io *io, struct bench *bench, bool made_bucket)
 {
     enum { CLEANING_S_MAX = 3600 };
-    struct bench_result *ignored = mem_new(struct bench_result);
+    AUTO_FREE struct bench_result *ignored = mem_new(struct bench_result);
     struct bench_client *first = &bench->workers[0].client;
     bench->rate = 0;
     run_phase(io, bench, BENCH_DELETE, CLEANING_S_MAX, ignored);
     for_each_client(io, bench, remove_parts);
     if (made_bucket)
         (void)bench_remove_bucket(first); /* somebody else may have put something there */
-    mem_free(ignored);
 }
 
 static void run(struct io *io, void *argument)
@@ -516,7 +515,7 @@ static int measure(struct bench *bench)
 static int bench_main(int argc, char **argv)
 {
     struct command_line line;
-    struct bench *bench = mem_new(struct bench);
+    AUTO_FREE struct bench *bench = mem_new(struct bench);
     int status = STATUS_USAGE;
     bench->threads = half_of_the_processors();
     if (!command_parse(&bench_command, argc, argv, bench, &line))
@@ -525,7 +524,6 @@ static int bench_main(int argc, char **argv)
         status = measure(bench);
     for (unsigned i = 0; i < bench->address_count; i++)
         mem_free((void *)(uintptr_t)bench->endpoints[i].address);
-    mem_free(bench);
     return status;
 }
 

@@ -311,13 +311,11 @@ static enum err scan_arguments(struct parser *parser, int argc, char **argv)
 static enum err read_arguments(struct parser *parser, int argc, char **argv)
 {
     char program[] = "shale";
-    char **shifted = mem_alloc_array((size_t)argc + 2, sizeof *shifted);
+    AUTO_FREE char **shifted = mem_alloc_array((size_t)argc + 2, sizeof *shifted);
     shifted[0] = program;
     for (int i = 0; i < argc; i++)
         shifted[i + 1] = argv[i];
-    enum err err = scan_arguments(parser, argc + 1, shifted);
-    mem_free(shifted);
-    return err;
+    return scan_arguments(parser, argc + 1, shifted);
 }
 
 /* --- the command line as a whole --- */

@@ -186,7 +186,8 @@ static uint32_t make_groups(const struct extract *extract, struct group *groups)
 
 enum offline_status extract_list_by_records(struct extract *extract)
 {
-    struct group *groups = mem_alloc_array(extract->candidates.key_count + 1, sizeof *groups);
+    AUTO_FREE struct group *groups =
+        mem_alloc_array(extract->candidates.key_count + 1, sizeof *groups);
     uint32_t count = make_groups(extract, groups);
     uint64_t told = 0;
     /* The first in order is the prefix itself, when it is a key: then its writes are asked for. */
@@ -201,6 +202,5 @@ enum offline_status extract_list_by_records(struct extract *extract)
         extract_complain(extract, "listed from record headers: objects of up to 16 KiB are "
                                   "omitted, and deleted objects may appear");
     }
-    mem_free(groups);
     return end_of_list(extract, told);
 }

@@ -116,7 +116,7 @@ static void report_host(const struct fsck *fsck, struct report_line *line, uint6
 
 static void tell_drives(const struct fsck *fsck)
 {
-    struct survey_drive *drives = mem_alloc_array(SURVEY_DRIVES_MAX, sizeof *drives);
+    AUTO_FREE struct survey_drive *drives = mem_alloc_array(SURVEY_DRIVES_MAX, sizeof *drives);
     uint32_t count = survey_drives(fsck->node.survey, drives, SURVEY_DRIVES_MAX);
     for (uint32_t i = 0; i < count; i++) {
         struct report_line line = report_begin(&fsck->report, "drive");
@@ -130,7 +130,6 @@ static void tell_drives(const struct fsck *fsck)
         report_host(fsck, &line, drives[i].node_id);
         report_end(&line);
     }
-    mem_free(drives);
 }
 
 static void tell_absent(const struct fsck *fsck)
@@ -272,7 +271,7 @@ static enum err check_block(struct fsck *fsck, const struct meta_offline_block *
 
 static enum err check_blocks(struct fsck *fsck)
 {
-    struct meta_offline_blocks *page = mem_new(struct meta_offline_blocks);
+    AUTO_FREE struct meta_offline_blocks *page = mem_new(struct meta_offline_blocks);
     struct block_id after = {0};
     enum err err = OK;
     do {
@@ -282,7 +281,6 @@ static enum err check_blocks(struct fsck *fsck)
         if (page->count > 0)
             after = page->blocks[page->count - 1].logical;
     } while (err == OK && page->truncated);
-    mem_free(page);
     return err;
 }
 

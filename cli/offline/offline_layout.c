@@ -91,8 +91,8 @@ static enum err read_members(struct io *io, const char *directory, struct member
 static bool load_members(struct io *io, const struct offline_options *options,
                          struct offline_layout *layout)
 {
-    struct members *merged = mem_new(struct members);
-    struct members *table = mem_new(struct members);
+    AUTO_FREE struct members *merged = mem_new(struct members);
+    AUTO_FREE struct members *table = mem_new(struct members);
     for (uint32_t i = 0; i < options->directory_count; i++) {
         if (read_members(io, options->directories[i], table) != OK)
             continue;
@@ -110,10 +110,7 @@ static bool load_members(struct io *io, const struct offline_options *options,
         snprintf(host->name, sizeof host->name, "%s", merged->of[i].address);
         host->member = true;
     }
-    bool found = merged->count > 0;
-    mem_free(table);
-    mem_free(merged);
-    return found;
+    return merged->count > 0;
 }
 
 static bool is_remote(const struct offline_layout *layout, const struct layout_host *host)
@@ -154,11 +151,11 @@ static void load_superblocks(struct offline_layout *layout)
     for (uint32_t i = 0; i < count; i++)
         add_drive(layout, &given[i].id, given[i].node_id)->given = true;
     mem_free(given);
-    struct survey_absent_drive *absent = mem_alloc_array(SURVEY_DRIVES_MAX, sizeof *absent);
+    AUTO_FREE struct survey_absent_drive *absent =
+        mem_alloc_array(SURVEY_DRIVES_MAX, sizeof *absent);
     count = survey_absent(layout->survey, absent, SURVEY_DRIVES_MAX);
     for (uint32_t i = 0; i < count; i++)
         add_drive(layout, &absent[i].id, absent[i].node_id)->path = absent[i].path;
-    mem_free(absent);
 }
 
 static enum err load_metadata(struct io *io, struct meta_offline *meta,

@@ -205,12 +205,10 @@ static enum err open_replica(struct offline_node *node, const struct replica *re
 
 static bool is_current(const struct replica *replicas, uint32_t count, const struct replica *chosen)
 {
-    struct meta_offline_log *logs = mem_alloc_array(count, sizeof *logs);
+    AUTO_FREE struct meta_offline_log *logs = mem_alloc_array(count, sizeof *logs);
     for (uint32_t i = 0; i < count; i++)
         logs[i] = replicas[i].log;
-    bool current = meta_offline_is_current(logs, count, (uint32_t)(chosen - replicas));
-    mem_free(logs);
-    return current;
+    return meta_offline_is_current(logs, count, (uint32_t)(chosen - replicas));
 }
 
 static bool open_replicas(struct offline_node *node, struct replica *replicas, uint32_t count,

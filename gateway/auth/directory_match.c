@@ -35,7 +35,7 @@ static void append_normalized(struct bytes *out, const UChar *run, int32_t count
 {
     UErrorCode status = U_ZERO_ERROR;
     int32_t capacity = EXPANSION_MAX * count + 1;
-    UChar *normal = mem_alloc_array((size_t)capacity, sizeof *normal);
+    AUTO_FREE UChar *normal = mem_alloc_array((size_t)capacity, sizeof *normal);
     AUTO_STRING text = mem_alloc_array((size_t)capacity, U8_MAX_LENGTH);
     const UNormalizer2 *nfkc = unorm2_getNFKCInstance(&status);
     count = unorm2_normalize(nfkc, run, count, normal, capacity, &status);
@@ -43,7 +43,6 @@ static void append_normalized(struct bytes *out, const UChar *run, int32_t count
     assert(U_SUCCESS(status));
     for (const char *c = text; *c != '\0'; c++)
         bytes_append_format(out, is_syntax(*c) ? "\\%02x" : "%c", *c);
-    mem_free(normal);
 }
 
 /* Normalization yields spaces, which do not count if they repeat or surround a value. */
@@ -62,7 +61,7 @@ static char *without_extra_spaces(struct slice text)
 static char *prepare(struct slice text)
 {
     AUTO_VALUE(bytes) out = {.max = (text.bytes + 1) * EXPANSION_MAX * U8_MAX_LENGTH};
-    UChar *run = mem_alloc_array(text.bytes + 1, sizeof *run);
+    AUTO_FREE UChar *run = mem_alloc_array(text.bytes + 1, sizeof *run);
     int32_t count = 0;
     for (size_t start = 0, end = 0; start < text.bytes; start = end) {
         UChar32 c = 0;
@@ -77,7 +76,6 @@ static char *prepare(struct slice text)
         bytes_append(&out, slice_of(text.data + start, end - start));
     }
     append_normalized(&out, run, count);
-    mem_free(run);
     assert(!out.overflow);
     return without_extra_spaces(bytes_slice(&out));
 }

@@ -18,7 +18,7 @@ static int compare_texts(const void *a, const void *b)
 /* Takes `values`. They are sorted, because another order must not make another grant. */
 static void set_values(json_t *claims, const char *key, json_t *values)
 {
-    const char **texts = mem_alloc_array(json_array_size(values) + 1, sizeof *texts);
+    AUTO_FREE const char **texts = mem_alloc_array(json_array_size(values) + 1, sizeof *texts);
     json_auto_t *sorted = json_array();
     size_t count = 0;
     for (size_t i = 0; i < json_array_size(values); i++)
@@ -30,7 +30,6 @@ static void set_values(json_t *claims, const char *key, json_t *values)
     bool fits = json_dumpb(sorted, NULL, 0, JSON_COMPACT) <= IDENTITY_CLAIM_BYTES_MAX;
     if (count > 0)
         (void)json_object_set(claims, key, fits ? sorted : json_null());
-    mem_free(texts);
     json_decref(values);
 }
 

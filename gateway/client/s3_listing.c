@@ -118,7 +118,7 @@ static void interleave(struct listed *group, size_t count)
     }
     if (split == count)
         return;
-    struct listed *merged = mem_alloc_array(count, sizeof *merged);
+    AUTO_FREE struct listed *merged = mem_alloc_array(count, sizeof *merged);
     for (size_t i = 0, a = 0, b = split; i < count; i++) {
         bool second =
             a == split || (b < count && !group[a].is_latest &&
@@ -126,7 +126,6 @@ static void interleave(struct listed *group, size_t count)
         merged[i] = group[second ? b++ : a++];
     }
     memcpy(group, merged, count * sizeof *merged);
-    mem_free(merged);
 }
 
 static void sort_entries(struct history *entries)

@@ -158,7 +158,7 @@ static uint32_t send_events(struct io *io, struct delivery *delivery, uint16_t *
                             uint32_t count)
 {
     struct round *round = &delivery->round;
-    struct event_message *messages = mem_alloc_array(count, sizeof *messages);
+    AUTO_FREE struct event_message *messages = mem_alloc_array(count, sizeof *messages);
     struct message_text *texts = mem_alloc_array(count, sizeof *texts);
     for (uint32_t i = 0; i < count; i++) {
         messages[i] = format_event(delivery, indexes[i], &texts[i]);
@@ -178,7 +178,6 @@ static uint32_t send_events(struct io *io, struct delivery *delivery, uint16_t *
         bytes_deinit(&texts[i].body);
     }
     mem_free(texts);
-    mem_free(messages);
     return next_count;
 }
 

@@ -297,18 +297,14 @@ static enum s3_error receive(struct io *io, struct resumption *resumption, struc
 static enum s3_error build(struct context *context, const struct resumption *resumption,
                            const struct part_page *parts, struct completion *out_completion)
 {
-    struct body_part *named = mem_alloc_array(parts->count, sizeof *named);
-    struct etag *etags = mem_alloc_array(parts->count, sizeof *etags);
+    AUTO_FREE struct body_part *named = mem_alloc_array(parts->count, sizeof *named);
+    AUTO_FREE struct etag *etags = mem_alloc_array(parts->count, sizeof *etags);
     for (uint32_t i = 0; i < parts->count; i++) {
         etags[i] = etag_of_object(&parts->parts[i].etag);
         named[i] = (struct body_part){.part_number = i + 1, .etag = etag_slice(&etags[i])};
     }
     struct body_complete_multipart list = {parts->count, true, named};
-    enum s3_error error =
-        completion_build(context, resumption->upload, &list, parts, true, out_completion);
-    mem_free(etags);
-    mem_free(named);
-    return error;
+    return completion_build(context, resumption->upload, &list, parts, true, out_completion);
 }
 
 static enum s3_error commit(struct io *io, struct context *context, struct resumption *resumption)

@@ -97,8 +97,6 @@ enum err http_servers_check(const struct http_options *options, uint32_t count)
 {
     if (!http_library_check())
         return ERR_UNSUPPORTED;
-    struct http_address *addresses = mem_alloc(count * sizeof *addresses);
-    enum err err = check_servers(options, count, addresses);
-    mem_free(addresses);
-    return err;
+    AUTO_FREE struct http_address *addresses = mem_alloc(count * sizeof *addresses);
+    return check_servers(options, count, addresses);
 }

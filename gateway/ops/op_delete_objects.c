@@ -148,7 +148,7 @@ enum s3_error op_delete_objects(struct io *io, struct context *context)
     AUTO(body_parser) parser = NULL;
     const struct body *body;
     TRY(xml_body_read(io, context, BODY_DELETE, &parser, &body));
-    struct batch *batch = mem_new(struct batch);
+    AUTO_FREE struct batch *batch = mem_new(struct batch);
     batch->context = context;
     batch->body = &body->delete;
     run_batch(io, batch);
@@ -156,6 +156,5 @@ enum s3_error op_delete_objects(struct io *io, struct context *context)
     enum s3_error error = rate_check_result(context);
     if (error == S3_OK)
         error = answer(io, batch);
-    mem_free(batch);
     return error;
 }

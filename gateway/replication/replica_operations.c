@@ -247,10 +247,9 @@ static enum s3_error check_site_link(struct io *io, struct arrival *arrival)
     if (!arrival->descriptor.is_from_site)
         return S3_OK;
     TRY(read_setting(io, context, context->bucket.id, BUCKET_CONFIG_REPLICATION, &value));
-    struct replication_config *config = mem_new(struct replication_config);
+    AUTO_FREE struct replication_config *config = mem_new(struct replication_config);
     bool is_linked = replication_config_decode(bytes_slice(&value), config) == OK &&
                      replication_accepts_site(config, arrival->descriptor.site_link);
-    mem_free(config);
     if (is_linked)
         return S3_OK;
     return refuse(context, S3_OPERATION_ABORTED,

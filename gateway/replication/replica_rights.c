@@ -122,12 +122,11 @@ static enum s3_error require_site_link(struct io *io, struct context *context)
     enum err err =
         context_bucket_config(io, context, context->bucket.id, BUCKET_CONFIG_REPLICATION, &value);
     TRY(s3_error_from(err == ERR_NOT_FOUND ? OK : err, "bucket config lookup"));
-    struct replication_config *config = mem_new(struct replication_config);
+    AUTO_FREE struct replication_config *config = mem_new(struct replication_config);
     bool is_linked = false;
     err = replication_config_decode(bytes_slice(&value), config);
     for (uint32_t i = 0; err == OK && i < config->link_count; i++)
         is_linked |= replication_accepts_site(config, config->links[i].id);
-    mem_free(config);
     return is_linked && context->bucket.snapshot == 0 ? S3_OK : refuse_site(context);
 }
 

@@ -81,7 +81,7 @@ static enum err replace(struct io *io, struct replication_draft *draft, void *ar
 {
     struct replacement *replacement = argument;
     struct context *context = replacement->context;
-    struct replication_config *before = mem_new(struct replication_config);
+    AUTO_FREE struct replication_config *before = mem_new(struct replication_config);
     *before = draft->config;
     enum s3_error error =
         replication_rules_replace(draft, replacement->document, &context->failure);
@@ -89,7 +89,6 @@ static enum err replace(struct io *io, struct replication_draft *draft, void *ar
         error = authorize_deletions(io, context);
     if (error == S3_OK && replacement->document == NULL)
         error = remove_dependent_targets(io, context, draft);
-    mem_free(before);
     replacement->error = error;
     return error == S3_OK ? OK : ERR_INVALID;
 }

@@ -244,13 +244,12 @@ void cors_encode_open(struct bytes *out, const char *const *origins, uint32_t or
         {CORS_MAX_AGE, "600"},
     };
     uint32_t count = sizeof fixed / sizeof fixed[0];
-    struct cors_field *fields = mem_alloc_array(count + origin_count, sizeof *fields);
+    AUTO_FREE struct cors_field *fields = mem_alloc_array(count + origin_count, sizeof *fields);
     for (uint32_t i = 0; i < count; i++)
         fields[i] = (struct cors_field){fixed[i].kind, slice_of_text(fixed[i].text)};
     for (uint32_t i = 0; i < origin_count; i++)
         fields[count + i] = (struct cors_field){CORS_ALLOWED_ORIGIN, slice_of_text(origins[i])};
     cors_encode(out, fields, count + origin_count);
-    mem_free(fields);
 }
 
 enum err cors_read(struct slice encoded, struct cors_reader *out_reader)

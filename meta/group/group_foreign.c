@@ -68,7 +68,7 @@ static enum err propose(struct meta_server *server, const struct entry_header *h
 
 static void encode_results(const struct foreign *foreign, uint32_t count, struct bytes *out)
 {
-    struct remote_results *results = mem_new(struct remote_results);
+    AUTO_FREE struct remote_results *results = mem_new(struct remote_results);
     results->count = count;
     for (uint32_t i = 0; i < count; i++) {
         results->of[i].err = foreign[i].err;
@@ -76,7 +76,6 @@ static void encode_results(const struct foreign *foreign, uint32_t count, struct
     }
     struct codec codec = codec_writer(out);
     remote_results_walk(&codec, results);
-    mem_free(results);
 }
 
 static void carry_out(struct io *io, struct meta_group *group,
@@ -119,7 +118,7 @@ static void await_space(struct io *io, const struct meta_group *group,
 enum err group_serve_proposals(struct io *io, struct meta_group *group, struct slice fields,
                                struct bytes *out_fields)
 {
-    struct remote_proposals *proposals = mem_new(struct remote_proposals);
+    AUTO_FREE struct remote_proposals *proposals = mem_new(struct remote_proposals);
     struct codec codec = codec_reader(fields);
     remote_proposals_walk(&codec, proposals);
     enum err err = codec_finish(&codec, "forwarded proposals");
@@ -135,6 +134,5 @@ enum err group_serve_proposals(struct io *io, struct meta_group *group, struct s
     bool only_opens = proposals->count == 1 && proposals->of[0].header.session == 0;
     if (err == OK && !only_opens && group_await_lease(io, group) != OK)
         err = ERR_OUTCOME_UNKNOWN;
-    mem_free(proposals);
     return err;
 }

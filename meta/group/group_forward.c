@@ -265,7 +265,7 @@ static void encode_batch(struct batch *batch, struct remote_proposals *proposals
 
 static void fill_batch(struct meta_group *group, struct batch *batch)
 {
-    struct remote_proposals *proposals = mem_new(struct remote_proposals);
+    AUTO_FREE struct remote_proposals *proposals = mem_new(struct remote_proposals);
     size_t bytes = 0;
     while (!list_empty(&group->waiting) && batch->count < REMOTE_PROPOSALS_MAX &&
            bytes < BATCH_BYTES_MAX) {
@@ -284,7 +284,6 @@ static void fill_batch(struct meta_group *group, struct batch *batch)
     proposals->count = batch->count;
     batch->session = group->session;
     encode_batch(batch, proposals);
-    mem_free(proposals);
 }
 
 /* Nothing changed, and another try may do better. */
@@ -315,7 +314,7 @@ static void settle_one(struct meta_group *group, struct proposal *proposal, enum
 static bool settle_batch(struct meta_group *group, const struct batch *batch, enum err err,
                          struct slice fields)
 {
-    struct remote_results *results = mem_new(struct remote_results);
+    AUTO_FREE struct remote_results *results = mem_new(struct remote_results);
     struct codec codec = codec_reader(fields);
     if (err == OK)
         remote_results_walk(&codec, results);
@@ -330,7 +329,6 @@ static bool settle_batch(struct meta_group *group, const struct batch *batch, en
             settle_one(group, proposal, err != OK ? err : results->of[i].err,
                        results->of[i].result);
     }
-    mem_free(results);
     return repeats;
 }
 
@@ -385,7 +383,7 @@ static void encode_opening(const struct meta_group *group, struct bytes *command
 {
     struct command open = {.type = COMMAND_OPEN_SESSION,
                            .session = {.holder = group->peers.own_host, .boot = group->boot}};
-    struct remote_proposals *proposals = mem_new(struct remote_proposals);
+    AUTO_FREE struct remote_proposals *proposals = mem_new(struct remote_proposals);
     enum err err = command_encode(command, &open);
     assert(err == OK);
     proposals->count = 1;
@@ -393,7 +391,6 @@ static void encode_opening(const struct meta_group *group, struct bytes *command
     proposals->of[0].command = bytes_slice(command);
     struct codec codec = codec_writer(out_fields);
     remote_proposals_walk(&codec, proposals);
-    mem_free(proposals);
 }
 
 static void open_fiber(struct io *io, void *argument)

@@ -136,11 +136,10 @@ enum err group_serve_load(struct io *io, struct meta_group *group, struct slice 
 {
     if (fields.bytes != 1 || fields.data[0] > 1)
         return FAIL(ERR_INVALID, "malformed load request bytes=%zu", fields.bytes);
-    struct host_load *load = mem_new(struct host_load);
+    AUTO_FREE struct host_load *load = mem_new(struct host_load);
     struct codec writer = codec_writer(out_fields);
     load_meter_read(io, group->load, fields.data[0] != 0, load);
     host_load_walk(&writer, load);
-    mem_free(load);
     return OK;
 }
 

@@ -89,7 +89,7 @@ static enum err list_keys(struct io *io, struct call *call)
 {
     AUTO_VALUE(kms_inventory) inventory = {0};
     TRY(kms_inventory_read(io, call->kms, &inventory));
-    const struct kms_key **sorted =
+    AUTO_FREE const struct kms_key **sorted =
         mem_alloc_array((size_t)inventory.key_count + 1, sizeof(void *));
     for (uint32_t i = 0; i < inventory.key_count; i++)
         sorted[i] = &inventory.keys[i];
@@ -97,7 +97,6 @@ static enum err list_keys(struct io *io, struct call *call)
     json_t *keys = json_array();
     for (uint32_t i = 0; i < inventory.key_count; i++) /* only memory can fail */
         (void)json_array_append_new(keys, admin_kms_describe_key(&inventory, sorted[i], false));
-    mem_free(sorted);
     call->response = json_pack("{s:o}", "keys", keys);
     return OK;
 }

@@ -135,7 +135,7 @@ static void carry_out(struct io *io, struct node *node, struct request *request)
 
 struct admin_result admin_recover_range(struct io *io, const struct admin_call *call)
 {
-    struct request *request = mem_new(struct request);
+    AUTO_FREE struct request *request = mem_new(struct request);
     struct admin_result result;
     if (parse_request(call, request)) {
         uint32_t named_count = request->count;
@@ -146,6 +146,5 @@ struct admin_result admin_recover_range(struct io *io, const struct admin_call *
             admin_error(400, "cannot recover a range: specify its id, and either dry_run=true or "
                              "accept_loss=true");
     }
-    mem_free(request);
     return result;
 }

@@ -63,13 +63,10 @@ static struct admin_result refuse(const char *action, enum err err)
 
 struct admin_result admin_show_rebalance(struct io *io, const struct admin_call *call)
 {
-    struct rebalance_status *status = mem_new(struct rebalance_status);
+    AUTO_FREE struct rebalance_status *status = mem_new(struct rebalance_status);
     enum err err = rebalance_status(io, node_storage(call->node),
                                     !admin_query_switch(call->query, "cached"), status);
-    struct admin_result result =
-        err == OK ? admin_ok(describe(call->node, status)) : refuse("show the rebalance", err);
-    mem_free(status);
-    return result;
+    return err == OK ? admin_ok(describe(call->node, status)) : refuse("show the rebalance", err);
 }
 
 static struct admin_result set_paused(struct io *io, const struct admin_call *call, bool paused)

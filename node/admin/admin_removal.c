@@ -116,7 +116,7 @@ struct admin_result admin_remove_hosts(struct io *io, const struct admin_call *c
     if (!read_names(admin_query_text(call->query, "hosts"), &request))
         return admin_failure(400, "remove the hosts",
                              "expected hosts=HOST[,HOST...] with at most %d hosts", META_HOSTS_MAX);
-    struct removal_outcome *outcome = mem_new(struct removal_outcome);
+    AUTO_FREE struct removal_outcome *outcome = mem_new(struct removal_outcome);
     enum err err = node_remove_hosts(io, call->node, &request, outcome);
     struct admin_result result;
     /* A dry run shows the estimate together with its verdict. */
@@ -125,7 +125,6 @@ struct admin_result admin_remove_hosts(struct io *io, const struct admin_call *c
     else
         result = refuse(request.name_count == 1 ? "remove the host" : "remove the hosts", err,
                         outcome->refusal);
-    mem_free(outcome);
     return result;
 }
 

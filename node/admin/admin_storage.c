@@ -60,13 +60,13 @@ static json_t *describe_other(const struct other_drive *drive)
 static void add_others(struct io *io, const struct storage *storage, json_t *answer)
 {
     uint32_t unknown = 0;
-    struct other_drive *drives = mem_alloc_array(STORAGE_OTHER_DRIVES_MAX, sizeof *drives);
+    AUTO_FREE struct other_drive *drives =
+        mem_alloc_array(STORAGE_OTHER_DRIVES_MAX, sizeof *drives);
     uint32_t count = storage_other_drives(io, storage, drives, STORAGE_OTHER_DRIVES_MAX, &unknown);
     json_t *list = json_array();
     qsort(drives, count, sizeof *drives, compare_others);
     for (uint32_t i = 0; i < count; i++)
         (void)json_array_append_new(list, describe_other(&drives[i]));
-    mem_free(drives);
     (void)json_object_set_new(answer, "others", list);
     (void)json_object_set_new(answer, "unknown_hosts", admin_json_number(unknown));
 }

@@ -101,7 +101,7 @@ struct admin_result admin_list_usage(struct io *io, const struct admin_call *cal
     enum err err = meta_bucket_usage_list(io, call->meta, after, &page);
     if (err != OK)
         return refuse_failed(action, err);
-    struct snapshot_space *spaces = mem_alloc_array(page->count, sizeof *spaces);
+    AUTO_FREE struct snapshot_space *spaces = mem_alloc_array(page->count, sizeof *spaces);
     admin_find_snapshot_space(io, call->meta, after, page->reports, page->count, spaces);
     json_t *buckets = json_array();
     struct upload_search search = upload_search_begin(io);
@@ -110,7 +110,6 @@ struct admin_result admin_list_usage(struct io *io, const struct admin_call *cal
         struct abandoned_uploads abandoned = upload_search_run(io, &search, call->meta, report);
         (void)json_array_append_new(buckets, describe(report, &spaces[i], abandoned));
     }
-    mem_free(spaces);
     json_t *next = page->next[0] == '\0' ? json_null() : admin_json_text(page->next);
     return admin_ok(json_pack("{s:o, s:o}", "buckets", buckets, "next", next));
 }

@@ -68,7 +68,7 @@ void problem_report_explain(struct problem_report *report)
 {
     for (uint32_t i = 0; i < report->count; i++)
         report->findings[i].cause = find_root(report, &report->findings[i]);
-    unsigned *ranks = mem_alloc_array(report->count + 1, sizeof *ranks);
+    AUTO_FREE unsigned *ranks = mem_alloc_array(report->count + 1, sizeof *ranks);
     for (uint32_t i = 0; i < report->count; i++) {
         struct finding *finding = &report->findings[i];
         const struct finding *worst = find_worst(report, finding);
@@ -78,5 +78,4 @@ void problem_report_explain(struct problem_report *report)
         ranks[i] = severity + (finding->cause == NULL ? SEVERITY_CRITICAL : 0);
     }
     sort(report, ranks);
-    mem_free(ranks);
 }

@@ -369,12 +369,11 @@ enum err node_remove_hosts(struct io *io, struct node *node, const struct remova
         return refuse(ERR_INVALID, out_outcome->refusal,
                       "not all hosts are known to run this release; finish the upgrade first. If "
                       "a host is gone for good, restart the others without it in --cluster");
-    struct attempt *attempt = mem_new(struct attempt);
+    AUTO_FREE struct attempt *attempt = mem_new(struct attempt);
     attempt->roll.all_have_replicas = !level_has(level, FEATURE_REPLICA_CAP);
     enum err err = ERR_PRECONDITION;
     for (unsigned i = 0; i < TRIES_MAX && err == ERR_PRECONDITION; i++)
         err = try_removal(io, node, request, attempt, out_outcome);
-    mem_free(attempt);
     for (uint32_t i = 0; err == OK && !request->dry_run && i < out_outcome->host_count; i++)
         log_info("node: removing a host from the cluster host=%s", out_outcome->hosts[i].address);
     return err == ERR_PRECONDITION ? ERR_BUSY : err;
@@ -414,11 +413,10 @@ static enum err try_cancel(struct io *io, struct meta_client *meta, struct slice
 enum err node_cancel_removal(struct io *io, struct node *node, struct slice name,
                              char out_refusal[REMOVAL_TEXT_BYTES])
 {
-    struct attempt *attempt = mem_new(struct attempt);
+    AUTO_FREE struct attempt *attempt = mem_new(struct attempt);
     enum err err = ERR_PRECONDITION;
     out_refusal[0] = '\0';
     for (unsigned i = 0; i < TRIES_MAX && err == ERR_PRECONDITION; i++)
         err = try_cancel(io, node_meta_client(node), name, attempt, out_refusal);
-    mem_free(attempt);
     return err == ERR_PRECONDITION ? ERR_BUSY : err;
 }

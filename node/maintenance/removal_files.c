@@ -61,8 +61,8 @@ bool removal_tombstones_save(struct io *io, struct storage *storage,
 void removal_tombstones_load(struct io *io, const struct node_options *options,
                              struct tombstones *out_tombstones)
 {
-    uint8_t *text = mem_alloc(TOMBSTONES_BYTES_MAX);
-    struct tombstones *found = mem_new(struct tombstones);
+    AUTO_FREE uint8_t *text = mem_alloc(TOMBSTONES_BYTES_MAX);
+    AUTO_FREE struct tombstones *found = mem_new(struct tombstones);
     memset(out_tombstones, 0, sizeof *out_tombstones);
     for (uint32_t i = 0; i < options->directory_count; i++) {
         size_t bytes = 0;
@@ -72,6 +72,4 @@ void removal_tombstones_load(struct io *io, const struct node_options *options,
             found->count > out_tombstones->count)
             *out_tombstones = *found;
     }
-    mem_free(found);
-    mem_free(text);
 }

@@ -76,13 +76,12 @@ struct stop_hosts stop_peers(struct node *node)
 struct stop_hosts stop_offline_hosts(struct node *node)
 {
     struct stop_hosts offline = {0};
-    struct host_state *states = mem_alloc_array(CLUSTER_HOSTS_MAX, sizeof *states);
+    AUTO_FREE struct host_state *states = mem_alloc_array(CLUSTER_HOSTS_MAX, sizeof *states);
     uint32_t count = connections_show(cluster_connections(node_cluster(node)), states);
     for (uint32_t i = 0; i < count; i++) {
         if (!states[i].here)
             offline.ids[offline.count++] = states[i].node_id;
     }
-    mem_free(states);
     return offline;
 }
 

@@ -79,12 +79,12 @@ static struct drive_totals count_drives(struct io *io, struct node *node)
     if (node_cluster(node) == NULL)
         return totals;
     uint32_t silent_hosts = 0; /* their drives are listed as they were last known */
-    struct other_drive *others = mem_alloc_array(STORAGE_OTHER_DRIVES_MAX, sizeof *others);
+    AUTO_FREE struct other_drive *others =
+        mem_alloc_array(STORAGE_OTHER_DRIVES_MAX, sizeof *others);
     count = storage_other_drives(io, node_storage(node), others, STORAGE_OTHER_DRIVES_MAX,
                                  &silent_hosts);
     for (uint32_t i = 0; i < count; i++)
         count_drive(&totals, &others[i]);
-    mem_free(others);
     return totals;
 }
 

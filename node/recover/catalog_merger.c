@@ -84,13 +84,12 @@ struct pass {
 static void list_drives(struct io *io, struct pass *pass)
 {
     struct storage *storage = node_storage(pass->node);
-    struct drive_status *drives = mem_alloc_array(STORAGE_DRIVES_MAX, sizeof *drives);
+    AUTO_FREE struct drive_status *drives = mem_alloc_array(STORAGE_DRIVES_MAX, sizeof *drives);
     uint32_t count = storage_drives(io, storage, drives, STORAGE_DRIVES_MAX);
     for (uint32_t i = 0; i < count; i++) {
         if (storage_drive_is_here(io, storage, &drives[i].id))
             pass->directories[pass->drive_count++] = drives[i].directory;
     }
-    mem_free(drives);
 }
 
 static enum err merge_catalog(struct io *io, struct pass *pass, const struct meta_catalog *catalog)
@@ -246,7 +245,7 @@ void catalog_merger_stop(struct io *io, struct catalog_merger *merger)
 static uint32_t list_online(struct node *node, uint64_t out_hosts[CLUSTER_HOSTS_MAX + 1])
 {
     const struct cluster *cluster = node_cluster(node);
-    struct host_state *hosts = mem_alloc_array(CLUSTER_HOSTS_MAX, sizeof *hosts);
+    AUTO_FREE struct host_state *hosts = mem_alloc_array(CLUSTER_HOSTS_MAX, sizeof *hosts);
     uint32_t count = cluster != NULL ? connections_show(cluster_connections(cluster), hosts) : 0;
     uint32_t online = 0;
     out_hosts[online++] = storage_identity_of(node_storage(node))->node_id;
@@ -254,7 +253,6 @@ static uint32_t list_online(struct node *node, uint64_t out_hosts[CLUSTER_HOSTS_
         if (hosts[i].here)
             out_hosts[online++] = hosts[i].node_id;
     }
-    mem_free(hosts);
     return online;
 }
 

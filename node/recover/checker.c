@@ -384,7 +384,7 @@ static enum err tick(struct io *io, struct task *task)
 static void report_superseded(struct io *io, struct node *node)
 {
     struct storage *storage = node_storage(node);
-    struct drive_status *drives = mem_alloc_array(STORAGE_DRIVES_MAX, sizeof *drives);
+    AUTO_FREE struct drive_status *drives = mem_alloc_array(STORAGE_DRIVES_MAX, sizeof *drives);
     uint32_t count = storage_drives(io, storage, drives, STORAGE_DRIVES_MAX);
     for (uint32_t i = 0; i < count; i++) {
         AUTO_STRING path = mem_format("%s/meta", drives[i].directory);
@@ -392,7 +392,6 @@ static void report_superseded(struct io *io, struct node *node)
             (void)meta_superseded_report(io, node_meta_client(node), path, &drives[i].id,
                                          storage_identity_of(storage)->node_id);
     }
-    mem_free(drives);
 }
 
 static enum err check_step(struct io *io, struct task *task)

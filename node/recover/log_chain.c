@@ -69,7 +69,7 @@ static struct log_chain trace_back(const struct reached *reached, uint32_t tip)
 struct log_chain log_chain_find(struct log_link *found, uint32_t count, struct meta_position stored,
                                 struct meta_position last, uint64_t bytes_max)
 {
-    struct reached *reached = mem_alloc_array(count + (size_t)1, sizeof *reached);
+    AUTO_FREE struct reached *reached = mem_alloc_array(count + (size_t)1, sizeof *reached);
     uint32_t tip = 0;
     reached[0].link.run = (struct log_run){
         .term = stored.term, .first_index = stored.index, .last_index = stored.index};
@@ -92,7 +92,6 @@ struct log_chain log_chain_find(struct log_link *found, uint32_t count, struct m
     struct log_chain chain = {0};
     if (tip > 0 && meta_position_before(last, end_of(&reached[tip].link.run)))
         chain = trace_back(reached, tip);
-    mem_free(reached);
     return chain;
 }
 

@@ -147,7 +147,7 @@ static enum err add_other_hosts(struct io *io, struct node *node, struct progres
 {
     if (node_cluster(node) == NULL)
         return OK;
-    struct host_state *hosts = mem_alloc_array(CLUSTER_HOSTS_MAX, sizeof *hosts);
+    AUTO_FREE struct host_state *hosts = mem_alloc_array(CLUSTER_HOSTS_MAX, sizeof *hosts);
     uint32_t count = connections_show(cluster_connections(node_cluster(node)), hosts);
     enum err err = OK;
     for (uint32_t i = 0; err == OK && i < count; i++) {
@@ -157,7 +157,6 @@ static enum err add_other_hosts(struct io *io, struct node *node, struct progres
         err = read_report(io, node, hosts[i].node_id, &report);
         add_host(progress, hosts[i].node_id, hosts[i].here, &report);
     }
-    mem_free(hosts);
     return err;
 }
 
@@ -194,7 +193,7 @@ enum err lost_found_find(struct io *io, struct node *node, struct lost_found_sta
 static void list_offline_hosts(struct node *node, uint32_t roles, struct absent_hosts *out_hosts)
 {
     const struct cluster *cluster = node_cluster(node);
-    struct host_state *hosts = mem_alloc_array(CLUSTER_HOSTS_MAX, sizeof *hosts);
+    AUTO_FREE struct host_state *hosts = mem_alloc_array(CLUSTER_HOSTS_MAX, sizeof *hosts);
     uint32_t count = cluster != NULL ? connections_show(cluster_connections(cluster), hosts) : 0;
     out_hosts->count = 0;
     for (uint32_t i = 0; i < count; i++) {
@@ -202,7 +201,6 @@ static void list_offline_hosts(struct node *node, uint32_t roles, struct absent_
             (storage_host_roles(node_storage(node), hosts[i].node_id) & roles) != 0)
             out_hosts->ids[out_hosts->count++] = hosts[i].node_id;
     }
-    mem_free(hosts);
 }
 
 enum err lost_found_absent_hosts(struct io *io, struct node *node, uint32_t roles,

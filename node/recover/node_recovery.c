@@ -69,7 +69,7 @@ static enum err report(struct io *io, struct node_recovery *recovery)
     uint64_t superseded_count = meta_group_superseded_count(recovery->group);
     if (recovery->has_reported && superseded_count == recovery->reported_count)
         return OK;
-    struct drive_status *drives = mem_alloc_array(STORAGE_DRIVES_MAX, sizeof *drives);
+    AUTO_FREE struct drive_status *drives = mem_alloc_array(STORAGE_DRIVES_MAX, sizeof *drives);
     uint32_t count = storage_drives(io, recovery->storage, drives, STORAGE_DRIVES_MAX);
     uint64_t host = storage_identity_of(recovery->storage)->node_id;
     enum err err = OK;
@@ -80,7 +80,6 @@ static enum err report(struct io *io, struct node_recovery *recovery)
     }
     if (err == OK && !recovery->has_reported)
         err = report_catalog(io, recovery, drives, count);
-    mem_free(drives);
     TRY(err);
     recovery->has_reported = true;
     recovery->reported_count = superseded_count;

@@ -76,14 +76,13 @@ static void follow_members(struct io *io, struct acceptor_maintenance *m)
     m->host_count = members->count;
     mem_free(hosts);
 
-    struct host_state *states = mem_alloc_array(CLUSTER_HOSTS_MAX, sizeof *states);
+    AUTO_FREE struct host_state *states = mem_alloc_array(CLUSTER_HOSTS_MAX, sizeof *states);
     uint32_t count = connections_show(cluster_connections(m->with.cluster), states);
     for (uint32_t i = 0; i < count; i++) {
         uint32_t at = host_index(m, states[i].node_id);
         if (at < m->host_count)
             m->hosts[at].is_online |= states[i].here;
     }
-    mem_free(states);
 }
 
 bool acceptor_maintenance_note(struct io *io, struct acceptor_maintenance *m, uint64_t host,

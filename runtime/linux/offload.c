@@ -299,7 +299,7 @@ static void sort_names(const struct bytes *found, size_t count, struct bytes *ou
 {
     if (count == 0)
         return;
-    const char **names = (const char **)mem_alloc_array(count, sizeof *names);
+    AUTO_FREE const char **names = (const char **)mem_alloc_array(count, sizeof *names);
     const char *at = (const char *)found->data;
     for (size_t i = 0; i < count; i++) {
         names[i] = at;
@@ -308,7 +308,6 @@ static void sort_names(const struct bytes *found, size_t count, struct bytes *ou
     qsort(names, count, sizeof *names, compare_names);
     for (size_t i = 0; i < count; i++)
         bytes_append(out, slice_of(names[i], strlen(names[i]) + 1));
-    mem_free(names);
 }
 
 static enum err collect_names(DIR *directory, const char *path, struct bytes *found,

@@ -373,8 +373,8 @@ static bool drain_events(struct sim_machine *machine)
     struct sim *sim = machine->sim;
     uint32_t kept_count = 0;
     uint32_t taken_count = 0;
-    struct sim_event *taken = mem_alloc_array(sim->heap_count + 1, sizeof *taken);
-    struct sim_event *kept = mem_alloc_array(sim->heap_count + 1, sizeof *kept);
+    AUTO_FREE struct sim_event *taken = mem_alloc_array(sim->heap_count + 1, sizeof *taken);
+    AUTO_FREE struct sim_event *kept = mem_alloc_array(sim->heap_count + 1, sizeof *kept);
     for (uint32_t i = 0; i < sim->heap_count; i++) {
         bool ours = sim->heap[i].machine == machine && ends_with_life(&sim->heap[i]);
         /* Operations in flight were answered already. */
@@ -389,8 +389,6 @@ static bool drain_events(struct sim_machine *machine)
     qsort(taken, taken_count, sizeof *taken, compare_events);
     for (uint32_t i = 0; i < taken_count; i++)
         run_event(&taken[i]);
-    mem_free(taken);
-    mem_free(kept);
     return taken_count > 0;
 }
 

@@ -66,9 +66,9 @@ static struct holders find_holders(struct io *io, struct storage *storage,
     unsigned width = volume_slots(entry);
     assert(width <= META_SHARDS_MAX);
     uint32_t count = list_online_hosts(storage, hosts) * width;
-    struct target *stand_ins = mem_alloc_array(count, sizeof *stand_ins);
-    struct shard_probe *probes = mem_alloc_array(count, sizeof *probes);
-    uint8_t *presence = mem_alloc_array(count, sizeof *presence);
+    AUTO_FREE struct target *stand_ins = mem_alloc_array(count, sizeof *stand_ins);
+    AUTO_FREE struct shard_probe *probes = mem_alloc_array(count, sizeof *probes);
+    AUTO_FREE uint8_t *presence = mem_alloc_array(count, sizeof *presence);
     for (uint32_t i = 0; i < count; i++) {
         unmapped_stand_in_init(&stand_ins[i], storage, hosts[i / width],
                                &entry->volume.slots[i % width]);
@@ -83,9 +83,6 @@ static struct holders find_holders(struct io *io, struct storage *storage,
         holders.slots |= 1u << i % width;
         holders.hosts[i % width] = hosts[i / width];
     }
-    mem_free(presence);
-    mem_free(probes);
-    mem_free(stand_ins);
     return holders;
 }
 

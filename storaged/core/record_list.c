@@ -103,14 +103,13 @@ static enum err list_local(struct io *io, struct drive *drive, const struct reco
                               .slot = META_SHARDS_MAX - 1};
     uint32_t count = 0;
     TRY(drive_index_drain(io, drive)); /* pages leave out pending rows */
-    struct shard_key *keys = mem_alloc_array(request->max, sizeof *keys);
+    AUTO_FREE struct shard_key *keys = mem_alloc_array(request->max, sizeof *keys);
     enum err err =
         drive_index_page(io, drive, from.volume == 0 ? NULL : &after, keys, request->max, &count);
     page->count = 0;
     page->next = count == request->max ? keys[count - 1].block : (struct block_id){0};
     for (uint32_t i = 0; err == OK && i < count && !block_id_equal(keys[i].block, page->next); i++)
         err = add_record(io, drive, &keys[i], page);
-    mem_free(keys);
     return err;
 }
 
@@ -147,12 +146,11 @@ enum err record_list_serve(struct io *io, struct storage *storage, struct slice 
     const struct target *target = targets_find(storage, &request.drive);
     if (!target_is_ok(target) || target->drive == NULL)
         return FAIL(ERR_FENCED, "the drive is not in service on this host");
-    struct record_page *page = mem_new(struct record_page);
+    AUTO_FREE struct record_page *page = mem_new(struct record_page);
     enum err err = list_local(io, target->drive, &request, page);
     codec = codec_writer(out);
     if (err == OK)
         record_page_walk(&codec, page);
-    mem_free(page);
     return err;
 }
 

@@ -105,13 +105,12 @@ static enum err identify(struct io *io, struct target *target, const struct shar
     TRY(shard_find(io, target->drive, wanted, place));
     struct index_record at = record_of(wanted, place);
     AUTO(buf) memory = buf_new(RECORD_HEADER_BYTES + RECORD_FOOTER_BYTES_MAX);
-    struct record *record = mem_new(struct record);
+    AUTO_FREE struct record *record = mem_new(struct record);
     enum err err = record_identify(io, target->drive, &at, memory, record);
     if (err == OK) {
         out_origin->memory = record_copy_hint(&record->hint, &out_origin->hint);
         out_origin->payload_hash = record->payload_hash;
     }
-    mem_free(record);
     return err;
 }
 

@@ -306,10 +306,8 @@ enum err storage_raise_mount_counters(struct io *io, const char *directory, uint
     AUTO(file) file = NULL;
     TRY(io_open(io, path, FILE_WRITE, &file));
     TRY(io_lock(io, file));
-    struct superblock *superblock = mem_new(struct superblock);
-    enum err err = raise_counters(io, file, superblock, counter);
-    mem_free(superblock);
-    return err;
+    AUTO_FREE struct superblock *superblock = mem_new(struct superblock);
+    return raise_counters(io, file, superblock, counter);
 }
 
 enum err storage_stored_drive(struct io *io, const char *directory, struct drive_record *out_drive)
@@ -317,12 +315,11 @@ enum err storage_stored_drive(struct io *io, const char *directory, struct drive
     AUTO_STRING path = path_of(directory, "superblock");
     AUTO(file) file = NULL;
     TRY(io_open(io, path, 0, &file));
-    struct superblock *superblock = mem_new(struct superblock);
+    AUTO_FREE struct superblock *superblock = mem_new(struct superblock);
     enum err err = read_superblock(io, file, superblock);
     if (err == OK)
         *out_drive = (struct drive_record){.id = superblock->drive,
                                            .mount_counter = superblock->mount_counter};
-    mem_free(superblock);
     return err;
 }
 
@@ -375,11 +372,9 @@ enum err drive_advance_counter(struct io *io, struct drive *drive)
 {
     TRY(drive_check_device(drive));
     /* On a copy, because a counter that is not durable must not be registered. */
-    struct superblock *next = mem_copy(drive->superblock, sizeof *next);
+    AUTO_FREE struct superblock *next = mem_copy(drive->superblock, sizeof *next);
     next->mount_counter++;
-    enum err err = update_superblock(io, drive, next);
-    mem_free(next);
-    TRY(err);
+    TRY(update_superblock(io, drive, next));
     drive->superblock->mount_counter++;
     return OK;
 }

@@ -394,11 +394,10 @@ static enum err remove_rows(struct lane *lane, struct index_job *job, bool *remo
 static void remove_job(struct lane *lane, void *argument)
 {
     struct index_job *job = argument;
-    bool *removed = mem_alloc_array(job->count, sizeof *removed);
+    AUTO_FREE bool *removed = mem_alloc_array(job->count, sizeof *removed);
     job->err = remove_rows(lane, job, removed);
     for (uint32_t i = 0; i < job->count; i++)
         index_copy_note_change(job->drive->copy, &job->records[i].key);
-    mem_free(removed);
 }
 
 enum err drive_index_remove(struct io *io, struct drive *drive, const struct index_record *records,

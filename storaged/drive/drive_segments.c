@@ -189,7 +189,7 @@ enum err drive_segment_file(struct io *io, struct drive *drive, struct segment_f
 enum err drive_segments_revoke(struct io *io, struct drive *drive)
 {
     pthread_mutex_lock(&drive->mutex);
-    struct segment_file **all = mem_alloc_array(
+    AUTO_FREE struct segment_file **all = mem_alloc_array(
         (size_t)drive->segment_count + drive->doomed.count + 1, sizeof(struct segment_file *));
     uint32_t count = 0;
     for (; count < drive->segment_count; count++)
@@ -208,7 +208,6 @@ enum err drive_segments_revoke(struct io *io, struct drive *drive)
     }
     for (uint32_t i = 0; i < count; i++)
         drive_segment_release(drive, all[i]);
-    mem_free(all);
     return err;
 }
 

@@ -130,7 +130,7 @@ enum err segment_check_length(struct io *io, struct drive *drive, struct segment
     drive_segment_path(drive, segment->identity.segment, path);
     struct file_info info;
     TRY(io_stat(io, path, &info));
-    struct segment_entry *entries = NULL;
+    AUTO_FREE struct segment_entry *entries = NULL;
     uint32_t count = 0;
     enum err err = drive_index_entries(io, drive, segment->identity.segment, &entries, &count);
     while (err == OK && count > 0 &&
@@ -139,7 +139,6 @@ enum err segment_check_length(struct io *io, struct drive *drive, struct segment
     if (err == OK && count > 0 &&
         (segment->state == SEGMENT_SEALED || atomic_load(&drive->health.is_unverified)))
         err = mark_unwritten(io, drive, segment, path, entries, count);
-    mem_free(entries);
     return err;
 }
 

@@ -78,7 +78,7 @@ static enum err load_footer(struct io *io, struct shard_reader *reader, const st
     reader->footer_crcs = find_footer(reader, cell_count);
     if (reader->footer_crcs != NULL)
         return OK;
-    struct record *footer = mem_new(struct record);
+    AUTO_FREE struct record *footer = mem_new(struct record);
     enum err err = read_footer(io, reader, false, key, footer);
     if (err == ERR_CORRUPT || err == ERR_MISMATCH || err == ERR_IO)
         err = read_footer(io, reader, true, key, footer);
@@ -86,7 +86,6 @@ static enum err load_footer(struct io *io, struct shard_reader *reader, const st
         keep_footer(reader, footer);
         reader->footer_crcs = mem_copy(footer->cell_crcs, cell_count * sizeof(uint32_t));
     }
-    mem_free(footer);
     return err == ERR_MISMATCH ? ERR_CORRUPT : err;
 }
 

@@ -98,7 +98,7 @@ enum err storage_identify(struct io *io, const char *const *directories, uint32_
 uint32_t storage_stored_format_version(struct io *io, const char *const *directories,
                                        uint32_t count)
 {
-    struct superblock *superblock = mem_new(struct superblock);
+    AUTO_FREE struct superblock *superblock = mem_new(struct superblock);
     uint32_t version = 0;
     for (uint32_t i = 0; i < count; i++) {
         enum drive_kind kind = DRIVE_EMPTY;
@@ -106,7 +106,6 @@ uint32_t storage_stored_format_version(struct io *io, const char *const *directo
             superblock->version > version)
             version = superblock->version;
     }
-    mem_free(superblock);
     return version;
 }
 
@@ -201,7 +200,7 @@ static uint32_t count_lost(const struct superblock *table)
 
 enum err drives_write_tables(struct io *io, struct storage *storage)
 {
-    struct superblock *table = mem_new(struct superblock);
+    AUTO_FREE struct superblock *table = mem_new(struct superblock);
     storage->table_version++;
     fill_table(storage, table);
     /* Until the writes end, a start may find either the old table or the new one. */
@@ -222,7 +221,6 @@ enum err drives_write_tables(struct io *io, struct storage *storage)
             worst = err;
     }
     (void)io_set_deadline(io, deadline_ns);
-    mem_free(table);
     if (written)
         storage->lost_in_tables = lost;
     return written ? OK : worst;
@@ -314,7 +312,7 @@ enum err drives_format_one(struct io *io, struct storage *storage, const struct 
 {
     uint64_t bytes = 0;
     TRY(check_size(io, &storage->options, known->entry.path, &bytes));
-    struct superblock *superblock = mem_new(struct superblock);
+    AUTO_FREE struct superblock *superblock = mem_new(struct superblock);
     fill_table(storage, superblock);
     superblock->node = storage->identity;
     superblock->drive = known->entry.id;
@@ -323,9 +321,7 @@ enum err drives_format_one(struct io *io, struct storage *storage, const struct 
     drives_set_segment_bytes(superblock, storage->options.segment_bytes > 0
                                              ? storage->options.segment_bytes
                                              : superblock_segment_bytes(bytes));
-    enum err err = drive_format(io, known->entry.path, superblock);
-    mem_free(superblock);
-    return err;
+    return drive_format(io, known->entry.path, superblock);
 }
 
 /* I560. A drive that returns may be full, and is needed all the same; it catches up later. */
@@ -680,13 +676,12 @@ enum err drives_open(struct io *io, struct storage *storage)
         if (found[i].err == OK && found[i].kind == DRIVE_SHALE && found[i].unfit != NULL)
             found[i].err = ERR_IO; /* it would not open */
     }
-    struct roster *roster = mem_new(struct roster);
+    AUTO_FREE struct roster *roster = mem_new(struct roster);
     enum err err = roster_decide(found, options->directory_count, drives_terms(storage), roster);
     if (err != OK && err != ERR_CANCELED)
         log_error("storage: cannot start: %s", roster->reason);
     if (err == OK)
         err = open_all(io, storage, roster, found);
-    mem_free(roster);
     for (uint32_t i = 0; i < options->directory_count; i++)
         drives_free_found(&found[i]);
     return err;

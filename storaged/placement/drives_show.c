@@ -151,7 +151,7 @@ void drives_judge_latency(struct io *io, struct storage *storage, bool ages)
         slow += target_is_ok(storage->targets[i]) && atomic_load(&storage->targets[i]->slow);
     }
     /* A long link would make any remote drive slow in comparison with the local ones. */
-    uint64_t *sorted = mem_alloc_array(2 * (size_t)count + 1, sizeof *sorted);
+    AUTO_FREE uint64_t *sorted = mem_alloc_array(2 * (size_t)count + 1, sizeof *sorted);
     uint64_t *remote = sorted + count;
     uint32_t sorted_count = sort_p99_ns(storage, false, sorted);
     uint32_t remote_count = sort_p99_ns(storage, true, remote);
@@ -181,7 +181,6 @@ void drives_judge_latency(struct io *io, struct storage *storage, bool ages)
             log_info("storage: retrying reads on a slow drive directory=%s", target->name);
         }
     }
-    mem_free(sorted);
 }
 
 /* --- gauges --- */

@@ -27,7 +27,7 @@ bool drives_is_given(const struct storage *storage, const char *path)
 
 bool storage_can_restart(const struct storage *storage)
 {
-    struct roster *roster = mem_new(struct roster);
+    AUTO_FREE struct roster *roster = mem_new(struct roster);
     bool are_given = true;
     roster->terms = drives_terms(storage);
     roster->parity_floor = storage->parity_floor;
@@ -38,7 +38,6 @@ bool storage_can_restart(const struct storage *storage)
         are_given &= known->state != ROSTER_HERE || drives_is_given(storage, known->entry.path);
     }
     bool is_borne = roster_bears_absent(roster);
-    mem_free(roster);
     return are_given && is_borne;
 }
 

@@ -136,7 +136,7 @@ static void forget_unnamed(const struct storage *storage, uint64_t host, uint64_
 static enum err take_drives(struct io *io, struct storage *storage, uint64_t host,
                             struct slice text)
 {
-    struct wire_drives *drives = mem_new(struct wire_drives);
+    AUTO_FREE struct wire_drives *drives = mem_new(struct wire_drives);
     struct codec codec = codec_reader(text);
     uint64_t now_ns = io_now_ns(io);
     wire_drives_walk(&codec, drives);
@@ -153,7 +153,6 @@ static enum err take_drives(struct io *io, struct storage *storage, uint64_t hos
     }
     if (err == OK)
         forget_unnamed(storage, host, now_ns);
-    mem_free(drives);
     return err;
 }
 

@@ -63,8 +63,8 @@ bool open_set_draw(struct open_set set, struct spread_rule rule, struct redundan
                    uint64_t *random, uint32_t out_drives[META_SHARDS_MAX])
 {
     uint32_t count = set.pool.count;
-    struct standing *standings = mem_alloc_array(count + (size_t)1, sizeof *standings);
-    struct spread_drive *drives = mem_alloc_array(count + (size_t)1, sizeof *drives);
+    AUTO_FREE struct standing *standings = mem_alloc_array(count + (size_t)1, sizeof *standings);
+    AUTO_FREE struct spread_drive *drives = mem_alloc_array(count + (size_t)1, sizeof *drives);
     for (uint32_t i = 0; i < count; i++) {
         /* A random fraction of a slot breaks ties, and rounds shares without bias. */
         double jitter = (double)random_below(random, JITTER_STEPS) / (double)JITTER_STEPS;
@@ -76,11 +76,7 @@ bool open_set_draw(struct open_set set, struct spread_rule rule, struct redundan
     qsort(standings, count, sizeof *standings, compare_standings);
     for (uint32_t i = 0; i < count; i++)
         drives[standings[i].drive].order = (uint8_t)(i * SPREAD_ORDER_MAX / count);
-    bool drawn =
-        spread_draw(rule, profile, (struct spread_pool){drives, count}, random, out_drives);
-    mem_free(drives);
-    mem_free(standings);
-    return drawn;
+    return spread_draw(rule, profile, (struct spread_pool){drives, count}, random, out_drives);
 }
 
 static double cost_of_adding(struct open_set set, const uint32_t *drives, uint32_t width)

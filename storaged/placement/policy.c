@@ -195,7 +195,7 @@ static bool is_safer(struct redundancy a, struct redundancy b)
 static struct redundancy fit_profile(const struct layout *layout, struct storage_policy policy,
                                      struct redundancy wanted)
 {
-    struct spread_drive *drives = mem_alloc_array(LADDER_DRIVES_MAX, sizeof *drives);
+    AUTO_FREE struct spread_drive *drives = mem_alloc_array(LADDER_DRIVES_MAX, sizeof *drives);
     struct spread_pool pool = {.drives = drives};
     for (uint32_t i = 0; i < layout->host_count; i++) {
         assert(layout->hosts[i].drives <= STORAGE_DRIVES_MAX);
@@ -203,10 +203,7 @@ static struct redundancy fit_profile(const struct layout *layout, struct storage
         for (uint32_t j = 0; j < layout->hosts[i].drives && pool.count < LADDER_DRIVES_MAX; j++)
             drives[pool.count++] = drive;
     }
-    struct redundancy profile =
-        spread_profile(policy_rule(policy), wanted, policy.parity_floor, pool);
-    mem_free(drives);
-    return profile;
+    return spread_profile(policy_rule(policy), wanted, policy.parity_floor, pool);
 }
 
 static uint8_t default_parity(const struct layout *layout)

@@ -390,7 +390,7 @@ enum err provision_volumes(struct io *io, struct storage *storage)
     TRY(meta_feature_level(io, storage->meta, &level));
     bool seals = level_has(level, FEATURE_SEALED_VOLUMES) && storage_is_steward(storage);
     uint64_t classes = open_classes(storage) | 1;
-    struct pass *pass = mem_new(struct pass);
+    AUTO_FREE struct pass *pass = mem_new(struct pass);
     pass->storage = storage;
     enum err err = OK;
     for (unsigned id = 0;
@@ -403,6 +403,5 @@ enum err provision_volumes(struct io *io, struct storage *storage)
         if (err == OK)
             err = class_err;
     }
-    mem_free(pass);
     return err;
 }

@@ -315,13 +315,13 @@ static struct redundancy usual_profile(const struct storage *storage, const stru
 struct write_state storage_write_state(struct io *io, const struct storage *storage)
 {
     assert(io == storage->home);
-    struct room *room = mem_new(struct room);
+    AUTO_FREE struct room *room = mem_new(struct room);
     room_look(storage, room);
     struct redundancy usual = usual_profile(storage, room);
     enum storage_writes state = judge(storage, room, usual);
     struct explanation why = explain_writes(storage, state, usual);
     const struct drive *fullest = fullest_of(storage);
-    struct write_state writes = {
+    return (struct write_state){
         .state = state,
         .is_refused = state == STORAGE_WRITES_NO_SPACE || room->choice.rung.data_shards == 0,
         .profile = room->choice.rung,
@@ -332,8 +332,6 @@ struct write_state storage_write_state(struct io *io, const struct storage *stor
         .is_at_quota = fullest != NULL && budget_is_at_quota(fullest->health.space),
         .text = why.text,
         .remedy = why.remedy};
-    mem_free(room);
-    return writes;
 }
 
 struct write_state storage_write_state_now(struct io *io, const struct storage *storage)
@@ -370,10 +368,9 @@ enum storage_writes storage_writes(struct io *io, const struct storage *storage,
 
 bool storage_space_is_scarce(const struct storage *storage)
 {
-    struct room *room = mem_new(struct room);
+    AUTO_FREE struct room *room = mem_new(struct room);
     room_look(storage, room);
     struct ladder_choice choice = room->choice;
-    mem_free(room);
     return choice.lacks_space || (choice.rung.data_shards > 0 && choice.worst >= LADDER_SCARCE);
 }
 

@@ -39,11 +39,10 @@ static void answer_at_home(struct io *io, void *argument)
 {
     (void)io;
     struct question *question = argument;
-    struct room *room = mem_new(struct room);
+    AUTO_FREE struct room *room = mem_new(struct room);
     question->answer = can_avoid(question, STALL_HOSTS, room)    ? STALL_HOSTS
                        : can_avoid(question, STALL_DRIVES, room) ? STALL_DRIVES
                                                                  : STALL_NEEDED;
-    mem_free(room);
 }
 
 enum stall_scope stalls_scope(struct io *io, struct storage *storage, uint8_t storage_class,

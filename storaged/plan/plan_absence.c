@@ -7,7 +7,7 @@ enum { TRIES_PER_DRIVE = 64 };
 
 void plan_absences(const struct plan_cluster *cluster, struct plan_absence *out_absences)
 {
-    struct plan *plan = mem_new(struct plan);
+    AUTO_FREE struct plan *plan = mem_new(struct plan);
     AUTO(planner) planner = planner_new(cluster, plan);
     uint8_t tries[PLAN_DRIVES_MAX] = {0};
     for (uint32_t i = 0; i < cluster->drive_count; i++)
@@ -34,5 +34,4 @@ void plan_absences(const struct plan_cluster *cluster, struct plan_absence *out_
         for (unsigned slot = 0; slot < plan_width(placement->profile); slot++)
             out_absences[placement->drives[slot]].is_named = true;
     }
-    mem_free(plan);
 }

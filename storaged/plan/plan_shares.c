@@ -53,16 +53,15 @@ static double pour(const struct plan_cluster *cluster, const double *capacities,
 double shares_capacity(const struct plan_cluster *cluster, const double *capacities,
                        const struct limits *limits)
 {
-    double *bytes = mem_alloc_array(cluster->drive_count + 1, sizeof *bytes);
-    double total = pour(cluster, capacities, limits, 1, bytes);
-    mem_free(bytes);
-    return total;
+    AUTO_FREE double *bytes = mem_alloc_array(cluster->drive_count + 1, sizeof *bytes);
+    return pour(cluster, capacities, limits, 1, bytes);
 }
 
 void shares_assign(struct planner *planner, double total)
 {
     const struct plan_cluster *cluster = planner->cluster;
-    double *capacities = mem_alloc_array(2 * cluster->drive_count + 1, sizeof *capacities);
+    AUTO_FREE double *capacities =
+        mem_alloc_array(2 * cluster->drive_count + 1, sizeof *capacities);
     double *bytes = capacities + cluster->drive_count;
     double capacity = 1;
     for (uint32_t i = 0; i < cluster->drive_count; i++) {
@@ -85,5 +84,4 @@ void shares_assign(struct planner *planner, double total)
     (void)pour(cluster, capacities, &planner->limits, high, bytes); /* the sum is known */
     for (uint32_t i = 0; i < cluster->drive_count; i++)
         planner->loads[i].share = bytes[i];
-    mem_free(capacities);
 }

@@ -72,7 +72,7 @@ static struct tolerance find_target(const struct storage *storage, uint8_t stora
 /* A coordinator that has just taken over does not know these yet. */
 static enum err add_stored_losses(struct io *io, struct audit *audit)
 {
-    struct losses *losses = mem_new(struct losses);
+    AUTO_FREE struct losses *losses = mem_new(struct losses);
     enum err err = losses_load(io, audit->storage, losses);
     for (uint32_t i = 0; err == OK && i < losses->count; i++)
         damage_add(&audit->damage, losses->blocks[i], DAMAGE_UNREADABLE);
@@ -80,7 +80,6 @@ static enum err add_stored_losses(struct io *io, struct audit *audit)
         err = losses_load_overflow(io, audit->storage, 0, losses, &audit->has_more_losses);
     for (uint32_t i = 0; err == OK && i < losses->count; i++)
         damage_add(&audit->damage, losses->blocks[i], DAMAGE_UNREADABLE);
-    mem_free(losses);
     return err;
 }
 
@@ -226,7 +225,8 @@ static uint32_t slots_with(const struct probed_block *block, enum shard_presence
 
 static void probe_due(struct io *io, struct probed_block *blocks, uint32_t count)
 {
-    struct shard_probe *probes = mem_alloc_array((size_t)count * META_SHARDS_MAX, sizeof *probes);
+    AUTO_FREE struct shard_probe *probes =
+        mem_alloc_array((size_t)count * META_SHARDS_MAX, sizeof *probes);
     uint32_t probe_count = 0;
     for (struct probed_block *block = blocks; block < blocks + count; block++) {
         const struct volume_entry *entry = block->entry;
@@ -242,7 +242,6 @@ static void probe_due(struct io *io, struct probed_block *blocks, uint32_t count
         }
     }
     shard_probes_run(io, probes, probe_count);
-    mem_free(probes);
 }
 
 /* The block may have moved during the probe, or be stranded in an earlier volume. It stays due only
@@ -370,8 +369,8 @@ enum err audit_list_damaged(struct io *io, const struct audit *audit, struct usa
     const struct damage_list *damage = &audit->damage;
     AUTO(usage_page) page = mem_new(struct usage_page);
     page->classes = mem_alloc_array(damage->count + 1, sizeof *page->classes);
-    struct block_id *ids = mem_alloc_array(damage->count + 1, sizeof *ids);
-    struct block_ref *refs = mem_alloc_array(damage->count + 1, sizeof *refs);
+    AUTO_FREE struct block_id *ids = mem_alloc_array(damage->count + 1, sizeof *ids);
+    AUTO_FREE struct block_ref *refs = mem_alloc_array(damage->count + 1, sizeof *refs);
     for (uint32_t i = 0; i < damage->count; i++)
         ids[i] = damage->of[i].block;
     enum err err = damage->count == 0
@@ -382,8 +381,6 @@ enum err audit_list_damaged(struct io *io, const struct audit *audit, struct usa
         if (refs[i].bytes > 0)
             page->classes[page->count++] = class;
     }
-    mem_free(refs);
-    mem_free(ids);
     TRY(err);
     *out_page = TAKE(page);
     return OK;

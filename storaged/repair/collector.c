@@ -127,9 +127,9 @@ enum err collector_punch(struct io *io, struct storage *storage, struct drive *d
     if (count == 0)
         return OK;
     assert(count <= COLLECTOR_PAGE);
-    struct touched *touched = mem_new(struct touched);
+    AUTO_FREE struct touched *touched = mem_new(struct touched);
     enum err err = OK;
-    struct index_record *sorted = mem_copy(records, count * sizeof *records);
+    AUTO_FREE struct index_record *sorted = mem_copy(records, count * sizeof *records);
     count = sort_unique(sorted, count);
     for (uint32_t i = 0, run = 0; err == OK && i < count; i += run) {
         run = count_run(sorted + i, count - i);
@@ -141,8 +141,6 @@ enum err collector_punch(struct io *io, struct storage *storage, struct drive *d
         err = sync_touched(io, drive, touched);
     if (err == OK)
         err = drive_index_remove(io, drive, sorted, count);
-    mem_free(sorted);
-    mem_free(touched);
     return err;
 }
 
@@ -161,7 +159,8 @@ enum err collector_punch_keys(struct io *io, struct storage *storage, struct tar
     struct drive *drive = target->drive;
     if (drive == NULL)
         return count > 0 ? peer_punch(io, target, keys, count) : OK;
-    struct index_record *records = mem_alloc_array(COLLECTOR_PAGE, sizeof(struct index_record));
+    AUTO_FREE struct index_record *records =
+        mem_alloc_array(COLLECTOR_PAGE, sizeof(struct index_record));
     uint32_t found = 0;
     enum err err = OK;
     for (uint32_t i = 0; err == OK && i < count; i++) {
@@ -173,7 +172,6 @@ enum err collector_punch_keys(struct io *io, struct storage *storage, struct tar
     }
     if (err == OK)
         err = collector_punch(io, storage, drive, records, found);
-    mem_free(records);
     return err;
 }
 
@@ -256,7 +254,8 @@ enum err collector_sweep(struct io *io, struct storage *storage, struct drive *d
 
 enum err collector_stale(struct io *io, struct storage *storage)
 {
-    struct index_record *records = mem_alloc_array(COLLECTOR_PAGE, sizeof(struct index_record));
+    AUTO_FREE struct index_record *records =
+        mem_alloc_array(COLLECTOR_PAGE, sizeof(struct index_record));
     uint32_t drives = atomic_load(&storage->drive_count);
     enum err worst = OK;
     for (uint32_t i = 0; i < drives && worst != ERR_CANCELED; i++) {
@@ -268,6 +267,5 @@ enum err collector_stale(struct io *io, struct storage *storage)
         if (err != OK && err != ERR_FENCED)
             worst = err;
     }
-    mem_free(records);
     return worst;
 }

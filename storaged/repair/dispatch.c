@@ -264,7 +264,7 @@ uint32_t dispatch_run(struct io *io, struct storage *storage, struct dispatch *d
         *out_changed |= cancel_job(io, storage, snapshot->job_rows[plan->cancels[i]],
                                    "the drives or the target have changed") == OK;
 
-    struct launch *launches = mem_alloc_array(plan->job_count + 1, sizeof *launches);
+    AUTO_FREE struct launch *launches = mem_alloc_array(plan->job_count + 1, sizeof *launches);
     uint32_t count = 0;
     struct fiber_group group;
     fiber_group_init(&group);
@@ -285,6 +285,5 @@ uint32_t dispatch_run(struct io *io, struct storage *storage, struct dispatch *d
         else
             started++;
     }
-    mem_free(launches);
     return started;
 }

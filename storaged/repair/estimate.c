@@ -67,13 +67,12 @@ enum err storage_estimate(struct io *io, struct storage *storage,
     TRY(snapshot_take(io, storage, TAKE(records), &sizes, &snapshot));
     struct class_names names;
     TRY(meta_class_names(io, storage->meta, &names));
-    struct variant *variant = mem_new(struct variant);
+    AUTO_FREE struct variant *variant = mem_new(struct variant);
     apply_change(storage, snapshot, change, variant);
     for (unsigned id = 1; id < STORAGE_CLASS_COUNT; id++)
         variant->cluster.targets[id].name = class_name(&names, (uint8_t)id);
     plan_estimate(&snapshot->cluster, &variant->cluster, change, out_estimate);
     out_estimate->before.metadata_tolerates = metadata_tolerance(snapshot, snapshot->layout);
     out_estimate->after.metadata_tolerates = metadata_tolerance(snapshot, variant->layout);
-    mem_free(variant);
     return OK;
 }

@@ -27,7 +27,7 @@ static enum err drop_pinned(struct io *io, struct storage *storage, struct free_
     struct readers readers;
     bool pinned[COLLECTOR_PAGE];
     TRY(readers_await(io, storage, &readers));
-    struct block_id *ids = mem_alloc_array(COLLECTOR_PAGE, sizeof *ids);
+    AUTO_FREE struct block_id *ids = mem_alloc_array(COLLECTOR_PAGE, sizeof *ids);
     uint32_t kept = 0;
     for (uint32_t at = 0; at < batch->count; at += COLLECTOR_PAGE) {
         uint32_t count = batch->count - at < COLLECTOR_PAGE ? batch->count - at : COLLECTOR_PAGE;
@@ -40,7 +40,6 @@ static enum err drop_pinned(struct io *io, struct storage *storage, struct free_
         }
     }
     batch->count = kept;
-    mem_free(ids);
     return OK;
 }
 
@@ -129,7 +128,7 @@ static void find_shards(struct punching *punching)
 static enum err punch_shards(struct io *io, const struct punching *punching, struct target *target,
                              const struct freed_shard *shards, uint32_t count)
 {
-    struct shard_key *keys = mem_alloc_array(COLLECTOR_PAGE, sizeof *keys);
+    AUTO_FREE struct shard_key *keys = mem_alloc_array(COLLECTOR_PAGE, sizeof *keys);
     enum err err = OK;
     for (uint32_t at = 0; err == OK && at < count; at += COLLECTOR_PAGE) {
         uint32_t some = count - at < COLLECTOR_PAGE ? count - at : COLLECTOR_PAGE;
@@ -138,7 +137,6 @@ static enum err punch_shards(struct io *io, const struct punching *punching, str
                                          shards[at + i].slot};
         err = collector_punch_keys(io, punching->storage, target, keys, some);
     }
-    mem_free(keys);
     return err;
 }
 

@@ -32,7 +32,7 @@ static enum err probe_present_drives(struct io *io, struct storage *storage, str
                                        .ref = {.id = key->block, .bytes = place.block_bytes},
                                        .epoch = place.epoch};
     }
-    struct shard_probe *probes = mem_alloc_array(count, sizeof *probes);
+    AUTO_FREE struct shard_probe *probes = mem_alloc_array(count, sizeof *probes);
     uint32_t probe_count = 0;
     for (uint32_t i = 0; i < count; i++) {
         const struct volume_entry *entry = shards[i].entry;
@@ -43,7 +43,6 @@ static enum err probe_present_drives(struct io *io, struct storage *storage, str
                 &shards[i].presence};
     }
     shard_probes_run(io, probes, probe_count);
-    mem_free(probes);
     return OK;
 }
 

@@ -297,14 +297,13 @@ static enum err add_writes(struct io *io, struct impact_scan *scan)
     TRY(storage_profiles_refresh(io, scan->storage));
     uint64_t classes = add_open_volumes(scan);
     add_unused_classes(scan, classes);
-    struct write_pool *pool = mem_new(struct write_pool);
+    AUTO_FREE struct write_pool *pool = mem_new(struct write_pool);
     room_list_usable(scan->storage, &pool->usable);
     for (uint32_t i = 0; i < pool->usable.count; i++)
         pool->hosts[i] = impact_find(scan->hosts, host_of(pool->usable.targets[i]));
     enum err err = OK;
     for (; err == OK && classes != 0; classes &= classes - 1)
         err = add_class_writes(io, scan, pool, (uint8_t)__builtin_ctzll(classes));
-    mem_free(pool);
     return err;
 }
 

@@ -117,10 +117,9 @@ static enum err give_up_unread(struct io *io, struct task *task, const struct in
 {
     struct meta_recovery recovery;
     TRY(meta_recovery_find(io, inventory->storage->meta, &recovery));
-    struct damage_list *damage = mem_new(struct damage_list);
+    AUTO_FREE struct damage_list *damage = mem_new(struct damage_list);
     bool may_be_needed =
         recovery.holds || damage_fetch(io, inventory->storage, damage) != OK || damage->count > 0;
-    mem_free(damage);
     task->pause_ms = UNREAD_PAUSE_MS;
     if (may_be_needed)
         return OK;

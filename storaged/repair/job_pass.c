@@ -70,7 +70,8 @@ static enum err probe_destination(struct io *io, void *argument)
     struct target *target = targets_find(run->storage, job_destination(&run->volume, slot));
     if (!target_is_ok(target))
         return ERR_FENCED;
-    struct shard_probe *probes = mem_alloc_array(batch->ticket.block_count, sizeof *probes);
+    AUTO_FREE struct shard_probe *probes =
+        mem_alloc_array(batch->ticket.block_count, sizeof *probes);
     for (uint32_t i = 0; i < batch->ticket.block_count; i++) {
         struct block_ref ref = batch->blocks[i];
         ref.id.volume = run->volume.id;
@@ -80,7 +81,6 @@ static enum err probe_destination(struct io *io, void *argument)
             probes[i].wanted.epoch_min = run->volume.repair.epoch;
     }
     shard_probes_run(io, probes, batch->ticket.block_count);
-    mem_free(probes);
     return OK;
 }
 

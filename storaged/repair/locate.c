@@ -60,7 +60,7 @@ static void ask_for_failed(struct io *io, void *argument)
     (void)io_set_deadline(io, io_now_ns(io) + ASK_NS); /* of this fiber only */
     if (peer_ask(io, listing->storage, host, &request, &answer) != OK)
         return;
-    struct wire_drives *drives = mem_new(struct wire_drives);
+    AUTO_FREE struct wire_drives *drives = mem_new(struct wire_drives);
     struct codec codec = codec_reader(bytes_slice(&answer.head));
     wire_drives_walk(&codec, drives);
     uint8_t states[STORAGE_DRIVES_MAX] = {0};
@@ -72,7 +72,6 @@ static void ask_for_failed(struct io *io, void *argument)
         if (!drives->of[i].serves)
             add_failed(listing, host, &drives->of[i], states[i]);
     }
-    mem_free(drives);
 }
 
 static void ask_members(struct io *io, struct listing *listing)

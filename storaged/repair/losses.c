@@ -241,16 +241,14 @@ enum err audit_record_losses(struct io *io, struct storage *storage)
 {
     if (!storage_is_steward(storage) || storage->reads_only)
         return OK;
-    struct losses *losses = mem_new(struct losses);
+    AUTO_FREE struct losses *losses = mem_new(struct losses);
     enum err err = losses_load(io, storage, losses);
     bool pruned = err == OK && review(io, storage, losses);
     bool added = err == OK && add_new(storage->repair, losses);
     if (pruned || added)
         err = save(io, storage, losses);
-    struct losses *page = mem_new(struct losses);
+    AUTO_FREE struct losses *page = mem_new(struct losses);
     if (err == OK)
         err = update_overflow(io, storage, losses, page);
-    mem_free(page);
-    mem_free(losses);
     return err;
 }

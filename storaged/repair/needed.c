@@ -75,8 +75,8 @@ static enum err drop_garbage(struct io *io, struct storage *storage, struct bloc
 {
     if (page->count == 0)
         return OK;
-    struct block_id *ids = mem_alloc_array(page->count, sizeof *ids);
-    enum block_status *status = mem_alloc_array(page->count, sizeof *status);
+    AUTO_FREE struct block_id *ids = mem_alloc_array(page->count, sizeof *ids);
+    AUTO_FREE enum block_status *status = mem_alloc_array(page->count, sizeof *status);
     for (uint32_t i = 0; i < page->count; i++)
         ids[i] = page->blocks[i].id;
     enum err err = meta_block_status(io, storage->meta, ids, page->count, status);
@@ -86,8 +86,6 @@ static enum err drop_garbage(struct io *io, struct storage *storage, struct bloc
             page->blocks[kept++] = page->blocks[i];
     }
     page->count = kept;
-    mem_free(status);
-    mem_free(ids);
     return err;
 }
 

@@ -144,7 +144,7 @@ enum err orphans_collect(struct io *io, struct storage *storage, struct drive *d
         if (status[i] == BLOCK_UNKNOWN)
             leave(left, left->later, keys[i].block);
     }
-    struct index_record *records = mem_alloc_array(count, sizeof *records);
+    AUTO_FREE struct index_record *records = mem_alloc_array(count, sizeof *records);
     uint32_t found = 0;
     enum err err = find_moved(io, storage, drive, keys, status, count, records, &found);
     if (err == OK)
@@ -153,6 +153,5 @@ enum err orphans_collect(struct io *io, struct storage *storage, struct drive *d
         err = add_orphans(io, drive, keys, status, count, records, &found);
     if (err == OK)
         err = punch_unwanted(io, storage, drive, records, found, left);
-    mem_free(records);
     return err;
 }

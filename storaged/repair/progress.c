@@ -175,7 +175,7 @@ void progress_gauges_init(struct progress_gauges *gauges, struct metrics *metric
 void progress_show(struct io *io, struct storage *storage)
 {
     const struct progress_gauges *gauges = &storage->repair->gauges;
-    struct rebalance_status *status = mem_new(struct rebalance_status);
+    AUTO_FREE struct rebalance_status *status = mem_new(struct rebalance_status);
     if (storage_backlog(storage, &status->backlog))
         complete(io, storage, status);
     for (unsigned reason = 0; reason < WORK_REASONS; reason++)
@@ -186,5 +186,4 @@ void progress_show(struct io *io, struct storage *storage)
     gauge_set(gauges->paused, status->settings.paused);
     gauge_set(gauges->limit, (int64_t)status->settings.limit_bytes_per_s);
     gauge_set(gauges->seconds_left, (int64_t)status->seconds_left);
-    mem_free(status);
 }

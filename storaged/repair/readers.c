@@ -205,7 +205,7 @@ static void ask(struct io *io, struct storage *storage, struct readers *readers,
 
 static bool any_searching(struct io *io, struct storage *storage, struct readers *readers)
 {
-    struct wire_pins *question = mem_new(struct wire_pins);
+    AUTO_FREE struct wire_pins *question = mem_new(struct wire_pins);
     bool searching = false;
     for (uint32_t i = 0; i < readers->count; i++) {
         struct wire_pinned answer;
@@ -213,7 +213,6 @@ static bool any_searching(struct io *io, struct storage *storage, struct readers
             ask(io, storage, readers, &readers->of[i], question, &answer);
         searching = searching || readers->of[i].state == READERS_SEARCHING;
     }
-    mem_free(question);
     return searching;
 }
 
@@ -239,7 +238,7 @@ void readers_find_pinned(struct io *io, struct storage *storage, struct readers 
 {
     assert(count <= WIRE_KEYS_MAX);
     assert(readers->count > 0); /* I27: readers_await has listed the hosts */
-    struct wire_pins *question = mem_new(struct wire_pins);
+    AUTO_FREE struct wire_pins *question = mem_new(struct wire_pins);
     question->count = count;
     memcpy(question->blocks, blocks, count * sizeof *blocks);
     memset(out_pinned, 0, count * sizeof *out_pinned);
@@ -251,5 +250,4 @@ void readers_find_pinned(struct io *io, struct storage *storage, struct readers 
         for (uint32_t j = 0; j < count; j++)
             out_pinned[j] |= answer.searching || (answer.bits[j / 8] >> j % 8 & 1) != 0;
     }
-    mem_free(question);
 }

@@ -58,10 +58,10 @@ enum err size_cache_update(struct io *io, struct storage *storage, struct size_c
                            const struct volume_list *list)
 {
     struct cached_size *sizes = mem_alloc_array(list->count + 1, sizeof *sizes);
-    uint32_t *stale = mem_alloc_array(list->count + 1, sizeof *stale);
+    AUTO_FREE uint32_t *stale = mem_alloc_array(list->count + 1, sizeof *stale);
     uint32_t count = carry_over(cache, list, sizes, stale);
-    struct volume_range *ranges = mem_alloc_array(count + 1, sizeof *ranges);
-    struct volume_size *read = mem_alloc_array(count + 1, sizeof *read);
+    AUTO_FREE struct volume_range *ranges = mem_alloc_array(count + 1, sizeof *ranges);
+    AUTO_FREE struct volume_size *read = mem_alloc_array(count + 1, sizeof *read);
     for (uint32_t i = 0; i < count; i++)
         ranges[i] = volume_range(&list->entries[stale[i]]->volume);
     enum err err = meta_volume_sizes(io, storage->meta, ranges, count, read);
@@ -75,9 +75,6 @@ enum err size_cache_update(struct io *io, struct storage *storage, struct size_c
         mem_free(cache->sizes);
         *cache = (struct size_cache){TAKE(sizes), list->count, cache->next + REREAD_COUNT};
     }
-    mem_free(read);
-    mem_free(ranges);
-    mem_free(stale);
     mem_free(sizes);
     return err;
 }

@@ -21,7 +21,8 @@ static uint32_t draw(struct io *io, struct storage *storage, uint32_t bound)
 /* mend.c retries the listed blocks, so a job for stranded ones is due when one leaves the list. */
 static void note_listed(const struct repair *repair, struct snapshot *snapshot)
 {
-    uint32_t *listed = mem_alloc_array(snapshot->cluster.volume_count + 1, sizeof *listed);
+    AUTO_FREE uint32_t *listed =
+        mem_alloc_array(snapshot->cluster.volume_count + 1, sizeof *listed);
     for (uint32_t i = 0; i < repair->unreadable_count; i++) {
         uint32_t index = snapshot_find(snapshot, repair->unreadable[i].volume);
         if (index != UINT32_MAX)
@@ -32,7 +33,6 @@ static void note_listed(const struct repair *repair, struct snapshot *snapshot)
         volume->has_unreadable = listed[i] > 0;
         volume->cannot_reencode = volume->cannot_reencode && listed[i] >= volume->blocks;
     }
-    mem_free(listed);
 }
 
 /* --- records of an earlier encoding --- */

@@ -211,11 +211,10 @@ static enum err search(struct io *io, struct stray_records *strays)
     TRY(count_offline(io, strays));
     uint32_t count = 0;
     struct drive_id *drives = storage_online_drives(strays->storage, &count);
-    struct record_page *page = mem_new(struct record_page);
+    AUTO_FREE struct record_page *page = mem_new(struct record_page);
     enum err err = OK;
     for (uint32_t i = 0; err == OK && !strays->is_incomplete && i < count; i++)
         err = search_drive(io, strays, &drives[i], page);
-    mem_free(page);
     mem_free(drives);
     strays->is_incomplete |= err == ERR_UNSUPPORTED;
     return err == ERR_UNSUPPORTED ? OK : err;

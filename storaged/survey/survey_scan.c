@@ -374,7 +374,7 @@ static enum err read_entry(struct segment_survey *scan, const struct segment_ent
 static enum err read_entries(struct segment_survey *scan)
 {
     AUTO(buf) buf = buf_new(RECORD_FOOTER_BYTES_MAX);
-    struct record *record = mem_new(struct record);
+    AUTO_FREE struct record *record = mem_new(struct record);
     enum err err = OK;
     for (uint32_t i = 0; err == OK && i < segment_scan_entries(&scan->scan); i++) {
         struct segment_entry entry = segment_scan_entry(&scan->scan, i);
@@ -391,7 +391,6 @@ static enum err read_entries(struct segment_survey *scan)
         if (err == OK)
             err = scan->err;
     }
-    mem_free(record);
     return err;
 }
 

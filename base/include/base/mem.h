@@ -17,6 +17,16 @@ void mem_free(void *pointer);
 
 #define mem_new(type) ((type *)mem_alloc(sizeof(type)))
 
-/* A char pointer that owns: AUTO_STRING name = mem_format(...); */
-void mem_auto_string(char **pointer);
-#define AUTO_STRING __attribute__((cleanup(mem_auto_string))) char *
+static inline void mem_auto_free(void *variable)
+{
+    void *pointer;
+    __builtin_memcpy(&pointer, variable, sizeof pointer); /* a cast would break strict aliasing */
+    mem_free(pointer);
+}
+/* A local pointer that goes to mem_free when its scope ends, unless TAKE has moved it out:
+ *
+ *     AUTO_FREE uint64_t *ids = mem_alloc_array(count, sizeof *ids);
+ *
+ * The memory is not wiped, and what it points to is not released; those need AUTO (base/own.h). */
+#define AUTO_FREE __attribute__((cleanup(mem_auto_free), unused))
+#define AUTO_STRING AUTO_FREE char *

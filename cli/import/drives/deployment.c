@@ -244,7 +244,7 @@ enum err deployment_list_buckets(const struct deployment *deployment, json_t *na
         for (uint32_t i = 0; i < drive_count_of(pool); i++)
             TRY(pool->drives[i].path != NULL ? add_directories(&pool->drives[i], found) : OK);
     }
-    const char **sorted = mem_alloc_array(json_object_size(found), sizeof *sorted);
+    AUTO_FREE const char **sorted = mem_alloc_array(json_object_size(found), sizeof *sorted);
     size_t count = 0;
     for (void *at = json_object_iter(found); at != NULL; at = json_object_iter_next(found, at)) {
         if (bucket_exists(deployment, json_object_iter_key(at)))
@@ -253,6 +253,5 @@ enum err deployment_list_buckets(const struct deployment *deployment, json_t *na
     qsort(sorted, count, sizeof *sorted, by_name);
     for (size_t i = 0; i < count; i++)
         (void)json_array_append_new(names, json_string_nocheck(sorted[i]));
-    mem_free(sorted);
     return OK;
 }

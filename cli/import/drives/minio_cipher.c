@@ -26,11 +26,10 @@ enum {
 /* Nothing is appended if the text is not base64. */
 static void append_decoded(struct bytes *out, struct slice text)
 {
-    uint8_t *decoded = mem_alloc(text.bytes);
+    AUTO_FREE uint8_t *decoded = mem_alloc(text.bytes);
     size_t bytes = 0;
     if (text_parse_base64(text, decoded, text.bytes, &bytes) == OK)
         bytes_append(out, slice_of(decoded, bytes));
-    mem_free(decoded);
 }
 
 static struct slice text_of(const json_t *object, const char *name)

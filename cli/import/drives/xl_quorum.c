@@ -140,7 +140,7 @@ enum err xl_choices_add(struct xl_choices *choices, const struct xl_vote *votes,
     }
     if (count_of(silent) > drive_count / 2)
         return FAIL(ERR_CORRUPT, "too few drives describe the key");
-    struct claim *claims = mem_alloc_array(count, sizeof *claims);
+    AUTO_FREE struct claim *claims = mem_alloc_array(count, sizeof *claims);
     struct claim *next = claims;
     for (uint32_t drive = 0; drive < drive_count; drive++) {
         for (size_t i = 0; i < votes[drive].meta.count; i++) {
@@ -154,7 +154,6 @@ enum err xl_choices_add(struct xl_choices *choices, const struct xl_vote *votes,
             end++;
         decide(choices, votes, drive_count, silent, claims + begin, end - begin);
     }
-    mem_free(claims);
     return OK;
 }
 

@@ -1,6 +1,7 @@
 foreach(module err mem slice bytes list buf encode hash log_line secret_file size text text_list)
     shale_unit_test(${module} USES base Threads::Threads)
 endforeach()
+target_link_options(test_mem PRIVATE LINKER:--wrap=mem_free)
 shale_unit_test(log_queue USES base Threads::Threads)
 shale_unit_test(aead USES base)
 shale_unit_test(crc USES base PRIVATE base)

@@ -75,6 +75,36 @@ static void the_scope_releases_what_was_not_taken(void **state)
     assert_int_equal(released, 1);
 }
 
+static void *freed[3];
+static size_t freed_count;
+
+void __real_mem_free(void *pointer);
+void __wrap_mem_free(void *pointer)
+{
+    freed[freed_count++ % 3] = pointer;
+    __real_mem_free(pointer);
+}
+
+static void the_scope_frees_the_last_value_of_a_pointer(void **state)
+{
+    (void)state;
+    uint64_t *kept = NULL;
+    uintptr_t address = 0;
+    freed_count = 0;
+    {
+        AUTO_FREE uint64_t *taken = mem_new(uint64_t);
+        AUTO_FREE const char **grown = NULL;
+        grown = mem_resize(grown, 100000);
+        address = (uintptr_t)grown;
+        kept = TAKE(taken);
+        assert_int_equal(freed_count, 0);
+    }
+    assert_int_equal(freed_count, 2);
+    assert_int_equal((uintptr_t)freed[0], address);
+    assert_null(freed[1]);
+    mem_free(kept);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -82,6 +112,7 @@ int main(void)
         cmocka_unit_test(resize_keeps_what_was_there),
         cmocka_unit_test(a_copy_ends_with_nul),
         cmocka_unit_test(the_scope_releases_what_was_not_taken),
+        cmocka_unit_test(the_scope_frees_the_last_value_of_a_pointer),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

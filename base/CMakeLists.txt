@@ -7,7 +7,7 @@ shale_library(base
             base/sha256.h base/secret_file.h base/size.h base/text.h base/host_role.h
             base/report.h base/text_list.h base/aead.h base/compare.h base/duration.h
             base/housekeeping.h base/cause.h base/request_notes.h base/evidence.h
-            base/thread.h base/log_queue.h base/log_redirect.h
+            base/thread.h base/log_queue.h base/log_redirect.h base/array.h
     USES PkgConfig::ISAL PkgConfig::XXHASH Threads::Threads
     EXPORTS PkgConfig::CRYPTO)
 if(CMAKE_SYSTEM_PROCESSOR STREQUAL "x86_64")

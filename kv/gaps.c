@@ -1,5 +1,6 @@
 /* A sorted array of gaps that neither overlap nor hold less than they seem to: see gaps.h. */
 #include "gaps.h"
+#include "base/array.h"
 #include "base/encode.h"
 #include "base/mem.h"
 #include "kv/kv.h"
@@ -137,10 +138,7 @@ static struct gap *insert(struct gaps *gaps, struct slice from, struct slice to,
     while (gaps->count == GAPS_MAX ||
            (gaps->count > 0 && gaps->key_bytes + bytes > GAPS_KEY_BYTES_MAX))
         forget_one(gaps);
-    if (gaps->count == gaps->capacity) {
-        gaps->capacity = gaps->capacity == 0 ? 64 : gaps->capacity * 2;
-        gaps->sorted = mem_resize(gaps->sorted, gaps->capacity * sizeof gaps->sorted[0]);
-    }
+    ARRAY_GROW(gaps->sorted, gaps->count, gaps->capacity);
     struct gap *gap = mem_alloc(sizeof *gap + bytes);
     *gap = (struct gap){
         .since = since, .stops = stops, .from_bytes = from.bytes, .to_bytes = to.bytes};

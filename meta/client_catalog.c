@@ -2,6 +2,7 @@
 #include "meta/catalog.h"
 
 #include "backup_rows.h"
+#include "base/array.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "catalog_rows.h"
@@ -96,8 +97,7 @@ static enum err list_buckets(struct merge *merge, const struct meta_catalog *cat
         struct bucket_row row;
         TRY(bucket_row_decode(name.value, &row));
         if (merge->bucket_count % GROWTH == 0)
-            merge->bucket_ids =
-                mem_resize(merge->bucket_ids, (merge->bucket_count + GROWTH) * sizeof(uint64_t));
+            ARRAY_RESIZE(merge->bucket_ids, merge->bucket_count + GROWTH);
         if (row.state == BUCKET_LIVE)
             merge->bucket_ids[merge->bucket_count++] = row.bucket.id;
     }

@@ -1,6 +1,7 @@
 /* See meta/event_streams.h. */
 #include "meta/event_streams.h"
 
+#include "base/array.h"
 #include "event_feed.h"
 #include "install_calls.h"
 #include "query_event.h"
@@ -171,7 +172,7 @@ static struct source *find_source(struct event_watch *watch, uint64_t group)
 
 static struct source *add_source(struct event_watch *watch, struct source source)
 {
-    watch->sources = mem_resize(watch->sources, (watch->count + 1) * sizeof source);
+    ARRAY_RESIZE(watch->sources, watch->count + 1);
     watch->sources[watch->count] = source;
     return &watch->sources[watch->count++];
 }

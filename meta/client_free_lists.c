@@ -2,6 +2,7 @@
 #include "meta/collection.h"
 
 #include "all_ranges.h"
+#include "base/array.h"
 #include "client_core.h"
 #include "free_list_calls.h"
 #include "group_led.h"
@@ -67,7 +68,7 @@ static struct free_list *list_of(struct free_cursor *cursor, uint64_t group)
             high = middle;
     }
     if (low == cursor->count || cursor->lists[low].group != group) {
-        cursor->lists = mem_resize(cursor->lists, (cursor->count + 1) * sizeof *cursor->lists);
+        ARRAY_RESIZE(cursor->lists, cursor->count + 1);
         memmove(cursor->lists + low + 1, cursor->lists + low,
                 (cursor->count++ - low) * sizeof *cursor->lists);
         cursor->lists[low] = (struct free_list){.group = group};
@@ -189,8 +190,7 @@ static enum err read_lists(struct io *io, struct round *round)
         if (page == NULL)
             continue;
         batch->has_more |= list->has_more;
-        batch->blocks =
-            mem_resize(batch->blocks, (batch->count + page->count + 1) * sizeof *batch->blocks);
+        ARRAY_RESIZE(batch->blocks, batch->count + page->count + 1);
         for (uint32_t i = 0; i < page->count; i++)
             batch->blocks[batch->count++] = (struct freed_block){list->group, page->entries[i]};
     }

@@ -1,6 +1,7 @@
 /* See meta/recovery_points.h. */
 #include "meta/recovery_points.h"
 
+#include "base/array.h"
 #include "base/codec.h"
 #include "base/mem.h"
 #include "meta/settings.h"
@@ -39,7 +40,7 @@ enum err meta_point_list(struct io *io, struct meta_client *client, struct point
         AUTO(setting_page) page = NULL;
         TRY(meta_setting_list(io, client, SETTING_SITE_POINT, from, &page));
         if (page->count > 0)
-            list->of = mem_resize(list->of, ((size_t)list->count + page->count) * sizeof *list->of);
+            ARRAY_RESIZE(list->of, (size_t)list->count + page->count);
         for (uint32_t i = 0; i < page->count; i++) {
             TRY(decode_point(&page->settings[i].value, &list->of[list->count++]));
             from = page->settings[i].id + 1;

@@ -8,6 +8,7 @@
  *     replace  the root puts the successor into the directory, unless there was another attempt
  *
  * Only the last step makes a successor reachable, so an attempt may stop anywhere. */
+#include "base/array.h"
 #include "base/log.h"
 #include "client_core.h"
 #include "group_aside.h"
@@ -182,8 +183,7 @@ static enum err note_if_closed(struct io *io, struct meta_client *client,
     (void)client;
     if (copy->command.bucket_install.is_open)
         return OK;
-    trim->closed_buckets =
-        mem_resize(trim->closed_buckets, (trim->closed_count + 1) * sizeof(uint64_t));
+    ARRAY_RESIZE(trim->closed_buckets, trim->closed_count + 1);
     trim->closed_buckets[trim->closed_count++] = copy->scope;
     return OK;
 }

@@ -1,6 +1,7 @@
 /* See meta/range_work.h. */
 #include "meta/range_work.h"
 
+#include "base/array.h"
 #include "base/compare.h"
 #include "calls.h"
 #include "meta/features.h"
@@ -53,7 +54,7 @@ static enum err load_names(struct io *io, struct meta_client *client, struct buc
         const char *after = loaded->count > 0 ? loaded->of[loaded->count - 1].name : "";
         TRY(meta_bucket_list(io, client, slice_of(NULL, 0), slice_of_text(after), BUCKETS_PAGE,
                              &page));
-        loaded->of = mem_resize(loaded->of, (loaded->count + page->count + 1) * sizeof *loaded->of);
+        ARRAY_RESIZE(loaded->of, loaded->count + page->count + 1);
         for (uint32_t i = 0; i < page->count; i++) {
             struct bucket_name *name = &loaded->of[loaded->count++];
             name->id = page->buckets[i].id;
@@ -103,7 +104,7 @@ void range_buckets_deinit(struct range_buckets *buckets)
 
 static void make_room(struct range_buckets *buckets, uint32_t count)
 {
-    buckets->of = mem_resize(buckets->of, (buckets->count + count + 1) * sizeof *buckets->of);
+    ARRAY_RESIZE(buckets->of, buckets->count + count + 1);
 }
 
 static enum err ask_group(struct io *io, struct meta_client *client, uint64_t group,

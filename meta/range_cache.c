@@ -1,6 +1,7 @@
 /* See range_cache.h. */
 #include "range_cache.h"
 
+#include "base/array.h"
 #include "base/mem.h"
 
 #include <assert.h>
@@ -70,7 +71,7 @@ static uint32_t put_start(struct range_cache *cache, const struct key_bound *bou
     uint32_t at = find_start(cache, position);
     if (key_position_compare(position_of(&cache->starts[at]), position) != 0) {
         at++;
-        cache->starts = mem_resize(cache->starts, (cache->start_count + 1) * sizeof *cache->starts);
+        ARRAY_RESIZE(cache->starts, cache->start_count + 1);
         memmove(cache->starts + at + 1, cache->starts + at,
                 (cache->start_count++ - at) * sizeof *cache->starts);
         cache->starts[at] = (struct start){
@@ -193,7 +194,7 @@ void range_cache_add_handle(struct range_cache *cache, uint64_t group, struct me
     pthread_mutex_lock(&cache->mutex);
     struct known_group *known = find_group(cache, group);
     if (known == NULL) {
-        cache->groups = mem_resize(cache->groups, (cache->group_count + 1) * sizeof *cache->groups);
+        ARRAY_RESIZE(cache->groups, cache->group_count + 1);
         known = &cache->groups[cache->group_count++];
         *known = (struct known_group){.id = group};
     }

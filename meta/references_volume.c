@@ -2,6 +2,7 @@
 #include "references.h"
 
 #include "all_ranges.h"
+#include "base/array.h"
 #include "query_references.h"
 #include "query_usage.h"
 #include "query_volume.h"
@@ -105,7 +106,7 @@ static void add_classes(struct usage_page *page, const struct block_class *class
     if (count == 0)
         return;
     uint32_t total = page->count + count;
-    page->classes = mem_resize(page->classes, total * sizeof *classes);
+    ARRAY_RESIZE(page->classes, total);
     memcpy(page->classes + page->count, classes, count * sizeof *classes);
     qsort(page->classes, total, sizeof *classes, compare_classes);
     page->count = 1;

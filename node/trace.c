@@ -1,6 +1,7 @@
 /* See node/trace.h. */
 #include "node/trace.h"
 
+#include "base/array.h"
 #include "base/compare.h"
 #include "node/host_calls.h"
 
@@ -42,10 +43,7 @@ struct trace *trace_new(struct io *io, struct node *node, const struct trace_fil
 static struct trace_event *add_event(struct trace *trace, enum trace_event_kind kind,
                                      const char *host)
 {
-    if (trace->batch.count == trace->capacity) {
-        trace->capacity = 2 * trace->capacity + 16;
-        trace->events = mem_resize(trace->events, trace->capacity * sizeof *trace->events);
-    }
+    ARRAY_GROW(trace->events, trace->batch.count, trace->capacity);
     struct trace_event *event = &trace->events[trace->batch.count];
     *event = (struct trace_event){.kind = kind, .host = host, .arrival = trace->batch.count};
     trace->batch.count++;

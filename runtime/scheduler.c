@@ -1,12 +1,12 @@
 /* Fibers: start inline, park, wake, time out, cancel. The same for every back end. */
 #include "scheduler.h"
+#include "base/array.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include <assert.h>
 
 enum {
     TIMER_NONE = UINT32_MAX,
-    TIMERS_FIRST = 64,
     /* Free fibers kept with their stacks; the rest goes back to the system after a burst. */
     FIBER_POOL_MAX = 1024,
     TRIMMED_FIBERS_MAX = 256, /* at once: returning a stack costs some microseconds */
@@ -58,11 +58,7 @@ static void timer_sift_down(struct io *io, uint32_t index, struct fiber *fiber)
 static void timer_add(struct io *io, struct fiber *fiber, uint64_t timer_ns)
 {
     assert(fiber->timer_index == TIMER_NONE);
-    if (io->timer_count == io->timer_capacity) {
-        io->timer_capacity = io->timer_capacity == 0 ? TIMERS_FIRST : 2 * io->timer_capacity;
-        io->timers =
-            (struct fiber **)mem_resize(io->timers, io->timer_capacity * sizeof(struct fiber *));
-    }
+    ARRAY_GROW(io->timers, io->timer_count, io->timer_capacity);
     fiber->timer_ns = timer_ns;
     fiber->timer_sequence = io->timer_sequence++;
     timer_sift_up(io, io->timer_count++, fiber);

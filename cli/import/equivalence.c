@@ -2,6 +2,7 @@
  * depth of the recursion. */
 #include "equivalence.h"
 
+#include "base/array.h"
 #include "base/bytes.h"
 #include "base/mem.h"
 #include "s3/date.h"
@@ -20,11 +21,7 @@ static void terms_add(struct terms *terms, char *text)
 {
     if (text == NULL)
         return;
-    if (terms->count == terms->capacity) {
-        terms->capacity = 2 * terms->capacity + 4;
-        terms->texts = mem_resize(terms->texts, terms->capacity * sizeof *terms->texts);
-    }
-    terms->texts[terms->count++] = text;
+    ARRAY_APPEND(terms->texts, terms->count, terms->capacity, text);
     terms->bytes += strlen(text);
 }
 

@@ -6,6 +6,7 @@
  * whether it was acknowledged, and that is said. */
 #include "extract.h"
 
+#include "base/array.h"
 #include "base/mem.h"
 
 #include <inttypes.h>
@@ -119,13 +120,7 @@ static uint32_t output_bytes(const struct extract *extract, const struct piece *
 
 void extract_add_piece(struct extract *extract, const struct piece *piece)
 {
-    if (extract->piece_count == extract->piece_capacity) {
-        uint32_t capacity = extract->piece_capacity;
-        extract->piece_capacity = capacity == 0 ? 64 : 2 * capacity;
-        extract->pieces =
-            mem_resize(extract->pieces, extract->piece_capacity * sizeof *extract->pieces);
-    }
-    extract->pieces[extract->piece_count++] = *piece;
+    ARRAY_APPEND(extract->pieces, extract->piece_count, extract->piece_capacity, *piece);
     extract->bytes = piece->offset + output_bytes(extract, piece);
 }
 

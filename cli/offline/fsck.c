@@ -6,6 +6,7 @@
  * another. */
 #include "offline_ranges.h"
 
+#include "base/array.h"
 #include "base/mem.h"
 #include "key_check.h"
 
@@ -57,12 +58,9 @@ static bool take_line(const struct fsck *fsck, uint64_t *lines)
 
 static void note_damaged(struct fsck *fsck, struct block_id block, uint8_t slot)
 {
-    if (fsck->damaged_count == DAMAGED_SHARDS_MAX)
+    if (!ARRAY_TRY_GROW(fsck->damaged, fsck->damaged_count, fsck->damaged_capacity,
+                        DAMAGED_SHARDS_MAX))
         return;
-    if (fsck->damaged_count == fsck->damaged_capacity) {
-        fsck->damaged_capacity = fsck->damaged_capacity == 0 ? 16 : 2 * fsck->damaged_capacity;
-        fsck->damaged = mem_resize(fsck->damaged, fsck->damaged_capacity * sizeof fsck->damaged[0]);
-    }
     fsck->damaged[fsck->damaged_count++] = (struct damaged_shard){block, slot};
 }
 
@@ -212,12 +210,8 @@ static int compare_ids(const void *a, const void *b)
 /* Keeps them sorted. Most arrive in order. */
 static void add_wrong(struct fsck *fsck, struct block_id id)
 {
-    if (fsck->wrong_count == WRONG_BLOCKS_MAX)
+    if (!ARRAY_TRY_GROW(fsck->wrong, fsck->wrong_count, fsck->wrong_capacity, WRONG_BLOCKS_MAX))
         return;
-    if (fsck->wrong_count == fsck->wrong_capacity) {
-        fsck->wrong_capacity = fsck->wrong_capacity == 0 ? 16 : 2 * fsck->wrong_capacity;
-        fsck->wrong = mem_resize(fsck->wrong, fsck->wrong_capacity * sizeof *fsck->wrong);
-    }
     uint32_t at = fsck->wrong_count++;
     for (; at > 0 && compare_ids(&fsck->wrong[at - 1], &id) > 0; at--)
         fsck->wrong[at] = fsck->wrong[at - 1];

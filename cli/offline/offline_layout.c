@@ -1,6 +1,7 @@
 /* See offline_layout.h. */
 #include "offline_layout.h"
 
+#include "base/array.h"
 #include "base/mem.h"
 #include "base/text.h"
 #include "cluster/host_file.h"
@@ -67,7 +68,7 @@ static struct layout_host *add_host(struct offline_layout *layout, uint64_t node
     struct layout_host *host = find_host(layout, node_id);
     if (host != NULL)
         return host;
-    layout->hosts = mem_resize(layout->hosts, (layout->host_count + (size_t)1) * sizeof *host);
+    ARRAY_RESIZE(layout->hosts, layout->host_count + (size_t)1);
     host = &layout->hosts[layout->host_count++];
     *host = (struct layout_host){.node_id = node_id};
     snprintf(host->name, sizeof host->name, "%016" PRIx64, node_id);
@@ -134,8 +135,7 @@ static struct layout_drive *add_drive(struct offline_layout *layout, const struc
 {
     struct layout_drive *drive = find_drive(layout, id);
     if (drive == NULL) {
-        layout->drives =
-            mem_resize(layout->drives, (layout->drive_count + (size_t)1) * sizeof *drive);
+        ARRAY_RESIZE(layout->drives, layout->drive_count + (size_t)1);
         drive = &layout->drives[layout->drive_count++];
         *drive = (struct layout_drive){.id = *id};
     }

@@ -1,6 +1,7 @@
 /* See gateway/s3_listing.h. */
 #include "gateway/s3_listing.h"
 
+#include "base/array.h"
 #include "base/mem.h"
 #include "base/text.h"
 #include "s3/date.h"
@@ -37,11 +38,7 @@ void history_deinit(struct history *history)
 
 void history_take(struct history *history, struct listed *version)
 {
-    if (history->count == history->capacity) {
-        history->capacity = 2 * history->capacity + 1;
-        history->versions = mem_resize(history->versions, history->capacity * sizeof *version);
-    }
-    history->versions[history->count++] = *version;
+    ARRAY_APPEND(history->versions, history->count, history->capacity, *version);
     *version = (struct listed){0};
 }
 

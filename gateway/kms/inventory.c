@@ -1,4 +1,5 @@
 /* Reading all keys and their versions; see kms/manage.h. */
+#include "base/array.h"
 #include "base/mem.h"
 #include "meta/settings.h"
 #include "service.h"
@@ -12,8 +13,7 @@ void kms_inventory_deinit(struct kms_inventory *inventory)
 
 static enum err add_keys(struct kms_inventory *inventory, const struct setting_page *page)
 {
-    inventory->keys = mem_resize(inventory->keys, ((size_t)inventory->key_count + page->count + 1) *
-                                                      sizeof *inventory->keys);
+    ARRAY_RESIZE(inventory->keys, (size_t)inventory->key_count + page->count + 1);
     for (uint32_t i = 0; i < page->count; i++) {
         TRY(kms_key_decode(bytes_slice(&page->settings[i].value),
                            &inventory->keys[inventory->key_count]));
@@ -25,9 +25,7 @@ static enum err add_keys(struct kms_inventory *inventory, const struct setting_p
 /* A version without a key, left by an interrupted creation, wraps nothing and is left out. */
 static enum err add_versions(struct kms_inventory *inventory, const struct setting_page *page)
 {
-    inventory->versions =
-        mem_resize(inventory->versions, ((size_t)inventory->version_count + page->count + 1) *
-                                            sizeof *inventory->versions);
+    ARRAY_RESIZE(inventory->versions, (size_t)inventory->version_count + page->count + 1);
     const struct kms_key *key = inventory->keys;
     const struct kms_key *end = key + inventory->key_count;
     for (uint32_t i = 0; i < page->count; i++) {
@@ -51,9 +49,7 @@ static enum err add_versions(struct kms_inventory *inventory, const struct setti
 
 static enum err add_retiring(struct kms_inventory *inventory, const struct setting_page *page)
 {
-    inventory->retiring =
-        mem_resize(inventory->retiring, ((size_t)inventory->retiring_count + page->count + 1) *
-                                            sizeof *inventory->retiring);
+    ARRAY_RESIZE(inventory->retiring, (size_t)inventory->retiring_count + page->count + 1);
     for (uint32_t i = 0; i < page->count; i++) {
         TRY(kms_master_decode(bytes_slice(&page->settings[i].value),
                               &inventory->retiring[inventory->retiring_count]));

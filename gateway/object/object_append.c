@@ -2,7 +2,7 @@
 #include "object_append.h"
 
 #include "attributes.h"
-#include "base/mem.h"
+#include "base/array.h"
 #include "context_events.h"
 #include "grants.h"
 #include "meta/append.h"
@@ -144,7 +144,7 @@ static enum s3_error list_parts(struct io *io, struct context *context,
                       "object parts"));
     struct part_page *page = base->parts;
     encryption_unmask_parts(encryption, page);
-    page->parts = mem_resize(page->parts, (page->count + (size_t)2) * sizeof *page->parts);
+    ARRAY_RESIZE(page->parts, page->count + (size_t)2);
     if (page->count == 0)
         page->parts[page->count++] =
             (struct part){.number = 1, .etag = object->etag, .checksum = object->checksum};

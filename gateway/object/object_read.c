@@ -2,6 +2,7 @@
 #include "object_read.h"
 
 #include "admission.h"
+#include "base/array.h"
 #include "base/mem.h"
 #include "gateway/chunk_cipher.h"
 #include "read_window.h"
@@ -112,8 +113,7 @@ static enum err load_page(struct io *io, struct object_reader *reader, uint64_t 
                             (uint32_t)(usual < EXTENT_PAGE_MAX ? usual : EXTENT_PAGE_MAX), &page));
     if (page->count == 0)
         return FAIL(ERR_CORRUPT, "extents end before the object does");
-    reader->extents =
-        mem_resize(reader->extents, (reader->extent_count + page->count) * sizeof(struct extent));
+    ARRAY_RESIZE(reader->extents, reader->extent_count + page->count);
     for (uint32_t i = 0; i < page->count && *offset < reader->end; i++) {
         const struct extent *extent = &page->extents[i];
         if (*offset < extent->offset || *offset >= extent->offset + extent->bytes)

@@ -1,6 +1,7 @@
 /* See object_stream.h. */
 #include "object_stream.h"
 
+#include "base/array.h"
 #include "base/mem.h"
 #include "context_events.h"
 #include "meta/prefix_crc.h"
@@ -32,7 +33,7 @@ static enum s3_error commit_part(struct io *io, struct stream *stream, struct ob
     object_writer_digests(io, writer, values->md5, &checksum, put);
     TRY(multipart_commit_part(io, stream->context, writer, put, &written));
     uint32_t number = ++stream->complete.part_count;
-    stream->parts = mem_resize(stream->parts, number * sizeof *stream->parts);
+    ARRAY_RESIZE(stream->parts, number);
     stream->parts[number - 1] = (struct part){.number = number, .id = written.stamp};
     prefix_crc_add_part(&stream->crc, stream->bytes, object_writer_crc(writer));
     stream->bytes += put->bytes;

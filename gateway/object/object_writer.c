@@ -4,6 +4,7 @@
 #include "object_writer.h"
 
 #include "admission.h"
+#include "base/array.h"
 #include "base/mem.h"
 #include "context_events.h"
 #include "gateway/chunk_cipher.h"
@@ -147,8 +148,8 @@ static enum s3_error block_open(struct io *io, struct object_writer *writer)
     if (writer->block_count == META_OBJECT_BLOCKS_MAX)
         return S3_FAIL(S3_ENTITY_TOO_LARGE, "blocks=%u", writer->block_count);
     size_t count = writer->block_count + (size_t)1;
-    writer->blocks = mem_resize(writer->blocks, count * sizeof *writer->blocks);
-    writer->leases = mem_resize(writer->leases, count * sizeof *writer->leases);
+    ARRAY_RESIZE(writer->blocks, count);
+    ARRAY_RESIZE(writer->leases, count);
     TRY(block_stage(io, writer));
     upload_memory_adapt(io, &writer->memory, writer->plain_bytes);
     uint64_t rest = writer->expected_bytes == UINT64_MAX || writer->expected_bytes < writer->bytes

@@ -1,6 +1,7 @@
 /* Finding replicas among the versions of a key; see s3_replica.h. */
 #include "s3_replica.h"
 
+#include "base/array.h"
 #include "base/mem.h"
 #include "base/text.h"
 
@@ -56,8 +57,7 @@ static enum err read_page(struct io *io, struct remote_key *key)
     key->has_begun = true;
     mem_free(key->next_query);
     key->next_query = TAKE(page.next_query);
-    key->replicas = mem_resize(key->replicas, (key->history.count + page.entries.count + 1) *
-                                                  sizeof *key->replicas);
+    ARRAY_RESIZE(key->replicas, key->history.count + page.entries.count + 1);
     for (size_t i = 0; i < page.entries.count; i++) {
         struct listed *entry = &page.entries.versions[i];
         if (strcmp(entry->key, key->key) != 0) {

@@ -1,7 +1,7 @@
 /* See sender.h. */
 #include "sender.h"
 
-#include "base/mem.h"
+#include "base/array.h"
 
 #include <stdatomic.h>
 
@@ -65,7 +65,7 @@ static void add_result(struct send_job *job, const struct replication_item *item
                        struct slice reason)
 {
     assert(job->result_count < job->item_count);
-    job->results = mem_resize(job->results, (job->result_count + (size_t)1) * sizeof *job->results);
+    ARRAY_RESIZE(job->results, job->result_count + (size_t)1);
     job->results[job->result_count++] = (struct replication_result){
         .ref = item->ref,
         .counter = item->counter,

@@ -2,6 +2,7 @@
  * nothing pending, and if a second look shows it too. */
 #include "verification.h"
 
+#include "base/array.h"
 #include "base/mem.h"
 #include "base/text.h"
 #include "version_id.h"
@@ -24,8 +25,7 @@ static enum err decide(struct verdict *verdict, enum verify_finding_kind kind, c
 static void note(struct verification *run, const char *version_id, const struct verdict *verdict)
 {
     struct verify_page *page = run->page;
-    page->findings =
-        mem_resize(page->findings, (page->finding_count + (size_t)1) * sizeof *page->findings);
+    ARRAY_RESIZE(page->findings, page->finding_count + (size_t)1);
     struct verify_finding *finding = &page->findings[page->finding_count++];
     *finding = (struct verify_finding){.kind = verdict->kind,
                                        .key = mem_format("%s", run->key.key),

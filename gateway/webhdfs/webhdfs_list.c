@@ -5,6 +5,7 @@
  * sorted, after adding the directories of later pages that belong before its greatest name. */
 #include "webhdfs_tree.h"
 
+#include "base/array.h"
 #include "base/mem.h"
 #include "object_list.h"
 #include "visibility.h"
@@ -185,9 +186,7 @@ static enum s3_error list_page_by_name(struct io *io, struct context *context,
                                .after = bytes_slice(&listing->last_key)};
     AUTO(list_page) page = NULL;
     TRY(tree_read_page(io, context, query, &listing->open, &page));
-    listing->entries = mem_resize(listing->entries,
-                                  (page->count + listing->open->count + (size_t)S3_KEY_BYTES_MAX) *
-                                      sizeof *listing->entries);
+    ARRAY_RESIZE(listing->entries, page->count + listing->open->count + (size_t)S3_KEY_BYTES_MAX);
     struct slice greatest = take_page(listing, page);
     if (page->truncated) {
         replace(&listing->last_key, page->entries[page->count - 1].key);

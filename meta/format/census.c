@@ -1,5 +1,6 @@
 /* The census of a snapshot (meta/backup.h). A section is the whole store of one group, so it begins
  * with the applied row, and has its bounds before any object. */
+#include "base/array.h"
 #include "base/mem.h"
 #include "meta/backup.h"
 #include "rows.h"
@@ -17,8 +18,7 @@ static enum err begin_section(struct meta_census *census, struct slice value)
     TRY(applied_row_decode(value, &applied));
     if (census->section_count == META_RANGES_MAX)
         return FAIL(ERR_CORRUPT, "a snapshot has too many sections");
-    census->sections =
-        mem_resize(census->sections, (census->section_count + 1) * sizeof *census->sections);
+    ARRAY_RESIZE(census->sections, census->section_count + 1);
     census->sections[census->section_count++] =
         (struct meta_section){.range = bounds_whole.range,
                               .position = {.term = applied.term, .index = applied.index},

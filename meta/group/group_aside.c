@@ -1,6 +1,7 @@
 /* See group_aside.h. */
 #include "group_aside.h"
 
+#include "base/array.h"
 #include "base/mem.h"
 #include "base/text_list.h"
 #include "group_ranges.h"
@@ -262,7 +263,7 @@ static enum err add_sources(struct io *io, struct meta_group *root, bool only_da
         if (only_damaged &&
             (!replica->source.is_damaged || replica->source.range.group == META_ROOT_GROUP))
             continue;
-        *sources = mem_resize(*sources, (*count + 1) * sizeof **sources);
+        ARRAY_RESIZE(*sources, *count + 1);
         (*sources)[(*count)++] = replica->source;
     }
     return OK;

@@ -1,6 +1,7 @@
 /* See group_sources.h. */
 #include "group_sources.h"
 
+#include "base/array.h"
 #include "base/mem.h"
 #include "group_aside.h"
 #include "group_clone.h"
@@ -154,7 +155,7 @@ static enum err add_replicas(struct io *io, struct meta_group *group, void *cont
     for (uint32_t i = 0; i < group->replica_count; i++) {
         struct meta_server *server = group->replicas[i];
         if (!server->failed && describe(io, server, &found->of[found->count]))
-            found->of = mem_resize(found->of, (++found->count + 1) * sizeof *found->of);
+            ARRAY_RESIZE(found->of, ++found->count + 1);
     }
     return OK;
 }

@@ -1,5 +1,6 @@
 /* The owner of the log: batches, writers, segments ahead. */
 #include "log.h"
+#include "base/array.h"
 #include "base/encode.h"
 #include "base/log.h"
 #include "base/mem.h"
@@ -856,8 +857,8 @@ static enum err take_entries(struct slice stream, uint64_t group, uint64_t want,
             continue;
         if (out->count == out->capacity) {
             out->capacity = out->capacity == 0 ? 64 : out->capacity * 2;
-            out->entries = mem_resize(out->entries, out->capacity * sizeof *out->entries);
-            out->offsets = mem_resize(out->offsets, out->capacity * sizeof *out->offsets);
+            ARRAY_RESIZE(out->entries, out->capacity);
+            ARRAY_RESIZE(out->offsets, out->capacity);
         }
         out->offsets[out->count] = out->data.bytes;
         bytes_append(&out->data, record.bytes);

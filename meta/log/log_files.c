@@ -1,5 +1,6 @@
 /* Segments as files, and recovery over them. */
 #include "log_files.h"
+#include "base/array.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/text.h"
@@ -229,8 +230,8 @@ static enum err find_segments(struct recovery *recovery)
             return FAIL(ERR_CORRUPT, "log: unknown file %s/%s", recovery->directory, name);
         }
         size_t size = recovery->count + (size_t)1;
-        recovery->segments = mem_resize(recovery->segments, size * sizeof *recovery->segments);
-        recovery->files = (struct file **)mem_resize(recovery->files, size * sizeof(struct file *));
+        ARRAY_RESIZE(recovery->segments, size);
+        ARRAY_RESIZE(recovery->files, size);
         recovery->segments[recovery->count] = (struct log_scan_segment){.number = number};
         recovery->files[recovery->count++] = NULL;
     }

@@ -1,5 +1,6 @@
 /* One function per record type, and what a segment begins with. */
 #include "log_state.h"
+#include "base/array.h"
 #include "base/encode.h"
 #include "base/hash.h"
 #include "base/mem.h"
@@ -8,15 +9,6 @@
 #include <string.h>
 
 #define INDEX_MAX (UINT64_MAX / 2) /* no group gets there; sums do not wrap below it */
-
-/* Room for one more element. */
-#define GROW(array, count, capacity)                                                               \
-    do {                                                                                           \
-        if ((count) == (capacity)) {                                                               \
-            (capacity) = (capacity) == 0 ? 8 : (capacity)*2;                                       \
-            (array) = mem_resize((array), (capacity) * sizeof *(array));                           \
-        }                                                                                          \
-    } while (0)
 
 /* --- groups --- */
 
@@ -149,9 +141,8 @@ static enum err take_group(struct log_state *state, const struct log_record *rec
         return FAIL(ERR_CORRUPT, "log group=%" PRIu64 " last=%" PRIu64 " repeated as %" PRIu64,
                     group->id, group->last_index, record->index);
     struct log_segment *segment = last_segment(state);
-    GROW(segment->marks, segment->mark_count, segment->mark_capacity);
-    segment->marks[segment->mark_count++] =
-        (struct log_segment_mark){.group = group->id, .start_index = record->index};
+    ARRAY_APPEND(segment->marks, segment->mark_count, segment->mark_capacity,
+                 (struct log_segment_mark){.group = group->id, .start_index = record->index});
     return OK;
 }
 
@@ -182,8 +173,7 @@ static enum err push_membership(struct log_group *group, uint64_t index, struct 
         if (index <= newest)
             return OK; /* repeated at the start of a segment */
     }
-    GROW(group->memberships, group->membership_count, group->membership_capacity);
-    group->memberships[group->membership_count++] = at;
+    ARRAY_APPEND(group->memberships, group->membership_count, group->membership_capacity, at);
     return OK;
 }
 
@@ -194,11 +184,11 @@ static void push_span(struct log_group *group, uint64_t index, const struct log_
         if (last->segment == batch->segment && last->offset == batch->offset)
             return;
     }
-    GROW(group->spans, group->span_count, group->span_capacity);
-    group->spans[group->span_count++] = (struct log_span){.first_index = index,
-                                                          .segment = batch->segment,
-                                                          .offset = (uint32_t)batch->offset,
-                                                          .block_count = batch->block_count};
+    ARRAY_APPEND(group->spans, group->span_count, group->span_capacity,
+                 (struct log_span){.first_index = index,
+                                   .segment = batch->segment,
+                                   .offset = (uint32_t)batch->offset,
+                                   .block_count = batch->block_count});
 }
 
 static enum err take_entry(struct log_state *state, struct log_group *group,
@@ -214,9 +204,8 @@ static enum err take_entry(struct log_state *state, struct log_group *group,
     if (record->kind < RAFT_NOOP || record->kind > RAFT_MEMBERSHIP)
         return FAIL(ERR_UNSUPPORTED, "unknown log entry kind=%u", record->kind);
     if (record->term > last_term(group) || group->run_count == 0) {
-        GROW(group->runs, group->run_count, group->run_capacity);
-        group->runs[group->run_count++] =
-            (struct raft_term_run){.first_index = record->index, .term = record->term};
+        ARRAY_APPEND(group->runs, group->run_count, group->run_capacity,
+                     (struct raft_term_run){.first_index = record->index, .term = record->term});
     }
     group->last_index = record->index;
     if (record->index > mark->last_index)
@@ -345,9 +334,8 @@ static enum err begin_segment(struct log_state *state, const struct log_batch *b
                          before.sequence != state->sequence))
         return FAIL(ERR_CORRUPT, "log segment=%" PRIu64 " does not follow %" PRIu64, batch->segment,
                     last->number);
-    GROW(state->segments, state->segment_count, state->segment_capacity);
-    state->segments[state->segment_count++] =
-        (struct log_segment){.number = batch->segment, .first_sequence = batch->sequence};
+    ARRAY_APPEND(state->segments, state->segment_count, state->segment_capacity,
+                 (struct log_segment){.number = batch->segment, .first_sequence = batch->sequence});
     return OK;
 }
 

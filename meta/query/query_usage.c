@@ -1,6 +1,7 @@
 /* See query_usage.h. */
 #include "query_usage.h"
 
+#include "base/array.h"
 #include "read.h"
 #include "state_range.h"
 
@@ -23,8 +24,8 @@ void usage_page_free(struct usage_page *page)
 static void add_class(struct scan *scan, uint64_t volume, uint32_t missing)
 {
     struct usage_page *page = scan->page;
-    READ_GROW(page->classes, page->count, scan->capacity);
-    page->classes[page->count++] = (struct block_class){.volume = volume, .missing = missing};
+    ARRAY_APPEND(page->classes, page->count, scan->capacity,
+                 (struct block_class){.volume = volume, .missing = missing});
 }
 
 static bool has_class(const struct usage_page *page, uint32_t first, uint32_t missing)

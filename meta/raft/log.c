@@ -1,5 +1,6 @@
 /* Runs of terms, a ring of payloads, a short list of memberships. */
 #include "log.h"
+#include "base/array.h"
 #include "base/mem.h"
 #include <assert.h>
 #include <inttypes.h>
@@ -160,11 +161,8 @@ static void push_term(struct raft_log *log, uint64_t index, uint64_t term)
         return;
     assert(term > 0);
     assert(term >= raft_log_last_term(log));
-    if (log->run_count == log->run_capacity) {
-        log->run_capacity *= 2;
-        log->runs = mem_resize(log->runs, log->run_capacity * sizeof *log->runs);
-    }
-    log->runs[log->run_count++] = (struct raft_term_run){.first_index = index, .term = term};
+    ARRAY_APPEND(log->runs, log->run_count, log->run_capacity,
+                 (struct raft_term_run){.first_index = index, .term = term});
 }
 
 static void ring_grow(struct raft_log *log)
@@ -247,13 +245,8 @@ enum err raft_log_push_membership(struct raft_log *log, uint64_t index,
     assert(index > raft_log_membership(log)->index);
     if (log->membership_count == RAFT_MEMBERSHIPS_MAX)
         return FAIL(ERR_LIMIT, "too many uncommitted memberships index=%" PRIu64, index);
-    if (log->membership_count == log->membership_capacity) {
-        log->membership_capacity *= 2;
-        log->memberships =
-            mem_resize(log->memberships, log->membership_capacity * sizeof *log->memberships);
-    }
-    log->memberships[log->membership_count++] =
-        (struct raft_membership_at){.index = index, .membership = *membership};
+    ARRAY_APPEND(log->memberships, log->membership_count, log->membership_capacity,
+                 (struct raft_membership_at){.index = index, .membership = *membership});
     return OK;
 }
 

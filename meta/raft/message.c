@@ -1,4 +1,5 @@
 /* The codec of messages between replicas. */
+#include "base/array.h"
 #include "base/encode.h"
 #include "base/mem.h"
 #include "raft/raft.h"
@@ -59,7 +60,7 @@ static void reserve(struct raft_entries *storage, uint32_t count)
 {
     if (count <= storage->capacity)
         return;
-    storage->entries = mem_resize(storage->entries, count * sizeof *storage->entries);
+    ARRAY_RESIZE(storage->entries, count);
     storage->capacity = count;
 }
 

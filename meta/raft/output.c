@@ -1,4 +1,5 @@
 /* What the owner must do, collected while inputs are stepped and handed out at once. */
+#include "base/array.h"
 #include "base/mem.h"
 #include "core.h"
 #include <assert.h>
@@ -24,25 +25,13 @@ void raft_output_deinit(struct raft *raft)
 void raft_retire(struct raft *raft, struct raft_entry entry)
 {
     struct raft_pending_output *output = &raft->output;
-    if (output->retired_count == output->retired_capacity) {
-        output->retired_capacity =
-            output->retired_capacity == 0 ? 64 : output->retired_capacity * 2;
-        output->retired =
-            mem_resize(output->retired, output->retired_capacity * sizeof *output->retired);
-    }
-    output->retired[output->retired_count++] = entry;
+    ARRAY_APPEND(output->retired, output->retired_count, output->retired_capacity, entry);
 }
 
 void raft_scratch_add(struct raft *raft, const struct raft_entry *entry)
 {
     struct raft_pending_output *output = &raft->output;
-    if (output->scratch_count == output->scratch_capacity) {
-        output->scratch_capacity =
-            output->scratch_capacity == 0 ? 64 : output->scratch_capacity * 2;
-        output->scratch =
-            mem_resize(output->scratch, output->scratch_capacity * sizeof *output->scratch);
-    }
-    output->scratch[output->scratch_count++] = *entry;
+    ARRAY_APPEND(output->scratch, output->scratch_count, output->scratch_capacity, *entry);
 }
 
 bool raft_hard_state_durable(const struct raft *raft)
@@ -74,10 +63,8 @@ static void reserve_message(struct raft_pending_output *output)
     if (output->message_count < output->message_capacity)
         return;
     output->message_capacity = output->message_capacity == 0 ? 32 : output->message_capacity * 2;
-    output->messages =
-        mem_resize(output->messages, output->message_capacity * sizeof *output->messages);
-    output->entry_offsets =
-        mem_resize(output->entry_offsets, output->message_capacity * sizeof *output->entry_offsets);
+    ARRAY_RESIZE(output->messages, output->message_capacity);
+    ARRAY_RESIZE(output->entry_offsets, output->message_capacity);
 }
 
 void raft_send(struct raft *raft, struct raft_message message)

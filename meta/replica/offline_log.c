@@ -1,5 +1,6 @@
 /* See offline_log.h. Judged by log_scan.c, as at a start; but nothing is deleted or synced. */
 #include "offline_log.h"
+#include "base/array.h"
 #include "base/crc.h"
 #include "base/encode.h"
 #include "base/mem.h"
@@ -125,8 +126,8 @@ static enum err open_segment(struct reader *reader, const struct offline_log *lo
     if (info.bytes > UINT32_MAX)
         return FAIL(ERR_CORRUPT, "%s is too large bytes=%" PRIu64, path, info.bytes);
     size_t count = reader->count + (size_t)1;
-    reader->segments = mem_resize(reader->segments, count * sizeof *reader->segments);
-    reader->files = (struct file **)mem_resize(reader->files, count * sizeof(struct file *));
+    ARRAY_RESIZE(reader->segments, count);
+    ARRAY_RESIZE(reader->files, count);
     reader->segments[reader->count] =
         (struct log_scan_segment){.number = number, .bytes = info.bytes};
     reader->files[reader->count++] = TAKE(file);
@@ -318,8 +319,7 @@ static enum err take_records(struct offline_batch *batch, uint64_t group, uint64
         next = first + batch->count;
         if (record.type != LOG_RECORD_ENTRY || record.index != next || next >= end)
             continue;
-        READ_GROW(batch->records, batch->count, batch->capacity);
-        batch->records[batch->count++] = record;
+        ARRAY_APPEND(batch->records, batch->count, batch->capacity, record);
     }
     if (batch->count == 0)
         return FAIL(ERR_CORRUPT, "missing log entry=%" PRIu64, first);

@@ -1,4 +1,5 @@
 /* The driver of one replica, and its start and stop. */
+#include "base/array.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "runtime/idle.h"
@@ -262,8 +263,7 @@ static struct raft_entry *scratch_entries(struct meta_server *server, uint64_t c
 {
     if (count > server->scratch_capacity) {
         server->scratch_capacity = count;
-        server->scratch =
-            mem_resize(server->scratch, server->scratch_capacity * sizeof *server->scratch);
+        ARRAY_RESIZE(server->scratch, server->scratch_capacity);
     }
     return server->scratch;
 }

@@ -1,5 +1,6 @@
 /* The writes of one entry over the store. */
 #include "change.h"
+#include "base/array.h"
 #include "base/hash.h"
 #include "base/mem.h"
 #include <assert.h>
@@ -73,11 +74,7 @@ static void row_set(struct change *change, struct slice key, struct slice value,
         change->rows[at] = row;
         return;
     }
-    if (change->count == change->capacity) {
-        change->capacity = change->capacity == 0 ? 16 : change->capacity * 2;
-        change->rows = (struct change_row **)mem_resize(change->rows,
-                                                        change->capacity * sizeof(*change->rows));
-    }
+    ARRAY_GROW(change->rows, change->count, change->capacity);
     memmove(change->rows + at + 1, change->rows + at, (change->count - at) * sizeof(*change->rows));
     change->rows[at] = row;
     change->count++;

@@ -1,6 +1,7 @@
 /* See event_feed.h. */
 #include "event_feed.h"
 
+#include "base/array.h"
 #include "change.h"
 
 #include <assert.h>
@@ -32,8 +33,7 @@ static void add_item(struct event_feed *feed)
 {
     static_assert((EVENT_FEED_MAX & (EVENT_FEED_MAX - 1)) == 0);
     if ((feed->count & (feed->count - 1)) == 0)
-        feed->ring =
-            mem_resize(feed->ring, (feed->count == 0 ? 1 : 2 * feed->count) * sizeof *feed->ring);
+        ARRAY_RESIZE(feed->ring, feed->count == 0 ? 1 : 2 * feed->count);
     feed->ring[feed->count] = (struct feed_item){0};
 }
 

@@ -23,13 +23,3 @@ static inline struct kv_iterator *read_prefix(struct lane *lane, struct state *s
     return kv_iterator_new(lane, state_kv(state), snapshot, row_key_slice(prefix),
                            row_key_slice(&end));
 }
-
-/* Room for one element more in an array that grows; the number of elements is bounded by the
- * caller. */
-#define READ_GROW(array, count, capacity)                                                          \
-    do {                                                                                           \
-        if ((count) == (capacity)) {                                                               \
-            (capacity) = (capacity) == 0 ? 16 : (capacity)*2;                                      \
-            (array) = mem_resize((array), (capacity) * sizeof *(array));                           \
-        }                                                                                          \
-    } while (0)

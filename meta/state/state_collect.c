@@ -1,4 +1,5 @@
 /* Reads for the collector: the free list, and the status of blocks. */
+#include "base/array.h"
 #include "read.h"
 #include "state_range.h"
 #include "state_recovery.h"
@@ -27,8 +28,7 @@ static enum err list_freed(struct lane *lane, struct state *state, uint64_t afte
         entry.is_shared = row.is_shared;
         if (is_physical)
             TRY(range_locate(&view, entry.block, &entry.block));
-        READ_GROW(page->entries, page->count, capacity);
-        page->entries[page->count++] = entry;
+        ARRAY_APPEND(page->entries, page->count, capacity, entry);
     }
     TRY(kv_iterator_error(iterator));
     *out_page = TAKE(page);

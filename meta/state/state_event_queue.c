@@ -2,6 +2,7 @@
 #include "state_events.h"
 
 #include "apply.h"
+#include "base/array.h"
 #include "meta/event_envelope.h"
 #include "meta/features.h"
 #include "read.h"
@@ -17,8 +18,7 @@ static void add_note(struct change *change, struct event event, uint64_t version
     assert(change->event_count < CHANGE_EVENTS_MAX);
     if (change->event_count == change->event_capacity) {
         change->event_capacity = 2 * change->event_capacity + 1;
-        change->events =
-            mem_resize(change->events, change->event_capacity * sizeof *change->events);
+        ARRAY_RESIZE(change->events, change->event_capacity);
     }
     void *key = mem_copy(event.key.data, event.key.bytes);
     event.key.data = key;

@@ -1,4 +1,5 @@
 /* Reads of ranges: listings of objects, buckets, volumes and leases. */
+#include "base/array.h"
 #include "list_builder.h"
 #include "list_prefix.h"
 #include "read_owned.h"
@@ -21,7 +22,7 @@ void list_builder_deinit(struct list_builder *builder)
 
 struct list_entry *list_add(struct list_builder *builder, struct slice key)
 {
-    READ_GROW(builder->entries, builder->count, builder->capacity);
+    ARRAY_GROW(builder->entries, builder->count, builder->capacity);
     bytes_append(&builder->keys, key);
     struct list_entry *entry = &builder->entries[builder->count++];
     *entry = (struct list_entry){.key = {.bytes = key.bytes}};
@@ -413,8 +414,7 @@ static enum err list_buckets(struct lane *lane, struct state *state,
             page->truncated = true;
             break;
         }
-        READ_GROW(page->buckets, page->count, capacity);
-        page->buckets[page->count++] = row.bucket;
+        ARRAY_APPEND(page->buckets, page->count, capacity, row.bucket);
     }
     TRY(kv_iterator_error(iterator));
     *out_page = TAKE(page);
@@ -494,8 +494,7 @@ enum err state_volume_list(struct lane *lane, struct state *state, struct volume
     for (; kv_iterator_valid(iterator); kv_iterator_next(iterator)) {
         struct volume_row row;
         TRY(volume_row_decode(kv_iterator_value(iterator), &row));
-        READ_GROW(page->volumes, page->count, capacity);
-        page->volumes[page->count++] = row.volume;
+        ARRAY_APPEND(page->volumes, page->count, capacity, row.volume);
     }
     TRY(kv_iterator_error(iterator));
     *out_page = TAKE(page);

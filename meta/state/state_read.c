@@ -1,6 +1,7 @@
 /* Reads of single things, and of what belongs to one object. */
 #include "state_read.h"
 
+#include "base/array.h"
 #include "bucket_cache.h"
 #include "meta/chunks.h"
 #include "read.h"
@@ -467,8 +468,7 @@ static enum err extents_of_part(struct lane *lane, struct state *state, uint64_t
             extent_after(&extent, row_block(row.blocks, i), builder->encrypted, i + 1 == count);
         if (extent.offset + extent.bytes <= builder->offset)
             continue;
-        READ_GROW(page->extents, page->count, builder->capacity);
-        page->extents[page->count++] = extent;
+        ARRAY_APPEND(page->extents, page->count, builder->capacity, extent);
     }
     return OK;
 }
@@ -536,8 +536,7 @@ static void part_add(struct part_page *page, uint32_t *capacity, const struct pa
         page->truncated = true;
         return;
     }
-    READ_GROW(page->parts, page->count, *capacity);
-    page->parts[page->count++] = *part;
+    ARRAY_APPEND(page->parts, page->count, *capacity, *part);
 }
 
 enum err state_object_parts(struct lane *lane, struct state *state, const struct object *object,

@@ -3,6 +3,7 @@
 #include "state_references.h"
 
 #include "apply.h"
+#include "base/array.h"
 #include "read.h"
 #include "state_range.h"
 #include "state_volume.h"
@@ -43,8 +44,8 @@ static void add_span(struct span_builder *builder, uint64_t origin, uint64_t fro
     if (from >= to)
         return;
     uint32_t capacity = builder->capacity;
-    READ_GROW(spans->spans, spans->count, capacity);
-    READ_GROW(spans->volumes, spans->count, builder->capacity);
+    ARRAY_GROW(spans->spans, spans->count, capacity);
+    ARRAY_GROW(spans->volumes, spans->count, builder->capacity);
     spans->spans[spans->count] = (struct volume_range){origin, from, to};
     spans->volumes[spans->count++] = builder->volume;
 }

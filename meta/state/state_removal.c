@@ -2,6 +2,7 @@
 #include "state_removal.h"
 
 #include "apply.h"
+#include "base/array.h"
 #include "base/mem.h"
 #include "meta/features.h"
 #include "read.h"
@@ -103,7 +104,7 @@ static void drive_set_deinit(struct drive_set *set)
 
 static void drive_set_add(struct drive_set *set, const uint8_t *id)
 {
-    READ_GROW(set->ids, set->count, set->capacity);
+    ARRAY_GROW(set->ids, set->count, set->capacity);
     memcpy(set->ids[set->count++].bytes, id, sizeof set->ids->bytes);
 }
 

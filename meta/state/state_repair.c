@@ -1,4 +1,5 @@
 /* Reads for the repair of volumes: drives, leases of a volume, blocks and what they miss. */
+#include "base/array.h"
 #include "read.h"
 #include "state_range.h"
 #include "state_references.h"
@@ -23,8 +24,7 @@ enum err state_drive_list(struct lane *lane, struct state *state, struct drive_p
                                       .boot = row.boot,
                                       .standing = row.standing};
         memcpy(drive.id.bytes, key.data + 1, sizeof drive.id.bytes);
-        READ_GROW(page->drives, page->count, capacity);
-        page->drives[page->count++] = drive;
+        ARRAY_APPEND(page->drives, page->count, capacity, drive);
     }
     TRY(kv_iterator_error(iterator));
     *out_page = TAKE(page);
@@ -100,8 +100,7 @@ enum err state_volume_blocks(struct lane *lane, struct state *state, uint64_t vo
             break;
         }
         TRY(missing_now(lane, state, snapshot, ref.id, &ref.missing));
-        READ_GROW(page->blocks, page->count, capacity);
-        page->blocks[page->count++] = ref;
+        ARRAY_APPEND(page->blocks, page->count, capacity, ref);
     }
     *out_page = TAKE(page);
     return OK;
@@ -126,8 +125,7 @@ enum err state_references_list(struct lane *lane, struct state *state,
                 break;
             TRY(err);
             TRY(missing_now(lane, state, snapshot, ref.id, &ref.missing));
-            READ_GROW(page->blocks, page->count, capacity);
-            page->blocks[page->count++] = ref;
+            ARRAY_APPEND(page->blocks, page->count, capacity, ref);
         }
     }
     *out_page = TAKE(page);
@@ -239,8 +237,7 @@ enum err state_repair_list(struct lane *lane, struct state *state, struct block_
         TRY(number_row_decode(kv_iterator_value(iterator), &missing));
         TRY(find_block(lane, state, snapshot, (struct block_id){numbers[0], numbers[1]}, &ref));
         ref.missing = (uint32_t)missing;
-        READ_GROW(page->blocks, page->count, capacity);
-        page->blocks[page->count++] = ref;
+        ARRAY_APPEND(page->blocks, page->count, capacity, ref);
     }
     TRY(kv_iterator_error(iterator));
     *out_page = TAKE(page);

@@ -1,5 +1,6 @@
 /* Sessions and their results. */
 #include "apply.h"
+#include "base/array.h"
 #include "session.h"
 #include "state_recovery.h"
 #include <assert.h>
@@ -50,7 +51,7 @@ void sessions_opened(struct sessions *sessions, uint64_t id, uint64_t clock_ms)
 {
     assert(sessions->count < SESSIONS_MAX);
     assert(sessions->count == 0 || sessions->items[sessions->count - 1].id < id);
-    sessions->items = mem_resize(sessions->items, (sessions->count + 1) * sizeof *sessions->items);
+    ARRAY_RESIZE(sessions->items, sessions->count + 1);
     sessions->items[sessions->count++] =
         (struct session){.id = id, .done_below = 1, .clock_ms = clock_ms};
 }

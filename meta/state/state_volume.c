@@ -2,6 +2,7 @@
 #include "state_volume.h"
 
 #include "apply.h"
+#include "base/array.h"
 #include "read.h"
 #include "state_range.h"
 #include "state_recovery.h"
@@ -239,8 +240,7 @@ enum err state_volume_page(struct lane *lane, struct state *state, uint64_t afte
     while (kv_iterator_valid(iterator) && page->count < META_VOLUME_PAGE_MAX) {
         struct volume_row row;
         TRY(volume_row_decode(kv_iterator_value(iterator), &row));
-        READ_GROW(page->volumes, page->count, capacity);
-        page->volumes[page->count++] = row.volume;
+        ARRAY_APPEND(page->volumes, page->count, capacity, row.volume);
         kv_iterator_next(iterator);
     }
     TRY(kv_iterator_error(iterator));
@@ -288,8 +288,7 @@ enum err state_volume_changes(struct lane *lane, struct state *state, uint64_t c
             continue;
         }
         TRY(err);
-        READ_GROW(changes->volumes, changes->count, capacity);
-        changes->volumes[changes->count++] = volume;
+        ARRAY_APPEND(changes->volumes, changes->count, capacity, volume);
     }
     *out_changes = TAKE(changes);
     return OK;

@@ -1,6 +1,7 @@
 /* See load_list.h. */
 #include "load_list.h"
 
+#include "base/array.h"
 #include "base/compare.h"
 #include "base/mem.h"
 
@@ -14,10 +15,7 @@ void load_list_deinit(struct load_list *list)
 void load_list_add(struct load_list *list, const char *name, const struct load *load)
 {
     assert(strlen(name) <= LOAD_NAME_BYTES_MAX);
-    if (list->count == list->capacity) {
-        list->capacity = 2 * list->capacity + 16;
-        list->rows = mem_resize(list->rows, list->capacity * sizeof *list->rows);
-    }
+    ARRAY_GROW(list->rows, list->count, list->capacity);
     struct load_row *row = &list->rows[list->count++];
     *row = (struct load_row){.load = *load};
     memcpy(row->name, name, strlen(name) + 1);

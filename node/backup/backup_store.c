@@ -1,6 +1,7 @@
 /* See backup_store.h. */
 #include "backup_store.h"
 
+#include "base/array.h"
 #include "base/cause.h"
 #include "base/mem.h"
 #include "base/text.h"
@@ -292,7 +293,7 @@ enum err backup_store_list(struct io *io, struct backup_store *store, const uint
         struct backup_entry entry;
         if (!backup_entry_parse(name, &entry))
             continue;
-        list.entries = mem_resize(list.entries, (list.count + (size_t)1) * sizeof entry);
+        ARRAY_RESIZE(list.entries, list.count + (size_t)1);
         list.entries[list.count++] = entry;
     }
     if (list.count > 1)

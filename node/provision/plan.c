@@ -1,6 +1,7 @@
 /* See plan.h. This file reads the top level; plan_access.c and plan_bucket.c read the entries. */
 #include "plan_reader.h"
 
+#include "base/array.h"
 #include "base/mem.h"
 #include "s3/name.h"
 
@@ -38,7 +39,7 @@ struct provision_step *plan_append(struct provision_plan *plan, enum step_kind k
 {
     size_t count = plan->step_count++;
     if ((count & (count - 1)) == 0) /* full at each power of two */
-        plan->steps = mem_resize(plan->steps, (2 * count + 1) * sizeof *plan->steps);
+        ARRAY_RESIZE(plan->steps, 2 * count + 1);
     plan->steps[count] = (struct provision_step){
         .kind = kind,
         .origin = origin,

@@ -1,6 +1,7 @@
 /* See provision_history.h. */
 #include "provision_history.h"
 
+#include "base/array.h"
 #include "base/encode.h"
 #include "base/mem.h"
 #include "base/secret_file.h"
@@ -199,7 +200,7 @@ static void add_pending(struct provision_history *history, uint64_t id)
 {
     size_t count = history->pending_count++;
     if ((count & (count - 1)) == 0) /* full at each power of two */
-        history->pending = mem_resize(history->pending, (2 * count + 1) * sizeof id);
+        ARRAY_RESIZE(history->pending, 2 * count + 1);
     history->pending[count] = id;
 }
 

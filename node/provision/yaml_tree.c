@@ -1,6 +1,7 @@
 /* See yaml_tree.h. The tree is built from libyaml's events, because its loader has no limits. */
 #include "yaml_tree.h"
 
+#include "base/array.h"
 #include "base/bytes.h"
 #include "base/mem.h"
 #include "base/own.h"
@@ -135,7 +136,7 @@ static enum err add_item(struct builder *builder, struct tree_node *node, struct
     if (node->weight > TREE_WEIGHT_MAX || node->height > TREE_DEPTH_MAX)
         return fail_here(builder, "the aliases make the document too large or too deep");
     if ((node->count & (node->count - 1)) == 0) /* full at each power of two */
-        node->items = mem_resize(node->items, (2 * (size_t)node->count + 1) * sizeof item);
+        ARRAY_RESIZE(node->items, 2 * (size_t)node->count + 1);
     node->items[node->count++] = item;
     return OK;
 }

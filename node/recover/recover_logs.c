@@ -1,6 +1,7 @@
 /* Combining the surviving logs; see recover_session.h. */
 #include "recover_session.h"
 
+#include "base/array.h"
 #include "base/mem.h"
 
 #include <inttypes.h>
@@ -56,7 +57,7 @@ static void search_host(struct io *io, struct recover_session *session, uint32_t
         return;
     }
     size_t count = search->count + (size_t)response.run_count + 1;
-    search->found = mem_resize(search->found, count * sizeof *search->found);
+    ARRAY_RESIZE(search->found, count);
     for (uint32_t i = 0; i < response.run_count; i++)
         search->found[search->count++] = (struct log_link){response.runs[i], host};
 }

@@ -1,6 +1,7 @@
 /* See recover_message.h. */
 #include "recover_message.h"
 
+#include "base/array.h"
 #include "base/mem.h"
 #include "split_rows.h"
 
@@ -41,7 +42,7 @@ void recover_response_deinit(struct recover_response *response)
 struct recover_source *recover_response_add_source(struct recover_response *response)
 {
     uint32_t at = response->source_count++;
-    response->sources = mem_resize(response->sources, (at + 1) * sizeof *response->sources);
+    ARRAY_RESIZE(response->sources, at + 1);
     response->sources[at] = (struct recover_source){0};
     return &response->sources[at];
 }
@@ -61,7 +62,7 @@ void recover_response_add_unusable(struct recover_response *response, const char
         recover_response_is_unusable(response, directory))
         return;
     uint32_t at = response->unusable_count++;
-    response->unusable = mem_resize(response->unusable, (at + 1) * sizeof *response->unusable);
+    ARRAY_RESIZE(response->unusable, at + 1);
     (void)snprintf(response->unusable[at], RECOVER_PROBLEM_BYTES, "%s", directory); /* may be cut */
 }
 

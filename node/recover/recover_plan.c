@@ -1,6 +1,7 @@
 /* See recover_plan.h. */
 #include "recover_plan.h"
 
+#include "base/array.h"
 #include "base/mem.h"
 
 /* The hosts, followed by the backup, which therefore loses a tie. */
@@ -104,7 +105,7 @@ static uint64_t choose_end(const struct recover_facts *facts, struct recover_ste
 
 static void add_step(struct recover_plan *plan, struct recover_step step)
 {
-    plan->steps = mem_resize(plan->steps, (plan->step_count + 1) * sizeof step);
+    ARRAY_RESIZE(plan->steps, plan->step_count + 1);
     plan->steps[plan->step_count++] = step;
 }
 

@@ -1,6 +1,7 @@
 /* See recover_tails.h. */
 #include "recover_tails.h"
 
+#include "base/array.h"
 #include "base/mem.h"
 #include "recover_message.h"
 
@@ -31,7 +32,7 @@ enum err recover_tails_stage(struct recover_tails *tails, const struct recover_r
         (is_first && tails->count == META_RANGES_MAX))
         return FAIL(ERR_LIMIT, "too many log entries are staged bytes=%" PRIu64, tails->bytes);
     if (is_first) {
-        tails->of = mem_resize(tails->of, ++tails->count * sizeof *tails->of);
+        ARRAY_RESIZE(tails->of, ++tails->count);
         tails->of[tails->count - 1].group = request->group;
         log_tail_init(&tails->of[tails->count - 1].tail, request->replica_id, request->stored);
     }

@@ -1,6 +1,7 @@
 /* The bucket and the copying; see rescue.h. */
 #include "rescue.h"
 
+#include "base/array.h"
 #include "base/encode.h"
 #include "base/log.h"
 #include "base/mem.h"
@@ -124,7 +125,7 @@ void find_deinit(struct find *find)
 void find_extend(struct find *find, const struct extent *extents, uint32_t count)
 {
     assert(count > 0);
-    find->extents = mem_resize(find->extents, (find->extent_count + count) * sizeof *extents);
+    ARRAY_RESIZE(find->extents, find->extent_count + count);
     memcpy(find->extents + find->extent_count, extents, count * sizeof *extents);
     find->extent_count += count;
 }

@@ -1,6 +1,7 @@
 /* Versions that only a replica which was set aside still has; see rescue.h. */
 #include "rescue.h"
 
+#include "base/array.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/text_list.h"
@@ -44,8 +45,7 @@ static enum err learn_buckets(struct io *io, struct search *search)
         TRY(search->replica != NULL ? meta_offline_bucket_list(io, search->replica, after, &page)
                                     : meta_bucket_list(io, search->rescue->meta, slice_of(NULL, 0),
                                                        after, BUCKETS_PAGE, &page));
-        search->buckets =
-            mem_resize(search->buckets, (search->bucket_count + page->count + 1) * sizeof last);
+        ARRAY_RESIZE(search->buckets, search->bucket_count + page->count + 1);
         for (uint32_t i = 0; i < page->count; i++) {
             last = page->buckets[i];
             if (find_bucket(search, last.id) == NULL)

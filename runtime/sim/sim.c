@@ -1,5 +1,6 @@
 /* Virtual clock, event heap, lives of machines, the loop. */
 #include "runtime/sim.h"
+#include "base/array.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "sim_machine.h"
@@ -66,10 +67,7 @@ static bool event_before(const struct sim_event *a, const struct sim_event *b)
 
 static void heap_push(struct sim *sim, struct sim_event event)
 {
-    if (sim->heap_count == sim->heap_capacity) {
-        sim->heap_capacity = sim->heap_capacity == 0 ? 64 : sim->heap_capacity * 2;
-        sim->heap = mem_resize(sim->heap, sim->heap_capacity * sizeof *sim->heap);
-    }
+    ARRAY_GROW(sim->heap, sim->heap_count, sim->heap_capacity);
     uint32_t at = sim->heap_count++;
     while (at > 0 && event_before(&event, &sim->heap[(at - 1) / 2])) {
         sim->heap[at] = sim->heap[(at - 1) / 2];

@@ -1,5 +1,6 @@
 /* The tree of names, its pending changes, and the ends of a life. */
 #include "sim_disk.h"
+#include "base/array.h"
 #include "base/hash.h"
 #include "base/list.h"
 #include "base/mem.h"
@@ -137,10 +138,7 @@ static struct sim_node *entries_find(const struct entries *entries, const char *
 
 static void entries_insert(struct entries *entries, size_t position, struct entry entry)
 {
-    if (entries->count == entries->capacity) {
-        entries->capacity = entries->capacity == 0 ? 8 : entries->capacity * 2;
-        entries->all = mem_resize(entries->all, entries->capacity * sizeof *entries->all);
-    }
+    ARRAY_GROW(entries->all, entries->count, entries->capacity);
     struct entry *at = &entries->all[position];
     memmove(at + 1, at, (entries->count - position) * sizeof *at);
     *at = entry;

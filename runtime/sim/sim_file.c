@@ -1,5 +1,6 @@
 /* Pages with two images, the list of pending changes, and what a power cut makes of both. */
 #include "sim_file.h"
+#include "base/array.h"
 #include "base/list.h"
 #include "base/mem.h"
 #include <assert.h>
@@ -91,7 +92,7 @@ static struct page *page_make(struct sim_file *file, uint64_t index)
     assert(chunk < SIM_FILE_BYTES_MAX / SIM_PAGE_BYTES / CHUNK_PAGES);
     if (chunk >= file->chunk_count) {
         uint64_t count = max_u64(chunk + 1, file->chunk_count * 2);
-        file->chunks = mem_resize(file->chunks, count * sizeof *file->chunks);
+        ARRAY_RESIZE(file->chunks, count);
         for (uint64_t i = file->chunk_count; i < count; i++)
             file->chunks[i] = NULL;
         file->chunk_count = count;

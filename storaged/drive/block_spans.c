@@ -1,6 +1,7 @@
 /* See block_spans.h. */
 #include "block_spans.h"
 
+#include "base/array.h"
 #include "base/mem.h"
 
 #include <assert.h>
@@ -55,9 +56,8 @@ void block_spans_add(struct block_spans *spans, struct block_span span)
     }
     if (from < to) {
         span = join(span, join(spans->of[from], spans->of[to - 1]));
-    } else if (spans->count == spans->capacity) {
-        spans->capacity = spans->capacity == 0 ? 16 : 2 * spans->capacity;
-        spans->of = mem_resize(spans->of, spans->capacity * sizeof *spans->of);
+    } else {
+        ARRAY_GROW(spans->of, spans->count, spans->capacity);
     }
     if (to != from + 1)
         memmove(spans->of + from + 1, spans->of + to, (spans->count - to) * sizeof *spans->of);

@@ -1,6 +1,7 @@
 /* Rows in memory and in the store: adding, finding, removing, opening. */
 #include "drive_index.h"
 
+#include "base/array.h"
 #include "base/hash.h"
 #include "base/log.h"
 #include "base/mem.h"
@@ -420,10 +421,7 @@ static enum err load_segments(struct lane *lane, struct index_job *job)
         kv_iterator_new(lane, job->drive->kv, NULL, bytes_slice(&from), bytes_slice(&to));
     for (kv_iterator_seek(iterator, bytes_slice(&from)); kv_iterator_valid(iterator);
          kv_iterator_next(iterator)) {
-        if (job->row_count == job->max) {
-            job->max = job->max == 0 ? 64 : 2 * job->max;
-            job->rows = mem_resize(job->rows, job->max * sizeof(struct segment_row));
-        }
+        ARRAY_GROW(job->rows, job->row_count, job->max);
         TRY(decode_segment_row(kv_iterator_key(iterator), kv_iterator_value(iterator),
                                &job->rows[job->row_count]));
         job->row_count++;

@@ -1,4 +1,5 @@
 /* Walking through the index, and putting rows that recovery found. */
+#include "base/array.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "index_copy.h"
@@ -225,11 +226,7 @@ static enum err list_entries(struct lane *lane, struct index_job *job)
     for (kv_iterator_seek(iterator, bytes_slice(&from));
          kv_iterator_valid(iterator) && job->count < SEGMENT_ENTRIES_MAX;
          kv_iterator_next(iterator)) {
-        if (job->count == job->max) {
-            job->max = job->max == 0 ? 64 : 2 * job->max;
-            job->out_entries =
-                mem_resize(job->out_entries, job->max * sizeof(struct segment_entry));
-        }
+        ARRAY_GROW(job->out_entries, job->count, job->max);
         struct index_record record;
         TRY(decode_record_row(kv_iterator_key(iterator), kv_iterator_value(iterator), &record));
         job->out_entries[job->count++] = (struct segment_entry){.block = record.key.block,

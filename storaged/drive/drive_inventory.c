@@ -1,10 +1,10 @@
 /* See drive_inventory.h. */
 #include "drive_inventory.h"
 
+#include "base/array.h"
 #include "base/encode.h"
 #include "base/hash.h"
 #include "base/log.h"
-#include "base/mem.h"
 #include <assert.h>
 #include <stdlib.h>
 
@@ -49,7 +49,7 @@ void inventory_note_absent(struct drive *drive, uint64_t segment)
 {
     pthread_mutex_lock(&drive->mutex);
     uint32_t at = drive->absent_count++;
-    drive->absent = mem_resize(drive->absent, (at + 1) * sizeof segment);
+    ARRAY_RESIZE(drive->absent, at + 1);
     for (; at > 0 && drive->absent[at - 1] > segment; at--)
         drive->absent[at] = drive->absent[at - 1];
     assert(at == 0 || drive->absent[at - 1] < segment);

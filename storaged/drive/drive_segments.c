@@ -1,4 +1,5 @@
 /* Segment files of a drive, their extents, and their ends. */
+#include "base/array.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "drive.h"
@@ -44,11 +45,7 @@ void drive_segment_insert(struct drive *drive, struct segment_file *segment)
     pthread_mutex_lock(&drive->mutex);
     uint32_t at = lower_bound(drive, segment->identity.segment);
     assert(drive_segment_find(drive, segment->identity.segment) == NULL);
-    if (drive->segment_count == drive->segment_capacity) {
-        drive->segment_capacity = drive->segment_capacity == 0 ? 64 : 2 * drive->segment_capacity;
-        drive->segments =
-            mem_resize(drive->segments, drive->segment_capacity * sizeof(struct segment_file *));
-    }
+    ARRAY_GROW(drive->segments, drive->segment_count, drive->segment_capacity);
     memmove(drive->segments + at + 1, drive->segments + at,
             (drive->segment_count - at) * sizeof(struct segment_file *));
     drive->segments[at] = segment;
@@ -324,8 +321,7 @@ static void push_extent(struct segment_file *segment, struct segment_extent exte
         } else {
             segment->extents_capacity =
                 segment->extents_capacity == 0 ? 64 : 2 * segment->extents_capacity;
-            segment->extents = mem_resize(segment->extents, segment->extents_capacity *
-                                                                sizeof(struct segment_extent));
+            ARRAY_RESIZE(segment->extents, segment->extents_capacity);
         }
     }
     segment->extents[segment->extents_first + segment->extents_count++] = extent;

@@ -1,6 +1,7 @@
 /* Scanning what an earlier start left: see recovery.h. */
 #include "recovery.h"
 
+#include "base/array.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/text.h"
@@ -36,23 +37,10 @@ struct recovery {
     uint32_t unreadable_left; /* blocks; more of them and the drive is no good */
 };
 
-static void push_offset(uint64_t **offsets, uint32_t *count, uint32_t *capacity, uint64_t offset)
-{
-    if (*count == *capacity) {
-        *capacity = *capacity == 0 ? 64 : 2 * *capacity;
-        *offsets = mem_resize(*offsets, *capacity * sizeof(uint64_t));
-    }
-    (*offsets)[(*count)++] = offset;
-}
-
 static void note_unfinished(struct recovery *recovery, uint64_t offset, uint64_t bytes)
 {
-    if (recovery->dead_count == recovery->dead_capacity) {
-        recovery->dead_capacity = recovery->dead_capacity == 0 ? 16 : 2 * recovery->dead_capacity;
-        recovery->dead =
-            mem_resize(recovery->dead, recovery->dead_capacity * sizeof(struct segment_extent));
-    }
-    recovery->dead[recovery->dead_count++] = (struct segment_extent){offset, bytes, EXTENT_DEAD};
+    ARRAY_APPEND(recovery->dead, recovery->dead_count, recovery->dead_capacity,
+                 (struct segment_extent){offset, bytes, EXTENT_DEAD});
 }
 
 /* I420: this precedes the seal, after which no start scans the segment again. */
@@ -74,10 +62,10 @@ static void on_event(void *context, const struct segment_event *event)
     assert(recovery->event_count < EVENTS_BATCH);
     bool bad = event->kind == SEGMENT_BAD;
     if (bad)
-        push_offset(&recovery->bad_offsets, &recovery->bad_count, &recovery->bad_capacity,
-                    event->offset);
-    push_offset(&recovery->offsets, &recovery->offset_count, &recovery->offset_capacity,
-                event->offset);
+        ARRAY_APPEND(recovery->bad_offsets, recovery->bad_count, recovery->bad_capacity,
+                     event->offset);
+    ARRAY_APPEND(recovery->offsets, recovery->offset_count, recovery->offset_capacity,
+                 event->offset);
     struct index_entry *entry = &recovery->events[recovery->event_count++];
     entry->key = (struct shard_key){.block = event->record->block, .slot = event->record->slot};
     entry->place =
@@ -144,8 +132,7 @@ static enum err check_entry(struct io *io, struct recovery *recovery, struct fil
     TRY(read_blocks(io, recovery, file, buf, entry->offset, RECORD_ALIGN_BYTES, &bytes));
     if (bytes == 0 || (buf->data[0] == 0 && memcmp(buf->data, buf->data + 1, bytes - 1) == 0))
         return OK;
-    push_offset(&recovery->bad_offsets, &recovery->bad_count, &recovery->bad_capacity,
-                entry->offset);
+    ARRAY_APPEND(recovery->bad_offsets, recovery->bad_count, recovery->bad_capacity, entry->offset);
     recovery->events[recovery->event_count++] =
         (struct index_entry){.key = {.block = entry->block, .slot = entry->slot},
                              .place = {.segment = recovery->segment->identity.segment,

@@ -1,6 +1,7 @@
 /* See volume_map.h. Ids are allocated in ascending order, so an insertion usually appends. */
 #include "volume_map.h"
 
+#include "base/array.h"
 #include "base/mem.h"
 #include <assert.h>
 
@@ -29,11 +30,7 @@ static void index_put(struct volume_index *index, struct volume_entry *entry)
 {
     uint32_t at = volume_index_seek(index, entry->volume.id);
     if (!is_at(index, at, entry->volume.id)) {
-        if (index->count == index->capacity) {
-            index->capacity = index->capacity == 0 ? 16 : 2 * index->capacity;
-            index->entries =
-                mem_resize(index->entries, index->capacity * sizeof(struct volume_entry *));
-        }
+        ARRAY_GROW(index->entries, index->count, index->capacity);
         memmove(index->entries + at + 1, index->entries + at,
                 (index->count - at) * sizeof(struct volume_entry *));
         index->count++;

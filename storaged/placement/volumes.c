@@ -1,6 +1,7 @@
 /* See volumes.h. */
 #include "volumes.h"
 
+#include "base/array.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "former_layouts.h"
@@ -256,7 +257,7 @@ static void adjust_totals(struct volume_cache *cache, const struct volume_entry 
         uint32_t at = drive_position(cache, &volume->slots[slot]);
         if (at == cache->drive_count) {
             assert(delta > 0);
-            cache->drives = mem_resize(cache->drives, ++cache->drive_count * sizeof *cache->drives);
+            ARRAY_RESIZE(cache->drives, ++cache->drive_count);
             cache->drives[at] = (struct drive_slots){.drive = volume->slots[slot]};
         }
         cache->drives[at].slots += (uint32_t)delta;

@@ -1,6 +1,7 @@
 /* See audit_sample.h. */
 #include "audit_sample.h"
 
+#include "base/array.h"
 #include "base/compare.h"
 #include "base/mem.h"
 
@@ -19,11 +20,7 @@ struct stratum {
 
 void volume_ids_add(struct volume_ids *list, uint64_t id)
 {
-    if (list->count == list->capacity) {
-        list->capacity = list->capacity == 0 ? 64 : 2 * list->capacity;
-        list->ids = mem_resize(list->ids, list->capacity * sizeof *list->ids);
-    }
-    list->ids[list->count++] = id;
+    ARRAY_APPEND(list->ids, list->count, list->capacity, id);
 }
 
 void volume_ids_deinit(struct volume_ids *list)
@@ -60,7 +57,7 @@ static struct stratum *stratum_of(struct audit_sample *sample, const struct asse
             other->shortfalls == assessment->shortfalls)
             return &sample->strata[i];
     }
-    sample->strata = mem_resize(sample->strata, (sample->count + 1) * sizeof *sample->strata);
+    ARRAY_RESIZE(sample->strata, sample->count + 1);
     sample->strata[sample->count] =
         (struct stratum){.assessment = *assessment, .width = WIDTH_FIRST};
     return &sample->strata[sample->count++];

@@ -1,6 +1,7 @@
 /* See free_lists.h. */
 #include "free_lists.h"
 
+#include "base/array.h"
 #include "collector.h"
 #include "meta/collection.h"
 #include "missed_frees.h"
@@ -106,7 +107,7 @@ static void find_shards(struct punching *punching)
         entry = volumes_peek(punching->storage, batch->blocks[i].entry.block.volume);
         if (capacity - punching->shard_count < 2 * META_SHARDS_MAX) {
             capacity = 2 * (capacity + META_SHARDS_MAX);
-            punching->shards = mem_resize(punching->shards, capacity * sizeof *punching->shards);
+            ARRAY_RESIZE(punching->shards, capacity);
         }
         punching->stays[i] = entry == NULL;
         if (entry != NULL)

@@ -1,6 +1,7 @@
 /* See missed_frees.h. */
 #include "missed_frees.h"
 
+#include "base/array.h"
 #include "base/encode.h"
 #include "base/mem.h"
 #include "meta/features.h"
@@ -42,7 +43,7 @@ static enum err marks_read(struct io *io, struct storage *storage, struct marks 
         AUTO(setting_page) page = NULL;
         uint64_t from = marks->count > 0 ? marks->of[marks->count - 1].id + 1 : 0;
         TRY(meta_setting_list(io, storage->meta, SETTING_MISSED_FREES, from, &page));
-        marks->of = mem_resize(marks->of, (marks->count + page->count + 1) * sizeof *marks->of);
+        ARRAY_RESIZE(marks->of, marks->count + page->count + 1);
         for (uint32_t i = 0; i < page->count; i++) {
             struct mark *mark = &marks->of[marks->count++];
             struct decoder decoder = decoder_of(bytes_slice(&page->settings[i].value));

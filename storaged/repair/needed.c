@@ -1,6 +1,7 @@
 /* See needed.h. */
 #include "needed.h"
 
+#include "base/array.h"
 #include "base/mem.h"
 #include "gone.h"
 #include "meta/collection.h"
@@ -30,8 +31,7 @@ static void add_records(struct listing *listing, const struct volume *volume, un
     struct block_page *page = listing->page;
     if (records->next.volume == volume->id && records->next.sequence < listing->end)
         listing->end = records->next.sequence;
-    page->blocks =
-        mem_resize(page->blocks, (page->count + records->count + 1) * sizeof *page->blocks);
+    ARRAY_RESIZE(page->blocks, page->count + records->count + 1);
     for (uint32_t i = 0; i < records->count; i++) {
         const struct listed_record *record = &records->records[i];
         if (record->block.volume == volume->id && record->slot == slot &&

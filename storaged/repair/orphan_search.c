@@ -1,6 +1,7 @@
 /* See orphan_search.h. */
 #include "orphan_search.h"
 
+#include "base/array.h"
 #include "base/encode.h"
 #include "base/hash.h"
 #include "collector.h"
@@ -252,7 +253,7 @@ static enum err find_leases(struct io *io, struct storage *storage, struct lease
         *out_leases = (struct volume_leases){.count = 1, .of = {{volume, 0, UINT64_MAX}}};
     else
         TRY(meta_volume_leases(io, storage->meta, volume, out_leases));
-    cache->of = mem_resize(cache->of, (cache->count + 1) * sizeof *cache->of);
+    ARRAY_RESIZE(cache->of, cache->count + 1);
     cache->of[cache->count++] = (struct cached_leases){volume, *out_leases};
     return OK;
 }

@@ -1,6 +1,7 @@
 /* The table of shards, and what it says about blocks. */
 #include "survey_table.h"
 
+#include "base/array.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "erasure/geometry.h"
@@ -10,7 +11,6 @@
 #include <stdlib.h>
 
 enum {
-    SHARDS_FIRST = 4096,
     SCANS_MAX = 24, /* drives read at a time; each scan holds buffers of several MiB */
 };
 
@@ -240,13 +240,9 @@ const struct survey_segment *survey_segment(const struct drive_survey *drive, ui
 
 enum err survey_add(struct survey *survey, const struct survey_shard *shard)
 {
-    if (survey->shard_count == survey->shard_capacity) {
-        if (survey->shard_count >= survey->shards_max)
-            return FAIL(ERR_LIMIT, "survey: more than %" PRIu64 " shards", survey->shards_max);
-        uint64_t capacity = survey->shard_capacity == 0 ? SHARDS_FIRST : survey->shard_capacity * 2;
-        survey->shard_capacity = capacity < survey->shards_max ? capacity : survey->shards_max;
-        survey->shards = mem_resize(survey->shards, survey->shard_capacity * sizeof *shard);
-    }
+    if (!ARRAY_TRY_GROW(survey->shards, survey->shard_count, survey->shard_capacity,
+                        survey->shards_max))
+        return FAIL(ERR_LIMIT, "survey: more than %" PRIu64 " shards", survey->shards_max);
     survey->shards[survey->shard_count++] = *shard;
     return OK;
 }

@@ -4,6 +4,7 @@
  * here, from the same bytes. */
 #include "survey_table.h"
 
+#include "base/array.h"
 #include "base/mem.h"
 #include "base/text.h"
 #include "base/text_list.h"
@@ -76,20 +77,13 @@ static struct survey_shard shard_of(const struct segment_survey *scan, const str
 
 static void add_offset(struct segment_survey *scan, uint64_t offset)
 {
-    if (scan->offset_count == scan->offset_capacity) {
-        scan->offset_capacity = scan->offset_capacity == 0 ? 256 : 2 * scan->offset_capacity;
-        scan->offsets = mem_resize(scan->offsets, scan->offset_capacity * sizeof(uint64_t));
-    }
-    scan->offsets[scan->offset_count++] = offset;
+    ARRAY_APPEND(scan->offsets, scan->offset_count, scan->offset_capacity, offset);
 }
 
 static void add_bad(struct segment_survey *scan, uint64_t shard, uint64_t offset, const char *what)
 {
-    if (scan->bad_count == scan->bad_capacity) {
-        scan->bad_capacity = scan->bad_capacity == 0 ? 16 : 2 * scan->bad_capacity;
-        scan->bad = mem_resize(scan->bad, scan->bad_capacity * sizeof *scan->bad);
-    }
-    scan->bad[scan->bad_count++] = (struct bad_record){shard, offset, what};
+    ARRAY_APPEND(scan->bad, scan->bad_count, scan->bad_capacity,
+                 (struct bad_record){shard, offset, what});
 }
 
 /* `what`: NULL when it is whole. */
@@ -535,12 +529,7 @@ static enum err list_segments(struct io *io, struct drive_survey *drive)
         struct survey_segment segment = {.known = false};
         if (!segment_parse_name(name, &segment.number))
             continue;
-        if (drive->segment_count == drive->segment_capacity) {
-            drive->segment_capacity =
-                drive->segment_capacity == 0 ? 64 : 2 * drive->segment_capacity;
-            drive->segments = mem_resize(drive->segments, drive->segment_capacity * sizeof segment);
-        }
-        drive->segments[drive->segment_count++] = segment;
+        ARRAY_APPEND(drive->segments, drive->segment_count, drive->segment_capacity, segment);
         AUTO_STRING file = survey_segment_path(drive, segment.number);
         struct file_info info;
         TRY(io_stat(io, file, &info));

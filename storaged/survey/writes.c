@@ -1,6 +1,7 @@
 /* See storaged/writes.h. */
 #include "storaged/writes.h"
 
+#include "base/array.h"
 #include "base/hash.h"
 #include "base/mem.h"
 
@@ -36,10 +37,8 @@ static uint32_t index_of_key(struct candidates *candidates, struct slice key)
     if (candidates->key_count == candidates->key_capacity) {
         candidates->key_capacity =
             candidates->key_capacity == 0 ? 64 : 2 * candidates->key_capacity;
-        candidates->keys =
-            mem_resize(candidates->keys, candidates->key_capacity * sizeof *candidates->keys);
-        candidates->key_bytes = mem_resize(
-            candidates->key_bytes, candidates->key_capacity * sizeof *candidates->key_bytes);
+        ARRAY_RESIZE(candidates->keys, candidates->key_capacity);
+        ARRAY_RESIZE(candidates->key_bytes, candidates->key_capacity);
     }
     candidates->keys[candidates->key_count] = mem_copy(key.data, key.bytes);
     candidates->key_bytes[candidates->key_count] = (uint32_t)key.bytes;
@@ -62,10 +61,7 @@ void candidates_deinit(struct candidates *candidates)
 void candidates_add(struct candidates *all, struct slice key, const struct survey_record *record)
 {
     const struct block_hint *hint = record->hint;
-    if (all->count == all->capacity) {
-        all->capacity = all->capacity == 0 ? 64 : 2 * all->capacity;
-        all->blocks = mem_resize(all->blocks, all->capacity * sizeof *all->blocks);
-    }
+    ARRAY_GROW(all->blocks, all->count, all->capacity);
     bool is_first = hint->write_id.volume == 0 && hint->write_id.sequence == 0;
     all->blocks[all->count++] = (struct candidate){
         .block = record->block,

@@ -1,6 +1,7 @@
 /* See xl_meta.h. */
 #include "xl_meta.h"
 
+#include "base/array.h"
 #include "base/mem.h"
 #include "base/text.h"
 #include "msgpack.h"
@@ -199,7 +200,7 @@ static void read_entry(struct decoder *in, struct xl_meta *meta)
     if (in->failed || is_deleted(&version))
         return;
     if ((meta->count & (meta->count - 1)) == 0) /* the capacity is the next power of two */
-        meta->versions = mem_resize(meta->versions, (2 * meta->count + 1) * sizeof version);
+        ARRAY_RESIZE(meta->versions, 2 * meta->count + 1);
     meta->versions[meta->count++] = version;
 }
 

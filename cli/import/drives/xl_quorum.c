@@ -1,6 +1,7 @@
 /* See xl_quorum.h. */
 #include "xl_quorum.h"
 
+#include "base/array.h"
 #include "base/hash.h"
 #include "base/mem.h"
 #include "msgpack.h"
@@ -124,7 +125,7 @@ static void decide(struct xl_choices *choices, const struct xl_vote *votes, uint
         return;
     }
     if ((choices->count & (choices->count - 1)) == 0) /* the capacity is the next power of two */
-        choices->versions = mem_resize(choices->versions, (2 * choices->count + 1) * sizeof choice);
+        ARRAY_RESIZE(choices->versions, 2 * choices->count + 1);
     choices->versions[choices->count++] = choice;
 }
 

@@ -151,7 +151,7 @@ static void walk_cuts(struct codec *codec, struct site_cuts *cuts)
                            &cuts->peer_history, &cuts->peer_buckets, &cuts->offered_in,
                            &cuts->superseded_ms};
     codec_version(codec, CUTS_VERSION);
-    for (size_t i = 0; i < sizeof numbers / sizeof numbers[0]; i++)
+    for (size_t i = 0; i < COUNT_OF(numbers); i++)
         codec_number(codec, numbers[i], UINT64_MAX);
     CODEC_FLAGS(codec, &cuts->records, &cuts->is_standby, &cuts->is_entering, &cuts->keeps_former,
                 &cuts->merges, &cuts->has_exposed, &cuts->has_lost);

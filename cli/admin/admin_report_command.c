@@ -2,6 +2,7 @@
  * wanted when something is broken, so a part that fails is noted and the rest is still written. */
 
 #include "admin_handlers.h"
+#include "base/array.h"
 #include "base/mem.h"
 #include "s3/json_fields.h"
 
@@ -82,7 +83,7 @@ static void omit_strings(json_t *value, const char *field)
     json_object_foreach(value, name, member) omit_strings(member, name);
     for (size_t i = 0; i < json_array_size(value); i++)
         omit_strings(json_array_get(value, i), field);
-    for (size_t i = 0; i < sizeof allowed / sizeof *allowed; i++)
+    for (size_t i = 0; i < COUNT_OF(allowed); i++)
         if (strcmp(field, allowed[i]) == 0)
             return;
     if (json_string_length(value) > 0)
@@ -179,7 +180,7 @@ static void add_host(struct report *report, const json_t *host)
                  SLICE_LITERAL("The settings, metrics and log of this host could not be read. Run "
                                "`shale admin report` on the host itself.\n"));
     }
-    for (size_t i = 0; parts != NULL && i < sizeof names / sizeof *names; i++) {
+    for (size_t i = 0; parts != NULL && i < COUNT_OF(names); i++) {
         AUTO_STRING name = mem_format("%s/%s.txt", folder, names[i]);
         add_file(report, name, slice_of_text(text_of(parts, names[i])));
     }
@@ -193,7 +194,7 @@ static void add_all(struct report *report)
         note_missing(report, "any separate gateways", 503);
     for (size_t i = 0; i < json_array_size(hosts); i++)
         add_host(report, json_array_get(hosts, i));
-    for (size_t i = 0; i < sizeof PARTS / sizeof *PARTS; i++)
+    for (size_t i = 0; i < COUNT_OF(PARTS); i++)
         add_part(report, &PARTS[i]);
     add_outputs(report);
     if (report->missing.bytes > 0)

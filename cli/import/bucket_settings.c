@@ -2,6 +2,7 @@
  * request, because nothing tells whether an earlier run or an administrator made it. */
 #include "import_private.h"
 
+#include "base/array.h"
 #include "base/mem.h"
 #include "equivalence.h"
 #include "foreign_policy.h"
@@ -469,7 +470,7 @@ static void note_anonymous_management(struct bucket_job *job, const json_t *orig
                                           "s3:DeleteBucketPolicy"};
     json_auto_t *copy = json_deep_copy(original);
     const json_t *statements = statement_list(copy, "Statement");
-    for (size_t i = 0; i < sizeof actions / sizeof actions[0]; i++) {
+    for (size_t i = 0; i < COUNT_OF(actions); i++) {
         bool is_allowed = false;
         for (size_t at = 0; at < json_array_size(statements) && !is_allowed; at++) {
             json_t *statement = json_array_get(statements, at);
@@ -590,9 +591,9 @@ void bucket_finish(struct io *io, struct bucket_job *job, bool complete)
 {
     const uint64_t *failures = &job->import->report.findings[FINDING_FAILED];
     uint64_t former_failures = *failures;
-    for (size_t i = 0; i < sizeof after_objects / sizeof after_objects[0]; i++)
+    for (size_t i = 0; i < COUNT_OF(after_objects); i++)
         (void)try_setting(io, job, &after_objects[i], complete);
-    for (size_t i = 0; i < sizeof unsupported / sizeof unsupported[0]; i++) {
+    for (size_t i = 0; i < COUNT_OF(unsupported); i++) {
         AUTO_VALUE(document) document = {0};
         note_error(job, unsupported[i].title,
                    read_setting(io, job, &job->import->main.source, &unsupported[i], &document));

@@ -1,6 +1,7 @@
 /* See properties.h. */
 #include "properties.h"
 
+#include "base/array.h"
 #include "base/mem.h"
 #include "drive_source.h"
 #include "equivalence.h"
@@ -84,7 +85,7 @@ static bool is_content_header(const char *name)
                                         "content-language",
                                         "expires",
                                         "x-amz-website-redirect-location"};
-    for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
+    for (size_t i = 0; i < COUNT_OF(names); i++) {
         if (strcmp(name, names[i]) == 0)
             return true;
     }
@@ -198,11 +199,11 @@ static const struct permission {
     {"READ_ACP", "x-amz-grant-read-acp"},
     {"WRITE_ACP", "x-amz-grant-write-acp"},
 };
-enum { PERMISSION_COUNT = sizeof permissions / sizeof permissions[0] };
+enum { PERMISSION_COUNT = COUNT_OF(permissions) };
 
 static const char *const groups[] = {"http://acs.amazonaws.com/groups/global/AllUsers",
                                      "http://acs.amazonaws.com/groups/global/AuthenticatedUsers"};
-enum { GROUP_COUNT = sizeof groups / sizeof groups[0] };
+enum { GROUP_COUNT = COUNT_OF(groups) };
 
 /* Set the bit of the grant's group in granted[permission]. False if it names no such group. */
 static bool add_group_grant(const xmlNode *grant, unsigned granted[PERMISSION_COUNT])

@@ -1,6 +1,7 @@
 /* See target_config.h. */
 #include "target_config.h"
 
+#include "base/array.h"
 #include "base/mem.h"
 #include "gateway/target_definition.h"
 #include "s3/uri.h"
@@ -63,7 +64,7 @@ static const struct field {
     enum event_target_type type; /* that has it; 0: any */
     bool is_on_by_default;
 } FIELDS[] = {FIELD_ROWS(AS_FIELD)};
-enum { FIELD_COUNT = sizeof FIELDS / sizeof FIELDS[0] };
+enum { FIELD_COUNT = COUNT_OF(FIELDS) };
 
 static const struct field *find_field(const char *name)
 {
@@ -181,7 +182,7 @@ static enum err take_url(struct target_config *config, const char *text, struct 
     if (url->has_credentials)
         return target_refuse(out_error, "url contains credentials; give the user and password, or "
                                         "the token, separately");
-    for (size_t i = 0; i < sizeof schemes / sizeof schemes[0]; i++) {
+    for (size_t i = 0; i < COUNT_OF(schemes); i++) {
         if (strcmp(url->scheme, schemes[i].name) == 0) {
             config->type = schemes[i].type;
             config->uses_tls = schemes[i].uses_tls;
@@ -242,7 +243,7 @@ static enum err check_nats(const struct target_config *config, struct bytes *out
         return target_refuse(out_error, "the url of a NATS server has no path or query; give the "
                                         "subject separately");
     const char *credentials[] = {config->token, config->user, config->password};
-    for (size_t i = 0; i < sizeof credentials / sizeof credentials[0]; i++) {
+    for (size_t i = 0; i < COUNT_OF(credentials); i++) {
         /* libnats puts them into a JSON document without escaping. */
         if (credentials[i] != NULL && strpbrk(credentials[i], "\"\\") != NULL)
             return target_refuse(out_error, "credentials for NATS must not contain a double quote "

@@ -1,6 +1,7 @@
 /* See s3/acl.h. */
 #include "s3/acl.h"
 
+#include "base/array.h"
 #include "base/encode.h"
 
 #include <string.h>
@@ -62,7 +63,7 @@ bool acl_of_canned(struct slice name, bool of_bucket, struct slice owner, struct
         {"bucket-owner-full-control", true, true, 0, 0},
     };
     *out_acl = private_acl(owner);
-    for (size_t i = 0; i < sizeof canned / sizeof canned[0]; i++) {
+    for (size_t i = 0; i < COUNT_OF(canned); i++) {
         if (!slice_equal_text(name, canned[i].name))
             continue;
         for (unsigned bit = ACL_READ; bit <= ACL_WRITE_ACP; bit <<= 1)
@@ -78,7 +79,7 @@ bool acl_of_canned(struct slice name, bool of_bucket, struct slice owner, struct
 static enum s3_error add_group(struct slice uri, enum acl_permission permission,
                                struct s3_failure *failure, struct acl *acl)
 {
-    for (size_t i = 0; i < sizeof groups / sizeof groups[0]; i++)
+    for (size_t i = 0; i < COUNT_OF(groups); i++)
         if (slice_equal_text(uri, groups[i].uri))
             return add(acl, groups[i].kind, permission, slice_of(NULL, 0))
                        ? S3_OK
@@ -250,7 +251,7 @@ bool acl_is_public(const struct acl *acl)
 
 static const char *permission_name(uint8_t permission)
 {
-    for (size_t i = 0; i < sizeof permissions / sizeof permissions[0]; i++)
+    for (size_t i = 0; i < COUNT_OF(permissions); i++)
         if (permissions[i].permission == permission)
             return permissions[i].name;
     return "FULL_CONTROL"; /* no other sets are made */
@@ -259,9 +260,9 @@ static const char *permission_name(uint8_t permission)
 const char *acl_group_uri(enum acl_grantee group)
 {
     size_t i = 0;
-    while (i < sizeof groups / sizeof groups[0] && groups[i].kind != group)
+    while (i < COUNT_OF(groups) && groups[i].kind != group)
         i++;
-    assert(i < sizeof groups / sizeof groups[0]);
+    assert(i < COUNT_OF(groups));
     return groups[i].uri;
 }
 

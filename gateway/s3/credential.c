@@ -1,4 +1,5 @@
 /* What a request says about its signature, before anything is known to be true. */
+#include "base/array.h"
 #include "base/text.h"
 #include "parsed.h"
 #include "s3/checksum.h"
@@ -213,7 +214,7 @@ static enum s3_error hoist(struct s3_request *request, struct s3_failure *failur
             continue;
         struct slice name = append_lower(&request->header_bytes, pair->name);
         bool is_own = false;
-        for (size_t j = 0; j < sizeof own / sizeof own[0]; j++)
+        for (size_t j = 0; j < COUNT_OF(own); j++)
             is_own |= slice_equal_text(name, own[j]);
         if (is_own)
             continue;
@@ -485,8 +486,8 @@ static const char *const form_v4_fields[] = {"policy", "x-amz-signature", "x-amz
                                              "x-amz-date", "x-amz-algorithm"};
 static const char *const form_v2_fields[] = {"policy", "signature", "AWSAccessKeyId"};
 enum {
-    FORM_V4_FIELDS = sizeof form_v4_fields / sizeof form_v4_fields[0],
-    FORM_V2_FIELDS = sizeof form_v2_fields / sizeof form_v2_fields[0],
+    FORM_V4_FIELDS = COUNT_OF(form_v4_fields),
+    FORM_V2_FIELDS = COUNT_OF(form_v2_fields),
 };
 
 static enum s3_error require_fields(const struct s3_form *form, const char *const *names,

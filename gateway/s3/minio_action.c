@@ -1,6 +1,7 @@
 /* See minio_action.h. tests/e2e/test_import_minio.py compares the tables with a real MinIO. */
 #include "minio_action.h"
 
+#include "base/array.h"
 #include "s3/policy.h"
 #include "s3/policy_admin.h"
 #include "s3/statement.h"
@@ -99,11 +100,11 @@ static const struct minio_action actions[] = {
     ROW("GetBucketPublicAccessBlock", "GetBucketPolicy", MINIO_BUCKET, 0),
     ROW("PutBucketPublicAccessBlock", "PutBucketPolicy", MINIO_BUCKET, 0),
 };
-static_assert(sizeof actions / sizeof actions[0] <= MINIO_ACTIONS_MAX);
+static_assert(COUNT_OF(actions) <= MINIO_ACTIONS_MAX);
 
 const struct minio_action *minio_action_at(size_t index)
 {
-    return index < sizeof actions / sizeof actions[0] ? &actions[index] : NULL;
+    return index < COUNT_OF(actions) ? &actions[index] : NULL;
 }
 
 static bool matches(const json_t *patterns, const char *name)
@@ -126,7 +127,7 @@ bool minio_action_is_shales(const char *text)
 {
     struct slice pattern = slice_of_text(text);
     bool is_checked = false;
-    for (size_t i = 0; i < sizeof actions / sizeof actions[0]; i++) {
+    for (size_t i = 0; i < COUNT_OF(actions); i++) {
         const struct minio_action *row = &actions[i];
         const char *name = (row->flags & MINIO_OWN_DENY) != 0 ? row->name : row->checked;
         if (policy_matches(pattern, slice_of_text(name), true))
@@ -190,7 +191,7 @@ void minio_action_note_losses(const json_t *statement, bool of_bucket, size_t in
         statement_note(
             notes, index,
             "denies s3:DeleteObjectVersion, which MinIO did not check for anonymous requests");
-    for (size_t i = 0; i < sizeof losses / sizeof losses[0]; i++) {
+    for (size_t i = 0; i < COUNT_OF(losses); i++) {
         const struct loss *loss = &losses[i];
         if (loss->denies == statement_denies(statement) &&
             minio_action_is_named(statement, loss->with) &&
@@ -219,7 +220,7 @@ void minio_action_extend_denial(json_t *statement, size_t index, json_t *notes)
         {"kms:CreateKey", "admin:KMSCreateKey"},
     };
     json_t *patterns = json_object_get(statement, "Action");
-    for (size_t i = 0; i < sizeof merged / sizeof merged[0]; i++) {
+    for (size_t i = 0; i < COUNT_OF(merged); i++) {
         if (!matches(patterns, merged[i].of_minio) || matches(patterns, merged[i].of_shale))
             continue;
         statement_add(patterns, merged[i].of_shale);

@@ -3,6 +3,7 @@
  * needs. Actions with equal bodies then share a statement, so that most statements remain one. */
 #include "s3/minio_policy.h"
 
+#include "base/array.h"
 #include "base/bytes.h"
 #include "base/mem.h"
 #include "minio_condition.h"
@@ -327,7 +328,7 @@ static void normalize(json_t *statement, enum minio_policy_kind kind)
 {
     static const char *const names[] = {"Action", "NotAction", "Resource", "NotResource",
                                         "Condition"};
-    for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
+    for (size_t i = 0; i < COUNT_OF(names); i++) {
         const json_t *value = json_object_get(statement, names[i]);
         if (json_is_null(value) || (json_is_array(value) && json_array_size(value) == 0))
             (void)json_object_del(statement, names[i]);
@@ -413,7 +414,7 @@ static bool depends_on_signer(const json_t *statement)
         "aws:username", "aws:principal", "s3:authtype", "s3:signature", "s3:x-amz-content-sha256",
         "minio:user",   "minio:groups",  "ldap:user",   "jwt:"};
     AUTO_STRING text = json_dumps(statement, JSON_COMPACT | JSON_ENCODE_ANY);
-    for (size_t i = 0; i < sizeof keys / sizeof keys[0]; i++) {
+    for (size_t i = 0; i < COUNT_OF(keys); i++) {
         if (strcasestr(text, keys[i]) != NULL)
             return true;
     }
@@ -478,7 +479,7 @@ static const struct rename *find_rename(const char *text, size_t at)
     if (!is_variable && (at == 0 || text[at - 1] != '"'))
         return NULL;
     const char *end = is_variable ? "}" : "\":";
-    for (size_t i = 0; i < sizeof renames / sizeof renames[0]; i++) {
+    for (size_t i = 0; i < COUNT_OF(renames); i++) {
         size_t length = strlen(renames[i].key);
         if (strncmp(text + at, renames[i].key, length) == 0 &&
             strncmp(text + at + length, end, strlen(end)) == 0)
@@ -511,7 +512,7 @@ static void respell_elements(json_t *object)
     static const char *const names[] = {"Version",     "Statement", "Sid",       "Effect",
                                         "Principal",   "Action",    "NotAction", "Resource",
                                         "NotResource", "Condition"};
-    for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
+    for (size_t i = 0; i < COUNT_OF(names); i++) {
         void *at = json_object_get(object, names[i]) == NULL ? json_object_iter(object) : NULL;
         while (at != NULL && strcasecmp(json_object_iter_key(at), names[i]) != 0)
             at = json_object_iter_next(object, at);
@@ -620,7 +621,7 @@ struct slice minio_policy_built_in(struct slice name)
                       "\"admin:ServerInfo\",\"admin:TopLocksInfo\",\"admin:OBDInfo\","
                       "\"admin:BandwidthMonitor\",\"admin:Prometheus\"")},
     };
-    for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
+    for (size_t i = 0; i < COUNT_OF(rows); i++) {
         if (slice_equal_text(name, rows[i][0]))
             return slice_of_text(rows[i][1]);
     }

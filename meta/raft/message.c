@@ -29,7 +29,7 @@ void raft_message_encode(struct bytes *out, const struct raft_message *message)
                                message->term,      message->index,      message->log_term,
                                message->commit,    message->round,      message->hint_index,
                                message->hint_term, message->entry_count};
-    for (size_t i = 0; i < sizeof fields / sizeof fields[0]; i++)
+    for (size_t i = 0; i < COUNT_OF(fields); i++)
         encode_varint(out, fields[i]);
     for (uint32_t i = 0; i < message->entry_count; i++) {
         const struct raft_entry *entry = &message->entries[i];
@@ -98,7 +98,7 @@ enum err raft_message_decode(struct slice input, struct raft_entries *storage,
                                 &message.term,     &message.index, &message.log_term,
                                 &message.commit,   &message.round, &message.hint_index,
                                 &message.hint_term};
-    for (size_t i = 0; i < sizeof fields / sizeof fields[0]; i++)
+    for (size_t i = 0; i < COUNT_OF(fields); i++)
         *fields[i] = decode_varint(&decoder);
     uint64_t count = decode_varint(&decoder);
     if (!decoder.failed && (!type_known(type) || (flags & ~FLAGS_ALL) != 0))

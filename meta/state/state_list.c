@@ -330,7 +330,7 @@ static enum err list_versions(struct version_walk *walk, bool *out_truncated)
         struct slice least = {0};
         enum row_table table = TABLE_CURRENT;
         *out_truncated = false;
-        for (size_t i = 0; i < sizeof tables / sizeof tables[0] && iterators[i] != NULL; i++) {
+        for (size_t i = 0; i < COUNT_OF(tables) && iterators[i] != NULL; i++) {
             struct slice name;
             enum err err = list_name_under(iterators[i], tables[i], &name);
             if (err == ERR_NOT_FOUND)

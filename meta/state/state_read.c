@@ -213,7 +213,7 @@ static struct object *object_build(uint64_t bucket_id, struct slice key,
         .write_id = row->write_id,
         .inline_bytes = inline_bytes,
     };
-    for (size_t i = 0; i < sizeof texts / sizeof texts[0]; i++) {
+    for (size_t i = 0; i < COUNT_OF(texts); i++) {
         if (texts[i]->bytes > 0)
             memcpy(at, texts[i]->data, texts[i]->bytes);
         texts[i]->data = at;

@@ -1,6 +1,7 @@
 /* See trace_record.h. */
 #include "trace_record.h"
 
+#include "base/array.h"
 #include "base/text.h"
 
 #include <ctype.h>
@@ -67,7 +68,7 @@ static uint64_t unit_ns(struct slice name)
                  {"s", IO_NS_PER_S},
                  {"m", 60 * IO_NS_PER_S},
                  {"h", 3600 * IO_NS_PER_S}};
-    for (size_t i = 0; i < sizeof units / sizeof *units; i++)
+    for (size_t i = 0; i < COUNT_OF(units); i++)
         if (slice_equal_text(name, units[i].name))
             return units[i].ns;
     return 0;
@@ -150,7 +151,7 @@ static struct slice cut_credentials(struct slice text, enum text_kind kind)
             kind = ANY_TEXT;
         if (text.data[at] != '=' && text.data[at] != '%')
             continue;
-        for (size_t i = 0; i < sizeof endings / sizeof *endings; i++) {
+        for (size_t i = 0; i < COUNT_OF(endings); i++) {
             if (ends_with(before, endings[i]) && (kind == ANY_TEXT || !ends_with_path_name(before)))
                 return slice_first(text, at + (text.data[at] == '='));
         }
@@ -168,7 +169,7 @@ static void append_allowed_query(struct bytes *out, struct slice query)
     while (query.bytes > 0) {
         struct slice pair = slice_take_field(&query, '&');
         struct slice name = slice_first(pair, slice_find(pair, '='));
-        for (size_t i = 0; i < sizeof allowed / sizeof *allowed; i++) {
+        for (size_t i = 0; i < COUNT_OF(allowed); i++) {
             if (!slice_equal_text(name, allowed[i]))
                 continue;
             if (out->bytes > 0)

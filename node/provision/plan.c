@@ -66,7 +66,7 @@ const char *plan_section_noun(const char *key)
 {
     size_t i = 0;
     for (; strcmp(SECTIONS[i].key, key) != 0; i++)
-        assert(i + 1 < sizeof SECTIONS / sizeof SECTIONS[0]);
+        assert(i + 1 < COUNT_OF(SECTIONS));
     return SECTIONS[i].noun;
 }
 
@@ -110,7 +110,7 @@ static enum err read_file(struct plan_reader *reader, const char *path)
     if (reader->root->kind == TREE_NULL)
         return reader_fail(reader, reader->root, "the file is empty; expected " SECTION_KEYS);
     TRY(reader_mapping(reader, reader->root, SECTION_KEYS));
-    for (size_t i = 0; i < sizeof SECTIONS / sizeof SECTIONS[0]; i++)
+    for (size_t i = 0; i < COUNT_OF(SECTIONS); i++)
         TRY(read_section(reader, &SECTIONS[i]));
     return OK;
 }

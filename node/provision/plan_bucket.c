@@ -2,6 +2,7 @@
  * operation takes, and the gateway validates and encodes that. See plan_reader.h. */
 #include "plan_reader.h"
 
+#include "base/array.h"
 #include "base/duration.h"
 #include "base/mem.h"
 #include "base/size.h"
@@ -93,7 +94,7 @@ static enum err read_public_access_block(struct bucket_reader *bucket, const str
             "BlockPublicAcls, IgnorePublicAcls, BlockPublicPolicy, RestrictPublicBuckets"));
     AUTO_VALUE(bytes) document = {.max = PROVISION_FILE_BYTES_MAX};
     struct xml_writer xml = xml_document(&document, "PublicAccessBlockConfiguration", true);
-    for (size_t i = 0; i < sizeof members / sizeof members[0]; i++) {
+    for (size_t i = 0; i < COUNT_OF(members); i++) {
         bool value = all;
         if (tree_get(node, members[i]) != NULL)
             TRY(reader_bool(reader, tree_get(node, members[i]), &value));
@@ -150,7 +151,7 @@ static enum err read_anonymous(struct bucket_reader *bucket, const struct tree_n
                            "allow Principal \"*\" in the policy instead");
     if (is_none(node))
         return read_policy(bucket, node);
-    for (size_t i = 0; i < sizeof ANONYMOUS_LEVELS / sizeof ANONYMOUS_LEVELS[0]; i++) {
+    for (size_t i = 0; i < COUNT_OF(ANONYMOUS_LEVELS); i++) {
         const struct anonymous_level *level = &ANONYMOUS_LEVELS[i];
         if (!reader_is_word(node, level->name))
             continue;
@@ -201,7 +202,7 @@ static enum err write_retention(struct plan_reader *reader, const struct tree_no
     TRY(reader_mapping(reader, node, "mode, days, years"));
     xml_open(xml, "Rule");
     xml_open(xml, "DefaultRetention");
-    for (size_t i = 0; i < sizeof members / sizeof members[0]; i++) {
+    for (size_t i = 0; i < COUNT_OF(members); i++) {
         const char *text = NULL;
         if (tree_get(node, members[i][0]) == NULL)
             continue;
@@ -518,7 +519,7 @@ static const struct setting_reader {
     {"policy", read_policy},
     {"replication", read_replication}, /* last, because a target can be down */
 };
-enum { SETTING_COUNT = sizeof SETTINGS / sizeof SETTINGS[0] };
+enum { SETTING_COUNT = COUNT_OF(SETTINGS) };
 
 static enum err check_keys(struct plan_reader *reader, const struct tree_node *settings)
 {

@@ -14,7 +14,7 @@
 
 /* The secrets of a target. A key and a replication target have only the first. */
 static const char *const FIELDS[] = {"token", "password", "url"};
-enum { FIELD_COUNT = sizeof FIELDS / sizeof FIELDS[0], FIELD_URL = 2 };
+enum { FIELD_COUNT = COUNT_OF(FIELDS), FIELD_URL = 2 };
 
 struct fingerprints {
     uint64_t of[FIELD_COUNT]; /* 0: there is no such secret */
@@ -127,7 +127,7 @@ static const struct secret_kind {
 /* NULL: the step has no secrets. */
 static const struct secret_kind *kind_of(const struct step_run *run)
 {
-    for (size_t i = 0; i < sizeof KINDS / sizeof KINDS[0]; i++) {
+    for (size_t i = 0; i < COUNT_OF(KINDS); i++) {
         if (KINDS[i].step == run->step->kind)
             return &KINDS[i];
     }

@@ -153,7 +153,7 @@ static bool is_copy(const struct find *find)
 {
     struct slice key = find->object->key;
     bool has_folder = false;
-    for (size_t i = 0; i < sizeof folders / sizeof folders[0]; i++)
+    for (size_t i = 0; i < COUNT_OF(folders); i++)
         has_folder |= slice_equal_text(slice_first(key, slice_find(key, '/')), folders[i]);
     return find->may_be_copy && has_folder && slice_find(key, '@') < key.bytes;
 }

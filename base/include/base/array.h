@@ -12,6 +12,9 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+/* The length of an array of fixed size. The compiler warns if the argument is a pointer. */
+#define COUNT_OF(array) (sizeof(array) / sizeof((array)[0]))
+
 enum { ARRAY_CAPACITY_FIRST = 16 };
 
 static inline void *array_resize(void *items, size_t count, size_t item_bytes)

@@ -77,6 +77,8 @@ static void each_argument_is_evaluated_once(void **state)
     mem_free(items[0]);
 }
 
+static_assert(COUNT_OF((struct pair[3]){0}) == 3);
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {

@@ -1,5 +1,6 @@
 /* Notification rules and event messages, against the Amazon S3 User Guide ("Configuring event
  * notifications using object key name filtering", "Event message structure"). */
+#include "base/array.h"
 #include "base/mem.h"
 #include "gateway/event_format.h"
 #include "notification_rules.h"
@@ -10,7 +11,6 @@
 
 #include <cmocka.h>
 
-#define COUNT(array) (sizeof(array) / sizeof(array)[0])
 /* NOLINTBEGIN(bugprone-macro-parentheses): the arguments are string literals */
 #define E(name, content) "<" #name ">" content "</" #name ">"
 #define FILTER_RULE(name, value) E(FilterRule, E(Name, name) E(Value, value))
@@ -98,7 +98,7 @@ static void configurations_get_amazons_verdict(void **state)
         {E(QueueConfiguration, E(Event, "s3:ObjectCreated:*")), S3_MALFORMED_XML, "destination"},
         {CREATED(E(Topic, HOOK)), S3_MALFORMED_XML, "Topic"},
     };
-    for (size_t i = 0; i < COUNT(cases); i++) {
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
         AUTO_VALUE(outcome) outcome = {.plan = NULL};
         enum s3_error error = configure(cases[i].rules, &outcome);
         AUTO_STRING message = slice_to_text(bytes_slice(&outcome.failure.message));
@@ -141,7 +141,7 @@ static void every_form_of_arn_names_its_target(void **state)
          2, 0},
         {CREATED(PREFIX("a")) CREATED(PREFIX("b")), 1, 1},
     };
-    for (size_t i = 0; i < COUNT(cases); i++) {
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
         AUTO_VALUE(outcome) outcome = {.plan = NULL};
         assert_int_equal(configure(cases[i].rule, &outcome), S3_OK);
         assert_int_equal(outcome.plan->rules.rules[0].target_id, cases[i].target_id);
@@ -175,7 +175,7 @@ static void rules_select_by_type_and_key(void **state)
          true},
         {QUEUE(MINIO_HOOK, "ObjectCreated:*", PREFIX("a+b")), "a b", EVENT_CREATED_PUT, false},
     };
-    for (size_t i = 0; i < COUNT(cases); i++) {
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
         AUTO_VALUE(outcome) outcome = {.plan = NULL};
         assert_int_equal(configure(cases[i].rule, &outcome), S3_OK);
         if (event_rule_matches(&outcome.plan->rules.rules[0], cases[i].type,
@@ -242,7 +242,7 @@ static void fields_depend_on_the_type_of_event(void **state)
          "\"STANDARD\"",
          "Anonymous"},
     };
-    for (size_t i = 0; i < COUNT(cases); i++) {
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
         AUTO_STRING message = message_of(&cases[i].event);
         if (strstr(message, cases[i].has) == NULL || strstr(message, cases[i].lacks) != NULL)
             fail_msg("%s", message);
@@ -253,7 +253,7 @@ static void the_longest_fields_fit_in_a_message(void **state)
 {
     (void)state;
     static const uint8_t fills[] = {0x01, 0xff};
-    for (size_t i = 0; i < COUNT(fills); i++) {
+    for (size_t i = 0; i < COUNT_OF(fills); i++) {
         uint8_t text[META_KEY_BYTES_MAX];
         memset(text, fills[i], sizeof text);
         struct event event = {.type = EVENT_CREATED_PUT,

@@ -1,6 +1,7 @@
 /* No request document is read in part: an element that is unknown, misplaced or repeated is refused
  * by name. The samples follow the Amazon S3 API Reference; each test damages every element of each
  * sample in one way. */
+#include "base/array.h"
 #include "base/mem.h"
 #include "s3/body.h"
 #include "s3/lifecycle.h"
@@ -15,7 +16,6 @@
 
 #include <cmocka.h>
 
-#define COUNT(array) (sizeof(array) / sizeof(array)[0])
 /* NOLINTBEGIN(bugprone-macro-parentheses): string literals are concatenated */
 #define E(name, content) "<" #name ">" content "</" #name ">"
 #define TAG(key) E(Tag, E(Key, key) E(Value, "v"))
@@ -135,7 +135,7 @@ struct place {
 
 static void for_each_element(void (*check)(const struct place *place))
 {
-    for (size_t i = 0; i < COUNT(samples); i++) {
+    for (size_t i = 0; i < COUNT_OF(samples); i++) {
         const char *text = samples[i].text;
         for (const char *at = text; at != NULL; at = strchr(at + 1, '<')) {
             struct place place = {.sample = &samples[i]};
@@ -170,7 +170,7 @@ static void every_kind_has_a_valid_sample(void **state)
 {
     (void)state;
     uint32_t kinds = 0;
-    for (size_t i = 0; i < COUNT(samples); i++) {
+    for (size_t i = 0; i < COUNT_OF(samples); i++) {
         expect(samples[i].kind, slice_of_text(samples[i].text), S3_OK, "");
         kinds |= 1U << samples[i].kind;
     }
@@ -259,7 +259,7 @@ static void namespaces_comments_and_indentation_are_accepted(void **state)
 static void doctypes_and_utf16_are_refused(void **state)
 {
     (void)state;
-    for (size_t i = 0; i < COUNT(samples); i++) {
+    for (size_t i = 0; i < COUNT_OF(samples); i++) {
         AUTO_VALUE(bytes) narrow = {.max = 4096};
         AUTO_VALUE(bytes) wide = {.max = 8192};
         bytes_append_format(&narrow, "<!DOCTYPE a [<!ENTITY b 'c'>]>%s", samples[i].text);
@@ -313,7 +313,7 @@ static void special_cases_have_the_right_result(void **state)
         {BODY_RETENTION, S3_MALFORMED_XML, "Mode", E(Retention, E(RetainUntilDate, "2030-01-01"))},
         {BODY_RETENTION, S3_NOT_IMPLEMENTED, "EventHold", E(Retention, E(EventHold, "ON"))},
     };
-    for (size_t i = 0; i < COUNT(cases); i++)
+    for (size_t i = 0; i < COUNT_OF(cases); i++)
         expect(cases[i].kind, slice_of_text(cases[i].text), cases[i].error, cases[i].word);
 }
 
@@ -340,7 +340,7 @@ static void generated_rule_ids_avoid_given_ones(void **state)
     static const char *const ids[] = {"rule-3", "rule-1", "rule-4", "rule-2"};
     AUTO(lifecycle) lifecycle = NULL;
     assert_int_equal(lifecycle_parse(slice_of_text(text), NULL, &lifecycle), S3_OK);
-    for (size_t i = 0; i < COUNT(ids); i++)
+    for (size_t i = 0; i < COUNT_OF(ids); i++)
         assert_true(slice_equal_text(lifecycle->rules[i].id, ids[i]));
 }
 

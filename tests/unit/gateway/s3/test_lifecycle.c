@@ -1,5 +1,6 @@
 /* Lifecycle rules: what is read is written, and what is due when. Dates are those of the User
  * Guide's examples: days end at midnight. */
+#include "base/array.h"
 #include "base/mem.h"
 #include "s3/lifecycle.h"
 
@@ -12,7 +13,6 @@
 
 #include <cmocka.h>
 
-#define COUNT(array) (sizeof(array) / sizeof(array)[0])
 #define DAY UINT64_C(86400000)
 #define NOON (100 * DAY + DAY / 2)
 #define RULES(rules) "<LifecycleConfiguration>" rules "</LifecycleConfiguration>"
@@ -51,7 +51,7 @@ static void what_is_read_is_written(void **state)
         RULES(RULE(ALL "<Expiration>" MARKER("false") "</Expiration>")),
         RULES(RULE(ALL "<Expiration><Days>1</Days>" MARKER("false") "</Expiration>")),
     };
-    for (size_t i = 0; i < COUNT(cases); i++) {
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
         AUTO(lifecycle) first = parse(cases[i]);
         AUTO_VALUE(bytes) once = {.max = LIFECYCLE_BYTES_MAX};
         AUTO_VALUE(bytes) twice = {.max = LIFECYCLE_BYTES_MAX};
@@ -157,7 +157,7 @@ static void malformed_rules_are_refused(void **state)
                         "</NewerNoncurrentVersions></NoncurrentVersionExpiration>")),
          S3_MALFORMED_XML},
     };
-    for (size_t i = 0; i < COUNT(cases); i++) {
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
         AUTO(lifecycle) lifecycle = NULL;
         AUTO_VALUE(s3_failure) failure = {0};
         if (lifecycle_parse(slice_of_text(cases[i].text), &failure, &lifecycle) != cases[i].error)
@@ -209,7 +209,7 @@ static void objects_expire_at_midnight(void **state)
          {.tags = SLICE_LITERAL("\x01\x01\x01k\x01v"), .modified_ms = NOON},
          0},
     };
-    for (size_t i = 0; i < COUNT(cases); i++) {
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
         const struct lifecycle_rule *rule = NULL;
         AUTO(lifecycle) lifecycle = parse(cases[i].rules);
         uint64_t due_ms = lifecycle_expires_ms(lifecycle, &cases[i].object, DAY, &rule);
@@ -292,7 +292,7 @@ static void transitions_are_validated(void **state)
              MOVE("7", "G") MOVE("8", "H") MOVE("9", "I"),
          S3_MALFORMED_XML},
     };
-    for (size_t i = 0; i < COUNT(cases); i++) {
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
         AUTO(lifecycle) lifecycle = NULL;
         AUTO_STRING text = mem_format(RULES(RULE(ALL "%s")), cases[i].actions);
         if (lifecycle_parse(slice_of_text(text), NULL, &lifecycle) != cases[i].error)
@@ -333,7 +333,7 @@ static void the_coldest_due_class_wins(void **state)
         {RULE(ALL OLD_MOVE("1", KEEP_2, "GLACIER")), "STANDARD", 102, MIN, 1, false, ""},
         {RULE(ALL OLD_MOVE("1", KEEP_2, "GLACIER")), "STANDARD", 102, MIN, 2, false, "GLACIER"},
     };
-    for (size_t i = 0; i < COUNT(cases); i++) {
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
         AUTO_STRING text = mem_format(RULES("%s"), cases[i].rules);
         AUTO(lifecycle) sent = parse(text);
         AUTO(lifecycle) rules = NULL;
@@ -397,7 +397,7 @@ static void the_next_pass_is_due_with_the_next_action(void **state)
         {LIFECYCLE_TRANSITION, false, 101 * DAY, 111 * DAY},
         {LIFECYCLE_TRANSITION, true, NOON, UINT64_MAX},
     };
-    for (size_t i = 0; i < COUNT(cases); i++) {
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
         struct lifecycle_age age = {.is_noncurrent = cases[i].is_noncurrent, .since_ms = NOON};
         struct lifecycle_object object = {.key = SLICE_LITERAL("a")};
         assert_int_equal(
@@ -420,7 +420,7 @@ static void a_write_has_an_effect_at_once_if_versions_are_counted(void **state)
         RULES(RULE(ALL OLD_VERSIONS("<NoncurrentDays>9</NoncurrentDays>"
                                     "<NewerNoncurrentVersions>1</NewerNoncurrentVersions>"))),
     };
-    for (size_t i = 0; i < COUNT(cases); i++) {
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
         AUTO(lifecycle) rules = parse(cases[i]);
         assert_int_equal(lifecycle_soonest_ms(rules, LIFECYCLE_EXPIRE, NOON, DAY), NOON);
         assert_int_equal(lifecycle_soonest_ms(rules, LIFECYCLE_ABORT, NOON, DAY), UINT64_MAX);

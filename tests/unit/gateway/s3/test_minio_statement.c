@@ -1,4 +1,5 @@
 /* The conditions and resources of a MinIO statement (minio_condition.h, minio_resource.h). */
+#include "base/array.h"
 #include "base/mem.h"
 #include "minio_condition.h"
 #include "minio_resource.h"
@@ -10,8 +11,6 @@
 #include <stddef.h>
 
 #include <cmocka.h>
-
-#define COUNT(array) (sizeof(array) / sizeof((array)[0]))
 
 static void a_condition_that_differs_never_widens_access(void **state)
 {
@@ -33,7 +32,7 @@ static void a_condition_that_differs_never_widens_access(void **state)
         {"ForAnyValue:StringNotEquals", "aws:username", "ann", true},
         {"StringEquals", "jwt:unknown", "a", false}, /* stays, so that the policy is refused */
     };
-    for (size_t i = 0; i < 2 * COUNT(cases); i++) {
+    for (size_t i = 0; i < 2 * COUNT_OF(cases); i++) {
         bool denies = i % 2 != 0, differs = cases[i / 2].differs;
         json_auto_t *notes = json_array();
         json_auto_t *statement = json_pack("{s:s}", "Effect", denies ? "Deny" : "Allow");
@@ -86,7 +85,7 @@ static void check_pattern(const char *pattern, bool is_inverted, bool of_bucket_
                                       is_inverted ? "NotResource" : "Resource", arn);
     AUTO_VALUE(minio_resources) resources = {0};
     assert_true(minio_resources_init(&resources, original, of_bucket_policy, true));
-    for (size_t i = 0; i < COUNT(paths); i++) {
+    for (size_t i = 0; i < COUNT_OF(paths); i++) {
         json_auto_t *statement = json_deep_copy(original);
         enum minio_scope scope = strchr(paths[i], '/') != NULL ? MINIO_OBJECT : MINIO_BUCKET;
         bool applies = minio_resources_apply(&resources, scope, statement) &&

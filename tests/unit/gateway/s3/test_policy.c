@@ -1,4 +1,5 @@
 /* Policies: a table for each part of the language; expectations are those of the IAM User Guide. */
+#include "base/array.h"
 #include "base/bytes.h"
 #include "base/mem.h"
 #include "s3/policy.h"
@@ -12,7 +13,6 @@
 
 #include <cmocka.h>
 
-#define COUNT(array) (sizeof(array) / sizeof(array)[0])
 #define BUCKET SLICE_LITERAL("bucket")
 
 /* What a request has: "name=value" each; a name may come again. */
@@ -23,7 +23,7 @@ struct request {
 static bool value_of(void *context, struct slice name, uint32_t index, struct slice *out_value)
 {
     const struct request *request = context;
-    for (size_t i = 0; i < COUNT(request->values) && request->values[i] != NULL; i++) {
+    for (size_t i = 0; i < COUNT_OF(request->values) && request->values[i] != NULL; i++) {
         struct slice pair = slice_of_text(request->values[i]);
         size_t end = slice_find(pair, '=');
         if (!slice_equal(slice_first(pair, end), name) || index-- > 0)
@@ -285,7 +285,7 @@ static void conditions_hold_as_documented(void **state)
         {"StringLike", "\"s3:prefix\":\"a${$}{b}\"", {{PREFIX "a${b}"}}, true},
         {"StringEquals", "\"s3:prefix\":\"$5 ${\"", {{PREFIX "$5 ${"}}, true},
     };
-    for (size_t i = 0; i < COUNT(cases); i++) {
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
         char text[1024];
         struct request request = cases[i].request;
         struct s3_policy_question question = {
@@ -387,7 +387,7 @@ static void actions_and_resources_are_patterns(void **state)
     static const char *const forms[] = {"\"Action\":\"%s\",\"Resource\":\"%s\"",
                                         "\"NotAction\":\"%s\",\"Resource\":\"%s\"",
                                         "\"Action\":[\"%s\"],\"NotResource\":[\"%s\"]"};
-    for (size_t i = 0; i < COUNT(cases); i++) {
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
         struct s3_policy_question question = {
             .action = cases[i].asked,
             .bucket = slice_of_text(cases[i].bucket),
@@ -395,8 +395,8 @@ static void actions_and_resources_are_patterns(void **state)
             .value = value_of,
             .context = &request,
         };
-        enum s3_verdict verdicts[COUNT(forms)];
-        for (size_t form = 0; form < COUNT(forms); form++) {
+        enum s3_verdict verdicts[COUNT_OF(forms)];
+        for (size_t form = 0; form < COUNT_OF(forms); form++) {
             char text[1024];
             int used = snprintf(text, sizeof text,
                                 "{\"Version\":\"2012-10-17\",\"Statement\":"
@@ -457,7 +457,7 @@ static void principals_are_named(void **state)
         [BOB] = {.user = SLICE_LITERAL("bob"), .access_key = SLICE_LITERAL("AKBOB")},
         [ROOT] = {.access_key = SLICE_LITERAL("AKROOT"), .is_root = true},
     };
-    for (size_t i = 0; i < COUNT(cases); i++)
+    for (size_t i = 0; i < COUNT_OF(cases); i++)
         for (int who = NOBODY; who <= ROOT; who++) {
             char text[512];
             struct s3_policy_question question = people[who];
@@ -506,7 +506,7 @@ static void a_denial_wins(void **state)
                                           .key = SLICE_LITERAL("k"),
                                           .value = value_of,
                                           .context = &request};
-    for (size_t i = 0; i < COUNT(cases); i++) {
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
         char text[1024];
         snprintf(text, sizeof text, "{\"Statement\":[%s]}", cases[i].statements);
         assert_int_equal(judge(text, slice_of(NULL, 0), &question), cases[i].verdict);
@@ -524,7 +524,7 @@ static void variables_need_the_newer_version(void **state)
                                           .context = &request};
     static const char *const versions[] = {"", "\"Version\":\"2008-10-17\",",
                                            "\"Version\":\"2012-10-17\","};
-    for (size_t i = 0; i < COUNT(versions); i++) {
+    for (size_t i = 0; i < COUNT_OF(versions); i++) {
         char text[256];
         snprintf(text, sizeof text,
                  "{%s\"Statement\":[" STATEMENT("Allow", "s3:*",
@@ -624,7 +624,7 @@ static void malformed_policies_say_why(void **state)
         {WHEN("{\"IpAddress\":{\"aws:SourceIp\":\"\"}}"), "Invalid IP address"},
         {WHEN("{\"a\":[[[[[[[[[[[[[[[[]]]]]]]]]]]]]]]]}"), "invalid Json"},
     };
-    for (size_t i = 0; i < COUNT(cases); i++) {
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
         AUTO_VALUE(s3_failure) failure = {0};
         AUTO(s3_policy) policy = NULL;
         enum s3_error error =
@@ -695,7 +695,7 @@ static void new_syntax_waits_for_all_hosts(void **state)
                                                                 ALL "${jwt:oid}") "}",
          false, NEVER},
     };
-    for (size_t i = 0; i < COUNT(cases); i++) {
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
         AUTO(s3_policy) policy = NULL;
         struct slice bucket = cases[i].of_bucket ? BUCKET : slice_of(NULL, 0);
         if (s3_policy_new(slice_of_text(cases[i].text), bucket, NULL, &policy) != S3_OK)
@@ -731,14 +731,14 @@ static void a_new_policy_names_only_actions_that_exist(void **state)
         "kms:Status",         "sts:TagSession", "sts:AssumeRoleWithWebIdentity",
         "dms:TagResource",    "sqs:*",          "s3express:CreateSession",
         "ec2:Anything"};
-    for (size_t i = 0; i < COUNT(unknown); i++) {
+    for (size_t i = 0; i < COUNT_OF(unknown); i++) {
         AUTO_VALUE(s3_failure) failure = {0};
         if (submit_deny(unknown[i], &failure) != S3_MALFORMED_POLICY)
             fail_msg("accepted: %s", unknown[i]);
         struct slice message = s3_failure_message(&failure, S3_MALFORMED_POLICY);
         assert_non_null(memmem(message.data, message.bytes, unknown[i], strlen(unknown[i])));
     }
-    for (size_t i = 0; i < COUNT(known); i++)
+    for (size_t i = 0; i < COUNT_OF(known); i++)
         if (submit_deny(known[i], NULL) != S3_OK)
             fail_msg("refused: %s", known[i]);
 }
@@ -788,7 +788,7 @@ static void aliases_only_restrict(void **state)
     struct request request = {{NAME "sent"}};
     struct s3_policy_question question = {
         .action = "s3:PutObject", .value = value_of, .alias = alias_of, .context = &request};
-    for (size_t i = 0; i < COUNT(cases); i++) {
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
         char text[256];
         snprintf(text, sizeof text,
                  DOCUMENT("\"Effect\":\"%s\",\"Action\":\"*\",\"Resource\":\"*\","
@@ -823,7 +823,7 @@ static void public_is_what_lets_anybody_in(void **state)
         {WHEN("{\"StringEquals\":{\"aws:SourceVpc\":\"vpc-1\"}}"), false},
         {WHEN("{\"StringLike\":{\"aws:Referer\":\"http://a/*\"}}"), true},
     };
-    for (size_t i = 0; i < COUNT(cases); i++) {
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
         AUTO(s3_policy) policy = NULL;
         assert_int_equal(s3_policy_new(slice_of_text(cases[i].text), BUCKET, NULL, &policy), S3_OK);
         if (s3_policy_is_public(policy) != cases[i].is_public)

@@ -1,6 +1,7 @@
 /* Policies in MinIO's dialect, and claims (s3/policy_dialect.h). */
 #include "s3/policy_dialect.h"
 
+#include "base/array.h"
 #include "base/mem.h"
 
 #include <setjmp.h>
@@ -8,7 +9,6 @@
 
 #include <cmocka.h>
 
-#define COUNT(array) (sizeof(array) / sizeof((array)[0]))
 #define ALLOW(actions, more) "{'Effect':'Allow','Action':[" actions "]" more "}"
 #define DENY(actions, more) "{'Effect':'Deny','Action':[" actions "]" more "}"
 #define ON(pattern) ",'Resource':'arn:aws:s3:::" pattern "'"
@@ -35,7 +35,7 @@ static bool claim(void *context, struct slice name, uint32_t index, struct slice
                                             {"minio:groups", "a"},
                                             {"minio:groups", "b"}};
     (void)context;
-    for (size_t i = 0; i < COUNT(claims); i++) {
+    for (size_t i = 0; i < COUNT_OF(claims); i++) {
         *out_value = slice_of_text(claims[i][1]);
         if (slice_equal_text(name, claims[i][0]) && index-- == 0)
             return true;
@@ -94,7 +94,7 @@ static void what_is_uncertain_denies(void **state)
         {WHEN("ForAnyValue:StringNotEquals", "jwt:groups", "b"), false, false},
         {WHEN("ForAllValues:StringNotEquals", "jwt:groups", "b"), true, true},
     };
-    for (size_t i = 0; i < 2 * COUNT(cases); i++) {
+    for (size_t i = 0; i < 2 * COUNT_OF(cases); i++) {
         bool denies = i % 2 != 0;
         AUTO_STRING statement = mem_format("{'Effect':'%s','Action':'s3:*'%s}",
                                            denies ? "Deny" : "Allow", cases[i / 2].members);
@@ -116,7 +116,7 @@ static void no_denied_action_is_lost(void **state)
         {DENY("'s3:GetObject','admin:*'", ON("*")), "admin:CreateUser"},
         {DENY("'admin:UpdateServiceAccount'", ""), "admin:CreateServiceAccount"},
     };
-    for (size_t i = 0; i < COUNT(cases); i++) {
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
         AUTO(s3_policy) policy = submit(S3_POLICY_MARKED, cases[i][0]);
         AUTO(s3_policy) copy = s3_policy_copy(policy);
         s3_policy_unref(TAKE(policy));
@@ -136,7 +136,7 @@ static void a_mistake_is_refused(void **state)
         "{'Effect':'deny','Action':'s3:DeleteObjectVersion'" ON("*") "}",
         DENY(ANY, ON("*")) "],'Dialect':['minio'",
     };
-    for (size_t i = 0; i < COUNT(cases); i++) {
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
         assert_null(submit(S3_POLICY_MARKED, cases[i]));
         assert_null(submit(S3_POLICY_TRANSLATED, cases[i]));
     }

@@ -1,5 +1,7 @@
 /* Arithmetic of stripes, units and shards. */
 #include "erasure/geometry.h"
+
+#include "base/compare.h"
 #include <assert.h>
 #include <inttypes.h>
 
@@ -9,17 +11,12 @@ static_assert((uint64_t)GEOMETRY_BLOCK_BYTES_MAX +
                   (uint64_t)CODEC_DATA_SHARDS_MAX * GEOMETRY_UNIT_BYTES_MAX <
               UINT32_MAX);
 
-static uint32_t minimum(uint32_t a, uint32_t b)
-{
-    return a < b ? a : b;
-}
-
 /* The unit of a stripe that holds `bytes` bytes (<= k * unit_bytes_max). */
 static uint32_t spread(uint32_t data_shards, uint32_t bytes, uint32_t unit_bytes_max)
 {
     uint32_t even = (bytes + data_shards - 1) / data_shards;
     uint32_t pages = (even + GEOMETRY_UNIT_ALIGN_BYTES - 1) / GEOMETRY_UNIT_ALIGN_BYTES;
-    return minimum(pages * GEOMETRY_UNIT_ALIGN_BYTES, unit_bytes_max);
+    return MIN(pages * GEOMETRY_UNIT_ALIGN_BYTES, unit_bytes_max);
 }
 
 enum err geometry_make(unsigned data_shards, unsigned parity_shards, uint64_t block_bytes,
@@ -78,7 +75,7 @@ bool geometry_same_layout(struct geometry geometry, struct geometry other, uint3
         other.parity_shards != geometry.parity_shards)
         return false;
     return other.unit_bytes == geometry.unit_bytes ||
-           block_bytes <= minimum(geometry_stripe_bytes(geometry), geometry_stripe_bytes(other));
+           block_bytes <= MIN(geometry_stripe_bytes(geometry), geometry_stripe_bytes(other));
 }
 
 /* Block bytes in stripe `stripe`; 0 behind the last. */
@@ -86,7 +83,7 @@ static uint32_t bytes_of_stripe(struct geometry geometry, uint32_t block_bytes, 
 {
     uint32_t stripe_bytes = geometry_stripe_bytes(geometry);
     uint64_t start = (uint64_t)stripe * stripe_bytes;
-    return start >= block_bytes ? 0 : minimum(block_bytes - (uint32_t)start, stripe_bytes);
+    return start >= block_bytes ? 0 : MIN(block_bytes - (uint32_t)start, stripe_bytes);
 }
 
 /* Bytes from one unit of stripe `stripe` to the next: U, or u in a short stripe. */
@@ -106,7 +103,7 @@ uint32_t geometry_unit_bytes(struct geometry geometry, uint32_t block_bytes, uin
     uint32_t step = unit_step(geometry, block_bytes, stripe);
     uint32_t bytes = bytes_of_stripe(geometry, block_bytes, stripe);
     uint32_t start = data_slot * step;
-    return start >= bytes ? 0 : minimum(bytes - start, step);
+    return start >= bytes ? 0 : MIN(bytes - start, step);
 }
 
 /* How many of the block's first `offset` bytes lie in data slot `slot`: they are its first ones. */
@@ -118,7 +115,7 @@ static uint32_t shard_bytes_before(struct geometry geometry, uint32_t block_byte
     uint32_t within = offset % stripe_bytes;
     uint32_t step = unit_step(geometry, block_bytes, stripe);
     uint32_t start = slot * step;
-    uint32_t part = start >= within ? 0 : minimum(within - start, step);
+    uint32_t part = start >= within ? 0 : MIN(within - start, step);
     return stripe * geometry.unit_bytes + part;
 }
 

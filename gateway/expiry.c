@@ -1,6 +1,7 @@
 /* See gateway/expiry.h. This file decides when a pass runs, and stores its progress. */
 #include "gateway/expiry.h"
 
+#include "base/compare.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "expiry_scan.h"
@@ -49,19 +50,9 @@ static void pass_deinit(struct pass *pass)
     lifecycle_free(pass->rules);
 }
 
-static uint64_t earlier(uint64_t a_ms, uint64_t b_ms)
-{
-    return a_ms < b_ms ? a_ms : b_ms;
-}
-
-static uint64_t later(uint64_t a_ms, uint64_t b_ms)
-{
-    return a_ms > b_ms ? a_ms : b_ms;
-}
-
 static uint64_t interval_ms(const struct expiry *expiry)
 {
-    return later(expiry->options.day_ms / PASSES_A_DAY, INTERVAL_MS_MIN);
+    return MAX(expiry->options.day_ms / PASSES_A_DAY, INTERVAL_MS_MIN);
 }
 
 /* --- the schedule of a bucket --- */
@@ -101,8 +92,8 @@ static uint64_t changes_due_ms(const struct pass *pass)
         return SCHEDULE_NEVER;
     if (pass->work == RANGE_WORK_TRANSITION)
         return lifecycle_soonest_ms(pass->rules, LIFECYCLE_TRANSITION, since_ms, schedule->day_ms);
-    return earlier(lifecycle_soonest_ms(pass->rules, LIFECYCLE_EXPIRE, since_ms, schedule->day_ms),
-                   lifecycle_soonest_ms(pass->rules, LIFECYCLE_ABORT, since_ms, schedule->day_ms));
+    return MIN(lifecycle_soonest_ms(pass->rules, LIFECYCLE_EXPIRE, since_ms, schedule->day_ms),
+               lifecycle_soonest_ms(pass->rules, LIFECYCLE_ABORT, since_ms, schedule->day_ms));
 }
 
 static uint64_t next_pass_ms(const struct pass *pass, uint64_t now_ms)
@@ -110,10 +101,10 @@ static uint64_t next_pass_ms(const struct pass *pass, uint64_t now_ms)
     const struct lifecycle_schedule *schedule = &pass->schedule;
     if (schedule->stage != PASS_FINISHED || !has_these_rules(pass))
         return now_ms;
-    uint64_t due_ms = earlier(schedule->due_ms, changes_due_ms(pass));
+    uint64_t due_ms = MIN(schedule->due_ms, changes_due_ms(pass));
     if (schedule->finished_ms > now_ms + interval_ms(pass->expiry))
         return due_ms; /* a clock was wrong */
-    return later(due_ms, schedule->finished_ms + interval_ms(pass->expiry));
+    return MAX(due_ms, schedule->finished_ms + interval_ms(pass->expiry));
 }
 
 /* A pass that was interrupted goes on also under new rules, or rules that change often would keep
@@ -211,7 +202,7 @@ static enum err visit_bucket(struct io *io, struct pass *pass, uint64_t bucket_i
         return store(io, pass, SCHEDULE_REMOVE);
     if (next_pass_ms(pass, io_wall_ms(io)) <= io_wall_ms(io))
         TRY(run_pass(io, pass));
-    *due_ms = earlier(*due_ms, next_pass_ms(pass, io_wall_ms(io)));
+    *due_ms = MIN(*due_ms, next_pass_ms(pass, io_wall_ms(io)));
     return OK;
 }
 
@@ -259,10 +250,10 @@ static enum err step(struct io *io, struct task *task, enum range_work work)
     if (err != OK)
         own->due_ms = 0;
     bool passes = is_outdated(err) || meta_err_passes(err) || err == ERR_LOCKED;
-    task->pause_ms = err == OK ? earlier(interval, later(own->due_ms, now_ms) - now_ms)
-                     : passes  ? earlier(interval, RETRY_MS_MAX)
+    task->pause_ms = err == OK ? MIN(interval, MAX(own->due_ms, now_ms) - now_ms)
+                     : passes  ? MIN(interval, RETRY_MS_MAX)
                                : interval;
-    task->pause_ms = err == ERR_MOVED ? INTERVAL_MS_MIN : later(task->pause_ms, INTERVAL_MS_MIN);
+    task->pause_ms = err == ERR_MOVED ? INTERVAL_MS_MIN : MAX(task->pause_ms, INTERVAL_MS_MIN);
     if (err == ERR_UNSUPPORTED)
         log_warn("lifecycle: expiration is paused until all hosts are upgraded");
     task->is_idle = err == ERR_LOCKED || !range_task_is_ours(&own->range);

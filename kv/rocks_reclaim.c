@@ -4,6 +4,7 @@
  * mark of its deletion to it. A larger one lies in a blob file, which goes as a whole: RocksDB
  * moves what is wanted out of the oldest files when a compaction meets the keys, and left alone it
  * does that seldom. Here it is made to, with as many of them as there is space for copies. */
+#include "base/compare.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "rocks.h"
@@ -30,11 +31,6 @@ enum {
 };
 static const double CUTOFF_DEFAULT = 0.25; /* RocksDB's own */
 
-static uint64_t smaller(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
-
 /* A compaction frees nothing until its whole output is written, and by default that is several
  * hundred MiB, more than a small drive keeps in reserve. One from level 0 rewrites all of level 1;
  * the others are bounded by max_compaction_bytes, at which the tables above them are cut. The
@@ -45,14 +41,14 @@ static void limit_compactions(rocksdb_options_t *options, uint64_t disk_bytes)
     uint64_t file_bytes = sizes.step_bytes / TABLES_PER_STEP;
     rocksdb_options_set_target_file_size_base(options, file_bytes);
     rocksdb_options_set_max_bytes_for_level_base(options, sizes.step_bytes);
-    rocksdb_options_set_max_compaction_bytes(options,
-                                             smaller(file_bytes * TABLES_PER_COMPACTION_DEFAULT,
-                                                     sizes.reserve_bytes - sizes.cycle_bytes));
+    rocksdb_options_set_max_compaction_bytes(
+        options,
+        MIN(file_bytes * TABLES_PER_COMPACTION_DEFAULT, sizes.reserve_bytes - sizes.cycle_bytes));
 }
 
 static uint64_t blob_file_bytes(uint64_t disk_bytes)
 {
-    return disk_bytes > 0 ? smaller(BLOB_FILE_BYTES, budget_sizes_of(disk_bytes).step_bytes / 2)
+    return disk_bytes > 0 ? MIN(BLOB_FILE_BYTES, budget_sizes_of(disk_bytes).step_bytes / 2)
                           : BLOB_FILE_BYTES;
 }
 

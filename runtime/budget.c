@@ -1,6 +1,7 @@
 /* See budget.h. */
 #include "runtime/budget.h"
 
+#include "base/compare.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "runtime/visit.h"
@@ -47,11 +48,6 @@ struct budget_pool {
     struct list holders;
 };
 
-static uint64_t smaller(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
-
 static uint64_t after_s(struct io *io, uint64_t seconds)
 {
     return io_now_ns(io) + seconds * IO_NS_PER_S;
@@ -62,9 +58,9 @@ static uint64_t after_s(struct io *io, uint64_t seconds)
 struct budget_sizes budget_sizes_of(uint64_t total_bytes)
 {
     uint64_t bytes = total_bytes / 100 * RESERVE_PERCENT;
-    uint64_t reserve = smaller(bytes > RESERVE_BYTES_MIN ? bytes : RESERVE_BYTES_MIN,
-                               smaller(total_bytes / 8, RESERVE_BYTES_MAX));
-    uint64_t step = smaller(reserve / STEPS_PER_RESERVE, STEP_BYTES_MAX);
+    uint64_t reserve = MIN(bytes > RESERVE_BYTES_MIN ? bytes : RESERVE_BYTES_MIN,
+                           MIN(total_bytes / 8, RESERVE_BYTES_MAX));
+    uint64_t step = MIN(reserve / STEPS_PER_RESERVE, STEP_BYTES_MAX);
     struct budget_sizes sizes = {
         .reserve_bytes = reserve, .cycle_bytes = STEPS_PER_CYCLE * step, .step_bytes = step};
     assert(sizes.cycle_bytes <= reserve - reserve / 8); /* I590: repair leaves it too */
@@ -80,10 +76,10 @@ struct budget_sizes budget_sizes(const struct budget *budget)
 static uint64_t file_bytes_for(const struct budget *budget, uint64_t held_bytes)
 {
     uint64_t total_bytes = budget->total_bytes;
-    uint64_t bytes_max = smaller(total_bytes / 64, RESERVE_FILE_BYTES_MAX);
-    uint64_t bytes = smaller(total_bytes / 32, RESERVE_FILE_BYTES_FIRST);
+    uint64_t bytes_max = MIN(total_bytes / 64, RESERVE_FILE_BYTES_MAX);
+    uint64_t bytes = MIN(total_bytes / 32, RESERVE_FILE_BYTES_FIRST);
     while (bytes < held_bytes && bytes < bytes_max)
-        bytes = smaller(2 * bytes, bytes_max);
+        bytes = MIN(2 * bytes, bytes_max);
     return bytes / BLOCK_BYTES * BLOCK_BYTES;
 }
 
@@ -96,10 +92,10 @@ static uint64_t floor_bytes(const struct budget *budget, enum budget_class class
     case BUDGET_RECLAMATION:
         return 0;
     case BUDGET_DELETION:
-        return smaller(smaller(DELETION_FLOOR_BYTES, reserve / 16),
-                       file_bytes_for(budget, budget->held_bytes) / 2);
+        return MIN(MIN(DELETION_FLOOR_BYTES, reserve / 16),
+                   file_bytes_for(budget, budget->held_bytes) / 2);
     case BUDGET_METADATA:
-        return smaller(METADATA_FLOOR_BYTES, reserve / 2);
+        return MIN(METADATA_FLOOR_BYTES, reserve / 2);
     case BUDGET_REPAIR:
         return budget->claimed_bytes + reserve - reserve / 8;
     case BUDGET_DATA:
@@ -122,7 +118,7 @@ uint64_t budget_available_bytes(const struct budget *budget, enum budget_class c
         return 0;
     uint64_t kept = floor_bytes(budget, class) + outstanding_bytes(budget);
     uint64_t free_bytes = budget->free_bytes;
-    return free_bytes - smaller(kept, free_bytes);
+    return free_bytes - MIN(kept, free_bytes);
 }
 
 bool budget_covers_cycle(const struct budget *budget, uint64_t own_bytes)
@@ -137,10 +133,9 @@ uint64_t budget_unflushed_bytes_max(const struct budget *budget)
     uint64_t free_bytes = budget->free_bytes;
     uint32_t stores = budget->store_count;
     /* Few key ranges are busy, so while there is room each takes from what the others leave. */
-    uint64_t bytes = (free_bytes - smaller(budget->claimed_bytes, free_bytes)) / 4;
+    uint64_t bytes = (free_bytes - MIN(budget->claimed_bytes, free_bytes)) / 4;
     if (budget_is_tight(budget))
-        bytes =
-            smaller(budget_sizes(budget).step_bytes, free_bytes / 4) / (stores > 0 ? stores : 1);
+        bytes = MIN(budget_sizes(budget).step_bytes, free_bytes / 4) / (stores > 0 ? stores : 1);
     return bytes > UNFLUSHED_BYTES_MIN ? bytes : UNFLUSHED_BYTES_MIN;
 }
 
@@ -151,7 +146,7 @@ bool budget_begin_compaction(struct budget *budget, uint64_t *out_bytes)
     uint64_t free_bytes = budget->free_bytes;
     /* The other stores may flush meanwhile. */
     uint64_t kept = STORE_FILES_BYTES + (budget->store_count > 1 ? free_bytes / 4 : 0);
-    *out_bytes = free_bytes - smaller(kept, free_bytes);
+    *out_bytes = free_bytes - MIN(kept, free_bytes);
     return true;
 }
 
@@ -163,8 +158,8 @@ void budget_end_compaction(struct budget *budget)
 
 uint64_t budget_copy_margin_bytes(const struct budget *budget)
 {
-    uint64_t bytes = smaller(budget->free_bytes, budget->reserve_bytes) / 4;
-    uint64_t bytes_min = smaller(COPY_MARGIN_BYTES_MIN, budget->reserve_bytes / 4);
+    uint64_t bytes = MIN(budget->free_bytes, budget->reserve_bytes) / 4;
+    uint64_t bytes_min = MIN(COPY_MARGIN_BYTES_MIN, budget->reserve_bytes / 4);
     return bytes > bytes_min ? bytes : bytes_min;
 }
 
@@ -324,7 +319,7 @@ static enum err read_space(struct io *io, struct budget *budget)
     for (enum budget_class class = BUDGET_RECLAMATION; class < BUDGET_DATA; class ++)
         assert(floor_bytes(budget, class) <= floor_bytes(budget, class + 1));
     /* A full drive needs a little more than its reserve, so that its state does not flap. */
-    uint64_t more = budget->full ? smaller(budget->reserve_bytes / 16, HYSTERESIS_BYTES_MAX) : 0;
+    uint64_t more = budget->full ? MIN(budget->reserve_bytes / 16, HYSTERESIS_BYTES_MAX) : 0;
     bool full = space.free_bytes <= floor_bytes(budget, BUDGET_DATA) + more || budget->denied;
     set_full(budget, full);
     log_fullness(io, budget, full);
@@ -456,7 +451,7 @@ static enum err fill_files(struct io *io, struct budget *budget)
     uint64_t bytes =
         file_bytes_for(budget, budget_is_tight(budget) ? UINT64_MAX : budget->held_bytes);
     uint64_t start_bytes =
-        smaller(smaller(START_FILE_BYTES, bytes + BUDGET_START_BYTES), budget->total_bytes / 64) /
+        MIN(MIN(START_FILE_BYTES, bytes + BUDGET_START_BYTES), budget->total_bytes / 64) /
         BLOCK_BYTES * BLOCK_BYTES;
     /* A quota is in no figure of the file system, so ask for the space itself. On a drive that is
      * plainly full, that would only take space from deletions. */

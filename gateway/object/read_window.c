@@ -1,6 +1,7 @@
 /* See read_window.h. */
 #include "read_window.h"
 
+#include "base/compare.h"
 #include "runtime/io.h"
 
 enum { AVERAGE_WEIGHT = 4, MISSED_PIECES_MIN = 2, EARLY_PIECES = 12 };
@@ -11,11 +12,6 @@ enum { AVERAGE_WEIGHT = 4, MISSED_PIECES_MIN = 2, EARLY_PIECES = 12 };
  * link the queue is at the disks, where shorter runs would make it longer. */
 #define BACKLOG_NS_MAX (8 * IO_NS_PER_S)
 #define LOCAL_BACKLOG_NS_MAX (64 * IO_NS_PER_S)
-
-static uint64_t minimum(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
 
 void read_window_open_early(struct read_window *window, uint32_t stream_count)
 {
@@ -38,9 +34,9 @@ void read_window_update(struct read_window *window, struct piece_times times)
     /* A window that just hides the latency would leave a hard disk seeking most of the time. */
     if (window->is_local && times.stall_ns >= SEEK_NS_MIN + times.yield_ns)
         count = READ_WINDOW_PIECES_MAX;
-    count = minimum(count, READ_WINDOW_PIECES_MAX);
-    count = minimum(count, SUPPLY_NS_MAX / (window->consume_ns + 1));
+    count = MIN(count, READ_WINDOW_PIECES_MAX);
+    count = MIN(count, SUPPLY_NS_MAX / (window->consume_ns + 1));
     uint64_t backlog_ns = window->is_local ? LOCAL_BACKLOG_NS_MAX : BACKLOG_NS_MAX;
-    count = minimum(count, backlog_ns / (times.fetch_ns + 1));
+    count = MIN(count, backlog_ns / (times.fetch_ns + 1));
     window->piece_count = count > READ_WINDOW_PIECES_MIN ? (uint32_t)count : READ_WINDOW_PIECES_MIN;
 }

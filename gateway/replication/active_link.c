@@ -1,6 +1,7 @@
 /* A link on this host; see worker.h. */
 #include "worker.h"
 
+#include "base/compare.h"
 #include "base/log.h"
 #include "gateway/replication_identity.h"
 
@@ -144,7 +145,7 @@ void active_link_doubt(struct io *io, struct active_link *link)
 {
     link->is_usable = false;
     link->confirmed = 0;
-    link->probe_ns = earlier_ns(link->probe_ns, io_now_ns(io) + BACKOFF_MS_MIN * IO_NS_PER_MS);
+    link->probe_ns = MIN(link->probe_ns, io_now_ns(io) + BACKOFF_MS_MIN * IO_NS_PER_MS);
 }
 
 static enum err find_origin(struct io *io, struct active_link *link)

@@ -1,6 +1,7 @@
 /* The turns and the reports of a link in one range; see worker.h. */
 #include "worker.h"
 
+#include "base/compare.h"
 #include "gateway/replication_identity.h"
 #include "meta/features.h"
 
@@ -200,10 +201,10 @@ static uint64_t probe_due_ns(const struct link_queue *queue)
 
 static uint64_t due_ns(const struct link_queue *queue)
 {
-    uint64_t next_ns = earlier_ns(report_due_ns(queue), probe_due_ns(queue));
+    uint64_t next_ns = MIN(report_due_ns(queue), probe_due_ns(queue));
     for (enum scan_kind kind = 0; kind < SCAN_KINDS && queue_scan_is_allowed(queue); kind++)
-        next_ns = earlier_ns(next_ns, queue_scan_due_ns(queue, kind));
-    return later_ns(next_ns, queue->stalled_ns);
+        next_ns = MIN(next_ns, queue_scan_due_ns(queue, kind));
+    return MAX(next_ns, queue->stalled_ns);
 }
 
 static void schedule_link(struct io *io, struct active_link *link)
@@ -293,5 +294,5 @@ uint64_t link_queue_poll(struct io *io, struct link_queue *queue)
 void link_queue_schedule(struct io *io, struct link_queue *queue)
 {
     range_worker_wake_by(io, queue->bucket->worker,
-                         earlier_ns(link_queue_poll(io, queue), queue_barrier_due_ns(queue)));
+                         MIN(link_queue_poll(io, queue), queue_barrier_due_ns(queue)));
 }

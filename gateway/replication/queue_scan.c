@@ -6,6 +6,7 @@
  * moves on after a failure, so no item can keep the others waiting. */
 #include "worker.h"
 
+#include "base/compare.h"
 #include "gateway/replication_identity.h"
 
 enum {
@@ -51,8 +52,8 @@ static uint64_t rewind_ns(const struct link_queue *queue, enum scan_kind kind)
 uint64_t queue_scan_due_ns(const struct link_queue *queue, enum scan_kind kind)
 {
     const struct queue_scan *scan = &queue->scans[kind];
-    return later_ns(later_ns(scan->blocked_ns, queue->resume_ns),
-                    scan->has_rows ? 0 : rewind_ns(queue, kind));
+    return MAX(MAX(scan->blocked_ns, queue->resume_ns),
+               scan->has_rows ? 0 : rewind_ns(queue, kind));
 }
 
 /* --- large items --- */
@@ -203,7 +204,7 @@ enum err queue_scan_run(struct io *io, struct link_queue *queue, enum scan_kind 
     struct page_run run = {.queue = queue, .kind = kind};
     AUTO(replication_page) page = NULL;
     TRY(read_page(io, &run, &page));
-    uint64_t read_ns = earlier_ns(io_now_ns(io) - begun_ns, READ_COST_MS_MAX * IO_NS_PER_MS);
+    uint64_t read_ns = MIN(io_now_ns(io) - begun_ns, READ_COST_MS_MAX * IO_NS_PER_MS);
     if (kind == SCAN_SMALL && rewinds && page->count == 0 && !page->truncated &&
         queue->state.backlog.deletions == 0)
         queue->error = (struct explanation){0}; /* what has failed is no longer to be sent */

@@ -1,5 +1,6 @@
 /* Advances the deletion barriers of a range's queues; see worker.h. Its site links share a
  * sweep. */
+#include "base/compare.h"
 #include "worker.h"
 
 enum {
@@ -76,7 +77,7 @@ void range_barriers_step(struct io *io, struct meta_client *meta, struct range_w
     }
     if (has_site)
         (void)site_barriers_sweep(io, meta, worker); /* the deletions wait for the next sweep */
-    uint64_t cost_ns = earlier_ns(io_now_ns(io) - begun_ns, COST_MS_MAX * IO_NS_PER_MS);
+    uint64_t cost_ns = MIN(io_now_ns(io) - begun_ns, COST_MS_MAX * IO_NS_PER_MS);
     barriers->due_ns = COST_FACTOR * cost_ns +
                        (barriers->writes.after[0] != '\0'
                             ? io_now_ns(io)

@@ -1,6 +1,7 @@
 /* The task of each range, and gateway/replicator.h; see worker.h. */
 #include "worker.h"
 
+#include "base/compare.h"
 #include "meta/ranges.h"
 
 enum {
@@ -148,7 +149,7 @@ static enum err follow_links(struct io *io, struct linked_bucket *bucket,
         link_queue_update(io, queue, state, has_rule, has_news || is_new);
         review_ms = state->oldest_ms != UINT64_MAX ? REVIEW_BUSY_MS : review_ms;
     }
-    bucket->review_ns = earlier_ns(bucket->review_ns, io_now_ns(io) + review_ms * IO_NS_PER_MS);
+    bucket->review_ns = MIN(bucket->review_ns, io_now_ns(io) + review_ms * IO_NS_PER_MS);
     return OK;
 }
 
@@ -189,7 +190,7 @@ static enum err follow_buckets(struct io *io, struct range_worker *worker)
         if (meta_err_passes(err) || err == ERR_CANCELED) /* the others would fail alike */
             break;
     }
-    worker->rest_ns = io_now_ns(io) + earlier_ns(REST_FACTOR * busy_ns, REST_MS_MAX * IO_NS_PER_MS);
+    worker->rest_ns = io_now_ns(io) + MIN(REST_FACTOR * busy_ns, REST_MS_MAX * IO_NS_PER_MS);
     return result;
 }
 
@@ -214,13 +215,13 @@ static void note_changes(struct io *io, struct range_worker *worker)
 static uint64_t poll_all(struct io *io, struct range_worker *worker)
 {
     uint64_t next_ns = worker->must_list ? worker->rest_ns : worker->list_ns;
-    next_ns = earlier_ns(next_ns, range_barriers_due_ns(worker));
+    next_ns = MIN(next_ns, range_barriers_due_ns(worker));
     LIST_EACH(struct linked_bucket, bucket, &worker->buckets, node)
     {
-        next_ns = earlier_ns(next_ns, bucket->is_due ? worker->rest_ns : bucket->review_ns);
+        next_ns = MIN(next_ns, bucket->is_due ? worker->rest_ns : bucket->review_ns);
         for (unsigned i = 0; i < REPLICATION_LINKS_MAX; i++) {
             if (bucket->queues[i] != NULL)
-                next_ns = earlier_ns(next_ns, link_queue_poll(io, bucket->queues[i]));
+                next_ns = MIN(next_ns, link_queue_poll(io, bucket->queues[i]));
         }
     }
     return next_ns;
@@ -250,8 +251,7 @@ static enum err replicate(struct io *io, struct task *task)
         worker->rest_ns = backoff_next_ns(io, &worker->backoff_ms, RETRY_MS_MIN, RETRY_MS_MAX);
     range_barriers_step(io, meta_of(worker), worker);
     uint64_t now_ns = io_now_ns(io);
-    worker->next_ns =
-        later_ns(now_ns, earlier_ns(poll_all(io, worker), now_ns + IDLE_MS * IO_NS_PER_MS));
+    worker->next_ns = MAX(now_ns, MIN(poll_all(io, worker), now_ns + IDLE_MS * IO_NS_PER_MS));
     task->next_ns = worker->next_ns;
     if (!reads)
         return task_skip(task);

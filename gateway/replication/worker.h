@@ -47,16 +47,6 @@ static inline uint64_t backoff_next_ns(struct io *io, uint64_t *backoff_ms, uint
     return io_now_ns(io) + *backoff_ms * IO_NS_PER_MS;
 }
 
-static inline uint64_t earlier_ns(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
-
-static inline uint64_t later_ns(uint64_t a, uint64_t b)
-{
-    return a > b ? a : b;
-}
-
 /* --- endpoint.c --- */
 
 struct endpoint {

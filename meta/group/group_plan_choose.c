@@ -1,10 +1,6 @@
 /* Which replicas a group is to have; see group_plan.h. */
+#include "base/compare.h"
 #include "group_plan.h"
-
-static uint32_t smaller(uint32_t a, uint32_t b)
-{
-    return a < b ? a : b;
-}
 
 /* --- the candidates --- */
 
@@ -80,7 +76,7 @@ struct plan_wanted plan_wanted_of(uint32_t drives)
 {
     if (drives == 2)
         return (struct plan_wanted){.voters = 1, .learners = 1};
-    return (struct plan_wanted){.voters = smaller(drives, META_VOTERS_WANTED_MAX)};
+    return (struct plan_wanted){.voters = MIN(drives, META_VOTERS_WANTED_MAX)};
 }
 
 uint32_t plan_voters_on_hosts(uint32_t hosts)
@@ -136,7 +132,7 @@ static uint32_t size_after_shrinking(const struct plan_view *view, const struct 
     uint32_t listed = plan_wanted_of(view->drives).voters;
     if (plan_spans_hosts(view) || running < wanted || (listed >= voters && running < 3))
         return voters;
-    return smaller(running, wanted > listed ? wanted : listed);
+    return MIN(running, wanted > listed ? wanted : listed);
 }
 
 static uint32_t choose_size(const struct plan_view *view, const struct census *census)

@@ -1,6 +1,7 @@
 /* Renames and deletions of prefixes within one key range; see meta/prefix_rename.h. */
 #include "state_rename.h"
 
+#include "base/compare.h"
 #include "meta/features.h"
 #include "prefix_locks.h"
 #include "state_events.h"
@@ -181,11 +182,6 @@ static enum err move_objects(struct change *change, struct walk *walk, struct bu
     return prefix_end_open_files(change, request, out_is_done);
 }
 
-static uint64_t smaller(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
-
 /* Only a recovery can take the keys or the bucket from a committed rename, which then ends. */
 static enum err take_step(struct change *change, unsigned slot, bool *out_is_done)
 {
@@ -203,8 +199,8 @@ static enum err take_step(struct change *change, unsigned slot, bool *out_is_don
         TRY(move_objects(change, &walk, &used, out_is_done));
     change->origin = &stored->origin;
 
-    used.bytes = *out_is_done ? lock.growth.bytes : smaller(used.bytes, lock.growth.bytes);
-    used.objects = *out_is_done ? lock.growth.objects : smaller(used.objects, lock.growth.objects);
+    used.bytes = *out_is_done ? lock.growth.bytes : MIN(used.bytes, lock.growth.bytes);
+    used.objects = *out_is_done ? lock.growth.objects : MIN(used.objects, lock.growth.objects);
     usage_release(change, lock.request.bucket_id, &used);
     lock.growth.bytes -= used.bytes;
     lock.growth.objects -= used.objects;

@@ -2,6 +2,7 @@
  * tests/models/replication.h. */
 #include "state_receive.h"
 
+#include "base/compare.h"
 #include "state_events.h"
 #include "state_pack.h"
 #include "state_rename.h"
@@ -17,16 +18,11 @@ static void receipt_deinit(struct receipt *receipt)
 
 /* --- admission --- */
 
-static uint64_t later(uint64_t a, uint64_t b)
-{
-    return a > b ? a : b;
-}
-
 static uint64_t latest_clock(const struct replicated_version *version)
 {
     const struct version_clocks *clocks = &version->clocks;
-    return later(later(later(version->stamp, clocks->tags), later(clocks->acl, clocks->attributes)),
-                 later(clocks->hold, clocks->retention));
+    return MAX(MAX(MAX(version->stamp, clocks->tags), MAX(clocks->acl, clocks->attributes)),
+               MAX(clocks->hold, clocks->retention));
 }
 
 static bool is_locked_at_all(const struct object_lock *lock)
@@ -95,8 +91,8 @@ bool version_row_is_same(const struct version_row *row, const struct replicated_
 static bool outranks(const struct object_lock *a, uint64_t a_clock, const struct object_lock *b,
                      uint64_t b_clock)
 {
-    uint64_t a_ms = later(clock_stamp_ms(a_clock), a->mode == LOCK_COMPLIANCE ? a->until_ms : 0);
-    uint64_t b_ms = later(clock_stamp_ms(b_clock), b->mode == LOCK_COMPLIANCE ? b->until_ms : 0);
+    uint64_t a_ms = MAX(clock_stamp_ms(a_clock), a->mode == LOCK_COMPLIANCE ? a->until_ms : 0);
+    uint64_t b_ms = MAX(clock_stamp_ms(b_clock), b->mode == LOCK_COMPLIANCE ? b->until_ms : 0);
     return a_ms != b_ms ? a_ms > b_ms : a_clock > b_clock;
 }
 
@@ -155,7 +151,7 @@ static enum err merge_fields(struct receipt *receipt)
     merge_field(&row.tags, &clocks->tags, sent->tags, theirs->tags);
     merge_field(&row.acl, &clocks->acl, sent->acl, theirs->acl);
     merge_field(&row.attributes, &clocks->attributes, sent->attributes, theirs->attributes);
-    clocks->revivals = later(clocks->revivals, theirs->revivals);
+    clocks->revivals = MAX(clocks->revivals, theirs->revivals);
     /* The sender has deleted the version since, and got it back without these fields. */
     uint64_t sender = theirs->revivals < clocks->revivals ? 0 : sent->sender;
     if (memcmp(clocks, &before->replication.clocks, sizeof *clocks) != 0 ||

@@ -1,6 +1,7 @@
 /* Pages with two images, the list of pending changes, and what a power cut makes of both. */
 #include "sim_file.h"
 #include "base/array.h"
+#include "base/compare.h"
 #include "base/list.h"
 #include "base/mem.h"
 #include <assert.h>
@@ -66,16 +67,6 @@ static uint64_t page_end_of(uint64_t offset)
     return (offset + SIM_PAGE_BYTES - 1) / SIM_PAGE_BYTES;
 }
 
-static uint64_t min_u64(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
-
-static uint64_t max_u64(uint64_t a, uint64_t b)
-{
-    return a > b ? a : b;
-}
-
 /* --- pages --- */
 
 static struct page *page_find(const struct sim_file *file, uint64_t index)
@@ -91,7 +82,7 @@ static struct page *page_make(struct sim_file *file, uint64_t index)
     uint64_t chunk = index / CHUNK_PAGES;
     assert(chunk < SIM_FILE_BYTES_MAX / SIM_PAGE_BYTES / CHUNK_PAGES);
     if (chunk >= file->chunk_count) {
-        uint64_t count = max_u64(chunk + 1, file->chunk_count * 2);
+        uint64_t count = MAX(chunk + 1, file->chunk_count * 2);
         ARRAY_RESIZE(file->chunks, count);
         for (uint64_t i = file->chunk_count; i < count; i++)
             file->chunks[i] = NULL;
@@ -288,7 +279,7 @@ static bool span_next(const struct sim_file *file, const struct change *change, 
         return false;
     uint64_t sector = change->first_sector + *done;
     unsigned first = (unsigned)(sector % SIM_PAGE_SECTORS);
-    unsigned count = (unsigned)min_u64(SIM_PAGE_SECTORS - first, change->sector_count - *done);
+    unsigned count = (unsigned)MIN(SIM_PAGE_SECTORS - first, change->sector_count - *done);
     *out = (struct span){.page = page_find(file, sector / SIM_PAGE_SECTORS),
                          .index = sector / SIM_PAGE_SECTORS,
                          .first = first,
@@ -372,7 +363,7 @@ static void make_write_durable(struct sim_file *file, const struct change *chang
             span.at.page->durable_allocated = true;
     }
     if (change->sequence > file->truncate_sequence)
-        file->durable_bytes = max_u64(file->durable_bytes, change->end);
+        file->durable_bytes = MAX(file->durable_bytes, change->end);
 }
 
 static void make_durable(struct sim_file *file, const struct change *change)
@@ -392,11 +383,11 @@ static void make_durable(struct sim_file *file, const struct change *change)
     case CHANGE_ALLOCATE:
         for (; index < page_end_of(change->end); index++)
             page_make(file, index)->durable_allocated = true;
-        file->durable_bytes = max_u64(file->durable_bytes, change->end);
+        file->durable_bytes = MAX(file->durable_bytes, change->end);
         return;
     case CHANGE_LENGTH:
         if (change->sequence > file->truncate_sequence)
-            file->durable_bytes = max_u64(file->durable_bytes, change->end);
+            file->durable_bytes = MAX(file->durable_bytes, change->end);
         return;
     }
 }
@@ -476,7 +467,7 @@ static void read_live(const struct sim_file *file, uint64_t offset, uint8_t *out
 {
     while (bytes > 0) {
         size_t at = offset % SIM_PAGE_BYTES;
-        size_t count = min_u64(bytes, SIM_PAGE_BYTES - at);
+        size_t count = MIN(bytes, SIM_PAGE_BYTES - at);
         const struct page *page = page_find(file, page_of(offset));
         if (page == NULL || page->live == NULL)
             memset(out, 0, count);
@@ -492,7 +483,7 @@ size_t sim_file_read(const struct sim_file *file, uint64_t offset, uint8_t *out,
 {
     if (offset >= file->live_bytes)
         return 0;
-    bytes = min_u64(bytes, file->live_bytes - offset);
+    bytes = MIN(bytes, file->live_bytes - offset);
     read_live(file, offset, out, bytes);
     return bytes;
 }
@@ -595,13 +586,13 @@ void sim_file_write(struct sim_file *file, uint64_t offset, const uint8_t *data,
         file->sequence++;
     }
     for (size_t done = 0; done < bytes;) {
-        size_t count = min_u64(bytes - done, SIM_PAGE_BYTES - (offset + done) % SIM_PAGE_BYTES);
+        size_t count = MIN(bytes - done, SIM_PAGE_BYTES - (offset + done) % SIM_PAGE_BYTES);
         write_page(file, offset + done, data + done, count, durable);
         done += count;
     }
-    file->live_bytes = max_u64(file->live_bytes, offset + bytes);
+    file->live_bytes = MAX(file->live_bytes, offset + bytes);
     if (durable)
-        file->durable_bytes = max_u64(file->durable_bytes, offset + bytes);
+        file->durable_bytes = MAX(file->durable_bytes, offset + bytes);
     else
         push_write(file, offset, bytes);
 }
@@ -629,7 +620,7 @@ enum err sim_file_allocate(struct sim_file *file, uint64_t offset, uint64_t byte
     TRY(sim_file_check_space(file, offset, bytes));
     for (uint64_t index = page_of(offset); index < page_end_of(offset + bytes); index++)
         page_allocate(file, page_make(file, index));
-    file->live_bytes = max_u64(file->live_bytes, offset + bytes);
+    file->live_bytes = MAX(file->live_bytes, offset + bytes);
     change_push(file, CHANGE_ALLOCATE, offset, offset + bytes);
     write_back_excess(file);
     return OK;
@@ -639,7 +630,7 @@ enum err sim_file_allocate(struct sim_file *file, uint64_t offset, uint64_t byte
 static void punch_edge(struct sim_file *file, uint64_t offset, uint64_t end)
 {
     const struct page *page = page_find(file, page_of(offset));
-    end = min_u64(end, file->live_bytes);
+    end = MIN(end, file->live_bytes);
     if (offset < end && page != NULL && page->live != NULL)
         sim_file_write(file, offset, zeros, end - offset, false);
 }
@@ -647,11 +638,11 @@ static void punch_edge(struct sim_file *file, uint64_t offset, uint64_t end)
 void sim_file_punch(struct sim_file *file, uint64_t offset, uint64_t bytes)
 {
     assert(bytes > 0);
-    uint64_t end = min_u64(offset + bytes, SIM_FILE_BYTES_MAX);
+    uint64_t end = MIN(offset + bytes, SIM_FILE_BYTES_MAX);
     uint64_t first = page_end_of(offset);
     uint64_t last = page_of(end);
     if (offset % SIM_PAGE_BYTES != 0)
-        punch_edge(file, offset, min_u64(end, first * SIM_PAGE_BYTES));
+        punch_edge(file, offset, MIN(end, first * SIM_PAGE_BYTES));
     if (end % SIM_PAGE_BYTES != 0 && last >= first)
         punch_edge(file, last * SIM_PAGE_BYTES, end);
     if (first >= last)
@@ -706,7 +697,7 @@ enum err sim_file_copy(struct sim_file *file, const struct sim_file *from)
     PAGE_EACH(page, from, index, page_end_of(from->live_bytes))
     {
         uint64_t offset = index * SIM_PAGE_BYTES;
-        uint64_t bytes = min_u64(SIM_PAGE_BYTES, from->live_bytes - offset);
+        uint64_t bytes = MIN(SIM_PAGE_BYTES, from->live_bytes - offset);
         if (page->live != NULL) {
             TRY(sim_file_check_space(file, offset, bytes));
             sim_file_write(file, offset, page->live, bytes, true);
@@ -782,7 +773,7 @@ static void crash_write(struct sim_file *file, const struct change *change, stru
 {
     struct draw draw = crash_sectors(file, change, crash);
     uint64_t *counts = crash->counts->counts;
-    uint64_t end = min_u64(change->end, draw.kept_end);
+    uint64_t end = MIN(change->end, draw.kept_end);
     counts[SIM_FAULT_LOST_WRITE] += draw.kept == 0;
     counts[SIM_FAULT_TORN_WRITE] += draw.kept > 0 && draw.lost > 0;
     counts[SIM_FAULT_KEPT_WRITE] += draw.lost == 0;
@@ -795,7 +786,7 @@ static void crash_write(struct sim_file *file, const struct change *change, stru
         counts[SIM_FAULT_LENGTH_ONLY]++;
         end = change->end;
     }
-    file->durable_bytes = max_u64(file->durable_bytes, end);
+    file->durable_bytes = MAX(file->durable_bytes, end);
 }
 
 static void crash_journal(struct sim_file *file, const struct change *change, struct crash *crash)

@@ -1,6 +1,7 @@
 /* See policy.h. */
 #include "policy.h"
 
+#include "base/compare.h"
 #include "base/mem.h"
 #include "erasure/codec.h"
 #include <assert.h>
@@ -27,16 +28,6 @@ void host_flags_walk(struct codec *codec, struct host_flags *flags)
         flags->roles = 0;
     if (has_roles && host_roles_are_all(flags->roles))
         codec_fail(codec);
-}
-
-static uint32_t smaller(uint32_t a, uint32_t b)
-{
-    return a < b ? a : b;
-}
-
-static uint32_t larger(uint32_t a, uint32_t b)
-{
-    return a > b ? a : b;
 }
 
 /* --- zones and racks --- */
@@ -115,8 +106,8 @@ static struct census take_census(const struct layout *layout, enum failure_domai
         census.domains += hosts[number] > 0;
         census.domains_with_drives += drives[number] > 0;
         census.meta_hosts += meta_hosts[number];
-        census.voter_seats += smaller(meta_hosts[number], 2);
-        census.drives_max = larger(census.drives_max, drives[number]);
+        census.voter_seats += MIN(meta_hosts[number], 2);
+        census.drives_max = MAX(census.drives_max, drives[number]);
     }
     return census;
 }
@@ -159,7 +150,7 @@ static uint32_t host_failures_promised(const struct layout *layout)
     for (uint32_t i = 0; i < layout->host_count; i++)
         with_drives += layout->hosts[i].drives > 0;
     uint32_t promised = layout->host_count >= 5 ? 2 : 1;
-    return with_drives == 0 ? 0 : smaller(promised, with_drives - 1);
+    return with_drives == 0 ? 0 : MIN(promised, with_drives - 1);
 }
 
 /* The fewest drives that a failure which the policy tolerates can leave. */
@@ -168,14 +159,14 @@ static uint32_t surviving_drives(const struct layout *layout, struct storage_pol
     uint32_t largest = 0;
     uint32_t second = 0;
     for (uint32_t i = 0; i < layout->host_count; i++) {
-        second = larger(second, smaller(largest, layout->hosts[i].drives));
-        largest = larger(largest, layout->hosts[i].drives);
+        second = MAX(second, MIN(largest, layout->hosts[i].drives));
+        largest = MAX(largest, layout->hosts[i].drives);
     }
     assert(policy.host_failures <= 2);
     uint32_t lost =
         (policy.host_failures > 0 ? largest : 0) + (policy.host_failures > 1 ? second : 0);
     if (policy.domain != DOMAIN_NONE)
-        lost = larger(lost, take_census(layout, policy.domain).drives_max);
+        lost = MAX(lost, take_census(layout, policy.domain).drives_max);
     return count_drives(layout) - lost;
 }
 
@@ -209,14 +200,14 @@ static struct redundancy fit_profile(const struct layout *layout, struct storage
 static uint8_t default_parity(const struct layout *layout)
 {
     struct redundancy usual = ladder_rung(count_drives(layout), (struct redundancy){0}, 0);
-    return (uint8_t)larger(usual.parity_shards, host_failures_promised(layout));
+    return (uint8_t)MAX(usual.parity_shards, host_failures_promised(layout));
 }
 
 /* Without its profile. */
 static struct storage_policy policy_with_parity(const struct layout *layout, uint8_t parity)
 {
     return (struct storage_policy){
-        .host_failures = (uint8_t)smaller(host_failures_promised(layout), parity),
+        .host_failures = (uint8_t)MIN(host_failures_promised(layout), parity),
         .domain = parity > 0 ? protected_domain(layout) : DOMAIN_NONE,
         .parity_floor = parity,
     };
@@ -269,14 +260,14 @@ struct storage_policy policy_derive_class(const struct layout *layout, uint8_t s
     if (is_default)
         wanted = (struct redundancy){LADDER_DATA_SHARDS_MAX, default_parity(layout)};
     if (stored.data_shards == 0)
-        wanted.parity_shards = (uint8_t)larger(wanted.parity_shards, layout->parity_committed);
+        wanted.parity_shards = (uint8_t)MAX(wanted.parity_shards, layout->parity_committed);
 
     struct storage_policy policy = policy_with_parity(layout, wanted.parity_shards);
     /* From three hosts on, writes continue during a tolerated failure. A block needs more drives
      * than parity shards, and the failure may not leave that many. */
     if (is_default && layout->host_count >= 3 && failures > 0) {
         uint32_t sustainable = surviving_drives(layout, policy) - 1;
-        policy.parity_floor = (uint8_t)larger(failures, smaller(wanted.parity_shards, sustainable));
+        policy.parity_floor = (uint8_t)MAX(failures, MIN(wanted.parity_shards, sustainable));
     }
     policy.profile = fit_profile(layout, policy, wanted);
     return policy;
@@ -312,7 +303,7 @@ struct tolerance policy_metadata_tolerance(const struct layout *layout)
     uint32_t drives_min = STORAGE_DRIVES_MAX;
     remaining.host_count = 0;
     for (uint32_t i = 0; i < members; i++) {
-        drives_min = smaller(drives_min, remaining.hosts[i].drives);
+        drives_min = MIN(drives_min, remaining.hosts[i].drives);
         if (remaining.hosts[i].drives > 0)
             remaining.hosts[remaining.host_count++] = remaining.hosts[i];
     }
@@ -321,8 +312,8 @@ struct tolerance policy_metadata_tolerance(const struct layout *layout)
     if (members < 3) /* up to five voters, on the drives of one host */
         return (struct tolerance){.drives = drives_min >= 5 ? 2 : drives_min >= 3};
     uint32_t voters = members >= 5 ? 5 : 3;
-    uint32_t running = smaller(voters, remaining.host_count);
-    int32_t spare = (int32_t)(running - smaller(running, voters / 2 + 1));
+    uint32_t running = MIN(voters, remaining.host_count);
+    int32_t spare = (int32_t)(running - MIN(running, voters / 2 + 1));
     return (struct tolerance){spare, spare,
                               running == voters && protected_domain(&remaining) != DOMAIN_NONE};
 }

@@ -1,20 +1,17 @@
 /* See storaged/tolerance.h. */
 #include "storaged/tolerance.h"
 
+#include "base/compare.h"
+
 #include <assert.h>
 
 enum { GROUPS_MAX = TOLERANCE_HOSTS_MAX, HOSTS_FOR_SPREAD_VOTERS = 3 };
 static_assert((int)TOLERANCE_FRAGMENTS_MAX <= (int)GROUPS_MAX, "each fragment can be a group");
 
-static int32_t lesser(int32_t a, int32_t b)
-{
-    return a < b ? a : b;
-}
-
 static struct tolerance least_of(struct tolerance a, struct tolerance b)
 {
-    return (struct tolerance){lesser(a.drives, b.drives), lesser(a.hosts, b.hosts),
-                              lesser(a.zones, b.zones)};
+    return (struct tolerance){MIN(a.drives, b.drives), MIN(a.hosts, b.hosts),
+                              MIN(a.zones, b.zones)};
 }
 
 static bool meets(struct tolerance actual, struct tolerance target)
@@ -127,7 +124,7 @@ struct tolerance tolerance_metadata_target(const struct tolerance_layout *layout
     for (uint32_t i = 0; i < one_each.host_count; i++)
         one_each.hosts[i].drives = 1;
     int32_t zones = tolerance_best(&one_each, voters, voters / 2 + 1).zones;
-    return (struct tolerance){minority, minority, lesser(zones, 1)};
+    return (struct tolerance){minority, minority, MIN(zones, 1)};
 }
 
 /* --- assessments --- */

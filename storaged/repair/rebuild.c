@@ -3,6 +3,7 @@
  * several stripes at a time. */
 #include "rebuild.h"
 
+#include "base/compare.h"
 #include "base/hash.h"
 #include "base/log.h"
 #include "base/mem.h"
@@ -61,11 +62,6 @@ static enum err check_stop(const struct job *job)
 static bool has_bit(uint32_t mask, unsigned slot)
 {
     return (mask >> slot & 1) != 0;
-}
-
-static uint32_t smaller(uint32_t a, uint32_t b)
-{
-    return a < b ? a : b;
 }
 
 /* --- targets --- */
@@ -317,14 +313,14 @@ static enum err read_units(struct io *io, struct job *job, unsigned slot)
     uint32_t window = READ_BYTES_MAX; /* a size of the pool */
     while (window * job->geometry.data_shards > WINDOW_BYTES_MAX)
         window /= 2;
-    uint32_t bytes = smaller(rest, window / unit_bytes * unit_bytes);
+    uint32_t bytes = MIN(rest, window / unit_bytes * unit_bytes);
     if (bytes > unit_bytes && !source->is_damaged) {
         enum err err = read_piece(io, job, slot, offset, bytes);
         if (err != ERR_CORRUPT)
             return err;
         source->is_damaged = true;
     }
-    return read_piece(io, job, slot, offset, smaller(rest, unit_bytes));
+    return read_piece(io, job, slot, offset, MIN(rest, unit_bytes));
 }
 
 /* Units of a stripe from k sources; others take the place of those that fail. */
@@ -433,7 +429,7 @@ static enum err copy_payload(struct io *io, struct job *job, struct source *sour
     uint32_t payload_bytes = source->state.payload_bytes;
     for (uint32_t at = 0; at < payload_bytes;) {
         uint32_t rest = payload_bytes - at;
-        uint32_t bytes = smaller(rest, READ_BYTES_MAX);
+        uint32_t bytes = MIN(rest, READ_BYTES_MAX);
         TRY(check_stop(job));
         TRY(read_piece(io, job, slot, at, bytes));
         struct buf *buf = source->piece.buf;
@@ -532,9 +528,8 @@ static enum err rebuild_here(struct io *io, void *argument)
 uint64_t rebuild_buffer_bytes(const struct volume *volume, uint32_t wanted, uint32_t block_bytes)
 {
     /* A short shard is held twice: as it was computed, and behind its header. */
-    uint64_t writer_bytes = smaller(3 * (block_bytes / volume->data_shards), WRITER_BYTES);
-    return smaller(block_bytes, WINDOW_BYTES_MAX) +
-           writer_bytes * (unsigned)__builtin_popcount(wanted);
+    uint64_t writer_bytes = MIN(3 * (block_bytes / volume->data_shards), WRITER_BYTES);
+    return MIN(block_bytes, WINDOW_BYTES_MAX) + writer_bytes * (unsigned)__builtin_popcount(wanted);
 }
 
 enum err rebuild_block(struct io *io, struct rebuild *rebuild)

@@ -1,6 +1,7 @@
 /* See throttle.h. */
 #include "throttle.h"
 
+#include "base/compare.h"
 #include "jobs.h"
 #include "repair.h"
 #include "storaged/drive_records.h"
@@ -19,15 +20,9 @@ enum {
     BATCHES_MIN = 2, /* one is read while the other is written */
 };
 
-static uint64_t smaller(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
-
 void throttle_init(struct throttle *throttle, uint64_t buffer_bytes)
 {
-    *throttle =
-        (struct throttle){.buffer_bytes = smaller(buffer_bytes, BUFFER_BYTES_MAX), .hosts = 1};
+    *throttle = (struct throttle){.buffer_bytes = MIN(buffer_bytes, BUFFER_BYTES_MAX), .hosts = 1};
     semaphore_init(&throttle->buffers, throttle->buffer_bytes, UINT32_MAX);
     signal_init(&throttle->batch_ended);
 }
@@ -35,8 +30,8 @@ void throttle_init(struct throttle *throttle, uint64_t buffer_bytes)
 /* Batches wait in the page cache, of which they may take twice as much as there are buffers. */
 uint32_t throttle_batches_max(const struct storage *storage)
 {
-    uint64_t count = smaller(BATCHES_MIN + 2 * (uint64_t)storage->options.directory_count,
-                             2 * storage->repair->throttle.buffer_bytes / BATCH_BYTES_MAX);
+    uint64_t count = MIN(BATCHES_MIN + 2 * (uint64_t)storage->options.directory_count,
+                         2 * storage->repair->throttle.buffer_bytes / BATCH_BYTES_MAX);
     return count > BATCHES_MIN ? (uint32_t)count : BATCHES_MIN;
 }
 
@@ -130,12 +125,12 @@ static enum err await_turn(struct io *io, const struct job_run *run)
 static uint64_t batch_bytes_max(const struct job_run *run)
 {
     const struct repair *repair = run->storage->repair;
-    uint64_t bytes = smaller(repair->throttle.buffer_bytes, BATCH_BYTES_MAX);
+    uint64_t bytes = MIN(repair->throttle.buffer_bytes, BATCH_BYTES_MAX);
     uint64_t limit = repair->settings.limit_bytes_per_s;
     if (!run->urgent && !pace_is_alone(&repair->throttle.pace))
-        bytes = smaller(bytes, THROTTLED_BATCH_BYTES_MAX);
+        bytes = MIN(bytes, THROTTLED_BATCH_BYTES_MAX);
     if (!run->urgent && limit != 0)
-        bytes = smaller(bytes, limit / repair->throttle.hosts / LIMITED_BATCHES_PER_S);
+        bytes = MIN(bytes, limit / repair->throttle.hosts / LIMITED_BATCHES_PER_S);
     return bytes;
 }
 
@@ -148,7 +143,7 @@ enum err throttle_enter(struct io *io, struct job_run *run, const struct block_r
     uint64_t bytes_max = batch_bytes_max(run);
     uint32_t taken = 1;
     uint32_t bytes = blocks[0].bytes;
-    while (taken < smaller(count, PREFETCH_SHARDS_MAX) && bytes + blocks[taken].bytes <= bytes_max)
+    while (taken < MIN(count, PREFETCH_SHARDS_MAX) && bytes + blocks[taken].bytes <= bytes_max)
         bytes += blocks[taken++].bytes;
     /* Charged in advance, or all batches in flight would pass the limit at once. */
     *out_ticket = (struct throttle_ticket){.begun_ns = io_now_ns(io),
@@ -191,7 +186,7 @@ static uint64_t charge_of(const struct throttle *throttle, uint64_t bytes)
 {
     uint64_t least = throttle->buffer_bytes / COPIES_MAX;
     bytes += COPY_OVERHEAD_BYTES;
-    return smaller(bytes > least ? bytes : least, throttle->buffer_bytes);
+    return MIN(bytes > least ? bytes : least, throttle->buffer_bytes);
 }
 
 enum err throttle_take_buffers(struct io *io, struct storage *storage, uint64_t bytes)

@@ -4,6 +4,7 @@
 #include "client_core.h"
 #include "install_calls.h"
 #include "meta/features.h"
+#include "meta/iterators.h"
 #include "path_calls.h"
 #include "query_prefix_rename.h"
 
@@ -277,18 +278,15 @@ static enum err examine_deleted(struct io *io, struct renaming *renaming, struct
 
 static enum err stage_objects(struct io *io, struct renaming *renaming)
 {
-    struct slice source = renaming->transaction.command.request.source;
-    AUTO(list_page) page = NULL;
-    do {
-        AUTO(list_page) former = TAKE(page);
-        struct slice after =
-            former != NULL ? former->entries[former->count - 1].key : slice_of(NULL, 0);
-        TRY(list(io, renaming, source, after, META_LIST_MAX, &page));
-        for (uint32_t i = 0; i < page->count; i++, renaming->count++)
-            TRY(renaming->copy != NULL ? stage_object(io, renaming, page->entries[i].key)
-                                       : examine_deleted(io, renaming, page->entries[i].key));
-    } while (page->truncated);
-    return OK;
+    const struct prefix_rename *request = &renaming->transaction.command.request;
+    struct list_query query = {
+        .bucket_id = request->bucket_id, .prefix = request->source, .max = META_LIST_MAX};
+    AUTO_VALUE(list_iterator)
+    objects = {.client = renaming->transaction.client, .list = meta_object_list, .query = query};
+    for (; list_iterator_next(io, &objects); renaming->count++)
+        TRY(renaming->copy != NULL ? stage_object(io, renaming, objects.entry->key)
+                                   : examine_deleted(io, renaming, objects.entry->key));
+    return objects.err;
 }
 
 /* --- renaming --- */

@@ -3,6 +3,7 @@
 
 #include "client_core.h"
 #include "meta/features.h"
+#include "meta/iterators.h"
 #include "meta/open_files.h"
 #include "path_calls.h"
 #include "query_prefix_rename.h"
@@ -81,21 +82,17 @@ enum err client_examine_open_files(struct io *io, struct meta_client *client,
                                    const struct prefix_rename *request, prefix_examine_fn *examine,
                                    void *context, bool *out_has_any)
 {
-    AUTO(list_page) page = NULL;
     struct list_query query = {
         .bucket_id = request->bucket_id, .prefix = request->source, .max = META_LIST_MAX};
+    AUTO_VALUE(list_iterator)
+    files = {.client = client, .list = meta_open_file_list, .query = query};
     *out_has_any = false;
-    do {
-        AUTO(list_page) former = TAKE(page); /* `query.after` borrows from it */
-        TRY(meta_open_file_list(io, client, &query, &page));
-        for (uint32_t i = 0; i < page->count; i++) {
-            struct object file = {.bucket_id = request->bucket_id, .key = page->entries[i].key};
-            TRY(examine(io, &file, true, context));
-            query.after = file.key;
-            *out_has_any = true;
-        }
-    } while (page->truncated && page->count > 0);
-    return OK;
+    while (list_iterator_next(io, &files)) {
+        struct object file = {.bucket_id = request->bucket_id, .key = files.entry->key};
+        TRY(examine(io, &file, true, context));
+        *out_has_any = true;
+    }
+    return files.err;
 }
 
 struct renaming {

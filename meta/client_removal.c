@@ -3,6 +3,7 @@
 
 #include "calls.h"
 #include "meta/features.h"
+#include "meta/iterators.h"
 #include "meta/settings.h"
 #include "query_cluster.h"
 #include "state_removal.h"
@@ -61,17 +62,11 @@ enum err meta_tombstones_visit(struct io *io, struct meta_client *client,
                                void (*visit)(void *context, const struct host_tombstone *tombstone),
                                void *context)
 {
-    uint64_t from = 0;
-    for (bool more = true; more;) {
-        AUTO(setting_page) page = NULL;
-        TRY(meta_setting_list(io, client, SETTING_HOST_TOMBSTONE, from, &page));
-        for (uint32_t i = 0; i < page->count; i++) {
-            struct host_tombstone tombstone;
-            TRY(host_tombstone_decode(bytes_slice(&page->settings[i].value), &tombstone));
-            visit(context, &tombstone);
-            from = page->settings[i].id + 1;
-        }
-        more = page->truncated;
+    AUTO_VALUE(setting_iterator) rows = {.client = client, .kind = SETTING_HOST_TOMBSTONE};
+    while (setting_iterator_next(io, &rows)) {
+        struct host_tombstone tombstone;
+        TRY(host_tombstone_decode(rows.value, &tombstone));
+        visit(context, &tombstone);
     }
-    return OK;
+    return rows.err;
 }

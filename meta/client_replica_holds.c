@@ -7,6 +7,7 @@
 #include "group_holds.h"
 #include "install_calls.h"
 #include "meta/features.h"
+#include "meta/iterators.h"
 #include "meta/settings.h"
 #include "state_backup.h"
 
@@ -25,20 +26,14 @@ DEFINE_AUTO(reports, mem_free)
 
 static enum err read_reports(struct io *io, struct meta_client *client, struct reports *reports)
 {
-    for (uint64_t from = 0; reports->count < META_RANGES_MAX;) {
-        AUTO(setting_page) page = NULL;
-        TRY(meta_setting_list(io, client, SETTING_REPLICA_HOLDS, from, &page));
-        for (uint32_t i = 0; i < page->count && reports->count < META_RANGES_MAX; i++) {
-            struct decoder in = decoder_of(bytes_slice(&page->settings[i].value));
-            reports->of[reports->count].group = page->settings[i].id;
-            reports->of[reports->count].holds.bytes = decode_varint(&in);
-            reports->of[reports->count++].holds.host = decode_varint(&in);
-            from = page->settings[i].id + 1;
-        }
-        if (!page->truncated)
-            break;
+    AUTO_VALUE(setting_iterator) rows = {.client = client, .kind = SETTING_REPLICA_HOLDS};
+    while (reports->count < META_RANGES_MAX && setting_iterator_next(io, &rows)) {
+        struct decoder in = decoder_of(rows.value);
+        reports->of[reports->count].group = rows.id;
+        reports->of[reports->count].holds.bytes = decode_varint(&in);
+        reports->of[reports->count++].holds.host = decode_varint(&in);
     }
-    return OK;
+    return rows.err;
 }
 
 static struct replica_holds find_report(const struct reports *reports, uint64_t group)

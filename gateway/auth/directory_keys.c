@@ -6,6 +6,7 @@
 #include "external_user.h"
 #include "identity_mapping.h"
 #include "meta/features.h"
+#include "meta/iterators.h"
 
 #include <stdlib.h>
 
@@ -155,25 +156,18 @@ static enum err refresh_all(struct io *io, struct task *task)
 {
     struct gateway *gateway = task->owner;
     struct slice prefix = SLICE_LITERAL(PROVIDER_LDAP ":");
-    AUTO_VALUE(bytes) after = {.max = META_ACCESS_NAME_BYTES_MAX};
+    AUTO_VALUE(access_iterator)
+    users = {.client = gateway->options.meta, .kind = ACCESS_USER, .after = prefix};
     enum err result = OK;
-    bytes_append(&after, prefix);
-    for (bool more = true; more;) {
-        AUTO(access_page) page = NULL;
-        TRY(meta_access_list(io, gateway->options.meta, ACCESS_USER, bytes_slice(&after), &page));
-        for (uint32_t i = 0; i < page->count; i++) {
-            if (!slice_starts_with(page->records[i].name, prefix) || io_canceled(io))
-                return result;
-            enum err err = refresh_user(io, gateway, page->records[i].name, page->records[i].value);
-            task->is_idle = err == ERR_FENCED; /* a standby gets the records from its primary */
-            if (task->is_idle)
-                return err;
-            result = err != OK ? err : result;
-            bytes_clear(&after);
-            bytes_append(&after, page->records[i].name);
-        }
-        more = page->truncated && page->count > 0;
+    while (access_iterator_next(io, &users) && slice_starts_with(users.name, prefix) &&
+           !io_canceled(io)) {
+        enum err err = refresh_user(io, gateway, users.name, users.value);
+        task->is_idle = err == ERR_FENCED; /* a standby gets the records from its primary */
+        if (task->is_idle)
+            return err;
+        result = err != OK ? err : result;
     }
+    TRY(users.err);
     return result;
 }
 

@@ -3,6 +3,7 @@
 #include "key_cache.h"
 #include "kms/master_keys.h"
 #include "meta/catalog.h"
+#include "meta/iterators.h"
 #include "meta/recovery.h"
 #include "meta/settings.h"
 #include "runtime/task.h"
@@ -93,14 +94,10 @@ static void publish(struct io *io, struct kms *kms)
 static enum err count_keys(struct io *io, struct kms *kms, uint32_t *out_count)
 {
     *out_count = 0;
-    for (uint64_t from = 0;;) {
-        AUTO(setting_page) page = NULL;
-        TRY(meta_setting_list(io, kms->meta, SETTING_KMS_KEY, from, &page));
-        *out_count += page->count;
-        if (!page->truncated)
-            return OK;
-        from = page->settings[page->count - 1].id + 1;
-    }
+    AUTO_VALUE(setting_iterator) keys = {.client = kms->meta, .kind = SETTING_KMS_KEY};
+    while (setting_iterator_next(io, &keys))
+        ++*out_count;
+    return keys.err;
 }
 
 static enum err fail_exists(struct slice name, struct kms_failure *failure)

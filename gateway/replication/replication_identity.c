@@ -6,6 +6,7 @@
 #include "base/sha256.h"
 #include "context.h"
 #include "meta/bucket_lookup.h"
+#include "meta/iterators.h"
 #include "meta/recovery.h"
 #include "meta/settings.h"
 #include "meta/site_fence.h"
@@ -125,17 +126,10 @@ static enum err hash_recoveries(struct io *io, struct meta_client *meta, uint64_
     uint64_t rollback = 0;
     TRY(meta_site_number(io, meta, SITE_ROW_ROLLBACK, &rollback));
     uint64_t hash = combine(recovery.incarnation, recovery.id ^ rollback);
-    for (uint64_t from = 0;;) {
-        AUTO(setting_page) page = NULL;
-        TRY(meta_setting_list(io, meta, SETTING_RETIRED_GROUP, from, &page));
-        for (uint32_t i = 0; i < page->count; i++) {
-            const struct setting *retired = &page->settings[i];
-            hash = combine(combine(hash, retired->id), hash64_of(bytes_slice(&retired->value)));
-            from = retired->id + 1;
-        }
-        if (!page->truncated || page->count == 0)
-            break;
-    }
+    AUTO_VALUE(setting_iterator) retired = {.client = meta, .kind = SETTING_RETIRED_GROUP};
+    while (setting_iterator_next(io, &retired))
+        hash = combine(combine(hash, retired.id), hash64_of(retired.value));
+    TRY(retired.err);
     *out_hash = hash;
     return OK;
 }

@@ -1,6 +1,7 @@
 /* See source_read.h. */
 #include "source_read.h"
 
+#include "meta/iterators.h"
 #include "sse_envelope.h"
 
 enum { HISTORY_PAGE_MAX = 32 };
@@ -72,23 +73,20 @@ enum err source_history_walk(struct io *io, struct context *context, uint64_t bu
                              struct slice key, uint64_t stamp, source_visit_fn *visit,
                              void *argument)
 {
-    struct list_query query = {.bucket_id = bucket_id, .prefix = key, .max = HISTORY_PAGE_MAX};
-    for (bool has_more = true; has_more;) {
-        AUTO(list_page) page = NULL;
-        query.after = stamp != 0 ? key : slice_of(NULL, 0);
-        query.after_stamp = stamp;
-        if (meta_version_list(io, context->gateway->options.meta, &query, &page) != OK)
-            return ERR_BUSY;
-        for (uint32_t i = 0; i < page->count; i++) {
-            enum err err = OK;
-            if (!slice_equal(page->entries[i].key, key) ||
-                visit(io, argument, &page->entries[i], &err) || err != OK)
-                return err;
-            stamp = page->entries[i].stamp;
-        }
-        has_more = page->truncated && page->count > 0;
+    struct list_query query = {.bucket_id = bucket_id,
+                               .prefix = key,
+                               .after = stamp != 0 ? key : slice_of(NULL, 0),
+                               .after_stamp = stamp,
+                               .max = HISTORY_PAGE_MAX};
+    AUTO_VALUE(list_iterator)
+    versions = {
+        .client = context->gateway->options.meta, .list = meta_version_list, .query = query};
+    while (list_iterator_next(io, &versions) && slice_equal(versions.entry->key, key)) {
+        enum err err = OK;
+        if (visit(io, argument, versions.entry, &err) || err != OK)
+            return err;
     }
-    return OK;
+    return versions.err != OK ? ERR_BUSY : OK;
 }
 
 /* --- rules --- */

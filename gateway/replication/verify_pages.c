@@ -6,6 +6,7 @@
 
 #include "base/mem.h"
 #include "base/text.h"
+#include "meta/iterators.h"
 #include "s3/name.h"
 
 #include <inttypes.h>
@@ -95,29 +96,24 @@ static enum err walk_source(struct io *io, struct verification *run,
                                .after_stamp = position->key_bytes > 0 ? position->stamp + 1 : 0,
                                .max = SOURCE_PAGE_MAX};
     (void)turn_to_key(run, query.after); /* so that its progress is kept */
-    for (bool has_more = true, is_first = true; has_more;) {
-        AUTO(list_page) page = NULL;
-        TRY(meta_version_list(io, run->context.gateway->options.meta, &query, &page));
-        for (uint32_t i = 0; i < page->count; i++, is_first = false) {
-            const struct list_entry *entry = &page->entries[i];
-            if (turn_to_key(run, entry->key))
-                *progress = (struct version_progress){0};
-            if (entry->stamp != position->stamp)
-                progress->offset = 0;
-            bool stops = !is_first && is_page_over(io, run);
-            if (!stops)
-                TRY(verify_source_version(io, run, entry, progress));
-            if (stops || progress->offset != 0) {
-                run->page->next = format_position(entry, *progress);
-                return OK;
-            }
-            memcpy(position->key, entry->key.data, entry->key.bytes);
-            query.after = slice_of(position->key, entry->key.bytes);
-            query.after_stamp = entry->stamp;
+    AUTO_VALUE(list_iterator)
+    versions = {
+        .client = run->context.gateway->options.meta, .list = meta_version_list, .query = query};
+    for (bool is_first = true; list_iterator_next(io, &versions); is_first = false) {
+        const struct list_entry *entry = versions.entry;
+        if (turn_to_key(run, entry->key))
+            *progress = (struct version_progress){0};
+        if (entry->stamp != position->stamp)
+            progress->offset = 0;
+        bool stops = !is_first && is_page_over(io, run);
+        if (!stops)
+            TRY(verify_source_version(io, run, entry, progress));
+        if (stops || progress->offset != 0) {
+            run->page->next = format_position(entry, *progress);
+            return OK;
         }
-        has_more = page->truncated && page->count > 0;
     }
-    return OK;
+    return versions.err;
 }
 
 /* --- the target --- */

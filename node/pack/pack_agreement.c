@@ -5,6 +5,7 @@
 #include "base/log.h"
 #include "cluster/cluster.h"
 #include "meta/features.h"
+#include "meta/iterators.h"
 #include "meta/settings.h"
 #include "storaged/topology.h"
 
@@ -50,20 +51,14 @@ static enum err read_roster(struct io *io, const struct pack_agreement *agreemen
         out_roster->hosts[out_roster->count].id = id;
         out_roster->hosts[out_roster->count++].flags = defaults;
     }
-    for (uint64_t from = 0;;) {
-        AUTO(setting_page) page = NULL;
-        TRY(meta_setting_list(io, agreement->meta, SETTING_PACK_FLAGS, from, &page));
-        for (uint32_t i = 0; i < page->count; i++) {
-            for (uint32_t host = 0; host < out_roster->count; host++) {
-                if (out_roster->hosts[host].id == page->settings[i].id)
-                    out_roster->hosts[host].flags =
-                        decode_flags(bytes_slice(&page->settings[i].value));
-            }
+    AUTO_VALUE(setting_iterator) rows = {.client = agreement->meta, .kind = SETTING_PACK_FLAGS};
+    while (setting_iterator_next(io, &rows)) {
+        for (uint32_t host = 0; host < out_roster->count; host++) {
+            if (out_roster->hosts[host].id == rows.id)
+                out_roster->hosts[host].flags = decode_flags(rows.value);
         }
-        if (!page->truncated || page->count == 0)
-            return OK;
-        from = page->settings[page->count - 1].id + 1;
     }
+    return rows.err;
 }
 
 static enum err publish(struct io *io, const struct pack_agreement *agreement, uint64_t id,

@@ -10,6 +10,7 @@
 #include "gateway/permissions.h"
 #include "kms/merge.h"
 #include "meta/features.h"
+#include "meta/iterators.h"
 #include "meta/ranges.h"
 #include "meta/recovery.h"
 #include "node/catalog_merge.h"
@@ -266,21 +267,17 @@ enum err catalog_merge_find(struct io *io, struct node *node,
     if (err != ERR_NOT_FOUND)
         TRY(err);
     uint32_t count = err == OK ? list_online(node, hosts) : 0;
-    for (uint64_t from = 0, has_more = err == OK; has_more;) {
-        AUTO(setting_page) page = NULL;
-        TRY(meta_setting_list(io, node_meta_client(node), SETTING_CATALOG_MERGED, from, &page));
-        for (const struct setting *row = page->settings; row < page->settings + page->count;
-             from = row++->id + 1) {
-            if (row->value.bytes != MARK_BYTES ||
-                memcmp(row->value.data, due, MARK_CATALOGS_AT) != 0)
-                continue;
-            if (load_u64(row->value.data + MARK_CATALOGS_AT) != 0)
-                status.generation += hash64_of(bytes_slice(&row->value));
-            for (uint32_t i = 0; i < count; i++)
-                hosts[i] = hosts[i] == row->id ? 0 : hosts[i];
-        }
-        has_more = page->truncated;
+    AUTO_VALUE(setting_iterator)
+    marks = {.client = node_meta_client(node), .kind = SETTING_CATALOG_MERGED};
+    while (err == OK && setting_iterator_next(io, &marks)) {
+        if (marks.value.bytes != MARK_BYTES || memcmp(marks.value.data, due, MARK_CATALOGS_AT) != 0)
+            continue;
+        if (load_u64(marks.value.data + MARK_CATALOGS_AT) != 0)
+            status.generation += hash64_of(marks.value);
+        for (uint32_t i = 0; i < count; i++)
+            hosts[i] = hosts[i] == marks.id ? 0 : hosts[i];
     }
+    TRY(marks.err);
     for (uint32_t i = 0; i < count && status.pending_host == 0; i++)
         status.pending_host = node_id_is_gateway(hosts[i]) ? 0 : hosts[i];
     *out_status = status;

@@ -1,4 +1,4 @@
-/* Iterators over buckets and access records, in the order of their names. They read one page at a
+/* Iterators over the lists of the metadata, in the order of each list. They read one page at a
  * time, so the caller may wait, and change or delete entries, between two steps.
  *
  *     AUTO_VALUE(bucket_iterator) buckets = {.client = meta};
@@ -8,6 +8,7 @@
  */
 #pragma once
 #include "meta/client.h"
+#include "meta/settings.h"
 
 struct bucket_iterator {
     struct meta_client *client;
@@ -33,3 +34,32 @@ struct access_iterator {
 /* As bucket_iterator_next. */
 bool access_iterator_next(struct io *io, struct access_iterator *iterator);
 void access_iterator_deinit(struct access_iterator *iterator);
+
+struct setting_iterator {
+    struct meta_client *client;
+    enum setting_kind kind;
+    uint64_t id;
+    struct slice value; /* valid until the next step */
+    enum err err;
+    struct setting_page *page; /* this and `next` are private */
+    uint32_t next;
+};
+/* As bucket_iterator_next. */
+bool setting_iterator_next(struct io *io, struct setting_iterator *iterator);
+void setting_iterator_deinit(struct setting_iterator *iterator);
+
+/* Versions, current objects or open files. */
+struct list_iterator {
+    struct meta_client *client;
+    /* meta_version_list, meta_object_list or meta_open_file_list */
+    enum err (*list)(struct io *io, struct meta_client *client, const struct list_query *query,
+                     struct list_page **out_page);
+    struct list_query query;        /* of the first page; its `max` is the size of each page */
+    const struct list_entry *entry; /* valid until the next step */
+    enum err err;
+    struct list_page *page; /* this and `next` are private */
+    uint32_t next;
+};
+/* As bucket_iterator_next. */
+bool list_iterator_next(struct io *io, struct list_iterator *iterator);
+void list_iterator_deinit(struct list_iterator *iterator);

@@ -61,6 +61,7 @@ shale_unit_test(log_salvage USES meta_log base)
 shale_unit_test(recovery_register USES meta_register runtime_sim base)
 
 shale_unit_test(iterators USES base meta)
-foreach(function access_page_free bucket_page_free meta_access_list meta_bucket_list)
+foreach(function access_page_free bucket_page_free meta_access_list meta_bucket_list
+        meta_setting_list meta_version_list)
     target_link_options(test_iterators PRIVATE LINKER:--wrap=${function})
 endforeach()

@@ -47,6 +47,54 @@ enum err __wrap_meta_access_list(struct io *io, struct meta_client *client, enum
     return OK;
 }
 
+enum err __wrap_meta_setting_list(struct io *io, struct meta_client *client, enum setting_kind kind,
+                                  uint64_t from, struct setting_page **out_page)
+{
+    const char *rest = names + from; /* an id is a position, so the first one is 0 */
+    if (*rest == '!')
+        return ERR_TIMEOUT;
+    struct setting_page *page = *out_page = mem_new(struct setting_page);
+    for (; page->count < PAGE && *rest != '\0'; rest++) {
+        struct setting *setting = &page->settings[page->count++];
+        *setting = (struct setting){.id = rest - names, .value = {.max = 1}};
+        bytes_append_byte(&setting->value, *rest);
+    }
+    page->truncated = page->count == PAGE;
+    return OK;
+}
+
+static enum err list_from(const char *rest, const char *key, struct list_page **out_page)
+{
+    if (*rest == '!')
+        return ERR_TIMEOUT;
+    struct list_page *page = *out_page = mem_alloc(sizeof *page + PAGE * sizeof *page->entries);
+    page->entries = (struct list_entry *)(page + 1);
+    for (; page->count < PAGE && *rest != '\0'; rest++)
+        page->entries[page->count++] =
+            (struct list_entry){.key = slice_of(key != NULL ? key : rest, 1), .stamp = *rest};
+    page->truncated = page->count == PAGE;
+    return OK;
+}
+
+static enum err list_objects(struct io *io, struct meta_client *client,
+                             const struct list_query *query, struct list_page **out_page)
+{
+    assert_int_equal(query->after_stamp, 0);
+    return list_from(names_after(query->after), NULL, out_page);
+}
+
+/* All are versions of one key, with the letters as stamps. */
+enum err __wrap_meta_version_list(struct io *io, struct meta_client *client,
+                                  const struct list_query *query, struct list_page **out_page)
+{
+    assert_int_equal(query->bucket_id, 7);
+    if (query->after.bytes == 0)
+        return list_from(names, "k", out_page);
+    assert_true(slice_equal_text(query->after, "k"));
+    assert_int_not_equal(query->after_stamp, 0);
+    return list_from(strchr(names, (int)query->after_stamp) + 1, "k", out_page);
+}
+
 void __wrap_bucket_page_free(struct bucket_page *page)
 {
     mem_free(page->buckets);
@@ -65,17 +113,33 @@ static void each_entry_comes_once_and_a_failure_is_no_end(void **state)
     for (size_t i = 0; i < sizeof lists / sizeof lists[0]; i++) {
         AUTO_VALUE(bucket_iterator) buckets = {0};
         AUTO_VALUE(access_iterator) records = {0};
+        AUTO_VALUE(setting_iterator) settings = {0};
+        AUTO_VALUE(list_iterator) objects = {.list = list_objects};
+        AUTO_VALUE(list_iterator) versions = {.list = meta_version_list, .query.bucket_id = 7};
         const char *next = names = lists[i];
         for (; *next != '\0' && *next != '!'; next++) {
             assert_true(bucket_iterator_next(NULL, &buckets));
             assert_int_equal(buckets.bucket->name[0], *next);
             assert_true(access_iterator_next(NULL, &records));
             assert_int_equal(records.name.data[0], *next);
+            assert_true(setting_iterator_next(NULL, &settings));
+            assert_int_equal(settings.id, next - names);
+            assert_int_equal(settings.value.data[0], *next);
+            assert_true(list_iterator_next(NULL, &objects));
+            assert_int_equal(objects.entry->key.data[0], *next);
+            assert_true(list_iterator_next(NULL, &versions));
+            assert_int_equal(versions.entry->stamp, *next);
         }
         assert_false(bucket_iterator_next(NULL, &buckets));
         assert_false(access_iterator_next(NULL, &records));
+        assert_false(setting_iterator_next(NULL, &settings));
+        assert_false(list_iterator_next(NULL, &objects));
+        assert_false(list_iterator_next(NULL, &versions));
         assert_int_equal(buckets.err, *next == '!' ? ERR_TIMEOUT : OK);
         assert_int_equal(records.err, buckets.err);
+        assert_int_equal(settings.err, buckets.err);
+        assert_int_equal(objects.err, buckets.err);
+        assert_int_equal(versions.err, buckets.err);
     }
 }
 

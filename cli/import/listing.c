@@ -14,12 +14,11 @@ static enum err read_page(struct io *io, struct listing *listing)
 {
     struct remote *remote = listing->remote;
     AUTO_STRING position = TAKE(listing->page.next_query);
-    AUTO_STRING prefix =
-        s3_call_parameter("prefix", listing->prefix != NULL ? listing->prefix : "");
-    AUTO_STRING query = mem_format("%s&encoding-type=url&max-keys=%d&%s%s%s",
-                                   listing->versioned ? "versions=" : "list-type=2",
-                                   listing->prefix != NULL ? PREFIX_PAGE_KEYS : PAGE_KEYS, prefix,
-                                   position != NULL ? "&" : "", position != NULL ? position : "");
+    AUTO_STRING query = listing_query(
+        (struct listing_request){.versions = listing->versioned,
+                                 .max_keys = listing->prefix != NULL ? PREFIX_PAGE_KEYS : PAGE_KEYS,
+                                 .prefix = listing->prefix,
+                                 .position = position});
     listing_page_deinit(&listing->page);
     listing->next = 0;
     listing->started = true;

@@ -56,13 +56,6 @@ enum err client_is_file(struct io *io, struct client *client, const char *text, 
     return err == OK || err == ERR_NOT_FOUND ? OK : client_refused(client, "read", text);
 }
 
-static char *query_for(const struct client_path *folder, const char *others)
-{
-    AUTO_STRING prefix = client_join(folder->key, "");
-    AUTO_STRING parameter = s3_call_parameter("prefix", prefix);
-    return mem_format("%s&encoding-type=url&%s", others, parameter);
-}
-
 enum err client_is_folder(struct io *io, struct client *client, const char *text, bool *out_is)
 {
     struct client_path path;
@@ -71,7 +64,8 @@ enum err client_is_folder(struct io *io, struct client *client, const char *text
         return OK;
     }
     TRY(client_open(io, client, text, PATH_ANY, &path));
-    AUTO_STRING query = query_for(&path, "list-type=2&max-keys=1");
+    AUTO_STRING prefix = client_join(path.key, "");
+    AUTO_STRING query = listing_query((struct listing_request){.max_keys = 1, .prefix = prefix});
     struct remote_request list = {.method = "GET", .bucket = path.bucket, .query = query};
     enum err err = path.bucket[0] != '\0' ? client_try(io, client, list) : OK;
     *out_is = err == OK && (path.key[0] == '\0' ||
@@ -102,13 +96,14 @@ static enum err parse_page(const xmlNode *root, struct listing_page *page)
 static enum err list_keys(struct io *io, struct client *client, const struct client_path *folder,
                           const char *base, struct client_listing listing)
 {
-    static const char *const kinds[] = {[LIST_RECURSIVE] = "list-type=2",
-                                        [LIST_ONE_LEVEL] = "list-type=2&delimiter=%2F",
-                                        [LIST_VERSIONS] = "versions="};
     AUTO_STRING prefix = client_join(folder->key, "");
-    AUTO_STRING first = query_for(folder, kinds[listing.kind]);
-    for (char *next = mem_format("%s", first); next != NULL;) {
-        AUTO_STRING query = next;
+    AUTO_STRING position = NULL;
+    do {
+        AUTO_STRING query =
+            listing_query((struct listing_request){.versions = listing.kind == LIST_VERSIONS,
+                                                   .one_level = listing.kind == LIST_ONE_LEVEL,
+                                                   .prefix = prefix,
+                                                   .position = position});
         AUTO_VALUE(listing_page) page = {0};
         struct remote_request list = {.method = "GET", .bucket = folder->bucket, .query = query};
         if (client_try(io, client, list) != OK)
@@ -122,8 +117,9 @@ static enum err list_keys(struct io *io, struct client *client, const struct cli
             AUTO_STRING name = client_join(base, entry->key + strlen(prefix));
             TRY(listing.visit(io, client, entry, name, listing.context));
         }
-        next = page.next_query != NULL ? mem_format("%s&%s", first, page.next_query) : NULL;
-    }
+        mem_free(position);
+        position = TAKE(page.next_query);
+    } while (position != NULL);
     return OK;
 }
 

@@ -53,6 +53,17 @@ void history_reverse(struct history *history)
 
 /* --- pages --- */
 
+char *listing_query(struct listing_request request)
+{
+    AUTO_STRING prefix = s3_call_parameter("prefix", request.prefix != NULL ? request.prefix : "");
+    AUTO_STRING max = request.max_keys > 0 ? mem_format("&max-keys=%u", request.max_keys) : NULL;
+    const char *position = request.position != NULL ? request.position : "";
+    return mem_format("%s%s&encoding-type=url%s&%s%s%s",
+                      request.versions ? "versions=" : "list-type=2",
+                      request.one_level ? "&delimiter=%2F" : "", max != NULL ? max : "", prefix,
+                      position[0] != '\0' ? "&" : "", position);
+}
+
 void listing_page_deinit(struct listing_page *page)
 {
     history_deinit(&page->entries);

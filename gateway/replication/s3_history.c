@@ -42,10 +42,10 @@ static enum err check_absence(struct io *io, struct remote_key *key)
 /* The key precedes all others that it is a prefix of. */
 static enum err read_page(struct io *io, struct remote_key *key)
 {
-    AUTO_STRING prefix = s3_call_parameter("prefix", key->key);
-    AUTO_STRING query =
-        mem_format("versions=&encoding-type=url&max-keys=%d&%s%s%s", REMOTE_PAGE_MAX, prefix,
-                   key->has_begun ? "&" : "", key->has_begun ? key->next_query : "");
+    AUTO_STRING query = listing_query((struct listing_request){.versions = true,
+                                                               .max_keys = REMOTE_PAGE_MAX,
+                                                               .prefix = key->key,
+                                                               .position = key->next_query});
     AUTO_VALUE(listing_page) page = {0};
     enum err err = remote_key_call(
         io, key, (struct remote_request){.method = "GET", .key = "", .query = query});

@@ -121,11 +121,9 @@ static enum err walk_source(struct io *io, struct verification *run,
 /* One page of its listing. *position is replaced by that of the next one, or by NULL. */
 static enum err check_listing(struct io *io, struct verification *run, char **position)
 {
-    AUTO_STRING text = slice_to_text(run->request->prefix);
-    AUTO_STRING prefix = s3_call_parameter("prefix", text);
-    AUTO_STRING query =
-        mem_format("versions=&encoding-type=url&max-keys=%d&%s%s%s", REMOTE_PAGE_MAX, prefix,
-                   (*position)[0] != '\0' ? "&" : "", *position);
+    AUTO_STRING prefix = slice_to_text(run->request->prefix);
+    AUTO_STRING query = listing_query((struct listing_request){
+        .versions = true, .max_keys = REMOTE_PAGE_MAX, .prefix = prefix, .position = *position});
     AUTO_VALUE(listing_page) page = {0};
     TRY(remote_key_call(io, &run->key,
                         (struct remote_request){.method = "GET", .key = "", .query = query}));

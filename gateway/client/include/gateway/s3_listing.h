@@ -39,6 +39,16 @@ void history_take(struct history *history, struct listed *version);
 /* Reverse the order of the versions. */
 void history_reverse(struct history *history);
 
+struct listing_request {
+    bool versions;        /* false: ListObjectsV2, which every service has */
+    bool one_level;       /* group the keys at the delimiter "/" */
+    unsigned max_keys;    /* 0: the server's default */
+    const char *prefix;   /* or NULL */
+    const char *position; /* the `next_query` of the page before; NULL or empty for the first */
+};
+/* The query of the GET that asks for one page, with encoded keys. The caller frees it. */
+char *listing_query(struct listing_request request);
+
 /* One response of ListObjectVersions or ListObjectsV2. */
 struct listing_page {
     struct history entries; /* by key, and for each key the newest first */

@@ -51,9 +51,29 @@ static void pages_are_read_in_the_order_of_their_history(void **state)
     }
 }
 
+static void a_listing_query_has_only_what_was_asked(void **state)
+{
+    (void)state;
+    static const struct {
+        struct listing_request request;
+        const char *query;
+    } cases[] = {
+        {{.position = ""}, "list-type=2&encoding-type=url&prefix="},
+        {{.one_level = true, .prefix = "a&b"},
+         "list-type=2&delimiter=%2F&encoding-type=url&prefix=a%26b"},
+        {{.versions = true, .max_keys = 50, .position = "key-marker=k"},
+         "versions=&encoding-type=url&max-keys=50&prefix=&key-marker=k"},
+    };
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        AUTO_STRING query = listing_query(cases[i].request);
+        assert_string_equal(query, cases[i].query);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_listing_query_has_only_what_was_asked),
         cmocka_unit_test(pages_are_read_in_the_order_of_their_history),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

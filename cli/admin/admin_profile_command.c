@@ -3,21 +3,16 @@
 
 #include "admin_show_estimate.h"
 #include "base/mem.h"
+#include "s3/json_fields.h"
 #include "table.h"
 
 #include <string.h>
 
-static const char *text_of(const json_t *object, const char *name, const char *if_null)
-{
-    const char *text = json_string_value(json_object_get(object, name));
-    return text != NULL ? text : if_null;
-}
-
 /* The drives cannot hold any profile, or not the one that is set. */
 static bool falls_short(const json_t *class)
 {
-    const char *profile = text_of(class, "profile", NULL);
-    return profile == NULL || strcmp(profile, text_of(class, "setting", profile)) != 0;
+    const char *profile = text_or(class, "profile", NULL);
+    return profile == NULL || strcmp(profile, text_or(class, "setting", profile)) != 0;
 }
 
 static int show_classes(const json_t *classes, FILE *out)
@@ -30,10 +25,10 @@ static int show_classes(const json_t *classes, FILE *out)
     table_add(&table, "HOST FAILURES");
     for (size_t i = 0; i < json_array_size(classes); i++) {
         const json_t *class = json_array_get(classes, i);
-        bool is_standard = strcmp(text_of(class, "class", ""), "STANDARD") == 0;
-        table_add(&table, "%s", text_of(class, "class", ""));
-        table_add(&table, "%s", text_of(class, "profile", "none"));
-        table_add(&table, "%s", text_of(class, "setting", is_standard ? "auto" : "as STANDARD"));
+        bool is_standard = strcmp(text_of(class, "class"), "STANDARD") == 0;
+        table_add(&table, "%s", text_of(class, "class"));
+        table_add(&table, "%s", text_or(class, "profile", "none"));
+        table_add(&table, "%s", text_or(class, "setting", is_standard ? "auto" : "as STANDARD"));
         table_add(&table, "%d", (int)json_integer_value(json_object_get(class, "host_failures")));
         needs_care |= falls_short(class);
     }
@@ -63,9 +58,9 @@ static int show_change(const json_t *answer, FILE *out)
     if (json_is_true(json_object_get(answer, "dry_run")))
         return status;
     fputs("\nnew objects of class ", out);
-    admin_print_text(out, text_of(answer, "class", ""));
+    admin_print_text(out, text_of(answer, "class"));
     fputs(" get ", out);
-    admin_print_text(out, text_of(answer, "profile", "no profile"));
+    admin_print_text(out, text_or(answer, "profile", "no profile"));
     fputs("; stored ones follow in the background, see `shale admin rebalance`\n", out);
     return 0;
 }

@@ -6,6 +6,7 @@
 #include "admin_show_health.h"
 #include "base/bytes.h"
 #include "base/mem.h"
+#include "s3/json_fields.h"
 
 #include <inttypes.h>
 #include <stdbool.h>
@@ -25,20 +26,9 @@ void admin_print_text(FILE *out, const char *text)
 
 /* --- reading JSON; what is missing is nothing --- */
 
-static const char *text_of(const json_t *object, const char *name)
-{
-    const char *text = json_string_value(json_object_get(object, name));
-    return text != NULL ? text : "";
-}
-
 static bool has_text(const json_t *object, const char *name, const char *text)
 {
     return strcmp(text_of(object, name), text) == 0;
-}
-
-static uint64_t number_of(const json_t *object, const char *name)
-{
-    return (uint64_t)json_integer_value(json_object_get(object, name));
 }
 
 static const char *plural(uint64_t count)

@@ -3,20 +3,10 @@
 
 #include "admin_show.h"
 #include "base/mem.h"
+#include "s3/json_fields.h"
 #include "table.h"
 #include <inttypes.h>
 #include <stdbool.h>
-
-static const char *text_of(const json_t *object, const char *name)
-{
-    const char *text = json_string_value(json_object_get(object, name));
-    return text != NULL ? text : "";
-}
-
-static uint64_t number_of(const json_t *object, const char *name)
-{
-    return (uint64_t)json_integer_value(json_object_get(object, name));
-}
 
 /* Both columns of the table. */
 struct sides {

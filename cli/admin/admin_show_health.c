@@ -3,14 +3,9 @@
 
 #include "base/bytes.h"
 #include "base/mem.h"
+#include "s3/json_fields.h"
 #include "s3/uri.h"
 #include <string.h>
-
-static const char *text_of(const json_t *object, const char *name)
-{
-    const char *text = json_string_value(json_object_get(object, name));
-    return text != NULL ? text : "";
-}
 
 static int count_of(const json_t *assessment, const char *field, const char *domain)
 {

@@ -4,6 +4,7 @@
 #include "base/mem.h"
 #include "base/size.h"
 #include "base/text.h"
+#include "s3/json_fields.h"
 #include "s3/uri.h"
 #include "table.h"
 
@@ -21,15 +22,9 @@ static const struct {
 
 /* --- output --- */
 
-static uint64_t number_of(const json_t *bucket, const char *group, const char *name)
+static uint64_t number_in(const json_t *bucket, const char *group, const char *name)
 {
     return (uint64_t)json_integer_value(json_object_get(json_object_get(bucket, group), name));
-}
-
-static const char *text_of(const json_t *bucket, const char *name)
-{
-    const char *text = json_string_value(json_object_get(bucket, name));
-    return text != NULL ? text : "";
 }
 
 static bool any_bucket_has(const json_t *answer, const char *field)
@@ -43,15 +38,15 @@ static bool any_bucket_has(const json_t *answer, const char *field)
 
 static bool is_full(const json_t *bucket, const char *limit_name, const char *total_name)
 {
-    uint64_t limit = number_of(bucket, "quota", limit_name);
-    return limit != 0 && number_of(bucket, "usage", total_name) >= limit;
+    uint64_t limit = number_in(bucket, "quota", limit_name);
+    return limit != 0 && number_in(bucket, "usage", total_name) >= limit;
 }
 
 static void add_quota(struct table *table, const json_t *bucket)
 {
     char size[TABLE_SIZE_BYTES];
-    uint64_t bytes = number_of(bucket, "quota", "bytes");
-    uint64_t objects = number_of(bucket, "quota", "objects");
+    uint64_t bytes = number_in(bucket, "quota", "bytes");
+    uint64_t objects = number_in(bucket, "quota", "objects");
     bool full =
         is_full(bucket, "bytes", "total_bytes") || is_full(bucket, "objects", "total_objects");
     AUTO_STRING count = mem_format("%" PRIu64 " object%s", objects, objects == 1 ? "" : "s");
@@ -81,15 +76,15 @@ static void add_bucket(struct table *table, const json_t *bucket, const bool sho
         return;
     }
     for (size_t i = 0; i < sizeof pairs / sizeof pairs[0]; i++) {
-        uint64_t count = number_of(bucket, "usage", pairs[i][0]);
+        uint64_t count = number_in(bucket, "usage", pairs[i][0]);
         if (count == 0)
             table_add(table, "0");
         else
             table_add(table, "%" PRIu64 " (%s)", count,
-                      table_size(number_of(bucket, "usage", pairs[i][1]), size));
+                      table_size(number_in(bucket, "usage", pairs[i][1]), size));
     }
-    table_add(table, "%" PRIu64, number_of(bucket, "usage", "delete_markers"));
-    table_add(table, "%s", table_size(number_of(bucket, "usage", "total_bytes"), size));
+    table_add(table, "%" PRIu64, number_in(bucket, "usage", "delete_markers"));
+    table_add(table, "%s", table_size(number_in(bucket, "usage", "total_bytes"), size));
     add_quota(table, bucket);
     for (unsigned i = 0; i < HOLDERS; i++) {
         const json_t *held = json_object_get(bucket, HELD[i].field);

@@ -9,6 +9,7 @@
 #include "gateway/sign_in_options.h"
 #include "identity_claims.h"
 #include "meta/types.h"
+#include "s3/json_fields.h"
 #include "s3/policy.h"
 #include "s3/uri.h"
 
@@ -16,24 +17,20 @@
 
 enum { NAME_HASH_BYTES = 20 };
 
-static struct slice text_of(const json_t *string)
-{
-    return slice_of_text(json_string_value(string));
-}
-
 bool external_identity_init_ldap(struct external_identity *identity, json_t *entry,
                                  const char *typed_name)
 {
     const json_t *groups = json_object_get(entry, "groups");
     *identity = (struct external_identity){
         .provider = PROVIDER_LDAP,
-        .subject = directory_dn_fold(text_of(json_object_get(entry, "dn"))),
-        .name = directory_name_fold(text_of(json_object_get(entry, "name"))),
+        .subject = directory_dn_fold(text_slice_of(entry, "dn")),
+        .name = directory_name_fold(text_slice_of(entry, "name")),
         .groups = json_array(),
         .entry = json_incref(entry),
     };
     for (size_t i = 0; i < json_array_size(groups); i++) {
-        AUTO_STRING dn = directory_dn_fold(text_of(json_array_get(groups, i)));
+        AUTO_STRING dn =
+            directory_dn_fold(slice_of_text(json_string_value(json_array_get(groups, i))));
         if (json_array_append_new(identity->groups, json_string(dn)) != 0)
             return false;
     }
@@ -112,7 +109,7 @@ size_t identity_pattern_find(const json_t *patterns, const char *pattern)
     struct slice wanted = slice_of_text(pattern);
     bool is_ldap = slice_starts_with(wanted, SLICE_LITERAL(PROVIDER_LDAP ":"));
     for (size_t i = 0; i < json_array_size(patterns); i++) {
-        struct slice stored = text_of(json_array_get(patterns, i));
+        struct slice stored = slice_of_text(json_string_value(json_array_get(patterns, i)));
         if (is_ldap ? directory_patterns_equal(stored, wanted) : slice_equal(stored, wanted))
             return i;
     }

@@ -6,6 +6,7 @@
 #include "base/size.h"
 #include "gateway/replication_target.h"
 #include "meta/class_names.h"
+#include "s3/json_fields.h"
 #include "s3/name.h"
 #include "s3/tagging.h"
 
@@ -134,11 +135,6 @@ static enum err read_rate(struct plan_reader *reader, const struct tree_node *no
     return OK;
 }
 
-static const char *text_of(const json_t *definition, const char *field)
-{
-    return json_string_value(json_object_get(definition, field));
-}
-
 static enum err read_definition(struct plan_reader *reader, const struct tree_node *entry,
                                 json_t *definition, struct replication_target *target)
 {
@@ -152,10 +148,10 @@ static enum err read_definition(struct plan_reader *reader, const struct tree_no
     TRY(read_text(reader, entry, "region", "placeholder", definition));
     TRY(read_text(reader, entry, "ca", "", definition));
     TRY(read_rate(reader, tree_get(entry, "rate_limit"), definition, &target->bytes_per_second));
-    const char *url = text_of(definition, "target");
-    const char *access_key = text_of(definition, "access_key");
-    const char *secret_key = text_of(definition, "secret_key");
-    const char *region = text_of(definition, "region");
+    const char *url = text_or(definition, "target", NULL);
+    const char *access_key = text_or(definition, "access_key", NULL);
+    const char *secret_key = text_or(definition, "secret_key", NULL);
+    const char *region = text_or(definition, "region", NULL);
     if (slice_of_text(url).bytes == 0 || slice_of_text(access_key).bytes == 0 ||
         slice_of_text(secret_key).bytes == 0)
         return reader_fail(reader, entry, "each entry needs target, access_key and secret_key");
@@ -166,7 +162,7 @@ static enum err read_definition(struct plan_reader *reader, const struct tree_no
         return reader_fail(reader, entry, "the region is too long");
     if (region != NULL)
         memcpy(target->region, region, strlen(region) + 1);
-    target->ca = slice_of_text(text_of(definition, "ca"));
+    target->ca = text_slice_of(definition, "ca");
     TRY(check(reader, entry, replication_target_set_url(target, url, &cause), &cause));
     TRY(check(reader, entry, replication_target_check(target, &cause), &cause));
     return check(reader, entry,

@@ -4,6 +4,7 @@
 #include "base/mem.h"
 #include "gateway/replication_rules.h"
 #include "gateway/replication_setup.h"
+#include "s3/json_fields.h"
 
 /* Three requests to the target, and the changes of the metadata. */
 #define CONTACT_TIMEOUT_NS (40 * IO_NS_PER_S)
@@ -21,11 +22,6 @@ static void declaration_deinit(struct declaration *declaration)
     json_decref(declaration->definition);
 }
 
-static const char *text_of(const json_t *object, const char *field)
-{
-    return json_string_value(json_object_get(object, field));
-}
-
 static void declaration_init(struct declaration *declaration, const struct provision_step *step)
 {
     json_t *definition = json_loadb((const char *)step->value.data, step->value.bytes, 0, NULL);
@@ -33,12 +29,12 @@ static void declaration_init(struct declaration *declaration, const struct provi
     *declaration = (struct declaration){
         .definition = definition,
         .rules = json_object_get(step->fields, "rules"),
-        .url = text_of(definition, "target"),
+        .url = text_or(definition, "target", NULL),
         .bytes_per_second = (uint64_t)json_integer_value(rate),
-        .settings = {.access_key = text_of(definition, "access_key"),
-                     .secret_key = text_of(definition, "secret_key"),
-                     .region = text_of(definition, "region"),
-                     .ca = text_of(definition, "ca"),
+        .settings = {.access_key = text_or(definition, "access_key", NULL),
+                     .secret_key = text_or(definition, "secret_key", NULL),
+                     .region = text_or(definition, "region", NULL),
+                     .ca = text_or(definition, "ca", NULL),
                      .bytes_per_second = rate != NULL ? &declaration->bytes_per_second : NULL},
     };
 }
@@ -62,7 +58,7 @@ static struct replication_rule rule_of(const json_t *declared, uint64_t link_id,
     return (struct replication_rule){
         .link_id = link_id,
         .is_enabled = true,
-        .prefix = slice_of_text(text_of(declared, "prefix")),
+        .prefix = text_slice_of(declared, "prefix"),
         .tags = bytes_slice(tags),
         .has_existing = json_is_true(json_object_get(declared, "existing")),
         .has_markers = json_is_true(json_object_get(declared, "delete_markers")),
@@ -85,7 +81,7 @@ static bool has_rules(const struct replication_config *config, uint64_t link_id,
         struct replication_details details;
         if (declared == NULL || !replication_rule_selects_same(stored, &rule) ||
             replication_details_decode(stored->details, &details) != OK ||
-            !slice_equal_text(details.storage_class, text_of(declared, "storage_class")))
+            !slice_equal_text(details.storage_class, text_or(declared, "storage_class", NULL)))
             return false;
     }
     return count == json_array_size(rules);
@@ -116,10 +112,10 @@ static enum err replace_rules(struct replication_draft *draft, uint64_t link_id,
         const json_t *declared = json_array_get(rules, left - 1);
         AUTO_VALUE(bytes) tags = {.max = TAGS_BYTES_MAX};
         AUTO_STRING id = mem_format("rule-%u", priority);
-        struct replication_details details = {
-            .id = slice_of_text(id),
-            .priority = priority,
-            .storage_class = slice_of_text(text_of(declared, "storage_class"))};
+        struct replication_details details = {.id = slice_of_text(id),
+                                              .priority = priority,
+                                              .storage_class =
+                                                  text_slice_of(declared, "storage_class")};
         if (is_taken(&draft->config, &details))
             continue;
         TRY(replication_draft_add_rule(draft, rule_of(declared, link_id, &tags), &details));

@@ -5,13 +5,9 @@
 #include "base/hash.h"
 #include "base/text.h"
 #include "keyed_hash.h"
+#include "s3/json_fields.h"
 
 #include <jansson.h>
-
-static struct slice text_of(const json_t *object, const char *name)
-{
-    return slice_of_text(json_string_value(json_object_get(object, name)));
-}
 
 static bool parse_uuid(struct slice text, uint8_t out[XL_ID_BYTES])
 {
@@ -54,19 +50,20 @@ enum err drive_format_parse(struct slice text, struct drive_format *out_format)
 {
     json_auto_t *root = json_loadb((const char *)text.data, text.bytes, 0, NULL);
     const json_t *xl = json_object_get(root, "xl");
-    struct slice kind = text_of(root, "format");
-    struct slice algorithm = text_of(xl, "distributionAlgo");
+    struct slice kind = text_slice_of(root, "format");
+    struct slice algorithm = text_slice_of(xl, "distributionAlgo");
     struct drive_format format = {.is_fs = slice_equal_text(kind, "fs"),
                                   .hashes_with_crc = slice_equal_text(algorithm, "CRCMOD"),
                                   .set_count = 1,
                                   .set_size = 1};
-    bool has_id = parse_uuid(text_of(root, "id"), format.deployment);
+    bool has_id = parse_uuid(text_slice_of(root, "id"), format.deployment);
     if (kind.bytes == 0)
         return FAIL(ERR_CORRUPT, "not a format.json");
     if (!format.is_fs) {
         bool has_sip =
             slice_equal_text(algorithm, "SIPMOD") || slice_equal_text(algorithm, "SIPMOD+PARITY");
-        if (!slice_equal_text(text_of(xl, "version"), "3") || !(has_sip || format.hashes_with_crc))
+        if (!slice_equal_text(text_slice_of(xl, "version"), "3") ||
+            !(has_sip || format.hashes_with_crc))
             return FAIL(ERR_UNSUPPORTED, "unknown layout");
         if (has_sip && !has_id)
             return FAIL(ERR_CORRUPT, "no deployment id");

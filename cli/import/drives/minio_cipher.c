@@ -7,6 +7,7 @@
 #include "base/secret_file.h"
 #include "base/text.h"
 #include "mc_crypto.h"
+#include "s3/json_fields.h"
 
 #include <jansson.h>
 #include <openssl/evp.h>
@@ -30,11 +31,6 @@ static void append_decoded(struct bytes *out, struct slice text)
     size_t bytes = 0;
     if (text_parse_base64(text, decoded, text.bytes, &bytes) == OK)
         bytes_append(out, slice_of(decoded, bytes));
-}
-
-static struct slice text_of(const json_t *object, const char *name)
-{
-    return slice_of_text(json_string_value(json_object_get(object, name)));
 }
 
 static json_t *parse_json(struct slice text)
@@ -166,16 +162,16 @@ static enum err open_data_key(const struct minio_master_key *master, struct slic
     json_auto_t *fields = parse_json(bytes_slice(&sealed));
     if (fields != NULL) {
         bytes_clear(&sealed);
-        append_decoded(&sealed, text_of(fields, "bytes"));
-        append_decoded(&sealed, text_of(fields, "iv"));
-        append_decoded(&sealed, text_of(fields, "nonce"));
+        append_decoded(&sealed, text_slice_of(fields, "bytes"));
+        append_decoded(&sealed, text_slice_of(fields, "iv"));
+        append_decoded(&sealed, text_slice_of(fields, "nonce"));
     }
     if (master->name[0] == '\0' ||
         sealed.bytes != SEALED_KEY_BYTES + KMS_IV_BYTES + AEAD_NONCE_BYTES)
         return FAIL(ERR_MISMATCH, "no master key, or a data key of another service");
     const uint8_t *iv = sealed.data + SEALED_KEY_BYTES;
     uint8_t key[AEAD_KEY_BYTES];
-    bool is_aes = !slice_equal_text(text_of(fields, "aead"), "ChaCha20Poly1305");
+    bool is_aes = !slice_equal_text(text_slice_of(fields, "aead"), "ChaCha20Poly1305");
     if (is_aes)
         hmac_sha256(slice_of(master->bytes, AEAD_KEY_BYTES), slice_of(iv, KMS_IV_BYTES), key);
     else if (!hchacha20(master->bytes, iv, key))
@@ -261,12 +257,13 @@ enum err minio_config_decrypt(const struct minio_master_key *master, const char 
     json_auto_t *context = json_pack("{s:s+}", ".minio.sys", ".minio.sys/", path);
     uint8_t key[AEAD_KEY_BYTES];
     json_auto_t *early_context = json_pack("{s:s}", ".minio.sys", path);
-    if (open_data_key(master, text_of(fields, "kmskey"), context, key) != OK)
-        TRY(open_data_key(master, text_of(fields, "kmskey"), early_context, key));
-    bool is_aes = slice_equal_text(text_of(fields, "algorithm"), "AES-256-GCM");
+    if (open_data_key(master, text_slice_of(fields, "kmskey"), context, key) != OK)
+        TRY(open_data_key(master, text_slice_of(fields, "kmskey"), early_context, key));
+    bool is_aes = slice_equal_text(text_slice_of(fields, "algorithm"), "AES-256-GCM");
     struct mc_header header = {.suite = is_aes ? MC_ARGON2_AES_GCM : MC_ARGON2_CHACHA20};
     size_t bytes = 0;
-    if (text_parse_base64(text_of(fields, "nonce"), header.nonce, MC_NONCE_BYTES, &bytes) != OK)
+    if (text_parse_base64(text_slice_of(fields, "nonce"), header.nonce, MC_NONCE_BYTES, &bytes) !=
+        OK)
         return FAIL(ERR_MISMATCH, "malformed nonce");
     return mc_decrypt_fragments(&header, key, in.rest, out) == OK ? OK : ERR_MISMATCH;
 }

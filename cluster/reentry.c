@@ -166,10 +166,9 @@ enum err reentry_recall(struct io *io, struct cluster *cluster)
     assert(!cluster->has_met);
     AUTO_FREE struct recall *recall = mem_new(struct recall);
     recall->cluster = cluster;
-    enum err err = ask_seeds(io, recall);
-    if (err == OK)
-        continue_from(cluster, recall);
-    return err;
+    TRY(ask_seeds(io, recall));
+    continue_from(cluster, recall);
+    return OK;
 }
 
 /* --- after joining --- */

@@ -47,16 +47,14 @@ static enum err offer_groups(struct io *io, struct meta_client *client, struct m
 {
     AUTO_FREE struct range_source *sources = NULL;
     uint32_t count = 0;
-    enum err err = group_list_sources(io, root, &sources, &count);
-    if (err == OK)
-        err = group_aside_add_damaged(io, root, &sources, &count);
-    for (uint32_t i = 0; err == OK && i < count; i++) {
+    TRY(group_list_sources(io, root, &sources, &count));
+    TRY(group_aside_add_damaged(io, root, &sources, &count));
+    for (uint32_t i = 0; i < count; i++) {
         const struct key_range *range = &sources[i].range;
-        err = offer_group(io, client, range->next_group, &range->end);
-        if (err == OK)
-            err = offer_group(io, client, range->group, &range->start);
+        TRY(offer_group(io, client, range->next_group, &range->end));
+        TRY(offer_group(io, client, range->group, &range->start));
     }
-    return err;
+    return OK;
 }
 
 /* --- the other hosts --- */

@@ -37,8 +37,7 @@ enum err free_list_forget(struct io *io, struct meta_client *client, uint64_t gr
                           const uint64_t *positions, uint32_t count)
 {
     AUTO_FREE uint64_t *copy = mem_alloc_array(FREE_DONE_MAX, sizeof *copy);
-    enum err err = OK;
-    for (uint32_t at = 0; at < count && err == OK; at += FREE_DONE_MAX) {
+    for (uint32_t at = 0; at < count; at += FREE_DONE_MAX) {
         uint32_t some = count - at < FREE_DONE_MAX ? count - at : FREE_DONE_MAX;
         memcpy(copy, positions + at, some * sizeof *copy);
         struct command command = {
@@ -46,9 +45,9 @@ enum err free_list_forget(struct io *io, struct meta_client *client, uint64_t gr
             .free_done = {.positions = copy, .count = some},
         };
         struct result result;
-        err = client_propose_to(io, client, group, &command, &result);
+        TRY(client_propose_to(io, client, group, &command, &result));
     }
-    return err;
+    return OK;
 }
 
 enum err meta_free_done(struct io *io, struct meta_client *client, const uint64_t *positions,

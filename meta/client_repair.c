@@ -173,18 +173,17 @@ enum err meta_blocks_repaired(struct io *io, struct meta_client *client,
     bool is_split = false;
     TRY(ranges_are_split(io, client, &is_split));
     AUTO_FREE struct block_ref *copy = mem_alloc_array(BLOCKS_REPAIRED_MAX, sizeof *copy);
-    enum err err = OK;
-    for (uint32_t at = 0; at < count && err == OK; at += BLOCKS_REPAIRED_MAX) {
+    for (uint32_t at = 0; at < count; at += BLOCKS_REPAIRED_MAX) {
         uint32_t some = count - at < BLOCKS_REPAIRED_MAX ? count - at : BLOCKS_REPAIRED_MAX;
         memcpy(copy, blocks + at, some * sizeof *copy);
         struct command command = {
             .type = COMMAND_BLOCKS_REPAIRED,
             .repaired = {.blocks = copy, .count = some},
         };
-        err = is_split ? references_repaired(io, client, copy, some)
-                       : client_command(io, client, &command);
+        TRY(is_split ? references_repaired(io, client, copy, some)
+                     : client_command(io, client, &command));
     }
-    return err;
+    return OK;
 }
 
 enum err meta_block_find(struct io *io, struct meta_client *client, const struct block_id *ids,

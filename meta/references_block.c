@@ -317,16 +317,16 @@ static enum err repaired_in_range(struct io *io, struct meta_client *client,
     AUTO_FREE struct block_ref *listed = mem_alloc_array(repaired->count, sizeof *listed);
     struct references_find_query query = {.ids = {.of = repaired->ids, .count = repaired->count},
                                           .references = answers};
-    enum err err = client_query_in(io, client, range, &references_find_query, &query);
+    TRY(client_query_in(io, client, range, &references_find_query, &query));
     struct command command = {.type = COMMAND_BLOCKS_REPAIRED, .repaired = {.blocks = listed}};
-    for (uint32_t i = 0; err == OK && i < repaired->count; i++) {
+    for (uint32_t i = 0; i < repaired->count; i++) {
         if ((answers[i].ref.missing & repaired->blocks[i].missing) != 0)
             listed[command.repaired.count++] = repaired->blocks[i];
     }
     struct result result;
     if (command.repaired.count > 0)
-        err = client_propose_to(io, client, range->group, &command, &result);
-    return err;
+        TRY(client_propose_to(io, client, range->group, &command, &result));
+    return OK;
 }
 
 /* A group that is skipped still lists its blocks when it returns, and they are verified again. */

@@ -197,14 +197,14 @@ static enum err add_shares(struct io *io, struct meta_client *client, const stru
 {
     struct size_sum *sum = context;
     AUTO_FREE struct volume_size *shares = mem_alloc_array(sum->count, sizeof *shares);
-    enum err err = read_shares(io, client, range, sum->ranges, sum->count, shares);
-    for (uint32_t i = 0; err == OK && i < sum->count; i++) {
+    TRY(read_shares(io, client, range, sum->ranges, sum->count, shares));
+    for (uint32_t i = 0; i < sum->count; i++) {
         sum->sizes[i].bytes += shares[i].bytes;
         sum->sizes[i].blocks += shares[i].blocks;
         sum->sizes[i].exact &= shares[i].exact;
         sum->sizes[i].counted &= !needs_counters(shares[i]);
     }
-    return err;
+    return OK;
 }
 
 enum err references_sizes(struct io *io, struct meta_client *client,

@@ -267,15 +267,14 @@ static enum err check_blocks(struct fsck *fsck)
 {
     AUTO_FREE struct meta_offline_blocks *page = mem_new(struct meta_offline_blocks);
     struct block_id after = {0};
-    enum err err = OK;
     do {
-        err = meta_offline_block_list(fsck->node.io, fsck->meta, after, page);
-        for (uint32_t i = 0; err == OK && i < page->count; i++)
-            err = check_block(fsck, &page->blocks[i]);
+        TRY(meta_offline_block_list(fsck->node.io, fsck->meta, after, page));
+        for (uint32_t i = 0; i < page->count; i++)
+            TRY(check_block(fsck, &page->blocks[i]));
         if (page->count > 0)
             after = page->blocks[page->count - 1].logical;
-    } while (err == OK && page->truncated);
-    return err;
+    } while (page->truncated);
+    return OK;
 }
 
 static void count_orphans(struct fsck *fsck)

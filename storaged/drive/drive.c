@@ -316,11 +316,10 @@ enum err storage_stored_drive(struct io *io, const char *directory, struct drive
     AUTO(file) file = NULL;
     TRY(io_open(io, path, 0, &file));
     AUTO_FREE struct superblock *superblock = mem_new(struct superblock);
-    enum err err = read_superblock(io, file, superblock);
-    if (err == OK)
-        *out_drive = (struct drive_record){.id = superblock->drive,
-                                           .mount_counter = superblock->mount_counter};
-    return err;
+    TRY(read_superblock(io, file, superblock));
+    *out_drive =
+        (struct drive_record){.id = superblock->drive, .mount_counter = superblock->mount_counter};
+    return OK;
 }
 
 static enum err move_aside(struct io *io, const char *directory, const char *aside,

@@ -132,14 +132,13 @@ enum err segment_check_length(struct io *io, struct drive *drive, struct segment
     TRY(io_stat(io, path, &info));
     AUTO_FREE struct segment_entry *entries = NULL;
     uint32_t count = 0;
-    enum err err = drive_index_entries(io, drive, segment->identity.segment, &entries, &count);
-    while (err == OK && count > 0 &&
-           entries[count - 1].offset + entries[count - 1].bytes > info.bytes)
-        err = mark_absent(io, drive, segment, &entries[--count], true);
-    if (err == OK && count > 0 &&
+    TRY(drive_index_entries(io, drive, segment->identity.segment, &entries, &count));
+    while (count > 0 && entries[count - 1].offset + entries[count - 1].bytes > info.bytes)
+        TRY(mark_absent(io, drive, segment, &entries[--count], true));
+    if (count > 0 &&
         (segment->state == SEGMENT_SEALED || atomic_load(&drive->health.is_unverified)))
-        err = mark_unwritten(io, drive, segment, path, entries, count);
-    return err;
+        TRY(mark_unwritten(io, drive, segment, path, entries, count));
+    return OK;
 }
 
 static enum err examine(struct io *io, struct drive *drive, const struct segment_file *segment,

@@ -73,14 +73,13 @@ static struct tolerance find_target(const struct storage *storage, uint8_t stora
 static enum err add_stored_losses(struct io *io, struct audit *audit)
 {
     AUTO_FREE struct losses *losses = mem_new(struct losses);
-    enum err err = losses_load(io, audit->storage, losses);
-    for (uint32_t i = 0; err == OK && i < losses->count; i++)
+    TRY(losses_load(io, audit->storage, losses));
+    for (uint32_t i = 0; i < losses->count; i++)
         damage_add(&audit->damage, losses->blocks[i], DAMAGE_UNREADABLE);
-    if (err == OK)
-        err = losses_load_overflow(io, audit->storage, 0, losses, &audit->has_more_losses);
-    for (uint32_t i = 0; err == OK && i < losses->count; i++)
+    TRY(losses_load_overflow(io, audit->storage, 0, losses, &audit->has_more_losses));
+    for (uint32_t i = 0; i < losses->count; i++)
         damage_add(&audit->damage, losses->blocks[i], DAMAGE_UNREADABLE);
-    return err;
+    return OK;
 }
 
 enum err audit_open(struct io *io, struct storage *storage, struct audit **out_audit)

@@ -128,20 +128,16 @@ enum err collector_punch(struct io *io, struct storage *storage, struct drive *d
         return OK;
     assert(count <= COLLECTOR_PAGE);
     AUTO_FREE struct touched *touched = mem_new(struct touched);
-    enum err err = OK;
     AUTO_FREE struct index_record *sorted = mem_copy(records, count * sizeof *records);
     count = sort_unique(sorted, count);
-    for (uint32_t i = 0, run = 0; err == OK && i < count; i += run) {
+    for (uint32_t i = 0, run = 0; i < count; i += run) {
         run = count_run(sorted + i, count - i);
-        err = atomic_load(&storage->stopping)
-                  ? ERR_CANCELED
-                  : punch_run(io, storage, drive, sorted + i, run, touched);
+        TRY(atomic_load(&storage->stopping)
+                ? ERR_CANCELED
+                : punch_run(io, storage, drive, sorted + i, run, touched));
     }
-    if (err == OK)
-        err = sync_touched(io, drive, touched);
-    if (err == OK)
-        err = drive_index_remove(io, drive, sorted, count);
-    return err;
+    TRY(sync_touched(io, drive, touched));
+    return drive_index_remove(io, drive, sorted, count);
 }
 
 enum err collector_find_record(struct io *io, struct drive *drive, const struct shard_key *key,

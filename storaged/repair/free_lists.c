@@ -130,15 +130,14 @@ static enum err punch_shards(struct io *io, const struct punching *punching, str
                              const struct freed_shard *shards, uint32_t count)
 {
     AUTO_FREE struct shard_key *keys = mem_alloc_array(COLLECTOR_PAGE, sizeof *keys);
-    enum err err = OK;
-    for (uint32_t at = 0; err == OK && at < count; at += COLLECTOR_PAGE) {
+    for (uint32_t at = 0; at < count; at += COLLECTOR_PAGE) {
         uint32_t some = count - at < COLLECTOR_PAGE ? count - at : COLLECTOR_PAGE;
         for (uint32_t i = 0; i < some; i++)
             keys[i] = (struct shard_key){punching->batch->blocks[shards[at + i].block].entry.block,
                                          shards[at + i].slot};
-        err = collector_punch_keys(io, punching->storage, target, keys, some);
+        TRY(collector_punch_keys(io, punching->storage, target, keys, some));
     }
-    return err;
+    return OK;
 }
 
 static void punch_drive(struct io *io, uint32_t index, void *context)

@@ -191,8 +191,12 @@ enum err time_out(struct io *io, struct storage *storage, const struct snapshot 
         }
         bool is_excused = planned_stops_find(&excused, record->node_id).until_ms != 0;
         TRY(time_out_drive(io, storage, snapshot, record, effects[i], is_excused, out_changed));
-        if (record->standing == DRIVE_LOST && !effects[i].is_named)
-            TRY(let_go(io, storage, &record->id, own));
+        if (record->standing != DRIVE_LOST || effects[i].is_named)
+            continue;
+        /* The host may be replaced later, when no drive is left to name it. */
+        if (!own && !has_online_drive(snapshot, record->node_id))
+            TRY(meta_lease_close_stale(io, storage->meta, record->node_id, 0));
+        TRY(let_go(io, storage, &record->id, own));
     }
     forget_absences(storage->repair);
     return OK;

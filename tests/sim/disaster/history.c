@@ -346,7 +346,8 @@ static void list_bucket(struct run *run, struct client_view *view, const char na
               read_element(at, "<Key>", seen.key, sizeof seen.key) != NULL &&
                   read_element(at, "<VersionId>", seen.version, sizeof seen.version) != NULL &&
                   read_element(at, "<Size>", size, sizeof size) != NULL);
-        if (strstr(seen.key, "packs/") == seen.key || strstr(seen.key, "fragments/") == seen.key)
+        /* A later recovery can rescue these again, under a longer key. */
+        if (bucket == NULL && (strstr(seen.key, "packs/") || strstr(seen.key, "fragments/")))
             continue; /* lost-and-found does not offer these as objects of a client */
         uint64_t bytes = strtoull(size, NULL, 10);
         seen.change = bytes % CHANGES_MAX;

@@ -306,6 +306,16 @@ static struct run begin(struct world *world)
     return run;
 }
 
+static void slow_down_survivors(const struct run *run, uint64_t one_in)
+{
+    for (uint32_t i = 0; i < run->world->drive_count; i++) {
+        AUTO_STRING log = mem_format("%s/meta/log", drives[i]);
+        struct sim_fault lags = {.prefix = log, .latency_ns = SECOND_NS / 2};
+        if (i != run->lost[0] && i != run->lost[1] && draw(run, one_in) == 0)
+            sim_set_fault(run->host->machine, &lags);
+    }
+}
+
 /* Of two drives the voter's, and of four any two. Returns with reads served and writes refused. */
 static void lose_quorum(struct run *run, enum fault how)
 {
@@ -314,21 +324,23 @@ static void lose_quorum(struct run *run, enum fault how)
     run->lost_count = has_two ? 1 : 2;
     run->lost[0] = has_two ? leading_drive(run) : (uint32_t)draw(run, 4);
     run->lost[1] = (run->lost[0] + 1 + (uint32_t)draw(run, 3)) % 4;
-    for (uint32_t i = 0; !has_two && i < world->drive_count; i++) {
-        AUTO_STRING log = mem_format("%s/meta/log", drives[i]);
-        struct sim_fault lags = {.prefix = log, .latency_ns = SECOND_NS / 2};
-        if (i != run->lost[0] && i != run->lost[1] && draw(run, 3) == 0)
-            sim_set_fault(run->host->machine, &lags);
-    }
+    /* A log that falls behind just before the loss leaves a survivor with unapplied entries. */
+    bool lags_late = !has_two && draw(run, 2) == 0;
+    if (!has_two && !lags_late)
+        slow_down_survivors(run, 3);
     start_clients(run);
     pass_time(world, SECOND_NS / 2);
+    if (lags_late) {
+        slow_down_survivors(run, 2);
+        pass_time(world, SECOND_NS / 8);
+    }
     if (!has_two)
         hurt(run, run->lost[1], how);
-    if (!has_two && draw(run, 2) == 0)
+    if (!has_two && !lags_late && draw(run, 2) == 0)
         pass_time(world, draw(run, 3 * SECOND_NS));
     if (run->is_varied && (has_two || how != HANGS))
         begin_split_at(run->host, draw(run, 2) == 0 ? "f" : "t");
-    pass_time(world, draw(run, SECOND_NS >> draw(run, 8)));
+    pass_time(world, lags_late ? 0 : draw(run, SECOND_NS >> draw(run, 8)));
     hurt(run, run->lost[0], how);
 
     pass_time(world, (how == FAILS ? 3 : 35) * SECOND_NS); /* until the server has noticed */

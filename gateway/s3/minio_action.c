@@ -1,4 +1,4 @@
-/* See minio_action.h. tests/e2e/test_import_minio.py compares the tables with a real MinIO. */
+/* See minio_action.h. test_import_minio.py compares the tables with a real MinIO. */
 #include "minio_action.h"
 
 #include "base/array.h"

@@ -1,4 +1,4 @@
-/* The table of problems.h. After a change, run tests/e2e/problems.py to update the manual.
+/* The table of problems.h. After a change, update the manual with tests/e2e/helpers/problems.py.
  * Codes and bits are released: never reuse one. */
 #include "problems.h"
 

@@ -17,8 +17,8 @@ import time
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "e2e"))
 
-from console_page import PRELUDE, ConsolePage
-from server import Server
+from helpers.console_page import PRELUDE, ConsolePage
+from helpers.server import Server
 
 CONNECTIONS = 100
 SMALL_KEYS = 200

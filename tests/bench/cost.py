@@ -21,7 +21,7 @@ from processes import processor_seconds
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(ROOT / "tests/e2e"))
 
-import server as harness  # noqa: E402
+from helpers import server as harness  # noqa: E402
 
 OPERATIONS = ("put", "get")
 CONNECTIONS = {"4KiB": 32, "16MiB": 8}

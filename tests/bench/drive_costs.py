@@ -17,7 +17,7 @@ from cost import harness
 from processes import processor_seconds
 
 # isort: split
-from wire import request  # on the path that cost adds
+from helpers.wire import request  # on the path that cost adds
 
 BODY = os.urandom(64 << 10)
 OBJECTS, OBJECTS_BEFORE_CRASH, SETTLE_SECONDS = 3000, 50, 35

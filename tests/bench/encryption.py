@@ -16,7 +16,7 @@ import tempfile
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(ROOT / "tests/e2e"))
 
-import server as harness  # noqa: E402
+from helpers import server as harness  # noqa: E402
 
 GOAL = 0.8
 OPERATIONS = ("put", "get")

@@ -14,9 +14,9 @@ from collections.abc import Callable
 from protocols import BODY, RUNS, THROUGHPUT_GOAL, TRANSFERS, harness, measure
 
 # isort: split
-import gcs
-from access_site import allow, document
-from webhdfs import LISTENER, WebHdfs
+from helpers import gcs
+from helpers.access_site import allow, document
+from helpers.webhdfs import LISTENER, WebHdfs
 
 
 def compare(server: harness.Server, name: str, through_s3: Callable[[], int], through_gcs: Callable[[], int]) -> float:

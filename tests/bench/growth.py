@@ -25,9 +25,9 @@ from collections.abc import Callable, Iterator
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "e2e"))
 
-from elastic import ElasticCluster  # noqa: E402
-from server import LoopDisk, Server, loop_disks_missing  # noqa: E402
-from wire import UNSIGNED, Connection  # noqa: E402
+from helpers.elastic import ElasticCluster  # noqa: E402
+from helpers.server import LoopDisk, Server, loop_disks_missing  # noqa: E402
+from helpers.wire import UNSIGNED, Connection  # noqa: E402
 
 MIB = 1 << 20
 OBJECT_BYTES = 512 << 10

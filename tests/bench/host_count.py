@@ -23,7 +23,7 @@ from cost import completed, harness
 from processes import processor_seconds
 
 # isort: split
-from cluster import Cluster  # on the path that cost adds
+from helpers.cluster import Cluster  # on the path that cost adds
 
 HOSTS = (6, 12)
 SIZES = {"4KiB": 4 << 10, "64KiB": 64 << 10, "1MiB": 1 << 20}

@@ -19,9 +19,8 @@ from host_count import written_bytes
 from processes import processor_seconds
 
 # isort: split
-from wire import eventually  # on the path that cost adds
-
-from cluster import Cluster
+from helpers.cluster import Cluster  # on the path that cost adds
+from helpers.wire import eventually
 
 OBJECTS_PER_RANGE = 4
 OBJECT_BYTES = 20_000

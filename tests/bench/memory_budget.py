@@ -15,9 +15,8 @@ import tempfile
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(ROOT / "tests/e2e"))
 
-from server import Server  # noqa: E402
-
-from cluster import Cluster  # noqa: E402
+from helpers.cluster import Cluster  # noqa: E402
+from helpers.server import Server  # noqa: E402
 
 Server.small_segments = False  # measure the default settings
 

@@ -19,9 +19,9 @@ import time
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(ROOT / "tests/e2e"))
 
-from importing import start_import, total  # noqa: E402
-from minio_process import KEYS, running_minio  # noqa: E402
-from server import Server  # noqa: E402
+from helpers.importing import start_import, total  # noqa: E402
+from helpers.minio_process import KEYS, running_minio  # noqa: E402
+from helpers.server import Server  # noqa: E402
 
 Server.small_segments = False  # measure the default settings
 

@@ -7,7 +7,6 @@ Python of build/venv after `./dev full brokers`, on a machine that does nothing 
 """
 
 import argparse
-import importlib
 import json
 import pathlib
 import sys
@@ -16,7 +15,9 @@ import time
 
 from cost import harness
 
-brokers, certificates, receivers = map(importlib.import_module, ("brokers", "certificates", "receivers"))
+# isort: split
+from helpers import brokers, certificates, receivers  # on the path that cost adds
+
 WARM_UP_SECONDS = 3
 POLL_SECONDS = 0.1
 DRAIN_SECONDS_MAX = 300

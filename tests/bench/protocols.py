@@ -25,11 +25,10 @@ from processes import processor_seconds
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(ROOT / "tests/e2e"))
 
-import hadoop  # noqa: E402
-import server as harness  # noqa: E402
-import wire  # noqa: E402
-from access_site import allow, document  # noqa: E402
-from webhdfs import LISTENER, WebHdfs  # noqa: E402
+from helpers import hadoop, wire  # noqa: E402
+from helpers import server as harness  # noqa: E402
+from helpers.access_site import allow, document  # noqa: E402
+from helpers.webhdfs import LISTENER, WebHdfs  # noqa: E402
 
 THROUGHPUT_GOAL, RENAME_GOAL = 0.9, 20
 BODY = random.Random(1).randbytes(16 << 20)

@@ -13,8 +13,8 @@ import time
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(ROOT / "tests/e2e"))
 
-from server import Server  # noqa: E402
-from wire import UNSIGNED, Connection, request  # noqa: E402
+from helpers.server import Server  # noqa: E402
+from helpers.wire import UNSIGNED, Connection, request  # noqa: E402
 
 CLIENTS, SECONDS, ERROR_MAX, RETRY_SECONDS = 8, 10, 0.1, 0.01
 MIB = 1 << 20

@@ -19,10 +19,9 @@ import time
 from processes import processor_seconds
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "e2e"))
-from server import BINARY
-from wire import eventually
-
-from cluster import SECRET, Cluster
+from helpers.cluster import SECRET, Cluster
+from helpers.server import BINARY
+from helpers.wire import eventually
 
 KEYS = [f"{number:04}" for number in range(512)]
 BODY_REPEATS = 5000

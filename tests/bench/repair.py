@@ -20,8 +20,8 @@ import time
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "e2e"))
 
-from server import Server  # noqa: E402
-from wire import Connection  # noqa: E402
+from helpers.server import Server  # noqa: E402
+from helpers.wire import Connection  # noqa: E402
 
 Server.small_segments = False  # measure the default settings
 

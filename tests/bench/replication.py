@@ -27,10 +27,10 @@ from processes import processor_seconds
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(ROOT / "tests/e2e"))
 
-from minio_process import KEYS, error_of, running_minio  # noqa: E402
-from programs import program  # noqa: E402
-from replicating import add, await_drained, links, replication  # noqa: E402
-from server import ACCESS_KEY, SECRET_KEY, Server  # noqa: E402
+from helpers.minio_process import KEYS, error_of, running_minio  # noqa: E402
+from helpers.programs import program  # noqa: E402
+from helpers.replicating import add, await_drained, links, replication  # noqa: E402
+from helpers.server import ACCESS_KEY, SECRET_KEY, Server  # noqa: E402
 
 Server.small_segments = False  # measure the default settings
 

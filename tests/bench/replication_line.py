@@ -20,10 +20,11 @@ from replication import BUCKET, SECONDS_MAX, two_shales
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "e2e"))
 
-from replicating import await_drained, links
-from test_rename import rename
-from test_replication_traffic import KIB, MIB, Pair
-from test_site import wait
+from helpers.objects import rename
+from helpers.replicating import await_drained, links
+from helpers.site_traffic import Pair
+from helpers.sites import wait
+from helpers.units import KIB, MIB
 
 DROP_SECONDS = 4
 SMALL_COUNT = 20_000

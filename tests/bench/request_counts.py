@@ -17,7 +17,7 @@ import time
 from cost import CURRENT, ROOT, harness
 
 # isort: split
-from wire import Connection  # on the path that cost adds
+from helpers.wire import Connection  # on the path that cost adds
 
 BODY = bytes(range(256)) * 16
 WARM_UP, REQUESTS, BATCHES = 50, 200, 3

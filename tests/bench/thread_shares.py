@@ -22,11 +22,10 @@ from collections.abc import Iterator
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(ROOT / "tests/e2e"))
 
-from replicating import add, admin, await_drained  # noqa: E402
-from server import ACCESS_KEY, SECRET_KEY, Server  # noqa: E402
-from wire import eventually  # noqa: E402
-
-from cluster import Cluster  # noqa: E402
+from helpers.cluster import Cluster  # noqa: E402
+from helpers.replicating import add, admin, await_drained  # noqa: E402
+from helpers.server import ACCESS_KEY, SECRET_KEY, Server  # noqa: E402
+from helpers.wire import eventually  # noqa: E402
 
 Server.small_segments = False  # measure the default settings
 

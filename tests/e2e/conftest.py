@@ -7,15 +7,16 @@ import pathlib
 import random
 import shutil
 
+import botocore
 import pytest
-import skips
-from names import unique
-from server import ROOT, LoopDisk, Server, loop_disks_missing
-from wire import eventually
-
-from cluster import Cluster, RoleCluster
-
-DOMAIN = "s3.shale.test"
+from helpers import skips
+from helpers.certificates import Authority
+from helpers.cluster import Cluster, RoleCluster
+from helpers.names import DOMAIN, unique
+from helpers.releases import release
+from helpers.server import ROOT, LoopDisk, Server, loop_disks_missing
+from helpers.web_identity import Provider
+from helpers.wire import eventually
 
 # ./dev unpacks the servers that the tests start, and an ordinary user's PATH lacks sbin.
 os.environ["PATH"] += "".join(f":{ROOT}/build/unpacked/{name}" for name in ("usr/sbin", "usr/bin", "sbin", "bin"))
@@ -44,7 +45,7 @@ LONG_FILES = [
 
 def pytest_collection_modifyitems(items):
     rank = {name: number for number, name in enumerate(LONG_FILES)}
-    items.sort(key=lambda item: rank.get(item.path.name, len(rank)))
+    items.sort(key=lambda item: (rank.get(item.path.name, len(rank)), item.path.name))
 
 
 @pytest.hookimpl(wrapper=True)
@@ -176,7 +177,7 @@ def pytest_runtest_makereport(item, call):
     outcome = yield
     report = outcome.get_result()
     if report.skipped and not hasattr(report, "wasxfail") and not skips.is_expected(report.longrepr[2]):
-        report.outcome, report.longrepr = "failed", f"unexpected skip (see skips.py): {report.longrepr[2]}"
+        report.outcome, report.longrepr = "failed", f"unexpected skip (see helpers/skips.py): {report.longrepr[2]}"
     elif report.failed:
         for one in Server.made[-6:]:  # every host of a cluster
             # A line that is repeated would push out the one that tells the cause.
@@ -211,3 +212,23 @@ def new_role_cluster(tmp_path):
     yield make
     for cluster in made:
         cluster.kill9()
+
+
+@pytest.fixture(scope="module")
+def previous():
+    return release(4)
+
+
+@pytest.fixture
+def anonymous(server):
+    return server.client(signature_version=botocore.UNSIGNED)
+
+
+@pytest.fixture(scope="module")
+def authority(tmp_path_factory):
+    return Authority(tmp_path_factory.mktemp("authority"))
+
+
+@pytest.fixture(scope="module")
+def provider(tmp_path_factory):
+    return Provider(tmp_path_factory.mktemp("provider"))

@@ -16,9 +16,9 @@ import tempfile
 import time
 import traceback
 
-from operators.deployment import Fault, isolate_mounts
-from operators.history import History
-from server import ROOT, loop_disks_missing
+from helpers.operators.deployment import Fault, isolate_mounts
+from helpers.operators.history import History
+from helpers.server import ROOT, loop_disks_missing
 
 LAYOUTS = ("server", "cluster")
 SEED_BASE = int(os.environ.get("SHALE_SEED_BASE", 1))

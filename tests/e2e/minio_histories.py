@@ -14,9 +14,9 @@ import sys
 import tempfile
 import traceback
 
-from histories.client import Fault
-from histories.history import History
-from server import ROOT
+from helpers.histories.client import Fault
+from helpers.histories.history import History
+from helpers.server import ROOT
 
 SEEDS = range(int(os.environ.get("SHALE_SEED_BASE", 1)), 1 << 63)[: int(os.environ.get("SHALE_SEEDS", 20))]
 RESULTS = ROOT / "build/minio-histories"

@@ -14,24 +14,23 @@ import urllib.parse
 import urllib.request
 
 import gcloud.aio.storage
-import gcs
 import gcsfs
-import hadoop
 import obstore.exceptions
 import obstore.store
 import opendal
 import pyarrow.fs
 import pyarrow.parquet
 import pytest
-from access_site import allow, running_site
-from certificates import Authority
 from google.api_core import exceptions
 from google.cloud import storage
 from google.cloud.storage import transfer_manager
 from google.oauth2 import service_account
-from names import unique
-from proxies import proxied_listener
-from server import ROOT
+from helpers import gcs, hadoop
+from helpers.access_site import allow, running_site
+from helpers.certificates import Authority
+from helpers.names import unique
+from helpers.proxies import proxied_listener
+from helpers.server import ROOT
 
 HERE, INSTALLED = ROOT / "tests/google", ROOT / "build/google"
 DATA = random.Random(1).randbytes((17 << 20) + 5)

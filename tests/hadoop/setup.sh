@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Download the clients that tests/e2e/test_hadoop.py runs into build/hadoop (1.5 GB), and compile
+# Download the clients that test_hadoop.py runs into build/hadoop (1.5 GB), and compile
 # the Java sources of this folder. Needs a JDK of version 17 or 21, and Maven.
 set -euo pipefail
 cd "$(dirname "$0")/../.."

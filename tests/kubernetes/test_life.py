@@ -21,10 +21,9 @@ import yaml
 from chart import CHART, HELM, KUBECTL, ROOT, call, settings
 
 sys.path.insert(0, str(ROOT / "tests/e2e"))
-from test_https import Authority  # noqa: E402
-from wire import eventually  # noqa: E402
-
-from cluster import Client  # noqa: E402 - after its folder is known
+from helpers.certificates import Authority  # noqa: E402
+from helpers.cluster import Client  # noqa: E402
+from helpers.wire import eventually  # noqa: E402
 
 USER, PASSWORD = "operator", "correct-horse-battery"
 PODS = 4

@@ -1,5 +1,5 @@
 // Creates, reads, changes and destroys resources through MinIO's libraries, as a declarative client
-// does, and prints the result of each step as JSON. tests/e2e/test_madmin.py compares two servers.
+// does, and prints the result of each step as JSON. tests/e2e/minio/test_madmin.py compares two servers.
 //
 // Usage: EXPIRY=RFC3339_TIME madmin ADDRESS TARGET_ADDRESS ROOT_USER ROOT_PASSWORD
 package main

@@ -1,4 +1,4 @@
-"""Prints the outcome of each call of MinIO's SDK; see tests/e2e/test_minio_sdks.py."""
+"""Prints the outcome of each call of MinIO's SDK; see tests/e2e/minio/test_minio_sdks.py."""
 
 import io
 import socket

@@ -15,7 +15,7 @@ run_ctest() { # FOLDER_IN_BUILD [ARGS of ctest]
 }
 
 # The tests mostly wait for processes and timers, so more files run at a time than there are cores.
-# tests/e2e/server.py has ports for 12.
+# tests/e2e/helpers/server.py has ports for 12.
 e2e_workers=$(($(nproc) < 8 ? $(nproc) + 4 : 12))
 
 # The drives are kept in memory if there is enough of it, because the test servers write gigabytes.
@@ -40,9 +40,8 @@ e2e_mount() { # FOLDER
 }
 
 e2e_parallel() ( # MARKERS [AREA...]
-    files=("${@:2}")
-    files=("${files[@]/#/tests/e2e/test_}")
-    files=("${files[@]/%/.py}")
+    files=()
+    for area in "${@:2}"; do files+=(tests/e2e/*/"test_$area.py"); done
     folder=$(e2e_folder) || exit
     trap 'umount -l "$folder" 2>/dev/null || true; rm -rf "$folder"' EXIT
     e2e_mount "$folder" 2>/dev/null || true
@@ -55,7 +54,7 @@ e2e_parallel() ( # MARKERS [AREA...]
 e2e_alone() { # MARKERS
     # shellcheck disable=SC2046
     "${e2e_wrapper[@]}" build/venv/bin/python -m pytest -q -m "$1 and alone" \
-        $(grep -l pytest.mark.alone tests/e2e/*.py)
+        $(grep -l pytest.mark.alone tests/e2e/*/test_*.py)
 }
 
 e2e_wrapper=()
@@ -79,8 +78,8 @@ stage_sim() { run_ctest release -L '^sim_test$'; }
 
 stage_e2e() {
     local areas e2e_workers=$(($(nproc) < 5 ? $(nproc) + 1 : 6))
-    mapfile -t areas < <(grep -l pytest.mark.basic tests/e2e/test_*.py |
-        sed 's|tests/e2e/test_||; s|\.py$||')
+    mapfile -t areas < <(grep -l pytest.mark.basic tests/e2e/*/test_*.py |
+        sed 's|.*/test_||; s|\.py$||')
     SHALE_E2E_PROGRAMS=optional e2e_parallel "basic and not full" "${areas[@]}"
 }
 

@@ -219,7 +219,7 @@ stage_stalls() {
     need xfsprogs strace
     build shale
     venv e2e
-    build/venv/bin/python -m pytest -q -m stalls tests/e2e/test_stalled_parts.py
+    build/venv/bin/python -m pytest -q -m stalls tests/e2e/clusters/test_stalled_parts.py
 }
 
 stage_e2e_soak() {
@@ -244,10 +244,11 @@ stage_e2e_asan() {
 }
 
 stage_e2e_roles() {
-    local files=("${s3_areas[@]/#/tests/e2e/test_}")
+    local area files=()
+    for area in "${s3_areas[@]}"; do files+=(tests/e2e/*/"test_$area.py"); done
     build
     SHALE_E2E_ROLES=1 SHALE_E2E_RANGES=1 \
-        build/venv/bin/python -m pytest -q -n 2 --dist loadfile "${files[@]/%/.py}"
+        build/venv/bin/python -m pytest -q -n 2 --dist loadfile "${files[@]}"
 }
 
 stage_e2e_reactors() {
@@ -287,7 +288,7 @@ stage_apps() {
     e2e_parallel apps || status=1
     # Without promtool, these files check the alerts' conditions but do not evaluate the rules.
     PATH=$PATH:$PWD/build/promtool/usr/bin build/venv/bin/python -m pytest -q -n 2 \
-        -m "full or not full" tests/e2e/test_alerts.py tests/e2e/test_metrics.py || status=1
+        -m "full or not full" tests/e2e/monitoring/test_{alerts,metrics}.py || status=1
     return $status
 }
 
@@ -336,14 +337,14 @@ stage_minio_sdks() {
     cp tests/sdks/package.json build/sdks
     npm install --prefix build/sdks --silent --ignore-scripts --no-audit --no-fund
     tests/tools/with_loopback_only.sh \
-        build/venv/bin/python -m pytest -q -m sdks tests/e2e/test_minio_sdks.py
+        build/venv/bin/python -m pytest -q -m sdks tests/e2e/minio/test_minio_sdks.py
 }
 
 stage_hadoop() {
     build
     has mvn || need default-jdk-headless maven
     tests/hadoop/setup.sh
-    build/venv/bin/python -m pytest -q -m hadoop tests/e2e/test_hadoop.py
+    build/venv/bin/python -m pytest -q -m hadoop tests/e2e/protocols/test_hadoop.py
 }
 
 stage_databases() {
@@ -355,7 +356,7 @@ stage_databases() {
     CGO_ENABLED=0 go build -C tests/databases/cockroach -gcflags=all='-N -l -dwarf=false' \
         -o "$PWD/build/databases/cockroach" .
     tests/tools/with_loopback_only.sh \
-        build/venv/bin/python -m pytest -q -m databases tests/e2e/test_{databases,site_apps}.py
+        build/venv/bin/python -m pytest -q -m databases tests/e2e/*/test_{databases,site_apps}.py
 }
 
 stage_brokers() {
@@ -369,7 +370,7 @@ stage_brokers() {
     find build/brokers/rabbitmq -type f -name erl \
         -exec sed -i 's|ROOTDIR=/usr/lib/erlang|ROOTDIR=$ERL_ROOTDIR|' {} +
     tests/tools/with_loopback_only.sh \
-        build/venv/bin/python -m pytest -q -m brokers tests/e2e/test_brokers.py
+        build/venv/bin/python -m pytest -q -m brokers tests/e2e/notifications/test_brokers.py
 }
 
 # Installing buildah would enable the services of its network plugins.
@@ -379,7 +380,7 @@ stage_containers() {
     need debootstrap
     unpack build/containers buildah skopeo golang-github-containers-common
     install_programs helm
-    build/venv/bin/python -m pytest -q -m containers tests/e2e/test_{publish,dockerfile}.py
+    build/venv/bin/python -m pytest -q -m containers tests/e2e/*/test_{publish,dockerfile}.py
 }
 
 # Installing Docker would start it.
@@ -394,7 +395,7 @@ stage_docker() {
     ./dev image
     ./dev image --minio
     tests/tools/with_docker.sh \
-        build/venv/bin/python -m pytest -q -m containers tests/e2e/test_docker.py
+        build/venv/bin/python -m pytest -q -m containers tests/e2e/installation/test_docker.py
 }
 
 # A unit test that does not link the kernel's engine runs in the simulator only, and cannot notice.

@@ -15,7 +15,7 @@ from links import broken_links
 
 FOLDERS = ["base", "runtime", "rpc", "cluster", "kv", "erasure", "meta", "storaged", "gateway", "node", "cli", "tests"]
 TEXT_SUFFIXES = {".c", ".cc", ".h", ".S", ".py", ".sh", ".cmake", ".txt", ".proto"}
-LINKING_FILES = ["*.md", "docs/**/*.md", "docs/**/*.json", "tests/*/*.md", "deploy/**/*", "packaging/**/*", "dev"]
+LINKING_FILES = ["*.md", "docs/**/*.md", "docs/**/*.json", "tests/**/*.md", "deploy/**/*", "packaging/**/*", "dev"]
 C_SUFFIXES = {".c", ".cc", ".h", ".S"}
 COLUMNS_MAX = 100
 COLUMNS_MAX_PYTHON = 140
@@ -47,6 +47,7 @@ UNNUMBERED = re.compile(r"\b(TODO|FIXME)\b(?!\(#\d+\))")
 PAGE = re.compile(r"(?<![\w.*{}/-])[\w/-]+\.md\b")
 # Alone in a comment: "I13", "(I2, I4)".
 INVARIANT = re.compile(r"(?<=[ (])[IL]\d+(?=[,.:;)]| (?:and|to|on) )")
+TEST_IMPORT = re.compile(r"\s*(from [\w.]+ )?(from|import) ([\w., ]*[., ])?(test_\w+|conftest)\b")
 FUNCTION_HEAD = re.compile(r"^[A-Za-z_].*[A-Za-z_0-9]\(")
 
 
@@ -83,6 +84,13 @@ def check_references(root, path, lines, invariants, complain):
         for name in INVARIANT.findall(line) if path.suffix in C_SUFFIXES else ():
             if name not in invariants:
                 complain(path, number, f"{name} is not in docs/internals/invariants.md")
+
+
+def check_imports(path, lines, complain):
+    """An imported test file brings its marks, fixtures and dependencies along, and can no longer be changed alone."""
+    for number, line in enumerate(lines, 1):
+        if TEST_IMPORT.match(line):
+            complain(path, number, "import of a test or conftest.py; move what is shared to tests/e2e/helpers")
 
 
 def check_c(path, lines, complain):
@@ -155,6 +163,8 @@ def main(arguments):
         lines = (root / path).read_text(encoding="utf-8").split("\n")
         check_text(path, lines, complain)
         check_references(root, path, lines, invariants, complain)
+        if path.suffix == ".py":
+            check_imports(path, lines, complain)
         if path.suffix in C_SUFFIXES:
             check_c(path, lines, complain)
             longest.extend(long_functions(path, lines))

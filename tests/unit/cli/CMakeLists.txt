@@ -4,7 +4,7 @@ shale_unit_test(history USES base cli_import)
 shale_unit_test(host_limits USES base cli_host)
 shale_unit_test(minio_drives USES base cli_minio_drives PkgConfig::ISAL)
 target_compile_definitions(test_minio_drives PRIVATE
-    SAMPLE="${PROJECT_SOURCE_DIR}/tests/e2e/minio_sample.tar.gz")
+    SAMPLE="${PROJECT_SOURCE_DIR}/tests/e2e/helpers/minio_sample.tar.gz")
 shale_unit_test(minio_policy USES base cli_import)
 target_include_directories(test_minio_policy PRIVATE ${PROJECT_SOURCE_DIR}/gateway/s3)
 shale_unit_test(samples USES base cli_bench)

@@ -1,4 +1,4 @@
-# Every kind of setting. tests/e2e/test_provision.py applies this file.
+# Every kind of setting. tests/e2e/buckets/test_provision.py applies this file.
 x-private: &private
   public_access_block: true
   versioning: false

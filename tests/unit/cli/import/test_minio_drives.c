@@ -1,5 +1,5 @@
 /* The reader of MinIO's drives. SAMPLE has four drives of one set with two parity shards, which a
- * real MinIO has written (tests/e2e/minio_sample.py). */
+ * real MinIO has written (tests/e2e/helpers/minio_sample.py). */
 #include "base/crc.h"
 #include "base/encode.h"
 #include "base/mem.h"

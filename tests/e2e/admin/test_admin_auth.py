@@ -1,0 +1,260 @@
+"""Authentication, TLS and the audit log of the admin listener."""
+
+import json
+import os
+import re
+import shutil
+import signal
+import socket
+import subprocess
+import types
+
+import pytest
+from helpers.admin_api import ask
+from helpers.certificates import Authority
+from helpers.clients import curl
+from helpers.commands import shale_admin
+from helpers.confinement import needs_root
+from helpers.proxies import nginx, reserved_port
+from helpers.server import ACCESS_KEY, SECRET_KEY, Server
+from helpers.wire import basic, eventually
+
+SERVICE, STRANGER, NOBODY = 4242, 4343, 65534
+ROOT = basic(ACCESS_KEY, SECRET_KEY)
+ROOT_VARIABLES = {"SHALE_ROOT_USER": ACCESS_KEY, "SHALE_ROOT_PASSWORD": SECRET_KEY}
+PROTECTED = [
+    ("GET", "/access"),
+    ("GET", "/access/policy?name=readonly"),
+    ("GET", "/where?bucket=photos&key=a"),
+    ("GET", "/affected"),
+    ("POST", "/access/user?name=mallory&policies=readwrite"),
+    ("POST", "/access/group?name=mallory"),
+    ("POST", "/access/policy?name=mallory"),
+    ("POST", "/access/key?user=mallory"),
+    ("POST", "/access/remove?user=mallory"),
+    ("POST", "/drives/add?directory=relative"),
+    ("POST", "/drives/drain?id=" + 32 * "0"),
+    ("POST", "/drives/acknowledge?id=" + 32 * "0"),
+    ("POST", "/drives/undrain?id=" + 32 * "0"),
+    ("POST", "/scrub"),
+    ("POST", "/log?level=error"),
+]
+
+
+def as_user(uid):
+    return ["setpriv", f"--reuid={uid}", f"--regid={uid}", "--clear-groups"]
+
+
+def socket_of(uid, port):
+    """A connection whose socket belongs to `uid`."""
+    connection = socket.socket()
+    os.fchown(connection.fileno(), uid, -1)
+    connection.settimeout(60)
+    connection.connect(("127.0.0.1", port))
+    return connection
+
+
+def request_bytes(method, target):
+    return f"{method} {target} HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n".encode()
+
+
+def status_for(uid, server, method, target):
+    with socket_of(uid, server.admin_port) as connection, connection.makefile("rb") as response:
+        connection.sendall(request_bytes(method, target))
+        return int(response.readline().split()[1])
+
+
+def user_names(server):
+    return [user["name"] for user in json.loads(ask(server, "GET", "/access", Authorization=ROOT)[1])["users"]]
+
+
+@pytest.fixture(scope="module")
+def node(tmp_path_factory):
+    folder = tmp_path_factory.mktemp("auth")
+    server = Server(folder / "drive", folder / "server.log", ["--trusted-proxy", "127.0.0.1"]).start()
+    yield server
+    server.stop()
+
+
+# --- local callers ---
+
+
+@needs_root
+def test_only_root_and_the_service_user_need_no_credentials(open_folder, new_server):
+    server = new_server(open_folder / "drive")
+    server.wrapper = as_user(SERVICE)
+    server.start()
+    for uid in (STRANGER, NOBODY):
+        for method, target in PROTECTED:
+            assert status_for(uid, server, method, target) == 401, (uid, target)
+        for target in ("/health/ready", "/metrics", "/cluster", "/drives", "/scrub", "/log"):
+            assert status_for(uid, server, "GET", target) == 200, (uid, target)
+    assert user_names(server) == []
+
+    address = ["--address", f"127.0.0.1:{server.admin_port}"]
+    refused = shale_admin(*address, "user", "set", "ann", wrapper=as_user(STRANGER))
+    assert refused.returncode == 1 and "root credentials or the key of a user" in refused.stderr
+    for uid, variables, caller in (
+        (0, {}, "uid:0"),
+        (SERVICE, {}, f"uid:{SERVICE}"),
+        (STRANGER, ROOT_VARIABLES, f"root:{ACCESS_KEY}"),
+    ):
+        assert shale_admin(*address, "user", "set", f"by-{uid}", wrapper=as_user(uid), **variables).returncode == 0
+        record = re.compile(rf"admin: change caller={caller} source=127.0.0.1:\d+ status=200 .*name=by-{uid}")
+        assert eventually(lambda record=record: record.search(server.log()))
+
+
+@needs_root
+def test_closing_the_socket_early_does_not_make_a_caller_root(node):
+    def handled():
+        return node.metrics()['shale_http_answers_total{server="admin",class="4xx"}']
+
+    before = handled()
+    node.process.send_signal(signal.SIGSTOP)
+    try:
+        with socket_of(STRANGER, node.admin_port) as connection:
+            connection.sendall(request_bytes("POST", "/access/user?name=mallory"))
+    finally:
+        node.process.send_signal(signal.SIGCONT)
+    assert eventually(lambda: handled() > before)
+    assert "mallory" not in user_names(node)
+
+
+@needs_root
+def test_unmapped_users_are_not_mistaken_for_a_server_that_runs_as_nobody(new_server):
+    server = new_server()
+    server.wrapper = [shutil.which("unshare"), f"--map-user={NOBODY}", f"--map-group={NOBODY}"]
+    if subprocess.run([*server.wrapper, "true"], check=False).returncode != 0:
+        pytest.skip("user namespaces are not available")
+    server.start()
+    assert status_for(STRANGER, server, "GET", "/access") == 401
+    assert ask(server, "GET", "/access", Authorization=ROOT)[0] == 200
+
+
+def test_a_bare_proxy_pass_does_not_lend_its_user_to_its_clients(node, tmp_path):
+    """nginx runs as the server's own user here."""
+    with reserved_port() as port:
+        site = f"server {{ listen 127.0.0.1:{port}; location / {{ proxy_pass http://127.0.0.1:{node.admin_port}; }} }}"
+        with nginx(tmp_path, site, port):
+            for method, target in PROTECTED:
+                assert ask(node, method, target, port=port)[0] == 401, target
+            assert ask(node, "GET", "/access", port=port, Authorization=ROOT)[0] == 200
+    assert "mallory" not in user_names(node)
+
+
+# --- the audit log ---
+
+
+def test_changes_are_logged_at_every_log_level_without_secrets(node):
+    def log_has(text):
+        return eventually(lambda: text in node.log())
+
+    address = ["--address", f"127.0.0.1:{node.admin_port}"]
+    assert shale_admin(*address, "log-level", "error").returncode == 0
+    assert log_has('status=200 target="/log?level=error"')
+    assert ask(node, "POST", "/access/user?name=ann", X_Forwarded_For="192.0.2.7", Authorization=ROOT)[0] == 200
+    assert log_has(f'caller=root:{ACCESS_KEY} source=192.0.2.7:0 status=200 target="/access/user?name=ann"')
+
+    assert ask(node, "POST", "/access/key?user=ann&secret_key=misplaced")[0] == 400
+    assert log_has('target="/access/key?user=ann&secret_key=REDACTED"')
+    key = json.loads(ask(node, "POST", "/access/key?user=ann")[1])
+    assert log_has(f"key stored user=ann access_key={key['access_key']} ")
+    assert ask(node, "POST", '/access/user?name="%0Aforged')[0] == 400
+    assert log_has('status=400 target="/access/user?name=%22%0Aforged"')
+    assert ask(node, "POST", f"/access/user?policies={450 * 'readonly,'}readonly&name=padded")[0] == 200
+    assert log_has("&name=padded")
+
+    assert shale_admin(*address, "log-level", "info").returncode == 0
+    assert (
+        ask(node, "GET", "/access", X_Forwarded_For="192.0.2.8", Authorization=basic(ACCESS_KEY, "guessed"))[0] == 401
+    )
+    assert log_has("wrong credentials rejected source=192.0.2.8:0")
+    for secret in (SECRET_KEY, ROOT.split()[1], key["secret_key"], "misplaced", "guessed"):
+        assert secret not in node.log()
+
+
+# --- TLS and --admin-require-credentials ---
+
+
+@pytest.fixture(scope="module")
+def locked(tmp_path_factory):
+    folder = tmp_path_factory.mktemp("locked")
+    authority = Authority(folder)
+    certificate, key = authority.give("admin", 2)
+    flags = ["--admin-tls-cert", str(certificate), "--admin-tls-key", str(key), "--admin-require-credentials"]
+    server = Server(folder / "drive", folder / "server.log", flags).start(ready=False)
+    address = f"127.0.0.1:{server.admin_port}"
+    yield types.SimpleNamespace(server=server, authority=authority, certificate=certificate, address=address)
+    server.stop()
+
+
+def test_only_health_is_open_when_credentials_are_required(locked):
+    def status(target, *arguments):
+        return curl(f"https://{locked.address}{target}", "--cacert", locked.authority.certificate, *arguments)[0]
+
+    assert status("/health/live") == status("/health/ready") == 200
+    for target in ("/metrics", "/cluster", "/drives", "/scrub", "/log", "/access"):
+        assert status(target) == 401, target
+        assert status(target, "-u", f"{ACCESS_KEY}:{SECRET_KEY}") == 200, target
+    assert status("/scrub", "-X", "POST") == status("/metrics", "-u", f"{ACCESS_KEY}:wrong") == 401
+    assert ask(locked.server, "GET", "/health/live")[0] == 400
+
+
+def test_shale_admin_uses_tls_and_credentials(locked, tmp_path):
+    ca = ["--address", locked.address, "--ca", locked.authority.certificate]
+    assert "shale_fibers" in shale_admin(*ca, "metrics", **ROOT_VARIABLES).stdout
+    assert "requires the root credentials" in shale_admin(*ca, "metrics").stderr
+    file = tmp_path / "root-credentials"
+    file.write_text(f"access_key={ACCESS_KEY}\nsecret_key={SECRET_KEY}\n")
+    url = f"https://localhost:{locked.server.admin_port}"
+    done = shale_admin("--address", url, "--credentials", file, "user", "set", "ann", SHALE_ADMIN_CA=ca[-1])
+    assert done.returncode == 0, done
+    # With the server's environment, as in a container's health check.
+    inside = {"SHALE_ADMIN_ADDRESS": f":{locked.server.admin_port}", "SHALE_ADMIN_TLS_CERT": locked.certificate}
+    assert shale_admin("ready", **inside).stdout == "ready\n"
+    for flag in ("--ca", "--credentials"):
+        done = shale_admin("--address", url, flag, tmp_path / "missing", "status")
+        assert done.returncode == 2 and "missing" in done.stderr
+
+
+def test_shale_admin_rejects_a_certificate_that_it_cannot_verify(locked, tmp_path):
+    other = Authority(tmp_path)
+    for arguments, variables in (
+        ([f"https://{locked.address}"], {}),
+        ([locked.address, "--ca", other.certificate], {}),
+        ([locked.address], {"SHALE_ADMIN_TLS_CERT": other.give("other", 2)[0]}),
+        # --ca replaces the system's authorities.
+        ([locked.address, "--ca", other.certificate], {"SSL_CERT_FILE": locked.authority.certificate}),
+        # The same listener under a name that is not in its certificate.
+        ([f"[::ffff:127.0.0.1]:{locked.server.admin_port}", "--ca", locked.authority.certificate], {}),
+    ):
+        done = shale_admin("--address", *arguments, "live", **variables)
+        assert done.returncode == 3 and "cannot establish TLS" in done.stderr, done
+
+
+def test_shale_admin_says_that_the_listener_needs_tls(locked):
+    for command in ("status", "live"):
+        done = shale_admin("--address", locked.address, command)
+        assert done.returncode == 3 and "pass --ca FILE" in done.stderr and "<" not in done.stderr, done
+
+
+def test_shale_admin_ignores_the_settings_of_curl(locked, tmp_path):
+    (tmp_path / ".netrc").write_text(f"default login {ACCESS_KEY} password {SECRET_KEY}\n")
+    (tmp_path / ".curlrc").write_text(f"netrc\nproxy = {locked.address}\n")
+    variables = {"HOME": tmp_path, "ALL_PROXY": locked.address, "SSL_CERT_FILE": locked.authority.certificate}
+    done = shale_admin("--address", f"https://{locked.address}", "metrics", **variables)
+    assert "requires the root credentials or the key of a user with admin rights" in done.stderr
+    assert "has no port" in shale_admin("--address", "127.0.0.1", "live").stderr
+
+
+@pytest.mark.parametrize("address", ["127.0.0.1:65536", "http://127.0.0.1:port", "[::1]:99999"])
+def test_a_bad_port_is_a_usage_error(address):
+    done = shale_admin("--address", address, "live")
+    assert done.returncode == 2 and "the port must be a number" in done.stderr, done
+
+
+def test_sighup_reloads_the_admin_certificate(locked):
+    locked.authority.give("admin", 3)
+    locked.server.process.send_signal(signal.SIGHUP)
+    pinned = {"SHALE_ADMIN_ADDRESS": locked.address, "SHALE_ADMIN_TLS_CERT": locked.certificate}
+    assert eventually(lambda: shale_admin("live", **pinned).returncode == 0)

@@ -1,0 +1,291 @@
+"""The image's mc beside the real one: each line of a script ends alike, and leaves the same state on its server."""
+
+import json
+import re
+import subprocess
+
+import botocore.exceptions
+import pytest
+from helpers.certificates import Authority
+from helpers.programs import PREFIX, program
+from helpers.receivers import Webhook
+from helpers.server import ACCESS_KEY, BINARY, NAMED_MINIO, SECRET_KEY
+
+OURS = BINARY
+READ = {"Effect": "Allow", "Action": ["s3:GetObject"], "Resource": ["arn:aws:s3:::app/*"]}
+RULE = {"ID": "a", "Status": "Enabled", "Expiration": {"Days": 3}}
+TAGGED = {"And": {"Prefix": "a&b/", "Tags": [{"Key": "k", "Value": "v"}]}}
+FILES = {
+    "seed/page.html": "<p>",
+    "seed/empty": "",
+    "seed/sub/a b+ü&%41[1]$(x)\\n.json": "\0\n\n",
+    "policy.json": json.dumps({"Version": "2012-10-17", "Statement": [READ]}),
+    "public.json": json.dumps({"Version": "2012-10-17", "Statement": [READ | {"Principal": {"AWS": ["*"]}}]}),
+    "rules.json": json.dumps({"Rules": [RULE, RULE | {"ID": "b", "Filter": TAGGED}]}),
+    "cors.xml": "<CORSConfiguration><CORSRule><AllowedOrigin>*</AllowedOrigin><AllowedMethod>GET</AllowedMethod>"
+    "</CORSRule></CORSConfiguration>",
+}
+
+# A line that starts with "!" must fail. The output of one that starts with "=" is compared too.
+SCRIPTS = {
+    "objects": """
+        ! mc stat s/app
+        ! mc ls s/app
+        mc mb s/app s/other/folder
+        mc mb seed/made plain ./a/b && mc mb -p seed/made && rmdir seed/made plain a/b
+        ! mc mb s/app
+        mc mb -p s/app && mc stat s/app
+        mc cp seed/page.html s/app
+        mc cp --attr 'Cache-Control=max-age=1;Owner=a b' --tags k=v seed/page.html s/app/named
+        mc cp seed/page.html seed/empty s/app/two/
+        mc cp policy.json s/app/two
+        ! mc cp seed s/app
+        ! mc cp missing s/app
+        ! mc cp seed/empty s/missing
+        mc cp -r seed s/app && mc cp --recursive seed/ s/app/seed-contents
+        mc cp -r seed/. s/app/dot/ && (cd seed/sub && mc cp -r . s/app/here && mc cp -r .. s/app/above)
+        mc mirror seed s/other && mc mirror --overwrite seed s/other
+        echo text | mc pipe s/app/piped.json
+        mc cp s/app/page.html s/other/copy
+        mc cp -r s/app/seed/ down && mc mirror s/app/two mirrored && mc cp s/app/named .
+        = mc cat s/app/piped.json s/app/named
+        ! mc cat s/app/missing
+        = mc ls s | awk '{ print $5 }'
+        = mc ls s/app | awk '{ print $4, $5, $6 }' | sort
+        = mc ls -r --json s/app/seed/ | jq -c '[.key, .size, .type]'
+        = mc find s/app --name '*.html'
+        mc stat s/app/named && mc tag set s/app/page.html 'a=1&b=2'
+        ! mc rm s/app/missing
+        ! mc rm -r s/app
+        mc rm s/app/two/empty && mc rm -r --force s/app/seed/
+        mc mb --with-versioning s/gone && mc cp -r seed s/gone && mc rm -r --force s/gone
+        ! mc rb s/gone
+        mc rb --force s/gone
+    """,
+    "settings": """
+        mc mb s/app s/parts s/open s/closed && mc mb --with-lock s/locked
+        mc anonymous set-json public.json s/app
+        = mc anonymous get-json s/app | jq -S .
+        mc anonymous set download s/parts/a/ && mc anonymous set public s/parts/b && mc anonymous set upload s/parts/c
+        mc anonymous set none s/parts/b
+        mc anonymous set public s/open && mc anonymous set download s/open
+        mc anonymous set public s/closed && mc anonymous set private s/closed
+        = mc anonymous get s/open && mc anonymous get s/closed && mc anonymous get s/parts/c
+        ! mc anonymous set download s/missing
+        mc version enable s/app && mc version suspend s/open
+        = mc version info s/app && mc version info s/open && mc version info s/closed
+        ! mc ilm rule ls s/app
+        mc ilm rule add --expire-days 7 --prefix 'a&b/' s/app && mc ilm add s/app --noncurrent-expire-days=2
+        mc ilm import s/open <rules.json && mc ilm ls s/open
+        mc event add s/app arn:minio:sqs::MAIN:webhook --event put,delete --suffix .jpg
+        mc event add s/app arn:minio:sqs::MAIN:webhook --event put,delete --suffix .jpg -p
+        mc event add s/open arn:minio:sqs::MAIN:webhook
+        = mc event list s/app | grep -c MAIN
+        mc cors set s/app cors.xml && mc encrypt set sse-s3 s/app && mc tag set s/app team=a
+        mc retention set --default governance 30d s/locked
+        mc quota set s/app --size 1GiB && mc quota set s/open --size 2mb
+        = $REAL quota info --json s/app && $REAL quota info --json s/open
+    """,
+    "access": """
+        ! mc admin user info s ann
+        mc admin user add s ann 'pass"word\\ $1' && printf 'bob\\nbobs-secret\\n' | mc admin user add s
+        mc alias set ann $URL ann 'pass"word\\ $1' && mc alias list ann
+        ! mc admin user add ann eve eves-secret
+        ! mc admin user add s eve short
+        mc admin policy create s reader policy.json && mc admin policy info s reader
+        mc admin policy attach s reader readwrite --user=ann && mc admin policy detach s readwrite -u ann
+        ! mc admin policy attach s missing --user ann
+        mc admin group add s staff ann bob && mc admin policy attach s readonly --group staff
+        mc admin group rm s staff bob && mc admin user disable s bob
+        = mc admin user info s ann && mc admin group info s staff && mc admin group ls s
+        = mc admin user list s | sort && mc admin policy ls s | sort
+        = mc admin user svcacct add --access-key key --secret-key keys-secret --policy policy.json s ann | grep Key
+        = $REAL admin user svcacct info --policy s key
+        = mc admin user svcacct ls --json s ann | jq .accessKey
+        mc alias set made $URL $(mc admin accesskey create s --json | jq -r '.accessKey, .secretKey') && mc mb made/app
+        mc admin user svcacct info s key && mc admin user svcacct rm s key
+        ! mc admin user svcacct info s key
+        mc admin user remove s ann && mc admin policy rm s reader && mc admin user enable s bob && mc alias rm ann
+        = $REAL admin user ls s | sort
+        = mc admin info s --json | jq .info.mode
+        mc admin service restart s --json && mc ready s
+    """,
+}
+SETTINGS = ("versioning", "lifecycle_configuration", "notification_configuration", "cors", "encryption", "tagging")
+
+
+class Side:
+    def __init__(self, new_server, folder, mc, **variables):
+        self.server, self.folder = new_server(folder / "data"), folder / "work"
+        for name, text in FILES.items():
+            (self.folder / name).parent.mkdir(parents=True, exist_ok=True)
+            (self.folder / name).write_text(text)
+        self.server.wrapper, self.server.environment = NAMED_MINIO, variables
+        address = f"127.0.0.1:{self.server.start().port}"
+        (folder / "mc").symlink_to(mc)
+        self.environment = {"HOME": str(folder), "PATH": f"{folder}:/usr/bin:/bin"}
+        self.environment |= {"MC_HOST_s": f"http://{ACCESS_KEY}:{SECRET_KEY}@{address}", "URL": f"http://{address}"}
+        self.environment |= {"REAL": str(PREFIX / "bin/mc"), "MC_UPDATE": "off"}
+
+    def run(self, line):
+        command = ["bash", "-o", "pipefail", "-c", line]
+        return subprocess.run(
+            command,
+            env=self.environment,
+            cwd=self.folder,
+            input="",
+            capture_output=True,
+            text=True,
+            timeout=300,
+            check=False,
+        )
+
+    def state(self):
+        s3 = self.server.client()
+        state = {
+            str(path.relative_to(self.folder)): path.read_text() for path in self.folder.rglob("*") if path.is_file()
+        }
+        for bucket in (one["Name"] for one in s3.list_buckets()["Buckets"]):
+            for call in [*(f"get_bucket_{name}" for name in SETTINGS), "get_object_lock_configuration"]:
+                # Ids are generated, and an empty prefix is no filter.
+                text = json.dumps(setting(getattr(s3, call), bucket), sort_keys=True)
+                state[bucket, call] = re.sub(r'"I[Dd]": "[^"]*", |"Prefix": ""', "", text)
+            state[bucket, "policy"] = grants(setting(s3.get_bucket_policy, bucket).get("Policy", "{}"))
+            for key in (one["Key"] for one in s3.list_objects_v2(Bucket=bucket).get("Contents", [])):
+                found = s3.get_object(Bucket=bucket, Key=key)
+                fields = () if key.endswith("/") else ("ContentType", "CacheControl", "Metadata", "TagCount")
+                state[bucket, key] = [found["Body"].read(), *map(found.get, fields)]
+        return state
+
+
+def setting(call, bucket):
+    try:
+        return call(Bucket=bucket) | {"ResponseMetadata": None}
+    except botocore.exceptions.ClientError as error:
+        return {"error": error.response["Error"]["Code"]}
+
+
+def grants(policy):
+    return {
+        (one["Effect"], str(one["Principal"]), action, resource, str(one.get("Condition")))
+        for one in json.loads(policy).get("Statement", [])
+        for action in one["Action"]
+        for resource in one["Resource"]
+    }
+
+
+@pytest.mark.full
+@pytest.mark.apps
+@pytest.mark.parametrize("name", SCRIPTS)
+def test_a_script_has_the_effect_that_it_has_with_the_real_mc(new_server, tmp_path, name):
+    with Webhook() as hook:
+        variables = {"MINIO_NOTIFY_WEBHOOK_ENABLE_MAIN": "on", "MINIO_NOTIFY_WEBHOOK_ENDPOINT_MAIN": hook.url}
+        real = Side(new_server, tmp_path / "real", program("mc"), **variables)
+        ours = Side(new_server, tmp_path / "ours", OURS, **variables)
+        differences = []
+        for line in map(str.strip, SCRIPTS[name].strip().splitlines()):
+            expected, found = (side.run(line.lstrip("!=")) for side in (real, ours))
+            outputs_differ = line[0] == "=" and found.stdout.split() != expected.stdout.split()
+            if outputs_differ or not expected.returncode == found.returncode == (line[0] == "!"):
+                differences += [expected, found]
+        expected, found = real.state(), ours.state()
+        differences += [
+            (key, expected.get(key), found.get(key)) for key in expected | found if expected.get(key) != found.get(key)
+        ]
+        assert not differences, "\n".join(map(str, differences))
+
+
+def test_the_commands_of_older_clients_work_in_any_region(new_server, tmp_path):
+    side = Side(new_server, tmp_path, OURS, MINIO_REGION="eu-west-1")
+    done = side.run(f"""set -e
+        mc config host add old $URL {ACCESS_KEY} {SECRET_KEY} && mc mb old/app && mc cp seed/page.html old/app
+        mc admin user add old ann anns-secret && mc admin policy add old reader policy.json
+        mc admin policy set old reader user=ann && mc alias set ann $URL ann anns-secret
+        mc cat ann/app/page.html >&2
+        mc policy download old/app && curl -sf $URL/app/page.html >&2""")
+    assert (done.returncode, done.stderr) == (0, "<p><p>")
+
+
+@pytest.mark.full
+def test_a_listing_has_all_pages_and_a_key_cannot_leave_the_target(new_server, tmp_path):
+    side = Side(new_server, tmp_path, OURS)
+    s3 = side.server.client()
+    s3.create_bucket(Bucket="app")
+    keys = ["a/../../outside", *(f"key {number:04}" for number in range(1001))]
+    for key in keys:
+        s3.put_object(Bucket="app", Key=key, Body=b"")
+    assert side.run("mc find s/app").stdout.splitlines() == [f"s/app/{key}" for key in keys]
+    assert "leads out of the target" in side.run("mc mirror s/app down").stderr
+    assert not (side.folder / "outside").exists()
+    assert side.run("mc rb --force s/app && ! mc ls s/app").returncode == 0
+
+
+@pytest.mark.parametrize("size", [16 << 20, (16 << 20) + 1])
+def test_a_large_stream_arrives_and_returns_intact(new_server, tmp_path, size):
+    side = Side(new_server, tmp_path, OURS)
+    done = side.run(f"""set -e; mc mb s/app; head -c {size} /dev/urandom | tee sent | mc pipe --attr a=b s/app/large
+        mc cat s/app/large | cmp - sent""")
+    assert done.returncode == 0, done
+    found = side.server.client().get_object(Bucket="app", Key="large")
+    assert found["Metadata"] == {"a": "b"} and found["Body"].read() == (side.folder / "sent").read_bytes()
+
+
+def test_a_repeated_script_changes_nothing_and_access_can_be_withdrawn(new_server, tmp_path):
+    side = Side(new_server, tmp_path, OURS)
+    everything = READ | {"Principal": "*", "Action": "s3:*", "Resource": ["arn:aws:s3:::app", "arn:aws:s3:::app/*"]}
+    (side.folder / "all.json").write_text(json.dumps({"Version": "2012-10-17", "Statement": [everything]}))
+    script = """set -e; mc mb -p s/app; mc cp seed/page.html s/app; mc ilm add --expire-days 7 s/app; mc ilm ls s/app
+        mc anonymous set public s/app/p; mc anonymous get-json s/app; MC_HOST_a=$URL mc cat a/app/page.html"""
+    first, second = side.run(script), side.run(script)
+    assert first.stdout == second.stdout and first.stdout.endswith("<p>"), first
+    assert "ID=7479d5b03d625d2a7844 " in first.stdout  # as release 0.12.0 names this rule
+    done = side.run("mc anonymous set-json all.json s/app && mc anonymous set none s/app && mc anonymous get s/app")
+    assert "is `private`" in done.stdout, done
+
+
+def test_a_certificate_is_verified_unless_that_is_turned_off(new_server, tmp_path):
+    side, authority = Side(new_server, tmp_path, OURS), Authority(tmp_path)
+    certificate, key = authority.give("server", 1)
+    side.server.flags += ["--tls-cert", str(certificate), "--tls-key", str(key)]
+    side.server.ca = authority.certificate
+    command = f"mc alias set tls {side.server.restart().url} {ACCESS_KEY} {SECRET_KEY}"
+    assert "certificate" in side.run(command).stderr
+    assert side.run(f"{command} --insecure && CURL_CA_BUNDLE={authority.certificate} {command}").returncode == 0
+
+
+def test_bad_input_is_an_error_with_a_message(new_server, tmp_path):
+    side = Side(new_server, tmp_path, OURS)
+    side.environment |= {"LONG": "ü" * 20_000}
+    assert side.run("mc mb s/app && mc cp seed/page.html s/app").returncode == 0
+    before = side.state()
+    for line in r"""
+        mc
+        mc admin
+        mc ls s --config-dir
+        mc mb ''
+        mc ls s/app/$LONG/
+        mc rm -r --force s
+        mc cp seed/empty s/app/$LONG
+        mc cp --attr a=$LONG seed/empty s/app
+        mc cp --attr $'a=b\r\nc: d' seed/empty s/app
+        mc cp --attr "$(seq -f 'a%g=b' -s ';' 300)" seed/empty s/app
+        mc cp --attr x-amz-date=1 seed/empty s/app
+        mc cp s/app/missing policy.json
+        mc mirror s/app ''
+        mc pipe s/app/folder <seed
+        mc cat s/app/page.html >/dev/full
+        mc alias set a $URL user $LONG
+        mc alias set a $URL user ''
+        mc alias set ../a $URL user password
+        MC_HOST_a=nonsense mc ls a
+        mc anonymous set download s/app/$'\xff'
+        mc admin accesskey add s $'\xff'
+        mc admin accesskey add s --expiry soon
+        mc admin user info s $LONG
+        mc quota set s/app
+        echo '{"Rules": [{"<": 1}]}' | mc ilm import s/app
+        echo '{"Rules": [{"Status": "Enabled", "Filter": "a/", "Expiration": {"Days": 1}}]}' | mc ilm import s/app
+    """.strip().splitlines():
+        done = side.run(f"{{ {line}; }} 2>&1 | tr -cd ' -~'")
+        assert done.returncode == 1 and done.stdout.startswith("mc: cannot "), (line, done.stdout[:300])
+    assert side.state() == before

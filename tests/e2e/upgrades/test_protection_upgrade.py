@@ -1,0 +1,43 @@
+"""Snapshots and replication in a cluster of the last release that is upgraded host by host."""
+
+import pytest
+from helpers import replicating
+from helpers.commands import admin
+from helpers.releases import LATEST, SECONDS_MAX, level, release, switch
+from helpers.snapshots import contents, take
+from helpers.upgrade_data import KEPT, fill, fill_kept
+from helpers.wire import eventually
+
+pytestmark = pytest.mark.full  # it builds the earlier release
+
+
+def test_old_objects_reach_snapshots_and_a_replication_target_after_the_upgrade(new_cluster, new_server):
+    cluster = new_cluster(3, drives=1, flags=["--reactors", "1"])
+    for host in cluster.hosts:
+        host.wrapper = release(10)
+    first, second, last = cluster.start().hosts
+    other = new_server().start()
+    fill(first.client(), "old")
+    fill_kept(first.client())
+    before = contents(first, "old")
+
+    switch(first, [])
+    switch(second, [])
+    assert "finish the upgrade" in admin(first, "snapshot", "create", "old", "early", status=1)
+    assert "finish the upgrade" in replicating.add(first, "old", other, status=1)
+    assert "upgrade all its hosts" in replicating.add(other, replicating.new_bucket(other), first, status=1)
+
+    switch(last, [])
+    assert eventually(lambda: all(level(host) == LATEST for host in cluster.hosts), SECONDS_MAX)
+    alias = take(last, "old")
+    for bucket in ("old", KEPT):
+        replicating.add(first, bucket, other)
+    for key in before:
+        first.client().delete_object(Bucket="old", Key=key)
+    for bucket in ("old", KEPT):
+        replicating.await_drained(second, bucket)
+        assert replicating.assert_same(second, bucket, other)
+    assert contents(second, alias) == before
+    admin(first, "snapshot", "restore", "old", "one")
+    replicating.await_drained(second, "old")
+    assert contents(last, "old") == contents(other, "old") == before

@@ -1,0 +1,197 @@
+"""`shale admin upgrade hold`, `finalize` and --hold-upgrade keep the way back to the previous release open."""
+
+import json
+import re
+import shutil
+import subprocess
+
+import pytest
+from helpers.commands import admin
+from helpers.releases import LATEST, held_at, level, release, switch, upgrade_state
+from helpers.server import BINARY, NotStarted, run
+from helpers.upgrade_data import fill, server_on, survey, unpack
+from helpers.wire import eventually
+
+HOLD = {"SHALE_HOLD_UPGRADE": "1"}  # the previous release only warns about an unknown variable
+SECONDS_MAX = 60
+
+
+COMPLETE = {"feature_level": LATEST, "format_version": LATEST, "held": False}
+
+
+def output(host, *words):
+    """Of a command whose exit status depends on how far a restart has got."""
+    command = [BINARY, "admin", "--address", f"{host.address}:{host.admin_port}", *words]
+    return subprocess.run(command, capture_output=True, text=True, check=False).stdout
+
+
+def versions(host):
+    hosts = json.loads(output(host, "hosts", "--json"))["hosts"]
+    return sorted((one["format_version"] or 0, one["version"] or "") for one in hosts)
+
+
+def use(host, bucket):
+    """Write objects, users and keys, including what the latest format stores differently."""
+    client = host.client()
+    fill(client, bucket)
+    client.put_object(Bucket=bucket, Key="encrypted", Body=bytes(100_000), ServerSideEncryption="AES256")
+    admin(host, "user", "set", bucket, "readonly")
+    admin(host, "key", "add", bucket)
+    admin(host, "kms", "key", "create", bucket)
+    admin(host, "kms", "key", "rotate", bucket)
+    admin(host, "quota", "set", bucket, "1GiB")
+    return survey(client)
+
+
+def test_a_new_store_has_nothing_to_hold_but_can_hold_the_next_upgrade(new_server):
+    server = new_server(flags=["--hold-upgrade"]).start()
+    assert upgrade_state(server) == COMPLETE
+    assert "upgrade" not in admin(server, "status")
+    assert run(BINARY, "--version").split()[1] in admin(server, "hosts").split()
+
+    admin(server, "upgrade", "hold")
+    server.flags = []
+    assert upgrade_state(server.restart()) == held_at(LATEST)
+    assert re.search(r"^upgrade held .* finalize", admin(server, "status"), re.M)
+    admin(server, "upgrade", "finalize")
+    assert upgrade_state(server) == COMPLETE
+
+
+@pytest.mark.parametrize("version", [10, pytest.param(4, marks=pytest.mark.full)])
+def test_the_flag_holds_the_drives_of_an_earlier_release(tmp_path, version):
+    drives, _ = unpack(f"version-{version}-one-drive", tmp_path)
+    server = server_on(drives, tmp_path / "log")
+    server.small_segments, server.flags = True, ["--hold-upgrade"]
+    try:
+        assert upgrade_state(server.start()) == held_at(version)
+        assert "upgrade: held" in server.log()
+        server.flags = []
+        if version == 4:  # which cannot store the hold
+            assert "without that flag" in admin(server, "upgrade", "finalize", status=1)
+            server.restart()
+        else:
+            assert upgrade_state(server.restart()) == held_at(version)
+            admin(server, "upgrade", "finalize")
+        assert upgrade_state(server) == COMPLETE
+    finally:
+        server.kill9()
+
+
+def test_the_plan_of_a_recovery_says_that_it_ends_a_hold(tmp_path):
+    drives, _ = unpack("version-10-three-drives", tmp_path)
+    for drive in drives[1:]:
+        shutil.rmtree(drive / "meta")
+    command = [BINARY, "recover", "--accept-loss", "--dry-run", *drives]
+    plan = subprocess.run(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=True).stdout
+    assert re.search(r"upgrade: .* even if it is held", plan)
+
+
+@pytest.mark.full
+def test_a_single_host_returns_to_the_previous_release(new_server, tmp_path):
+    previous = release(LATEST - 1)
+    server = new_server([tmp_path / f"drive-{number}" for number in range(3)])
+    server.wrapper = previous
+    use(server.start(), "before")
+
+    server.environment = HOLD
+    switch(server, [])
+    assert upgrade_state(server) == held_at(LATEST - 1)
+    server.directories.append(tmp_path / "added")  # formatted by this release
+    stored = use(server.restart(), "held")
+    server.kill9()
+
+    server.wrapper = previous
+    assert survey(server.start().client()) == stored
+    assert "4 of 4 ok" in output(server, "status")
+    stored = use(server, "after")
+    server.stop()
+    run(previous[-1], "fsck", *server.directories)
+
+    server.wrapper, server.environment = [], {}
+    assert upgrade_state(server.start()) == held_at(LATEST - 1)
+    admin(server, "upgrade", "finalize")
+    assert upgrade_state(server) == COMPLETE
+    assert survey(server.client()) == stored
+    with pytest.raises(NotStarted):
+        switch(server, previous)
+
+
+@pytest.mark.full
+@pytest.mark.parametrize("held_by", ["command", "last host"])
+def test_a_cluster_returns_to_the_previous_release(new_cluster, held_by):
+    previous, version = release(LATEST - 1), run(BINARY, "--version").split()[1]
+    cluster = new_cluster(3, drives=1, flags=["--reactors", "1"])
+    first, second, last = cluster.hosts
+    for host in cluster.hosts:
+        host.wrapper = previous
+    cluster.start()
+    fill(first.client(), "before")
+
+    switch(first, [])
+    earlier = f"0.{LATEST - 1}.0"
+    assert eventually(lambda: versions(first) == [(LATEST - 1, earlier)] * 2 + [(LATEST, version)], SECONDS_MAX)
+    assert output(first, "hosts").count(earlier) == 2
+    if held_by == "command":
+        admin(first, "upgrade", "hold")
+    else:
+        last.environment |= HOLD
+    assert "earlier release" in admin(first, "upgrade", "finalize", status=1)
+    switch(second, [])
+    switch(last, [])
+    assert eventually(lambda: all("upgrade: held, " in host.log() for host in cluster.hosts), SECONDS_MAX)
+    assert [upgrade_state(host) for host in cluster.hosts] == [held_at(LATEST - 1)] * 3
+    assert eventually(lambda: versions(second) == [(LATEST, version)] * 3, SECONDS_MAX)
+    stored = use(second, "held")
+
+    for host in cluster.hosts:
+        switch(host, previous)
+    assert survey(last.client()) == stored
+    cluster.wait_until_whole()
+    stored = use(first, "after")
+
+    for host in cluster.hosts:
+        switch(host, [])
+    last.stop()
+    assert "offline" in admin(first, "upgrade", "finalize", status=1)
+    assert versions(first) == [(0, ""), (LATEST, version), (LATEST, version)]
+    last.start()
+    assert eventually(lambda: versions(first) == [(LATEST, version)] * 3, SECONDS_MAX)
+    assert upgrade_state(first) == held_at(LATEST - 1)
+    admin(first, "upgrade", "finalize")
+    assert eventually(lambda: [level(host) for host in cluster.hosts] == [LATEST] * 3, SECONDS_MAX)
+    assert survey(last.client()) == stored
+    with pytest.raises(NotStarted):
+        switch(last, previous)
+
+
+@pytest.mark.full
+def test_a_release_that_sends_no_version_is_shown_by_its_format(new_cluster):
+    cluster = new_cluster(3, drives=1, flags=["--reactors", "1"])
+    for host in cluster.hosts:
+        host.wrapper = release(10)
+    first = cluster.start().hosts[0]
+    switch(first, [])
+    assert eventually(lambda: versions(first)[:2] == [(10, "")] * 2, SECONDS_MAX)
+    assert output(first, "hosts").count("format 10") == 2
+
+
+@pytest.mark.full
+def test_the_flag_does_not_hold_a_new_cluster(new_cluster):
+    cluster = new_cluster(3, drives=1, flags=["--hold-upgrade", "--reactors", "1"]).start()
+    assert [upgrade_state(host) for host in cluster.hosts] == [COMPLETE] * 3
+
+
+@pytest.mark.full
+def test_a_gateway_holds_and_finalizes_and_an_older_one_prevents_that(new_role_cluster):
+    cluster = new_role_cluster("*gg")
+    member, upgraded, older = cluster.hosts
+    member.wrapper = older.wrapper = release(LATEST - 1)
+    cluster.start()
+    admin(upgraded, "upgrade", "hold")
+    switch(member, [])
+    assert eventually(lambda: upgraded.is_ready() and older.is_ready(), SECONDS_MAX)
+    assert "earlier release" in admin(upgraded, "upgrade", "finalize", status=1)
+    older.stop()
+    assert upgrade_state(member) == held_at(LATEST - 1)
+    assert eventually(lambda: output(upgraded, "upgrade", "finalize").startswith("complete"), SECONDS_MAX)
+    assert upgrade_state(member) == COMPLETE

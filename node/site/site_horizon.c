@@ -105,6 +105,7 @@ enum err site_horizon_enter(struct site_run *run)
     if (!returns && is_standby == (stored.generation < HORIZON_HELD))
         return OK;
     uint64_t since = stored.generation;
+    bool was_held = since == HORIZON_HELD;
     if (returns) {
         TRY(meta_point_find(run->io, run->meta, run->cuts.wanted.point, &point));
         since = site_horizon_of(&point);
@@ -115,6 +116,9 @@ enum err site_horizon_enter(struct site_run *run)
     if (since < stored.generation)
         TRY(move(run, &stored, since));
     if (is_standby) { /* the primary decides what is held, and may be too old to say so */
+        /* A host with the former horizon would ignore released values, and those of a drill. */
+        if (returns || was_held)
+            TRY(site_horizon_await(run));
         TRY(site_release(run, (struct waiting_choice){.users = true, .buckets = true}, NULL));
     } else if (returns || may_lack_deletions(run)) {
         TRY(site_horizon_await(run));

@@ -44,11 +44,12 @@ static void show_way_back(const json_t *site, FILE *out)
 
 static void show_waiting(const json_t *site, FILE *out)
 {
-    site_show_waiting(json_object_get(site, "recovery_points"),
-                      has_role(site, "standby")
-                          ? "These have changed at the primary, and grant nothing new here yet:\n"
-                          : SITE_AWAITS_REVIEW,
-                      out);
+    site_show_waiting(
+        json_object_get(site, "recovery_points"),
+        has_role(site, "standby")
+            ? "These have changed since the recovery point, and grant nothing new yet:\n"
+            : SITE_AWAITS_REVIEW,
+        out);
 }
 
 static int show_status(const json_t *site, FILE *out)

@@ -267,8 +267,9 @@ void site_show_waiting(const json_t *owner, const char *heading, FILE *out)
     for (size_t i = 0; i < json_array_size(waiting); i++) {
         const json_t *item = json_array_get(waiting, i);
         fprintf(out, "  %s %s%s\n", text_of(item, "kind"), text_of(item, "name"),
-                flag_of(item, "allows_nothing") ? " (changed too often, so it allows nothing)"
-                                                : "");
+                flag_of(item, "allows_nothing")
+                    ? " (too many or too large changes, so it allows nothing)"
+                    : "");
     }
 }
 

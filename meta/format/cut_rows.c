@@ -47,6 +47,9 @@ void codec_discarded_bucket(struct codec *codec, struct discarded_bucket *discar
         codec_number(codec, &discarded->gaps[i].first, SITE_GENERATION_MAX);
         codec_number(codec, &discarded->gaps[i].last, SITE_GENERATION_MAX);
     }
+    if (discarded->gap_count > 0 &&
+        (codec_reading(codec) ? codec->in.rest.bytes > 0 : discarded->is_from_drill))
+        CODEC_FLAGS(codec, &discarded->is_from_drill);
 }
 
 void discarded_begin_gap(struct discarded_bucket *discarded, uint64_t generation)

@@ -288,6 +288,22 @@ static bool needs_new_copy(const struct site_copy *copy, const struct site_item 
             is_only_own(item, BUCKET_CONFIG_VERSIONING));
 }
 
+/* A return to an earlier point brings the former copy back, so it gets the primary's settings as
+ * far as possible. */
+static enum err reset_settings(struct site_run *run, const struct bucket *bucket,
+                               const struct site_item *item)
+{
+    uint8_t no_default[LOCK_DEFAULT_BYTES];
+    lock_default_encode(&(struct lock_default){.mode = LOCK_NONE}, no_default);
+    if (is_only_own(item, BUCKET_CONFIG_OBJECT_LOCK))
+        TRY(meta_bucket_config_put(run->io, run->meta, bucket->id, BUCKET_CONFIG_OBJECT_LOCK,
+                                   slice_of(no_default, sizeof no_default)));
+    json_auto_t *wanted = json_copy(json_object_get(item->wanted, "settings"));
+    /* Object lock would forbid suspending it. */
+    (void)json_object_del(wanted, bucket_setting_of(BUCKET_CONFIG_VERSIONING)->site_name);
+    return site_settings_apply(run, bucket, wanted);
+}
+
 /* The link comes last, because replicas are refused without it. */
 static enum err apply_bucket(struct site_copy *copy, const struct site_section *section,
                              const struct site_item *item)
@@ -307,6 +323,7 @@ static enum err apply_bucket(struct site_copy *copy, const struct site_section *
         TRY(site_link_read(run->io, run, &bucket, &link, NULL));
     bool is_same = err == OK && link.id == id && link.state != LINK_DISCARDED;
     if (is_same && needs_new_copy(copy, item)) {
+        TRY(reset_settings(run, &bucket, item));
         is_same = false;
         copy->has_other_buckets = true; /* no cut may complete with the former one */
     }

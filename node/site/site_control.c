@@ -242,7 +242,9 @@ static enum err accept_held_bucket(struct site_run *run, const struct bucket *bu
     struct site_link link;
     TRY(site_link_read(run->io, run, bucket, &link, NULL));
     if (link.state != LINK_ACTIVE || !link.is_held || site_pauses_links(run))
-        return site_refuse(run, "no review of that bucket is waiting");
+        return site_refuse(run,
+                           "no review of that bucket is waiting; at a standby, its grants wait for "
+                           "the next recovery point, or after an inexact one for `site resume`");
     return is_dry_run ? OK : site_link_accept(run, bucket, link.id);
 }
 

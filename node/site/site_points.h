@@ -67,6 +67,8 @@ enum err site_restore_request(struct site_run *run, uint64_t time_ms, uint64_t s
 enum err site_require_restored(struct site_run *run, enum restore_stage tolerated);
 /* Whether the former primary must not begin to send yet. */
 enum err site_restore_holds_peer(struct site_run *run, bool *out_holds);
+/* Disable the lifecycle rules that delete objects. */
+enum err site_disable_expirations(struct io *io, struct site_run *run, const struct bucket *bucket);
 /* Before the bucket becomes writable: disable the lifecycle rules that could undo the return. */
 enum err site_restore_prepare(struct io *io, struct site_run *run, const struct bucket *bucket);
 /* The number of rules that this disables. */

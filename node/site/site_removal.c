@@ -26,6 +26,7 @@ static enum err record_discard(struct io *io, struct site_run *run, const struct
     struct discarded_bucket record;
     TRY(meta_discarded_find(io, run->meta, bucket->id, &record));
     record.time_ms = io_wall_ms(io);
+    record.is_from_drill = site_has_cancelled_settings(&run->record);
     memcpy(record.name, bucket->name, sizeof bucket->name);
     if (site_uses_cuts(run)) {
         enum err err =
@@ -319,5 +320,6 @@ enum err site_return_bucket(struct io *io, struct site_run *run, const struct bu
     TRY(err);
     log_warn("site: restored a removed bucket bucket=%s", name);
     record.time_ms = 0;
+    record.is_from_drill = false;
     return meta_discarded_put(io, run->meta, bucket->id, record);
 }

@@ -83,18 +83,11 @@ enum err site_count_expirations(struct io *io, struct site_run *run, const struc
     return disable_expirations(bytes_slice(&stored), &disabled, out_count);
 }
 
-/* The mistake may have been a rule, also one that has yet to act, and this site retains nothing
- * that it deletes itself. */
-enum err site_restore_prepare(struct io *io, struct site_run *run, const struct bucket *bucket)
+enum err site_disable_expirations(struct io *io, struct site_run *run, const struct bucket *bucket)
 {
     AUTO_VALUE(bytes) stored = {.max = META_BUCKET_CONFIG_BYTES_MAX};
     AUTO_VALUE(bytes) disabled = {.max = META_BUCKET_CONFIG_BYTES_MAX};
-    struct point_settings settings;
     uint32_t count = 0;
-    TRY(meta_point_settings_find(io, run->meta, &settings));
-    if (!site_is_restoring(run, &settings) &&
-        !(site_is_returning(run) && run->cuts.wanted.stops_expiry))
-        return OK;
     TRY(snapshot_config_find(io, run->meta, bucket->id, BUCKET_CONFIG_LIFECYCLE, &stored));
     TRY(disable_expirations(bytes_slice(&stored), &disabled, &count));
     if (count == 0)
@@ -104,6 +97,17 @@ enum err site_restore_prepare(struct io *io, struct site_run *run, const struct 
         bucket->name, count);
     return meta_bucket_config_replace(io, run->meta, bucket->id, BUCKET_CONFIG_LIFECYCLE,
                                       bytes_slice(&stored), bytes_slice(&disabled));
+}
+
+/* The mistake may have been a rule, also one that has yet to act, and this site retains nothing
+ * that it deletes itself. */
+enum err site_restore_prepare(struct io *io, struct site_run *run, const struct bucket *bucket)
+{
+    struct point_settings settings;
+    TRY(meta_point_settings_find(io, run->meta, &settings));
+    bool stops_expiry = site_is_restoring(run, &settings) ||
+                        (site_is_returning(run) && run->cuts.wanted.stops_expiry);
+    return stops_expiry ? site_disable_expirations(io, run, bucket) : OK;
 }
 
 /* --- one page --- */

@@ -258,6 +258,7 @@ static enum err describe_bucket(struct io *io, struct site_run *run, const struc
     if (plan.fate != FATE_SET_ASIDE && description->access != NULL) {
         bool is_unknown = false;
         TRY(site_find_unknown(io, run, bucket, &plan.point, may_undo_tags(&count), &is_unknown));
+        is_unknown |= plan.fate == FATE_RESTORED && plan.discarded.is_from_drill;
         TRY(site_preview_bucket(io, run, name, site_horizon_of(&plan.point), is_unknown,
                                 *description->access));
     }
@@ -367,9 +368,25 @@ static enum err restore_if_removed(struct io *io, struct site_run *run, const st
     if (plan.fate != FATE_RESTORED)
         return OK;
     TRY(site_enter_bucket(io, run, bucket));
+    if (plan.discarded.is_from_drill) {
+        TRY(site_hold_unknown(io, run, bucket));
+        TRY(site_disable_expirations(io, run, bucket));
+    }
     TRY(undo(io, run, bucket, &plan.point));
     TRY(site_restore_prepare(io, run, bucket));
     return site_return_bucket(io, run, bucket, plan.discarded.name);
+}
+
+/* The primary's settings replace those of a cancelled promotion only in live buckets. */
+static enum err mark_if_deleted_by_drill(struct io *io, struct site_run *run,
+                                         const struct bucket *bucket, void *point)
+{
+    struct discarded_bucket discarded;
+    TRY(site_discarded_find(io, run, bucket, &discarded));
+    if (discarded.time_ms < ((struct recovery_point *)point)->time_ms || discarded.is_from_drill)
+        return OK;
+    discarded.is_from_drill = true;
+    return meta_discarded_put(io, run->meta, bucket->id, discarded);
 }
 
 enum err site_return_buckets(struct site_run *run)
@@ -377,6 +394,8 @@ enum err site_return_buckets(struct site_run *run)
     struct recovery_point point;
     TRY(find_wanted(run->io, run, &point));
     TRY(site_visit_all(run, hide_if_later, &point));
+    if (site_has_cancelled(&run->record))
+        TRY(site_visit_all(run, mark_if_deleted_by_drill, &point));
     /* A restored bucket has lost its link, so a standby would copy it again anyway. */
     return run->own.role == SITE_STANDBY ? OK : site_visit_all(run, restore_if_removed, &point);
 }

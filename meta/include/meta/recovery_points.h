@@ -64,6 +64,7 @@ struct discarded_bucket {
     struct bucket_gap {
         uint64_t first, last;
     } gaps[BUCKET_GAPS_MAX];
+    bool is_from_drill; /* it can have the settings of a cancelled promotion; FEATURE_DRILLS */
 };
 /* The value of its row. Without gaps it has the layout of format 12. */
 void codec_discarded_bucket(struct codec *codec, struct discarded_bucket *discarded);

@@ -3,11 +3,14 @@
 One site is stopped while the other works. sim_site_cancel runs both at once, and has the races and crashes.
 """
 
+import concurrent.futures
 import re
 import shlex
 from datetime import datetime, timedelta
+from time import monotonic, sleep
 
 import pytest
+from helpers.console_client import send
 from helpers.releases import release
 from helpers.replicating import admin
 from helpers.site_access import make_public, new_key, reads, users, waiting
@@ -137,6 +140,61 @@ def test_the_locks_of_a_drill_stay_in_the_state_that_it_sets_aside(two, tmp_path
     refusal = admin(b, "site", "discard", "--point", name, "--accept-loss", status=1)
     assert f"COMPLIANCE retention until {later:%Y-%m-%dT%H:%M:%S}" in refusal
     assert s3.get_object(Bucket=f"photos-{name}-s3alias", Key="junk", VersionId=junk)["Body"].read() == b"junk"
+
+
+@pytest.mark.parametrize("change", ["lock", "delete"])
+def test_the_settings_of_a_drill_do_not_return_with_a_former_copy_of_its_bucket(two, change):
+    a, b = two
+    begin_drill(a, b)
+    s3, photos = b.client(), {"Bucket": "photos"}
+    make_public(b)
+    rule = {"ID": "drill", "Status": "Enabled", "Filter": {}, "Expiration": {"Days": 1}}
+    s3.put_bucket_lifecycle_configuration(**photos, LifecycleConfiguration={"Rules": [rule]})
+    if change == "lock":
+        s3.put_bucket_versioning(**photos, VersioningConfiguration={"Status": "Enabled"})
+        lock = {"ObjectLockEnabled": "Enabled", "Rule": {"DefaultRetention": {"Mode": "COMPLIANCE", "Years": 5}}}
+        s3.put_object_lock_configuration(**photos, ObjectLockConfiguration=lock)
+    else:
+        for name in contents(b, "photos"):
+            s3.delete_object(**photos, Key=name)
+        s3.delete_bucket(**photos)
+    admin(b, "site", "cancel")
+    point = status_of(b)["recovery_points"]["newest"]["time"]
+    catch_up(a.start(), b)
+    a.kill9()
+    assert "bucket photos have changed" in admin(b, "site", "promote", "--dry-run", "--to", point)
+    admin(b, "site", "promote", "--accept-loss", "--to", point)
+    assert contents(b, "photos") == BEFORE and not reads(b, None, "kept")
+    admin(b, "site", "review", "photos")
+    if change == "lock":
+        assert not reads(b, None, "kept")
+        assert "Rule" not in s3.get_object_lock_configuration(**photos)["ObjectLockConfiguration"]
+        assert request(b, "GET", "photos", query=[("lifecycle", "")]).status == 404
+    else:
+        assert s3.get_bucket_lifecycle_configuration(**photos)["Rules"][0]["Status"] == "Disabled"
+
+
+@pytest.mark.full
+def test_no_host_applies_a_waiting_grant_during_a_cancellation(new_server, new_cluster):
+    a, hosts = new_server().start(), new_cluster(3, 1, ["--reactors", "1"]).start().hosts
+    fill(a, "photos", secret=b"private")
+    add(a, hosts[0])
+    catch_up(a, hosts[0])
+    admin(a, "replication", "set", "photos", "--pause")
+    a.client().delete_object(Bucket="photos", Key="secret")
+    make_public(a)
+    wait(lambda: waiting(hosts[0]), a, hosts[0])
+    a.kill9()
+    admin(hosts[0], "site", "promote", "--accept-loss")
+    sleep(6)  # until every host has cached the promotion's horizon
+    assert all(request(host, "GET", "photos", "secret").status == 200 for host in hosts)
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        statuses = {send(host.port, "GET", "/photos/secret").status for host in hosts}
+        cancel, end = pool.submit(admin, hosts[0], "site", "cancel"), monotonic() + 8
+        while monotonic() < end:
+            statuses |= {send(host.port, "GET", "/photos/secret").status for host in hosts}
+        cancel.result()
+    assert 403 in statuses and 200 not in statuses
 
 
 @pytest.mark.parametrize("end", ["promote", pytest.param("remove", marks=pytest.mark.full)])

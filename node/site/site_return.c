@@ -208,7 +208,19 @@ static enum err find_unfinished(struct io *io, struct site_run *run, const struc
     return OK;
 }
 
-/* Clients can create buckets as soon as the site is promoted. */
+/* Clients can create buckets as soon as the site is promoted. The copying can also have created
+ * one while the promotion was requested, but that one is still read-only and empty. */
+static enum err find_of_client(struct io *io, struct site_run *run, const struct bucket *bucket,
+                               bool *out_is_of_client)
+{
+    AUTO_VALUE(bytes) read_only = {.max = META_BUCKET_CONFIG_BYTES_MAX};
+    bool is_later = run->cuts.is_entering && bucket->id > run->cuts.former.last_bucket_id;
+    if (is_later)
+        TRY(snapshot_config_find(io, run->meta, bucket->id, BUCKET_CONFIG_READ_ONLY, &read_only));
+    *out_is_of_client = is_later;
+    return read_only.bytes > 0 ? site_find_contents(run, bucket, out_is_of_client) : OK;
+}
+
 static enum err plan_bucket(struct io *io, struct site_run *run, const struct bucket *bucket,
                             struct plan *plan)
 {
@@ -218,9 +230,10 @@ static enum err plan_bucket(struct io *io, struct site_run *run, const struct bu
         plan->fate = is_live ? FATE_KEPT : FATE_RESTORED;
         return OK;
     }
-    bool is_entering = run->cuts.is_entering;
-    bool goes = is_live && !(is_entering && bucket->id > run->cuts.former.last_bucket_id);
-    if (goes && is_entering && run->cuts.wanted.keeps_writes)
+    bool is_of_client = false;
+    TRY(find_of_client(io, run, bucket, &is_of_client));
+    bool goes = is_live && !is_of_client;
+    if (goes && run->cuts.is_entering && run->cuts.wanted.keeps_writes)
         TRY(find_unfinished(io, run, bucket, &goes));
     plan->fate = goes ? FATE_SET_ASIDE : FATE_UNTOUCHED;
     return OK;

@@ -56,7 +56,7 @@ enum config_property {
 #define BUCKET_CONFIGS(X) SHARED_BUCKET_CONFIGS(X) LOCAL_BUCKET_CONFIGS(X)
 
 #define AS_KIND(kind, number, ...) kind = number,
-#define AS_ONE(...) +1
+#define AS_ONE(...) +1 /* NOLINT(bugprone-macro-parentheses): a term of a sum */
 enum bucket_config_kind { BUCKET_CONFIGS(AS_KIND) };
 enum { BUCKET_CONFIG_KIND_MAX = BUCKET_CONFIGS(AS_ONE) };
 enum { SHARED_SETTING_COUNT = SHARED_BUCKET_CONFIGS(AS_ONE) };

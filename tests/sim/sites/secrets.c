@@ -37,8 +37,8 @@ static const struct {
     const char *name, *parameters;
     const char *withdrawal[2], *grant[2];
 } WAYS[GUESTS] = {
-    [BY_USER] = {"guest0", "policies=readonly", {"/access/remove?user=guest0"}},
-    [BY_KEY] = {"guest1", "policies=readonly", {"/access/remove?key=guest1"}},
+    [BY_USER] = {"guest0", "policies=readonly", .withdrawal = {"/access/remove?user=guest0"}},
+    [BY_KEY] = {"guest1", "policies=readonly", .withdrawal = {"/access/remove?key=guest1"}},
     [BY_ENABLED_USER] = {"guest2",
                          "policies=readonly",
                          {"/access/user?name=guest2&disabled=true"},
@@ -74,8 +74,8 @@ static const struct {
                      "policies=changing",
                      {"/access/policy?name=changing", POLICY("Deny")},
                      {"/access/policy?name=changing", POLICY("Allow")}},
-    [BY_BUCKET_ALLOW] = {"guest10", "policies=writeonly"},
-    [BY_BUCKET_DENY] = {"guest11", "policies=readonly"},
+    [BY_BUCKET_ALLOW] = {.name = "guest10", .parameters = "policies=writeonly"},
+    [BY_BUCKET_DENY] = {.name = "guest11", .parameters = "policies=readonly"},
 };
 
 static unsigned choose(struct secrets *secrets, unsigned bound)

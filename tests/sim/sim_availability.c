@@ -110,7 +110,11 @@ static void reads_continue_while_both_followers_are_full(struct world *world)
     CHECK(world, is_refused_at_once(gateway, "PUT", "/third"));
     CHECK(world, call_s3_once(gateway, "DELETE", "/second", 0, 0) == 204);
     exhaust_followers(world, gateway);
-    CHECK(world, reports(gateway, REDUNDANCY_OK, 1));
+    /* Leadership returns to the followers about now, and a new leader claims nothing at first. */
+    for (unsigned seconds = 0; !reports(gateway, REDUNDANCY_OK, 1); seconds++) {
+        CHECK(world, seconds < 5);
+        pass_time(world, SECOND_NS);
+    }
 }
 
 static void reads_continue_while_the_only_learner_is_full(struct world *world)

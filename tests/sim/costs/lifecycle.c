@@ -150,7 +150,11 @@ static void compare_ranges(struct world *world, uint32_t ranges)
     fill(world, 0, UNSPLIT);
     struct cost small = cost_of_expiring(world, "", UNSPLIT);
     split_evenly(&world->hosts[0], ranges);
-    fill(world, 0, ranges * PER_RANGE);
+    /* Through every host, or some would first pay for learning of the splits. */
+    uint32_t share = ranges * PER_RANGE / 4;
+    for (uint32_t i = 0; i < 4; i++)
+        send_requests(&world->hosts[i % world->host_count],
+                      (struct requests){"PUT", i * share, share, SMALL, 32});
     struct cost large = cost_of_expiring(world, "", ranges * PER_RANGE);
     expect_cost_within(world, "expired object", small, large, 1.5);
 }

@@ -210,19 +210,24 @@ static void await_distant(struct io *io, void *argument)
     signal_wake_all(io, &distant.stream->hashed);
 }
 
-/* The fullest pool that has a spare lane. */
+/* The fullest pool that has a spare lane. A lane is little more than half as fast as a processor of
+ * its own, so a piece stays where it is until pieces outnumber the reactors. */
 static struct hash_pool *choose_pool(struct hash_pool *own)
 {
     struct hash_pool *best = own;
     unsigned best_count = own->md5_count;
+    unsigned piece_count = best_count + 1;
+    unsigned reactor_count = 1;
     for (struct hash_pool *pool = own->neighbour; pool != own; pool = pool->neighbour) {
         unsigned count = pool->md5_count;
+        piece_count += count;
+        reactor_count++;
         if (count > best_count && count < SHARED_LANES_MAX) {
             best = pool;
             best_count = count;
         }
     }
-    return best;
+    return piece_count > reactor_count ? best : own;
 }
 
 /* Leave one hash of the piece to another reactor, if that helps. SHA-256 never joins a pool there,

@@ -3,7 +3,7 @@
  * A body hands a piece over and goes on: receives the next one, writes this one. A fiber hashes
  * what has been handed over, a little of every body at a time, between the other work of the
  * reactor. The more a reactor has to do, the more bodies wait together, and the less each costs.
- * A reactor with few bodies has their MD5 computed in the spare lanes of a neighbour's pool.
+ * Once bodies outnumber the reactors, their MD5 also fills the spare lanes of neighbouring pools.
  * A body that has the host nearly to itself gets its SHA-256 from another reactor meanwhile. */
 #pragma once
 #include "base/md5.h"

@@ -13,6 +13,7 @@ enum { REACTORS = 8, BODIES = 40, PIECES = 4, PIECE_BYTES = 300000 };
 struct scene {
     struct hash_pool *pools[REACTORS];
     unsigned reactor_count; /* that receive */
+    unsigned body_count;
     struct fiber_group bodies;
     unsigned whole, shared;
     bool done;
@@ -29,9 +30,10 @@ static size_t piece_bytes(unsigned index, unsigned piece)
     return 1 + (size_t)(index * 7919 + piece * 104729) % PIECE_BYTES;
 }
 
-static enum err receive_pieces(struct io *io, unsigned index, struct hash_stream *stream,
+static enum err receive_pieces(struct io *io, struct body body, struct hash_stream *stream,
                                struct md5 *alone, struct sha256 *sha256)
 {
+    unsigned index = body.index;
     for (unsigned piece = 0; piece < PIECES; piece++) {
         size_t bytes = piece_bytes(index, piece);
         AUTO(buf) buf = buf_new(bytes);
@@ -40,6 +42,7 @@ static enum err receive_pieces(struct io *io, unsigned index, struct hash_stream
         sha256_update(sha256, buf_slice(buf, 0, bytes));
         struct io *idle = (index + piece) % 7 < 3 ? io_reactor(io, 1) : NULL;
         TRY(hash_stream_update(io, stream, buf, 0, bytes, idle));
+        body.scene->shared += !stream->pools_md5;
         if (index % 3 == 0)
             TRY(io_sleep_ms(io, 1));
     }
@@ -62,8 +65,7 @@ static void receive(struct io *io, void *argument)
     struct fiber_group fibers;
     fiber_group_init(&fibers);
     hash_stream_init(&stream, body.scene->pools[io_reactor_index(io)], &fibers, wants_sha256);
-    enum err err = receive_pieces(io, body.index, &stream, &alone, &sha256);
-    body.scene->shared += !stream.pools_md5;
+    enum err err = receive_pieces(io, body, &stream, &alone, &sha256);
     bool stays = body.index % 5 != 3;
     if (err == OK && stays)
         err = hash_stream_value(io, &stream, value, value_sha256);
@@ -90,7 +92,7 @@ static void play(struct io *io, void *argument)
     struct scene *scene = argument;
     hash_pools_new(io, scene->pools);
     fiber_group_init(&scene->bodies);
-    for (unsigned i = 0; i < BODIES; i++) {
+    for (unsigned i = 0; i < scene->body_count; i++) {
         struct body body = {.scene = scene, .index = i};
         assert_int_equal(fiber_group_spawn(io, &scene->bodies, receive_on_its_reactor, &body), OK);
     }
@@ -112,13 +114,26 @@ static void bodies_side_by_side(void **state)
     for (unsigned count = 1; count <= REACTORS; count++) {
         AUTO(sim) sim = sim_new(&(struct sim_options){.seed = count});
         struct sim_machine *machine = sim_machine_new(sim, REACTORS);
-        struct scene scene = {.reactor_count = count};
+        struct scene scene = {.reactor_count = count, .body_count = BODIES};
         assert_int_equal(sim_spawn(machine, 0, play, &scene), OK);
         assert_true(sim_run(sim, is_done, &scene.done, UINT64_MAX));
         assert_int_equal(scene.whole, 32);
         assert_true(count < REACTORS || scene.shared > 0);
         sim_stop(machine);
     }
+}
+
+static void a_body_for_each_reactor_shares_no_lanes(void **state)
+{
+    (void)state;
+    AUTO(sim) sim = sim_new(&(struct sim_options){.seed = 1});
+    struct sim_machine *machine = sim_machine_new(sim, REACTORS);
+    struct scene scene = {.reactor_count = REACTORS, .body_count = REACTORS};
+    assert_int_equal(sim_spawn(machine, 0, play, &scene), OK);
+    assert_true(sim_run(sim, is_done, &scene.done, UINT64_MAX));
+    assert_int_equal(scene.whole, 7);
+    assert_int_equal(scene.shared, 0);
+    sim_stop(machine);
 }
 
 static bool is_sharing(void *context)
@@ -132,7 +147,7 @@ static void a_power_cut_ends_what_is_being_hashed(void **state)
     (void)state;
     AUTO(sim) sim = sim_new(&(struct sim_options){.seed = 1});
     struct sim_machine *machine = sim_machine_new(sim, REACTORS);
-    struct scene scene = {.reactor_count = REACTORS};
+    struct scene scene = {.reactor_count = REACTORS, .body_count = BODIES};
     assert_int_equal(sim_spawn(machine, 0, play, &scene), OK);
     assert_true(sim_run(sim, is_sharing, &scene, UINT64_MAX));
     unsigned whole = scene.whole;
@@ -145,6 +160,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(bodies_side_by_side),
+        cmocka_unit_test(a_body_for_each_reactor_shares_no_lanes),
         cmocka_unit_test(a_power_cut_ends_what_is_being_hashed),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -42,6 +42,12 @@ void page_cache_init(void)
     pthread_once(&once, probe);
 }
 
+static int64_t count_pages(uint64_t offset, size_t bytes)
+{
+    uint64_t page_bytes = (uint64_t)getpagesize();
+    return (int64_t)((offset + bytes + page_bytes - 1) / page_bytes - offset / page_bytes);
+}
+
 /* How many of the pages with these bytes are not cached; -1 if that is unknown. */
 static int64_t count_missing(struct file *file, uint64_t offset, size_t bytes)
 {
@@ -53,14 +59,12 @@ static int64_t count_missing(struct file *file, uint64_t offset, size_t bytes)
     } pages = {0};
     if (!is_available || syscall(CACHESTAT, open_file_of(file)->fd, &range, &pages, 0) != 0)
         return -1;
-    uint64_t page_bytes = (uint64_t)getpagesize();
-    uint64_t count = (offset + bytes + page_bytes - 1) / page_bytes - offset / page_bytes;
-    return (int64_t)(count - pages.cached);
+    return count_pages(offset, bytes) - (int64_t)pages.cached;
 }
 
 bool page_cache_lacks(struct file *file, uint64_t offset, size_t bytes)
 {
-    return count_missing(file, offset, bytes) > 0;
+    return count_missing(file, offset, bytes) > count_pages(offset, bytes) / 2;
 }
 
 bool page_cache_can_serve(struct file *file, uint64_t offset, size_t bytes)

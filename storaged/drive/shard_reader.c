@@ -273,7 +273,7 @@ static bool note_miss(struct drive *drive, uint64_t hash)
 }
 
 /* Filling the page cache doubles the processor time of a long read, and most are never repeated. So
- * a piece is cached only when it is missed again soon. */
+ * a piece is cached only when it is missed again soon, or lacks just a few evicted pages. */
 static bool bypasses_cache(const struct shard_reader *reader, struct file *file, uint64_t offset,
                            size_t bytes)
 {

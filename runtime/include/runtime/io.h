@@ -161,7 +161,7 @@ void file_close(struct file *file);
 DEFINE_AUTO(file, file_close)
 /* False where FILE_DIRECT was not given or the file system refused it. */
 bool file_is_direct(const struct file *file);
-/* Whether the page cache is known to lack some of these bytes. Needs Linux 6.5. Never waits. */
+/* Whether the page cache is known to lack most of these bytes. Needs Linux 6.5. Never waits. */
 bool file_is_uncached(struct file *file, uint64_t offset, size_t bytes);
 /* As given to io_open; lives as long as the file. */
 const char *file_path(const struct file *file);

@@ -3,13 +3,14 @@
 import ctypes
 import errno
 import os
+import pathlib
 import subprocess
 import sys
 
 import pytest
 from helpers.wire import request
 
-MIB = 1 << 20
+KIB, MIB = 1 << 10, 1 << 20
 CACHESTAT = 451
 # Load the call's number; kill the process if it is cachestat; allow the rest.
 KILLING_FILTER = f"""
@@ -36,10 +37,19 @@ def store_uncached(server, body):
     return files
 
 
-def test_the_second_read_fills_the_cache(new_server, noise):
+def require_cachestat():
     ctypes.CDLL(None, use_errno=True).syscall(CACHESTAT, -1, None, None, 0)
     if ctypes.get_errno() != errno.EBADF:
         pytest.skip("no cachestat")
+
+
+def bytes_read_from_drives(server):
+    counts = dict(line.split(": ") for line in pathlib.Path(f"/proc/{server.pid}/io").read_text().splitlines())
+    return int(counts["read_bytes"])
+
+
+def test_the_second_read_fills_the_cache(new_server, noise):
+    require_cachestat()
     server, body = new_server().start(), noise[: MIB - 1] * 8
     files = store_uncached(server, body)
     if cached_bytes(files) > MIB:
@@ -48,6 +58,22 @@ def test_the_second_read_fills_the_cache(new_server, noise):
     assert cached_bytes(files) < MIB
     assert request(server, "GET", "bucket", "key").body == body
     assert cached_bytes(files) > 4 * MIB
+
+
+def test_a_piece_that_lacks_a_few_pages_is_completed(new_server, noise):
+    require_cachestat()
+    server, body = new_server().start(), noise[: MIB - 1] * 8
+    files = store_uncached(server, body)
+    if cached_bytes(files) > MIB:
+        pytest.skip("the file system keeps its files in memory")
+    for path in files:
+        with path.open("rb", buffering=0) as file:
+            os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_RANDOM)  # or the gaps are read ahead
+            for offset in range(0, 10 * MIB, 128 * KIB):
+                os.pread(file.fileno(), 124 * KIB, offset)
+    before = bytes_read_from_drives(server)
+    assert request(server, "GET", "bucket", "key").body == body
+    assert 0 < bytes_read_from_drives(server) - before < len(body) / 2
 
 
 def test_a_seccomp_filter_may_forbid_the_question(new_server, noise):

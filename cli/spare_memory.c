@@ -1,6 +1,7 @@
 /* See spare_memory.h. */
 #include "spare_memory.h"
 
+#include "base/compare.h"
 #include "base/mem.h"
 #include "runtime/lane.h"
 #include "runtime/task.h"
@@ -18,6 +19,9 @@ enum { TRIMS_AFTER_WORK = 3 };
 /* A busy process trims too, or its heap stays at the sum of the peaks of all threads: after so many
  * times the processor time that the last trim took. */
 enum { BUSY_PAUSE_FACTOR = 200 };
+/* The little that an idle process does adds up to work as well, but only at so many times the cost
+ * of a trim, which grows with the heap. */
+enum { IDLE_WORK_FACTOR = 30 };
 
 enum { SMALL_BUDGET_BYTES_MAX = 1 << 30, BYTES_PER_HEAP = 128 << 20, HEAP_BLOCK_SHARE = 256 };
 
@@ -59,10 +63,12 @@ static enum err watch(struct io *io, struct task *task)
     struct spare_memory *spare = task->owner;
     uint64_t now_ns = used_ns(CLOCK_PROCESS_CPUTIME_ID);
     bool busy = now_ns - spare->seen_ns > BUSY_NS;
+    bool has_worked = now_ns - spare->seen_ns >= WORK_NS ||
+                      now_ns - spare->worked_ns >= MAX(WORK_NS, IDLE_WORK_FACTOR * spare->trim_ns);
     spare->seen_ns = now_ns;
     for (unsigned i = 0; i < io_reactor_count(io); i++)
         io_call(io, io_reactor(io, i), trim_stacks, NULL);
-    if (now_ns - spare->worked_ns >= WORK_NS) {
+    if (has_worked) {
         spare->worked_ns = now_ns;
         spare->trims = TRIMS_AFTER_WORK;
     }
@@ -70,6 +76,9 @@ static enum err watch(struct io *io, struct task *task)
         return OK;
     spare->trims--;
     TRY(lane_run(io, spare->lane, trim_heap, spare));
+    /* A trim is no work, or it would call for the next one. */
+    spare->seen_ns += spare->trim_ns;
+    spare->worked_ns += spare->trim_ns;
     spare->pause_until_ns = io_now_ns(io) + BUSY_PAUSE_FACTOR * spare->trim_ns;
     return OK;
 }

@@ -282,6 +282,7 @@ static struct http_options s3_options(const struct server *server, struct proxy_
         .tls_key_path = server->options->tls_key,
         .connections_max = server->options->resources.connections_max,
         .connections_per_source_max = source_connections_max(server->options),
+        .long_queues_bytes = server->options->resources.socket_queue_bytes,
         .proxies = &server->options->proxies,
         .descriptors_kept = server->descriptors_kept,
     };

@@ -56,6 +56,7 @@ struct resource_plan resource_plan_make(struct host_limits host, struct resource
         .cache_bytes = setting_or(settings.cache_mib * MIB, (bytes - PROGRAM_BYTES) / 8),
         .write_buffer_bytes = (bytes - PROGRAM_BYTES) / 16,
         .peer_buffer_bytes = clamp(bytes / 32, PEER_BUFFER_BYTES_MIN, UINT64_MAX),
+        .socket_queue_bytes = bytes / 64,
         .reactor_count = (uint32_t)reactors,
         .connections_max =
             (uint32_t)clamp(bytes / BYTES_PER_CONNECTION / reactors, 1, CONNECTIONS_MAX),

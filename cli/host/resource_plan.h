@@ -17,6 +17,7 @@ struct resource_plan {
     uint64_t body_bytes, cache_bytes;
     uint64_t write_buffer_bytes; /* of all stores; up to three times as much while they flush */
     uint64_t peer_buffer_bytes;  /* for each direction */
+    uint64_t socket_queue_bytes; /* for long responses, in the kernel */
     uint32_t reactor_count;
     uint32_t connections_max; /* per reactor and listener */
     const char *warning;      /* why the plan may not fit the host, or NULL */

@@ -115,6 +115,10 @@ static enum err create_response(struct request *request, struct slice body)
     const struct exchange *exchange = &request->exchange;
     if (request->sending.bytes > 0)
         request->block_bytes = stream_block_bytes(request);
+    /* What is queued when the connection ends would no longer be counted. */
+    if (request->sending.bytes > 0 && exchange->content_bytes > HTTP_QUEUE_BYTES &&
+        exchange->content_bytes != EXCHANGE_LENGTH_UNKNOWN && !exchange->close)
+        http_socket_lengthen_queue(request->connection);
     if (!exchange_has_content(exchange)) /* only the length is used */
         request->response = MHD_create_response_from_callback(exchange->content_bytes, 1,
                                                               on_content, request, NULL);

@@ -63,10 +63,7 @@ static enum err watch(struct connection *connection)
     int on = 1;
     if (setsockopt(connection->fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on) != 0)
         return FAIL(ERR_CLOSED, "setsockopt failed cause=\"%s\"", strerrordesc_np(errno));
-    /* Otherwise the socket of a paused client takes megabytes. Bytes in flight do not count. */
-    int unsent_bytes_max = 128 << 10;
-    (void)setsockopt(connection->fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &unsent_bytes_max,
-                     sizeof unsent_bytes_max); /* some sandboxes lack it */
+    http_socket_limit_queue(connection, HTTP_QUEUE_BYTES);
     struct epoll_event event = {.events = EPOLLIN | EPOLLOUT | EPOLLRDHUP | EPOLLET,
                                 .data.ptr = connection};
     if (epoll_ctl(reactor->epoll_fd, EPOLL_CTL_ADD, connection->fd, &event) != 0)
@@ -82,6 +79,7 @@ void http_connection_shut(struct connection *connection)
         http_library_stop(connection);
         source_counts_remove(reactor->sources, slice_of_text(connection->peer));
         atomic_fetch_sub_explicit(&reactor->connection_count, 1, memory_order_relaxed);
+        atomic_fetch_sub(&reactor->server->long_queues, connection->has_long_queue);
         gauge_add(reactor->server->metrics.connections, -1);
         signal_wake_all(reactor->io, &reactor->left);
     }

@@ -82,6 +82,7 @@ struct http_server {
     int descriptor_end;              /* those from here on are not for clients */
     _Atomic uint32_t reserve_claims; /* reactors that are about to take reserved descriptors */
     _Atomic uint32_t quiet_bodies;   /* requests with `is_quiet` */
+    _Atomic uint32_t long_queues;    /* open connections with `has_long_queue` */
     struct http_tls *tls;            /* NULL: plain HTTP */
     unsigned reactor_count;
     struct reactor reactors[];
@@ -109,6 +110,7 @@ struct connection {
     bool readable;         /* there may be something to receive */
     bool half_closed;      /* the client sends no more than what came already */
     bool has_small_buffer; /* for receiving */
+    bool has_long_queue;   /* for sending */
     bool answered;         /* the answer to the present request has begun */
     bool lingers;          /* answered and closed; what the client still sends is dropped */
     size_t dropped_bytes;  /* while it lingers */
@@ -274,6 +276,12 @@ void http_refuse_now(struct connection *connection, enum s3_error error, const c
 enum err http_socket_send(struct connection *connection, struct slice *bytes);
 /* Send the partial segment that the kernel has held back since `is_corked` was set. */
 void http_socket_uncork(struct connection *connection);
+/* Limit the unsent bytes in the socket, which otherwise takes megabytes for a paused client. Bytes
+ * in flight do not count. */
+void http_socket_limit_queue(struct connection *connection, int bytes);
+enum { HTTP_QUEUE_BYTES = 128 << 10, HTTP_LONG_QUEUE_BYTES = 1 << 20 };
+/* For a long response, which then wakes its fiber less often, if `long_queues_bytes` has room. */
+void http_socket_lengthen_queue(struct connection *connection);
 /* Fix the receive buffer at a small size, or let the kernel tune it again. */
 void http_socket_set_small_buffer(struct connection *connection, bool is_small);
 /* Wait on the connection's fiber for news of the client, until `deadline_ns` or the fiber's own

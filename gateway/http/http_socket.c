@@ -52,6 +52,25 @@ void http_socket_uncork(struct connection *connection)
     connection->is_corked = false;
 }
 
+void http_socket_limit_queue(struct connection *connection, int bytes)
+{
+    (void)setsockopt(connection->fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &bytes,
+                     sizeof bytes); /* some sandboxes lack it */
+}
+
+/* The kernel gives no queued bytes back, so the connection keeps its share until it ends. */
+void http_socket_lengthen_queue(struct connection *connection)
+{
+    struct http_server *server = connection->reactor->server;
+    uint64_t count_max = server->options.long_queues_bytes / HTTP_LONG_QUEUE_BYTES;
+    uint32_t count = atomic_load(&server->long_queues);
+    if (connection->has_long_queue || !connection->open || count >= count_max ||
+        !atomic_compare_exchange_strong(&server->long_queues, &count, count + 1))
+        return;
+    connection->has_long_queue = true;
+    http_socket_limit_queue(connection, HTTP_LONG_QUEUE_BYTES);
+}
+
 /* --- receiving --- */
 
 void http_socket_set_small_buffer(struct connection *connection, bool is_small)

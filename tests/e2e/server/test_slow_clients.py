@@ -35,10 +35,14 @@ def begin(stack, server, method, key, headers, tls=None):
     return connection
 
 
-def queued_bytes(server):
-    """In the server's sockets, in both directions."""
+def socket_queues(server):
+    """The bytes in each of the server's sockets, in each direction."""
     rows = [line.split() for line in pathlib.Path("/proc/net/tcp").read_text().splitlines()]
-    return sum(int(one, 16) for row in rows if row[1] == f"0100007F:{server.port:04X}" for one in row[4].split(":"))
+    return [int(one, 16) for row in rows if row[1] == f"0100007F:{server.port:04X}" for one in row[4].split(":")]
+
+
+def queued_bytes(server):
+    return sum(socket_queues(server))
 
 
 def assert_fits(server, memory_mib):
@@ -65,6 +69,23 @@ def test_paused_downloads_release_their_buffers_and_resume(new_server, tmp_path,
         assert request(server, "GET", "bucket", "key").body == body
         assert all(response.read() == body[offset:] for response, offset in zip(responses, offsets, strict=True))
     assert eventually(lambda: server.metrics()["shale_pool_reserved_bytes"] == 0)
+
+
+def test_long_socket_queues_have_a_share_of_the_budget(new_server, tmp_path, noise):
+    server, share = start(new_server, tmp_path, 256), 4
+    assert request(server, "PUT", "bucket", "key", body=noise[: 3 * MIB]).status == 200
+
+    def count_long_queues():
+        return sum(one > MIB // 2 for one in socket_queues(server))
+
+    for _ in range(2):  # the share returns
+        with contextlib.ExitStack() as stack:
+            for _ in range(3 * share):
+                assert begin(stack, server, "GET", "key", {}).reader.read(1)
+            assert eventually(lambda: count_long_queues() >= share)
+            assert request(server, "GET", "bucket", "key").body == noise[: 3 * MIB]
+            assert count_long_queues() == share
+        assert eventually(lambda: server.metrics()["shale_pool_reserved_bytes"] == 0 and not any(socket_queues(server)))
 
 
 def await_admission(server, count):

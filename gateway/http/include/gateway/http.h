@@ -48,8 +48,9 @@ struct http_options {
      * exemption, each from its first slow window to its end. */
     uint64_t quiet_body_ms;
     uint32_t quiet_bodies_max;
-    bool only_first_reactor;   /* the admin listener */
-    bool urgent;               /* before other work of its reactors, but for turns in between */
+    uint64_t long_queues_bytes; /* for the sockets of long responses, beyond what each one has */
+    bool only_first_reactor;    /* the admin listener */
+    bool urgent;                /* before other work of its reactors, but for turns in between */
     uint32_t descriptors_kept; /* of the process's file descriptors, clients leave so many to others
                                   (one client per 32 of them, and at least one, is served
                                   all the same) */

@@ -57,6 +57,7 @@ struct kv {
     _Atomic int failure;         /* the first ERR_IO or ERR_CORRUPT (K4), OK before */
     _Atomic uint64_t unflushed_bytes;
     _Atomic uint64_t delete_counts[UINT8_MAX + 1]; /* by the first byte of the key */
+    _Atomic bool is_unscanned[UINT8_MAX + 1];      /* likewise */
     _Atomic bool short_of_space;
     _Atomic uint32_t users; /* batches, snapshots and iterators that must go before the store */
     struct gaps *gaps;

@@ -68,26 +68,49 @@ static enum stretch look(struct kv *kv, struct slice from, struct slice to, bool
     return stretch;
 }
 
-/* The first key from `key` on, or the last one before it; empty when there is none. Walks from one
- * known gap to the next. */
+/* The edge of the nearest other table that is not scanned, stored in *byte; empty if there is none.
+ * A search stops there, because no gaps are known that would take it past that table's marks. */
+static struct slice find_limit(const struct kv *kv, struct slice key, bool up, uint8_t *byte)
+{
+    int step = up ? 1 : -1;
+    for (int at = (key.bytes > 0 ? key.data[0] : 0) + step; at >= 0 && at <= UINT8_MAX;
+         at += step) {
+        if (kv->is_unscanned[at]) {
+            *byte = (uint8_t)(up ? at : at + 1);
+            return slice_of(byte, 1);
+        }
+    }
+    return slice_of(NULL, 0);
+}
+
+/* Where the gap around `key` ends, or begins; empty at the edge of the store. Walks from one known
+ * gap to the next. */
 static bool find_end(struct kv *kv, struct slice key, bool up, uint32_t marks_max,
                      struct bytes *out_key)
 {
     AUTO_VALUE(bytes) at = {.max = KV_KEY_BYTES_MAX + 1};
     AUTO_VALUE(bytes) edge = {.max = KV_KEY_BYTES_MAX + 1};
+    uint8_t byte;
+    struct slice limit = find_limit(kv, key, up, &byte);
     set(&at, key);
     for (unsigned i = 0; i < STRETCHES_MAX; i++) {
         struct slice here = bytes_slice(&at);
         bool inside = up ? gaps_up(kv->gaps, GAPS_POINT_NOW, here, &edge) != GAPS_OUTSIDE
                          : gaps_down(kv->gaps, here, &edge);
         struct slice there = bytes_slice(&edge);
+        int order = slice_compare(there, limit);
+        bool is_last = there.bytes == 0 || (limit.bytes > 0 && (up ? order >= 0 : order <= 0));
+        if (is_last)
+            there = limit;
         enum stretch stretch =
             inside ? STRETCH_EMPTY
                    : look(kv, up ? here : there, up ? there : here, up, marks_max, out_key);
+        if (stretch == STRETCH_KEY && !up)
+            bytes_append_byte(out_key, 0); /* behind that key */
         if (stretch != STRETCH_EMPTY)
             return stretch == STRETCH_KEY;
-        if (there.bytes == 0) {
-            bytes_clear(out_key);
+        if (is_last) {
+            set(out_key, limit);
             return true;
         }
         swap(&at, &edge);
@@ -104,11 +127,8 @@ static void search(struct kv *kv, struct slice key, uint32_t marks_max)
     AUTO_VALUE(bytes) to = {.max = KV_KEY_BYTES_MAX};
     struct gaps_search search;
     gaps_search_begin(kv->gaps, &search, key);
-    if (find_end(kv, key, true, marks_max, &to) && find_end(kv, key, false, marks_max, &from)) {
-        if (from.bytes > 0)
-            bytes_append_byte(&from, 0); /* behind that key */
+    if (find_end(kv, key, true, marks_max, &to) && find_end(kv, key, false, marks_max, &from))
         gaps_search_found(kv->gaps, &search, bytes_slice(&from), bytes_slice(&to));
-    }
     gaps_search_end(kv->gaps, &search);
 }
 
@@ -116,8 +136,9 @@ static void search(struct kv *kv, struct slice key, uint32_t marks_max)
 static bool has_many_marks(struct kv *kv, struct slice key, bool up)
 {
     AUTO_VALUE(bytes) found = {.max = KV_KEY_BYTES_MAX};
-    struct slice none = slice_of(NULL, 0);
-    return look(kv, up ? key : none, up ? none : key, up, MARKS_MAX, &found) == STRETCH_UNKNOWN;
+    uint8_t byte;
+    struct slice limit = find_limit(kv, key, up, &byte);
+    return look(kv, up ? key : limit, up ? limit : key, up, MARKS_MAX, &found) == STRETCH_UNKNOWN;
 }
 
 void front_look_around(struct kv *kv, struct slice key)

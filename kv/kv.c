@@ -135,7 +135,7 @@ enum err kv_write(struct lane *lane, struct kv *kv, struct kv_batch *batch)
             continue;
         atomic_fetch_add(&kv->delete_counts[key.data[0]], 1);
         /* Chosen by the key, since rows are deleted in the same order again and again. */
-        if (hash64_of(key) % LOOK_ONE_IN == 0)
+        if (!kv->is_unscanned[key.data[0]] && hash64_of(key) % LOOK_ONE_IN == 0)
             front_look_around(kv, key);
     }
     return OK;
@@ -222,6 +222,11 @@ uint64_t kv_span_bytes(struct lane *lane, struct kv *kv, struct slice from, stru
 uint64_t kv_delete_count(const struct kv *kv, uint8_t first_byte)
 {
     return atomic_load(&kv->delete_counts[first_byte]);
+}
+
+void kv_set_unscanned(struct kv *kv, uint8_t first_byte)
+{
+    atomic_store(&kv->is_unscanned[first_byte], true);
 }
 
 void kv_set_short_of_space(struct kv *kv, bool is_short)

@@ -103,6 +103,9 @@ enum err state_open(struct lane *lane, struct kv *kv, struct state **out_state)
                             .membership = {.max = MEMBERSHIP_BYTES_MAX},
                             .prefix_locks = {.mutex = PTHREAD_MUTEX_INITIALIZER},
                             .sizes = {.mutex = PTHREAD_MUTEX_INITIALIZER}};
+    /* Nearly every entry deletes from these. Results are scanned only here and after a split. */
+    kv_set_unscanned(kv, TABLE_RESULT);
+    kv_set_unscanned(kv, TABLE_INLINE);
     bucket_cache_init(&state->buckets);
     TRY(load_applied(lane, state));
     atomic_store(&state->catalog_index, state->applied.index);

@@ -161,6 +161,8 @@ MUTANTS = (
            "limit = EVENT_BACKLOG_MAX", EVENTS),
     Mutant("full-queue-drops-unasked", "meta/state/state_event_queue.c",
            "target->when_full == EVENT_FULL_REJECT && !is_of_read", "target == NULL && !is_of_read", EVENTS),
+    Mutant("search-enters-an-unscanned-table", "kv/iterator.c", "if (kv->is_unscanned[at])", "if (false)",
+           ("test_gaps",)),
     Mutant("cached-configuration-outlives-a-change", "meta/state/state_apply.c",
            "change_has_table(change, TABLE_BUCKET_CONFIG)", "false", ("test_state_bucket",)),
     Mutant("bucket-cache-outlives-a-change", "meta/leased_buckets.c", "shrink_to(cache, 0); /* I160 */", "", LIVES),

@@ -119,6 +119,9 @@ uint64_t kv_disk_bytes(struct kv *kv);
 uint64_t kv_span_bytes(struct lane *lane, struct kv *kv, struct slice from, struct slice to);
 /* Deletes of keys that begin with `first_byte`, since the store was opened. */
 uint64_t kv_delete_count(const struct kv *kv, uint8_t first_byte);
+/* Keys that begin with `first_byte` are rarely iterated over, so deleting them need not prepare for
+ * that (K5): the first iterator there steps over all marks that compaction has left. */
+void kv_set_unscanned(struct kv *kv, uint8_t first_byte);
 /* A store with blob files frees deleted rows after a flush if they are a notable part of it. While
  * it is short of space it does so for any run of deletes, at a much higher cost. On any thread. */
 void kv_set_short_of_space(struct kv *kv, bool is_short);

@@ -158,6 +158,34 @@ static void a_range_that_was_emptied_is_not_walked_again(void **state)
     }
 }
 
+/* Its marks are too many for a writer's search, which must find the gaps beside them anyway. */
+static void an_unscanned_table_costs_neither_writers_nor_its_neighbours(void **state)
+{
+    enum { UNSCANNED = 3 * MANY };
+    struct store *store = *state;
+    kv_set_unscanned(store->kv, 'q');
+    put_many(store->kv, "p/", MANY);
+    put_many(store->kv, "q/", UNSCANNED);
+    put_many(store->kv, "r/", MANY);
+    uint64_t start = passed(store);
+    delete_many(store->kv, "q/", UNSCANNED, 0, 1);
+    expect_passed(store, start, 0);
+    put_many(store->kv, "q/last", 1);
+    put_many(store->kv, "q/", 1);
+    delete_many(store->kv, "q/last", 1, 0, 1);
+    delete_many(store->kv, "p/", MANY, MANY - 1, MANY - 1);
+    delete_many(store->kv, "r/", MANY, 0, 1);
+    expect_passed(store, start, 4 * MANY);
+    start = passed(store);
+    assert_int_equal(count_keys(store->kv, NULL, "p", "q"), 0);
+    assert_int_equal(count_keys(store->kv, NULL, "r", "s"), 0);
+    expect_passed(store, start, FEW);
+    assert_int_equal(count_keys(store->kv, NULL, "p", "s"), 1);
+    start = passed(store); /* only the first iterator pays */
+    assert_int_equal(count_keys(store->kv, NULL, "q", "r"), 1);
+    expect_passed(store, start, FEW);
+}
+
 /* The same names come and go: what is remembered from last time must not be in the way. */
 static void a_range_may_be_filled_again(void **state)
 {
@@ -581,6 +609,7 @@ int main(void)
         cmocka_unit_test(a_gap_is_not_for_those_who_came_before_it),
         cmocka_unit_test(what_an_iterator_finds_is_kept_while_nothing_changes),
         BOTH(a_range_that_was_emptied_is_not_walked_again),
+        BOTH(an_unscanned_table_costs_neither_writers_nor_its_neighbours),
         BOTH(a_range_may_be_filled_again),
         BOTH(a_queue_costs_what_is_in_it),
         BOTH(marks_left_on_disk_are_passed_once),

@@ -235,10 +235,10 @@ struct begin_job {
 static void begin_on_lane(struct lane *lane, void *argument)
 {
     struct begin_job *job = argument;
-    struct state_position position = state_position(job->state);
-    struct kv *kv = state_kv(job->state);
-    (void)lane; /* the one that applies: nothing is between two batches */
-    copy_reader_init(&job->copy->reader, job->lane, kv, kv_snapshot_new(kv));
+    struct state_position position;
+    (void)lane;
+    copy_reader_init(&job->copy->reader, job->lane, state_kv(job->state),
+                     state_snapshot_new(job->state, &position));
     job->copy->seed.index = position.index;
     job->copy->seed.term = position.term;
     job->copy->seed.state_hash = position.hash;

@@ -44,8 +44,7 @@ struct group_copy {
     uint64_t bytes;            /* that the store of the source takes */
     bool is_of_sole_voter;     /* it becomes the learner of a group with one voter */
 };
-/* Take a snapshot; `lane` reads it, and `state` stands still while a job runs on `apply_lane`. The
- * caller adds the membership. */
+/* Take a snapshot on `apply_lane`; `lane` reads it. The caller adds the membership. */
 enum err group_copy_begin(struct io *io, struct group_copy *copy, struct lane *apply_lane,
                           struct state *state, struct lane *lane);
 /* Of a replica that runs here, with its membership. */

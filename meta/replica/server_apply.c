@@ -1,6 +1,13 @@
-/* Committed entries into the state store. */
+/* Committed entries into the state store, in jobs. Each job takes these steps in order (I9):
+ *
+ *   1. The apply lane turns its entries into rows.
+ *   2. The rows are written. A large job leaves its last batch to the write lane, so that step 1 of
+ *      the next job can run meanwhile.
+ *   3. The job is announced: `applied` advances, and the owner answers. */
+#include "base/hash.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "runtime/visit.h"
 #include "server_core.h"
 #include "server_split.h"
 #include "state_split.h"
@@ -10,15 +17,20 @@
 enum {
     ENTRY_LOG_BYTES = LOG_RECORD_HEADER_BYTES, /* charged for each entry on top of its payload */
     CRAMMED_RETRY_MS = 100,
+    SEALED_ENTRIES_MIN = 8, /* fewer are written sooner than another thread wakes up */
 };
 #define FOREVER_NS UINT64_MAX
 
 /* --- one job of the apply lane --- */
 
 struct apply_job {
+    struct meta_server *server;
     struct state *state;
     uint64_t first_index;
     uint32_t count;
+    uint32_t batch_rows_max;
+    bool seals; /* its last batch is left to the write lane */
+    struct meta_log_entries loaded;
     struct applied_entry entries[SERVER_APPLY_ENTRIES_MAX];
     struct bytes results;
     struct state_position position;
@@ -58,6 +70,7 @@ static void apply_on_lane(struct lane *lane, void *argument)
 {
     struct apply_job *job = argument;
     bool is_prepared = job->child != 0;
+    state_begin_batches(job->state, job->batch_rows_max);
     for (uint32_t i = 0; i < job->count && job->err == OK; i++) {
         job->err = is_prepared ? OK : peek_split(lane, job, i);
         if (job->err != OK || (job->child != 0 && !is_prepared)) {
@@ -72,16 +85,20 @@ static void apply_on_lane(struct lane *lane, void *argument)
             job->hash = state_position(job->state).hash;
         }
     }
+    job->seals &= job->err == OK && job->child == 0; /* a Split copies the store */
+    enum err err =
+        job->seals ? state_seal_batch(lane, job->state) : state_end_batches(lane, job->state);
+    if (job->err == OK)
+        job->err = err;
     job->position = state_position(job->state);
 }
 
 /* Entries to apply next: from raft's memory, where they stay until applied, or else from the
- * log into `loaded`. */
-static enum err collect(struct io *io, struct meta_server *server, struct apply_job *job,
-                        struct meta_log_entries *loaded)
+ * log. */
+static enum err collect(struct io *io, struct meta_server *server, struct apply_job *job)
 {
+    struct meta_log_entries *loaded = &job->loaded;
     size_t bytes = 0, bytes_max = server_apply_bytes_max(server);
-    job->first_index = server->applied + 1;
     job->count = 0;
     for (uint64_t index = job->first_index;
          index <= server->committed && job->count < SERVER_APPLY_ENTRIES_MAX && bytes < bytes_max;
@@ -107,30 +124,26 @@ static enum err collect(struct io *io, struct meta_server *server, struct apply_
     return OK;
 }
 
-/* --- the apply fiber --- */
-
-/* The first entry of the job is a Split (I94). */
-static enum err apply_split_entry(struct io *io, struct meta_server *server, struct apply_job *job)
+/* Simulated replicas divide their work differently, which must not affect their hashes. */
+static void plan_batches(struct io *io, const struct meta_server *server, struct apply_job *job)
 {
-    TRY(server_split_prepare(io, server, job->child, &job->entries[0].entry));
-    job->count = 1;
-    TRY(lane_run(io, server->apply_lane, apply_on_lane, job));
-    return job->err;
+    job->batch_rows_max = STATE_BATCH_ROWS_MAX;
+    job->seals = job->count >= SEALED_ENTRIES_MIN;
+    if (io_is_simulated(io)) {
+        uint64_t seed = server->boot + job->first_index;
+        uint64_t draw = hash64_of(slice_of(&seed, sizeof seed));
+        job->batch_rows_max >>= draw % 12;
+        job->seals = (draw >> 32) % 2 == 0;
+    }
+    /* The reserve of a nearly full drive covers one job beyond what the throttle has seen. */
+    job->seals &= !budget_is_scarce(meta_log_budget(server->log));
 }
 
-static enum err apply_next(struct io *io, struct meta_server *server, struct apply_job *job,
-                           struct meta_log_entries *loaded)
+/* --- written jobs --- */
+
+static void announce(struct io *io, struct meta_server *server, const struct apply_job *job)
 {
-    job->state = server->state;
-    job->err = OK;
-    job->hash_index = job->child = 0;
-    bytes_clear(&job->results);
-    TRY(collect(io, server, job, loaded));
-    TRY(lane_run(io, server->apply_lane, apply_on_lane, job));
-    TRY(job->err);
-    bool splits = job->count == 0;
-    if (splits)
-        TRY(apply_split_entry(io, server, job));
+    assert(job->first_index == server->applied + 1); /* I9 */
     for (uint32_t i = 0; i < job->count; i++) {
         server->unflushed_bytes += ENTRY_LOG_BYTES + job->entries[i].entry.payload.bytes;
         hash_history_add(&server->hash_history, job->first_index + i, job->entries[i].hash);
@@ -151,6 +164,63 @@ static enum err apply_next(struct io *io, struct meta_server *server, struct app
         server->owner->hashed(server, job->hash_index, job->hash);
     if (server_is_flush_due(server))
         signal_wake_all(io, &server->to_flush);
+}
+
+static void write_on_lane(struct lane *lane, void *argument)
+{
+    struct apply_job *job = argument;
+    job->err = state_write_sealed(lane, job->state);
+}
+
+static void finish_sealed(struct io *io, void *argument)
+{
+    struct apply_job *job = argument;
+    struct meta_server *server = job->server;
+    enum err err = lane_run(io, server->write_lane, write_on_lane, job);
+    if (err == ERR_BUSY) /* no thread can be started */
+        err = lane_run(io, server->apply_lane, write_on_lane, job);
+    if (err == OK)
+        err = job->err;
+    if (err == OK)
+        announce(io, server, job);
+    else
+        server_fail(server, err, "apply");
+}
+
+/* --- the apply fiber --- */
+
+/* The first entry of the job is a Split (I94). */
+static enum err apply_split_entry(struct io *io, struct meta_server *server, struct apply_job *job)
+{
+    TRY(server_split_prepare(io, server, job->child, &job->entries[0].entry));
+    job->count = 1;
+    TRY(lane_run(io, server->apply_lane, apply_on_lane, job));
+    return job->err;
+}
+
+/* `writer` has the fiber that finishes the previous job, if that was sealed. */
+static enum err apply_next(struct io *io, struct meta_server *server, struct apply_job *job,
+                           struct fiber_group *writer)
+{
+    job->server = server;
+    job->state = server->state;
+    job->err = OK;
+    job->hash_index = job->child = 0;
+    bytes_clear(&job->results);
+    TRY(collect(io, server, job));
+    plan_batches(io, server, job);
+    TRY(lane_run(io, server->apply_lane, apply_on_lane, job));
+    fiber_group_wait(io, writer);
+    if (job->first_index != server->applied + 1)
+        return OK; /* the previous job has stopped the replica */
+    TRY(job->err);
+    bool splits = job->count == 0;
+    if (splits)
+        TRY(apply_split_entry(io, server, job));
+    if (!job->seals)
+        announce(io, server, job);
+    else if (fiber_group_spawn(io, writer, finish_sealed, job) != OK)
+        finish_sealed(io, job);
     server->has_pending_child |= splits;
     TRY(server_split_hand_over(io, server));
     return server_throttle_apply(io, server);
@@ -159,23 +229,34 @@ static enum err apply_next(struct io *io, struct meta_server *server, struct app
 void server_apply_fiber(struct io *io, void *argument)
 {
     struct meta_server *server = argument;
-    struct apply_job *job = mem_new(struct apply_job);
-    struct meta_log_entries loaded = {0};
-    job->results.max = (size_t)SERVER_APPLY_ENTRIES_MAX * RESULT_BYTES_MAX;
+    struct apply_job *jobs = mem_alloc(2 * sizeof *jobs);
+    struct fiber_group writer;
+    fiber_group_init(&writer);
+    jobs[0].results.max = jobs[1].results.max = (size_t)SERVER_APPLY_ENTRIES_MAX * RESULT_BYTES_MAX;
+    struct apply_job *job = &jobs[0];
+    uint64_t next_index = server->applied + 1;
     while (!server->stopping && !server->failed) {
         enum err err = OK;
-        if (server_is_crammed(server, SERVER_CRAMMED_BYTES_MAX))
+        if (server_is_crammed(server, SERVER_CRAMMED_BYTES_MAX)) {
             err = io_sleep_ms(io, CRAMMED_RETRY_MS);
-        else if (server->applied < server->committed)
-            err = apply_next(io, server, job, &loaded);
-        else
+        } else if (next_index <= server->committed) {
+            job->first_index = next_index;
+            err = apply_next(io, server, job, &writer);
+            next_index += job->count;
+            if (job->seals)
+                job = job == &jobs[0] ? &jobs[1] : &jobs[0];
+        } else {
             err = signal_wait(io, &server->to_apply, FOREVER_NS);
+        }
         if (err != OK) {
             server_fail(server, err, "apply");
             break;
         }
     }
-    bytes_deinit(&job->results);
-    meta_log_entries_deinit(&loaded);
-    mem_free(job);
+    fiber_group_wait(io, &writer);
+    for (unsigned i = 0; i < 2; i++) {
+        bytes_deinit(&jobs[i].results);
+        meta_log_entries_deinit(&jobs[i].loaded);
+    }
+    mem_free(jobs);
 }

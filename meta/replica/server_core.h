@@ -2,7 +2,7 @@
  * this.
  *
  *     driver: feeds raft, writes the log, sends messages (home reactor; a step never waits)
- *     apply fiber: committed entries --> apply lane --> the owner, which answers
+ *     apply fiber: committed entries --> apply lane --> write lane --> the owner, which answers
  *     flush fiber: store flush --> cut of the log
  *
  * Everything is touched on `home` only, except what is atomic or marked otherwise. */
@@ -58,7 +58,7 @@ struct meta_server {
     struct kv *kv;
     struct state *state;
     struct raft *raft;
-    struct lane *apply_lane, *flush_lane, *read_lane;
+    struct lane *apply_lane, *write_lane, *flush_lane, *read_lane;
     struct fiber_group fibers;
     /* By reactor, touched there only: calls that use the state. */
     struct fiber_group *readers;

@@ -245,6 +245,7 @@ static enum err open_lanes(struct io *io, struct meta_server *server)
         server->apply_lane = lane_new_on_demand(io, "meta-apply", LANE_IDLE_MS);
         server->flush_lane = lane_new_on_demand(io, "meta-flush", LANE_IDLE_MS);
     }
+    server->write_lane = lane_new_on_demand(io, "meta-write", LANE_IDLE_MS);
     server->read_lane = server->seams.read_lane;
     if (server->read_lane != NULL)
         return OK;
@@ -411,6 +412,7 @@ void server_close(struct io *io, struct meta_server *server)
     if (server->seams.read_lane == NULL)
         lane_free(server->read_lane);
     lane_free(server->flush_lane);
+    lane_free(server->write_lane);
     lane_free(server->apply_lane);
     raft_free(server->raft);
     kv_close(server->kv);

@@ -12,7 +12,7 @@ shale_module(meta_state
             state_volume.c state_volume_size.c state_rewrap.c volume_feed.c
             sharing.c split_tables.c state_cleanup.c state_directory.c state_size.c state_split.c
             state_event_split.c state_install.c state_scope.c state_scope_read.c state_usage_share.c
-            state_range_recovery.c state_successor.c state_apply.c state_feature.c
+            state_range_recovery.c state_successor.c state_apply.c state_batch.c state_feature.c
             state_append.c state_rename.c state_rename_token.c
             prefix_locks.c state_prefix_rename.c state_prefix_across.c
             state_paths.c state_path_guard.c

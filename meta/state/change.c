@@ -3,6 +3,7 @@
 #include "base/array.h"
 #include "base/hash.h"
 #include "base/mem.h"
+#include "state.h"
 #include <assert.h>
 
 void change_clear(struct change *change)
@@ -58,16 +59,9 @@ static const struct change_row *row_find(const struct change *change, struct sli
     return change->rows[at];
 }
 
-static void row_set(struct change *change, struct slice key, struct slice value, bool deleted)
+/* Takes `row`. */
+static void row_insert(struct change *change, struct change_row *row)
 {
-    struct change_row *row = mem_alloc(sizeof *row + key.bytes + value.bytes);
-    uint8_t *data = (uint8_t *)(row + 1);
-    memcpy(data, key.data, key.bytes);
-    if (value.bytes > 0)
-        memcpy(data + key.bytes, value.data, value.bytes);
-    *row = (struct change_row){.key = slice_of(data, key.bytes),
-                               .value = slice_of(data + key.bytes, value.bytes),
-                               .deleted = deleted};
     uint32_t at = row_lower(change, row->key);
     if (at < change->count && slice_equal(change->rows[at]->key, row->key)) {
         mem_free(change->rows[at]);
@@ -80,17 +74,32 @@ static void row_set(struct change *change, struct slice key, struct slice value,
     change->count++;
 }
 
+static void row_set(struct change *change, struct slice key, struct slice value, bool deleted)
+{
+    struct change_row *row = mem_alloc(sizeof *row + key.bytes + value.bytes);
+    uint8_t *data = (uint8_t *)(row + 1);
+    memcpy(data, key.data, key.bytes);
+    if (value.bytes > 0)
+        memcpy(data + key.bytes, value.data, value.bytes);
+    *row = (struct change_row){.key = slice_of(data, key.bytes),
+                               .value = slice_of(data + key.bytes, value.bytes),
+                               .deleted = deleted};
+    row_insert(change, row);
+}
+
 enum err change_get(struct change *change, const struct row_key *key, struct bytes *out_value)
 {
     TRY(change->broken);
-    const struct change_row *row = row_find(change, row_key_slice(key));
+    const struct change_row *row = NULL;
+    for (const struct change *layer = change; layer != NULL && row == NULL; layer = layer->held)
+        row = row_find(layer, row_key_slice(key));
     if (row != NULL) {
         if (row->deleted)
             return ERR_NOT_FOUND;
         bytes_append(out_value, row->value);
         return OK;
     }
-    enum err err = kv_get(change->lane, change->kv, row_key_slice(key), out_value);
+    enum err err = kv_get(change->lane, state_kv(change->state), row_key_slice(key), out_value);
     if (err != OK && err != ERR_NOT_FOUND)
         change->broken = err;
     return err;
@@ -125,7 +134,7 @@ bool change_has_table(const struct change *change, enum row_table table)
     return at < change->count && change->rows[at]->key.data[0] == tag;
 }
 
-void change_write(const struct change *change, struct kv_batch *batch, struct hasher *hasher)
+void change_hash(const struct change *change, struct hasher *hasher)
 {
     for (uint32_t i = 0; i < change->count; i++) {
         const struct change_row *row = change->rows[i];
@@ -136,11 +145,31 @@ void change_write(const struct change *change, struct kv_batch *batch, struct ha
         hasher_update(hasher, slice_of(frame, sizeof frame));
         hasher_update(hasher, row->key);
         hasher_update(hasher, row->value);
+    }
+}
+
+void change_write(const struct change *change, struct kv_batch *batch)
+{
+    for (uint32_t i = 0; i < change->count; i++) {
+        const struct change_row *row = change->rows[i];
         if (row->deleted)
             kv_batch_delete(batch, row->key);
         else
             kv_batch_put(batch, row->key, row->value);
     }
+}
+
+size_t change_merge(struct change *held, struct change *later)
+{
+    size_t bytes = 0;
+    for (uint32_t i = 0; i < later->count; i++) {
+        bytes += later->rows[i]->key.bytes + later->rows[i]->value.bytes;
+        row_insert(held, later->rows[i]);
+    }
+    later->count = 0;
+    held->index = later->index;
+    held->applied = later->applied;
+    return bytes;
 }
 
 /* --- scans --- */
@@ -152,8 +181,8 @@ void change_scan_init(struct change_scan *scan, struct change *change, const str
     *scan = (struct change_scan){
         .change = change,
         .prefix = *prefix,
-        .iterator = kv_iterator_new(change->lane, change->kv, NULL, row_key_slice(prefix),
-                                    row_key_slice(&end)),
+        .iterator = kv_iterator_new(change->lane, state_kv(change->state), NULL,
+                                    row_key_slice(prefix), row_key_slice(&end)),
         .copy = {.max = KV_VALUE_BYTES_MAX},
     };
     kv_iterator_seek(scan->iterator, row_key_slice(prefix));
@@ -174,10 +203,10 @@ void change_scan_deinit(struct change_scan *scan)
     bytes_deinit(&scan->copy);
 }
 
-/* The next row of the change itself, deleted ones included, or NULL. */
-static const struct change_row *scan_own(const struct change_scan *scan)
+/* The next row of `change` itself, deleted ones included, or NULL. */
+static const struct change_row *scan_peek(const struct change_scan *scan,
+                                          const struct change *change)
 {
-    const struct change *change = scan->change;
     bool started = scan->last.bytes > 0;
     struct slice from = row_key_slice(started ? &scan->last : &scan->prefix);
     uint32_t at = row_lower(change, from);
@@ -187,6 +216,18 @@ static const struct change_row *scan_own(const struct change_scan *scan)
         !slice_starts_with(change->rows[at]->key, row_key_slice(&scan->prefix)))
         return NULL;
     return change->rows[at];
+}
+
+/* The next row that is newer than the store's, or NULL. */
+static const struct change_row *scan_own(const struct change_scan *scan)
+{
+    const struct change_row *next = NULL;
+    for (const struct change *layer = scan->change; layer != NULL; layer = layer->held) {
+        const struct change_row *row = scan_peek(scan, layer);
+        if (row != NULL && (next == NULL || slice_compare(row->key, next->key) < 0))
+            next = row;
+    }
+    return next;
 }
 
 /* Copied, because the row of the change may be replaced while the caller looks at it. */
@@ -240,13 +281,17 @@ enum err change_get_before(struct change *change, const struct row_key *prefix,
                            struct bytes *out_value)
 {
     TRY(change->broken);
+    struct kv *kv = state_kv(change->state);
+    for (const struct change *layer = change->held; layer != NULL; layer = layer->held) {
+        if (change_has_table(layer, (enum row_table)prefix->data[0]))
+            TRY(change_store(change, &kv));
+    }
     struct row_key end = *prefix;
     row_key_next_prefix(&end);
     uint8_t above[sizeof key->data + 1] = {0}; /* the key's successor, also for the longest one */
     memcpy(above, key->data, key->bytes);
     AUTO(kv_iterator)
-    iterator =
-        kv_iterator_new(change->lane, change->kv, NULL, row_key_slice(prefix), row_key_slice(&end));
+    iterator = kv_iterator_new(change->lane, kv, NULL, row_key_slice(prefix), row_key_slice(&end));
     kv_iterator_seek_before(iterator, slice_of(above, key->bytes + 1));
     if (!kv_iterator_valid(iterator)) {
         TRY(change_check(change, kv_iterator_error(iterator)));

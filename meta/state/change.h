@@ -1,9 +1,11 @@
 /* What one entry reads and writes: its own writes over the store.
  *
  * An entry may read a row that it has written itself (a copy of a key onto itself, two blocks of
- * one list); the change answers such reads, and becomes one batch of at most one operation a
- * row. A trouble of the store (anything but a missing row) marks the change broken: the replica
- * must stop. Every other error is a verdict about the command and the same on every replica. */
+ * one list); the change answers such reads, with at most one operation a row. Between it and the
+ * store lie the held rows of earlier entries, which wait for their batch (state.h).
+ *
+ * A trouble of the store (anything but a missing row) marks the change broken: the replica must
+ * stop. Every other error is a verdict about the command and the same on every replica. */
 #pragma once
 #include "base/bytes.h"
 #include "kv/kv.h"
@@ -17,6 +19,7 @@
 struct bounds;
 struct hasher;
 struct prefix_locks;
+struct state;
 
 /* Buckets that the store has as open, in memory for the next entries; 0: none. Affects no verdict:
  * whoever writes such a row drops it from here. */
@@ -82,7 +85,8 @@ enum { CHANGE_EVENTS_MAX = 2 * PREFIX_STEP_KEYS_MAX };
 
 struct change {
     struct lane *lane;
-    struct kv *kv;
+    struct state *state;
+    const struct change *held; /* earlier entries that the store may lack; NULL: none */
     struct open_buckets *open_buckets;
     struct unwritten_run *unwritten;         /* UNWRITTEN_RUNS_MAX */
     const struct bounds *bounds;             /* before the entry; split_rows.h */
@@ -145,8 +149,17 @@ enum err change_check(struct change *change, enum err err);
 
 /* True when a row of `table` is written or deleted. */
 bool change_has_table(const struct change *change, enum row_table table);
-/* All rows in `batch`, and into `hasher`, in the order of keys. */
-void change_write(const struct change *change, struct kv_batch *batch, struct hasher *hasher);
+/* All rows, in the order of keys. */
+void change_hash(const struct change *change, struct hasher *hasher);
+void change_write(const struct change *change, struct kv_batch *batch);
+/* Move the rows of `later` into `held`, where they replace those with the same keys. Returns the
+ * bytes of the moved keys and values. */
+size_t change_merge(struct change *held, struct change *later);
+
+/* The store with all earlier entries and without the writes of the change, for code that reads it
+ * directly. This writes the held rows, so it is not for the common path. Fails only if the change
+ * is broken. In state_batch.c. */
+enum err change_store(struct change *change, struct kv **out_kv);
 
 /* Rows whose keys start with a prefix, in order, as the change leaves them; rows may be written
  * while scanning. */
@@ -167,8 +180,8 @@ bool change_scan_next(struct change_scan *scan);
 void change_scan_deinit(struct change_scan *scan);
 /* True when there is no such row; broken otherwise false. */
 bool change_empty(struct change *change, const struct row_key *prefix);
-/* The last row with this prefix and a key <= `key` in the store; writes of the change are not
- * seen. ERR_NOT_FOUND. */
+/* The last row with this prefix and a key <= `key` before the entry; writes of the change are
+ * not seen. ERR_NOT_FOUND. */
 enum err change_get_before(struct change *change, const struct row_key *prefix,
                            const struct row_key *key, struct row_key *out_key,
                            struct bytes *out_value);

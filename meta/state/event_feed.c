@@ -65,6 +65,13 @@ void event_feed_note(struct event_feed *feed, const struct noted_event *events, 
     pthread_mutex_unlock(&feed->mutex);
 }
 
+void event_feed_publish(struct event_feed *feed, uint64_t index)
+{
+    pthread_mutex_lock(&feed->mutex);
+    feed->published = index;
+    pthread_mutex_unlock(&feed->mutex);
+}
+
 static void copy_after(const struct event_feed *feed, uint64_t *index, struct event_page *page)
 {
     uint64_t at = feed->count;
@@ -73,6 +80,8 @@ static void copy_after(const struct event_feed *feed, uint64_t *index, struct ev
         at--;
     for (; at < feed->count; at++) {
         const struct feed_item *item = &feed->ring[at % EVENT_FEED_MAX];
+        if (item->index > feed->published)
+            break;
         /* The cursor is an index, so a page cannot end within an entry. */
         if (item->index != *index && page->count >= EVENT_PAGE_MAX)
             break;

@@ -17,6 +17,7 @@ struct event_feed {
     pthread_mutex_t mutex;
     uint64_t first;       /* the Split that created the group; 0 in the root */
     uint64_t floor, last; /* the ring has all events of the entries in (floor, last] */
+    uint64_t published;   /* readers get no events of later entries */
     uint32_t wanted;      /* events still to be recorded unless another read comes */
     uint64_t count;       /* of all recorded events; event n is at n % EVENT_FEED_MAX */
     struct feed_item {
@@ -30,9 +31,11 @@ struct event_feed {
 void event_feed_init(struct event_feed *feed, uint64_t first, uint64_t applied);
 /* Accepts a zeroed feed. */
 void event_feed_deinit(struct event_feed *feed);
-/* The events of one entry, after it is in the store and before anybody is told of it. */
+/* Copy the events of one entry. */
 struct noted_event;
 void event_feed_note(struct event_feed *feed, const struct noted_event *events, unsigned count);
+/* The entries up to `index` are in the store, and nobody has been told of them yet. */
+void event_feed_publish(struct event_feed *feed, uint64_t index);
 /* See meta_event_watch_read. */
 enum err event_feed_read(struct event_feed *feed, struct event_cursor *cursor,
                          struct event_page **out_page, bool *out_lost);

@@ -102,12 +102,15 @@ enum err state_open(struct lane *lane, struct kv *kv, struct state **out_state)
                             .batch = kv_batch_new(kv),
                             .membership = {.max = MEMBERSHIP_BYTES_MAX},
                             .prefix_locks = {.mutex = PTHREAD_MUTEX_INITIALIZER},
+                            .filling.rows.held = &state->sealed.rows,
+                            .write_mutex = PTHREAD_MUTEX_INITIALIZER,
                             .sizes = {.mutex = PTHREAD_MUTEX_INITIALIZER}};
     /* Nearly every entry deletes from these. Results are scanned only here and after a split. */
     kv_set_unscanned(kv, TABLE_RESULT);
     kv_set_unscanned(kv, TABLE_INLINE);
     bucket_cache_init(&state->buckets);
     TRY(load_applied(lane, state));
+    state->written = state->applied;
     atomic_store(&state->catalog_index, state->applied.index);
     volume_feed_init(&state->volume_feed, state->applied.index);
     TRY(load_membership(lane, state));
@@ -127,6 +130,8 @@ void state_free(struct state *state)
     if (state == NULL)
         return;
     kv_batch_free(state->batch);
+    change_deinit(&state->filling.rows);
+    change_deinit(&state->sealed.rows);
     bucket_cache_deinit(&state->buckets);
     sessions_deinit(&state->sessions);
     event_feed_deinit(&state->event_feed);

@@ -1,9 +1,10 @@
 /* The state machine: what the log means. A pure function of the entries, over a kv store.
  *
- * state_apply turns one entry into one batch that also holds the applied row (I9) with an
- * incremental hash over everything applied (I10). Nothing but the entries enters it: no clock,
- * no randomness, no memory of an earlier run beyond what the store holds. Verdicts about a
- * command are results; an error of state_apply means that this replica must stop.
+ * state_apply turns an entry into rows. A batch holds the rows of whole entries and the applied row
+ * (I9), with an incremental hash over each entry's rows (I10). Nothing but the entries enters it:
+ * no clock, no randomness, no batch boundary, no memory of an earlier run beyond what the store
+ * holds. Verdicts about a command are results; an error of state_apply means that this replica
+ * must stop.
  *
  * One thread at a time applies (the replica's lane); reads run beside it and see rows as of
  * their own time: scans see one point in time, others check again what they depend on. */
@@ -27,6 +28,9 @@ enum {
     INTENT_IDLE_MS = 15 * 60 * 1000, /* of Tick time */
     INTENTS_MAX = 65536,
     MEMBERSHIP_BYTES_MAX = 16 << 10,
+    /* A batch ends with the entry that reaches one of these. */
+    STATE_BATCH_ROWS_MAX = 1024,
+    STATE_BATCH_BYTES_MAX = 256 << 10,
 };
 
 /* Load the applied row and the sessions; an empty store gives index 0. The state borrows `kv`.
@@ -77,6 +81,17 @@ enum err state_apply(struct lane *lane, struct state *state, uint64_t index, uin
  * or a membership entry. */
 enum err state_apply_other(struct lane *lane, struct state *state, uint64_t index, uint64_t term,
                            const struct slice *membership);
+
+/* The entries between these calls share batches of about `rows_max` rows; any other entry is in the
+ * store when it has been applied. Nobody may learn of them before they are written (I9). */
+void state_begin_batches(struct state *state, uint32_t rows_max);
+enum err state_end_batches(struct lane *lane, struct state *state);
+/* Like state_end_batches, but leaves the last batch to state_write_sealed, which may run on another
+ * lane while the next entries are applied. */
+enum err state_seal_batch(struct lane *lane, struct state *state);
+enum err state_write_sealed(struct lane *lane, struct state *state);
+/* A snapshot of the store, and the index, term and hash of its last entry. Waits for a write. */
+struct kv_snapshot *state_snapshot_new(struct state *state, struct state_position *out_position);
 
 /* --- reads --- (meta_read_fn helpers; `lane` NULL: from memory or ERR_WOULD_BLOCK) */
 

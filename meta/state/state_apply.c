@@ -1,4 +1,4 @@
-/* One entry, one batch. */
+/* One entry becomes rows, which state_batch.c writes. */
 #include "state_core.h"
 
 #include "apply.h"
@@ -34,7 +34,8 @@ static struct change change_begin(struct lane *lane, struct state *state, uint64
     assert(index == state->applied.index + 1); /* I9 */
     assert(term >= state->applied.term);
     struct change change = {.lane = lane,
-                            .kv = state->kv,
+                            .state = state,
+                            .held = &state->filling.rows,
                             .open_buckets = &state->open_buckets,
                             .unwritten = state->unwritten,
                             .bounds = state_bounds(state),
@@ -46,10 +47,11 @@ static struct change change_begin(struct lane *lane, struct state *state, uint64
     return change;
 }
 
-/* Write the rows together with the applied row (I9). The hash covers the former hash, the
- * counters and every row (I10). */
+/* The hash covers the former hash, the counters and every row of the entry (I10), so it does not
+ * depend on where batches end. */
 static enum err change_commit(struct state *state, struct change *change)
 {
+    TRY(state->stopped);
     assert(change->applied.stamp >= state->applied.stamp);         /* I14, I35 */
     assert(change->applied.volume_id >= state->applied.volume_id); /* I18, I35 */
     assert(change->applied.bucket_id >= state->applied.bucket_id); /* I35 */
@@ -58,34 +60,16 @@ static enum err change_commit(struct state *state, struct change *change)
     AUTO_VALUE(bytes) counters = {.max = ROW_VALUE_BYTES_MAX};
     applied_row_encode(&counters, &change->applied);
     hasher_update(hasher, bytes_slice(&counters));
-    kv_batch_clear(state->batch);
-    change_write(change, state->batch, hasher);
+    change_hash(change, hasher);
     struct hash128 hash = hasher_value(hasher);
     change->applied.hash = load_u64(hash.bytes);
 
-    struct row_key key = row_key_table(TABLE_APPLIED);
-    AUTO_VALUE(bytes) value = {.max = ROW_VALUE_BYTES_MAX};
-    applied_row_encode(&value, &change->applied);
-    kv_batch_put(state->batch, row_key_slice(&key), bytes_slice(&value));
     if (change_affects_catalog(change)) /* first, so that no reader of the rows misses it */
         atomic_store(&state->catalog_index, change->index);
-    bool has_buckets = change_has_table(change, TABLE_BUCKET_NAME) ||
-                       change_has_table(change, TABLE_BUCKET_CONFIG);
-    if (has_buckets)
-        bucket_cache_write_begin(&state->buckets);
-    TRY(kv_write(change->lane, state->kv, state->batch)); /* failed: the cache stays shut */
-    size_cache_note_change(&state->sizes, change);
-    if (has_buckets)
-        bucket_cache_write_end(&state->buckets);
-    if (change_has_table(change, TABLE_BOUNDS))
-        TRY(state_load_bounds(change->lane, state));
-    volume_feed_note(&state->volume_feed, change);
-    if (change->event_count > 0)
+    if (change->event_count > 0) /* now, since the events borrow from the entry and from locks */
         event_feed_note(&state->event_feed, change->events, change->event_count);
-    if (change_has_table(change, TABLE_PREFIX_LOCK)) /* last, since the events borrow from one */
-        TRY(prefix_locks_load(change->lane, state->kv, &state->prefix_locks));
     state->applied = change->applied;
-    return OK;
+    return state_hold(state, change);
 }
 
 /* These belong to no session, and apply_command handles them. */

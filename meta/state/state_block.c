@@ -99,8 +99,11 @@ static bool is_run_unwritten(struct change *change, struct block_id first)
     struct row_key from = row_key_2(TABLE_REFERRER, first.volume, first.sequence);
     struct row_key to = row_key_2(TABLE_REFERRER, first.volume, last);
     row_key_next_prefix(&to);
+    struct kv *kv = NULL;
+    if (change_store(change, &kv) != OK)
+        return false;
     AUTO(kv_iterator) iterator =
-        kv_iterator_new(change->lane, change->kv, NULL, row_key_slice(&from), row_key_slice(&to));
+        kv_iterator_new(change->lane, kv, NULL, row_key_slice(&from), row_key_slice(&to));
     kv_iterator_seek(iterator, row_key_slice(&from));
     return !kv_iterator_valid(iterator) && change_check(change, kv_iterator_error(iterator)) == OK;
 }

@@ -1,4 +1,4 @@
-/* The state itself, for the two files that open it and apply entries to it. */
+/* The state itself, for the files that open it, apply entries to it and write their rows. */
 #pragma once
 #include "bucket_cache.h"
 #include "change.h"
@@ -16,10 +16,26 @@ struct bounds_version {
     struct bounds_version *former;
 };
 
+/* The merged rows of consecutive entries, with the index and the counters of the last one. */
+struct held_batch {
+    struct change rows;
+    size_t bytes; /* including rows that later entries have replaced */
+    bool needs_write;
+};
+
 struct state {
     struct kv *kv;
-    struct kv_batch *batch;
     struct applied_row applied;
+
+    /* state_batch.c */
+    struct held_batch filling, sealed;
+    uint32_t batch_rows_max;     /* 0: each entry is written at once */
+    bool is_store_current;       /* both batches have been written */
+    pthread_mutex_t write_mutex; /* for `sealed.needs_write` and the next three */
+    struct kv_batch *batch;
+    struct applied_row written; /* the applied row that the store has */
+    enum err write_err;
+
     struct sessions sessions;
     struct bucket_cache buckets;
     struct open_buckets open_buckets;
@@ -37,3 +53,5 @@ struct state {
 
 /* Publish the stored bounds to readers. */
 enum err state_load_bounds(struct lane *lane, struct state *state);
+/* Move the rows of an applied entry into the filling batch, and write that if it is due. */
+enum err state_hold(struct state *state, struct change *change);

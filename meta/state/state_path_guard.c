@@ -17,8 +17,10 @@ static enum err check_facts(struct change *change, uint64_t bucket_id,
                             const struct path_guard *guard, struct result *result)
 {
     struct path_survey survey = path_survey_of_guard(bucket_id, guard);
-    TRY(change_check(
-        change, path_survey_run(change->lane, change->kv, NULL, &change->bounds->range, &survey)));
+    struct kv *kv = NULL;
+    TRY(change_store(change, &kv));
+    TRY(change_check(change,
+                     path_survey_run(change->lane, kv, NULL, &change->bounds->range, &survey)));
     if (survey.blocked != RESULT_NOTHING)
         return rename_block(change, survey.blocked, key_bound_position(&survey.locked), result);
     uint32_t unmet = 0;

@@ -267,7 +267,8 @@ enum err volume_range_find_job(struct change *change, const struct volume *sourc
                                uint64_t *out_job)
 {
     struct volume_range range = volume_range(source);
-    struct range_view view = range_view_of(change);
+    struct range_view view = {.lane = change->lane};
+    TRY(change_store(change, &view.kv));
     struct row_key key = range_key(RANGE_ROW_JOB, range.origin, range.from);
     AUTO_VALUE(bytes) value = {.max = ROW_VALUE_BYTES_MAX};
     *out_job = 0;
@@ -283,7 +284,8 @@ enum err volume_range_is_unused(struct change *change, const struct volume *volu
     TRY(volume_range_find_job(change, volume, &job));
     enum err err = OK;
     if (job == 0) {
-        struct range_view view = range_view_of(change);
+        struct range_view view = {.lane = change->lane};
+        TRY(change_store(change, &view.kv));
         struct row_key prefix = row_key_table(TABLE_REFERRER);
         AUTO(kv_iterator) referrers = iterate(&view, &prefix);
         struct block_ref ref;

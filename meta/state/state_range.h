@@ -63,12 +63,6 @@ enum err range_next_stranded(const struct range_view *view, uint64_t origin, uin
 
 /* --- applying --- */
 
-/* A view of the store without the writes of the change. */
-static inline struct range_view range_view_of(const struct change *change)
-{
-    return (struct range_view){.lane = change->lane, .kv = change->kv};
-}
-
 /* Write the index row that a volume with this state and range needs, if any. */
 void volume_range_index(struct change *change, const struct volume *volume);
 

@@ -166,8 +166,10 @@ static enum err count_part(struct change *change, struct volume_range part, stru
                            bool may_extend)
 {
     struct size_row row;
-    TRY(change_check(
-        change, scan_blocks(change->lane, change->kv, NULL, part, VOLUME_COUNT_BLOCKS_MAX, &row)));
+    struct kv *kv = NULL;
+    TRY(change_store(change, &kv));
+    TRY(change_check(change,
+                     scan_blocks(change->lane, kv, NULL, part, VOLUME_COUNT_BLOCKS_MAX, &row)));
     if (donor != NULL) {
         assert(donor->from == part.from); /* I52 */
         assert(part.to < donor->to);      /* I52 */

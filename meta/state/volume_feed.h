@@ -20,7 +20,8 @@ struct volume_feed {
 
 /* `applied` is the index of the last entry in the store. */
 void volume_feed_init(struct volume_feed *feed, uint64_t applied);
-/* After the change is in the store, and before anybody is told of the entry. */
+/* After the batch is in the store, and before anybody is told of its entries. Its rows count as
+ * written by the last of them, so a cursor from another replica may get some ids again. */
 void volume_feed_note(struct volume_feed *feed, const struct change *change);
 
 struct volume_feed_read {

@@ -3,7 +3,7 @@ add_subdirectory(raft)
 shale_unit_test(state_removal USES kv base PRIVATE meta)
 foreach(test bucket_cache entry seal state_session state_bucket state_object state_upload
         state_list state_repair state_lock state_model state_setting state_expire
-        state_site
+        state_site state_batch
         state_relocate state_volume state_import state_pack)
     shale_unit_test(${test} USES kv base PRIVATE meta)
 endforeach()

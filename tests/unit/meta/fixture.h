@@ -26,6 +26,7 @@
 struct recorded {
     uint8_t *data;
     size_t bytes;
+    uint64_t term, hash; /* the state's hash after the entry */
 };
 
 struct meta_group {
@@ -69,6 +70,8 @@ static inline struct result server_apply(struct meta_group *server, struct slice
     assert_int_equal(
         state_apply(the_lane(), server->state, server->log_count, server->term, entry, &answer),
         OK);
+    server->log[server->log_count - 1].term = server->term;
+    server->log[server->log_count - 1].hash = state_position(server->state).hash;
     struct result result;
     assert_int_equal(result_decode(bytes_slice(&answer), &result), OK);
     return result;
@@ -116,8 +119,35 @@ static inline struct meta_group *server_new(void)
     return server;
 }
 
+/* I10: a replica that holds rows, and seals them after every `job_entries`, gets the same hashes as
+ * this one, which has written each entry by itself. The hashes cover the results too. */
+static inline void expect_same_hashes_in_batches(const struct meta_group *server,
+                                                 uint32_t job_entries)
+{
+    AUTO(kv_memory_world) world = kv_memory_world_new();
+    AUTO(kv) kv = store_open(world, "batched");
+    AUTO(state) state = NULL;
+    assert_int_equal(state_open(the_lane(), kv, &state), OK);
+    state_begin_batches(state, STATE_BATCH_ROWS_MAX);
+    for (uint32_t i = 0; i < server->log_count; i++) {
+        const struct recorded *entry = &server->log[i];
+        AUTO_VALUE(bytes) answer = {.max = RESULT_BYTES_MAX};
+        assert_int_equal(state_apply(the_lane(), state, i + 1, entry->term,
+                                     slice_of(entry->data, entry->bytes), &answer),
+                         OK);
+        assert_int_equal(state_position(state).hash, entry->hash);
+        if ((i + 1) % job_entries == 0) {
+            assert_int_equal(state_seal_batch(the_lane(), state), OK);
+            state_begin_batches(state, STATE_BATCH_ROWS_MAX);
+        }
+    }
+    assert_int_equal(state_end_batches(the_lane(), state), OK);
+}
+
 static inline void server_free(struct meta_group *server)
 {
+    expect_same_hashes_in_batches(server, 3);
+    expect_same_hashes_in_batches(server, UINT32_MAX);
     state_free(server->state);
     kv_close(server->kv);
     kv_memory_world_free(server->world);

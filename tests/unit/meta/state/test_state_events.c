@@ -481,11 +481,30 @@ static void the_feed_needs_no_rules_and_reports_gaps(void **state)
         event.index++;
         event_feed_note(state_event_feed(world->server->state),
                         &(struct noted_event){.event = event}, 1);
+        event_feed_publish(state_event_feed(world->server->state), event.index);
         if (i % EVENT_PAGE_MAX == 0)
             assert_int_equal(read_feed(watch, false), EVENT_PAGE_MAX);
     }
     assert_int_equal(read_feed(slow, true), EVENT_PAGE_MAX);
     assert_int_equal(read_feed(slow, false), EVENT_PAGE_MAX);
+}
+
+static void the_feed_shows_no_event_before_its_rows(void **state)
+{
+    struct world *world = *state;
+    struct state *machine = world->server->state;
+    AUTO(event_watch) watch = NULL;
+    assert_int_equal(meta_event_watch_open(NULL, world->client, 0, &watch), OK);
+    state_begin_batches(machine, STATE_BATCH_ROWS_MAX);
+    put(world, KEY);
+    assert_int_equal(state_seal_batch(the_lane(), machine), OK);
+    state_begin_batches(machine, STATE_BATCH_ROWS_MAX);
+    put(world, KEY);
+    assert_int_equal(read_feed(watch, false), 0);
+    assert_int_equal(state_write_sealed(the_lane(), machine), OK);
+    assert_int_equal(read_feed(watch, false), 1);
+    assert_int_equal(state_end_batches(the_lane(), machine), OK);
+    assert_int_equal(read_feed(watch, false), 1);
 }
 
 static void nothing_new_is_written_while_an_older_host_is_a_member(void **state)
@@ -527,6 +546,7 @@ int main(void)
         WITH_RULE(the_configuration_of_a_target_is_sealed),
         WITH_RULE(a_reopened_state_still_queues_events),
         WITH_RULE(the_feed_needs_no_rules_and_reports_gaps),
+        WITH_RULE(the_feed_shows_no_event_before_its_rows),
         cmocka_unit_test(nothing_new_is_written_while_an_older_host_is_a_member),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

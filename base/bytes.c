@@ -5,7 +5,8 @@
 #include <stdarg.h>
 #include <stdio.h>
 
-enum { CAPACITY_MIN = 64, REGROWN_MIN = 256 };
+/* Most arrays stay below this. glibc's realloc locks the arena, which costs more than the bytes. */
+enum { CAPACITY_MIN = 256 };
 
 void bytes_deinit(struct bytes *bytes)
 {
@@ -33,8 +34,6 @@ static bool admit(struct bytes *bytes, size_t count)
 __attribute__((noinline)) static void grow(struct bytes *bytes, size_t capacity)
 {
     size_t grown = bytes->capacity < CAPACITY_MIN ? CAPACITY_MIN : bytes->capacity;
-    if (bytes->capacity > 0 && grown < REGROWN_MIN) /* realloc costs more than these bytes */
-        grown = REGROWN_MIN;
     while (grown < capacity)
         grown = grown > SIZE_MAX / 2 ? capacity : grown * 2;
     /* Doubling must not take more than the owner asked for, but formatting needs one for its

@@ -32,7 +32,9 @@ static void append_query_v4(const struct s3_request *request, struct bytes *out)
 {
     struct encoded_pair pairs[S3_QUERY_PAIRS_MAX];
     uint32_t count = 0;
-    size_t encoded_max = 3 * request->query_bytes.bytes + 1;
+    if (request->query_count == 0)
+        return;
+    size_t encoded_max = 3 * request->head->target.bytes;
     AUTO_VALUE(bytes) arena = {.max = encoded_max};
     (void)bytes_extend(&arena, encoded_max); /* room first, so that slices into it stay */
     bytes_clear(&arena);

@@ -212,7 +212,7 @@ static enum s3_error hoist(struct s3_request *request, struct s3_failure *failur
         const struct s3_pair *pair = &request->query[i];
         if (!slice_equal_nocase(slice_first(pair->name, 6), SLICE_LITERAL("x-amz-")))
             continue;
-        struct slice name = append_lower(&request->header_bytes, pair->name);
+        struct slice name = append_lower(&request->arena, pair->name);
         bool is_own = false;
         for (size_t j = 0; j < COUNT_OF(own); j++)
             is_own |= slice_equal_text(name, own[j]);

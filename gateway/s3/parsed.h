@@ -39,18 +39,13 @@ struct s3_request {
     const struct s3_config *config;
     enum s3_method method;
     enum s3_operation operation;
-    struct bytes path_bytes;
-    struct bytes query_bytes;
-    struct bytes header_bytes;
+    struct bytes arena;    /* holds the path, the query and the headers, and never moves */
     struct slice path;     /* decoded, starts with '/' */
     struct slice raw_path; /* as sent */
     struct slice bucket;
     bool bucket_from_host; /* virtual-host style */
     struct slice key;
-    struct s3_pair query[S3_QUERY_PAIRS_MAX]; /* names are distinct */
     uint32_t query_count;
-    struct view_header
-        headers[S3_HEADERS_MAX + S3_QUERY_PAIRS_MAX + RESTORED_HEADERS_MAX]; /* distinct */
     uint32_t header_count;
     struct s3_credential credential;
     struct claim claim;
@@ -62,6 +57,9 @@ struct s3_request {
     struct s3_minio_meaning minio;
     bool is_verified;
     bool ignores_age; /* of the signature */
+    /* These come last because they are large and are not zeroed. The names in each are distinct. */
+    struct s3_pair query[S3_QUERY_PAIRS_MAX];
+    struct view_header headers[S3_HEADERS_MAX + S3_QUERY_PAIRS_MAX + RESTORED_HEADERS_MAX];
 };
 
 /* NULL when absent. */

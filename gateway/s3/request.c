@@ -134,22 +134,20 @@ static enum s3_error parse_target(struct s3_request *request, struct s3_failure 
     struct slice raw_path = slice_first(target, slice_find(target, '?'));
     struct slice raw_query = slice_skip(target, raw_path.bytes + 1);
     request->raw_path = raw_path;
-    reserve(&request->path_bytes, raw_path.bytes);
-    reserve(&request->query_bytes, raw_query.bytes);
-    TRY(s3_uri_decode(&request->path_bytes, raw_path, false));
-    request->path = bytes_slice(&request->path_bytes);
-    enum s3_error error = s3_uri_split_query(raw_query, &request->query_bytes, request->query,
+    TRY(s3_uri_decode(&request->arena, raw_path, false));
+    request->path = bytes_slice(&request->arena);
+    enum s3_error error = s3_uri_split_query(raw_query, &request->arena, request->query,
                                              S3_QUERY_PAIRS_MAX, &request->query_count);
     if (error == S3_INVALID_ARGUMENT)
         return s3_fail_limit(failure, error, "query", S3_QUERY_PAIRS_MAX, "parameters");
     return error;
 }
 
-/* Every byte of the headers once, a comma for each repetition; a parameter may become a header, and
- * the host a bucket. */
-static size_t view_bytes(const struct s3_head *head)
+/* The target, every byte of the headers once, and a comma for each repetition. In addition, a
+ * parameter may become a header, and the host a bucket. */
+static size_t arena_bytes(const struct s3_head *head)
 {
-    size_t bytes = head->target.bytes;
+    size_t bytes = 2 * head->target.bytes;
     for (uint32_t i = 0; i < head->header_count; i++)
         bytes += head->headers[i].name.bytes + head->headers[i].value.bytes + 1;
     const struct s3_header *host = s3_head_find(head, "host");
@@ -185,15 +183,14 @@ static struct slice joined_value(const struct s3_head *head, uint32_t first, str
 static void build_view(struct s3_request *request)
 {
     const struct s3_head *head = request->head;
-    reserve(&request->header_bytes, view_bytes(head));
     for (uint32_t i = 0; i < head->header_count; i++) {
         if (seen_before(head, i))
             continue;
         struct view_header *view = &request->headers[request->header_count++];
-        view->name = append_lower(&request->header_bytes, head->headers[i].name);
-        view->value = joined_value(head, i, &request->header_bytes, &view->is_repeated);
+        *view = (struct view_header){.name = append_lower(&request->arena, head->headers[i].name)};
+        view->value = joined_value(head, i, &request->arena, &view->is_repeated);
     }
-    assert(!request->header_bytes.overflow);
+    assert(!request->arena.overflow);
 }
 
 struct slice host_name(struct slice host)
@@ -237,7 +234,7 @@ static struct slice bucket_of_host(struct s3_request *request)
     const struct view_header *host = view_find(request, "host");
     struct slice bucket =
         host != NULL ? s3_config_bucket_of_host(request->config, host->value) : (struct slice){0};
-    return bucket.bytes > 0 ? append_lower(&request->header_bytes, bucket) : (struct slice){0};
+    return bucket.bytes > 0 ? append_lower(&request->arena, bucket) : (struct slice){0};
 }
 
 static enum s3_error parse_address(struct s3_request *request)
@@ -273,14 +270,22 @@ static enum s3_error parse(struct s3_request *request, struct s3_failure *failur
     return route_request(request, failure);
 }
 
-enum s3_error s3_request_new(const struct s3_head *head, const struct s3_config *config,
-                             struct s3_failure *failure, struct s3_request **out_request)
+static struct s3_request *empty_request(const struct s3_head *head, const struct s3_config *config)
 {
     assert(head->header_count <= S3_HEADERS_MAX);
     assert(head->target.bytes <= S3_TARGET_BYTES_MAX);
-    AUTO(s3_request) request = mem_new(struct s3_request);
+    struct s3_request *request = mem_resize(NULL, sizeof *request);
+    memset(request, 0, offsetof(struct s3_request, query));
     request->head = head;
     request->config = config;
+    reserve(&request->arena, arena_bytes(head));
+    return request;
+}
+
+enum s3_error s3_request_new(const struct s3_head *head, const struct s3_config *config,
+                             struct s3_failure *failure, struct s3_request **out_request)
+{
+    AUTO(s3_request) request = empty_request(head, config);
     TRY(parse(request, failure));
     *out_request = TAKE(request);
     return S3_OK;
@@ -290,11 +295,7 @@ enum s3_error s3_request_new_admin(const struct s3_head *head, struct s3_failure
                                    struct s3_request **out_request)
 {
     static const struct s3_config any_region = {0};
-    assert(head->header_count <= S3_HEADERS_MAX);
-    assert(head->target.bytes <= S3_TARGET_BYTES_MAX);
-    AUTO(s3_request) request = mem_new(struct s3_request);
-    request->head = head;
-    request->config = &any_region;
+    AUTO(s3_request) request = empty_request(head, &any_region);
     request->bucket = SLICE_LITERAL("minio"); /* so that no POST counts as a token request */
     request->operation = S3_OP_LIST_BUCKETS;
     TRY(parse_method(request, failure));
@@ -310,9 +311,7 @@ void s3_request_free(struct s3_request *request)
 {
     if (request == NULL)
         return;
-    bytes_deinit(&request->path_bytes);
-    bytes_deinit(&request->query_bytes);
-    bytes_deinit(&request->header_bytes);
+    bytes_deinit(&request->arena);
     bytes_deinit(&request->minio.key);
     s3_form_free(request->form);
     OPENSSL_secure_clear_free(request->chunk_signing, sizeof *request->chunk_signing);

@@ -32,7 +32,7 @@ void s3_uri_encode(struct bytes *out, struct slice data, bool keep_slash);
  * skipped.
  *
  * arena      must have room for query.bytes without growing beyond `max`; pairs point into it, so
- *            nothing may be appended to it afterwards
+ *            it must not be reallocated afterwards
  * S3_INVALID_URI       bad escape
  * S3_INVALID_ARGUMENT  more than `pairs_max` pairs */
 enum s3_error s3_uri_split_query(struct slice query, struct bytes *arena, struct s3_pair *pairs,

@@ -8,6 +8,7 @@
 #include "base/bytes.h"
 #include "base/err.h"
 #include "base/slice.h"
+#include <endian.h>
 #include <stdint.h>
 
 void encode_u8(struct bytes *out, uint8_t value);
@@ -58,13 +59,13 @@ static inline void store_u16(uint8_t *at, uint16_t v)
 }
 static inline void store_u32(uint8_t *at, uint32_t v)
 {
-    for (int i = 0; i < 4; i++)
-        at[i] = (uint8_t)(v >> (8 * i));
+    v = htole32(v);
+    memcpy(at, &v, sizeof v);
 }
 static inline void store_u64(uint8_t *at, uint64_t v)
 {
-    for (int i = 0; i < 8; i++)
-        at[i] = (uint8_t)(v >> (8 * i));
+    v = htole64(v);
+    memcpy(at, &v, sizeof v);
 }
 static inline uint16_t load_u16(const uint8_t *at)
 {
@@ -73,14 +74,12 @@ static inline uint16_t load_u16(const uint8_t *at)
 static inline uint32_t load_u32(const uint8_t *at)
 {
     uint32_t v = 0;
-    for (int i = 0; i < 4; i++)
-        v |= (uint32_t)at[i] << (8 * i);
-    return v;
+    memcpy(&v, at, sizeof v);
+    return le32toh(v);
 }
 static inline uint64_t load_u64(const uint8_t *at)
 {
     uint64_t v = 0;
-    for (int i = 0; i < 8; i++)
-        v |= (uint64_t)at[i] << (8 * i);
-    return v;
+    memcpy(&v, at, sizeof v);
+    return le64toh(v);
 }

@@ -66,6 +66,11 @@ uint8_t *bytes_extend(struct bytes *bytes, size_t count)
     return extend(bytes, count);
 }
 
+void bytes_reserve(struct bytes *bytes, size_t count)
+{
+    reserve(bytes, count < bytes->max - bytes->bytes ? bytes->bytes + count : bytes->max);
+}
+
 void bytes_append(struct bytes *bytes, struct slice slice)
 {
     /* Growing would move the source away. */

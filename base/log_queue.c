@@ -154,8 +154,7 @@ static void *run(void *argument)
 static struct bytes reserve(size_t bytes_max)
 {
     struct bytes buffer = {.max = bytes_max};
-    (void)bytes_extend(&buffer, bytes_max); /* it fits */
-    bytes_clear(&buffer);
+    bytes_reserve(&buffer, bytes_max);
     return buffer;
 }
 

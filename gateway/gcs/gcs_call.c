@@ -84,8 +84,7 @@ enum s3_error gcs_call_parse(struct gcs_call *call)
     call->path = slice_take_field(&query, '?');
     call->query_arena.max = query.bytes + 1;
     call->path_arena.max = call->path.bytes + 1;
-    (void)bytes_extend(&call->path_arena, call->path.bytes + 1); /* so that it never moves */
-    bytes_clear(&call->path_arena);
+    bytes_reserve(&call->path_arena, call->path.bytes + 1); /* so that it never moves */
     if (s3_uri_split_query(query, &call->query_arena, call->parameters, GCS_PARAMETERS_MAX,
                            &call->parameter_count) != S3_OK)
         return GCS_INVALID(call, "The query is malformed, or has too many parameters.");

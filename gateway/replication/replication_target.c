@@ -183,8 +183,7 @@ static void walk_credentials(struct codec *codec, struct replication_credentials
 static struct bytes secret_buffer(void)
 {
     struct bytes buffer = {.max = CREDENTIALS_BYTES_MAX};
-    (void)bytes_extend(&buffer, buffer.max); /* it fits */
-    bytes_clear(&buffer);
+    bytes_reserve(&buffer, buffer.max);
     return buffer;
 }
 

@@ -36,8 +36,7 @@ static void append_query_v4(const struct s3_request *request, struct bytes *out)
         return;
     size_t encoded_max = 3 * request->head->target.bytes;
     AUTO_VALUE(bytes) arena = {.max = encoded_max};
-    (void)bytes_extend(&arena, encoded_max); /* room first, so that slices into it stay */
-    bytes_clear(&arena);
+    bytes_reserve(&arena, encoded_max); /* room first, so that slices into it stay */
     for (uint32_t i = 0; i < request->query_count; i++) {
         const struct s3_pair *pair = &request->query[i];
         if (request->credential.kind == S3_AUTH_V4_QUERY &&

@@ -150,8 +150,7 @@ enum s3_error s3_form_new(struct slice content_type, struct s3_failure *failure,
     form->delimiter_bytes = 4 + (uint32_t)boundary.bytes;
     form->matched = 2; /* the first delimiter needs no CRLF before it */
     form->text.max = S3_FORM_BYTES_MAX;
-    (void)bytes_extend(&form->text, S3_FORM_BYTES_MAX); /* all at once: slices point into it */
-    bytes_clear(&form->text);
+    bytes_reserve(&form->text, S3_FORM_BYTES_MAX); /* all at once: slices point into it */
     form->expanded.max = S3_FORM_EXPANDED_BYTES_MAX;
     *out_form = form;
     return S3_OK;

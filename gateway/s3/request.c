@@ -25,8 +25,7 @@ struct slice append_lower(struct bytes *arena, struct slice text)
 static void reserve(struct bytes *arena, size_t bytes)
 {
     arena->max = bytes + 1;
-    (void)bytes_extend(arena, bytes + 1); /* within max: cannot overflow */
-    bytes_clear(arena);
+    bytes_reserve(arena, bytes + 1);
 }
 
 const struct view_header *view_find(const struct s3_request *request, const char *name)

@@ -44,8 +44,7 @@ void backup_config_seal(struct backup_config *config, const struct backup_destin
     uint8_t key[BACKUP_KEY_BYTES];
     AUTO_VALUE(bytes) plain = {.max = BACKUP_CREDENTIALS_BYTES_MAX};
     AUTO_VALUE(bytes) box = {.max = BACKUP_CREDENTIALS_BYTES_MAX};
-    (void)bytes_extend(&plain, plain.max); /* so that growing leaves no copy of the secret */
-    bytes_clear(&plain);
+    bytes_reserve(&plain, plain.max); /* so that growing leaves no copy of the secret */
     struct codec codec = codec_writer(&plain);
     walk_credentials(&codec, &copy);
     backup_derive_key(seal_key, SLICE_LITERAL(CREDENTIALS_PURPOSE), key);

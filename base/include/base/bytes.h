@@ -27,6 +27,8 @@ void bytes_append_format(struct bytes *bytes, const char *format, ...)
 /* Room for `count` more bytes, to be filled by the caller, counted as used; NULL on overflow.
  * Not zeroed. */
 uint8_t *bytes_extend(struct bytes *bytes, size_t count);
+/* Make room for `count` more bytes, or up to the maximum, so that appending them moves nothing. */
+void bytes_reserve(struct bytes *bytes, size_t count);
 /* Remove the first `count` bytes (<= bytes->bytes). */
 void bytes_consume(struct bytes *bytes, size_t count);
 

@@ -70,10 +70,24 @@ static void after_a_refusal_the_content_stays_a_prefix(void **state)
     assert_true(slice_equal_text(bytes_slice(&bytes), "wxyz"));
 }
 
+static void reserved_bytes_do_not_move(void **state)
+{
+    (void)state;
+    AUTO_VALUE(bytes) bytes = {.max = 100000};
+    bytes_append_text(&bytes, "abc");
+    bytes_reserve(&bytes, SIZE_MAX);
+    assert_true(slice_equal_text(bytes_slice(&bytes), "abc"));
+    assert_int_equal(bytes.capacity, bytes.max);
+    const uint8_t *data = bytes.data;
+    assert_non_null(bytes_extend(&bytes, bytes.max - 3));
+    assert_ptr_equal(bytes.data, data);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(appends_join),
+        cmocka_unit_test(reserved_bytes_do_not_move),
         cmocka_unit_test(exactly_the_maximum_fits),
         cmocka_unit_test(formatting_fills_to_the_last_byte),
         cmocka_unit_test(after_a_refusal_the_content_stays_a_prefix),

@@ -157,17 +157,17 @@ static void on_follower_lags(struct meta_server *server)
     group_reconcile_wake(server->group);
 }
 
-static void on_send(struct meta_server *server, uint64_t to, struct slice message)
+static void on_send(struct meta_server *server, uint64_t to, struct bytes *message)
 {
     struct meta_group *group = server->group;
     struct meta_server *local = group_replica(group, to);
     const struct group_host *host = local != NULL ? NULL : group_host_of_replica(group, to);
     if (local != NULL)
-        meta_server_receive(local, message);
+        meta_server_take(local, message);
     else if (server->seams.send != NULL)
-        server->seams.send(server->seams.context, to, message);
+        server->seams.send(server->seams.context, to, bytes_slice(message));
     else if (host != NULL)
-        group->peers.send(group->home, group->peers.context, host->id, message);
+        group->peers.send(group->home, group->peers.context, host->id, bytes_slice(message));
 }
 
 static uint64_t retained_index(const struct meta_server *server)

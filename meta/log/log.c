@@ -1,6 +1,7 @@
 /* The owner of the log: batches, writers, segments ahead. */
 #include "log.h"
 #include "base/array.h"
+#include "base/compare.h"
 #include "base/encode.h"
 #include "base/log.h"
 #include "base/mem.h"
@@ -170,6 +171,7 @@ static uint32_t collect(const struct meta_log *log, bool new_segment, struct byt
     uint32_t count = 0;
     log_state_opening(&log->state, new_segment, stream);
     size_t opening_bytes = stream->bytes;
+    bytes_reserve(stream, MIN(log->pending_bytes, batch_bytes_max(log)));
     LIST_EACH(struct pending, pending, &log->pending, node)
     {
         if (count > 0 &&
@@ -210,7 +212,7 @@ static void encode_flight(struct meta_log *log, struct flight *flight, const str
                                   .block_count = (uint32_t)(flight->bytes / LOG_BLOCK_BYTES)};
     struct log_place place = {.segment = flight->file->number, .offset = flight->offset};
     memcpy(place.log_id, log->options.id, LOG_ID_BYTES);
-    memset(flight->buf->data, 0, flight->bytes);
+    memset(flight->buf->data + flight->bytes - LOG_BLOCK_BYTES, 0, LOG_BLOCK_BYTES);
     log_encoder_put(&encoder, bytes_slice(stream));
     log_encoder_finish(&encoder, &place, flight->sequence, log->sequence_durable);
     struct log_batch batch = {.sequence = flight->sequence,
@@ -748,6 +750,10 @@ enum err meta_log_append(struct meta_log *log, const struct meta_log_write *writ
         return ERR_FENCED;
     struct pending *pending = pending_new(log);
     encode_before_entries(&pending->stream, write);
+    size_t bytes = 0;
+    for (uint64_t i = 0; i < write->entry_count; i++)
+        bytes += LOG_RECORD_HEADER_BYTES + write->entries[i].payload.bytes;
+    bytes_reserve(&pending->stream, MIN(bytes, batch_bytes_max(log)));
     for (uint64_t i = 0; i < write->entry_count; i++) {
         const struct raft_entry *entry = &write->entries[i];
         assert(entry->payload.bytes <= meta_log_entry_bytes_max(log));

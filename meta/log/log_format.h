@@ -51,7 +51,7 @@ struct log_stamp {
 /* Blocks that a stream of `bytes` takes. */
 uint32_t log_block_count(size_t bytes);
 
-/* Writes a stream into zeroed memory for log_block_count blocks. */
+/* Writes a stream into log_block_count blocks, of which the last must be zeroed. */
 struct log_encoder {
     uint8_t *blocks;
     uint32_t block_count;

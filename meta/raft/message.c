@@ -10,6 +10,7 @@
 enum { MESSAGE_VERSION = 1 };
 enum { FLAG_REJECT = 1, FLAG_TRANSFER = 2, FLAGS_ALL = 3 };
 enum { ENTRY_ENCODED_BYTES_MIN = 3 };
+enum { HEAD_ENCODED_BYTES_MAX = 3 + 11 * 10 };
 
 void raft_entries_deinit(struct raft_entries *entries)
 {
@@ -21,6 +22,10 @@ void raft_message_encode(struct bytes *out, const struct raft_message *message)
 {
     assert(message->type != 0);
     assert(message->entry_count <= RAFT_MESSAGE_ENTRIES_MAX);
+    size_t bytes = HEAD_ENCODED_BYTES_MAX;
+    for (uint32_t i = 0; i < message->entry_count; i++)
+        bytes += RAFT_ENTRY_OVERHEAD_BYTES + message->entries[i].payload.bytes;
+    bytes_reserve(out, bytes);
     encode_u8(out, MESSAGE_VERSION);
     encode_u8(out, (uint8_t)message->type);
     encode_u8(out, (uint8_t)((message->reject ? FLAG_REJECT : 0) |

@@ -29,7 +29,7 @@ void server_send_messages(struct meta_server *server, const struct raft_output *
         if (message->wait_sequence <= server->sequence_durable || server->held.count == HELD_MAX) {
             /* Too many held: dropped, as a network may. */
             if (message->wait_sequence <= server->sequence_durable)
-                server->owner->send(server, message->to, bytes_slice(&encoded));
+                server->owner->send(server, message->to, &encoded);
             bytes_deinit(&encoded);
             continue;
         }
@@ -48,23 +48,31 @@ void server_release_messages(struct meta_server *server)
         if (held->wait_sequence > server->sequence_durable)
             continue;
         list_remove(&server->held, &held->node);
-        server->owner->send(server, held->to, bytes_slice(&held->bytes));
+        server->owner->send(server, held->to, &held->bytes);
         message_free(held);
     }
 }
 
 /* --- receiving --- */
 
-void meta_server_receive(struct meta_server *server, struct slice message)
+void meta_server_take(struct meta_server *server, struct bytes *message)
 {
-    if (server->driver == NULL || server->failed || server->received.count == RECEIVED_MAX ||
-        message.bytes > RAFT_MESSAGE_ENCODED_MAX)
+    if (server->driver == NULL || server->failed || server->received.count == RECEIVED_MAX)
         return;
     struct held_message *received = mem_new(struct held_message);
-    received->bytes.max = message.bytes;
-    bytes_append(&received->bytes, message);
+    received->bytes = *message;
+    *message = (struct bytes){.max = message->max};
     list_push_back(&server->received, &received->node);
     server_wake(server);
+}
+
+void meta_server_receive(struct meta_server *server, struct slice message)
+{
+    if (message.bytes > RAFT_MESSAGE_ENCODED_MAX)
+        return;
+    AUTO_VALUE(bytes) copy = {.max = message.bytes};
+    bytes_append(&copy, message);
+    meta_server_take(server, &copy);
 }
 
 void server_receive_messages(struct meta_server *server)

@@ -41,3 +41,5 @@ struct server_seams {
 
 /* A message of a peer arrived. Home reactor; copied; dropped when too many wait. */
 void meta_server_receive(struct meta_server *server, struct slice message);
+/* The same without a copy: takes the memory of `message`, unless it is dropped. */
+void meta_server_take(struct meta_server *server, struct bytes *message);

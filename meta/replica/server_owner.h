@@ -64,8 +64,8 @@ struct server_owner {
     enum err (*adopt_child)(struct io *io, struct meta_server *server, uint64_t child,
                             const char *pending);
 
-    /* Deliver a Raft message, or drop it. Borrows the message. */
-    void (*send)(struct meta_server *server, uint64_t to, struct slice message);
+    /* Deliver a Raft message, or drop it. It may take the memory of the message. */
+    void (*send)(struct meta_server *server, uint64_t to, struct bytes *message);
     /* Log compaction must keep the entries above this index; UINT64_MAX: none. */
     uint64_t (*retained)(const struct meta_server *server);
     /* The index that every member has, offline ones included; UINT64_MAX: there are no others. */

@@ -5,6 +5,7 @@
 #include "site_closed_buckets.h"
 #include "site_links.h"
 #include "site_points.h"
+#include "site_removal.h"
 #include "site_return.h"
 
 enum err site_next_generation(struct site_run *run, uint64_t seen, uint64_t *out_generation)
@@ -179,6 +180,7 @@ enum err site_enter_bucket(struct io *io, struct site_run *run, const struct buc
     const struct site_cuts *cuts = &run->cuts;
     if (!site_must_enter(run))
         return OK;
+    TRY(site_undo_unfinished_discard(io, run, bucket));
     TRY(meta_cut_enter(io, meta, bucket->id, entry_of(run, cuts->generation)));
     if (run->record.phase != PHASE_STEPPING_DOWN || site_is_returning(run))
         return OK; /* a return makes the same records */

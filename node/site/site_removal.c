@@ -56,6 +56,20 @@ enum err site_discarded_find(struct io *io, struct site_run *run, const struct b
     return OK;
 }
 
+enum err site_undo_unfinished_discard(struct io *io, struct site_run *run,
+                                      const struct bucket *bucket)
+{
+    struct discarded_bucket record;
+    TRY(meta_discarded_find(io, run->meta, bucket->id, &record));
+    if (record.time_ms == 0)
+        return OK;
+    TRY(site_discarded_find(io, run, bucket, &record));
+    if (record.time_ms != 0)
+        return OK;
+    record.is_from_drill = false;
+    return meta_discarded_put(io, run->meta, bucket->id, record);
+}
+
 /* --- discarding --- */
 
 struct prospects {

@@ -9,6 +9,10 @@
 
 enum err site_discarded_find(struct io *io, struct site_run *run, const struct bucket *bucket,
                              struct discarded_bucket *out_discarded);
+/* A change of role can interrupt site_discard_bucket between the record and the link. The bucket
+ * then stays, but its record would hide it from all later points. For the worker only. */
+enum err site_undo_unfinished_discard(struct io *io, struct site_run *run,
+                                      const struct bucket *bucket);
 
 /* Delete a version of a read-only bucket as if `sender` had, despite a legal hold or GOVERNANCE
  * retention, which nobody could lift here. ERR_LOCKED: it is under COMPLIANCE retention. */

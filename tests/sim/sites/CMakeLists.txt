@@ -34,3 +34,4 @@ shale_sim_test(site_points_1 check sim_site_points --seeds 4 --base 5)
 # The promoted site has a bucket that the primary had deleted before the link had seen it.
 shale_sim_test(site_points_2 check sim_site_points --seeds 1 --base 863395)
 shale_sim_test(site_cancel_copy_races_promotion full sim_site_cancel --seeds 1 --base 20271288)
+shale_sim_test(site_cancel_discard_races_promotion full sim_site_cancel --seeds 1 --base 20285109)

@@ -1,9 +1,9 @@
 #!/usr/bin/env python3
 """Each thread's share of a server's processor time, which bounds how many cores a workload can use.
 
-The servers have eight reactors whatever the machine has, and the bucket is split into eight key ranges, as sustained
-load would split it. For each workload the script prints the busiest threads of the host with the largest share, and
-it fails if one has more than 15 %. Lock contention shows only with as many cores as reactors.
+The servers have 16 reactors whatever the machine has. By default, the bucket is split into eight key ranges, as
+sustained load would split it. For each workload the script prints the busiest threads of the host with the largest
+share, and it fails if one has more than 15 %. Lock contention shows only with as many cores as reactors.
 Run it with the Python of build/venv.
 """
 
@@ -13,6 +13,7 @@ import contextlib
 import json
 import os
 import pathlib
+import signal
 import subprocess
 import sys
 import tempfile
@@ -25,13 +26,14 @@ sys.path.insert(0, str(ROOT / "tests/e2e"))
 from helpers.cluster import Cluster  # noqa: E402
 from helpers.replicating import add, admin, await_drained  # noqa: E402
 from helpers.server import ACCESS_KEY, SECRET_KEY, Server  # noqa: E402
-from helpers.wire import eventually  # noqa: E402
+from helpers.wire import Connection, eventually  # noqa: E402
 
 Server.small_segments = False  # measure the default settings
 
 BUCKET = "measured"
-REACTORS = 8
+REACTORS = 16
 SHARE_MAX = 0.15
+WAVES = 100
 LAYOUTS = {"one-drive": (1, 1), "six-drives": (1, 6), "three-hosts": (3, 1)}  # hosts, and drives of each
 Times = collections.Counter[tuple[str, str]]  # nanoseconds by thread name and id
 
@@ -62,7 +64,7 @@ def measured(label: str, hosts: list[Server], shares: list[float]) -> Iterator[N
 @contextlib.contextmanager
 def load(hosts: list[Server], operation: str, options: argparse.Namespace) -> Iterator[None]:
     """Runs until the block ends, and leaves its objects. Connection N uses the keys below `NNN/`."""
-    command = [str(ROOT / "build/release/shale"), "bench", "--bucket", BUCKET, "--size", "4KiB"]
+    command = [str(ROOT / "build/release/shale"), "bench", "--bucket", BUCKET, "--size", options.size]
     command += ["--operations", ",".join(["put", *[operation] * 3]), "--seconds", str(options.seconds)]
     command += ["--connections", str(options.connections), *(host.url for host in hosts)]
     keys = {"AWS_ACCESS_KEY_ID": ACCESS_KEY, "AWS_SECRET_ACCESS_KEY": SECRET_KEY}
@@ -73,6 +75,27 @@ def load(hosts: list[Server], operation: str, options: argparse.Namespace) -> It
             assert bench.poll() is None, "the load has ended early"
         finally:
             bench.kill()
+
+
+def backlog(hosts: list[Server], count: int, layout: str, shares: list[float]) -> None:
+    """Writes and deletes ascending keys. The server is stopped while a request is queued on each connection, so that it
+    has the backlog of a saturated host even though this machine could not send that fast."""
+    host = hosts[0]
+
+    def send_wave(method: str, body: bytes, wave: int) -> None:
+        os.kill(host.pid, signal.SIGSTOP)
+        for number, link in enumerate(links, wave * count):
+            head, _ = link.signed_head(method, f"/{BUCKET}/log/{number:09}", headers={"content-length": str(len(body))})
+            link.send(head + body)
+        os.kill(host.pid, signal.SIGCONT)
+        assert all(link.read_answer(method).status in (200, 204) for link in links)
+
+    with contextlib.ExitStack() as stack:
+        links = [stack.enter_context(Connection(host)) for _ in range(count)]
+        for method, body in ("PUT", os.urandom(4096)), ("DELETE", b""):
+            with measured(f"{layout} {method} backlog", hosts, shares):
+                for wave in range(WAVES):
+                    send_wave(method, body, wave)
 
 
 def leading_hosts(voters: list[dict[str, str]]) -> set[str]:
@@ -102,9 +125,12 @@ def measure(layout: str, folder: pathlib.Path, options: argparse.Namespace, shar
         hosts[0].client().create_bucket(Bucket=BUCKET)
         split(hosts, options.ranges, options.connections)
         for operation in options.operations.split(","):
+            if operation == "backlog":
+                backlog(hosts, options.connections, layout, shares)
+                continue
             with load(hosts, operation, options), measured(f"{layout} {operation}", hosts, shares):
                 time.sleep(options.seconds)
-        if layout == "one-drive":
+        if layout == "one-drive" and options.ranges > 1:
             target.start()
             with measured(f"{layout} replication", hosts, shares):
                 add(hosts[0], BUCKET, target)
@@ -117,8 +143,9 @@ def measure(layout: str, folder: pathlib.Path, options: argparse.Namespace, shar
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--layout", choices=LAYOUTS, action="append", help="default: all")
-    parser.add_argument("--operations", default="put,get,list", help="as in `shale bench` (default: %(default)s)")
-    parser.add_argument("--ranges", type=int, default=REACTORS, help="default: %(default)s")
+    parser.add_argument("--operations", default="put,get,list", help="backlog, or as in `shale bench`")
+    parser.add_argument("--size", default="4KiB", help="of the objects (default: %(default)s)")
+    parser.add_argument("--ranges", type=int, default=8, help="default: %(default)s")
     parser.add_argument("--connections", type=int, default=168, help="fewer give longer listings (default: 168)")
     parser.add_argument("--seconds", type=int, default=5, help="of each workload (default: %(default)s)")
     options = parser.parse_args()

@@ -20,6 +20,7 @@ simulation_stages=(
 full_stages=(
     "test             everything in ./dev test --all"
     "request-counts   instructions, allocations and system calls per request, against 0.12.0"
+    "thread-shares    no thread has more than 15 % of a workload; needs an idle machine"
     "foreign          the third-party S3 conformance suite (needs Go)"
     "google           Google's clients, Spark and others through its APIs (needs Go, Maven, Node)"
     "seeds            the seeded tests with fresh seeds; the long simulated scenarios"
@@ -186,6 +187,17 @@ stage_request_counts() {
     venv e2e
     released=$(tests/tools/build_revision.sh 9dc5d49)
     build/venv/bin/python -B tests/bench/request_counts.py "$released"
+}
+
+stage_thread_shares() {
+    local status=0 one_range=(--layout one-drive --ranges 1)
+    build
+    venv e2e
+    shares() { build/venv/bin/python -B tests/bench/thread_shares.py "$@" || status=1; }
+    shares
+    shares "${one_range[@]}" --operations backlog --connections 192
+    shares "${one_range[@]}" --operations put --connections 8 --size 16MiB
+    return $status
 }
 
 stage_mutants_raft() {

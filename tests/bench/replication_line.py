@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-"""A primary and its standby on a long-distance line: the traffic of renames, appends and interrupted transfers, and
-the rate of small versions at a round trip of 80 ms.
+"""A primary and its standby on a long-distance line: the traffic of renames, appends and interrupted transfers, the
+rate of small versions at a round trip of 80 ms, and their delay beside a large object.
 
 It fails if a figure misses its goal. Run it with the Python of build/venv, on a machine that does nothing else.
 """
@@ -93,8 +93,22 @@ def small(pair: Pair) -> bool:
     return rate >= 1500
 
 
+def beside(pair: Pair) -> bool:
+    pair.line.bytes_per_second = 80_000
+    pair.s3.put_object(Bucket=BUCKET, Key="ten minutes", Body=os.urandom(48 * MIB))
+    standby, delays = pair.standby.client(), []
+    for number in range(20):
+        key, began = f"small/{number}", time.monotonic()
+        pair.s3.put_object(Bucket=BUCKET, Key=key, Body=b"small")
+        while not standby.list_objects_v2(Bucket=BUCKET, Prefix=key)["KeyCount"] and time.monotonic() < began + 30:
+            time.sleep(0.1)
+        delays.append(time.monotonic() - began)
+    print(f"20 small writes beside an object that takes ten minutes: each arrived within {max(delays):.1f} s")
+    return max(delays) < 15
+
+
 def main() -> int:
-    cases = {case.__name__: case for case in (renames, appends, drops, small)}
+    cases = {case.__name__: case for case in (renames, appends, drops, small, beside)}
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--only", nargs="+", choices=cases, default=list(cases))
     passed = []

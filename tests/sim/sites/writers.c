@@ -152,6 +152,10 @@ static void create_or_delete_bucket(struct io *io, struct turn *turn)
     AUTO_STRING name = writer_bucket(turn->writer, BUCKET_OWN);
     AUTO_STRING target = mem_format("/%s", name);
     submit(io, turn, (struct request){.method = *exists ? "DELETE" : "PUT", .target = target});
+    /* A creation without an answer can take effect long after a read has missed the bucket. */
+    if (!*exists && slice_equal_text(element_of(response_body(&turn->response), "Code"),
+                                     "BucketAlreadyOwnedByYou"))
+        turn->response.status = 200;
     *exists = !*exists;
 }
 

@@ -365,6 +365,17 @@ static enum err await_flush(struct io *io, struct meta_server *server, uint64_t 
     }
 }
 
+/* While it was stuck, the store has taken more than fits into the space that has since returned.
+ * Only a replay of the log can divide that into steps. */
+static bool has_outgrown_drive(const struct meta_server *server)
+{
+    const struct budget *budget = meta_log_budget(server->log);
+    uint64_t free_bytes = budget->free_bytes;
+    return server->is_stuck && !server->flush_denied && !server->reads_only &&
+           free_bytes >= budget_sizes(budget).step_bytes &&
+           free_bytes < ordinary_flush_bytes(server);
+}
+
 static void flush_until_stopped(struct io *io, struct meta_server *server)
 {
     uint64_t recovered = meta_log_group(server->log, server->options.group_id)->last_index;
@@ -388,6 +399,8 @@ static void flush_until_stopped(struct io *io, struct meta_server *server)
         bool flushes = err == OK && find_flush_space(io, server);
         if (flushes)
             err = server_flush(io, server);
+        else if (err == OK && has_outgrown_drive(server))
+            err = FAIL(ERR_NO_SPACE, "the unflushed changes exceed the free space");
         server->flush_granted_bytes = 0;
         if (err == OK)
             err = server_compact(io, server);

@@ -2,9 +2,11 @@
 
 import base64
 import concurrent.futures
+import contextlib
 import hashlib
 import itertools
 import os
+import pathlib
 import random
 import shutil
 
@@ -124,6 +126,28 @@ def test_small_objects_with_long_keys_are_deleted_in_any_order(loop_disk, new_se
     server.kill9()
     assert_is_emptied(server.start())
     assert "replica stopped" not in server.log()
+
+
+def test_deletions_that_have_outgrown_the_free_space_are_flushed_in_steps(loop_disk, new_server):
+    """While nothing can be flushed, deletions continue in memory. They then exceed the space that returns."""
+    server = new_server(loop_disk(64).mount_point).start()
+    prepare(server, "Enabled")
+    fill(server)
+    listed = versions(server)
+    foreign = pathlib.Path(server.directories[0]) / "foreign"
+    with foreign.open("wb", buffering=0) as file:
+        for at in range(0, len(listed), 250):
+            with contextlib.suppress(OSError):  # take whatever the server has released
+                while True:
+                    file.write(bytes(4096))
+            if delete(server, listed[at : at + 250]):
+                break
+        else:
+            pytest.fail("no deletion was refused")
+        file.truncate(max(0, file.tell() - 3 * MIB))  # the deletions take 5 MiB
+    assert eventually(lambda: delete(server, listed[-1:]) == [], 60, 1)
+    foreign.unlink()
+    assert_is_emptied(server)
 
 
 def add_markers_until_refused(server):

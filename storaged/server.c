@@ -318,11 +318,13 @@ static enum err watch_drives(struct io *io, struct task *task)
 static const struct task_type WATCH_TASK =
     TASK("drive-watch", watch_drives, TICK_MS, .delay_ms = TICK_MS, .completes_step = true);
 
-/* Among several hosts the leader may just have gone, and another one comes. */
+/* Among several hosts the leader may just have gone, and another one comes. If the others lack
+ * space, they need this host's replica to free it. */
 static enum err place(struct io *io, struct storage *storage)
 {
     enum err err = placement_start(io, storage);
-    while (storage->peers.find != NULL && meta_err_passes(err) && io_sleep_ms(io, LEADER_MS) == OK)
+    while (storage->peers.find != NULL && (meta_err_passes(err) || err == ERR_NO_SPACE) &&
+           io_sleep_ms(io, LEADER_MS) == OK)
         err = placement_start(io, storage);
     return err;
 }

@@ -77,7 +77,7 @@ enum err entry_decode(struct slice entry, struct entry_header *out_header,
     X(LEASE_OPEN, 23, lease, ROOT, 4, RECLAIM)                                                     \
     X(LEASE_CLOSING, 24, lease, ROOT, 4, RECLAIM)                                                  \
     X(LEASE_CLOSED, 25, lease, WHOLE, 4, RECLAIM)                                                  \
-    X(DRIVE_STANDING, 26, standing, ROOT, 4, METADATA)                                             \
+    X(DRIVE_STANDING, 26, standing, ROOT, 4, RECLAIM)                                              \
     X(DRIVE_FORGET, 27, standing, ROOT, 4, DELETE)                                                 \
     X(REPAIR_START, 28, repair, ROOT, 4, METADATA)                                                 \
     X(REPAIR_DONE, 29, repair, ROOT, 4, RECLAIM)                                                   \

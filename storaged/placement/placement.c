@@ -559,7 +559,9 @@ enum err placement_start(struct io *io, struct storage *storage)
     TRY(meta_lease_close_stale(io, storage->meta, storage->identity.node_id, storage->boot));
     if (!storage_is_steward(storage))
         hosts_ask_for_volumes(io, storage); /* with the drives that it did not know yet */
-    return placement_reconcile(io, storage);
+    /* A full log takes no new volumes. Deletions need none, and the task tries again. */
+    enum err err = placement_reconcile(io, storage);
+    return err == ERR_NO_SPACE ? OK : err;
 }
 
 /* --- draining a volume --- */

@@ -41,7 +41,7 @@ struct meta_group {
     uint64_t next_position;
     uint64_t searched_count;
     uint64_t catalog_index; /* 0: backups were never enabled */
-    bool is_range_down, has_foreign_rows;
+    bool is_range_down, has_foreign_rows, is_full;
 };
 
 struct meta_client {
@@ -190,6 +190,8 @@ enum err meta_volume_create(struct io *io, struct meta_client *client, uint8_t d
     TRY(think(io));
     struct meta_group *server = client->server;
     LOCKED(server);
+    if (server->is_full)
+        return ERR_NO_SPACE;
     assert(server->volume_count < FAKE_VOLUMES_MAX);
     struct volume *volume = &server->volumes[server->volume_count++];
     *volume = (struct volume){.id = server->volume_count,
@@ -803,6 +805,11 @@ void setting_page_free(struct setting_page *page)
 }
 
 /* --- key ranges: there is one, unless a test pretends otherwise --- */
+
+void fake_meta_set_full(struct meta_group *server, bool is_full)
+{
+    server->is_full = is_full;
+}
 
 void fake_meta_set_range_down(struct meta_group *server, bool is_down)
 {

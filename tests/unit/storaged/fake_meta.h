@@ -23,6 +23,8 @@ void fake_meta_set_range_down(struct meta_group *server, bool is_down);
 void fake_meta_set_hold(struct meta_group *server, bool holds);
 /* Enable backups, with a catalog that has no rows and last changed at `index`. */
 void fake_meta_set_catalog(struct meta_group *server, uint64_t index);
+/* Its log takes no new volumes. */
+void fake_meta_set_full(struct meta_group *server, bool is_full);
 uint32_t fake_meta_free_count(const struct meta_group *server);
 /* Leases that are not closed. */
 uint32_t fake_meta_open_leases(const struct meta_group *server);

@@ -397,6 +397,27 @@ static void a_disk_that_lies_is_noticed(void **state)
     life_free(life);
 }
 
+static void start_without_volumes(struct io *io, struct node *node)
+{
+    struct block_ref ref;
+    struct lease lease;
+    fake_meta_set_full(node->server, true);
+    assert_int_equal(node_start(io, node), OK);
+    fake_meta_set_full(node->server, false);
+    assert_int_equal(io_sleep_ms(io, 10000), OK);
+    assert_int_equal(write_block(io, node->client, 1, 200000, 200000, true, &ref, &lease), OK);
+    node_stop(io, node);
+}
+
+static void a_full_metadata_log_delays_new_volumes_but_not_the_start(void **state)
+{
+    (void)state;
+    struct life *life = life_new(&(struct sim_options){.seed = 1}, 1, 0, 0);
+    node_run(&life->node, format);
+    node_run(&life->node, start_without_volumes);
+    life_free(life);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -405,6 +426,7 @@ int main(void)
         cmocka_unit_test(a_striped_volume_keeps_what_was_acknowledged_over_power_cuts),
         cmocka_unit_test(six_drives_keep_what_was_acknowledged_with_two_of_them_bad),
         cmocka_unit_test(a_disk_that_lies_is_noticed),
+        cmocka_unit_test(a_full_metadata_log_delays_new_volumes_but_not_the_start),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

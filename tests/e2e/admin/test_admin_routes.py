@@ -300,7 +300,7 @@ def test_each_command_shows_its_own_flags_and_refuses_the_others(site, unchanged
     assert previews == {
         *("redundancy set", "classes set", "classes reset", "hosts remove"),
         *("ranges recover", "ranges abandon", "provision apply", "restart", "snapshot restore", "site switch"),
-        *("site promote", "site merge"),
+        *("site promote", "site merge", "site resume", "site review"),
     }
     text = shale_admin("help", "user").stdout
     assert text == shale_admin("user", "--help").stdout and "user disable NAME" in text

@@ -66,9 +66,13 @@ class Machines:
             client = host.client(retries={"total_max_attempts": 5})
             assert {key: client.get_object(Bucket="data", Key=key)["Body"].read() for key in self.bodies} == self.bodies
 
-    def start_and_replace(self):
+    def start_and_replace(self, upgraded=()):
         """Returns the id of the replacement."""
         self.cluster.start().wait_until_whole()
+        for host in upgraded:
+            self.install(host, [])
+            host.restart()
+            self.cluster.wait_until_whole()
         self.second_id = json.loads(self.all[1].admin("/cluster")[1])["hosts"][0]["id"]
         self.first.client().create_bucket(Bucket="data")
         self.check("original")
@@ -149,8 +153,9 @@ def test_a_machine_that_resumes_with_the_ip_address_of_its_replacement_stays_out
 
 
 def test_an_old_machine_that_runs_0_13_cannot_take_its_place_back(machines):
-    machines.install(machines.old, release(13))
-    replacement = machines.start_and_replace()
+    for host in machines.cluster.hosts:  # a new cluster of mixed releases can take the newer format
+        machines.install(host, release(13))
+    replacement = machines.start_and_replace(upgraded=machines.cluster.hosts[:2])
     machines.new.stop()
     machines.resume()
     assert eventually(lambda: "taking its place back" in machines.old.log(), 60)

@@ -71,6 +71,7 @@ class Machines:
         self.cluster.start().wait_until_whole()
         for host in upgraded:
             self.install(host, [])
+            host.flags.append("--hold-upgrade")  # or the older machine would be refused for its version
             host.restart()
             self.cluster.wait_until_whole()
         self.second_id = json.loads(self.all[1].admin("/cluster")[1])["hosts"][0]["id"]

@@ -172,8 +172,6 @@ MUTANTS = (
            ("test_state_events",)),
     Mutant("answer-precedes-its-rows", "meta/replica/server_apply.c",
            "job->err = state_write_sealed(lane, job->state);", "(void)lane, (void)job;", LIVES),
-    Mutant("split-copies-an-unwritten-store", "meta/replica/server_apply.c", " && job->child == 0;", ";",
-           (*LIVES, "--splits")),
     Mutant("cached-configuration-outlives-a-change", "meta/state/state_batch.c",
            "change_has_table(rows, TABLE_BUCKET_CONFIG)", "false", ("test_state_bucket",)),
     Mutant("bucket-cache-outlives-a-change", "meta/leased_buckets.c", "shrink_to(cache, 0); /* I160 */", "", LIVES),

@@ -23,6 +23,7 @@ fi
 CGO_ENABLED=0 go build -C $here/goclient -tags disable_grpc_modules \
     -gcflags=all='-N -l -dwarf=false' -o "$work/goclient" .
 
+PATH+=:$PWD/build/unpacked/usr/sbin # nginx and haproxy
 exec tests/tools/with_loopback_only.sh \
     env -i PATH="$PATH" HOME="$work" PYTHONPATH="$work/python:tests/e2e" \
     ${SHALE_BINARY:+"SHALE_BINARY=$SHALE_BINARY"} NO_GCE_CHECK=true DO_NOT_TRACK=1 \

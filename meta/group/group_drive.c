@@ -21,6 +21,7 @@ enum {
     NAMES_BYTES_MAX = 1 << 20,
     LOG_RETAIN_SEGMENTS = 16, /* kept at most for members that lag or are away */
     RANGE_CACHE_BYTES = 4 << 20,
+    REPLICA_DEPTH_MAX = 8, /* of its directories */
 };
 
 void group_drive_free(struct group_drive *drive)
@@ -132,6 +133,7 @@ void group_close_replica(struct io *io, struct reconciler *r, struct group_drive
     struct meta_server *server = TAKE(drive->server);
     if (server == NULL)
         return;
+    drive->closed_bytes = 0;
     group_lend_end(r->group, server);
     group_detach(r->group, server);
     group_wait_readers(io, r->group, server);
@@ -152,7 +154,7 @@ static bool is_passing(enum err err)
 static bool open_later(struct io *io, struct reconciler *r, struct group_drive *drive, enum err err)
 {
     if (err == ERR_NO_SPACE && io_now_ns(io) >= drive->busy_ns + RECONCILE_NO_SPACE_NS &&
-        group_does_without_closed(io, r->group)) {
+        group_does_without_closed(io, r->group, drive)) {
         drive->broken = true;
         return true;
     }
@@ -288,26 +290,77 @@ void group_delete_replica(struct io *io, struct reconciler *r, struct group_driv
         drive->broken = true;
 }
 
+/* The directory that holds a drive's replica, and those that were put aside. */
+struct siblings {
+    char *parent;
+    char *prefix; /* of the names of those that were given up */
+    struct bytes names;
+};
+
+static void siblings_deinit(struct siblings *siblings)
+{
+    mem_free(siblings->parent);
+    mem_free(siblings->prefix);
+    bytes_deinit(&siblings->names);
+}
+
+static enum err list_siblings(struct io *io, const struct group_drive *drive, struct siblings *out)
+{
+    const char *slash = strrchr(drive->directory, '/');
+    out->parent = slash == NULL
+                      ? mem_format(".")
+                      : mem_format("%.*s", (int)(slash - drive->directory), drive->directory);
+    out->prefix = mem_format("%s." ASIDE_GONE "-", slash == NULL ? drive->directory : slash + 1);
+    out->names.max = NAMES_BYTES_MAX;
+    enum err err = io_list_directory(io, out->parent[0] == '\0' ? "/" : out->parent, &out->names);
+    return err == ERR_NOT_FOUND ? OK : err; /* a range has no directory on most drives */
+}
+
+/* What cannot be read counts as empty. */
+static uint64_t measure_tree(struct io *io, const char *path, unsigned depth_left)
+{
+    struct file_info info;
+    AUTO_VALUE(bytes) names = {.max = NAMES_BYTES_MAX};
+    if (io_stat(io, path, &info) != OK)
+        return 0;
+    uint64_t bytes = info.allocated_bytes;
+    if (!info.is_directory || depth_left == 0 || io_list_directory(io, path, &names) != OK)
+        return bytes;
+    TEXT_LIST_EACH (name, &names) {
+        AUTO_STRING child = mem_format("%s/%s", path, name);
+        bytes += measure_tree(io, child, depth_left - 1);
+    }
+    return bytes;
+}
+
+uint64_t group_measure_closed(struct io *io, const struct group_drive *drive)
+{
+    AUTO_VALUE(siblings) siblings = {0};
+    uint64_t bytes = measure_tree(io, drive->directory, REPLICA_DEPTH_MAX);
+    if (list_siblings(io, drive, &siblings) != OK)
+        return bytes;
+    TEXT_LIST_EACH (name, &siblings.names) {
+        AUTO_STRING path = mem_format("%s/%s", siblings.parent, name);
+        if (strncmp(name, siblings.prefix, strlen(siblings.prefix)) == 0)
+            bytes += measure_tree(io, path, REPLICA_DEPTH_MAX);
+    }
+    return bytes;
+}
+
 /* Replicas put aside that no membership names, since all that are named run. */
 void group_clear_leftovers(struct io *io, struct reconciler *r, struct group_drive *drive)
 {
-    const char *slash = strrchr(drive->directory, '/');
-    AUTO_STRING parent =
-        slash == NULL ? mem_format(".")
-                      : mem_format("%.*s", (int)(slash - drive->directory), drive->directory);
-    AUTO_STRING prefix =
-        mem_format("%s." ASIDE_GONE "-", slash == NULL ? drive->directory : slash + 1);
-    AUTO_VALUE(bytes) names = {.max = NAMES_BYTES_MAX};
-    enum err err = io_list_directory(io, parent[0] == '\0' ? "/" : parent, &names);
-    if (err != OK && err != ERR_NOT_FOUND) /* a range has no directory on most drives */
+    AUTO_VALUE(siblings) siblings = {0};
+    if (list_siblings(io, drive, &siblings) != OK)
         return;
-    TEXT_LIST_EACH (name, &names) {
+    TEXT_LIST_EACH (name, &siblings.names) {
         if (strstr(name, "." ASIDE_REMOVED "-") != NULL)
             group_aside_sweep(io, r->group);
-        if (strncmp(name, prefix, strlen(prefix)) != 0)
+        if (strncmp(name, siblings.prefix, strlen(siblings.prefix)) != 0)
             continue;
-        AUTO_STRING path = mem_format("%s/%s", parent, name);
+        AUTO_STRING path = mem_format("%s/%s", siblings.parent, name);
         (void)group_aside_remove(io, r->group, drive->directory, path); /* or at the next start */
     }
     drive->leftovers = false;
+    drive->closed_bytes = 0;
 }

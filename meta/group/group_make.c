@@ -178,7 +178,7 @@ static void log_begin(const struct group_drive *drive, const struct meta_server 
  * complete again. */
 static void retry_when_space_is_free(struct io *io, struct reconciler *r, struct group_drive *drive)
 {
-    bool clears = drive->leftovers && group_does_without_closed(io, r->group);
+    bool clears = drive->leftovers && group_does_without_closed(io, r->group, drive);
     if (clears)
         group_clear_leftovers(io, r, drive);
     drive->no_space_until_ns = io_now_ns(io) + (clears ? SWEEP_NS : RECONCILE_NO_SPACE_NS);

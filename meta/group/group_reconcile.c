@@ -328,7 +328,7 @@ static void carry_out(struct io *io, struct reconciler *r, const struct plan_ste
                   "must be rebuilt follower=%016" PRIx64,
                   step->replica);
         if (drive != NULL)
-            server_fail(drive->server, ERR_COMPACTED, "catching up");
+            server_fail(drive->server, ERR_COMPACTED, "it cannot catch up");
         return;
     }
 }
@@ -380,10 +380,21 @@ static bool help_lagging(struct io *io, struct reconciler *r)
 
 /* --- the fiber --- */
 
+static bool has_one_member(const struct meta_group *group)
+{
+    if (!group_leads(group))
+        return false;
+    const struct raft_membership *m = raft_membership_get(group->leader->raft, NULL);
+    return m->voter_count + m->learner_count == 1;
+}
+
 static void tidy_drive(struct io *io, struct reconciler *r, struct group_drive *drive)
 {
     group_discard_failed(io, r, drive);
-    if (drive->leftovers && drive->usable)
+    if (!drive->leftovers || !drive->usable)
+        return;
+    bool may_be_only_copy = drive->server == NULL && has_one_member(r->group);
+    if (!may_be_only_copy || group_does_without_closed(io, r->group, drive))
         group_clear_leftovers(io, r, drive);
 }
 
@@ -392,8 +403,8 @@ static void tidy_full_drives(struct io *io, struct reconciler *r)
 {
     for (uint32_t i = 0; i < r->drive_count; i++) {
         struct group_drive *drive = r->drives[i];
-        if (drive->full && !drive->hangs && (drive->broken || drive->leftovers) &&
-            group_does_without_closed(io, r->group))
+        if (drive->full && drive->usable && !drive->hangs && (drive->broken || drive->leftovers) &&
+            group_does_without_closed(io, r->group, drive))
             tidy_drive(io, r, drive);
     }
 }
@@ -421,7 +432,7 @@ static void obey(struct io *io, struct reconciler *r, const struct group_host *l
     if (running > 1 || (leader->flags & HEARTBEAT_RETIRED) != 0)
         group_delete_replica(io, r, drive);
     else
-        server_fail(drive->server, ERR_COMPACTED, "catching up");
+        server_fail(drive->server, ERR_COMPACTED, "the leader has given it up");
     group_hosts_tell(r->group);
 }
 

@@ -46,6 +46,7 @@ struct group_drive {
     uint64_t tries_ns[RECONCILE_TRIES_MAX];
     uint64_t no_space_until_ns; /* it counts as full until then */
     uint64_t busy_ns;           /* when it last became `busy` */
+    uint64_t closed_bytes;      /* of group_measure_closed; 0: not measured */
 };
 
 struct reconciler {
@@ -93,6 +94,8 @@ bool group_open_back(struct io *io, struct reconciler *reconciler, struct group_
 void group_close_replica(struct io *io, struct reconciler *reconciler, struct group_drive *drive);
 /* The same, and its files go. */
 void group_delete_replica(struct io *io, struct reconciler *reconciler, struct group_drive *drive);
+/* The space of the drive's replica, which is closed, and of those that were given up. */
+uint64_t group_measure_closed(struct io *io, const struct group_drive *drive);
 /* Replicas that were given up and put aside go: all that the membership names run. */
 void group_clear_leftovers(struct io *io, struct reconciler *r, struct group_drive *drive);
 /* Record whether this host is meant to have no replica, which `shale fsck` cannot tell from a lost

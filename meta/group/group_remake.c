@@ -53,30 +53,55 @@ static bool does_without(const struct meta_server *leader, const struct raft_mem
     return m->voter_count >= 3 && healthy > m->voter_count / 2;
 }
 
-/* On the leader. ERR_PRECONDITION: its store has more than `bytes_max`, or it needs the replica. */
+static bool has_sole_voter(const struct raft_membership *m)
+{
+    return m->voter_count == 1 && m->old_voter_count == 0;
+}
+
+/* On the leader: may `replica` be given up or, if it is 0, may a closed one be deleted? A new copy
+ * in its place can have `bytes_max`. ERR_PRECONDITION: not yet. */
 static enum err check_remake(const struct meta_group *group, uint64_t replica, uint64_t bytes_max)
 {
-    const struct raft_membership *membership = group_settled_membership(group);
-    if (membership == NULL || !group_leads(group))
+    if (!group_leads(group))
         return ERR_NOT_LEADER;
     const struct meta_server *leader = group->leader;
-    return kv_disk_bytes(leader->kv) + kv_unflushed_bytes(leader->kv) <= bytes_max &&
-                   does_without(leader, membership, replica)
-               ? OK
-               : ERR_PRECONDITION;
+    bool is_sole = has_sole_voter(raft_membership_get(leader->raft, NULL));
+    /* A sole voter commits nothing without its learner, so its store cannot shrink first. */
+    if (is_sole && replica != 0) {
+        bool is_blocked = group_replica_space(group, replica) == SPACE_FOR_NOTHING;
+        return is_blocked && server_has_space(leader, 0, true) ? OK : ERR_PRECONDITION;
+    }
+    const struct raft_membership *membership = group_settled_membership(group);
+    if (membership == NULL)
+        return ERR_NOT_LEADER;
+    bool fits = kv_disk_bytes(leader->kv) + kv_unflushed_bytes(leader->kv) <= bytes_max;
+    /* The files of its former learner are the only other copy, and stay until a new one fits. */
+    bool agrees =
+        is_sole ? fits : (fits || replica == 0) && does_without(leader, membership, replica);
+    return agrees ? OK : ERR_PRECONDITION;
 }
 
-bool group_does_without_closed(struct io *io, struct meta_group *group)
+/* The largest store for whose sake a former learner of `closed_bytes` is deleted: one that fits in
+ * its place with more than the reserve to spare. Several key ranges can fill a drive although none
+ * would make room alone, so a replica that is mostly garbage goes too. */
+static uint64_t successor_bytes_max(const struct budget *budget, uint64_t closed_bytes)
 {
+    uint64_t room_bytes = budget->free_bytes + closed_bytes;
+    uint64_t spare_bytes = budget->reserve_bytes + budget->reserve_bytes / 2;
+    return room_bytes > spare_bytes + closed_bytes / 4 ? room_bytes - spare_bytes
+                                                       : closed_bytes / 4;
+}
+
+bool group_does_without_closed(struct io *io, struct meta_group *group, struct group_drive *drive)
+{
+    if (drive->closed_bytes == 0)
+        drive->closed_bytes = group_measure_closed(io, drive);
+    uint64_t bytes_max = drive->budget == NULL || drive->closed_bytes == 0
+                             ? UINT64_MAX
+                             : successor_bytes_max(drive->budget, drive->closed_bytes);
     if (group_leads(group))
-        return check_remake(group, 0, UINT64_MAX) == OK;
-    return group->replica_count == 0 && leader_agrees(io, group, 0, UINT64_MAX);
-}
-
-static bool is_sole_voter_with_space(const struct meta_server *leader)
-{
-    const struct raft_membership *m = raft_membership_get(leader->raft, NULL);
-    return m->voter_count == 1 && m->old_voter_count == 0 && server_has_space(leader, 0, true);
+        return check_remake(group, 0, bytes_max) == OK;
+    return group->replica_count == 0 && leader_agrees(io, group, 0, bytes_max);
 }
 
 static void log_remake(const struct meta_group *group, uint64_t replica)
@@ -129,12 +154,10 @@ void group_ask_for_remake(struct io *io, struct meta_group *group)
     }
     /* Beside drives with space, one that stays tight gets no copy, and its vote would be gone. */
     bool stays_tight = budget->free_bytes + server->store_bytes < 2 * budget->reserve_bytes;
-    /* A sole voter commits nothing without its learner, so its own store cannot shrink first. */
-    if ((space == SPACE_FOR_NOTHING && is_sole_voter_with_space(group->leader)) ||
-        ((space == SPACE_FOR_NOTHING || !stays_tight) &&
-         check_remake(group, replica, bytes_max) == OK)) {
+    if ((space == SPACE_FOR_NOTHING || !stays_tight) &&
+        check_remake(group, replica, bytes_max) == OK) {
         log_remake(group, replica);
-        server_fail(server, ERR_COMPACTED, "catching up"); /* as on another host */
+        server_fail(server, ERR_COMPACTED, "its drive is full");
     }
 }
 

@@ -3,12 +3,15 @@
 #pragma once
 #include "group_core.h"
 
+struct group_drive;
+
 /* Ask the leader for that, which orders it once its own state would fit here and a majority does
  * without the replica. Call it at each look; it may wait. */
 void group_ask_for_remake(struct io *io, struct meta_group *group);
-/* The leader confirms that a majority of at least three voters runs and has all that is committed,
- * so this host's closed replicas are not needed. False while it follows with an open one. Waits. */
-bool group_does_without_closed(struct io *io, struct meta_group *group);
+/* The leader confirms that the closed replicas on `drive` may be deleted before they are replaced:
+ * a majority of at least three voters has all that is committed, or a sole voter's store would fit
+ * in their place. False while this host follows with an open replica. Waits. */
+bool group_does_without_closed(struct io *io, struct meta_group *group, struct group_drive *drive);
 /* For REMOTE_REMAKE. ERR_PRECONDITION: not yet. */
 enum err group_serve_remake(struct io *io, struct meta_group *group, struct slice fields,
                             struct bytes *out_fields);

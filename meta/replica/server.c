@@ -35,6 +35,9 @@ void server_fail(struct meta_server *server, enum err err, const char *what)
     if (server->passing)
         log_warn("meta: replica stopped and will be reopened replica=%016" PRIx64 " in=%s cause=%s",
                  server->options.replica_id, what, err_text(err));
+    else if (err == ERR_COMPACTED)
+        log_warn("meta: replica stopped and will be copied anew replica=%016" PRIx64 " cause=%s",
+                 server->options.replica_id, what);
     else if (err != ERR_CANCELED)
         log_error("meta: replica stopped and will acknowledge no more changes replica=%016" PRIx64
                   " in=%s cause=%s",

@@ -159,7 +159,8 @@ enum err server_start_replica(struct io *io, const struct meta_server_options *o
                               const struct server_seams *seams, const struct server_owner *owner,
                               struct meta_group *group, struct meta_server **out_server);
 void server_wake(struct meta_server *server);
-/* The replica stops: it takes no part in anything any more. */
+/* The replica stops: it takes no part in anything any more. ERR_COMPACTED: it is given up in favour
+ * of a new copy, and `what` says why. */
 void server_fail(struct meta_server *server, enum err err, const char *what);
 /* End the fibers, flush, close and free; no caller uses it any more. */
 void server_stop_replica(struct io *io, struct meta_server *server);

@@ -16,6 +16,7 @@ from helpers.commands import exit_status
 from helpers.disk_space import Filler
 from helpers.replicating import admin
 from helpers.server import ROOT, NotStarted, run
+from helpers.voters import has_replica
 from helpers.wire import Connection, eventually, request
 
 pytestmark = pytest.mark.full
@@ -121,18 +122,45 @@ def test_a_second_drive_does_not_stop_the_deletions_on_a_full_one(loop_disk, new
     assert_is_emptied(server, kept="0")
 
 
-def test_a_learner_that_cannot_log_does_not_stop_the_deletions(loop_disk, new_server):
-    first, second = loop_disk(128).mount_point, loop_disk(64).mount_point
-    server = new_server([first, second]).start()
+@pytest.mark.parametrize("remedy", ["space", "deletions"])
+@pytest.mark.parametrize("hosts", [1, 2])
+def test_a_learner_that_cannot_log_does_not_stop_the_deletions(loop_disk, new_server, new_cluster, hosts, remedy):
+    """Its files are the only other copy, so they stay until a new one needs their space or they are garbage."""
+    first, second = loop_disk(256).mount_point, loop_disk(256).mount_point
+    if hosts == 1:
+        server = holder = new_server([first, second]).start()
+    else:
+        cluster = new_cluster(2, drives=1)
+        server, holder = cluster.hosts
+        server.directories, holder.directories = [first], [second]
+        cluster.start()
     assert eventually(lambda: "learners=1" in server.log(), 60)
-    prepare(server, left_mib=100)
-    keys = fill(server, body=os.urandom(700))
-    with Filler(second):
-        for at in range(0, len(keys), 1000):
-            batch = [(key, None) for key in keys[at : at + 1000]]
-            assert eventually(lambda batch=batch: delete(server, batch) == [], 60, 1)
-    assert "too little space to free its drive" in server.log()
-    assert eventually(lambda: exit_status(server) == 0, 90), "it has a learner again"
+    prepare(server, left_mib=256)
+    objects = [(random.randbytes(512).hex(), None) for _ in range(3000)]
+    for key, _ in objects:
+        assert request(server, "PUT", "bucket", key, body=os.urandom(15_000)).status == 200
+
+    def is_given_up():
+        delete(server, objects[:200])  # fills the log, and hardly shrinks the store
+        return "too little space to free its drive" in server.log()
+
+    def former_replicas():
+        return list(second.glob("meta.gone-*/identity"))
+
+    with Filler(second) as filler:
+        assert eventually(is_given_up, 90)
+        assert eventually(lambda: delete(server, objects[:400]) == [], 60, 1)
+        filler.stop()
+        time.sleep(10)
+        assert (former_replicas() or has_replica(second)) and exit_status(server) != 0
+        if remedy == "space":  # for one copy, but not for two
+            os.truncate(filler.path, filler.path.stat().st_size - 60 * MIB)
+            assert eventually(lambda: server.log().count("learners=1") == 2, 120)
+        else:
+            assert delete(server, objects) == []
+            assert eventually(lambda: shutil.disk_usage(second).free > 32 * MIB, 120)
+        assert eventually(lambda: not former_replicas(), 30)
+    assert eventually(lambda: exit_status(server) == 0, 90)
     assert_is_emptied(server, kept="0")
 
 

@@ -71,9 +71,13 @@ class Filler:
             pytest.fail("the disk does not become full")
         return self
 
-    def __exit__(self, *_):
+    def stop(self):
+        """It keeps what it has."""
         self.ends.set()
         self.thread.join()
+
+    def __exit__(self, *_):
+        self.stop()
         self.path.unlink()
 
 

@@ -63,7 +63,7 @@ MUTANTS = (
            "offset + bytes > 0 ? OK : ERR_IO;", ("test_storage_life",)),
     Mutant("can-stop-ignores-links", "node/maintenance/stop_check.c", "if (worst == NULL)", "if (true)", DIAGNOSIS),
     Mutant("later-transfers-explain-loss", "cluster/sensors.c", "traffic.holds || !has_bad", "is_member || !has_bad",
-           ("sim_diagnosis", "--seeds", "1", "--base", "9100084")),
+           ("sim_diagnosis", "--seeds", "400", "--base", "76")),
     Mutant("replacements-get-a-majority", "node/node_ranges.c", "host->node_id == id &&", "false && id &&",
            ("sim_hosts", "--seeds", "1", "--base", "9100134")),
     Mutant("link-test-is-small", "rpc/link_quality.c", "channel, RPC_LINK_TEST_BYTES,", "channel, 100,", DIAGNOSIS),

@@ -51,7 +51,10 @@ static void client_fiber(struct io *io, void *argument)
         unsigned key = (unsigned)run_between(run, 0, CLIENT_KEYS - 1);
         struct stored_object *object = &client->objects[key];
         uint64_t choice = run_between(run, 0, 9);
-        if (object->seed != 0 && choice < 6) {
+        if (run->fault->is_loaded_later && run->is_named && client->host == run->sick) {
+            (void)send_request(io, client, "PUT", CLIENT_KEYS,
+                               (struct stored_object){1, HUGE_BYTES});
+        } else if (object->seed != 0 && choice < 6) {
             (void)send_request(io, client, "GET", key, *object);
         } else if (choice == 6) {
             *object = (struct stored_object){0};

@@ -266,7 +266,7 @@ const struct fault faults[FAULT_COUNT] = {
     {"cut", SCOPE_LINK, cut, .codes = {"link_down"}},
     {"one_way_cut", SCOPE_LINK, cut_one_way, .codes = {"link_down"}},
     {"mtu", SCOPE_HOST_OR_LINK, drop_large_packets, {"link_mtu"}, .loses_leadership = true},
-    {"loss", SCOPE_HOST_OR_LINK, lose_packets, {"link_lossy"}, AVOIDED},
+    {"loss", SCOPE_HOST_OR_LINK, lose_packets, {"link_lossy"}, AVOIDED, .is_loaded_later = true},
     {"saturation", SCOPE_HOST_OR_LINK, saturate, {"link_slow"}, AVOIDED},
     {"slow_host", SCOPE_HOST, slow_down, {"host_slow"}, AVOIDED},
     {"stopped_host", SCOPE_HOST, stop_host, {"host_offline"}, .stops_host = true},

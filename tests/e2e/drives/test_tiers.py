@@ -142,17 +142,17 @@ def test_a_dead_fast_tier_can_be_given_up(new_server, tmp_path):
 
 @pytest.mark.full
 def test_nothing_overflows_with_less_parity_while_a_disk_is_offline(new_server, tmp_path):
-    drives = directories_of(tmp_path, 8)
-    disks, ssds = drives[:5], drives[5:]
+    drives = directories_of(tmp_path, 6)
+    disks, ssds = drives[:3], drives[3:]
     server = with_bucket(new_server(disks, [*FLAGS, "--rebalance-delay", "600", *fast_flags(ssds)]))
+    admin(server, "classes", "set", "STANDARD", "1+2")
     make_hot(server, "1+2")
     pull(server, ssds)
-    assert profiles(server, write(server, "overflowed", count=1)) == {"3+2"}
-    pull(server, disks[:2])
-    for number in range(3):
-        key = f"during/{number}"
-        status = request(server, "PUT", BUCKET, key, body=os.urandom(MIB)).status
-        assert status == 503 or block_of(server, key)["parity_shards"] == 2
+    assert profiles(server, write(server, "overflowed", count=1)) == {"1+2"}
+    pull(server, disks[2:])
+    body = os.urandom(MIB)
+    assert request(server, "PUT", BUCKET, "cold", body=body, headers={"x-amz-storage-class": "STANDARD"}).status == 200
+    assert request(server, "PUT", BUCKET, "hot", body=body).status == 503
 
 
 def put_until(server, prefix, body, ends):

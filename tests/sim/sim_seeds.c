@@ -20,10 +20,12 @@ int seeds_main(const struct seeds_program *program, int argc, char **argv)
             options.is_verbose = true;
         } else if (program->has_plain && strcmp(argv[i], "--plain") == 0) {
             options.is_plain = true;
+        } else if (program->has_fast && strcmp(argv[i], "--fast") == 0) {
+            options.is_fast = true;
         } else if (value == NULL || ++i == argc ||
                    text_parse_u64(slice_of_text(argv[i]), UINT32_MAX, value) != OK) {
-            fprintf(stderr, "usage: %s [--seeds N] [--base SEED]%s [--verbose]\n", program->name,
-                    program->has_plain ? " [--plain]" : "");
+            fprintf(stderr, "usage: %s [--seeds N] [--base SEED]%s%s [--verbose]\n", program->name,
+                    program->has_plain ? " [--plain]" : "", program->has_fast ? " [--fast]" : "");
             return 2;
         }
     }

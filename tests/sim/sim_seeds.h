@@ -7,12 +7,13 @@
 
 struct seed_options {
     uint64_t seed;
-    bool is_plain, is_verbose;
+    bool is_plain, is_fast, is_verbose;
 };
 
 struct seeds_program {
     const char *name;
     bool has_plain; /* otherwise --plain is refused */
+    bool has_fast;  /* the same for --fast */
     const char *const *total_names;
     unsigned total_count;
     /* Adds to the totals, and ends the process if the seed fails. */

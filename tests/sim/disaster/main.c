@@ -1,11 +1,12 @@
 /* Random disasters and their recovery, judged by the four promises of docs/operate/recovery.md
  * (oracle.h).
  *
- * sim_disaster [--seeds N] [--base SEED] [--plain] [--verbose]
+ * sim_disaster [--seeds N] [--base SEED] [--plain] [--fast] [--verbose]
  *
  * Each seed draws a layout, the activity and staleness (activity.h), the disaster (damage.h) and
  * the operator's way to recover (operator.h) independently. It also draws complications, unless
- * --plain is given. In every fourth seed each host also has a fast drive (sim_tiers.h). */
+ * --plain is given. In every fourth seed, or with --fast in all, each host also has a fast drive
+ * (sim_tiers.h), unless the roles are separate. */
 #include "activity.h"
 #include "base/compare.h"
 #include "base/log.h"
@@ -49,10 +50,12 @@ static enum err find_register(struct io *io, struct host *host, void *has_regist
     return OK;
 }
 
-static void create_cluster(struct run *run)
+static void create_cluster(struct run *run, bool is_fast)
 {
     struct world *world = &run->world;
-    const struct layout *layout = &layouts[run_draw(run, sizeof layouts / sizeof layouts[0])];
+    const struct layout *layout = NULL;
+    while (layout == NULL || (is_fast && layout->meta_hosts > 0))
+        layout = &layouts[run_draw(run, sizeof layouts / sizeof layouts[0])];
     uint32_t all = (1U << layout->hosts) - 1;
     run->meta_hosts = layout->meta_hosts > 0 ? (1U << layout->meta_hosts) - 1 : all;
     run->storage_hosts = layout->meta_hosts > 0 ? all & ~run->meta_hosts : all;
@@ -60,7 +63,7 @@ static void create_cluster(struct run *run)
     run->backup_host = &world->hosts[run_draw_host(run, all)];
     world->host_count = layout->hosts;
     world->drive_count = layout->drives;
-    if (world->seed % 4 == 3 && layout->meta_hosts == 0) {
+    if ((is_fast || world->seed % 4 == 3) && layout->meta_hosts == 0) {
         uint8_t parity = layout->hosts > 3 ? 2 : 1;
         run->fast_profile = (struct redundancy){(uint8_t)MIN(layout->hosts - parity, 4), parity};
         world->drive_count = 2;
@@ -239,7 +242,7 @@ static void run_seed(struct seed_options options, uint64_t *totals)
         draw_complications(run);
     run->random = options.seed << 20;
     run->totals = totals;
-    create_cluster(run);
+    create_cluster(run, options.is_fast);
     struct damage damage = damage_draw(run);
     activity_run(run, (struct activity_needs){damage.hits_ranges, damage.spares_no_root});
     CHECK(&run->world, on(run_ready_host(run), find_register, &run->has_register) == OK);
@@ -267,6 +270,7 @@ int main(int argc, char **argv)
     };
     struct seeds_program program = {.name = "sim_disaster",
                                     .has_plain = true,
+                                    .has_fast = true,
                                     .total_names = names,
                                     .total_count = TOTAL_COUNT,
                                     .run_seed = run_seed};

@@ -237,7 +237,6 @@ def test_a_missed_restriction_of_acls_holds_the_bucket(two, restriction):
     assert [send(host.port, "GET", path).status for host in two] == [403, 200]
 
     RESTRICTIONS[restriction](b.client())
-    admin(a, "site", "review", "photos")
     wait_until_healthy(a, b)
     assert [send(host.port, "GET", path).status for host in two] == [403, 403]
 

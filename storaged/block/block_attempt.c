@@ -67,7 +67,8 @@ struct block_stripes {
     bool sealed;           /* the shards end at pushed_bytes */
     bool dropped;          /* by the writer */
     bool is_frugal;        /* see struct block_hint */
-    bool is_retry;         /* see struct block_writer */
+    bool awaits_stalls;    /* instead of giving up this attempt */
+    bool has_met_stall;    /* and was given up */
     uint64_t excused_ns;   /* when a shard last had a good reason to lag */
     enum err err;          /* not of one slot: limits, canceled */
     enum err slot_err;     /* of the last slot that failed */
@@ -344,7 +345,7 @@ static bool leave_out_stalled(struct io *io, struct block_stripes *stripes)
     for (unsigned i = 0; i < slot_count(stripes); i++) {
         if (!holds_up_block(&stripes->slots[i]))
             continue;
-        if (stripes->is_retry || !is_stalled(io, &stripes->slots[i]))
+        if (stripes->awaits_stalls || !is_stalled(io, &stripes->slots[i]))
             return false;
         stalled[count++] = slot_target(&stripes->slots[i]);
     }
@@ -359,6 +360,7 @@ static bool leave_out_stalled(struct io *io, struct block_stripes *stripes)
         if (holds_up_block(&stripes->slots[i]))
             leave_out(&stripes->slots[i], scope);
     }
+    stripes->has_met_stall = true;
     return true;
 }
 
@@ -615,6 +617,7 @@ static enum err open_slots(struct io *io, struct block_writer *writer)
 
 void attempt_end(struct block_writer *writer)
 {
+    writer->has_met_stall |= writer->stripes != NULL && writer->stripes->has_met_stall;
     stripes_drop(TAKE(writer->stripes));
     placement_release(&writer->placed);
     stripe_buffer_deinit(&writer->stripe);
@@ -641,7 +644,9 @@ static enum err begin_try(struct io *io, struct block_writer *writer, bool has_f
         writer->stripes->block = writer->placed.block;
         writer->stripes->geometry = geometry;
         writer->stripes->is_frugal = writer->hint.is_frugal;
-        writer->stripes->is_retry = writer->is_retry;
+        /* Stalls cost a block one attempt at most, and never its last. */
+        writer->stripes->awaits_stalls =
+            writer->has_met_stall || writer->retry_count >= WRITE_AGAIN_MAX;
         signal_init(&writer->stripes->progress);
         if (geometry.data_shards > 1)
             writer->hasher = hasher_new();
@@ -661,7 +666,7 @@ enum err attempt_begin(struct io *io, struct block_writer *writer)
     uint64_t since_ns = io_now_ns(io);
     do {
         for (unsigned i = 0; i < OPEN_TRIES; i++) {
-            err = begin_try(io, writer, writer->is_retry || err != OK);
+            err = begin_try(io, writer, writer->retry_count > 0 || err != OK);
             if (err != ERR_FENCED && err != ERR_NO_SPACE)
                 return err;
         }

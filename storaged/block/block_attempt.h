@@ -15,6 +15,7 @@
 enum {
     KEPT_PARTS_MAX = 64,
     KEPT_BYTES_MAX = 1 << 20, /* of a block that can be written again */
+    WRITE_AGAIN_MAX = 2,
 };
 
 struct block_writer {
@@ -31,7 +32,8 @@ struct block_writer {
     struct io_part kept[KEPT_PARTS_MAX];
     unsigned kept_count;
     uint32_t kept_bytes;
-    bool is_retry; /* it then waits for stalled drives, so that stalls never use up its attempts */
+    unsigned retry_count;
+    bool has_met_stall; /* an attempt was given up because of one */
     bool finished;
     enum err err;
 };

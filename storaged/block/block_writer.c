@@ -13,7 +13,6 @@
 #include <assert.h>
 
 enum {
-    WRITE_AGAIN_MAX = 2,
     MOVES_MAX = 2 * META_SHARDS_MAX, /* in one call; each restart of a host may cause one */
     MOVE_RETRY_MS = 100,
 };
@@ -93,7 +92,7 @@ static enum err write_again(struct io *io, struct block_writer *writer)
              describe_fault(writer).text);
     attempt_distrust_lease(writer);
     attempt_end(writer);
-    writer->is_retry = true;
+    writer->retry_count++;
     TRY(attempt_begin(io, writer));
     for (unsigned i = 0; i < writer->kept_count; i++) {
         struct io_part part = writer->kept[i];
@@ -122,7 +121,7 @@ static enum err copy_salvage(struct io *io, struct block_writer *writer,
 {
     uint64_t until_ns = io_now_ns(io) + SALVAGE_PATIENCE_NS;
     attempt_end(writer);
-    writer->is_retry = true;
+    writer->retry_count++;
     enum err err = attempt_begin(io, writer);
     while (err == ERR_FENCED && writer->storage->peers.find != NULL && io_now_ns(io) < until_ns) {
         TRY(io_sleep_ms(io, MOVE_RETRY_MS));

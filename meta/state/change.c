@@ -185,12 +185,12 @@ void change_scan_init(struct change_scan *scan, struct change *change, const str
                                     row_key_slice(prefix), row_key_slice(&end)),
         .copy = {.max = KV_VALUE_BYTES_MAX},
     };
-    kv_iterator_seek(scan->iterator, row_key_slice(prefix));
 }
 
 void change_scan_after(struct change_scan *scan, const struct row_key *key)
 {
     scan->last = *key;
+    scan->is_positioned = true;
     kv_iterator_seek(scan->iterator, row_key_slice(key));
     if (kv_iterator_valid(scan->iterator) &&
         slice_equal(kv_iterator_key(scan->iterator), row_key_slice(key)))
@@ -244,6 +244,9 @@ static void scan_set(struct change_scan *scan, struct slice key, struct slice va
 
 bool change_scan_next(struct change_scan *scan)
 {
+    if (!scan->is_positioned)
+        kv_iterator_seek(scan->iterator, row_key_slice(&scan->prefix));
+    scan->is_positioned = true;
     while (scan->change->broken == OK) {
         bool stored = kv_iterator_valid(scan->iterator);
         if (!stored && change_check(scan->change, kv_iterator_error(scan->iterator)) != OK)

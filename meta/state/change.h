@@ -168,6 +168,7 @@ struct change_scan {
     struct row_key prefix;
     struct row_key last; /* bytes 0: not started */
     struct kv_iterator *iterator;
+    bool is_positioned;      /* late, so that change_scan_after costs no second seek */
     struct slice key, value; /* of the present row, until the next call */
     struct bytes copy;
 };

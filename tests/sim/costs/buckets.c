@@ -135,21 +135,30 @@ void the_root_does_no_work_for_keys_of_other_ranges(struct world *world)
     CHECK(world, many < few + SAMPLE / 4);
 }
 
+/* Periodic tasks make a single window vary by as much as one read for each range and host. */
+static uint64_t mean_root_reads(struct world *world)
+{
+    enum { WINDOWS = 6 };
+    uint64_t total = 0;
+    (void)root_reads_with(world, SAMPLE / 4); /* the hosts learn the ranges */
+    for (unsigned i = 0; i < WINDOWS; i++)
+        total += root_reads_with(world, SAMPLE / 4);
+    return total / WINDOWS;
+}
+
 /* A host learns with one query that none of its ranges is retired (I107). */
 void the_root_is_not_asked_about_each_range(struct world *world)
 {
     enum { FEW = 2, MANY = 16 };
     split_evenly(&world->hosts[0], FEW);
     split_at(&world->hosts[0], "0");
-    (void)root_reads_with(world, SAMPLE / 4); /* the hosts learn the ranges */
-    uint64_t few = root_reads_with(world, SAMPLE / 4);
+    uint64_t few = mean_root_reads(world);
     for (unsigned i = 1; i < MANY; i++) {
         char key[2] = {"0123456789abcdef"[i], '\0'};
         if (i != MANY / FEW)
             split_at(&world->hosts[0], key);
     }
-    (void)root_reads_with(world, SAMPLE / 4);
-    uint64_t many = root_reads_with(world, SAMPLE / 4);
+    uint64_t many = mean_root_reads(world);
     printf("reads of the root: %" PRIu64 ", and %" PRIu64 " with %d more ranges\n", few, many,
            MANY - FEW);
     (void)fflush(stdout); /* a failed check aborts */

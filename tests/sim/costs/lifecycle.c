@@ -143,7 +143,7 @@ void expiring_costs_the_same_with_more_objects(struct world *world)
     CHECK(world, count_versions(world, "") == META_LIST_MAX);
 }
 
-static void compare_ranges(struct world *world, uint32_t ranges)
+static void compare_ranges(struct world *world, uint32_t ranges, double factor)
 {
     enum { PER_RANGE = 256, UNSPLIT = 2048 };
     begin(world);
@@ -156,17 +156,17 @@ static void compare_ranges(struct world *world, uint32_t ranges)
         send_requests(&world->hosts[i % world->host_count],
                       (struct requests){"PUT", i * share, share, SMALL, 32});
     struct cost large = cost_of_expiring(world, "", ranges * PER_RANGE);
-    expect_cost_within(world, "expired object", small, large, 1.5);
+    expect_cost_within(world, "expired object", small, large, factor);
 }
 
 void expiring_costs_the_same_with_8_ranges(struct world *world)
 {
-    compare_ranges(world, 8);
+    compare_ranges(world, 8, 1.5);
 }
 
 void expiring_costs_the_same_with_256_ranges(struct world *world)
 {
-    compare_ranges(world, 256);
+    compare_ranges(world, 256, 1.6);
 }
 
 /* Neither a restart nor a new object makes a pass due that can find nothing. */

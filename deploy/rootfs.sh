@@ -26,14 +26,19 @@ for tool in "${tools[@]}"; do
     PATH=/usr/bin:/bin type -P "$tool" >/dev/null || { echo "cannot build the image: $tool is not installed" >&2; exit 1; }
 done
 
-# ldd fails for a tool that is a script.
+# The image has no ld.so.cache, in which a newer compiler may have put its libraries before Debian's.
+libraries_of() { ld.so --inhibit-cache --list "$1"; }
+libraries_of "$program" >/dev/null # names a library that the image would lack
+
+# The loader fails for a tool that is a script.
 list_files() {
-    local programs=("$program") tool
+    local programs=("$program") tool one
     for tool in "${tools[@]}"; do
         programs+=("$(PATH=/usr/bin:/bin type -P "$tool")")
         echo "${programs[-1]}"
     done
-    { ldd "${programs[@]}" 2>/dev/null || true; } | grep $'^\t' | grep -oE '/[^ ]+' | sort -u
+    for one in "${programs[@]}"; do libraries_of "$one" 2>/dev/null || true; done |
+        grep $'^\t' | grep -oE '/[^ ]+' | sort -u
 }
 
 # Each tool, and each library where the loader looks for it, with its licence and the name of its

@@ -76,7 +76,7 @@ export async function listKeys(user: string, signal?: AbortSignal): Promise<Acce
 
 export async function listAllKeys(signal: AbortSignal): Promise<AccessKey[]> {
   const all: AccessKey[] = [];
-  for (let after: string | undefined = ""; after !== undefined; ) {
+  for (let after: string | undefined = ""; after !== undefined;) {
     const page: { keys: AccessKey[]; next?: string } = await getJson("admin/access/keys", { query: { after }, signal });
     all.push(...page.keys);
     after = page.next;

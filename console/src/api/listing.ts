@@ -90,7 +90,7 @@ function precedes(first: string, second: string): boolean {
 async function findEmptied(request: ListRequest, folders: string[]): Promise<Set<string>> {
   const emptied = new Set(folders);
   let query: Query = { "start-after": request.cursor };
-  for (const last = folders.at(-1); last !== undefined; ) {
+  for (const last = folders.at(-1); last !== undefined;) {
     const page = await list(request, { "list-type": "2", ...query });
     const keys = entriesOf(page).map(({ key }) => key);
     for (const key of keys) emptied.delete(key);

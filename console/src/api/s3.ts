@@ -1,6 +1,6 @@
 // S3 operations through the console's origin. The server signs them with the session's temporary credentials.
-import { sha256 } from "@noble/hashes/sha2";
-import { bytesToHex } from "@noble/hashes/utils";
+import { sha256 } from "@noble/hashes/sha2.js";
+import { bytesToHex, utf8ToBytes } from "@noble/hashes/utils.js";
 import { type ApiError, hasStatus, parseError } from "./errors";
 import { type Query, type RequestOptions, readText, request } from "./http";
 import { currentSession } from "./session";
@@ -27,7 +27,7 @@ export async function payloadHashHeader(body: Blob): Promise<Record<string, stri
 }
 
 export function checksumHeader(body: string): Record<string, string> {
-  return { "x-amz-checksum-sha256": btoa(String.fromCharCode(...sha256(body))) };
+  return { "x-amz-checksum-sha256": btoa(String.fromCharCode(...sha256(utf8ToBytes(body)))) };
 }
 
 export async function s3(method: string, target: Target, options: RequestOptions = {}): Promise<Response> {

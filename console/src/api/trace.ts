@@ -32,7 +32,7 @@ export type TraceFilter = Partial<Record<"bucket" | "status" | "min_duration", s
 export async function followTrace(query: TraceFilter, signal: AbortSignal, onLines: (lines: TraceLine[]) => void) {
   const response = await request("GET", "admin/trace", { query, signal });
   const reader = response.body?.pipeThrough(new TextDecoderStream()).getReader();
-  for (let rest = ""; ; ) {
+  for (let rest = ""; ;) {
     const chunk = await reader?.read().catch(() => undefined);
     if (chunk?.value === undefined) throw connectionError();
     const texts = (rest + chunk.value).split("\n");

@@ -120,9 +120,8 @@ def test_wrong_tokens(root, provider, claims, status, word):
 
 def test_a_token_needs_the_providers_signature(root, provider):
     def sign(**claims):
-        return jwt.encode(
-            claims | {"exp": 2**32}, ec.generate_private_key(ec.SECP256R1()), "ES256", headers={"kid": "one"}
-        )
+        key = jwt.Key.load(ec.generate_private_key(ec.SECP256R1()), "ES256")
+        return jwt.encode(claims | {"exp": 2**32}, key, headers={"kid": "one"})
 
     assert finish(root.port, authorize(root.port, provider, sign)).status == 401
 

@@ -174,8 +174,9 @@ def test_tokens_are_checked(pod_server, provider):
         ({"sub": "system:serviceaccount:other:backup"}, DENIED),
     ):
         assert error_of(of_pod, pod_server, provider.token(**claims)) == refused
-    stranger = jwt.encode({"sub": "x", "exp": now + 9}, rsa.generate_private_key(65537, 2048), "RS256")
-    for token in (stranger, jwt.encode({"sub": "x"}, "secret" * 9, "HS256"), "a.b.c", "x" * 20, provider.token()[:-9]):
+    stranger = jwt.encode({"sub": "x", "exp": now + 9}, jwt.Key.load(rsa.generate_private_key(65537, 2048), "RS256"))
+    symmetric = jwt.encode({"sub": "x"}, jwt.Key.load("secret" * 9, "HS256"))
+    for token in (stranger, symmetric, "a.b.c", "x" * 20, provider.token()[:-9]):
         assert error_of(of_pod, pod_server, token) == (400, "InvalidIdentityToken")
     assert error_of(of_pod, pod_server, provider.token(), role="nobody") == DENIED
     limited = s3_of(pod_server, of_pod(pod_server, provider.token(), Policy=policy_for("s3:ListBucket")))

@@ -17,7 +17,7 @@ PASS_SECONDS_MAX = 30
 
 @pytest.fixture(scope="module")
 def s3(tmp_path_factory):
-    from helpers.server import Server  # noqa: PLC0415: the fixture `server` of others has days of 24 hours
+    from helpers.server import Server  # noqa: PLC0415 - the fixture `server` of others has days of 24 hours
 
     folder = tmp_path_factory.mktemp("lifecycle")
     server = Server(folder / "drive", folder / "server.log", FLAGS)

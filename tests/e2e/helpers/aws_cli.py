@@ -46,7 +46,7 @@ def _prepare_child(arguments, environment, folder):
 
 
 def _serve():
-    import awscli.clidriver  # noqa: PLC0415: only the launcher needs it
+    import awscli.clidriver  # noqa: PLC0415 - only the launcher needs it
     import awscli.handlers  # noqa: PLC0415
 
     while line := sys.stdin.readline():

@@ -119,7 +119,7 @@ class ServiceAccount:
     def sign(self, **claims):
         now = int(time.time())
         claims = {"iss": self.file["client_email"], "iat": now, "exp": now + 3600} | claims
-        return jwt.encode(claims, self.key, "RS256", {"kid": self.file["private_key_id"]})
+        return jwt.encode(claims, jwt.Key.load(self.key, "RS256"), headers={"kid": self.file["private_key_id"]})
 
     def grant(self, **claims):
         assertion = self.sign(**{"aud": self.file["token_uri"], "scope": SCOPE + "full_control"} | claims)

@@ -32,7 +32,7 @@ class Provider:
         said = {"iss": "https://provider", "aud": ["sts.amazonaws.com"], "sub": "system:serviceaccount:shop:backup"}
         said |= {"iat": now, "exp": now + 600}
         private, algorithm = self.keys[key]
-        return jwt.encode(said | claims, private, algorithm, headers={"kid": key})
+        return jwt.encode(said | claims, jwt.Key.load(private, algorithm), headers={"kid": key})
 
 
 @contextlib.contextmanager

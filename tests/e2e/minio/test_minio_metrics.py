@@ -25,7 +25,7 @@ SET = "minio_cluster_health_erasure_set"
 
 def token_of(access_key=ACCESS_KEY, secret_key=SECRET_KEY, algorithm="HS512", **claims):
     claims = {"iss": "prometheus", "sub": access_key, "exp": int(time.time()) + 3600} | claims
-    return jwt.encode(claims, secret_key, algorithm)
+    return jwt.encode(claims, secret_key and jwt.Key.load(secret_key, algorithm), algorithm)
 
 
 def get(server, token=None, path=PATH):

@@ -212,7 +212,8 @@ def test_the_action_for_legal_holds_is_reported_before_any_policy_lacks_it(new_s
 
 
 def test_replacing_console_admin_does_not_limit_the_imported_accounts_of_root(new_server, tmp_path):
-    token = jwt.encode({"accessKey": "job", "parent": KEYS[0], "sa-policy": "inherited-policy"}, "k" * 32)
+    claims = {"accessKey": "job", "parent": KEYS[0], "sa-policy": "inherited-policy"}
+    token = jwt.encode(claims, jwt.Key.load("k" * 32, "HS256"))
     files = {"service-accounts/job/identity": identity("job", parentUser=KEYS[0], sessionToken=token)}
     swap(server := new_server(with_iam(tmp_path / "data", files)))
     (tmp_path / "policy").write_text(json.dumps({"Statement": [statement("Allow", "s3:GetObject", "*")]}))

@@ -43,7 +43,7 @@ class Provider(http.server.ThreadingHTTPServer):
 
     def token(self, claims):
         standard = {"iss": self.issuer, "aud": CLIENT, "exp": int(time.time()) + 3600}
-        return jwt.encode(standard | claims, KEY, "RS256", {"kid": "one"})
+        return jwt.encode(standard | claims, jwt.Key.load(KEY, "RS256"), headers={"kid": "one"})
 
 
 @contextlib.contextmanager

@@ -1,11 +1,12 @@
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 3.25...4.4) # Debian 12 builds its package with its own CMake
 # 0.FORMAT.PATCH. After a change, run packaging/version.py to update the chart and the manifests.
 project(shale VERSION 0.14.0 LANGUAGES C CXX)
 
 set(CMAKE_C_STANDARD 23)
 set(CMAKE_C23_EXTENSION_COMPILE_OPTION -std=gnu2x) # the pinned clang-tidy knows no other name
 set(CMAKE_C_EXTENSIONS ON)
-set(CMAKE_CXX_STANDARD 20)               # the headers of RocksDB 10.7 and later, in kv/*.cc
+set(CMAKE_CXX_STANDARD 23)               # for the C++ interfaces of RocksDB and HighwayHash
+set(CMAKE_CXX_SCAN_FOR_MODULES OFF)      # there are none, and ccache cannot cache a scanned source
 if(NOT CMAKE_BUILD_TYPE AND NOT CMAKE_CONFIGURATION_TYPES)
     set(CMAKE_BUILD_TYPE Release CACHE STRING "Release or Debug" FORCE)
 endif()

@@ -1,5 +1,5 @@
 # Write commit.c in the current directory: cmake -DSOURCE=DIR -P commit.cmake
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 3.25...4.4)
 
 # `git archive` puts the commit here (.gitattributes).
 set(commit "$Format:%H$")

@@ -14,7 +14,7 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 120
     container:
-      image: debian:12
+      image: python:3.15-slim-bookworm # Debian 12, with the Python of .python-version
       # The tests create namespaces, mount loop devices and use io_uring.
       options: --privileged --init --volume /dev:/dev
     steps:

@@ -141,6 +141,7 @@ run_suite() { # SUITE [--list | --resume | STAGE...]
     local known=("${described[@]%% *}") wanted=("${@:2}") due=() background=() others=() last=()
     local stage waiting
     [ "${wanted[*]}" != --list ] || { printf '%s\n' "${described[@]}" && return; }
+    require_python
     begin_suite "$1"
     if [ "${wanted[*]}" = --resume ]; then
         wanted=("${known[@]}")

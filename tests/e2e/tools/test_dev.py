@@ -37,6 +37,7 @@ PROGRAMS = {
 @pytest.fixture
 def dev(tmp_path):
     shutil.copy(ROOT / "dev", tmp_path)
+    shutil.copy(ROOT / ".python-version", tmp_path)
     shutil.copytree(ROOT / "tests/tools", tmp_path / "tests/tools", ignore=shutil.ignore_patterns("__pycache__"))
     (tmp_path / "tests/e2e").symlink_to(ROOT / "tests/e2e")
     for name, script in PROGRAMS.items():
@@ -62,6 +63,12 @@ def test_an_old_system_is_told_before_anything_is_installed(dev, command):
     status, output, calls = dev(command, libc="2.35-0ubuntu3.8")
     assert status == 1 and "older than" in output and "tarball" in output
     assert "apt-get" not in calls and "cmake" not in calls
+
+
+@pytest.mark.parametrize("command", ["lint", "check", "full"])
+def test_an_old_python_is_refused_before_anything_is_installed(dev, command):
+    status, output, calls = dev(command, failing="python3*version_info*")
+    assert status == 1 and "needs Python 3." in output and "apt-get" not in calls
 
 
 def test_the_plain_test_command_installs_no_server_and_names_what_it_skips(dev):

@@ -7,18 +7,6 @@ cd "$(dirname "$0")/../.."
 here=tests/google work=$PWD/build/google
 
 tests/tools/install_clients.sh google
-# gsutil pins another release of google-auth than the Python client needs.
-gsutil=5.38
-if [ ! -d "$work/gsutil/gsutil-$gsutil.dist-info" ]; then
-    rm -rf "$work/gsutil"
-    build/venv/bin/pip install -q --disable-pip-version-check --no-compile \
-        --target "$work/gsutil" gsutil==$gsutil
-fi
-if ! cmp -s $here/package.json "$work/node_modules/.installed"; then
-    cp $here/package.json "$work"
-    npm install --prefix "$work" --silent --ignore-scripts --no-audit --no-fund
-    cp $here/package.json "$work/node_modules/.installed"
-fi
 # Without optimization and the gRPC extras, it compiles in a fraction of the time.
 CGO_ENABLED=0 go build -C $here/goclient -tags disable_grpc_modules \
     -gcflags=all='-N -l -dwarf=false' -o "$work/goclient" .

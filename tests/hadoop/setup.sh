@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Download the clients that test_hadoop.py runs into build/hadoop (1.5 GB), and compile
-# the Java sources of this folder. Needs a JDK of version 17 or 21, and Maven.
+# the Java sources of this folder.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 here=tests/hadoop out=$PWD/build/hadoop

@@ -22,7 +22,7 @@ full_stages=(
     "request-counts   instructions, allocations and system calls per request, against 0.12.0"
     "thread-shares    no thread has more than 15 % of a workload; needs an idle machine"
     "foreign          the third-party S3 conformance suite (needs Go)"
-    "google           Google's clients, Spark and others through its APIs (needs Go, Maven, Node)"
+    "google           Google's clients and others through its APIs (Go, Maven, Node, micromamba)"
     "seeds            the seeded tests with fresh seeds; the long simulated scenarios"
     "tsan             the multithreaded modules and a loaded cluster under ThreadSanitizer"
     "clang            everything compiled with clang, each public header alone; the unit tests"
@@ -87,8 +87,6 @@ stage_foreign() {
 
 stage_google() {
     build
-    has mvn || need default-jdk-headless maven
-    has npm || need nodejs npm
     tests/google/run.sh
 }
 
@@ -344,12 +342,8 @@ stage_guide_histories() (
 
 stage_minio_sdks() {
     build
-    has mvn || need default-jdk-headless maven
-    has npm || need nodejs npm
     install_programs
     tests/tools/install_clients.sh sdks
-    cp tests/sdks/package.json build/sdks
-    npm install --prefix build/sdks --silent --ignore-scripts --no-audit --no-fund
     tests/tools/with_loopback_only.sh \
         build/venv/bin/python -m pytest -q -m sdks tests/e2e/minio/test_minio_sdks.py \
         tests/e2e/access/test_policy_examples.py
@@ -357,14 +351,12 @@ stage_minio_sdks() {
 
 stage_hadoop() {
     build
-    has mvn || need default-jdk-headless maven
     tests/hadoop/setup.sh
     build/venv/bin/python -m pytest -q -m hadoop tests/e2e/protocols/test_hadoop.py
 }
 
 stage_databases() {
     build
-    has mvn || need default-jdk-headless maven
     install_programs
     tests/tools/install_clients.sh databases
     # Without optimization, the SDK compiles in a fraction of the time.
@@ -376,7 +368,6 @@ stage_databases() {
 
 stage_brokers() {
     build
-    has mvn || need default-jdk-headless maven
     install_programs
     tests/tools/install_clients.sh brokers
     unpack build/brokers/rabbitmq rabbitmq-server erlang-{asn1,base,crypto,eldap,inets,mnesia} \

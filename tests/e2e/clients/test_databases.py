@@ -7,7 +7,6 @@ import contextlib
 import json
 import random
 import shutil
-import sys
 import textwrap
 import urllib.parse
 
@@ -193,8 +192,7 @@ resolve_ip_addresses = False
 """)
 
     def medusa(*words):
-        command = [sys.executable, "-c", "from medusa.medusacli import cli; cli()", "--config-file", "medusa.ini"]
-        return databases.run(folder, *command, *words)
+        return databases.run(folder, databases.PROGRAMS / "medusa", "--config-file", "medusa.ini", *words)
 
     def body(number):
         return random.Random(number).randbytes(120_000).hex()

@@ -6,15 +6,13 @@ import shlex
 import socket
 import subprocess
 import sys
-import sysconfig
 
 from helpers.server import ROOT
 from helpers.wire import eventually
 
 HOME = ROOT / "build/databases"
 SOURCES = ROOT / "tests/databases"
-# Medusa depends on an obsolete package named asyncio, which must not hide the standard library's.
-PYTHONPATH = f"{sysconfig.get_path('stdlib')}:{HOME / 'python'}"
+PROGRAMS = HOME / "programs/bin"  # from environment.yml
 SECONDS_MAX = 900
 PACKAGES_USED_BY_CASSANDRA = [
     *(f"java.base/java.{name}" for name in ("io", "lang", "lang.reflect", "net", "nio", "util", "util.concurrent")),
@@ -29,15 +27,14 @@ PACKAGES_USED_BY_CASSANDRA = [
 ]
 
 
-def run(folder, *command, stdin=None):
+def run(folder, *command, stdin=None, **variables):
     """The output of a client that must succeed. It inherits no settings or credentials."""
     assert [name for _, name in socket.if_nameindex()] == ["lo"], "not isolated; run ./dev full databases"
-    environment = {"PATH": f"{folder}:{os.environ['PATH']}", "PYTHONPATH": PYTHONPATH}
-    environment |= {"HOME": str(folder), "TMPDIR": str(folder)}
+    environment = {"PATH": f"{folder}:{os.environ['PATH']}", "HOME": str(folder), "TMPDIR": str(folder)}
     done = subprocess.run(
         list(map(str, command)),
         cwd=folder,
-        env=environment,
+        env=environment | variables,
         input=stdin,
         capture_output=True,
         text=True,
@@ -47,8 +44,8 @@ def run(folder, *command, stdin=None):
     return done.stdout
 
 
-def python(folder, script, *arguments, stdin=None):
-    return run(folder, sys.executable, SOURCES / script, *arguments, stdin=stdin)
+def python(folder, script, *arguments):
+    return run(folder, sys.executable, SOURCES / script, *arguments, PYTHONPATH=HOME / "python")
 
 
 class Cassandra:
@@ -87,7 +84,8 @@ request_timeout: 60s
         )
         classpath = (HOME / "classpath").read_text()
         jamm = next(jar for jar in classpath.split(":") if "/jamm/" in jar)
-        java = ["java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Xmx1g", "-cp", f"{folder}:{classpath}"]
+        java = [f"{PROGRAMS}/java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Xmx1g"]
+        java += ["-cp", f"{folder}:{classpath}"]
         java += [f"--add-opens={package}=ALL-UNNAMED" for package in PACKAGES_USED_BY_CASSANDRA]
         daemon = [
             *java,
@@ -121,4 +119,4 @@ request_timeout: 60s
 
     def cql(self, *statements):
         assert eventually(self.is_listening, 300), (self.folder / "cassandra.log").read_text()[-5000:]
-        return json.loads(python(self.folder, "cql.py", stdin="\n".join(statements)))
+        return json.loads(run(self.folder, PROGRAMS / "python", SOURCES / "cql.py", stdin="\n".join(statements)))

@@ -1,8 +1,8 @@
 module foreign
 
-go 1.25.0
+go 1.27
 
-require github.com/versity/versitygw v1.8.0
+require github.com/versity/versitygw v1.8.0 // the release that foreign_excused.txt explains
 
 require (
 	github.com/andybalholm/brotli v1.2.3 // indirect

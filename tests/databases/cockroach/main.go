@@ -62,7 +62,7 @@ func connect(location *url.URL) store {
 	options := location.Query()
 	config := aws.Config{
 		Region:       options.Get("AWS_REGION"),
-		BaseEndpoint: aws.String(options.Get("AWS_ENDPOINT")),
+		BaseEndpoint: new(options.Get("AWS_ENDPOINT")),
 		Credentials: credentials.NewStaticCredentialsProvider(
 			options.Get("AWS_ACCESS_KEY_ID"), options.Get("AWS_SECRET_ACCESS_KEY"), ""),
 		RequestChecksumCalculation: aws.RequestChecksumCalculationWhenSupported,
@@ -81,7 +81,7 @@ func connect(location *url.URL) store {
 	return store{s3.NewFromConfig(config, style), location.Host, location.Path[1:] + "/", options}
 }
 
-func (s store) key(name string) *string { return aws.String(s.prefix + name) }
+func (s store) key(name string) *string { return new(s.prefix + name) }
 
 // A buffer cannot seek, so the uploader treats it as a stream of unknown length.
 func (s store) write(name string, body []byte) {
@@ -109,7 +109,7 @@ func (s store) read(name, byteRange string) ([]byte, string) {
 func (s store) checkListing(prefix, delimiter string, expected ...string) {
 	var names []string
 	pages := s3.NewListObjectsV2Paginator(s.client, &s3.ListObjectsV2Input{
-		Bucket: &s.bucket, Prefix: s.key(prefix), Delimiter: optional(delimiter), MaxKeys: aws.Int32(2),
+		Bucket: &s.bucket, Prefix: s.key(prefix), Delimiter: optional(delimiter), MaxKeys: new(int32(2)),
 	})
 	for pages.HasMorePages() {
 		page := must(pages.NextPage(ctx))

@@ -36,8 +36,8 @@ func check(holds bool, what string) {
 }
 
 func hasStatus(err error, status int) bool {
-	var cause *googleapi.Error
-	return errors.As(err, &cause) && cause.Code == status
+	cause, found := errors.AsType[*googleapi.Error](err)
+	return found && cause.Code == status
 }
 
 func write(ctx context.Context, object *storage.ObjectHandle, data []byte, chunk int) (*storage.ObjectAttrs, error) {

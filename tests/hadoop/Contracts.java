@@ -6,10 +6,7 @@
 
 import static org.apache.hadoop.fs.contract.ContractOptions.*;
 
-import java.io.IOException;
-import java.net.URI;
-import java.util.Arrays;
-import java.util.List;
+import module java.base;
 import org.apache.hadoop.conf.Configuration;
 import org.apache.hadoop.fs.FSMainOperationsBaseTest;
 import org.apache.hadoop.fs.FileSystem;
@@ -17,11 +14,14 @@ import org.apache.hadoop.fs.FileSystemContractBaseTest;
 import org.apache.hadoop.fs.Path;
 import org.apache.hadoop.fs.contract.*;
 import org.apache.hadoop.hdfs.MiniDFSCluster;
-import org.junit.Before;
-import org.junit.runner.Description;
-import org.junit.runner.JUnitCore;
-import org.junit.runner.notification.Failure;
-import org.junit.runner.notification.RunListener;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.platform.engine.TestExecutionResult;
+import org.junit.platform.engine.discovery.DiscoverySelectors;
+import org.junit.platform.engine.support.descriptor.MethodSource;
+import org.junit.platform.launcher.TestExecutionListener;
+import org.junit.platform.launcher.TestIdentifier;
+import org.junit.platform.launcher.core.LauncherDiscoveryRequestBuilder;
+import org.junit.platform.launcher.core.LauncherFactory;
 
 public final class Contracts {
   private static URI uri;
@@ -107,7 +107,7 @@ public final class Contracts {
   }
 
   public static final class Base extends FileSystemContractBaseTest {
-    @Before public void connect() throws IOException {
+    @BeforeEach public void connect() throws IOException {
       fs = open();
       fs.mkdirs(fs.getWorkingDirectory());
     }
@@ -121,20 +121,16 @@ public final class Contracts {
     @Override protected FileSystem createFileSystem() throws IOException { return open(); }
   }
 
-  private static final class Reporter extends RunListener {
-    private String result;
-
-    @Override public void testStarted(Description test) { result = "passed"; }
-
-    @Override public void testAssumptionFailure(Failure failure) { result = "skipped"; }
-
-    @Override public void testFailure(Failure failure) {
-      result = "failed " + failure.getException().toString().replaceAll("\\s+", " ");
-    }
-
-    @Override public void testFinished(Description test) {
-      String suite = test.getTestClass().getSimpleName();
-      System.out.println("RESULT " + suite + "." + test.getMethodName() + " " + result);
+  private static final class Reporter implements TestExecutionListener {
+    @Override public void executionFinished(TestIdentifier test, TestExecutionResult outcome) {
+      if (test.isTest() && test.getSource().orElseThrow() instanceof MethodSource method) {
+        String result = switch (outcome.getStatus()) {
+          case SUCCESSFUL -> "passed";
+          case ABORTED -> "skipped";
+          case FAILED -> "failed " + outcome.getThrowable().orElseThrow().toString().replaceAll("\\s+", " ");
+        };
+        IO.println("RESULT " + method.getJavaClass().getSimpleName() + "." + method.getMethodName() + " " + result);
+      }
     }
   }
 
@@ -149,11 +145,10 @@ public final class Contracts {
       uri = URI.create(arguments[0]);
     }
     List<String> names = Arrays.asList(arguments).subList(1, arguments.length);
-    JUnitCore junit = new JUnitCore();
-    junit.addListener(new Reporter());
     for (Class<?> suite : Contracts.class.getClasses()) {
       if (names.isEmpty() || names.contains(suite.getSimpleName())) {
-        junit.run(suite);
+        var request = LauncherDiscoveryRequestBuilder.request().selectors(DiscoverySelectors.selectClass(suite));
+        LauncherFactory.create().execute(request.build(), new Reporter());
       }
     }
     System.exit(0);

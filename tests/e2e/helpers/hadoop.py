@@ -13,6 +13,7 @@ HOME = ROOT / "build/hadoop"
 SOURCES = ROOT / "tests/hadoop"
 JAVA_OPTIONS = ["-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Xmx2g"]  # the runs are short
 OPEN_TO_JAXB = "--add-opens=java.base/java.lang=ALL-UNNAMED"  # for the web server of a MiniDFSCluster
+JERSEY = "/hadoop-client-minicluster/"  # see pom.xml
 SECONDS_MAX = 1800
 
 
@@ -60,7 +61,7 @@ def java_command(folder, settings, *arguments):
     write_site(folder / "core-site.xml", settings | {"hadoop.tmp.dir": str(folder)}, ("fs.", "hadoop."))
     write_site(folder / "hdfs-site.xml", settings, ("dfs.",))  # the defaults of HDFS would override core-site.xml
     (folder / "log4j.properties").write_text("log4j.rootLogger=OFF\n")
-    classpath = ":".join([str(folder), str(HOME / "classes"), *jars()])
+    classpath = ":".join([str(folder), str(HOME / "classes"), *(jar for jar in jars() if JERSEY not in jar)])
     return ["java", *JAVA_OPTIONS, OPEN_TO_JAXB, "-cp", classpath, *map(str, arguments)]
 
 
@@ -108,10 +109,10 @@ def start_python(folder, script, *arguments, environment=None):
 
 def start_spark(folder, settings, *urls):
     """spark_job.py on two threads, which try a task four times as a cluster does."""
-    s3a = ":".join(jar for jar in jars() if "/hadoop-aws/" in jar or "/awssdk/" in jar)
+    added = ":".join(jar for jar in jars() if "/hadoop-aws/" in jar or "/software/amazon/" in jar or JERSEY in jar)
     lines = {f"spark.hadoop.{name}": value for name, value in settings.items()} | {
         "spark.master": "local[2,4]",
-        "spark.driver.extraClassPath": s3a,
+        "spark.driver.extraClassPath": added,
         "spark.driver.extraJavaOptions": " ".join(JAVA_OPTIONS[:2]),
         "spark.local.dir": str(folder),
         "spark.sql.shuffle.partitions": "2",

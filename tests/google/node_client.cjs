@@ -4,11 +4,12 @@ const fs = require("node:fs");
 const { Storage, TransferManager } = require("@google-cloud/storage");
 
 async function main(url, keyFile, seeded, path) {
+  const universeDomain = new URL(url).hostname;
   const storage = new Storage({
     apiEndpoint: url,
-    universeDomain: new URL(url).hostname,
+    universeDomain,
     useAuthWithCustomEndpoint: true,
-    keyFilename: keyFile,
+    credentials: { ...JSON.parse(fs.readFileSync(keyFile)), universe_domain: universeDomain },
   });
 
   const data = fs.readFileSync(path);

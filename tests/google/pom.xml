@@ -9,12 +9,12 @@
     <dependency>
       <groupId>com.google.cloud</groupId>
       <artifactId>google-cloud-storage</artifactId>
-      <version>2.78.0</version>
+      <version>2.82.0</version>
     </dependency>
     <dependency>
       <groupId>com.google.cloud.bigdataoss</groupId>
       <artifactId>gcs-connector</artifactId>
-      <version>4.0.4</version>
+      <version>4.0.4</version> <!-- the parent POM of 4.0.9 is unavailable -->
       <classifier>shaded</classifier>
       <exclusions>
         <exclusion>

@@ -144,8 +144,9 @@ def test_python_signed_urls_and_self_signed_tokens(bucket, key_file, url):
     def signed(method):
         return bucket.blob("a b+~").generate_signed_url(60, method=method, version="v4", api_access_endpoint=url)
 
-    urllib.request.urlopen(urllib.request.Request(signed("PUT"), b"text", method="PUT")).close()
-    assert urllib.request.urlopen(signed("GET")).read() == b"text"
+    opener = urllib.request.build_opener()  # that of urlopen keeps the authorities of its first use
+    opener.open(urllib.request.Request(signed("PUT"), b"text", method="PUT")).close()
+    assert opener.open(signed("GET")).read() == b"text"
     credentials = service_account.Credentials.from_service_account_file(key_file).with_always_use_jwt_access(True)
     other = storage.Client("shale", credentials, client_options={"api_endpoint": url})
     assert other.bucket(bucket.name).blob("a b+~").download_as_text() == "text"
@@ -232,6 +233,9 @@ def test_node(key_file, url, seeded, tmp_path):
 
 def connector_settings(key_file, url):
     return {
+        # The defaults of Hadoop 3.5 are those of its own connector.
+        "fs.gs.impl": "com.google.cloud.hadoop.fs.gcs.GoogleHadoopFileSystem",
+        "fs.gs.block.size": 64 << 20,
         "fs.gs.auth.type": "SERVICE_ACCOUNT_JSON_KEYFILE",
         "fs.gs.auth.service.account.json.keyfile": key_file,
         "fs.gs.storage.root.url": url + "/",
@@ -348,8 +352,8 @@ def test_gsutil(site, seeded, tmp_path):
         )
 
         def gsutil(*words):
-            settings = {"BOTO_CONFIG": "boto", "HOME": str(tmp_path), "PYTHONPATH": str(INSTALLED / "gsutil")}
-            return run(tmp_path, sys.executable, INSTALLED / "gsutil/bin/gsutil", *words, **settings)
+            settings = {"BOTO_CONFIG": "boto", "HOME": str(tmp_path), "PYTHONPATH": ""}
+            return run(tmp_path, INSTALLED / "programs/bin/gsutil", *words, **settings)
 
         made = f"gs://{seeded}-gsutil"
         for folder in ["up", "down"]:

@@ -9,7 +9,13 @@
     <dependency>
       <groupId>io.minio</groupId>
       <artifactId>minio</artifactId>
-      <version>8.5.17</version>
+      <version>9.0.4</version>
+    </dependency>
+    <!-- The SDK depends on the artifact okhttp, which has classes only for Gradle. -->
+    <dependency>
+      <groupId>com.squareup.okhttp3</groupId>
+      <artifactId>okhttp-jvm</artifactId>
+      <version>5.5.1</version>
     </dependency>
   </dependencies>
 </project>

@@ -501,6 +501,12 @@ static void deleting_many_answers_for_each(void **state)
     memory_exchange_deinit(&memory);
     assert_int_equal(service_object_count(service), 1);
 
+    expected.call = delete_call("<Delete><Object><Key>key-39</Key><ETag/></Object></Delete>");
+    expected.code = "InvalidArgument";
+    expect_open(service, &expected, &memory);
+    memory_exchange_deinit(&memory);
+    assert_int_equal(service_object_count(service), 1);
+
     expected.call = delete_call("<Delete><Quiet>true</Quiet><Object><Key>key-39</Key></Object>"
                                 "</Delete>");
     expected.code = "";

@@ -88,9 +88,10 @@ void codec_slice(struct codec *codec, struct slice *value, size_t bytes_max)
 
 void codec_text(struct codec *codec, char *text, size_t size)
 {
-    struct slice value = slice_of(text, codec_reading(codec) ? 0 : strnlen(text, size));
+    bool is_reading = codec_reading(codec);
+    struct slice value = is_reading ? slice_of(NULL, 0) : slice_of(text, strnlen(text, size));
     codec_slice(codec, &value, size - 1);
-    if (!codec_reading(codec))
+    if (!is_reading)
         return;
     memset(text, 0, size);
     if (slice_find(value, 0) < value.bytes)

@@ -201,7 +201,7 @@ enum err codec_reconstruct(const struct codec *codec, uint32_t present, const st
 {
     TRY(check_masks(codec, present, wanted));
     struct combination combination = {.columns = codec->data_shards};
-    unsigned slots[CODEC_DATA_SHARDS_MAX];
+    unsigned slots[CODEC_DATA_SHARDS_MAX] = {0};
     for (unsigned i = 0; i < codec->data_shards; i++) {
         slots[i] = (unsigned)__builtin_ctz(present);
         present &= present - 1;

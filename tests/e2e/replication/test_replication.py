@@ -108,7 +108,8 @@ def status_of(host, bucket, key):
 
 def connections_to(host):
     rows = [line.split() for line in pathlib.Path("/proc/net/tcp").read_text().splitlines()]
-    return sum(row[2] == f"0100007F:{host.port:04X}" and row[3] in ("01", "02") for row in rows)
+    # A set, because the kernel repeats rows if other sockets come and go meanwhile.
+    return len({row[1] for row in rows if row[2] == f"0100007F:{host.port:04X}" and row[3] in ("01", "02")})
 
 
 def keys_of(user):

@@ -39,7 +39,9 @@ def begin(stack, server, method, key, headers, tls=None):
 def socket_queues(server):
     """The bytes in each of the server's sockets, in each direction."""
     rows = [line.split() for line in pathlib.Path("/proc/net/tcp").read_text().splitlines()]
-    return [int(one, 16) for row in rows if row[1] == f"0100007F:{server.port:04X}" for one in row[4].split(":")]
+    # The kernel repeats rows if other sockets come and go meanwhile.
+    by_client = {row[2]: row[4] for row in rows if row[1] == f"0100007F:{server.port:04X}"}
+    return [int(one, 16) for queues in by_client.values() for one in queues.split(":")]
 
 
 def queued_bytes(server):

@@ -571,7 +571,9 @@ static struct drive_status status_of(struct storage *storage, const struct known
     status.fenced = atomic_load(&drive->health.fenced);
     status.full = atomic_load(&drive->health.space->full);
     status.tight = budget_is_tight(drive->health.space);
-    status.slow = atomic_load(&known->target->slow);
+    status.slow =
+        atomic_load(&known->target->slow) &&
+        (atomic_load(&known->target->writes_slowly) || !atomic_load(&known->target->only_seeks));
     status.saturated = atomic_load(&known->target->penalty) > 0;
     struct drive_contents contents = drive_contents_of(drive);
     status.segment_count = contents.segment_count;

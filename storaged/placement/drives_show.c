@@ -16,9 +16,8 @@
 
 enum { SLOW_FACTOR = 4, SLOW_TICKS = 60, CONGESTED_TICKS = 60 };
 #define SLOW_NS_MIN (20 * IO_NS_PER_MS)
-/* A host's own verdict reaches the operator. A healthy hard disk needs this long for a few seeks,
- * while its peers may answer from their caches. */
-#define OWN_SLOW_NS_MIN (50 * IO_NS_PER_MS)
+/* A healthy hard disk needs this long for a few seeks, while its peers may answer from caches. */
+#define SEEKS_NS_MAX (50 * IO_NS_PER_MS)
 
 /* --- states --- */
 
@@ -168,9 +167,9 @@ static void judge_tier_latency(struct io *io, struct storage *storage, bool fast
         uint64_t p99_ns = atomic_load(&target->read_latency.p99_ns);
         uint64_t peers_ns = target->drive == NULL ? median_without(remote, remote_count, p99_ns)
                                                   : median_without(sorted, sorted_count, p99_ns);
-        uint64_t min_ns = target->drive == NULL ? SLOW_NS_MIN : OWN_SLOW_NS_MIN;
         bool is_slow = target_is_ok(target) && atomic_load(&target->read_latency.known) &&
-                       p99_ns > min_ns && peers_ns != UINT64_MAX && p99_ns > SLOW_FACTOR * peers_ns;
+                       p99_ns > SLOW_NS_MIN && peers_ns != UINT64_MAX &&
+                       p99_ns > SLOW_FACTOR * peers_ns;
         bool may_become_slow = !track_congestion(io, target) && slow < slow_max;
         if (is_slow && (atomic_load(&target->slow) || may_become_slow)) {
             if (!atomic_exchange(&target->slow, true)) {
@@ -180,6 +179,7 @@ static void judge_tier_latency(struct io *io, struct storage *storage, bool fast
                          target->name, p99_ns / IO_NS_PER_MS, peers_ns / IO_NS_PER_MS);
             }
             target->slow_ticks = SLOW_TICKS;
+            atomic_store(&target->only_seeks, p99_ns <= SEEKS_NS_MAX);
         } else if (target->slow_ticks > 0) {
             target->slow_ticks--;
         } else if (atomic_load(&target->writes_slowly)) {

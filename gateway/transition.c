@@ -64,10 +64,11 @@ static enum err await_turn(struct io *io, struct transition *transition)
         double paid = per_ms * (double)(now_ns - debt->paid_ns) / IO_NS_PER_MS;
         debt->bytes = per_ms > 0 && debt->bytes > paid ? debt->bytes - paid : 0;
         debt->paid_ns = now_ns;
-        double wait_ms = limits.paused ? WAIT_MS_MAX : per_ms > 0 ? debt->bytes / per_ms : 0;
+        const double max_ms = WAIT_MS_MAX;
+        double wait_ms = limits.paused ? max_ms : per_ms > 0 ? debt->bytes / per_ms : 0;
         if (wait_ms < 1)
             return OK;
-        TRY(io_sleep_ms(io, wait_ms < WAIT_MS_MAX ? (uint64_t)wait_ms : WAIT_MS_MAX));
+        TRY(io_sleep_ms(io, (uint64_t)(wait_ms < max_ms ? wait_ms : max_ms)));
     }
 }
 

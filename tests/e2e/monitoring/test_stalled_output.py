@@ -12,7 +12,7 @@ import time
 import pytest
 from helpers.problems import SECONDS, assert_problems, status
 from helpers.server import START_SECONDS_MAX, STOP_SECONDS_MAX, NotStarted, run
-from helpers.stalled_log import DROPPED, Pipe, log_a_long_line, overflow_log
+from helpers.stalled_log import DROPPED, Pipe, overflow_log
 from helpers.wire import Connection, eventually, request
 
 
@@ -50,7 +50,7 @@ def test_a_crash_ends_the_process_although_standard_error_is_stalled(unheard, nu
 
 def test_a_crash_first_writes_what_was_logged(unheard, pipe):
     unheard.wrapper = ["prlimit", "--core=0", *unheard.wrapper]
-    log_a_long_line(unheard.start())
+    overflow_log(unheard.start())  # a single change is logged only after its response
     unheard.process.send_signal(signal.SIGABRT)
     pipe.resume()
     assert unheard.process.wait(STOP_SECONDS_MAX) == -signal.SIGABRT

@@ -91,7 +91,7 @@ def test_long_socket_queues_have_a_share_of_the_budget(new_server, tmp_path, noi
                 assert begin(stack, server, "GET", "key", {}).reader.read(1)
             assert eventually(lambda: count_long_queues() >= share)
             assert request(server, "GET", "bucket", "key").body == noise[: 3 * MIB]
-            assert count_long_queues() == share
+            assert eventually(lambda: count_long_queues() == share)  # bytes in flight count too
         assert eventually(lambda: server.metrics()["shale_pool_reserved_bytes"] == 0 and not any(socket_queues(server)))
 
 

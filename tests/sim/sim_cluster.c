@@ -647,12 +647,13 @@ static void swap_drives(struct world *world, struct host *host)
     bool swaps_all = world->list.count > 2 && world->list.count <= 4 && draw(world, 3) == 0;
     unsigned count = swaps_all ? world->list.count * world->hosts[0].drive_count : 1;
     for (unsigned i = 0; i < count; i++) {
-        struct swap swap = {.host = host, .directory = sim_directories[i / world->list.count]};
+        unsigned drive = i / world->list.count;
+        struct swap swap = {.host = host, .directory = sim_directories[drive]};
         if (swaps_all)
             swap.host = &world->hosts[(host->number + i) % world->list.count];
         if (i > 0)
             wait_until_whole(world, "between swaps");
-        if (swap.host->drive_count > 0 &&
+        if (drive < swap.host->drive_count &&
             (sim_spawn(swap.host->machine, 0, swap_fiber, &swap) != OK ||
              !sim_run(world->sim, is_swapped, &swap, sim_now_ns(world->sim) + 60 * SECOND_NS)))
             die(world, "drive is not swapped", swap.host->name);

@@ -1,6 +1,7 @@
 /* Single free lists, and the status of blocks; see meta/client.h and meta/collection.h. */
 #include "meta/collection.h"
 
+#include "all_ranges.h"
 #include "free_list_calls.h"
 #include "query_references.h"
 #include "references.h"
@@ -79,4 +80,30 @@ enum err meta_block_status_runs(struct io *io, struct meta_client *client,
     }
     return err == ERR_MOVED ? references_status(io, client, ids, begins_run, count, out_status)
                             : err;
+}
+
+struct block_visitor {
+    meta_block_visit_fn *visit;
+    void *context;
+};
+
+static enum err visit_temporary_blocks(struct io *io, struct meta_client *client,
+                                       const struct key_range *range, void *context)
+{
+    const struct block_visitor *visitor = context;
+    AUTO_FREE struct temporary_blocks_query *query = mem_new(struct temporary_blocks_query);
+    for (; query->from.table < TEMPORARY_TABLE_COUNT; query->from = query->page.next) {
+        TRY(client_query_at(io, client, range->group, &temporary_blocks_query, query));
+        for (uint32_t i = 0; i < query->page.count; i++)
+            visitor->visit(visitor->context, query->page.blocks[i]);
+    }
+    return OK;
+}
+
+enum err meta_temporary_blocks_visit(struct io *io, struct meta_client *client,
+                                     meta_block_visit_fn *visit, void *context,
+                                     bool *out_is_complete)
+{
+    return ranges_visit_available(io, client, visit_temporary_blocks,
+                                  &(struct block_visitor){visit, context}, out_is_complete);
 }

@@ -69,6 +69,7 @@ static const struct query_type *const types[] = {
     [45] = &block_list_query,
     [46] = &block_locate_query,
     [47] = &usage_list_query,
+    [48] = &temporary_blocks_query,
 
     [50] = &drive_list_query,
     [51] = &volume_list_query,

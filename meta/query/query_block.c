@@ -1,6 +1,7 @@
 /* See query_block.h. */
 #include "query_block.h"
 
+#include "base/array.h"
 #include "state_range.h"
 #include "state_references.h"
 
@@ -162,6 +163,43 @@ const struct query_type freed_list_query = {
     .arguments = free_list_arguments,
     .results = free_list_results,
     .release = free_list_release,
+};
+
+static enum err temporary_blocks_run(struct lane *lane, struct state *state, void *argument)
+{
+    struct temporary_blocks_query *query = argument;
+    return state_temporary_blocks(lane, state, query->from, &query->page);
+}
+
+static void walk_temporary_cursor(struct codec *codec, struct temporary_cursor *cursor)
+{
+    CODEC_NUMBER(codec, cursor->table, TEMPORARY_TABLE_COUNT);
+    for (size_t i = 0; i < COUNT_OF(cursor->numbers); i++)
+        codec_number(codec, &cursor->numbers[i], UINT64_MAX);
+    CODEC_NUMBER(codec, cursor->part, META_PARTS_MAX);
+}
+
+static void temporary_blocks_arguments(struct codec *codec, void *argument)
+{
+    walk_temporary_cursor(codec, &((struct temporary_blocks_query *)argument)->from);
+}
+
+static void temporary_blocks_results(struct codec *codec, void *argument)
+{
+    struct temporary_page *page = &((struct temporary_blocks_query *)argument)->page;
+    codec_count(codec, &page->count, TEMPORARY_PAGE_MAX, 2);
+    for (uint32_t i = 0; i < page->count; i++)
+        walk_block_id(codec, &page->blocks[i]);
+    walk_temporary_cursor(codec, &page->next);
+}
+
+const struct query_type temporary_blocks_query = {
+    .bytes = sizeof(struct temporary_blocks_query),
+    .is_scan = true,
+    .is_group_local = true,
+    .run = temporary_blocks_run,
+    .arguments = temporary_blocks_arguments,
+    .results = temporary_blocks_results,
 };
 
 static enum err block_status_run(struct lane *lane, struct state *state, void *argument)

@@ -1,6 +1,7 @@
 /* Queries about leases and blocks. Contracts: meta/client.h, meta/reencode.h. */
 #pragma once
 #include "query.h"
+#include "state_temporary.h"
 
 enum {
     LEASE_PAGE_MAX = 64,
@@ -58,6 +59,14 @@ struct free_list_query {
 extern const struct query_type free_list_query;
 /* The same with logical ids, for a group that has no volume map. */
 extern const struct query_type freed_list_query;
+
+/* One page of meta_temporary_blocks_visit. */
+struct temporary_blocks_query {
+    struct temporary_cursor from;
+
+    struct temporary_page page;
+};
+extern const struct query_type temporary_blocks_query;
 
 /* The next three are swept, but only the repair list means anything once the root has split: the
  * others need the volume map. See query_references.h. */

@@ -2,7 +2,7 @@
 shale_module(meta_state
     SOURCES bucket_cache.c change.c event_feed.c state.c state_backup.c state_block.c state_bucket.c
             state_cluster.c state_event_queue.c state_event_target.c state_expire.c state_import.c
-            state_collect.c state_job.c state_pack.c state_replaced.c
+            state_collect.c state_job.c state_pack.c state_replaced.c state_temporary.c
             state_range_work.c state_schedule.c
             state_list.c state_object.c state_range.c state_read.c state_recovery.c state_reencode.c
             state_references.c state_catalog.c state_catalog_volume.c state_witness.c

@@ -4,6 +4,7 @@
 #include "base/mem.h"
 #include "erasure/geometry.h"
 #include "gone.h"
+#include "meta/collection.h"
 #include "storaged/drive_records.h"
 #include "storaged/topology.h"
 #include "volumes.h"
@@ -18,7 +19,7 @@ struct stray_records {
     struct storage *storage;
     uint8_t *filter;        /* NULL until the drives are searched */
     uint32_t offline_count; /* drives that may return */
-    bool is_incomplete;     /* drives that were not searched can have all shards of a block */
+    bool is_incomplete;     /* what was not searched can have all shards of a block */
 };
 
 struct stray_records *stray_records_new(struct storage *storage)
@@ -60,6 +61,12 @@ static uint64_t trait_of_key(uint64_t bucket_id, struct slice key, uint32_t byte
 static uint64_t trait_of_pack(uint64_t bucket_id)
 {
     return hash_of(bucket_id, 0, 0);
+}
+
+/* Marks a block that is live, but perhaps not for a version. */
+static uint64_t trait_of_temporary(struct block_id logical)
+{
+    return hash_of(logical.volume, logical.sequence, UINT64_MAX);
 }
 
 /* --- the filter --- */
@@ -132,11 +139,11 @@ static enum err add_record(struct io *io, struct stray_records *strays,
     struct block_id id = record->block;
     uint32_t bytes = record->block_bytes;
     AUTO(volume_entry) entry = volumes_peek(strays->storage, id.volume);
-    if (status == BLOCK_LIVE && entry != NULL && is_in_place(&entry->volume, drive, record))
-        return OK;
     uint64_t origin = entry != NULL ? volume_range(&entry->volume).origin : id.volume;
-    add_shard(strays, trait_of_block(origin, id.sequence, bytes), record);
-    if (status == BLOCK_LIVE)
+    if (status != BLOCK_LIVE || entry == NULL || !is_in_place(&entry->volume, drive, record))
+        add_shard(strays, trait_of_block(origin, id.sequence, bytes), record);
+    if (status == BLOCK_LIVE &&
+        !filter_has(strays->filter, trait_of_temporary((struct block_id){origin, id.sequence})))
         return OK;
     struct block_hint hint;
     uint8_t *memory = NULL;
@@ -204,6 +211,21 @@ static enum err count_offline(struct io *io, struct stray_records *strays)
     return OK;
 }
 
+static void add_temporary(void *filter, struct block_id logical)
+{
+    filter_add(filter, trait_of_temporary(logical));
+}
+
+/* Before the drives are searched, because a block whose hold ends meanwhile is no longer live. */
+static enum err find_temporary(struct io *io, struct stray_records *strays)
+{
+    bool is_complete = false;
+    TRY(meta_temporary_blocks_visit(io, strays->storage->meta, add_temporary, strays->filter,
+                                    &is_complete));
+    strays->is_incomplete |= !is_complete;
+    return OK;
+}
+
 static enum err search(struct io *io, struct stray_records *strays)
 {
     strays->filter = mem_alloc(FILTER_BITS / 8);
@@ -212,7 +234,7 @@ static enum err search(struct io *io, struct stray_records *strays)
     uint32_t count = 0;
     struct drive_id *drives = storage_online_drives(strays->storage, &count);
     AUTO_FREE struct record_page *page = mem_new(struct record_page);
-    enum err err = OK;
+    enum err err = strays->is_incomplete ? OK : find_temporary(io, strays);
     for (uint32_t i = 0; err == OK && !strays->is_incomplete && i < count; i++)
         err = search_drive(io, strays, &drives[i], page);
     mem_free(drives);

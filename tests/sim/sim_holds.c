@@ -4,7 +4,9 @@
 #include "backup_runner.h"
 #include "base/mem.h"
 #include "kms/manage.h"
+#include "node/recovery_check.h"
 #include "sim_story_ranges.h"
+#include "storaged/profiles.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -171,6 +173,70 @@ static void a_lagging_survivor_reads_repacked_and_transitioned_objects(struct wo
     CHECK(world, has(last, member(0), 100, PACKABLE) && has(last, "/bucket/large", 2, LARGE));
     CHECK(world, !is_cold(last, "large"));
     world->has_lost_data = true; /* the survivor still lists /bucket/deleted */
+}
+
+static enum err mirror_new_objects(struct io *io, struct host *host, void *argument)
+{
+    struct storage *storage = node_storage(host->node);
+    struct meta_client *meta = node_meta_client(host->node);
+    struct bucket bucket;
+    (void)argument;
+    TRY(storage_class_set(io, storage, STORAGE_CLASS_ONEZONE_IA, (struct class_setting){0},
+                          (struct class_setting){.profile = {1, 2}}, false));
+    TRY(meta_bucket_find(io, meta, SLICE_LITERAL("bucket"), &bucket));
+    return meta_bucket_class_put(io, meta, bucket.id, STORAGE_CLASS_ONEZONE_IA);
+}
+
+static enum err schedule_backups(struct io *io, struct host *host, void *argument)
+{
+    char cause[BACKUP_CAUSE_BYTES];
+    struct backup_plan plan = {.destination = {.location = "/backups"},
+                               .passphrase = SLICE_LITERAL("a passphrase"),
+                               .keep = 2,
+                               .cost_log2 = 1};
+    (void)argument;
+    TRY(io_make_directory(io, "/backups"));
+    TRY(io_sync_parent(io, "/backups"));
+    return backup_runner_configure(io, node_backup(host->node), &plan, cause);
+}
+
+static enum err accept_recovery(struct io *io, struct host *host, void *objection)
+{
+    return recovery_accept(io, host->node, false, &(struct absent_hosts){0}, objection);
+}
+
+/* I125. Two hosts take the 2+1 blocks of the transitions with them. One object was 1+2 before, and
+ * that block is held until the next backup. */
+static void a_held_original_prevents_acceptance(struct world *world)
+{
+    struct host *last = &world->hosts[2];
+    stop_all(world);
+    start_all(world);
+    CHECK(world, on(last, mirror_new_objects, NULL) == OK);
+    CHECK(world, on(last, schedule_backups, NULL) == OK);
+    pass_time(world, 10 * SECOND_NS);
+    CHECK(world, put(last, "/bucket/mirrored", 3, LARGE));
+    set_transition_rule(last);
+    EVENTUALLY(world, is_cold(last, "large"));
+    pass_time(world, 10 * SECOND_NS);
+
+    stop_all(world);
+    for (struct host *host = world->hosts; host < last; host++) {
+        CHECK(world, on(host, wipe, NULL) == OK);
+        kv_memory_world_free(host->stores);
+        host->stores = kv_memory_world_new();
+    }
+    CHECK(world, on(last, recover, NULL) == OK);
+    start_all(world);
+    pass_time(world, 30 * SECOND_NS);
+    CHECK(world, call_s3_once(last, "GET", "/bucket/mirrored", 3, LARGE) == 500);
+    AUTO_STRING objection = NULL;
+    CHECK(world, on(last, accept_recovery, (void *)&objection) == ERR_STALE);
+    CHECK(world, strstr(objection, "1 unreadable object version, such as bucket/mirrored") != NULL);
+    CHECK(world, call_s3(last, "DELETE", "/bucket/mirrored", 0, 0) == 204);
+    mem_free(TAKE(objection));
+    CHECK(world, on(last, accept_recovery, (void *)&objection) == OK);
+    world->has_lost_data = true;
 }
 
 static bool votes(const struct host *observer, uint64_t host)
@@ -394,6 +460,7 @@ static const struct story stories[] = {
     STORY(space_returns_at_once_while_no_replica_lags, 1, 2),
     STORY(space_returns_at_once_while_no_replica_lags, 3, 1),
     STORY(a_lagging_survivor_reads_repacked_and_transitioned_objects, 3, 1),
+    STORY(a_held_original_prevents_acceptance, 3, 1),
     STORY(rewrites_wait_while_space_is_held_and_short, 3, 1),
     STORY(background_work_passes_a_range_that_is_down, 3, 1),
     STORY(a_replaced_voter_counts_while_its_host_is_away, 6, 1),

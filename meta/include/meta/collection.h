@@ -42,6 +42,17 @@ struct volume_leases {
 enum err meta_volume_leases(struct io *io, struct meta_client *client, uint64_t volume,
                             struct volume_leases *out_leases);
 
+/* --- blocks that are live only for a while --- */
+
+typedef void meta_block_visit_fn(void *context, struct block_id logical);
+/* Visit the blocks that an intent, an unfinished deletion, or a hold for a backup or a lagging
+ * replica keeps live. A version may refer to them too, and a block can be visited more than once.
+ * *out_is_complete: every group was available. ERR_UNSUPPORTED: a host is below format version 14.
+ */
+enum err meta_temporary_blocks_visit(struct io *io, struct meta_client *client,
+                                     meta_block_visit_fn *visit, void *context,
+                                     bool *out_is_complete);
+
 /* --- free lists: each group has its own, which the host of its leader collects --- */
 
 /* Remembers where each list is to be continued, and which lists are empty. It may be lost at any

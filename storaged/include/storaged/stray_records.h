@@ -1,9 +1,10 @@
 /* Whether the drives have a copy of an unreadable block somewhere else (I125).
  *
  * A record is stray if the metadata leads no reader to it. After a recovery, such records can be
- * the result of a move, re-encoding, transition or repacking that was lost. The first question
- * reads the indexes of all online drives, and the headers of unreferenced records, into a Bloom
- * filter. No payload is compared, so the answer can be a false "yes". On reactor 0. */
+ * the result of a move, re-encoding, transition or repacking that was lost, or the original of one
+ * that was not. The first question reads the indexes of all online drives into a Bloom filter, with
+ * the headers of the records that are unreferenced or live only for a while. No payload is
+ * compared, so the answer can be a false "yes". On reactor 0. */
 #pragma once
 #include "storaged/audit.h"
 

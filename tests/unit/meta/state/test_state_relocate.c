@@ -3,7 +3,9 @@
 #include "fixture.h"
 #include "meta/features.h"
 #include "meta/relocate.h"
+#include "query_block.h"
 #include "recount.h"
+#include "state_backup.h"
 
 FIXTURE_SERVER
 
@@ -199,6 +201,19 @@ static void more_parts_than_a_segment_and_more_blocks_than_an_intent_move(void *
     expect_move_beside_a_copy(*state, 2 * (MANIFEST_SEGMENT_PARTS + 2));
 }
 
+/* The blocks that are live only for a while must be the `count` from the sequence `first` on. */
+static void expect_temporary(struct world *world, uint64_t first, uint32_t count)
+{
+    AUTO_FREE struct temporary_blocks_query *query = mem_new(struct temporary_blocks_query);
+    uint64_t next = first;
+    for (; query->from.table < TEMPORARY_TABLE_COUNT; query->from = query->page.next) {
+        EXPECT_OK(client_query(NULL, world->client, &temporary_blocks_query, query));
+        for (uint32_t i = 0; i < query->page.count; i++)
+            assert_int_equal(query->page.blocks[i].sequence, next++);
+    }
+    assert_int_equal(next - first, count);
+}
+
 /* I115: the client's deletion of the copy drops the last ordinary reference to the old blocks. */
 static void expect_hold_beyond_the_copy(struct world *world, uint32_t block_count)
 {
@@ -206,18 +221,27 @@ static void expect_hold_beyond_the_copy(struct world *world, uint32_t block_coun
     struct move move;
     EXPECT_OK(meta_feature_level_raise(NULL, world->client, FEATURE_LEVEL_11));
     EXPECT_OK(copy(world, object->stamp, STORAGE_CLASS_STANDARD));
+    AUTO(extent_page) extents = extents_of(world, object);
+    uint64_t first_old = extents->extents[0].ref.id.sequence, first_new = world->sequence;
+    expect_temporary(world, 0, 0);
     prepare(world, object, 0, &move);
+    expect_temporary(world, first_new, block_count);
     EXPECT_OK(meta_relocate(NULL, world->client, &move.command));
     EXPECT_OK(meta_object_delete(NULL, world->client, world->bucket_id, COPY,
                                  &(struct write_conditions){0}, &(bool){false}));
     assert_int_equal(live_block_count(world), 2 * block_count);
+    expect_temporary(world, first_old, block_count);
 
     struct command release = {.type = COMMAND_HOLDS, .holds = {HOLDS_RELEASE_REPLACED, UINT64_MAX}};
     EXPECT_OK(meta_holds_enable(NULL, world->client, &(uint64_t){0}));
     EXPECT_OK(client_command(NULL, world->client, &release));
+    expect_temporary(world, first_old, block_count); /* parts wait for a job */
     assert_int_equal(live_block_count(world), 2 * block_count);
-    EXPECT_OK(meta_holds_disable(NULL, world->client));
+    expect_temporary(world, first_old, block_count);
+    for (uint32_t i = 0; i < block_count; i += HOLDS_RELEASED_PER_ENTRY)
+        EXPECT_OK(meta_holds_disable(NULL, world->client));
     assert_int_equal(live_block_count(world), block_count);
+    expect_temporary(world, 0, 0);
 }
 
 static void old_blocks_are_held_for_replicas_and_then_for_the_backup(void **state)
@@ -228,8 +252,9 @@ static void old_blocks_are_held_for_replicas_and_then_for_the_backup(void **stat
 
 static void old_parts_are_held_for_replicas_and_then_for_the_backup(void **state)
 {
-    put_parts(*state, 3);
-    expect_hold_beyond_the_copy(*state, 6);
+    enum { PARTS = TEMPORARY_STEPS_MAX / 2 + 1 }; /* so that each table takes several pages */
+    put_parts(*state, PARTS);
+    expect_hold_beyond_the_copy(*state, 2 * PARTS);
 }
 
 static void an_inline_object_changes_only_its_class(void **state)

@@ -33,7 +33,8 @@ struct mending {
     struct block_ref ref;       /* as it is needed now; bytes 0: it is not */
     uint32_t good;              /* slots found good, or made so */
     uint32_t waits;             /* slots whose time comes: absent drives, a repair under way */
-    bool unreadable;
+    bool unreadable;            /* a rebuild has failed for lack of shards */
+    bool is_rebuilt;            /* one has succeeded */
 };
 
 /* OK: the shard is good. ERR_NOT_FOUND, ERR_CORRUPT: it has to be written; *out_epoch is
@@ -117,10 +118,30 @@ static enum err write_slots(struct io *io, struct mending *mending, uint32_t slo
     mending->unreadable = (err == ERR_CORRUPT || err == ERR_FENCED) && !rebuild.target_failed;
     TRY(err);
     mending->good |= wanted;
+    mending->is_rebuilt = true;
     counter_add(storage->repair->bytes, rebuild.bytes);
     counter_add(storage->repair->blocks, 1);
     log_info("repair: rewrote shards of a block volume=%" PRIu64 " sequence=%" PRIu64 " slots=%#x",
              mending->ref.id.volume, mending->ref.id.sequence, wanted);
+    return OK;
+}
+
+/* An attempt that had nothing to rebuild, as when the slots wait for their drives or for a job,
+ * does not show that a listed block has become readable. */
+static enum err note_verdict(struct io *io, const struct mending *mending, struct block_id id)
+{
+    struct storage *storage = mending->storage;
+    bool is_lost = mending->unreadable;
+    if (!is_lost && mending->ref.bytes > 0 && !mending->is_rebuilt &&
+        __builtin_popcount(mending->good) < mending->entry->volume.data_shards) {
+        if (!repair_is_unreadable(storage->repair, id))
+            return OK;
+        is_lost = true;
+    }
+    struct block_ref now = {0};
+    if (is_lost) /* unless it was deleted under way, or is only held */
+        TRY(meta_block_find(io, storage->meta, &id, 1, &now));
+    repair_note_unreadable(storage, id, now.bytes > 0);
     return OK;
 }
 
@@ -139,15 +160,8 @@ static enum err mend(struct io *io, struct mending *mending, struct block_id id,
         if (err != ERR_BUSY || !storage_sleep(io, mending->storage, BUSY_WAIT_MS))
             break;
     }
-    bool has_verdict = err == OK || mending->unreadable;
-    if (mending->unreadable) {
-        /* Unless it was deleted under way, or is only held. */
-        struct block_ref now;
-        TRY(meta_block_find(io, mending->storage->meta, &id, 1, &now));
-        mending->unreadable = now.bytes > 0;
-    }
-    if (has_verdict)
-        repair_note_unreadable(mending->storage, id, mending->unreadable);
+    if (err == OK || mending->unreadable)
+        TRY(note_verdict(io, mending, id));
     return err;
 }
 
@@ -345,25 +359,12 @@ static enum err mend_list(struct io *io, struct storage *storage)
 
 /* --- blocks that could not be read --- */
 
-static bool may_be_live(struct io *io, struct storage *storage, struct block_id id)
-{
-    struct block_ref ref;
-    return meta_block_find(io, storage->meta, &id, 1, &ref) != OK || ref.bytes > 0;
-}
-
 static void look_again(struct io *io, struct storage *storage)
 {
     struct repair *repair = storage->repair;
     for (uint32_t i = 0; i < repair->unreadable_count; i++) {
-        struct mending mending = {.storage = storage};
-        struct block_id id = repair->unreadable[i];
         uint32_t before = repair->unreadable_count;
-        enum err err = mend(io, &mending, id, UINT32_MAX);
-        if (err == OK && mending.entry != NULL &&
-            __builtin_popcount(mending.good) < mending.entry->volume.data_shards &&
-            may_be_live(io, storage, id))
-            repair_note_unreadable(storage, id, true);
-        volume_unref(mending.entry);
+        (void)mend_block(io, storage, repair->unreadable[i], UINT32_MAX); /* or it stays listed */
         if (atomic_load(&storage->stopping) || io_canceled(io))
             return;
         i -= repair->unreadable_count < before;

@@ -83,10 +83,40 @@ static void the_least_protected_blocks_come_first_and_share_flushes(void **state
     many_free(many);
 }
 
+static void wait_for_a_drive(struct io *io, struct node *node)
+{
+    struct known_block block;
+    AUTO(volume_entry) entry = NULL;
+    assert_int_equal(node_start(io, node), OK);
+    assert_int_equal(write_one(io, node, 1, 1 << 20, &block, &(struct lease){0}), OK);
+    assert_int_equal(volumes_find(io, node->storage, block.ref.id.volume, &entry), OK);
+    for (uint8_t slot = 0; slot < 3; slot++)
+        remove_shard(io, node, &block.ref, slot);
+    break_drive(io, node, entry->targets[0]->name);
+    block.ref.missing = 1; /* the loss of the other two is found by reading */
+    fake_meta_set_missing(node->server, &block.ref);
+    assert_int_equal(mend_block(io, node->storage, block.ref.id, 6), ERR_FENCED);
+    for (unsigned ms = 0; ms < 10000; ms += 100) {
+        assert_true(repair_is_unreadable(node->storage->repair, block.ref.id));
+        assert_int_equal(io_sleep_ms(io, 100), OK);
+    }
+    volume_unref(TAKE(entry));
+    node_stop(io, node);
+}
+
+static void an_attempt_that_rebuilds_nothing_leaves_a_block_unreadable(void **state)
+{
+    (void)state;
+    struct many *many = many_new(1, 6);
+    node_run(&many->node, wait_for_a_drive);
+    many_free(many);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_least_protected_blocks_come_first_and_share_flushes),
+        cmocka_unit_test(an_attempt_that_rebuilds_nothing_leaves_a_block_unreadable),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

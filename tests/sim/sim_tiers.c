@@ -9,6 +9,7 @@
 #include "storaged/audit.h"
 #include "storaged/backlog.h"
 #include "storaged/profiles.h"
+#include "storaged/rebalance.h"
 
 #include <limits.h>
 #include <stdio.h>
@@ -115,6 +116,14 @@ static bool keeps(struct tier_promise survives, struct tier_promise promise)
     return survives.drives >= promise.drives && survives.hosts >= promise.hosts;
 }
 
+/* A job can wait for an unreadable block for ever. The status explains that; the plan does not. */
+static bool are_jobs_blocked(struct io *io, struct storage *storage)
+{
+    AUTO_FREE struct rebalance_status *status = mem_new(struct rebalance_status);
+    return rebalance_status(io, storage, false, status) == OK &&
+           status->state == REBALANCE_BLOCKED && status->backlog.blocked[0] != '\0';
+}
+
 /* The status is read between two equal censuses, so that no job makes it look wrong. */
 enum tiers_state tiers_inspect(struct io *io, struct node *node,
                                const struct tier_promise *promises)
@@ -130,9 +139,10 @@ enum tiers_state tiers_inspect(struct io *io, struct node *node,
         audit_open(io, storage, &audit) != OK || audit_tiers(io, audit, &worst, claims) != OK)
         return TIERS_MOVING;
     struct tier_state status = storage_tier_state(io, storage);
-    if (take_census(io, node, &census) != OK || memcmp(&before, &census, sizeof census) != 0 ||
-        backlog.jobs > 0)
+    if (take_census(io, node, &census) != OK || memcmp(&before, &census, sizeof census) != 0)
         return TIERS_MOVING;
+    if (backlog.jobs > 0)
+        return are_jobs_blocked(io, storage) ? TIERS_BLOCKED : TIERS_MOVING;
     if (census.misplaced > 0 && backlog.settled)
         violate("the backlog is settled, but blocks are outside their tier");
     if (census.misplaced > status.misplaced_volumes[0] + status.misplaced_volumes[1])

@@ -27,7 +27,7 @@ struct tier_promise {
 
 enum tiers_state {
     TIERS_MOVING,  /* or unknown, because this host is not the coordinator or cannot tell */
-    TIERS_BLOCKED, /* some blocks are outside their tier, and the status says why */
+    TIERS_BLOCKED, /* some blocks cannot be moved, and the status says why */
     TIERS_AT_REST,
 };
 

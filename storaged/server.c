@@ -572,8 +572,7 @@ static struct drive_status status_of(struct storage *storage, const struct known
     status.full = atomic_load(&drive->health.space->full);
     status.tight = budget_is_tight(drive->health.space);
     status.slow =
-        atomic_load(&known->target->slow) &&
-        (atomic_load(&known->target->writes_slowly) || !atomic_load(&known->target->only_seeks));
+        atomic_load(&known->target->writes_slowly) || atomic_load(&known->target->reads_slowly);
     status.saturated = atomic_load(&known->target->penalty) > 0;
     struct drive_contents contents = drive_contents_of(drive);
     status.segment_count = contents.segment_count;

@@ -48,8 +48,8 @@ struct target {
     struct error_log *errors;        /* of a member drive here; owned */
     struct write_speed *write_speed; /* of a drive here; owned; home reactor */
     _Atomic bool writes_slowly;      /* as its host judges; implies `slow` within a second */
+    _Atomic bool reads_slowly;       /* by more than seeks can explain; implies `slow` */
     _Atomic bool slow;               /* reads go around it */
-    _Atomic bool only_seeks;         /* may explain that, so the operator is not told */
     _Atomic bool draining;      /* takes no new shards: by its standing, or for the next reason */
     _Atomic bool metadata_only; /* a metadata drive, or its host lacks the storage role */
     bool is_metadata_drive;     /* of this host; home reactor */

@@ -143,6 +143,28 @@ static bool track_congestion(struct io *io, struct target *target)
     return target->congested_ticks > 0;
 }
 
+/* The operator is warned only of a delay that seeks cannot explain. */
+static void avoid_reads(struct target *target, uint64_t p99_ns, uint64_t peers_ns)
+{
+    bool is_new = !atomic_exchange(&target->slow, true);
+    bool warns = p99_ns > SEEKS_NS_MAX && !atomic_exchange(&target->reads_slowly, true);
+    target->slow_ticks = SLOW_TICKS;
+    if (is_new || warns)
+        log_write(warns ? LOG_WARN : LOG_INFO,
+                  "storage: %s, reads will avoid it directory=%s p99_ms=%" PRIu64
+                  " peers_ms=%" PRIu64,
+                  warns ? "slow drive" : "a drive responds later than the others", target->name,
+                  p99_ns / IO_NS_PER_MS, peers_ns / IO_NS_PER_MS);
+}
+
+static void stop_avoiding_reads(struct target *target)
+{
+    bool stays_slow = atomic_load(&target->writes_slowly);
+    atomic_store(&target->reads_slowly, false);
+    if (atomic_exchange(&target->slow, stays_slow) && !stays_slow)
+        log_info("storage: retrying reads on a slow drive directory=%s", target->name);
+}
+
 /* Beside fast drives, every hard disk would be slow. */
 static void judge_tier_latency(struct io *io, struct storage *storage, bool fast)
 {
@@ -172,20 +194,12 @@ static void judge_tier_latency(struct io *io, struct storage *storage, bool fast
                        p99_ns > SLOW_FACTOR * peers_ns;
         bool may_become_slow = !track_congestion(io, target) && slow < slow_max;
         if (is_slow && (atomic_load(&target->slow) || may_become_slow)) {
-            if (!atomic_exchange(&target->slow, true)) {
-                slow++;
-                log_warn("storage: slow drive, reads will avoid it directory=%s p99_ms=%" PRIu64
-                         " peers_ms=%" PRIu64,
-                         target->name, p99_ns / IO_NS_PER_MS, peers_ns / IO_NS_PER_MS);
-            }
-            target->slow_ticks = SLOW_TICKS;
-            atomic_store(&target->only_seeks, p99_ns <= SEEKS_NS_MAX);
+            slow += !atomic_load(&target->slow);
+            avoid_reads(target, p99_ns, peers_ns);
         } else if (target->slow_ticks > 0) {
             target->slow_ticks--;
-        } else if (atomic_load(&target->writes_slowly)) {
-            atomic_store(&target->slow, true);
-        } else if (atomic_exchange(&target->slow, false)) {
-            log_info("storage: retrying reads on a slow drive directory=%s", target->name);
+        } else {
+            stop_avoiding_reads(target);
         }
     }
 }

@@ -312,6 +312,40 @@ static void read_from_a_slow_drive(struct io *io, struct node *node)
     node_stop(io, node);
 }
 
+static void count_warning(void *count, enum log_level level, const char *line)
+{
+    *(unsigned *)count += level == LOG_WARN && strstr(line, "slow drive") != NULL;
+}
+
+static void read_from_a_seeking_drive(struct io *io, struct node *node)
+{
+    unsigned warning_count = 0;
+    assert_int_equal(node_start(io, node), OK);
+    write_blocks(io, node);
+    struct drive_id id = status_at(io, node, "/d0").id;
+    const struct target *target = targets_find(node->storage, &id);
+    log_set_sink(count_warning, &warning_count);
+    sim_set_fault(node->machine,
+                  &(struct sim_fault){.prefix = "/d0", .latency_ns = 20 * IO_NS_PER_MS});
+    for (unsigned i = 0; i < 40; i++) {
+        read_blocks(io, node);
+        assert_int_equal(io_sleep_ms(io, 100), OK);
+        assert_true(!status_at(io, node, "/d0").slow);
+    }
+    assert_true(atomic_load(&target->slow));
+    assert_int_equal(warning_count, 0);
+    log_set_sink(drop_line, NULL);
+    node_stop(io, node);
+}
+
+static void a_drive_that_seeks_is_read_around_but_not_reported(void **state)
+{
+    (void)state;
+    struct many *many = many_new(6, 6);
+    node_run(&many->node, read_from_a_seeking_drive);
+    many_free(many);
+}
+
 static void a_slow_drive_is_read_around_for_a_while(void **state)
 {
     (void)state;
@@ -456,6 +490,81 @@ static void leases_close_once_nobody_uses_them(void **state)
     struct many *many = many_new(8, 3);
     node_run(&many->node, use_leases);
     many_free(many);
+}
+
+/* --- stalls after failed attempts --- */
+
+enum { STALL_S = 8, PIECE_BYTES = 128 << 10 };
+
+/* The fault hits the first drive of the writer's present attempt. */
+static void hit_attempt(struct io *io, struct node *node, const struct block_writer *writer,
+                        struct sim_fault fault)
+{
+    AUTO(volume_entry) entry = NULL;
+    assert_int_equal(volumes_find(io, node->storage, block_writer_id(writer).volume, &entry), OK);
+    fault.prefix = entry->targets[0]->name;
+    sim_set_fault(node->machine, &fault);
+}
+
+static void append_piece(struct io *io, struct block_writer *writer, uint32_t *bytes)
+{
+    AUTO(buf) buf = buf_new(PIECE_BYTES);
+    fill_content(1, *bytes, buf->data, PIECE_BYTES);
+    assert_int_equal(block_writer_append(io, writer, buf, 0, PIECE_BYTES), OK);
+    *bytes += PIECE_BYTES;
+}
+
+/* Returns the seconds for which a stall delays a block that has failed in so many attempts. */
+static uint64_t stall_after_failures(struct io *io, struct node *node, unsigned failures)
+{
+    struct known_block block = {.seed = 1};
+    struct lease lease;
+    uint32_t bytes = 0;
+    assert_int_equal(node_start(io, node), OK);
+    AUTO(block_writer) writer = NULL;
+    struct block_hint hint = {.bucket_id = 7, .key = SLICE_LITERAL("key")};
+    assert_int_equal(block_writer_open(io, node->client, &hint, 0, &writer), OK);
+    for (unsigned i = 0; i < failures; i++) {
+        append_piece(io, writer, &bytes);
+        struct block_id failing = block_writer_id(writer);
+        hit_attempt(io, node, writer, (struct sim_fault){.write_fails = true});
+        while (block_id_equal(block_writer_id(writer), failing)) {
+            append_piece(io, writer, &bytes);
+            assert_int_equal(io_sleep_ms(io, 10), OK);
+        }
+    }
+    hit_attempt(io, node, writer, (struct sim_fault){.sync_latency_ns = STALL_S * IO_NS_PER_S});
+    uint64_t begun_ns = io_now_ns(io);
+    assert_int_equal(block_writer_finish(io, writer, &block.ref, &lease), OK);
+    uint64_t seconds = (io_now_ns(io) - begun_ns) / IO_NS_PER_S;
+    block_writer_free(TAKE(writer));
+    sim_clear_faults(node->machine);
+    assert_true(block.ref.missing == 0 && fake_meta_commit(node->server, &block.ref, &lease));
+    assert_int_equal(check_block(io, node->client, &block, node->pool), OK);
+    node_stop(io, node);
+    return seconds;
+}
+
+static void stall_the_second_attempt(struct io *io, struct node *node)
+{
+    assert_int_equal(stall_after_failures(io, node, 1), 2);
+}
+
+static void stall_the_third_attempt(struct io *io, struct node *node)
+{
+    assert_true(stall_after_failures(io, node, 2) >= STALL_S);
+}
+
+static void a_stall_is_left_in_the_second_attempt_and_awaited_in_the_last(void **state)
+{
+    (void)state;
+    for (unsigned i = 0; i < 6; i++) {
+        struct many *many = many_new(i / 2 + 1, 8);
+        many->node.data_shards = 2;
+        many->node.parity_shards = 1;
+        node_run(&many->node, i % 2 == 0 ? stall_the_second_attempt : stall_the_third_attempt);
+        many_free(many);
+    }
 }
 
 /* --- maps that change --- */
@@ -620,10 +729,12 @@ int main(void)
         cmocka_unit_test(no_space_on_one_drive_fails_no_block),
         cmocka_unit_test(reads_do_not_wait_for_a_drive_that_hangs),
         cmocka_unit_test(a_long_block_waits_for_one_sync),
+        cmocka_unit_test(a_drive_that_seeks_is_read_around_but_not_reported),
         cmocka_unit_test(a_slow_drive_is_read_around_for_a_while),
         cmocka_unit_test(a_late_response_still_counts_when_m_drives_fail),
         cmocka_unit_test(bad_shards_are_decoded_around_and_reported),
         cmocka_unit_test(leases_close_once_nobody_uses_them),
+        cmocka_unit_test(a_stall_is_left_in_the_second_attempt_and_awaited_in_the_last),
         cmocka_unit_test(a_volume_that_changed_gets_a_new_map),
         cmocka_unit_test(a_block_is_read_by_the_unit_of_its_shards),
         cmocka_unit_test(the_loss_of_a_drive_is_announced_before_its_replacement_appears),

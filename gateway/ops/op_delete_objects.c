@@ -27,8 +27,6 @@ static enum s3_error delete_one(struct io *io, struct context *context,
                                 const struct body_delete_object *object,
                                 struct version_deleted *out_deleted)
 {
-    if (object->etag.data != NULL && object->etag.bytes == 0) /* its sender wanted a condition */
-        return S3_FAIL(S3_INVALID_ARGUMENT, "empty ETag");
     struct delete_condition condition;
     TRY(delete_condition_parse(object->etag, object->last_modified_time, slice_of(NULL, 0), NULL,
                                &condition));

@@ -145,6 +145,7 @@ static enum s3_error fail_not_implemented(struct s3_failure *failure, const char
     return error;
 }
 
+/* An empty value is refused, because its sender meant to set a condition (RFC 9110 §13.1.1). */
 static enum s3_error parse_if_match(struct slice if_match, struct s3_failure *failure,
                                     struct write_condition *out_condition)
 {
@@ -182,7 +183,7 @@ enum s3_error write_condition_parse(struct slice if_match, struct slice if_none_
         *out_condition = (struct write_condition){.kind = WRITE_IF_ABSENT};
         return S3_OK;
     }
-    return if_match.bytes == 0 ? S3_OK : parse_if_match(if_match, failure, out_condition);
+    return if_match.data == NULL ? S3_OK : parse_if_match(if_match, failure, out_condition);
 }
 
 enum s3_error write_condition_check(const struct write_condition *condition,
@@ -211,7 +212,7 @@ enum s3_error delete_condition_parse(struct slice if_match, struct slice last_mo
 {
     struct delete_condition condition = {.match = {.kind = WRITE_ALWAYS}};
     if_match = slice_trim(if_match);
-    if (if_match.bytes > 0)
+    if (if_match.data != NULL)
         TRY(parse_if_match(if_match, failure, &condition.match));
     uint64_t modified_s;
     if (last_modified_time.bytes > 0) {

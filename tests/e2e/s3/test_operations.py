@@ -601,6 +601,7 @@ WRITE_CONDITIONS = {
     "If-Match, same": ({"If-Match": "ETAG"}, True, 200, None),
     "If-Match, other": ({"If-Match": '"' + "0" * 32 + '"'}, True, 412, "PreconditionFailed"),
     "If-Match, absent": ({"If-Match": '"' + "0" * 32 + '"'}, False, 404, "NoSuchKey"),
+    "If-Match, empty": ({"If-Match": ""}, True, 400, "InvalidArgument"),
     "both": ({"If-Match": "ETAG", "If-None-Match": "*"}, True, 501, "NotImplemented"),
 }
 
@@ -666,6 +667,8 @@ def test_conditions_of_deletes(server, bucket):
     etag = request(server, "PUT", bucket, "k", body=b"body").headers["ETag"]
     answer = request(server, "DELETE", bucket, "k", headers={"If-Match": '"' + "0" * 32 + '"'})
     assert (answer.status, answer.code) == (412, "PreconditionFailed")
+    answer = request(server, "DELETE", bucket, "k", headers={"If-Match": ""})
+    assert (answer.status, answer.code) == (400, "InvalidArgument")
     assert request(server, "HEAD", bucket, "k").status == 200
     assert request(server, "DELETE", bucket, "k", headers={"If-Match": etag}).status == 204
     assert request(server, "HEAD", bucket, "k").status == 404

@@ -52,7 +52,7 @@ struct write_condition {
 /* For PutObject, CopyObject's target and CompleteMultipartUpload.
  *
  * S3_NOT_IMPLEMENTED: If-None-Match other than "*", or both headers, as S3 says.
- * S3_INVALID_ARGUMENT: an If-Match that is not one entity tag. */
+ * S3_INVALID_ARGUMENT: an If-Match that is not one entity tag. An absent one has data NULL. */
 enum s3_error write_condition_parse(struct slice if_match, struct slice if_none_match,
                                     struct s3_failure *failure,
                                     struct write_condition *out_condition);
@@ -69,7 +69,8 @@ struct delete_condition {
     bool has_size;
     uint64_t size; /* x-amz-if-match-size */
 };
-/* Texts as sent, absent when without bytes. S3_INVALID_ARGUMENT: one of them is malformed. */
+/* Texts as sent, absent when without bytes; `if_match` only when its data is NULL.
+ * S3_INVALID_ARGUMENT: one of them is malformed. */
 enum s3_error delete_condition_parse(struct slice if_match, struct slice last_modified_time,
                                      struct slice size, struct s3_failure *failure,
                                      struct delete_condition *out_condition);

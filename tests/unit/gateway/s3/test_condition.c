@@ -136,7 +136,9 @@ static void write_conditions_are_parsed_as_s3_says(void **state)
         const char *etag;
     } cases[] = {
         {NULL, NULL, S3_OK, WRITE_ALWAYS, ""},
-        {"", "", S3_OK, WRITE_ALWAYS, ""},
+        {NULL, "", S3_OK, WRITE_ALWAYS, ""},
+        {"", NULL, S3_INVALID_ARGUMENT, WRITE_ALWAYS, ""},
+        {" ", "", S3_INVALID_ARGUMENT, WRITE_ALWAYS, ""},
         {NULL, "*", S3_OK, WRITE_IF_ABSENT, ""},
         {NULL, " * ", S3_OK, WRITE_IF_ABSENT, ""},
         {"*", NULL, S3_OK, WRITE_IF_EXISTS, ""},
@@ -206,6 +208,7 @@ static void deletes_check_tag_date_and_size(void **state)
         {NULL, "today", NULL, S3_INVALID_ARGUMENT, S3_OK, S3_OK},
         {NULL, NULL, "-1", S3_INVALID_ARGUMENT, S3_OK, S3_OK},
         {"a,b", NULL, NULL, S3_INVALID_ARGUMENT, S3_OK, S3_OK},
+        {"", NULL, NULL, S3_INVALID_ARGUMENT, S3_OK, S3_OK},
     };
     struct condition_target present = target_of(true);
     struct condition_target absent = {.exists = false};

@@ -117,3 +117,14 @@ def test_settings_that_are_not_known_are_refused(tmp_path):
     command = [sys.executable, program, tmp_path / "Dockerfile", tmp_path, "name", tmp_path / "out"]
     done = subprocess.run(command, capture_output=True, text=True, check=False)
     assert done.returncode != 0 and "ONBUILD" in done.stderr
+
+
+def test_a_program_whose_library_would_be_missing_is_refused(tmp_path):
+    (tmp_path / "own.c").write_text("int own(void) { return 0; }")
+    (tmp_path / "main.c").write_text("int own(void); int main(void) { return own(); }")
+    subprocess.run(["gcc", "-shared", "-fPIC", "-o", "libown.so", "own.c"], cwd=tmp_path, check=True)
+    subprocess.run(["gcc", "-o", "program", "main.c", "-L.", "-lown"], cwd=tmp_path, check=True)
+    command = [ROOT / "deploy/rootfs.sh", tmp_path / "program", tmp_path / "root"]
+    result = subprocess.run(command, capture_output=True, text=True, check=False)
+    assert result.returncode != 0
+    assert "libown.so" in result.stderr

@@ -13,6 +13,7 @@ struct piece {
     struct block_ref ref;
     bool has_ref;         /* with hash and length, from the metadata */
     struct extent extent; /* without `has_ref`, only its length */
+    uint32_t ordinal;     /* with `has_ref`: among the blocks of its part */
     bool is_packed;       /* `ref` is a pack, and `extent` describes the bytes at `slot` */
     struct pack_slot slot;
     bool lost;

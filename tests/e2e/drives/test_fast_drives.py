@@ -6,14 +6,17 @@ import shutil
 
 import pytest
 from helpers.backups import schedule
-from helpers.commands import admin, exit_status, shale
+from helpers.bodies import compressible
+from helpers.commands import admin, exit_status, shale, shale_bytes
 from helpers.drives import await_state, directories_of, drives_of, empty, fast_flags, wait_until_whole
 from helpers.lifecycle import PAST
 from helpers.objects import read
 from helpers.recovery import recover
 from helpers.releases import LATEST, level, release, switch
+from helpers.replicating import upload_parts
 from helpers.server import NotStarted
 from helpers.sites import add, catch_up
+from helpers.units import MIB
 from helpers.voters import has_replica
 from helpers.wire import eventually, request
 
@@ -202,6 +205,35 @@ def test_the_label_survives_a_recovery(new_server, tmp_path, loss):
 
 
 @pytest.mark.full
+@pytest.mark.parametrize("size", [MIB, pytest.param(65 * MIB, marks=pytest.mark.full)])
+def test_extract_finds_the_held_original_of_a_transition(new_server, tmp_path, size):
+    disk, *ssds = directories_of(tmp_path, 3)
+    server = new_server([disk], flags_for(ssds)).start()
+    admin(server, "classes", "set", "STANDARD_IA", "1+1", "--drives", "fast")
+    schedule(server, tmp_path)
+    s3, parts = server.client(), [os.urandom(5 * MIB), os.urandom(5 * MIB), compressible(MIB)]
+    objects = {"text": compressible(size), "parts": b"".join(parts), "replaced": BODY, "encrypted": BODY}
+    s3.create_bucket(Bucket="data")
+    s3.put_object(Bucket="data", Key="text", Body=objects["text"])
+    upload_parts(s3, "data", "parts", dict(enumerate(parts, 1)))
+    for body in os.urandom(len(BODY)), BODY, os.urandom(len(BODY)), BODY:
+        s3.put_object(Bucket="data", Key="replaced", Body=body)
+    s3.put_object(Bucket="data", Key="encrypted", Body=BODY, ServerSideEncryption="AES256")
+    s3.put_object(Bucket="data", Key="lost", Body=os.urandom(len(BODY)))
+    s3.put_object(Bucket="data", Key="lost", Body=BODY, StorageClass="STANDARD_IA")
+    rule = {"Status": "Enabled", "Filter": {}, "Transitions": [{"Date": PAST, "StorageClass": "STANDARD_IA"}]}
+    s3.put_bucket_lifecycle_configuration(Bucket="data", LifecycleConfiguration={"Rules": [rule]})
+    for key in objects:
+        assert eventually(lambda key=key: "StorageClass" in s3.head_object(Bucket="data", Key=key), SECONDS)
+    server.stop()
+    for ssd in ssds:
+        empty(ssd / "segments")
+    for key, body in objects.items():
+        status, out, errors = shale_bytes("extract", "-o", "-", disk, *ssds, f"data/{key}")
+        assert status == 0 and out == body, (key, errors)
+    assert shale_bytes("extract", "-o", "-", disk, *ssds, "data/lost")[:2] == (2, b"")
+
+
 def test_a_drained_drive_can_change_its_tier(new_server, tmp_path):
     disk, *ssds = directories_of(tmp_path, 4)
     server = store(new_server([disk], flags_for(ssds)).start())

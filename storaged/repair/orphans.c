@@ -34,36 +34,57 @@ bool orphans_unwanted(const struct volume *volume, unsigned slot, const struct d
     return epoch < from && epoch != repair;
 }
 
+static void leave(struct orphans_left *left, struct block_spans *spans, struct block_id block)
+{
+    block_spans_add(spans, (struct block_span){block, block});
+    left->count++;
+}
+
+enum whereabouts {
+    RECORD_IN_PLACE,
+    RECORD_MOVED, /* its slot is on another drive now */
+    /* A recovery has lost its volume, or the move that wrote it. No free list leads to it. */
+    RECORD_UNMAPPED,
+};
+
 /* Of a block that lives: by the volume's map alone. */
 static enum err judge_live(struct io *io, struct storage *storage, struct drive *drive,
-                           const struct shard_key *key, struct index_record *out, bool *out_punch)
+                           const struct shard_key *key, struct index_record *out,
+                           enum whereabouts *out_where)
 {
     AUTO(volume_entry) entry = volumes_peek(storage, key->block.volume);
     const struct volume *volume = entry != NULL ? &entry->volume : NULL;
-    *out_punch = false;
+    *out_where = volume == NULL ? RECORD_UNMAPPED : RECORD_IN_PLACE;
     if (volume == NULL || key->slot >= volume->data_shards + volume->parity_shards)
         return OK;
     uint64_t repair;
-    if (epoch_wanted(volume, key->slot, drive, &repair) <= 1)
+    uint64_t from = epoch_wanted(volume, key->slot, drive, &repair);
+    if (from <= 1)
         return OK; /* it never was anywhere else */
     struct place place;
     enum err err = collector_find_record(io, drive, key, &place, out);
-    if (err == ERR_NOT_FOUND)
-        return OK;
-    *out_punch = err == OK && orphans_unwanted(volume, key->slot, drive, place.epoch);
-    return err;
+    if (err != OK)
+        return err == ERR_NOT_FOUND ? OK : err;
+    if (orphans_unwanted(volume, key->slot, drive, place.epoch))
+        *out_where = RECORD_MOVED;
+    else if (from == UINT64_MAX && place.epoch > volume->epoch)
+        *out_where = RECORD_UNMAPPED;
+    return OK;
 }
 
 /* Records of blocks that may be live, whose slot is on another drive now. */
 static enum err find_moved(struct io *io, struct storage *storage, struct drive *drive,
                            const struct shard_key *keys, const enum block_status *status,
-                           uint32_t count, struct index_record *records, uint32_t *found)
+                           uint32_t count, struct index_record *records, uint32_t *found,
+                           struct orphans_left *left)
 {
     for (uint32_t i = 0; i < count; i++) {
-        bool has_moved = false;
+        enum whereabouts where = RECORD_IN_PLACE;
         if (status[i] == BLOCK_LIVE || status[i] == BLOCK_UNKNOWN)
-            TRY(judge_live(io, storage, drive, &keys[i], &records[*found], &has_moved));
-        *found += has_moved;
+            TRY(judge_live(io, storage, drive, &keys[i], &records[*found], &where));
+        if (status[i] == BLOCK_UNKNOWN || where == RECORD_UNMAPPED) /* I191 */
+            leave(left, left->later, keys[i].block);
+        *found += where == RECORD_MOVED;
     }
     return OK;
 }
@@ -82,12 +103,6 @@ static enum err add_orphans(struct io *io, struct drive *drive, const struct sha
         *found += err == OK;
     }
     return OK;
-}
-
-static void leave(struct orphans_left *left, struct block_spans *spans, struct block_id block)
-{
-    block_spans_add(spans, (struct block_span){block, block});
-    left->count++;
 }
 
 static void leave_records(struct orphans_left *left, struct block_spans *spans,
@@ -140,13 +155,9 @@ enum err orphans_collect(struct io *io, struct storage *storage, struct drive *d
                          const struct shard_key *keys, const enum block_status *status,
                          uint32_t count, struct orphans_left *left)
 {
-    for (uint32_t i = 0; i < count; i++) {
-        if (status[i] == BLOCK_UNKNOWN)
-            leave(left, left->later, keys[i].block);
-    }
     AUTO_FREE struct index_record *records = mem_alloc_array(count, sizeof *records);
     uint32_t found = 0;
-    enum err err = find_moved(io, storage, drive, keys, status, count, records, &found);
+    enum err err = find_moved(io, storage, drive, keys, status, count, records, &found, left);
     if (err == OK)
         err = keep_redundant(io, storage, drive, records, &found, left);
     if (err == OK)

@@ -10,7 +10,7 @@ bool orphans_unwanted(const struct volume *volume, unsigned slot, const struct d
 /* The blocks that must be judged again. */
 struct orphans_left {
     struct block_spans *soon;  /* a reader or a handover still needs their records */
-    struct block_spans *later; /* their status is not final */
+    struct block_spans *later; /* their status is not final, or the map lacks their records */
     uint32_t count;            /* of the shards that were added to either */
 };
 

@@ -197,8 +197,8 @@ static enum err change_class(struct io *io, struct host *host, void *argument)
     return meta_bucket_class_put(io, node_meta_client(host->node), bucket.id, 1);
 }
 
-/* The key is the first of its range. */
-static void shards_that_the_map_lacks_prevent_acceptance(struct world *world)
+/* Of /bucket/m, which is the first key of its range. */
+static void lose_a_volume(struct world *world)
 {
     struct host *first = &world->hosts[0];
     split_at(first, "m");
@@ -212,9 +212,23 @@ static void shards_that_the_map_lacks_prevent_acceptance(struct world *world)
     CHECK(world, on(&world->hosts[2], recover, NULL) == OK);
     start_all(world);
     CHECK(world, all_report(world, "m "));
+}
+
+static void shards_that_the_map_lacks_prevent_acceptance(struct world *world)
+{
+    struct host *first = &world->hosts[0];
+    lose_a_volume(world);
     CHECK(world, refuses(first, "bucket/m"));
     CHECK(world, put(first, "/bucket/m", 3, LARGE));
     CHECK(world, accepts(first) && all_report(world, ""));
+}
+
+/* The ending deletes the object, and checks the space. */
+static void unmapped_shards_go_with_their_object(struct world *world)
+{
+    lose_a_volume(world);
+    CHECK(world, on(&world->hosts[0], accept_by_force, NULL) == OK);
+    world->has_lost_data = true;
 }
 
 static enum err put_encrypted(struct io *io, struct host *host, void *target)
@@ -271,6 +285,7 @@ int main(int argc, char **argv)
         STORY(only_hosts_that_an_object_needs_must_return, 3, 1),
         STORY(a_range_that_is_down_is_unknown_and_hides_no_other, 3, 1),
         STORY(shards_that_the_map_lacks_prevent_acceptance, 3, 1),
+        STORY(unmapped_shards_go_with_their_object, 3, 1),
         STORY(a_lost_key_waits_only_for_hosts_that_have_not_returned, 3, 1),
     };
     return stories_main(argc, argv, stories, sizeof stories / sizeof stories[0]);

@@ -1,6 +1,7 @@
 /* What reclaiming space costs, on one host. */
 #include "blocks.h"
 #include "free_lists.h"
+#include "volumes.h"
 
 enum { BLOCKS = 300, KEPT_ONE_IN = 50, OPERATION_MS = 10 };
 
@@ -148,11 +149,52 @@ static void a_search_follows_once_every_range_knows_that_a_hold_has_ended(void *
     node_deinit(&node);
 }
 
+/* The map is put back to before the move that wrote slot 0, as a recovery can do. */
+static void delete_after_a_lost_move(struct io *io, struct node *node)
+{
+    enum { SETTLE_MS = 120000 };
+    struct known_block block;
+    struct drive_status status[3];
+    assert_int_equal(node_start(io, node), OK);
+    write_blocks(io, node, &block, 1);
+    assert_int_equal(storage_drives(io, node->storage, status, 3), 3);
+    node_stop(io, node);
+    struct volume *volume = fake_meta_change_volume(node->server, block.ref.id.volume);
+    struct drive_id unmapped = volume->slots[0];
+    struct shard_wanted wanted = volume_wants(volume, &block.ref, 0);
+    for (unsigned i = 0; i < 3; i++) {
+        if (!drive_id_equal(&status[i].id, &unmapped) &&
+            !drive_id_equal(&status[i].id, &volume->slots[1]))
+            volume->slots[0] = status[i].id;
+    }
+    volume->epoch = volume->slot_epochs[0] = volume->slot_epochs[1] = 0;
+
+    assert_int_equal(node_start(io, node), OK);
+    struct target *target = targets_find(node->storage, &unmapped);
+    assert_int_equal(io_sleep_ms(io, SETTLE_MS), OK);
+    assert_int_equal(target_find(io, target, &wanted, &(struct shard_state){0}), OK);
+    fake_meta_delete(node->server, block.ref.id);
+    assert_int_equal(io_sleep_ms(io, SETTLE_MS), OK);
+    assert_int_equal(target_find(io, target, &wanted, &(struct shard_state){0}), ERR_NOT_FOUND);
+    node_stop(io, node);
+}
+
+static void a_record_that_the_map_lacks_goes_with_its_block(void **state)
+{
+    (void)state;
+    struct node node;
+    node_init(&node, &(struct sim_options){.seed = 5}, 3);
+    node.data_shards = node.parity_shards = 1;
+    node_run(&node, delete_after_a_lost_move);
+    node_deinit(&node);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(neighbours_are_punched_together_and_live_ones_stay),
         cmocka_unit_test(drives_are_freed_at_once_and_beside_a_search),
+        cmocka_unit_test(a_record_that_the_map_lacks_goes_with_its_block),
         cmocka_unit_test(the_search_asks_once_about_each_new_record),
         cmocka_unit_test(a_search_follows_once_every_range_knows_that_a_hold_has_ended),
     };

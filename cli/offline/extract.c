@@ -7,7 +7,6 @@
 #include "extract.h"
 
 #include "base/array.h"
-#include "base/compare.h"
 #include "base/mem.h"
 
 #include <inttypes.h>
@@ -128,7 +127,6 @@ void extract_add_piece(struct extract *extract, const struct piece *piece)
 static enum err pieces_of_object(struct extract *extract, const struct object *object)
 {
     uint64_t offset = 0;
-    uint32_t ordinal = 0;
     while (offset < object->bytes) {
         AUTO(extent_page) page = NULL;
         TRY(meta_offline_extents(extract->node.io, extract->ranges.group->meta, object, offset,
@@ -137,12 +135,8 @@ static enum err pieces_of_object(struct extract *extract, const struct object *o
             return FAIL(ERR_CORRUPT, "object ends at offset=%" PRIu64, offset);
         for (uint32_t i = 0; i < page->count; i++) {
             const struct extent *extent = &page->extents[i];
-            struct piece piece = {.offset = extract->bytes,
-                                  .ref = extent->ref,
-                                  .has_ref = true,
-                                  .extent = *extent,
-                                  .ordinal = ordinal};
-            ordinal = extent->ends_part ? 0 : ordinal + 1;
+            struct piece piece = {
+                .offset = extract->bytes, .ref = extent->ref, .has_ref = true, .extent = *extent};
             if (object->layout == LAYOUT_PACKED) {
                 piece.is_packed = true;
                 piece.slot = object->pack;
@@ -160,47 +154,6 @@ static enum err pieces_of_object(struct extract *extract, const struct object *o
 static const struct block_ref *ref_of(const struct piece *piece)
 {
     return piece->has_ref ? &piece->ref : NULL;
-}
-
-/* Any block will do if it has the right hash. */
-static bool take_copy(const struct extract *extract, struct piece *piece,
-                      const struct survey_block *block)
-{
-    AUTO(buf) buf = NULL;
-    if (survey_judge(block, &piece->ref).state == SURVEY_LOST ||
-        survey_read(extract->node.io, extract->node.survey, block, &piece->ref, &buf) != OK)
-        return false;
-    piece->ref.id = block->id;
-    return true;
-}
-
-/* An append makes an object without parts its part 1. */
-static bool is_in_same_place(const struct candidate *candidate, const struct piece *piece)
-{
-    return candidate->ordinal == piece->ordinal &&
-           MAX(candidate->part_number, 1u) == MAX(piece->extent.part_number, 1u);
-}
-
-/* A re-encoding keeps the sequence of a block, and a transition its key and its place. The drives
- * may still have the original of either, or a copy that the metadata does not know yet. */
-static void find_other_copy(const struct extract *extract, struct piece *piece)
-{
-    struct survey *survey = extract->node.survey;
-    struct survey_block block;
-    if (survey_find(survey, piece->ref.id, &block) &&
-        survey_judge(&block, &piece->ref).state != SURVEY_LOST)
-        return;
-    for (uint64_t cursor = 0;
-         survey_next_of_sequence(survey, piece->ref.id.sequence, &cursor, &block);) {
-        if (take_copy(extract, piece, &block))
-            return;
-    }
-    for (uint32_t i = 0; i < extract->candidates.count; i++) {
-        const struct candidate *candidate = &extract->candidates.blocks[i];
-        if (is_in_same_place(candidate, piece) && survey_find(survey, candidate->block, &block) &&
-            take_copy(extract, piece, &block))
-            return;
-    }
 }
 
 /* Say why a piece cannot be written, if it cannot. `read_failed`: it was tried. */
@@ -314,8 +267,6 @@ static enum offline_status write_pieces(struct extract *extract)
     bool lost = false;
     bool holes = extract->options->holes;
     for (uint32_t i = 0; i < extract->piece_count; i++) {
-        if (extract->pieces[i].has_ref)
-            find_other_copy(extract, &extract->pieces[i]);
         assess_piece(extract, &extract->pieces[i], false);
         lost = lost || extract->pieces[i].lost;
     }
@@ -464,7 +415,10 @@ static enum offline_status extract_by_metadata(struct extract *extract)
                                       : extract_error_text(err));
         return extract_metadata_failed(extract, err);
     }
-    return object->layout == LAYOUT_INLINE ? write_inline(extract, object) : write_pieces(extract);
+    if (object->layout == LAYOUT_INLINE)
+        return write_inline(extract, object);
+    extract_find_copies(extract);
+    return write_pieces(extract);
 }
 
 static void warn(const struct extract *extract, uint32_t others)
@@ -492,6 +446,7 @@ static enum offline_status extract_by_records(struct extract *extract)
 {
     struct write write;
     uint32_t end = 0;
+    extract_sort_candidates(extract);
     if (extract->too_many) {
         extract_complain(extract, "too many records for this key");
         return OFFLINE_REFUSED;
@@ -517,7 +472,6 @@ static enum offline_status run(struct extract *extract)
         return OFFLINE_REFUSED;
     if (!offline_node_locate(&extract->node))
         return OFFLINE_REFUSED;
-    extract_sort_candidates(extract);
     if (extract->node.root.meta != NULL) {
         warn_of_replica(extract, &extract->node.root);
         return lists ? list_by_metadata(extract) : extract_by_metadata(extract);

@@ -13,7 +13,6 @@ struct piece {
     struct block_ref ref;
     bool has_ref;         /* with hash and length, from the metadata */
     struct extent extent; /* without `has_ref`, only its length */
-    uint32_t ordinal;     /* with `has_ref`: among the blocks of its part */
     bool is_packed;       /* `ref` is a pack, and `extent` describes the bytes at `slot` */
     struct pack_slot slot;
     bool lost;
@@ -70,6 +69,12 @@ static inline bool extract_names_one(const struct extract *extract)
     struct slice key = extract->options->key;
     return key.bytes > 0 && key.data[key.bytes - 1] != '/';
 }
+
+/* --- extract_copies.c --- */
+
+/* Point each piece whose block cannot be read at an identical block, if the drives have one. The
+ * pieces come from the metadata. */
+void extract_find_copies(struct extract *extract);
 
 /* --- extract_key.c --- */
 

@@ -59,10 +59,10 @@ static enum err find_objection(struct io *io, struct node *node, char **out_obje
             ERR_STALE, out_objection,
             mem_format("held data or an offline host could restore %" PRIu64
                        " unreadable object version%s, such as %s; start all hosts with their "
-                       "drives and master keys, or save the objects that `shale admin "
-                       "unreadable` lists with `shale extract`, and then overwrite or delete them "
-                       "and delete the snapshots that keep them; if a lock prevents that, give "
-                       "them up with `shale admin recovery accept force`",
+                       "drives and master keys, or stop the hosts, save the objects that `shale "
+                       "admin unreadable` lists with `shale extract`, and then overwrite or delete "
+                       "them and delete the snapshots that keep them; if a lock prevents that, "
+                       "give them up with `shale admin recovery accept force`",
                        check.restorable, check.restorable == 1 ? "" : "s", check.names));
     if (rescue.is_pending)
         return await_work(out_objection, "the search for lost objects");

@@ -50,11 +50,11 @@ static uint64_t trait_of_block(uint64_t origin, uint64_t sequence, uint32_t byte
     return hash_of(origin, sequence, bytes);
 }
 
-/* A transition keeps the key and the length. The class tells it from most overwrites. */
-static uint64_t trait_of_key(uint64_t bucket_id, struct slice key, uint32_t bytes,
-                             uint8_t storage_class)
+/* A transition keeps the length, and the class tells it from most overwrites. The key is no help:
+ * the original of a copied or renamed object has another one in its records. */
+static uint64_t trait_of_transition(uint32_t bytes, uint8_t storage_class)
 {
-    return hash_of(bucket_id, hash64_of(key), (uint64_t)bytes << 8 | storage_class);
+    return hash_of(bytes, storage_class, UINT64_MAX - 1);
 }
 
 /* The records of a pack name only its bucket. */
@@ -160,7 +160,7 @@ static enum err add_record(struct io *io, struct stray_records *strays,
     uint8_t storage_class = entry != NULL ? entry->volume.storage_class : ANY_CLASS;
     add_shard(strays,
               hint.key.bytes == 0 ? trait_of_pack(hint.bucket_id)
-                                  : trait_of_key(hint.bucket_id, hint.key, bytes, storage_class),
+                                  : trait_of_transition(bytes, storage_class),
               record);
     mem_free(memory);
     return OK;
@@ -248,7 +248,7 @@ static bool has_rewritten_copy(const struct stray_records *strays, const struct 
     if (object->layout == LAYOUT_PACKED)
         return has_enough_shards(strays, trait_of_pack(object->bucket_id), 0);
     for (unsigned other = 0; other <= ANY_CLASS; other++) {
-        uint64_t trait = trait_of_key(object->bucket_id, object->key, bytes, (uint8_t)other);
+        uint64_t trait = trait_of_transition(bytes, (uint8_t)other);
         if (other != object->storage_class && has_enough_shards(strays, trait, 0))
             return true;
     }

@@ -206,7 +206,7 @@ static enum err accept_recovery(struct io *io, struct host *host, void *objectio
 }
 
 /* I125. Two hosts take the 2+1 blocks of the transitions with them. One object was 1+2 before, and
- * that block is held until the next backup. */
+ * that block is held until the next backup. Its records have the object's former key. */
 static void a_held_original_prevents_acceptance(struct world *world)
 {
     struct host *last = &world->hosts[2];
@@ -215,7 +215,11 @@ static void a_held_original_prevents_acceptance(struct world *world)
     CHECK(world, on(last, mirror_new_objects, NULL) == OK);
     CHECK(world, on(last, schedule_backups, NULL) == OK);
     pass_time(world, 10 * SECOND_NS);
-    CHECK(world, put(last, "/bucket/mirrored", 3, LARGE));
+    CHECK(world, put(last, "/bucket/draft", 3, LARGE + 1));
+    struct request rename = {.method = "PUT",
+                             .target = "/bucket/mirrored?renameObject",
+                             .headers = {{"x-amz-rename-source", "/bucket/draft"}}};
+    CHECK(world, on(last, send_request, &rename) == OK);
     set_transition_rule(last);
     EVENTUALLY(world, is_cold(last, "large"));
     pass_time(world, 10 * SECOND_NS);
@@ -229,7 +233,7 @@ static void a_held_original_prevents_acceptance(struct world *world)
     CHECK(world, on(last, recover, NULL) == OK);
     start_all(world);
     pass_time(world, 30 * SECOND_NS);
-    CHECK(world, call_s3_once(last, "GET", "/bucket/mirrored", 3, LARGE) == 500);
+    CHECK(world, call_s3_once(last, "GET", "/bucket/mirrored", 3, LARGE + 1) == 500);
     AUTO_STRING objection = NULL;
     CHECK(world, on(last, accept_recovery, (void *)&objection) == ERR_STALE);
     CHECK(world, strstr(objection, "1 unreadable object version, such as bucket/mirrored") != NULL);

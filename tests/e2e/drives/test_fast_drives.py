@@ -219,8 +219,11 @@ def test_extract_finds_the_held_original_of_a_transition(new_server, tmp_path, s
     for body in os.urandom(len(BODY)), BODY, os.urandom(len(BODY)), BODY:
         s3.put_object(Bucket="data", Key="replaced", Body=body)
     s3.put_object(Bucket="data", Key="encrypted", Body=BODY, ServerSideEncryption="AES256")
-    s3.put_object(Bucket="data", Key="lost", Body=os.urandom(len(BODY)))
-    s3.put_object(Bucket="data", Key="lost", Body=BODY, StorageClass="STANDARD_IA")
+    objects["renamed"] = os.urandom(len(BODY))
+    s3.put_object(Bucket="data", Key="draft", Body=objects["renamed"])
+    s3.rename_object(Bucket="data", Key="renamed", RenameSource="data/draft")
+    for storage_class in "STANDARD", "STANDARD_IA":
+        s3.put_object(Bucket="data", Key="lost", Body=os.urandom(len(BODY)), StorageClass=storage_class)
     rule = {"Status": "Enabled", "Filter": {}, "Transitions": [{"Date": PAST, "StorageClass": "STANDARD_IA"}]}
     s3.put_bucket_lifecycle_configuration(Bucket="data", LifecycleConfiguration={"Rules": [rule]})
     for key in objects:

@@ -171,12 +171,12 @@ enum s3_error write_condition_parse(struct slice if_match, struct slice if_none_
     if_match = slice_trim(if_match);
     if_none_match = slice_trim(if_none_match);
     *out_condition = (struct write_condition){.kind = WRITE_ALWAYS};
-    if (if_none_match.bytes > 0) {
+    if (if_none_match.data != NULL) {
         if (!slice_equal_text(if_none_match, "*"))
             return fail_not_implemented(
                 failure, "If-None-Match",
                 "We don't accept the provided value of If-None-Match header for this API");
-        if (if_match.bytes > 0)
+        if (if_match.data != NULL)
             return fail_not_implemented(
                 failure, "If-Match,If-None-Match",
                 "Multiple conditional request headers present in the request");

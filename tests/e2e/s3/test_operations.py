@@ -602,6 +602,7 @@ WRITE_CONDITIONS = {
     "If-Match, other": ({"If-Match": '"' + "0" * 32 + '"'}, True, 412, "PreconditionFailed"),
     "If-Match, absent": ({"If-Match": '"' + "0" * 32 + '"'}, False, 404, "NoSuchKey"),
     "If-Match, empty": ({"If-Match": ""}, True, 400, "InvalidArgument"),
+    "If-None-Match, empty": ({"If-None-Match": ""}, True, 501, "NotImplemented"),
     "both": ({"If-Match": "ETAG", "If-None-Match": "*"}, True, 501, "NotImplemented"),
 }
 

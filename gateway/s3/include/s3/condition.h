@@ -49,10 +49,10 @@ struct write_condition {
     enum write_condition_kind kind;
     struct slice etag; /* WRITE_IF_MATCH: without quotes, points into the header */
 };
-/* For PutObject, CopyObject's target and CompleteMultipartUpload.
+/* For PutObject, CopyObject's target and CompleteMultipartUpload. An absent header has data NULL.
  *
  * S3_NOT_IMPLEMENTED: If-None-Match other than "*", or both headers, as S3 says.
- * S3_INVALID_ARGUMENT: an If-Match that is not one entity tag. An absent one has data NULL. */
+ * S3_INVALID_ARGUMENT: an If-Match that is not one entity tag. */
 enum s3_error write_condition_parse(struct slice if_match, struct slice if_none_match,
                                     struct s3_failure *failure,
                                     struct write_condition *out_condition);

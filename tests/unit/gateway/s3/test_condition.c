@@ -136,9 +136,9 @@ static void write_conditions_are_parsed_as_s3_says(void **state)
         const char *etag;
     } cases[] = {
         {NULL, NULL, S3_OK, WRITE_ALWAYS, ""},
-        {NULL, "", S3_OK, WRITE_ALWAYS, ""},
+        {NULL, "", S3_NOT_IMPLEMENTED, WRITE_ALWAYS, ""},
         {"", NULL, S3_INVALID_ARGUMENT, WRITE_ALWAYS, ""},
-        {" ", "", S3_INVALID_ARGUMENT, WRITE_ALWAYS, ""},
+        {" ", NULL, S3_INVALID_ARGUMENT, WRITE_ALWAYS, ""},
         {NULL, "*", S3_OK, WRITE_IF_ABSENT, ""},
         {NULL, " * ", S3_OK, WRITE_IF_ABSENT, ""},
         {"*", NULL, S3_OK, WRITE_IF_EXISTS, ""},

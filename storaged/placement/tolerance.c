@@ -220,7 +220,8 @@ const char *assessment_data_advice(const struct assessment *data)
     case REDUNDANCY_UNAVAILABLE:
         return "bring back the offline drives or hosts; if they are gone for good, restore or "
                "delete the objects that shale admin unreadable lists, and delete the snapshots "
-               "that keep them";
+               "that keep them; if it lists none, run shale admin backup now, which releases "
+               "held data";
     case REDUNDANCY_BELOW_TARGET:
         break;
     }

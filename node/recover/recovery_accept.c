@@ -8,6 +8,7 @@
 #include "meta/settings.h"
 #include "node/catalog_merge.h"
 #include "runtime/deadline.h"
+#include "storaged/drive_records.h"
 
 #include <inttypes.h>
 
@@ -66,13 +67,13 @@ static enum err find_objection(struct io *io, struct node *node, char **out_obje
                        check.restorable, check.restorable == 1 ? "" : "s", check.names));
     if (rescue.is_pending)
         return await_work(out_objection, "the search for lost objects");
-    if (rescue.no_space > 0)
-        return object(ERR_STALE, out_objection,
-                      mem_format("%" PRIu64
-                                 " lost objects could not be written to the lost-and-found "
-                                 "bucket; add drives or hosts, or give the objects up with "
-                                 "`shale admin recovery accept force`",
-                                 rescue.no_space));
+    if (rescue.no_space > 0) /* if space was freed since, the next retry may succeed */
+        return object(
+            storage_has_headroom(node_storage(node), 0) ? ERR_BUSY : ERR_STALE, out_objection,
+            mem_format("%" PRIu64 " lost objects could not be written to the lost-and-found "
+                       "bucket; free space or add drives or hosts, or give the objects "
+                       "up with `shale admin recovery accept force`",
+                       rescue.no_space));
     return OK;
 }
 

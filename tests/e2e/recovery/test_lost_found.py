@@ -307,9 +307,10 @@ def test_a_copy_waits_for_space_and_so_does_the_acceptance(loop_disk, new_server
         os.posix_fallocate(ballast.fileno(), 0, shutil.disk_usage(disk.mount_point).free - 2 * reserve - 20 * MIB)
     state = searched(server.start())
     assert (state["bucket"], state["no_space"]) == (None, 1)
-    admin(server, "recovery", "accept", status=1)
+    assert "free space or add drives" in admin(server, "recovery", "accept", status=1)
     (disk.mount_point / "ballast").unlink()
-    assert eventually(lambda: searched(server)["no_space"] == 0, 120)
+    admin(server, "recovery", "accept")  # it waits for the next attempt to copy
+    assert searched(server)["no_space"] == 0
     assert_offers(server, [("unverified/data/large", body)])
 
 

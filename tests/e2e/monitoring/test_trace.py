@@ -15,7 +15,7 @@ import zipfile
 import boto3
 import pytest
 from helpers import gcs, webhdfs
-from helpers.cluster import SECRET, RoleCluster
+from helpers.cluster import SECRET, RoleCluster, address_of
 from helpers.console_client import Console, allow, deny, send
 from helpers.names import unique
 from helpers.programs import program
@@ -251,7 +251,7 @@ def test_a_trace_follows_failures_an_upgrade_and_new_root_credentials(new_cluste
         third.environment["SHALE_ROOT_PASSWORD"] = "another-password"
         third.start()
         assert as_root.end() == 1 and "access denied" in as_root.text
-        local.until("traced from now on")
+        local.until(f"{address_of(third)}: traced from now on")  # the second host may have joined late too
         send(third.port, "GET", "/bucket/upgraded")
         local.until("bucket/upgraded")
         second.kill9()

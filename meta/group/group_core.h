@@ -139,8 +139,8 @@ struct group_survivor {
 /* What other reactors know of a group. */
 struct group_summary {
     struct meta_voters voters;
-    bool leads;
-    uint64_t led_ns;                      /* when a leader was last known; only with other hosts */
+    bool serves;                          /* group_serves_as_leader */
+    uint64_t served_ns;                   /* as in struct group_hosts; only with other hosts */
     uint64_t running[GROUP_REPLICAS_MAX]; /* ids of the replicas here, and then zeros */
     struct slow_replica slow_replica;
 };
@@ -246,6 +246,8 @@ struct meta_server *group_replica(const struct meta_group *group, uint64_t repli
 struct meta_server *group_reader(const struct meta_group *group);
 /* A replica of this process leads. */
 bool group_leads(const struct meta_group *group);
+/* It has also committed an entry, which it never does if too few voters can follow its log. */
+bool group_serves_as_leader(const struct meta_group *group);
 /* Has nearly everything that the leader has. */
 bool group_keeps_up(const struct meta_server *leader, uint64_t replica_id);
 /* The leader's, when it is committed and no other one follows; else NULL. */

@@ -92,11 +92,6 @@ static enum err decode(enum remote_kind kind, struct slice fields, struct heartb
 
 /* --- what this host says --- */
 
-static bool serves_as_leader(const struct meta_group *group)
-{
-    return group_leads(group) && group->leader->applied_term == group->leader->term;
-}
-
 /* Earlier releases reject a message that says how full a replica is. */
 static bool reports_space(const struct meta_group *group)
 {
@@ -165,7 +160,7 @@ static void encode(const struct meta_group *group, enum remote_kind kind,
                                   .flags = own_flags(group)};
     describe_replicas(group, &heartbeat.word);
     group_named_voters(group, &heartbeat.voters);
-    if (serves_as_leader(group)) {
+    if (group_serves_as_leader(group)) {
         heartbeat.word.leads = true;
         heartbeat.word.term = group->leader->term;
         heartbeat.word.settled = group->reconciler->settled;

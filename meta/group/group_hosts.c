@@ -187,7 +187,7 @@ void group_hosts_start(struct io *io, struct meta_group *group)
 {
     struct group_hosts *hosts = mem_new(struct group_hosts);
     hosts->group = group;
-    hosts->led_ns = hosts->said_ns = io_now_ns(io);
+    hosts->led_ns = hosts->served_ns = hosts->said_ns = io_now_ns(io);
     signal_init(&hosts->tell);
     fiber_group_init(&hosts->fibers);
     group->hosts = hosts;

@@ -48,9 +48,10 @@ struct group_hosts {
     struct signal tell;
     struct fiber_group fibers;
     bool stopping;
-    bool ended;       /* nobody here looks after the group any more */
-    uint64_t led_ns;  /* when a leader was known last */
-    uint64_t said_ns; /* in the log, for whom calls wait */
+    bool ended;         /* nobody here looks after the group any more */
+    uint64_t led_ns;    /* when a leader was known last */
+    uint64_t served_ns; /* likewise, of one that had committed an entry */
+    uint64_t said_ns;   /* in the log, for whom calls wait */
 };
 
 /* Nobody is known yet. */

@@ -358,6 +358,19 @@ static bool let_go_of_learners(struct io *io, struct reconciler *r)
     return step.kind != PLAN_NOTHING;
 }
 
+/* Not at once, because the other voters may only have been slow to respond. */
+static void complain_of_stranded(struct io *io, struct reconciler *r, uint64_t id)
+{
+    enum { INTERVAL_S = 10 };
+    uint64_t intervals = (io_now_ns(io) - r->stranded_ns) / (INTERVAL_S * IO_NS_PER_S);
+    if (intervals == 1 && r->stranded_ns != 0)
+        log_warn("meta: no majority: a voter is too far behind to catch up; bring back another "
+                 "voter, or run `shale recover` replica=%016" PRIx64 "%s",
+                 id, r->group->label);
+    if (intervals > 0)
+        r->stranded_ns = io_now_ns(io);
+}
+
 /* Who lacks entries that were cut from the leader's log is made anew. A voter that is not needed
  * the plan gives up, when no change of members is under way; here are the others. */
 static bool help_lagging(struct io *io, struct reconciler *r)
@@ -370,10 +383,12 @@ static bool help_lagging(struct io *io, struct reconciler *r)
     if (votes && raft_has_quorum_without(leader->raft, id))
         return false;
     leader->lagging = 0;
-    if (votes) /* no change of members is committed without it */
+    if (votes) { /* no change of members is committed without it */
         server_leave_to_longer_log(leader, id);
-    else
+        complain_of_stranded(io, r, id);
+    } else {
         carry_out(io, r, &(struct plan_step){.kind = PLAN_REMAKE, .replica = id});
+    }
     raft_snapshot_failed(leader->raft, id); /* announces it again */
     return true;
 }

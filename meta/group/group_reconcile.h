@@ -72,6 +72,7 @@ struct reconciler {
     uint64_t remake_next_ns;       /* group_ask_for_remake sends nothing before */
     bool moves;                    /* a voter leaves a full drive */
     uint64_t shrink_since_ns;      /* a voter is to be left out since then; 0: none */
+    uint64_t stranded_ns;          /* about when a needed voter last could not catch up; 0: never */
     struct counter *rebuilt_total;
     struct gauge *voters, *voters_missing;
     uint64_t leaving[META_HOSTS_MAX]; /* meta_group_set_leaving */

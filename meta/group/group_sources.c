@@ -120,6 +120,19 @@ static enum err inspect(struct lane *lane, struct state *state, void *argument)
     return group_clone_is_unplaced(lane, state, &found->is_unplaced);
 }
 
+/* Such a voter elects a leader but lets it commit nothing, and only a majority can replace it. */
+static void hide_stranded(const struct meta_server *server, uint64_t *voters, uint32_t count)
+{
+    struct raft_status status;
+    struct raft_progress_status progress;
+    raft_status_get(server->raft, &status);
+    for (uint32_t i = 0; i < count; i++) {
+        if (raft_progress_get(server->raft, voters[i], &progress) == OK &&
+            progress.next <= status.compacted_index)
+            voters[i] = 0;
+    }
+}
+
 /* False: it cannot be read, or it is what an interrupted recovery or restore has left. */
 static bool describe(struct io *io, struct meta_server *server, struct range_source *source)
 {
@@ -132,6 +145,8 @@ static bool describe(struct io *io, struct meta_server *server, struct range_sou
                                     .old_voter_count = membership->old_voter_count};
     memcpy(source->voters, membership->voters, sizeof membership->voters);
     memcpy(source->old_voters, membership->old_voters, sizeof membership->old_voters);
+    hide_stranded(server, source->voters, source->voter_count);
+    hide_stranded(server, source->old_voters, source->old_voter_count);
     bool is_current = server->applied == source->last.index || meta_group_ready(server->group);
     struct inspection found = {.is_unplaced = false};
     struct fiber_group *readers = &server->readers[io_reactor_index(io)];

@@ -38,8 +38,8 @@ static bool is_child_down(const struct meta_group *group)
     if (child == NULL || child->is_set_aside || atomic_load(&child->is_retired))
         return child != NULL;
     struct group_summary summary = group_summary(child->group);
-    uint64_t since_ns = group->hosts != NULL ? summary.led_ns : child->young_until_ns;
-    return !summary.leads &&
+    uint64_t since_ns = group->hosts != NULL ? summary.served_ns : child->young_until_ns;
+    return !summary.serves &&
            io_now_ns(group->home) >= since_ns + group_replace_after_ns(group->reconciler);
 }
 

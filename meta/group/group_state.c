@@ -43,6 +43,11 @@ bool group_leads(const struct meta_group *group)
     return group_replica_leads(group->leader);
 }
 
+bool group_serves_as_leader(const struct meta_group *group)
+{
+    return group_leads(group) && group->leader->applied_term == group->leader->term;
+}
+
 struct meta_server *group_replica(const struct meta_group *group, uint64_t replica_id)
 {
     group_assert_home(group);

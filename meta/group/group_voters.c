@@ -143,9 +143,10 @@ void group_publish_summary(struct meta_group *group)
 {
     if (group->reconciler == NULL)
         return;
-    struct group_summary summary = {.leads = group_leads(group),
+    struct group_summary summary = {.serves = group_serves_as_leader(group),
                                     .slow_replica = group_find_slow_replica(group),
-                                    .led_ns = group->hosts != NULL ? group->hosts->led_ns : 0};
+                                    .served_ns =
+                                        group->hosts != NULL ? group->hosts->served_ns : 0};
     meta_group_voters(group, &summary.voters);
     for (uint32_t i = 0, count = 0; i < group->replica_count; i++) {
         if (!group->replicas[i]->failed)
@@ -189,7 +190,10 @@ void group_hosts_complain(struct io *io, struct meta_group *group)
     struct group_hosts *hosts = group->hosts;
     uint64_t now_ns = io_now_ns(io);
     const struct group_host *leader = group_leading_host(group);
-    if (group_leads(group) || (leader != NULL && group_host_is_here(group, leader))) {
+    bool hears_leader = leader != NULL && group_host_is_here(group, leader);
+    if (group_serves_as_leader(group) || (hears_leader && leader->word.leads))
+        hosts->served_ns = now_ns;
+    if (group_leads(group) || hears_leader) {
         hosts->led_ns = hosts->said_ns = now_ns;
         return;
     }

@@ -643,6 +643,71 @@ static void a_register_without_a_majority_is_noticed_during_the_lease(struct wor
     wait_until(world, is_united, world);
 }
 
+/* So that a drive can be drained while a host is away. */
+static void mirror(struct host *host, struct node_options *options)
+{
+    (void)host;
+    options->redundancy = (struct redundancy){1, 2};
+}
+
+static enum err drain_first_drive(struct io *io, struct host *host, void *drains)
+{
+    struct drive_status all[STORAGE_DRIVES_MAX];
+    (void)storage_drives(io, node_storage(host->node), all, STORAGE_DRIVES_MAX); /* it has two */
+    return storage_drain(io, node_storage(host->node), &all[0].id, *(bool *)drains);
+}
+
+/* While the third host is away, the first moves its voters to another drive, where their logs begin
+ * anew. Then the second is destroyed. The third elects the first, but cannot follow its log. */
+static void elect_a_leader_that_cannot_commit(struct world *world)
+{
+    struct host *moved = &world->hosts[0], *lost = &world->hosts[1];
+    CHECK(world, put(moved, "/bucket/x", 3, SMALL));
+    CHECK(world, on(moved, drain_first_drive, &(bool){true}) == OK);
+    pass_time(world, 15 * SECOND_NS);
+    CHECK(world, on(moved, drain_first_drive, &(bool){false}) == OK);
+    stop(lost);
+    CHECK(world, on(lost, wipe, NULL) == OK && on(lost, remove_tree, (char[]){"/d2"}) == OK);
+    kv_memory_world_free(lost->stores);
+    lost->stores = kv_memory_world_new();
+    start(&world->hosts[2]);
+    pass_time(world, 5 * SECOND_NS);
+    start(lost);
+    pass_time(world, 90 * SECOND_NS);
+    CHECK(world, call_s3_once(moved, "HEAD", "/bucket/x", 0, 0) == 503);
+}
+
+static void recover_without_loss(struct world *world)
+{
+    AUTO_VALUE(command) command = {.options = {.accepts_loss = true}};
+    CHECK(world, run_command(world, &command) == OK);
+    wait_until(world, is_united, world);
+    CHECK(world, has(&world->hosts[2], "/bucket/x", 3, SMALL));
+    CHECK(world, has(&world->hosts[2], "/bucket/large", 2, LARGE));
+}
+
+static void a_root_whose_leader_cannot_commit_is_recovered(struct world *world)
+{
+    stop(&world->hosts[2]);
+    elect_a_leader_that_cannot_commit(world);
+    recover_without_loss(world);
+}
+
+/* I95. The split keeps the root's voters where they are, so only the child is affected. */
+static void a_child_whose_leader_cannot_commit_counts_as_down(struct world *world)
+{
+    struct host *late = &world->hosts[2];
+    stop(late);
+    begin_split_at(&world->hosts[0], "m");
+    pass_time(world, 5 * SECOND_NS);
+    elect_a_leader_that_cannot_commit(world);
+    stop(late); /* the root survives this only if it has replaced the lost voter */
+    CHECK(world, put(&world->hosts[1], "/bucket/a", 4, SMALL));
+    start(late);
+    wait_until(world, is_united, world);
+    recover_without_loss(world);
+}
+
 static const struct story stories[] = {
     STORY(logs_that_are_damaged_at_different_entries_are_combined, 3, 1),
     STORY(entries_after_one_that_every_log_has_lost_are_not_applied, 3, 1),
@@ -659,6 +724,8 @@ static const struct story stories[] = {
     STORY(a_superseded_root_returns_with_its_ranges, 3, 1),
     STORY(a_root_that_cannot_adopt_ranges_is_not_recovered_silently, 3, 1),
     STORY(a_register_without_a_majority_is_noticed_during_the_lease, 7, 1),
+    CONFIGURED_STORY(a_root_whose_leader_cannot_commit_is_recovered, 3, 2, 1, mirror),
+    CONFIGURED_STORY(a_child_whose_leader_cannot_commit_counts_as_down, 3, 2, 1, mirror),
 };
 
 int main(int argc, char **argv)

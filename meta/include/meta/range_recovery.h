@@ -25,6 +25,7 @@ struct range_source {
     struct meta_position stored; /* the position of its store */
     uint64_t tick_ms;            /* about when it last applied an entry */
     uint64_t replica_id;
+    /* A leader lists a voter as 0 if that voter lacks entries which its log no longer has. */
     uint64_t voters[RANGE_SOURCE_VOTERS_MAX], old_voters[RANGE_SOURCE_VOTERS_MAX];
     uint32_t voter_count, old_voter_count; /* old voters: of a joint membership */
     bool is_aside;   /* it no longer runs, names no voters, and cannot become the root */

@@ -15,6 +15,10 @@ enum { FILTER_BITS = 1 << 26, FILTER_HASHES = 8 };
 #define ANY_CLASS UINT8_MAX
 #define ANY_ORIGIN 0
 
+/* In the place of a block's length, which is never so large, these tell other traits apart. */
+#define TAG_TRANSITION (UINT64_MAX - 1)
+#define TAG_TEMPORARY UINT64_MAX
+
 struct stray_records {
     struct storage *storage;
     uint8_t *filter;        /* NULL until the drives are searched */
@@ -54,7 +58,7 @@ static uint64_t trait_of_block(uint64_t origin, uint64_t sequence, uint32_t byte
  * the original of a copied or renamed object has another one in its records. */
 static uint64_t trait_of_transition(uint32_t bytes, uint8_t storage_class)
 {
-    return hash_of(bytes, storage_class, UINT64_MAX - 1);
+    return hash_of(bytes, storage_class, TAG_TRANSITION);
 }
 
 /* The records of a pack name only its bucket. */
@@ -66,7 +70,7 @@ static uint64_t trait_of_pack(uint64_t bucket_id)
 /* Marks a block that is live, but perhaps not for a version. */
 static uint64_t trait_of_temporary(struct block_id logical)
 {
-    return hash_of(logical.volume, logical.sequence, UINT64_MAX);
+    return hash_of(logical.volume, logical.sequence, TAG_TEMPORARY);
 }
 
 /* --- the filter --- */

@@ -164,6 +164,7 @@ static void a_shortfall_names_its_cause_and_the_next_step(void **state)
         {"a", 1, REDUNDANCY_BELOW_TARGET, SHORTFALL_PROFILE, "re-encoded"},
         {"abC", 2, REDUNDANCY_BELOW_TARGET, OFFLINE | SHORTFALL_PROFILE, "bring back the offline"},
         {"abcd!EF", 4, REDUNDANCY_UNAVAILABLE, OFFLINE | MISSING, "shale admin unreadable"},
+        {"abcDEF", 4, REDUNDANCY_UNAVAILABLE, OFFLINE, "if it lists none, run shale admin backup"},
     };
     for (unsigned i = 0; i < sizeof cases / sizeof cases[0]; i++) {
         struct assessment assessment = assess(cases[i].fragments, cases[i].needed);

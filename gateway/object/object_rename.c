@@ -76,7 +76,7 @@ static bool conditions_hold(const struct read_conditions *conditions, const stru
     struct etag etag = etag_of_object(&object->etag);
     struct condition_target target = {
         .exists = true, .etag = etag_slice(&etag), .modified_ms = object->modified_ms};
-    return read_conditions_check(conditions, &target, NULL) == S3_OK;
+    return copy_conditions_check(conditions, &target, NULL) == S3_OK;
 }
 
 /* No KMS key is used, but otherwise a rename could take an object out of the reach of a Deny. */

@@ -120,7 +120,9 @@ enum s3_error copy_conditions_check(const struct read_conditions *conditions,
                                     struct s3_failure *failure)
 {
     assert(target->exists);
-    switch (judge_read(conditions, target)) {
+    /* An empty list matches nothing (RFC 9110 §13.1.1). Only a read may safely overlook it. */
+    bool lists_none = conditions->if_match.data != NULL && conditions->if_match.bytes == 0;
+    switch (lists_none ? READ_IF_MATCH : judge_read(conditions, target)) {
     case READ_PASS:
         break;
     case READ_IF_MATCH:
@@ -215,14 +217,14 @@ enum s3_error delete_condition_parse(struct slice if_match, struct slice last_mo
     if (if_match.data != NULL)
         TRY(parse_if_match(if_match, failure, &condition.match));
     uint64_t modified_s;
-    if (last_modified_time.bytes > 0) {
+    if (last_modified_time.data != NULL) {
         if (!parse_date_s(last_modified_time, &modified_s))
             return s3_fail_argument(failure, "x-amz-if-match-last-modified-time",
                                     last_modified_time, "The date is not valid");
         condition.has_modified = true;
         condition.modified_ms = modified_s * 1000;
     }
-    if (size.bytes > 0) {
+    if (size.data != NULL) {
         if (text_parse_u64(slice_trim(size), UINT64_MAX, &condition.size) != OK)
             return s3_fail_argument(failure, "x-amz-if-match-size", size, "The size is not valid");
         condition.has_size = true;

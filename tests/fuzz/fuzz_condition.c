@@ -19,7 +19,8 @@ static void check_read(const struct read_conditions *conditions,
     enum s3_error copy = copy_conditions_check(conditions, target, NULL);
     assert(read == S3_OK || read == S3_NOT_MODIFIED || read == S3_PRECONDITION_FAILED);
     assert(copy == S3_OK || copy == S3_PRECONDITION_FAILED);
-    assert((read == S3_OK) == (copy == S3_OK));
+    bool lists_none = conditions->if_match.data != NULL && conditions->if_match.bytes == 0;
+    assert((read == S3_OK && !lists_none) == (copy == S3_OK));
 }
 
 static void check_write(struct slice if_match, struct slice if_none_match,

@@ -653,7 +653,7 @@ def test_conditions_of_copies(server, bucket):
     for name, value, status in (
         ("if-match", "ETAG", 200), ("if-match", '"other"', 412), ("if-none-match", "ETAG", 412),
         ("if-none-match", '"other"', 200), ("if-modified-since", "PAST", 200), ("if-modified-since", "FUTURE", 412),
-        ("if-unmodified-since", "PAST", 412), ("if-unmodified-since", "FUTURE", 200),
+        ("if-unmodified-since", "PAST", 412), ("if-unmodified-since", "FUTURE", 200), ("if-match", "", 412),
     ):  # fmt: skip
         headers = filled({f"x-amz-copy-source-{name}": value}, values) | {"x-amz-copy-source": f"{bucket}/source"}
         answer = request(server, "PUT", bucket, "target", headers=headers)

@@ -120,6 +120,7 @@ def test_conditions_on_both_keys(s3, bucket):
     for key, more in (
         ("b", {"DestinationIfNoneMatch": "*"}),
         ("new", {"SourceIfNoneMatch": "*"}),
+        ("new", {"SourceIfMatch": ""}),
         ("new", {"DestinationIfMatch": target}),
         ("new", {"DestinationIfModifiedSince": now - DAY}),
     ):

@@ -34,7 +34,8 @@ struct read_conditions {
 enum s3_error read_conditions_check(const struct read_conditions *conditions,
                                     const struct condition_target *target,
                                     struct s3_failure *failure);
-/* For the source of a copy: as above, but a copy has no 304, it fails (S3 CopyObject). */
+/* For the source of a copy or rename: as above, but it fails instead of giving 304 (S3 CopyObject),
+ * and also if If-Match is present but empty. */
 enum s3_error copy_conditions_check(const struct read_conditions *conditions,
                                     const struct condition_target *target,
                                     struct s3_failure *failure);

@@ -209,6 +209,8 @@ static void deletes_check_tag_date_and_size(void **state)
         {NULL, NULL, "-1", S3_INVALID_ARGUMENT, S3_OK, S3_OK},
         {"a,b", NULL, NULL, S3_INVALID_ARGUMENT, S3_OK, S3_OK},
         {"", NULL, NULL, S3_INVALID_ARGUMENT, S3_OK, S3_OK},
+        {NULL, "", NULL, S3_INVALID_ARGUMENT, S3_OK, S3_OK},
+        {NULL, NULL, "", S3_INVALID_ARGUMENT, S3_OK, S3_OK},
     };
     struct condition_target present = target_of(true);
     struct condition_target absent = {.exists = false};

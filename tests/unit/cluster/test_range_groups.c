@@ -4,6 +4,7 @@
 #include "group_reconcile.h"
 #include "host_world.h"
 #include "meta/availability.h"
+#include "meta/collection.h"
 #include "meta/features.h"
 #include "meta/ranges.h"
 #include "meta/removal.h"
@@ -413,6 +414,21 @@ static uint32_t count_running_voters(const struct host *host)
     return running;
 }
 
+static void ignore_block(void *context, struct block_id id)
+{
+    (void)context, (void)id;
+}
+
+/* `recovery accept` must not take a range that is down for one that holds no block. */
+static bool lists_all_held_blocks(struct io *io, struct host *host)
+{
+    bool is_complete = false;
+    limit(io);
+    CHECK(host->world,
+          meta_temporary_blocks_visit(io, host->client, ignore_block, NULL, &is_complete) == OK);
+    return is_complete;
+}
+
 STORY(a_range_without_a_quorum_affects_only_its_keys, 3)
 {
     struct range_report unused;
@@ -426,8 +442,10 @@ STORY(a_range_without_a_quorum_affects_only_its_keys, 3)
     CHECK(world, put(io, host, 50) != OK);
     CHECK(world, !report(io, world, child, &unused));
     CHECK(world, count_running_voters(host) == 1);
+    CHECK(world, !lists_all_held_blocks(io, host));
     world->loses_ranges = false;
     AWAIT(io, world, get(io, host, 50) == OK);
+    AWAIT(io, world, lists_all_held_blocks(io, host));
     check_service(io, world);
 }
 

@@ -417,7 +417,7 @@ static enum offline_status extract_by_metadata(struct extract *extract)
     }
     if (object->layout == LAYOUT_INLINE)
         return write_inline(extract, object);
-    extract_find_copies(extract);
+    extract_find_copies(extract, object);
     return write_pieces(extract);
 }
 
@@ -508,6 +508,7 @@ enum offline_status extract_run(struct io *io, const struct extract_options *opt
     if (extract->decryptor != NULL)
         chunk_decryptor_free(extract->decryptor);
     frame_coder_free(extract->coder);
+    mem_free(extract->packs);
     mem_free(extract->pieces);
     mem_free(extract);
     return status;

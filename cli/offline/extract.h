@@ -27,7 +27,9 @@ struct extract {
     bool is_outdated;             /* a replica that was read may be */
     uint64_t snapshot;            /* the generation of options->snapshot, or 0 */
     struct candidates candidates;
-    bool too_many; /* candidates */
+    bool too_many;          /* candidates */
+    struct block_id *packs; /* of the bucket, once for each record */
+    uint32_t pack_count, pack_capacity;
     struct piece *pieces;
     uint32_t piece_count, piece_capacity;
     uint64_t bytes;                    /* of the object */
@@ -73,8 +75,8 @@ static inline bool extract_names_one(const struct extract *extract)
 /* --- extract_copies.c --- */
 
 /* Point each piece whose block cannot be read at an identical block, if the drives have one. The
- * pieces come from the metadata. */
-void extract_find_copies(struct extract *extract);
+ * pieces are those of `object`. A packed one may instead be found in another pack. */
+void extract_find_copies(struct extract *extract, const struct object *object);
 
 /* --- extract_key.c --- */
 

@@ -1,19 +1,22 @@
 /* The search of `shale extract` for other copies of lost blocks. The drives may still have the
  * original of a re-encoding or a transition, or a result that the metadata does not know. Any block
- * will do if it has the right hash. */
+ * will do if it has the right hash. A packed object may also be in the pack that it came from. */
 #include "extract.h"
 
+#include "base/crc.h"
+#include "base/md5.h"
 #include "base/mem.h"
 
 #include <assert.h>
 
 enum { LENGTH_BUCKETS = 65521 }; /* a prime, because many lengths are round numbers */
 
-/* Of blocks that have only their length in common with a lost one. There can be millions. */
+/* Of blocks that share only their length or bucket with a lost one. There can be millions. */
 #define UNRELATED_BYTES_MAX (UINT64_C(16) << 30)
 
 struct search {
     struct extract *extract;
+    uint64_t unrelated_bytes; /* that were read */
     uint32_t lost_count;
     uint32_t lost_by_length[LENGTH_BUCKETS];
 };
@@ -75,23 +78,87 @@ static void try_related(struct search *search)
     }
 }
 
+static bool goes_on(const struct search *search)
+{
+    return search->lost_count > 0 && search->unrelated_bytes < UNRELATED_BYTES_MAX;
+}
+
 /* The records of a copied or renamed object have the key under which they were first written. */
 static void try_unrelated(struct search *search)
 {
     struct survey_block block;
-    uint64_t cursor = 0, read_bytes = 0;
-    while (search->lost_count > 0 && survey_next(search->extract->node.survey, &cursor, &block)) {
-        if (read_bytes >= UNRELATED_BYTES_MAX) {
-            extract_complain(search->extract,
-                             "stopped searching other objects' blocks for a copy after 16 GiB; if "
-                             "the object had another key, try that key with --no-metadata");
-            return;
+    uint64_t cursor = 0;
+    while (goes_on(search) && survey_next(search->extract->node.survey, &cursor, &block))
+        search->unrelated_bytes += try_block(search, &block);
+}
+
+/* --- packed objects --- */
+
+/* A CRC proves little among millions of offsets, so the ETag or the data key must confirm it. */
+static bool is_object(const struct extract *extract, const struct object *object,
+                      struct slice stored)
+{
+    if (extract->decryptor != NULL) {
+        AUTO_FREE uint8_t *copy = mem_copy(stored.data, stored.bytes);
+        return chunk_decrypt(extract->decryptor, &extract->pieces[0].extent, 0, copy,
+                             stored.bytes) == OK;
+    }
+    struct md5 md5;
+    struct object_etag etag = {0};
+    md5_init(&md5);
+    md5_update(&md5, stored);
+    md5_value(&md5, etag.md5);
+    return object_etag_equal(&etag, &object->etag);
+}
+
+/* A pack has no index, so a rolling CRC tries every offset. Sets the slot if it finds the object. */
+static bool find_in_pack(struct extract *extract, const struct object *object, struct slice pack)
+{
+    struct piece *piece = &extract->pieces[0];
+    uint32_t bytes = piece->extent.ref.bytes;
+    uint32_t leaving[UINT8_MAX + 1]; /* what a byte before the window adds to its CRC */
+    if (pack.bytes < bytes)
+        return false;
+    for (unsigned i = 0; i <= UINT8_MAX; i++)
+        leaving[i] =
+            crc32c_combine(crc32c_update(0, slice_of(&(uint8_t){(uint8_t)i}, 1)), 0, bytes);
+    uint32_t crc = crc32c_update(0, slice_first(pack, bytes));
+    for (uint32_t at = 0;; at++) {
+        if (crc == piece->slot.crc && is_object(extract, object, slice_of(pack.data + at, bytes))) {
+            piece->slot.offset = at;
+            return true;
         }
-        read_bytes += try_block(search, &block);
+        if (at + bytes == pack.bytes)
+            return false;
+        crc = crc32c_update(crc, slice_of(pack.data + at + bytes, 1)) ^ leaving[pack.data[at]];
     }
 }
 
-void extract_find_copies(struct extract *extract)
+static void try_packs(struct search *search, const struct object *object)
+{
+    struct extract *extract = search->extract;
+    struct survey *survey = extract->node.survey;
+    assert(extract->piece_count == 1);
+    for (uint32_t i = 0; goes_on(search) && i < extract->pack_count; i++) {
+        struct survey_block block;
+        AUTO(buf) buf = NULL;
+        if (!survey_find(survey, extract->packs[i], &block) || block.referred ||
+            survey_judge(&block, NULL).state == SURVEY_LOST)
+            continue;
+        survey_refer(survey, &block); /* so that it is read once */
+        search->unrelated_bytes += block.bytes;
+        if (survey_read(extract->node.io, survey, &block, NULL, &buf) != OK ||
+            !find_in_pack(extract, object, buf_slice(buf, 0, block.bytes)))
+            continue;
+        extract->pieces[0].ref =
+            (struct block_ref){.id = block.id,
+                               .bytes = block.bytes,
+                               .hash = hash128_of(buf_slice(buf, 0, block.bytes))};
+        search->lost_count = 0;
+    }
+}
+
+void extract_find_copies(struct extract *extract, const struct object *object)
 {
     AUTO_FREE struct search *search = mem_new(struct search);
     search->extract = extract;
@@ -105,7 +172,14 @@ void extract_find_copies(struct extract *extract)
         search->lost_by_length[piece->ref.bytes % LENGTH_BUCKETS] += piece->lost;
     }
     try_related(search);
-    try_unrelated(search);
+    if (object->layout == LAYOUT_PACKED)
+        try_packs(search, object);
+    else
+        try_unrelated(search);
+    if (search->lost_count > 0 && !goes_on(search))
+        extract_complain(extract,
+                         "stopped searching other objects' blocks for a copy after 16 GiB; "
+                         "if a large object had another key, try that key with --no-metadata");
     for (uint32_t i = 0; i < extract->piece_count; i++)
         extract->pieces[i].lost = false; /* the caller assesses each, and says what it lacks */
 }

@@ -2,15 +2,14 @@
  * which write or upload, and at which place; so the blocks of each write are put together again. */
 #include "extract.h"
 
+#include "base/array.h"
+
 enum { CANDIDATES_MAX = 1 << 20, LISTED_MAX = 1 << 24 };
 /* A sequence begins with the Raft term of its lease (docs/internals/formats.md). */
 enum { SEQUENCE_TERM_SHIFT = 24 };
 
 static bool is_asked_for(const struct extract_options *options, const struct block_hint *hint)
 {
-    bool is_pack = hint->key.bytes == 0; /* only the metadata knows its members */
-    if (is_pack || !slice_equal(hint->bucket_name, options->bucket))
-        return false;
     return options->list ? slice_starts_with(hint->key, options->key)
                          : slice_equal(hint->key, options->key);
 }
@@ -20,7 +19,12 @@ void extract_on_record(void *context, const struct survey_record *record)
     struct extract *extract = context;
     struct candidates *all = &extract->candidates;
     const struct block_hint *hint = record->hint;
-    if (!is_asked_for(extract->options, hint))
+    bool is_pack = hint->key.bytes == 0; /* only the metadata knows its members */
+    if (!slice_equal(hint->bucket_name, extract->options->bucket))
+        return;
+    if (is_pack && extract->pack_count < LISTED_MAX)
+        ARRAY_APPEND(extract->packs, extract->pack_count, extract->pack_capacity, record->block);
+    if (is_pack || !is_asked_for(extract->options, hint))
         return;
     if (all->count == (extract->options->list ? LISTED_MAX : CANDIDATES_MAX)) {
         extract->too_many = true;

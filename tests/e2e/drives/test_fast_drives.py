@@ -5,6 +5,7 @@ import os
 import shutil
 
 import pytest
+from helpers import packing
 from helpers.backups import schedule
 from helpers.bodies import compressible
 from helpers.commands import admin, exit_status, shale, shale_bytes
@@ -235,6 +236,39 @@ def test_extract_finds_the_held_original_of_a_transition(new_server, tmp_path, s
         status, out, errors = shale_bytes("extract", "-o", "-", disk, *ssds, f"data/{key}")
         assert status == 0 and out == body, (key, errors)
     assert shale_bytes("extract", "-o", "-", disk, *ssds, "data/lost")[:2] == (2, b"")
+
+
+@pytest.mark.full
+def test_extract_finds_a_repacked_object_in_its_held_pack(new_server, tmp_path):
+    disk, *ssds = directories_of(tmp_path, 3)
+    server = new_server([disk], [*flags_for(ssds), *packing.SOON, "--pack", "always"]).start()
+    schedule(server, tmp_path)
+    objects = packing.fill(server, 200)
+    s3, encrypted = server.client(), os.urandom(5000)
+    s3.put_object(Bucket=packing.BUCKET, Key="secret", Body=encrypted, ServerSideEncryption="AES256")
+    packing.resume(server)
+    packing.wait_until_packed([server], 201)
+    admin(server, "backup", "now")
+    admin(server, "classes", "set", "HOT", "1+1", "--drives", "fast")
+    admin(server, "buckets", "class", packing.BUCKET, "HOT")
+    admin(server, "rebalance", "pause")
+    packing.delete(server, objects, list(objects)[1:-1])
+    s3.put_object(Bucket=packing.BUCKET, Key="late", Body=os.urandom(4096))
+    packing.resume(server)
+
+    def is_on_ssds(key):
+        places = packing.where(server, key)["places"]
+        return {shard["directory"] for place in places for shard in place["shards"]} == set(map(str, ssds))
+
+    objects["secret"] = encrypted
+    assert eventually(lambda: all(map(is_on_ssds, [*objects, "late"])), SECONDS)
+    server.stop()
+    for ssd in ssds:
+        empty(ssd / "segments")
+    for key, body in objects.items():
+        status, out, errors = shale_bytes("extract", "-o", "-", disk, *ssds, f"{packing.BUCKET}/{key}")
+        assert status == 0 and out == body, (key, errors)
+    assert shale_bytes("extract", "-o", "-", disk, *ssds, f"{packing.BUCKET}/late")[:2] == (2, b"")
 
 
 def test_a_drained_drive_can_change_its_tier(new_server, tmp_path):

@@ -322,6 +322,16 @@ static enum err collect_orders(struct io *io, struct recover_session *session, u
     return OK;
 }
 
+/* A group that an interrupted restore has left can have a higher id than the one that it seeds,
+ * which check_as_printed would then take for an older source. */
+static void follow_source(struct recover_session *session, uint64_t source, uint64_t successor)
+{
+    for (uint32_t i = 0; successor < source && i < session->printed_count; i++) {
+        if (session->printed[i].group == source)
+            session->printed[i].group = successor;
+    }
+}
+
 static void recover_on_host(struct io *io, struct recover_session *session, uint32_t host,
                             void *context)
 {
@@ -343,6 +353,7 @@ static void recover_on_host(struct io *io, struct recover_session *session, uint
             continue;
         }
         round->recovered++;
+        follow_source(session, done->source_group, done->successor);
         (void)REPORT(session->options, OK, "range %" PRIu64 " continues as range %" PRIu64 " on %s",
                      done->group, done->successor, address);
     }

@@ -1,4 +1,5 @@
 /* What `shale recover` waits for and reports, with scripted hosts on a virtual clock. */
+#include "base/compare.h"
 #include "base/mem.h"
 #include "recover_session.h"
 #include "runtime/sim.h"
@@ -21,6 +22,8 @@ struct script {
     uint64_t former_root_index; /* not 0: the root is down, and the first host has set one aside */
     bool is_dry, lacks_consent, lacks_range_replicas, lacks_second_host;
     unsigned surveys_missed; /* by the second host, which restarts after the first survey */
+    uint64_t source_group;   /* not 0: of the replicas that have the keys of the range */
+    uint64_t successor;      /* of the range, once it is recovered */
     unsigned surveys;        /* of the second host */
     struct bytes said;
     enum err err;
@@ -79,16 +82,21 @@ static enum err respond(struct io *io, struct recover_session *session, uint32_t
             .phase = HOST_SERVING, .has_root_leader = true, .has_seal_key = true};
         list_drives(response, host, 1);
         if (!script->lacks_range_replicas)
-            (void)add_range(response, RANGE);
+            add_range(response, RANGE)->of.range.group = MAX(script->source_group, RANGE);
         if (script->former_root_index != 0)
             add_roots(script, host, response);
     } else if (request->operation == RECOVER_FIND_DOWN) {
         (void)add_range(response, META_ROOT_GROUP);
-        add_range(response, RANGE)->is_down = script->range_err != OK;
+        struct recover_source *entry = add_range(response, RANGE);
+        entry->of.range.group = MAX(script->successor, RANGE);
+        entry->is_down =
+            script->range_err != OK || (script->source_group != 0 && script->successor == 0);
     } else if (request->operation == RECOVER_RANGES) {
-        response->orders = mem_new(struct range_order);
-        response->orders[response->order_count++] =
-            (struct range_order){.group = RANGE, .err = script->range_err};
+        script->successor = script->range_err == OK ? RANGE + 1 : 0;
+        response->orders = mem_copy(request->orders, sizeof *request->orders);
+        response->orders[0].err = script->range_err;
+        response->orders[0].successor = script->successor;
+        response->order_count = 1;
         response->err = script->range_err;
     } else if (request->operation == RECOVER_RESULT) {
         bool sees_all = script->results++ >= script->results_without_drive;
@@ -195,6 +203,16 @@ static void a_failed_range_is_reported_with_cause_and_remedy(void **state)
     }
 }
 
+/* An interrupted restore leaves groups whose ids the next one does not know. */
+static void a_range_may_continue_with_a_lower_id_than_its_source(void **state)
+{
+    AUTO(script) script = mem_new(struct script);
+    (void)state;
+    script->source_group = RANGE + 2;
+    assert_int_equal(run(script), OK);
+    assert_true(has_said(script, "range 2 continues as range 3"));
+}
+
 static void a_newer_root_that_was_set_aside_is_named(void **state)
 {
     (void)state;
@@ -269,6 +287,7 @@ int main(void)
         cmocka_unit_test(a_failed_range_is_reported_with_cause_and_remedy),
         cmocka_unit_test(a_dry_run_fails_like_the_command),
         cmocka_unit_test(the_plan_says_what_a_recovered_root_undoes),
+        cmocka_unit_test(a_range_may_continue_with_a_lower_id_than_its_source),
         cmocka_unit_test(a_newer_root_that_was_set_aside_is_named),
         cmocka_unit_test(the_plan_waits_for_a_host_that_restarts_after_it_has_responded),
         cmocka_unit_test(a_plan_that_loses_changes_warns_of_an_unreachable_host),

@@ -111,7 +111,7 @@ static bool is_object(const struct extract *extract, const struct object *object
     return object_etag_equal(&etag, &object->etag);
 }
 
-/* A pack has no index, so a rolling CRC tries every offset. Sets the slot if it finds the object. */
+/* A pack has no index, so a rolling CRC tries every offset. A match sets the slot. */
 static bool find_in_pack(struct extract *extract, const struct object *object, struct slice pack)
 {
     struct piece *piece = &extract->pieces[0];

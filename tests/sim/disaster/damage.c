@@ -176,6 +176,7 @@ void damage_prolong(struct run *run)
         pass_time(&run->world, REPLACEMENT_INTERVAL_S * SECOND_NS);
         run_stop(run, 1U << host);
         evidence_destroy_host(run, host);
+        run->host_lost_ns = sim_now_ns(run->world.sim);
         run_start(run, 1U << host);
         oracle_check_other_ranges(run, is_served);
         run->totals[TOTAL_SUCCESSIVE]++;

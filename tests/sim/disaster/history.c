@@ -50,12 +50,15 @@ static enum err perform(struct io *io, struct host *host, void *argument)
     return OK;
 }
 
-/* A request that received 503 had no effect, so it is repeated. */
+/* A request that received 503 had no effect, so it is repeated. Neither had one that was sent to a
+ * leader which had just died, but it receives 500 if the sender's session has expired. */
 static bool succeeds(struct run *run, struct call *call)
 {
     for (unsigned i = 0; i < ATTEMPTS_MAX; i++) {
         CHECK(&run->world, on(run_ready_host(run), perform, call) == OK);
-        if (call->status != 503)
+        bool follows_loss = run->host_lost_ns != 0 && i == 0 &&
+                            sim_now_ns(run->world.sim) < run->host_lost_ns + 3 * SECOND_NS;
+        if (call->status != 503 && !(call->status == 500 && follows_loss))
             break;
         pass_time(&run->world, SECOND_NS / 2);
     }

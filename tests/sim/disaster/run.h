@@ -79,6 +79,7 @@ struct run {
     uint32_t lagging;               /* went away before the disaster */
     uint32_t emptied, absent, late; /* by the disaster */
     uint64_t reencoded_ns;          /* when a re-encoding last wrote shards before it */
+    uint64_t host_lost_ns;          /* when the last host was destroyed while a range was down */
     struct history history;
     struct evidence evidence;
 };

@@ -248,6 +248,9 @@ struct meta_server *group_reader(const struct meta_group *group);
 bool group_leads(const struct meta_group *group);
 /* It has also committed an entry, which it never does if too few voters can follow its log. */
 bool group_serves_as_leader(const struct meta_group *group);
+/* Lacks entries that the leader's log no longer has, so it can vote but never helps to commit.
+ * False if `leader` does not lead. */
+bool group_is_stranded(const struct meta_server *leader, uint64_t replica_id);
 /* Has nearly everything that the leader has. */
 bool group_keeps_up(const struct meta_server *leader, uint64_t replica_id);
 /* The leader's, when it is committed and no other one follows; else NULL. */

@@ -120,17 +120,11 @@ static enum err inspect(struct lane *lane, struct state *state, void *argument)
     return group_clone_is_unplaced(lane, state, &found->is_unplaced);
 }
 
-/* Such a voter elects a leader but lets it commit nothing, and only a majority can replace it. */
+/* So that a recovery does not count them toward a majority. */
 static void hide_stranded(const struct meta_server *server, uint64_t *voters, uint32_t count)
 {
-    struct raft_status status;
-    struct raft_progress_status progress;
-    raft_status_get(server->raft, &status);
-    for (uint32_t i = 0; i < count; i++) {
-        if (raft_progress_get(server->raft, voters[i], &progress) == OK &&
-            progress.next <= status.compacted_index)
-            voters[i] = 0;
-    }
+    for (uint32_t i = 0; i < count; i++)
+        voters[i] = group_is_stranded(server, voters[i]) ? 0 : voters[i];
 }
 
 /* False: it cannot be read, or it is what an interrupted recovery or restore has left. */

@@ -1,6 +1,7 @@
 /* Accessors of a group's shared state, for all other files of the folder. They call none of those
  * files, and do not change any replica. */
 #include "group_core.h"
+#include "group_hosts.h"
 #include "group_ranges.h"
 #include "group_reconcile.h"
 #include "runtime/visit.h"
@@ -48,6 +49,13 @@ bool group_serves_as_leader(const struct meta_group *group)
     return group_leads(group) && group->leader->applied_term == group->leader->term;
 }
 
+bool meta_group_is_served(const struct meta_group *group)
+{
+    const struct group_host *host = group_leading_host(group);
+    return group_serves_as_leader(group) ||
+           (host != NULL && host->word.leads && group_host_is_here(group, host));
+}
+
 struct meta_server *group_replica(const struct meta_group *group, uint64_t replica_id)
 {
     group_assert_home(group);
@@ -83,6 +91,15 @@ uint64_t meta_group_leading_host(const struct meta_group *group)
 const struct meta_incarnation *meta_group_incarnation(const struct meta_group *group)
 {
     return &group->reconciler->incarnation;
+}
+
+bool group_is_stranded(const struct meta_server *leader, uint64_t replica_id)
+{
+    struct raft_progress_status progress;
+    struct raft_status status;
+    raft_status_get(leader->raft, &status);
+    return raft_progress_get(leader->raft, replica_id, &progress) == OK &&
+           progress.next <= status.compacted_index;
 }
 
 bool group_keeps_up(const struct meta_server *leader, uint64_t replica_id)

@@ -68,6 +68,7 @@ static void locate_all(const struct meta_group *group, const uint64_t *replicas,
     out->count = count;
     for (uint32_t i = 0; i < count; i++) {
         out->of[i] = locate(group, replicas[i]);
+        out->of[i].runs &= !group_leads(group) || !group_is_stranded(group->leader, replicas[i]);
         out->of[i].is_full = group_replica_space(group, replicas[i]) != SPACE_FOR_ALL;
     }
 }
@@ -190,10 +191,9 @@ void group_hosts_complain(struct io *io, struct meta_group *group)
     struct group_hosts *hosts = group->hosts;
     uint64_t now_ns = io_now_ns(io);
     const struct group_host *leader = group_leading_host(group);
-    bool hears_leader = leader != NULL && group_host_is_here(group, leader);
-    if (group_serves_as_leader(group) || (hears_leader && leader->word.leads))
+    if (meta_group_is_served(group))
         hosts->served_ns = now_ns;
-    if (group_leads(group) || hears_leader) {
+    if (group_leads(group) || (leader != NULL && group_host_is_here(group, leader))) {
         hosts->led_ns = hosts->said_ns = now_ns;
         return;
     }

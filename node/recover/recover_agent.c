@@ -86,6 +86,11 @@ static void list_drives(struct io *io, const struct node_cluster *cluster, struc
 
 /* --- the survey --- */
 
+static bool has_leader(const struct meta_group *root)
+{
+    return meta_group_ready(root) && meta_group_is_served(root);
+}
+
 static enum err survey_replicas(struct io *io, struct meta_group *root, void *context)
 {
     struct recover_response *response = context;
@@ -100,7 +105,7 @@ static enum err survey_replicas(struct io *io, struct meta_group *root, void *co
     mem_free(sources);
     if (response->source_count < count)
         return FAIL(ERR_LIMIT, "too many replicas to report count=%u", count);
-    response->has_root_leader = meta_group_ready(root);
+    response->has_root_leader = has_leader(root);
     return OK;
 }
 
@@ -174,7 +179,7 @@ static enum err take_tails(struct call *call)
 static enum err check_no_leader(struct io *io, struct meta_group *root, void *context)
 {
     (void)io;
-    return meta_group_ready(root) ? refuse(context, ERR_EXISTS, "the root has a leader again") : OK;
+    return has_leader(root) ? refuse(context, ERR_EXISTS, "the root has a leader again") : OK;
 }
 
 /* Does not wait, so the plan's reasons still hold when the caller acts. */

@@ -8,6 +8,7 @@
 #include "base/text_list.h"
 #include "meta/voters.h"
 #include "node/fencing.h"
+#include "node/health.h"
 #include "node/recover.h"
 #include "sim_story_ranges.h"
 
@@ -670,7 +671,10 @@ static void elect_a_leader_that_cannot_commit(struct world *world)
     CHECK(world, on(lost, wipe, NULL) == OK && on(lost, remove_tree, (char[]){"/d2"}) == OK);
     kv_memory_world_free(lost->stores);
     lost->stores = kv_memory_world_new();
-    start(&world->hosts[2]);
+    pass_time(world, 5 * SECOND_NS);
+    if (world->hosts[2].node == NULL)
+        start(&world->hosts[2]);
+    isolate(&world->hosts[2], false);
     pass_time(world, 5 * SECOND_NS);
     start(lost);
     pass_time(world, 90 * SECOND_NS);
@@ -686,10 +690,22 @@ static void recover_without_loss(struct world *world)
     CHECK(world, has(&world->hosts[2], "/bucket/large", 2, LARGE));
 }
 
+static enum err check_unavailable(struct io *io, struct host *host, void *argument)
+{
+    struct assessment metadata = node_metadata_health(io, host->node);
+    (void)argument;
+    return assessment_state(&metadata) == REDUNDANCY_UNAVAILABLE ? OK : ERR_MISMATCH;
+}
+
+/* A host that was only cut off still has its session, and so counts as ready under any leader. */
 static void a_root_whose_leader_cannot_commit_is_recovered(struct world *world)
 {
-    stop(&world->hosts[2]);
+    if (world->seed % 2 == 0)
+        stop(&world->hosts[2]);
+    else
+        isolate(&world->hosts[2], true);
     elect_a_leader_that_cannot_commit(world);
+    CHECK(world, on(&world->hosts[0], check_unavailable, NULL) == OK);
     recover_without_loss(world);
 }
 

@@ -154,6 +154,9 @@ uint64_t meta_group_superseded_count(const struct meta_group *group);
 bool meta_group_is_disputed(const struct meta_group *group);
 /* True while calls are served: somebody leads and is reached. From any reactor. */
 bool meta_group_ready(const struct meta_group *group);
+/* A leader is in contact and has committed an entry. A follower is ready without the latter. On the
+ * group's reactor. */
+bool meta_group_is_served(const struct meta_group *group);
 /* Calls may wait for a group that is not ready: a replica ran out of something and is opened again
  * at once, or the voters of this process can elect a leader by themselves. From any reactor. */
 bool meta_group_may_wait(const struct meta_group *group);

@@ -139,6 +139,9 @@ static enum err look(struct io *io, struct node *node, struct situation *out_now
                              (audit_may_miss_losses(storage) ? CHECK_FOR_LOSSES : 0u)}};
     if (recovery.holds)
         TRY(digest_hold(io, node, &recovery, &out_now->basis.hold));
+    /* A pass of an earlier release has overlooked held originals, so it is repeated. */
+    if (recovery.holds && level_has(level, FEATURE_HELD_ORIGINALS))
+        out_now->basis.hold = digest_add(out_now->basis.hold, FEATURE_HELD_ORIGINALS);
     return load(io, out_now, CHECK_RESULT, &out_now->result);
 }
 

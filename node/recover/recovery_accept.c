@@ -70,7 +70,9 @@ static enum err find_objection(struct io *io, struct node *node, char **out_obje
     if (check.unreadable + check.unknown > 0 && !level_has(level, FEATURE_HELD_ORIGINALS))
         return object(ERR_STALE, out_objection,
                       mem_format("earlier releases can overlook held data that would restore an "
-                                 "unreadable object version; complete the upgrade first"));
+                                 "unreadable object version; complete the upgrade first, or save "
+                                 "the objects that `shale admin unreadable` lists with `shale "
+                                 "extract`, and then delete them"));
     if (rescue.is_pending)
         return await_work(out_objection, "the search for lost objects");
     if (rescue.no_space > 0) /* if space was freed since, the next retry may succeed */

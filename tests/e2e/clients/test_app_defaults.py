@@ -67,6 +67,7 @@ def test_v2_signs_an_empty_value_with_or_without_its_equals_sign(server, s3, buc
 
 
 @pytest.mark.full
+@pytest.mark.apps
 def test_go_clients_work_with_signature_v2(server, s3, bucket, tmp_path):
     file = tmp_path / "file"
     file.write_bytes(bytes(range(256)) * (70 << 12))  # both upload it in parts

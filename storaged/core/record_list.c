@@ -1,6 +1,7 @@
 /* See record_list.h and storaged/drive_records.h. */
 #include "record_list.h"
 
+#include "bad_marks.h"
 #include "base/mem.h"
 #include "peer.h"
 
@@ -81,7 +82,7 @@ static enum err add_record(struct io *io, struct drive *drive, const struct shar
                            struct record_page *page)
 {
     struct place place;
-    enum err err = drive_index_find(io, drive, key, &place);
+    enum err err = bad_mark_find_reviewed(io, drive, key, &place);
     if (err == OK && !place.bad)
         page->records[page->count++] = (struct listed_record){.block = key->block,
                                                               .epoch = place.epoch,

@@ -23,14 +23,6 @@ static struct shard_state state_of(const struct place *place)
                                 .unit_bytes = place->unit_bytes};
 }
 
-static struct index_record record_of(const struct shard_wanted *wanted, const struct place *place)
-{
-    return (struct index_record){.key = wanted->key,
-                                 .segment = place->segment,
-                                 .offset = place->offset,
-                                 .bytes = place->bytes};
-}
-
 static bool stands_in_here(const struct target *target)
 {
     return target->is_stand_in && target->host == 0;
@@ -43,7 +35,7 @@ static bool tries_again(struct io *io, struct target *target, const struct shard
 {
     if ((err != ERR_CORRUPT && err != ERR_NOT_FOUND && err != ERR_IO) || place->epoch == 0)
         return false;
-    struct suspect suspect = {record_of(wanted, place), place->epoch};
+    struct suspect suspect = {record_at(&wanted->key, place), place->epoch};
     struct place now;
     if (shard_find(io, target->drive, wanted, &now) != OK)
         return false;
@@ -90,10 +82,10 @@ enum err target_check(struct io *io, struct target *target, const struct shard_w
     enum err err = OK;
     unsigned tries = 0;
     do {
-        err = shard_find(io, target->drive, wanted, &place);
+        err = shard_find_afresh(io, target->drive, wanted, &place);
         *out_state = state_of(&place);
         TRY(err);
-        struct index_record record = record_of(wanted, &place);
+        struct index_record record = record_at(&wanted->key, &place);
         err = record_check(io, target->drive, &record);
     } while (tries_again(io, target, wanted, &place, err, &tries));
     return err;
@@ -103,7 +95,7 @@ static enum err identify(struct io *io, struct target *target, const struct shar
                          struct place *place, struct shard_origin *out_origin)
 {
     TRY(shard_find(io, target->drive, wanted, place));
-    struct index_record at = record_of(wanted, place);
+    struct index_record at = record_at(&wanted->key, place);
     AUTO(buf) memory = buf_new(RECORD_HEADER_BYTES + RECORD_FOOTER_BYTES_MAX);
     AUTO_FREE struct record *record = mem_new(struct record);
     enum err err = record_identify(io, target->drive, &at, memory, record);

@@ -89,7 +89,8 @@ struct place {
     enum record_kind kind;
     uint8_t data_shards;
     uint8_t parity_shards;
-    bool bad;            /* found damaged by recovery */
+    bool bad;            /* the record is not read (bad_marks.h) */
+    bool is_unproven;    /* that mark may not rest on a checksum */
     uint32_t cell_count; /* of cell_crcs; 0 with payload: they are in the footer */
     uint32_t cell_crcs[PLACE_CELLS_MAX];
 };

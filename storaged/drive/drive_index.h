@@ -9,6 +9,11 @@
 /* The row of a checked record. `total_bytes`: of the whole record. */
 struct place place_of_record(const struct record *record, uint64_t segment, uint64_t total_bytes);
 
+static inline struct index_record record_at(const struct shard_key *key, const struct place *place)
+{
+    return (struct index_record){*key, place->segment, place->offset, place->bytes};
+}
+
 static inline bool place_is_at(const struct place *place, const struct index_record *record)
 {
     return place->segment == record->segment && place->offset == record->offset;

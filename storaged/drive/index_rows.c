@@ -6,6 +6,7 @@
 
 enum {
     FLAG_BAD = 1,
+    FLAG_PROVEN = 2,
     UNFLUSHED_BYTES_MAX = 16 << 20, /* while there is no space to flush them */
 };
 
@@ -43,7 +44,7 @@ void encode_segment_key(struct bytes *out, uint64_t segment)
 static void encode_place(struct bytes *out, const struct place *place)
 {
     encode_u8(out, ROW_VERSION);
-    encode_u8(out, place->bad ? FLAG_BAD : 0);
+    encode_u8(out, !place->bad ? 0 : FLAG_BAD | (place->is_unproven ? 0 : FLAG_PROVEN));
     encode_u8(out, (uint8_t)place->kind);
     encode_u8(out, place->data_shards);
     encode_u8(out, place->parity_shards);
@@ -66,7 +67,8 @@ static enum err decode_place(struct slice bytes, struct place *out)
     struct decoder decoder = decoder_of(bytes);
     if (decode_u8(&decoder) != ROW_VERSION)
         return FAIL(ERR_CORRUPT, "unknown index row version");
-    *out = (struct place){.bad = (decode_u8(&decoder) & FLAG_BAD) != 0};
+    unsigned flags = decode_u8(&decoder) & (FLAG_BAD | FLAG_PROVEN);
+    *out = (struct place){.bad = (flags & FLAG_BAD) != 0, .is_unproven = flags == FLAG_BAD};
     out->kind = (enum record_kind)decode_u8(&decoder);
     out->data_shards = decode_u8(&decoder);
     out->parity_shards = decode_u8(&decoder);

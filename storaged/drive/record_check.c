@@ -1,8 +1,10 @@
 /* See record_check.h. */
 #include "record_check.h"
 
+#include "base/compare.h"
 #include "base/crc.h"
 #include "base/hash.h"
+#include "base/mem.h"
 #include <assert.h>
 #include <inttypes.h>
 #include <string.h>
@@ -44,19 +46,32 @@ static enum err read_exactly(struct io *io, struct file *file, struct buf *buf, 
     return got == bytes ? OK : FAIL(ERR_CORRUPT, "record beyond the end of its segment");
 }
 
+static enum err read_footer(struct io *io, struct file *file,
+                            const struct segment_identity *identity,
+                            const struct index_record *record, struct buf *memory,
+                            struct record *out)
+{
+    if (record->bytes < RECORD_FOOTER_BYTES_MAX)
+        return FAIL(ERR_CORRUPT, "record is too short for a footer");
+    TRY(read_exactly(io, file, memory, RECORD_HEADER_BYTES, RECORD_FOOTER_BYTES_MAX,
+                     record->offset + record->bytes - RECORD_FOOTER_BYTES_MAX));
+    TRY(decode_footer(buf_slice(memory, RECORD_HEADER_BYTES, RECORD_FOOTER_BYTES_MAX), identity,
+                      record, out));
+    return match_row(out, record);
+}
+
+/* A footer repeats its header, so it is enough by itself. */
 static enum err identify(struct io *io, struct file *file, const struct segment_identity *identity,
                          const struct index_record *record, struct buf *memory, struct record *out)
 {
-    TRY(read_exactly(io, file, memory, 0, RECORD_HEADER_BYTES, record->offset));
-    TRY(record_decode(buf_slice(memory, 0, RECORD_HEADER_BYTES), identity, RECORD_HEADER,
-                      record->offset, out));
-    if (out->kind == RECORD_STREAMED && record->bytes >= RECORD_FOOTER_BYTES_MAX) {
-        TRY(read_exactly(io, file, memory, RECORD_HEADER_BYTES, RECORD_FOOTER_BYTES_MAX,
-                         record->offset + record->bytes - RECORD_FOOTER_BYTES_MAX));
-        TRY(decode_footer(buf_slice(memory, RECORD_HEADER_BYTES, RECORD_FOOTER_BYTES_MAX), identity,
-                          record, out));
-    }
-    return match_row(out, record);
+    enum err err = read_exactly(io, file, memory, 0, RECORD_HEADER_BYTES, record->offset);
+    if (err == OK)
+        err = record_decode(buf_slice(memory, 0, RECORD_HEADER_BYTES), identity, RECORD_HEADER,
+                            record->offset, out);
+    if (err == OK && out->kind == RECORD_ONE_SHOT)
+        return match_row(out, record);
+    enum err footer_err = read_footer(io, file, identity, record, memory, out);
+    return err == OK || footer_err == OK ? footer_err : err;
 }
 
 static enum err identify_through(struct io *io, struct drive *drive, bool direct,
@@ -211,4 +226,54 @@ enum err record_check_run(struct io *io, struct drive *drive, const struct index
 enum err record_check(struct io *io, struct drive *drive, const struct index_record *record)
 {
     return record_check_run(io, drive, record, 1, &(uint32_t){0});
+}
+
+/* --- payloads --- */
+
+static enum err check_cells(struct io *io, struct file *file, const struct place *place,
+                            const uint32_t *cell_crcs)
+{
+    uint64_t from = place->offset + RECORD_HEADER_BYTES;
+    AUTO(buf) buf = buf_new(MIN(place->bytes, RUN_BYTES));
+    struct window window = {file, buf, .end = from + record_align(place->payload_bytes)};
+    for (uint32_t cell = 0; cell < record_cells(place->payload_bytes); cell++) {
+        struct slice view = {0};
+        TRY(window_view(io, &window, from + (uint64_t)cell * RECORD_CELL_BYTES,
+                        record_cell_bytes(place->payload_bytes, cell), &view));
+        if (!record_cell_matches(cell_crcs, place->payload_bytes, cell, view))
+            return FAIL(ERR_CORRUPT, "checksum mismatch in cell %u", cell);
+    }
+    return OK;
+}
+
+static enum err check_payload(struct io *io, struct file *file,
+                              const struct segment_identity *identity, const struct shard_key *key,
+                              struct place *place)
+{
+    /* A row that recovery made from a trailer has no lengths. */
+    if (place->block_bytes > 0 && place->cell_count == record_cells(place->payload_bytes))
+        return check_cells(io, file, place, place->cell_crcs);
+    struct index_record record = record_at(key, place);
+    AUTO(buf) memory = buf_new(RECORD_HEADER_BYTES + RECORD_FOOTER_BYTES_MAX);
+    AUTO_FREE struct record *found = mem_new(struct record);
+    TRY(identify(io, file, identity, &record, memory, found));
+    struct place complete = place_of_record(found, place->segment, place->bytes);
+    complete.bad = place->bad;
+    complete.is_unproven = place->is_unproven;
+    *place = complete;
+    return check_cells(io, file, place, found->cell_crcs);
+}
+
+enum err record_check_payload(struct io *io, struct drive *drive, const struct shard_key *key,
+                              struct place *place)
+{
+    struct segment_file *segment = drive_segment_acquire(drive, place->segment);
+    if (segment == NULL)
+        return FAIL(ERR_NOT_FOUND, "missing segment=%" PRIu64, place->segment);
+    struct file *file = NULL;
+    enum err err = drive_segment_file(io, drive, segment, true, &file);
+    if (err == OK)
+        err = check_payload(io, file, &segment->identity, key, place);
+    drive_segment_release(drive, segment);
+    return err == ERR_MISMATCH ? ERR_CORRUPT : err;
 }

@@ -1,6 +1,7 @@
 /* See segment_check.h. */
 #include "segment_check.h"
 
+#include "bad_marks.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "drive_inventory.h"
@@ -61,27 +62,29 @@ enum err segment_read_header(struct io *io, struct drive *drive, uint64_t id,
     return err;
 }
 
-/* The mark is stored because sealing extends the file again, which hides the truncation. */
-static enum err mark_absent(struct io *io, struct drive *drive, struct segment_file *segment,
-                            const struct segment_entry *record, bool is_truncated)
+/* The mark is stored because sealing extends the file again, which hides a truncation. A record
+ * that lacks only its header or footer stays readable with the checksums of the index. */
+static enum err verify(struct io *io, struct drive *drive, const struct segment_file *segment,
+                       const struct segment_entry *record, bool is_truncated, bool *out_is_bad)
 {
-    struct index_entry entry = {.key = {.block = record->block, .slot = record->slot}};
-    enum err err = drive_index_find(io, drive, &entry.key, &entry.place);
+    struct shard_key key = {.block = record->block, .slot = record->slot};
+    struct place place;
+    *out_is_bad = true;
+    enum err err = drive_index_find(io, drive, &key, &place);
     if (err != OK)
         return err == ERR_NOT_FOUND ? OK : err;
-    if (entry.place.bad || entry.place.segment != segment->identity.segment ||
-        entry.place.offset != record->offset)
+    if (place.bad || place.segment != segment->identity.segment || place.offset != record->offset)
         return OK;
     if (is_truncated) { /* zeros can also be a deleted record, which the comparison tells */
         log_error("recovery: a stored record is beyond the end of its file directory=%s "
                   "segment=%" PRIu64 " offset=%" PRIu64,
-                  drive->directory, entry.place.segment, record->offset);
+                  drive->directory, place.segment, record->offset);
         inventory_note_loss(io, drive);
     }
-    entry.place.bad = true;
-    err = drive_index_restore(io, drive, segment, &entry, 1);
-    drive->needs_inventory = true; /* a comparison that began meanwhile may have passed the row */
-    return err;
+    TRY(bad_mark_review(io, drive, &key, &place));
+    *out_is_bad = place.bad;
+    drive->needs_inventory |= place.bad; /* a comparison may have passed the row meanwhile */
+    return OK;
 }
 
 /* An unreadable block proves nothing, and is left to readers and the scrub. */
@@ -94,32 +97,24 @@ static bool is_zero_block(struct io *io, struct file *file, uint64_t offset)
            memcmp(buf->data, buf->data + 1, bytes - 1) == 0;
 }
 
-/* A record that lacks only its header or footer stays readable with the checksums of the index. */
-static bool is_unwritten(struct io *io, struct file *file, const struct segment_entry *record,
-                         bool has_footer)
-{
-    uint64_t last = record->offset + record->bytes - RECORD_ALIGN_BYTES;
-    if (has_footer)
-        return record->bytes > RECORD_FOOTER_BYTES_MAX && is_zero_block(io, file, last) &&
-               is_zero_block(io, file, last - RECORD_ALIGN_BYTES) &&
-               is_zero_block(io, file, last - RECORD_FOOTER_BYTES_MAX);
-    return is_zero_block(io, file, record->offset) && is_zero_block(io, file, last);
-}
-
-/* A file that was copied before its index has preallocated zeros in place of the last records. */
+/* A file that was copied before its index has preallocated zeros in place of the last records. A
+ * payload can end in zeros too, so they only select the records that are verified. */
 static enum err mark_unwritten(struct io *io, struct drive *drive, struct segment_file *segment,
                                const char *path, const struct segment_entry *entries,
                                uint32_t count)
 {
     AUTO(file) file = NULL;
     TRY(io_open(io, path, FILE_DIRECT, &file));
-    bool has_footers = segment->kind == SEGMENT_STREAMED;
-    for (uint32_t intact = 0; count > 0 && intact < (has_footers ? STREAMS_CHECKED : 1);) {
+    uint32_t wanted = segment->kind == SEGMENT_STREAMED ? STREAMS_CHECKED : 1;
+    for (uint32_t written = 0; count > 0 && written < wanted;) {
         const struct segment_entry *record = &entries[--count];
-        if (is_unwritten(io, file, record, has_footers))
-            TRY(mark_absent(io, drive, segment, record, false));
-        else
-            intact++;
+        bool is_bad = false;
+        bool ends_in_zeros =
+            is_zero_block(io, file, record->offset + record->bytes - RECORD_ALIGN_BYTES);
+        if (ends_in_zeros)
+            TRY(verify(io, drive, segment, record, false, &is_bad));
+        /* A payload of zeros is valid even if it was never written, but its header is not. */
+        written += !ends_in_zeros || (!is_bad && !is_zero_block(io, file, record->offset));
     }
     return OK;
 }
@@ -134,7 +129,7 @@ enum err segment_check_length(struct io *io, struct drive *drive, struct segment
     uint32_t count = 0;
     TRY(drive_index_entries(io, drive, segment->identity.segment, &entries, &count));
     while (count > 0 && entries[count - 1].offset + entries[count - 1].bytes > info.bytes)
-        TRY(mark_absent(io, drive, segment, &entries[--count], true));
+        TRY(verify(io, drive, segment, &entries[--count], true, &(bool){false}));
     if (count > 0 &&
         (segment->state == SEGMENT_SEALED || atomic_load(&drive->health.is_unverified)))
         TRY(mark_unwritten(io, drive, segment, path, entries, count));

@@ -14,7 +14,7 @@ struct segment_identity segment_identity_of_row(const struct drive *drive,
  * an unknown one that was just being created. ERR_CORRUPT, ERR_UNSUPPORTED. */
 enum err segment_read_header(struct io *io, struct drive *drive, uint64_t id,
                              const struct segment_header *known, struct segment_header *out);
-/* Mark the records that the index lists beyond the end of the written part of the file as bad. */
+/* Verify the records that may lie beyond the written part of the file, and mark those that fail. */
 enum err segment_check_length(struct io *io, struct drive *drive, struct segment_file *segment);
 /* Before the file of a segment in use is opened or deleted. From any reactor. ERR_CORRUPT: it is
  * gone or another segment's, and must not be touched. */

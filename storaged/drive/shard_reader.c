@@ -1,6 +1,7 @@
 /* Cells of one shard, checked. */
 #include "shard_reader.h"
 
+#include "bad_marks.h"
 #include "base/cause.h"
 #include "base/crc.h"
 #include "base/hash.h"
@@ -116,12 +117,23 @@ enum err shard_find(struct io *io, struct drive *drive, const struct shard_wante
 {
     out_place->epoch = 0;
     TRY(drive_check(drive));
-    TRY(drive_index_find(io, drive, &wanted->key, out_place));
+    TRY(bad_mark_find_reviewed(io, drive, &wanted->key, out_place));
     TRY(check_place(out_place, wanted));
     if (inventory_is_absent(drive, out_place->segment))
         return FAIL(ERR_CORRUPT, "the shard's segment is missing segment=%" PRIu64,
                     out_place->segment);
     return OK;
+}
+
+enum err shard_find_afresh(struct io *io, struct drive *drive, const struct shard_wanted *wanted,
+                           struct place *out_place)
+{
+    out_place->bad = false;
+    enum err err = shard_find(io, drive, wanted, out_place);
+    if ((err != ERR_CORRUPT && err != ERR_NOT_FOUND) || !out_place->bad)
+        return err;
+    TRY(bad_mark_review(io, drive, &wanted->key, out_place));
+    return check_place(out_place, wanted);
 }
 
 /* A reader that is loading a shard's footer or opening its file. Other readers of that shard on the

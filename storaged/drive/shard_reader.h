@@ -13,10 +13,14 @@ struct shard_wanted {
     uint8_t parity_shards;
 };
 
-/* Where the shard is, by its row; nothing is read. ERR_NOT_FOUND and ERR_CORRUPT: what the drive
- * has is not what is wanted; *out_place is filled with it, its epoch is 0 when there is nothing. */
+/* Where the shard is, by its row; only a record with an unproven mark is read (bad_marks.h).
+ * ERR_NOT_FOUND and ERR_CORRUPT: what the drive has is not what is wanted; *out_place is filled
+ * with it, its epoch is 0 when there is nothing. */
 enum err shard_find(struct io *io, struct drive *drive, const struct shard_wanted *wanted,
                     struct place *out_place);
+/* The same, but any mark is reviewed, since a loose cable can fail a checksum too. */
+enum err shard_find_afresh(struct io *io, struct drive *drive, const struct shard_wanted *wanted,
+                           struct place *out_place);
 
 struct shard_reader {
     struct drive *drive;

@@ -157,6 +157,13 @@ uint32_t record_claimed_bytes(const uint8_t *block, const struct segment_identit
     return bytes == 4096 || bytes == 8192 ? bytes : 0;
 }
 
+uint64_t record_claimed_footer_offset(const uint8_t *block)
+{
+    struct record_layout layout;
+    memcpy(&layout, block, sizeof layout);
+    return layout.offset + RECORD_HEADER_BYTES + record_align(layout.payload_bytes);
+}
+
 /* CRC32C of `bytes` with the four bytes of the crc field taken as zero. */
 static uint32_t layout_crc(struct slice bytes)
 {

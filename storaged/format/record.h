@@ -85,6 +85,8 @@ bool record_looks_like(const uint8_t *block, enum record_role role);
 /* Bytes that a footer's first block says it has: 4096 or 8192; 0 when it cannot be one of this
  * segment. */
 uint32_t record_claimed_bytes(const uint8_t *block, const struct segment_identity *identity);
+/* Where a footer's first block says it lies in its segment; nothing is checked. */
+uint64_t record_claimed_footer_offset(const uint8_t *block);
 /* Check everything that can be checked without the payload, and decode.
  *
  * bytes   the header or the whole footer.

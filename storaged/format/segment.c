@@ -334,8 +334,10 @@ static void step(struct segment_scan *scan, const uint8_t *block, bool zero)
             end_trailer(scan);
         return;
     }
-    uint32_t footer_bytes =
-        record_looks_like(block, RECORD_FOOTER) ? record_claimed_bytes(block, &scan->identity) : 0;
+    /* I428: a backup of this drive has footers with the right nonce, but in other places. */
+    bool is_footer = record_looks_like(block, RECORD_FOOTER) &&
+                     record_claimed_footer_offset(block) == scan->position;
+    uint32_t footer_bytes = is_footer ? record_claimed_bytes(block, &scan->identity) : 0;
     if (footer_bytes > 0) {
         memcpy(scan->footer, block, RECORD_ALIGN_BYTES);
         scan->footer_bytes = RECORD_ALIGN_BYTES;

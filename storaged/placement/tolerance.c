@@ -218,6 +218,9 @@ const char *assessment_data_advice(const struct assessment *data)
         return "restore the connection to the metadata leader (shale admin hosts), or query "
                "another host";
     case REDUNDANCY_UNAVAILABLE:
+        if ((data->shortfalls & SHORTFALL_UNVERIFIED) != 0)
+            return "bring back any offline drives or hosts, and wait: the blocks that were "
+                   "unreadable are being verified again";
         return "bring back the offline drives or hosts; if they are gone for good, restore or "
                "delete the objects that shale admin unreadable lists, and delete the snapshots "
                "that keep them; if it lists none, run shale admin backup now, which releases "

@@ -35,6 +35,7 @@ struct audit {
     struct damage_list damage;
     bool unlisted_loss;   /* a coordinator of an older release counts unreadable blocks */
     bool has_more_losses; /* are stored than `damage` lists */
+    bool has_old_losses;  /* are stored that this coordinator has not verified yet */
 };
 
 /* --- layout and target --- */
@@ -70,16 +71,27 @@ static struct tolerance find_target(const struct storage *storage, uint8_t stora
                               .zones = policy.domain != DOMAIN_NONE};
 }
 
-/* A coordinator that has just taken over does not know these yet. */
+/* Returns whether the coordinator had them all. */
+static bool add_losses(struct audit *audit, const struct losses *losses)
+{
+    bool were_known = true;
+    for (uint32_t i = 0; i < losses->count; i++) {
+        were_known &= damage_of(&audit->damage, losses->blocks[i]) == DAMAGE_UNREADABLE;
+        damage_add(&audit->damage, losses->blocks[i], DAMAGE_UNREADABLE);
+    }
+    return were_known;
+}
+
+/* A coordinator that has just taken over does not know these yet. It never learns those that do not
+ * fit into its list. */
 static enum err add_stored_losses(struct io *io, struct audit *audit)
 {
     AUTO_FREE struct losses *losses = mem_new(struct losses);
     TRY(losses_load(io, audit->storage, losses));
-    for (uint32_t i = 0; i < losses->count; i++)
-        damage_add(&audit->damage, losses->blocks[i], DAMAGE_UNREADABLE);
+    bool has_room = losses->count < REPAIR_UNREADABLE_MAX;
+    audit->has_old_losses = !add_losses(audit, losses);
     TRY(losses_load_overflow(io, audit->storage, 0, losses, &audit->has_more_losses));
-    for (uint32_t i = 0; i < losses->count; i++)
-        damage_add(&audit->damage, losses->blocks[i], DAMAGE_UNREADABLE);
+    audit->has_old_losses |= !add_losses(audit, losses) && has_room;
     return OK;
 }
 
@@ -511,8 +523,10 @@ static struct assessment add_doubts(const struct audit *audit, bool is_unverifie
         struct assessment loss = assessment_lost(audit->target);
         assessment_merge(&worst, &loss);
     }
-    if (assessment_state(&worst) == REDUNDANCY_UNAVAILABLE)
+    if (assessment_state(&worst) == REDUNDANCY_UNAVAILABLE) {
+        worst.shortfalls |= audit->has_old_losses ? SHORTFALL_UNVERIFIED : 0;
         return worst;
+    }
     if (audit->has_more_losses)
         return (struct assessment){.target = audit->target};
     if (is_unverified && !worst.empty)

@@ -144,8 +144,7 @@ enum err collector_find_record(struct io *io, struct drive *drive, const struct 
                                struct place *place, struct index_record *out)
 {
     TRY(drive_index_find(io, drive, key, place));
-    *out = (struct index_record){
-        .key = *key, .segment = place->segment, .offset = place->offset, .bytes = place->bytes};
+    *out = record_at(key, place);
     return OK;
 }
 

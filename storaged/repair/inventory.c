@@ -70,7 +70,7 @@ static enum err check_shard(struct io *io, struct inventory *inventory, const st
     inventory->missing++;
     atomic_store(&inventory->drive->health.lacks_shards, true);
     if (place.bad && !inventory->has_logged) { /* recovery has found it invalid */
-        struct index_record record = {wanted.key, place.segment, place.offset, place.bytes};
+        struct index_record record = record_at(&wanted.key, &place);
         TRY(verdict_on_record(io, targets_find(storage, &volume->slots[slot]), &record, ERR_CORRUPT,
                               &(struct judgement){0}));
     }

@@ -13,7 +13,8 @@
 enum {
     ROW_BLOCKS = 128,
     ROWS = REPAIR_UNREADABLE_MAX / ROW_BLOCKS,
-    CHECKS_MAX = 32, /* blocks whose shards one call reads */
+    CHECKS_MAX = 32,  /* lost blocks whose shards one call reads */
+    CHECKS_MS = 1000, /* after which a call reads no further block */
 };
 static_assert(ROW_BLOCKS * 20 + 3 <= META_SETTING_BYTES_MAX, "two varints a block fit a setting");
 
@@ -157,20 +158,37 @@ static bool is_still_lost(struct io *io, struct storage *storage, struct block_i
     return err == ERR_CANCELED;
 }
 
+struct checks {
+    uint64_t until_ns;
+    uint32_t lost_count;
+};
+
+/* A check that the caller's deadline cuts short would take its block for lost. */
+static bool may_check(struct io *io, const struct checks *checks)
+{
+    return checks->lost_count < CHECKS_MAX && io_now_ns(io) < checks->until_ns;
+}
+
+static struct checks checks_begin(struct io *io)
+{
+    return (struct checks){.until_ns = io_now_ns(io) + CHECKS_MS * IO_NS_PER_MS};
+}
+
 /* A stored block that repair does not list was healed, deleted, or forgotten in a restart. True:
  * the list changed. */
 static bool review(struct io *io, struct storage *storage, struct losses *losses)
 {
     const struct repair *repair = storage->repair;
     uint32_t before = losses->count;
-    uint32_t checks = 0;
+    struct checks checks = checks_begin(io);
     losses->count = 0;
     for (uint32_t i = 0; i < before; i++) {
         struct block_id block = losses->blocks[i];
         if (!contains(repair->unreadable, repair->unreadable_count, block) &&
-            checks++ < CHECKS_MAX) {
+            may_check(io, &checks)) {
             if (!is_still_lost(io, storage, block))
                 continue;
+            checks.lost_count++;
             repair_note_unreadable(storage, block, true); /* repair tries it again and again */
         }
         losses->blocks[losses->count++] = block;
@@ -213,7 +231,10 @@ static enum err update_overflow(struct io *io, struct storage *storage, const st
         repair->overflow[0] = repair->overflow[--repair->overflow_count];
     }
     TRY(losses_load_overflow(io, storage, repair->overflow_cursor, page, &truncated));
-    for (uint32_t i = 0, checks = 0; i < page->count; i++) {
+    struct checks checks = checks_begin(io);
+    for (uint32_t i = 0; i < page->count; i++) {
+        if (!may_check(io, &checks))
+            return OK;
         struct block_id block = page->blocks[i];
         repair->overflow_cursor = overflow_id(block) + 1;
         if (may_be_moving(io, storage, block))
@@ -224,8 +245,7 @@ static enum err update_overflow(struct io *io, struct storage *storage, const st
         }
         if (!audit_may_miss_losses(storage))
             repair_note_unreadable(storage, block, true);
-        if (++checks == CHECKS_MAX)
-            return OK;
+        checks.lost_count++;
     }
     if (!truncated)
         repair->overflow_cursor = 0;

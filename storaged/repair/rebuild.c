@@ -17,6 +17,7 @@
 #include "runtime/visit.h"
 #include "volumes.h"
 #include <assert.h>
+#include <limits.h>
 
 enum {
     READ_BYTES_MAX = 1 << 20,   /* of one source */
@@ -183,18 +184,19 @@ static unsigned count_present(const struct job *job)
     return present;
 }
 
-/* Drives that are well first, then prefetched ones; data before parity, which is decoded. */
+/* Drives that are well first, then prefetched ones; data before parity, which is decoded. Last come
+ * the shards that are being replaced, whose damage may be in a header or in another stripe. */
 static unsigned next_source(const struct job *job)
 {
     unsigned best = META_SHARDS_MAX;
-    unsigned best_rank = 3;
+    unsigned best_rank = UINT_MAX;
     for (unsigned slot = 0; slot < slots_of(job); slot++) {
         const struct target *target = job->rebuild->entry->targets[slot];
-        if (job->sources[slot].tried || job->sources[slot].present ||
-            has_bit(job->rebuild->avoid | job->rebuild->wanted, slot) || !target_is_ok(target))
+        if (job->sources[slot].tried || job->sources[slot].present || !target_is_ok(target))
             continue;
+        bool is_replaced = has_bit(job->rebuild->wanted, slot);
         bool is_poor = atomic_load(&target->slow) || has_bit(job->rebuild->ref->missing, slot);
-        unsigned rank = is_poor ? 2 : !has_bit(job->rebuild->preferred, slot);
+        unsigned rank = is_replaced ? 3 : is_poor ? 2 : !has_bit(job->rebuild->preferred, slot);
         if (rank < best_rank) {
             best = slot;
             best_rank = rank;
@@ -284,7 +286,7 @@ static struct block_hint read_hint(struct io *io, struct job *job)
             return job->origin.hint;
     }
     log_warn("repair: no record of the block identifies its object");
-    return (struct block_hint){.bucket_id = 0};
+    return (struct block_hint){.is_framed = job->rebuild->ref->framed};
 }
 
 static enum err read_piece(struct io *io, struct job *job, unsigned slot, uint32_t offset,
@@ -368,6 +370,10 @@ static enum err compute(struct job *job, uint32_t stripe, struct slice data[CODE
             if (bytes > 0)
                 data[slot] =
                     buf_slice(source->piece.buf, source->piece.at + offset - source->from, bytes);
+            if (bytes > 0 && has_bit(rebuild->wanted, slot)) {
+                TRY(buf_pool_get(rebuild->pool, bytes, &job->units[slot]));
+                memcpy(job->units[slot]->data, data[slot].data, bytes);
+            }
         } else if (slot < job->geometry.data_shards || has_bit(rebuild->wanted, slot)) {
             TRY(buf_pool_get(rebuild->pool, bytes, &job->units[slot]));
             outputs[slot] = (struct codec_output){job->units[slot]->data, bytes};

@@ -11,7 +11,7 @@ struct rebuild {
     const struct volume_entry *entry; /* where the shards are */
     const struct block_ref *ref;
     uint32_t wanted;    /* bit per slot */
-    uint32_t avoid;     /* slots that are no source, not even of themselves */
+    uint32_t avoid;     /* wanted slots that are known to be bad, and are not copied */
     uint32_t preferred; /* sources that are in the page cache */
     struct {
         struct target *target;

@@ -268,7 +268,7 @@ static enum err compare_page(struct io *io, const struct scrubbing *scrubbing,
             report(io, scrubbing, ref, slot); /* no error: it may never have been written */
         struct shard_wanted wanted = volume_wants(&entry->volume, ref, slot);
         struct place place;
-        enum err err = shard_find(io, scrubbing->drive, &wanted, &place);
+        enum err err = shard_find_afresh(io, scrubbing->drive, &wanted, &place);
         if (err == OK || (ref->missing >> slot & 1) != 0)
             continue;
         if (err != ERR_NOT_FOUND && err != ERR_CORRUPT)

@@ -56,7 +56,7 @@ enum shortfall {
     SHORTFALL_MISSING = 1 << 1,
     SHORTFALL_PLACEMENT = 1 << 2,  /* even when intact: too many fragments on one host or zone */
     SHORTFALL_PROFILE = 1 << 3,    /* however it is placed: too few redundant fragments */
-    SHORTFALL_UNVERIFIED = 1 << 4, /* why it is unknown: a drive is being checked (I421) */
+    SHORTFALL_UNVERIFIED = 1 << 4, /* a drive (I421) or a recorded loss is being checked */
 };
 
 /* The numbers are the values of the metric shale_redundancy_state. */

@@ -615,9 +615,10 @@ static void a_record_returns_at_the_first_start_that_can_read_it(void **state)
     static const unsigned victims[] = {6, 18, 1, 23}; /* streamed and one-shot */
     for (unsigned i = 0; i < sizeof victims / sizeof *victims * PART_COUNT; i++) {
         struct faulty *f = with_unreadable_record(victims[i / PART_COUNT], i % PART_COUNT);
+        bool footer_suffices = f->place.kind == RECORD_STREAMED && i % PART_COUNT == PART_FIRST;
         for (unsigned start = 0; start < 2; start++) {
             node_run(&f->node, serve_for_a_minute);
-            assert_int_equal(f->right, BLOCKS - 1);
+            assert_int_equal(f->right, BLOCKS - !footer_suffices);
         }
         sim_clear_faults(f->node.machine);
         node_run(&f->node, serve_for_a_minute);

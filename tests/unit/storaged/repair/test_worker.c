@@ -408,7 +408,8 @@ static void write_large(struct io *io, struct node *node)
     assert_int_equal(meta_object_put(io, node->meta, &put, &result), OK);
 }
 
-/* Three of the 4+2 shards of the large block get a bad cell, each in another stripe. */
+/* Three of the 4+2 shards of the large block get a bad cell, each in another stripe. The first
+ * shard's comes last, so that it cannot help to rebuild itself. */
 static void damage_own_shards(struct io *io, struct node *node)
 {
     AUTO(volume_entry) entry = volumes_peek_block(node->storage, large.ref.id);
@@ -422,7 +423,7 @@ static void damage_own_shards(struct io *io, struct node *node)
         assert_int_equal(drive_index_find(io, own, &key, &place), OK);
         AUTO_STRING path = mem_format("%s/segments/%016llx.seg", own->directory,
                                       (unsigned long long)place.segment);
-        uint64_t at = place.offset + (uint64_t)place.bytes * (2 * slot + 1) / 6;
+        uint64_t at = place.offset + (uint64_t)place.bytes * (5 - 2 * slot) / 6;
         assert_int_equal(sim_flip_bit(node->machine, path, 8 * at), OK);
     }
     drive = entry->volume.slots[0];
@@ -565,6 +566,28 @@ static void require_all_shards(struct io *io, struct node *node)
         struct shard_state state;
         assert_int_equal(target_check(io, entry->targets[slot], &wanted, &state), OK);
     }
+}
+
+static void require_deletion_advice(struct io *io, struct node *node)
+{
+    struct assessment data = audit_recent(io, node->storage);
+    assert_int_equal(assessment_state(&data), REDUNDANCY_UNAVAILABLE);
+    assert_int_equal(strstr(assessment_data_advice(&data), "delete") != NULL, number);
+}
+
+static void deletion_is_advised_only_after_a_stored_loss_is_verified(void **state)
+{
+    (void)state;
+    act(0, raise_level, FEATURE_LEVEL_11);
+    peer_stop(&peers->hosts[3]);
+    act(0, depend_on_the_stopped_host, 0);
+    peers_pass(peers, 60000);
+    act(0, record_losses, 0);
+    act(0, require_deletion_advice, true);
+    storage_of(0)->repair->unreadable_count = 0; /* as when another host takes over */
+    act(0, require_deletion_advice, false);
+    act(0, record_losses, 0);
+    act(0, require_deletion_advice, true);
 }
 
 static void an_unreadable_block_delays_no_rebuild_and_returns_with_its_drive(void **state)
@@ -1007,6 +1030,7 @@ int main(void)
         TEST(no_move_deletes_a_damaged_shard_that_reads_still_use),
         TEST(a_drive_that_can_return_is_not_gone),
         TEST(an_unreadable_block_delays_no_rebuild_and_returns_with_its_drive),
+        TEST(deletion_is_advised_only_after_a_stored_loss_is_verified),
         TEST(a_move_that_a_damaged_shard_stalls_yields_to_a_rebuild),
         TEST(clients_of_any_host_slow_every_worker),
         TEST(a_drive_that_is_registered_again_gets_a_new_timeout),

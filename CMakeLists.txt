@@ -1,6 +1,6 @@
 cmake_minimum_required(VERSION 3.25...4.4) # Debian 12 builds its package with its own CMake
 # 0.FORMAT.PATCH. After a change, run packaging/version.py to update the chart and the manifests.
-project(shale VERSION 0.14.0 LANGUAGES C CXX)
+project(shale VERSION 0.15.0 LANGUAGES C CXX)
 
 set(CMAKE_C_STANDARD 23)
 set(CMAKE_C23_EXTENSION_COMPILE_OPTION -std=gnu2x) # the pinned clang-tidy knows no other name

@@ -11,9 +11,9 @@ metadata:
   labels:
     app.kubernetes.io/name: shale
     app.kubernetes.io/instance: "shale"
-    app.kubernetes.io/version: "0.14.0"
+    app.kubernetes.io/version: "0.15.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: shale-0.14.0
+    helm.sh/chart: shale-0.15.0
 spec:
   podSelector:
     matchLabels:
@@ -41,9 +41,9 @@ metadata:
   labels:
     app.kubernetes.io/name: shale
     app.kubernetes.io/instance: "shale"
-    app.kubernetes.io/version: "0.14.0"
+    app.kubernetes.io/version: "0.15.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: shale-0.14.0
+    helm.sh/chart: shale-0.15.0
 spec:
   maxUnavailable: 1
   selector:
@@ -60,9 +60,9 @@ metadata:
   labels:
     app.kubernetes.io/name: shale
     app.kubernetes.io/instance: "shale"
-    app.kubernetes.io/version: "0.14.0"
+    app.kubernetes.io/version: "0.15.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: shale-0.14.0
+    helm.sh/chart: shale-0.15.0
 spec:
   type: ClusterIP
   selector:
@@ -82,9 +82,9 @@ metadata:
   labels:
     app.kubernetes.io/name: shale
     app.kubernetes.io/instance: "shale"
-    app.kubernetes.io/version: "0.14.0"
+    app.kubernetes.io/version: "0.15.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: shale-0.14.0
+    helm.sh/chart: shale-0.15.0
     "app.kubernetes.io/component": "hosts"
 spec:
   clusterIP: None
@@ -112,9 +112,9 @@ metadata:
   labels:
     app.kubernetes.io/name: shale
     app.kubernetes.io/instance: "shale"
-    app.kubernetes.io/version: "0.14.0"
+    app.kubernetes.io/version: "0.15.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: shale-0.14.0
+    helm.sh/chart: shale-0.15.0
 spec:
   replicas: 4
   serviceName: shale-hosts
@@ -128,9 +128,9 @@ spec:
       labels:
         app.kubernetes.io/name: shale
         app.kubernetes.io/instance: "shale"
-        app.kubernetes.io/version: "0.14.0"
+        app.kubernetes.io/version: "0.15.0"
         app.kubernetes.io/managed-by: Helm
-        helm.sh/chart: shale-0.14.0
+        helm.sh/chart: shale-0.15.0
       annotations:
         "shale/if-terminating": "A deleted pod keeps running while the data needs it. Its events, or else `kubectl logs`, give the reason and the remedy."
     spec:
@@ -165,7 +165,7 @@ spec:
           whenUnsatisfiable: ScheduleAnyway
       containers:
         - name: shale
-          image: "shale:0.14.0"
+          image: "shale:0.15.0"
           imagePullPolicy: IfNotPresent
           args:
             - server

@@ -13,7 +13,7 @@ enum {
     /* The versions that a hello offers. Every frame has version 1: the highest one only tells the
      * other side the format version of this release. 1 stands for 4, 2 for 5, and so on. */
     FRAME_VERSION_MIN = 1,
-    FRAME_VERSION_MAX = 11,
+    FRAME_VERSION_MAX = 12,
     FRAME_VERSION_CAUSES = 10, /* earlier releases close the connection at a FRAME_CAUSE */
 };
 

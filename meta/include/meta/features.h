@@ -18,7 +18,8 @@ enum {
     FEATURE_LEVEL_12 = 12,
     FEATURE_LEVEL_13 = 13,
     FEATURE_LEVEL_14 = 14,
-    FEATURE_LEVEL_LATEST = FEATURE_LEVEL_14,
+    FEATURE_LEVEL_15 = 15,
+    FEATURE_LEVEL_LATEST = FEATURE_LEVEL_15,
 };
 
 /* The level of each feature; see docs/internals/formats.md. The client checks the level of a
@@ -123,6 +124,7 @@ enum feature {
     FEATURE_FAST_DRIVES = FEATURE_LEVEL_14,
     FEATURE_HELD_ORIGINALS = FEATURE_LEVEL_14,
     FEATURE_IDLE_UPLOADS = FEATURE_LEVEL_14,
+    FEATURE_UPLOAD_CONDITIONS = FEATURE_LEVEL_15,
 };
 
 /* `level` is a feature level or a format version. */

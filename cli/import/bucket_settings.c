@@ -17,52 +17,44 @@
 
 struct setting {
     const char *title, *subresource;
-    const char *root; /* of its document; NULL: a policy in JSON */
     bool by_rule;     /* if the destination refuses the document, its rules are tried one by one */
     bool is_final;    /* it would act on the copy, or refuse part of it, while the import goes on */
     const char *note; /* the finding about a setting that is never copied */
 };
 
 static const struct setting versioning = {
-    .title = "versioning state", .subresource = "versioning", .root = "VersioningConfiguration"};
+    .title = "versioning state", .subresource = "versioning"};
 static const struct setting ownership = {
-    .title = "object ownership", .subresource = "ownershipControls", .root = "OwnershipControls"};
+    .title = "object ownership", .subresource = "ownershipControls"};
 static const struct setting block = {.title = "public access block",
-                                     .subresource = "publicAccessBlock",
-                                     .root = "PublicAccessBlockConfiguration"};
+                                     .subresource = "publicAccessBlock"};
 static const struct setting lock = {.title = "object lock configuration",
-                                    .subresource = "object-lock",
-                                    .root = "ObjectLockConfiguration"};
+                                    .subresource = "object-lock"};
 static const struct setting acl = {
-    .title = "ACL", .subresource = "acl", .root = "AccessControlPolicy"};
+    .title = "ACL", .subresource = "acl"};
 static const struct setting policy = {.title = "bucket policy", .subresource = "policy"};
 static const struct setting after_objects[] = {
-    {.title = "tag set", .subresource = "tagging", .root = "Tagging"},
-    {.title = "CORS configuration", .subresource = "cors", .root = "CORSConfiguration"},
+    {.title = "tag set", .subresource = "tagging"},
+    {.title = "CORS configuration", .subresource = "cors"},
     {.title = "default encryption",
-     .subresource = "encryption",
-     .root = "ServerSideEncryptionConfiguration"},
-    {.title = "website configuration", .subresource = "website", .root = "WebsiteConfiguration"},
+     .subresource = "encryption"},
+    {.title = "website configuration", .subresource = "website"},
     {.title = "lifecycle configuration",
      .subresource = "lifecycle",
-     .root = "LifecycleConfiguration",
      .by_rule = true,
      .is_final = true},
     {.title = "notification configuration",
      .subresource = "notification",
-     .root = "NotificationConfiguration",
      .by_rule = true,
      .is_final = true},
 };
 static const struct setting unsupported[] = {
     {.title = "replication",
      .subresource = "replication",
-     .root = "ReplicationConfiguration",
      .note = "replication rules are not copied, because the source does not reveal the keys of "
              "their targets; set them up with `shale admin replication add`"},
     {.title = "access logging",
      .subresource = "logging",
-     .root = "BucketLoggingStatus",
      .note = "access logging is not supported"},
 };
 
@@ -109,10 +101,9 @@ static enum err read_setting(struct io *io, struct bucket_job *job, struct remot
     document->is_of_minio =
         remote->service->is_minio ||
         slice_equal_text(remote_header(remote, S3_POLICY_DIALECT_HEADER), "minio");
-    /* A service that does not know the subresource can respond with a listing. */
-    if (setting->root == NULL)
+    if (setting == &policy)
         document->json = json_loadb((const char *)remote->body.data, remote->body.bytes, 0, NULL);
-    else if (s3_reply_is(remote->reply.root, setting->root))
+    else
         document->xml = s3_reply_parse(bytes_slice(&remote->body));
     (void)json_object_del(document->json, S3_POLICY_DIALECT); /* it is mostly absent */
     return OK;
@@ -430,9 +421,10 @@ static enum err copy_minio_quota(struct io *io, struct bucket_job *job, bool com
     enum err err = remote_call(io, source, &request);
     if (err != OK)
         return err == ERR_NOT_FOUND ? OK : err;
-    json_t *quota = json_loadb((const char *)source->body.data, source->body.bytes, 0, NULL);
+    json_auto_t *quota = json_loadb((const char *)source->body.data, source->body.bytes, 0, NULL);
+    if (!json_is_object(quota))
+        return remote_fail(source, ERR_IO, "the source's document is malformed");
     uint64_t wanted = number_of(quota, number_of(quota, "size") > 0 ? "size" : "quota");
-    json_decref(quota);
     if (wanted == 0)
         return OK;
     AUTO_STRING target = mem_format("/buckets/quota?%s", bucket);

@@ -2,53 +2,16 @@
 #include "denial.h"
 
 #include "base/mem.h"
-#include "s3/operation.h"
 #include "s3/policy_operation.h"
-
-static const struct route {
-    const char *method, *subresource, *parameter;
-    enum s3_operation operation;
-    enum s3_scope scope;
-} ROUTES[] = {
-#define X(name, text, method, scope, subresource, parameter)                                       \
-    {#method, subresource, parameter, name, scope},
-    S3_OPERATION_LIST(X)
-#undef X
-};
-
-static bool has_parameter(const struct remote_request *request, const char *name)
-{
-    AUTO_STRING query = mem_format("&%s", request->query != NULL ? request->query : "");
-    AUTO_STRING wanted = mem_format("&%s=", name);
-    return strstr(query, wanted) != NULL;
-}
-
-static enum s3_operation operation_of(const struct remote_request *request)
-{
-    enum s3_scope scope = request->key != NULL      ? S3_SCOPE_OBJECT
-                          : request->bucket != NULL ? S3_SCOPE_BUCKET
-                                                    : S3_SCOPE_SERVICE;
-    enum s3_operation plain = S3_OP_NONE;
-    for (size_t i = 0; i < sizeof ROUTES / sizeof ROUTES[0]; i++) {
-        const struct route *route = &ROUTES[i];
-        if (route->scope != scope || strcmp(route->method + strlen("S3_"), request->method) != 0 ||
-            (route->parameter[0] != '\0' && !has_parameter(request, route->parameter)))
-            continue;
-        if (route->subresource[0] == '\0' && plain == S3_OP_NONE)
-            plain = route->operation;
-        else if (route->subresource[0] != '\0' && has_parameter(request, route->subresource))
-            return route->operation;
-    }
-    return plain;
-}
 
 static const char *action_of(const struct service *service, const struct remote_request *request,
                              enum s3_operation operation)
 {
     const char *action = s3_operation_policy(operation)->action;
     if (!service->is_minio)
-        return action != NULL && has_parameter(request, "versionId") ? s3_action_of_version(action)
-                                                                     : action;
+        return action != NULL && remote_request_has(request, "versionId")
+                   ? s3_action_of_version(action)
+                   : action;
     /* MinIO has no actions for the settings that it only pretends to have. */
     bool is_pretended =
         operation == S3_OP_GET_BUCKET_WEBSITE || operation == S3_OP_GET_BUCKET_LOGGING;
@@ -94,7 +57,7 @@ static char *remedy_of_repair(const struct remote *remote, const struct remote_r
 static enum err explain(struct remote *remote, const struct remote_request *request,
                         const char *reason, typeof(remedy_of) *find_remedy)
 {
-    enum s3_operation operation = operation_of(request);
+    enum s3_operation operation = remote_request_operation(request);
     bool is_admin = request->admin_operation != NULL;
     AUTO_STRING admin_action = is_admin ? mem_format("admin:%s", request->admin_operation) : NULL;
     AUTO_STRING remedy = find_remedy(

@@ -271,15 +271,20 @@ static void import_user(struct copy *copy, const char *name, const json_t *mappi
 
 /* --- keys --- */
 
-/* A secret cannot be read back, but a signature shows whether it is the same. */
-static bool has_other_secret(struct copy *copy, const char *access_key, const char *secret_key)
+/* A secret cannot be read back, but a signature shows whether it is the same. Any other refusal is
+ * about the key's rights. */
+static enum err compare_secret(struct copy *copy, const char *access_key, const char *secret_key,
+                               bool *out_differs)
 {
     struct service service = copy->import->destination;
     service.access_key = access_key;
     service.secret_key = secret_key;
     AUTO_VALUE(remote) remote = remote_of(&service, NULL);
-    return remote_call(copy->io, &remote, &(struct remote_request){.method = "GET"}) != OK &&
-           strcmp(remote.code, "SignatureDoesNotMatch") == 0;
+    enum err err = remote_call(copy->io, &remote, &(struct remote_request){.method = "GET"});
+    if (err != OK && (err != ERR_INVALID || remote.code[0] == '\0'))
+        return remote_fail(&copy->import->main.destination, ERR_IO, "%s", remote.cause);
+    *out_differs = strcmp(remote.code, "SignatureDoesNotMatch") == 0;
+    return OK;
 }
 
 static uint64_t expiry_s(const json_t *key)
@@ -309,10 +314,12 @@ static void compare_key(struct copy *copy, const char *user_parameter, const jso
     json_t *response = NULL;
     enum err err = admin_remote_call(copy->io, copy->import, "GET", target, NULL, &response);
     const json_t *found = find_record(response, "keys", "access_key", access_key);
+    bool differs = err == OK && !same_options(key, found);
+    if (err == OK && !differs)
+        err = compare_secret(copy, access_key, text_of(key, "secret_key"), &differs);
     if (err != OK)
         note(copy, err, "key", access_key, copy->import->main.cause);
-    else if (!same_options(key, found) ||
-             has_other_secret(copy, access_key, text_of(key, "secret_key")))
+    else if (differs)
         note(copy, ERR_EXISTS, "key", access_key,
              "it exists at the destination with another secret, status, policy or expiry; "
              "--replace-settings replaces it");

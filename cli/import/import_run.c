@@ -67,7 +67,7 @@ static enum err first_call(struct io *io, struct remote *remote, struct remote_r
     remote->service->retries = 1; /* for another region */
     enum err err = remote_call(io, remote, &request);
     remote->service->retries = retries;
-    if (err == ERR_IO && remote->status != 0)
+    if (err == ERR_IO && s3_call_is_transient(remote->status))
         err = remote_call(io, remote, &request);
     return err;
 }
@@ -104,8 +104,6 @@ static enum err list_buckets(struct io *io, struct remote *remote, json_t *names
     for (unsigned page = 0; page < BUCKET_PAGES_MAX; page++) {
         TRY(first_call(io, remote, (struct remote_request){.method = "GET", .query = query}));
         const xmlNode *root = remote->reply.root;
-        if (!s3_reply_is(root, "ListAllMyBucketsResult"))
-            return remote_fail(remote, ERR_IO, "the source does not respond like an S3 service");
         for (const xmlNode *node = s3_reply_child(s3_reply_child(root, "Buckets"), "Bucket");
              node != NULL; node = node->next) {
             if (s3_reply_text(node, "Name")[0] != '\0')

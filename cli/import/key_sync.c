@@ -228,7 +228,7 @@ static enum err check_listed(struct round *round, bool *out_is_listed)
     struct remote *remote = &worker->source;
     enum err err = worker_call(round->io, worker, remote,
                                (struct remote_request){.method = "HEAD", .key = round->key});
-    if (err != OK && err != ERR_NOT_FOUND && remote->status != 400) /* 400: SSE-C */
+    if (err != OK && err != ERR_NOT_FOUND && !remote_needs_customer_key(remote))
         return err;
     bool is_marker = slice_equal_text(remote_header(remote, "x-amz-delete-marker"), "true");
     struct slice id = remote_header(remote, "x-amz-version-id");

@@ -51,8 +51,8 @@ enum err origin_read(struct io *io, struct worker *worker, struct listed *copy)
                                      .query = query,
                                      .headers = SLICE_LITERAL("x-amz-shale-import: read\r\n")};
     enum err err = worker_call(io, worker, remote, request);
-    /* 400: encrypted with a customer's key, which no import does. */
-    if (err != OK && remote->status != 405 && remote->status != 400)
+    /* A delete marker has the status 405, and no import encrypts with a customer's key. */
+    if (err != OK && err != ERR_UNSUPPORTED && !remote_needs_customer_key(remote))
         return err;
     copy->origin = copy->is_marker
                        ? mem_format("%s", s3_reply_text(remote->reply.root, "ImportOrigin"))

@@ -299,20 +299,6 @@ enum err properties_preview(struct io *io, struct worker *worker, const struct l
 
 /* --- reading --- */
 
-/* S3 has no error code for a missing customer key, and a HEAD has no message, so ask again. */
-static bool needs_customer_key(struct io *io, struct worker *worker, struct remote *remote,
-                               const char *key, const char *query)
-{
-    struct remote_request request = {.method = "GET",
-                                     .key = key,
-                                     .query = query,
-                                     .headers = SLICE_LITERAL("range: bytes=0-0\r\n")};
-    if (remote->reply.root == NULL && worker_call(io, worker, remote, request) == OK)
-        return false;
-    const char *message = s3_reply_text(remote->reply.root, "Message");
-    return remote->status == 400 && strcasestr(message, "Server Side Encryption") != NULL;
-}
-
 static enum err read_head(struct io *io, struct worker *worker, struct remote *remote,
                           const struct listed *version, struct bytes *data)
 {
@@ -325,8 +311,7 @@ static enum err read_head(struct io *io, struct worker *worker, struct remote *r
                                                        .query = query,
                                                        .headers = slice_of_text(headers),
                                                        .data = data});
-    if (err == ERR_INVALID && remote->status == 400 &&
-        needs_customer_key(io, worker, remote, version->key, query))
+    if (remote_needs_customer_key(remote))
         return remote_fail(remote, ERR_LOCKED,
                            "it is encrypted with a customer's key (SSE-C); copy it with a client "
                            "that has the key");

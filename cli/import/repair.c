@@ -302,7 +302,7 @@ static enum err is_extension(struct io *io, struct worker *worker, const struct 
         return OK;
     enum err err = digest_prefix(io, worker, copy, bytes, &etag);
     if (err != OK)
-        return worker->destination.status == 400 ? OK : err; /* SSE-C, so it was written anew */
+        return remote_needs_customer_key(&worker->destination) ? OK : err; /* it was written anew */
     *out_is = known_etags_find_misread(etags, etag.text) != NULL;
     return OK;
 }

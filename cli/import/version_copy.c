@@ -51,26 +51,16 @@ enum err version_read_range(struct io *io, struct worker *worker, struct remote 
     if (bytes == 0)
         return OK;
     AUTO_STRING query = properties_query(worker, remote, version, NULL);
-    AUTO_STRING range = mem_format("%" PRIu64 "-%" PRIu64, offset, offset + bytes - 1);
     AUTO_STRING condition = properties_condition(remote, version);
-    TRY(worker_call(io, worker, remote,
-                    (struct remote_request){.method = "GET",
-                                            .key = version->key,
-                                            .query = query,
-                                            .headers = slice_of_text(condition),
-                                            .data = out,
-                                            .range_offset = offset,
-                                            .range_bytes = bytes}));
-    if (drives_of(remote->service) != NULL)
-        return OK;
-    AUTO_STRING expected = mem_format("bytes %s/%" PRIu64, range, version->bytes);
-    bool is_whole = remote->status == 200 && bytes == version->bytes;
-    if (out->bytes == bytes &&
-        (is_whole || slice_equal_text(remote_header(remote, "Content-Range"), expected)))
-        return OK;
-    worker->cause = remote->cause;
-    return remote_fail(remote, ERR_IO, "the %s did not send the bytes %s as requested",
-                       remote->service->role, range);
+    return worker_call(io, worker, remote,
+                       (struct remote_request){.method = "GET",
+                                               .key = version->key,
+                                               .query = query,
+                                               .headers = slice_of_text(condition),
+                                               .data = out,
+                                               .range_offset = offset,
+                                               .range_bytes = bytes,
+                                               .version = version});
 }
 
 static uint64_t piece_bytes(uint64_t remaining)

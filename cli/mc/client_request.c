@@ -144,7 +144,8 @@ enum err client_admin(struct io *io, struct client *client, struct client_admin_
                                      .bucket = "minio",
                                      .key = key,
                                      .query = query,
-                                     .body = call.encrypts ? bytes_slice(&encrypted) : body};
+                                     .body = call.encrypts ? bytes_slice(&encrypted) : body,
+                                     .admin_operation = call.operation};
     client->service.region[0] = '\0'; /* no command sends an S3 request afterwards */
     client->service.agent = "madmin";
     if (client_try(io, client, request) != OK)

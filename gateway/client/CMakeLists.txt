@@ -13,8 +13,9 @@ shale_library(s3_call
     USES PkgConfig::CRYPTO
     EXPORTS s3 base PkgConfig::XML2)
 
-# The client of another S3 service: signing, sending, retrying and explaining failures.
+# The client of another S3 service: signing, sending, retrying and validating responses.
 shale_library(s3_remote
-    SOURCES remote.c remote_upload.c
+    SOURCES remote.c remote_result.c remote_upload.c
     HEADERS gateway/remote.h gateway/remote_upload.h
+    USES PkgConfig::JANSSON
     EXPORTS http_client s3_call)

@@ -3,6 +3,7 @@
 
 #include "base/cause.h"
 #include "base/mem.h"
+#include "remote_result.h"
 #include "s3/uri.h"
 
 #include <assert.h>
@@ -302,59 +303,12 @@ static bool adopt_region(const struct attempt *attempt)
     return true;
 }
 
-/* ERR_BUSY: worth a retry. */
-static enum err err_of_response(const struct attempt *attempt)
-{
-    const struct remote *remote = attempt->remote;
-    unsigned status = remote->status;
-    if (status == 404)
-        return ERR_NOT_FOUND;
-    if (status == 412)
-        return ERR_PRECONDITION;
-    if (status == 405 || status == 501)
-        return ERR_UNSUPPORTED;
-    /* CompleteMultipartUpload can report an internal error with status 200. */
-    bool transient = status < 300 || s3_call_is_transient(status) ||
-                     strcmp(remote->code, "RequestTimeout") == 0 || adopt_region(attempt);
-    return transient ? ERR_BUSY : ERR_INVALID;
-}
-
-static enum err check_response(const struct attempt *attempt, struct slice body)
-{
-    struct remote *remote = attempt->remote;
-    const struct remote_request *request = attempt->request;
-    if (request->data == NULL || remote->status >= 300)
-        remote->reply = s3_reply_parse(body);
-    const xmlNode *root = remote->reply.root;
-    if (remote->status < 300 && !s3_reply_is(root, "Error"))
-        return OK;
-    const char *message = s3_reply_text(root, "Message");
-    const char *detail = s3_reply_text(root, "Detail");
-    (void)snprintf(remote->code, sizeof remote->code, "%s", s3_reply_text(root, "Code"));
-    AUTO_STRING reason =
-        mem_format("%s%s%.250s%s%.200s", remote->code, message[0] != '\0' ? ": " : "", message,
-                   detail[0] != '\0' ? " " : "", detail);
-    enum err err = err_of_response(attempt);
-    if (strcmp(remote->code, "InvalidObjectState") == 0 && request->data != NULL)
-        return remote_fail(remote, ERR_LOCKED, "it is archived; restore it at the %s first",
-                           remote->service->role);
-    AUTO_STRING misdirected = s3_reply_misdirection(&remote->reply, remote->status,
-                                                    remote_header(remote, "x-amz-bucket-region"),
-                                                    remote->service->region);
-    if (misdirected != NULL && err == ERR_INVALID)
-        return remote_fail(remote, err, "the %s responded %u: %s", remote->service->role,
-                           remote->status, misdirected);
-    if (remote->status == 403 && err == ERR_INVALID && remote->service->explain_denial != NULL)
-        return remote->service->explain_denial(remote, request, reason);
-    return remote_fail(remote, err, "the %s responded %u%s%s", remote->service->role,
-                       remote->status, remote->code[0] != '\0' ? " " : "", reason);
-}
-
 static void forget_response(struct remote *remote)
 {
     s3_reply_deinit(&remote->reply);
     remote->reply = (struct s3_reply){0};
     remote->status = 0;
+    remote->is_unknown = true;
     remote->code[0] = '\0';
 }
 
@@ -363,9 +317,11 @@ static enum err ask_stand_in(struct io *io, struct remote *remote,
 {
     forget_response(remote);
     bytes_clear(&remote->body);
-    return remote->service->stand_in->call(io, remote, request);
+    TRY(remote->service->stand_in->call(io, remote, request));
+    return remote_result_check_document(remote, request);
 }
 
+/* ERR_BUSY: worth a retry. */
 static enum err send_once(struct io *io, struct attempt *attempt)
 {
     struct remote *remote = attempt->remote;
@@ -374,8 +330,10 @@ static enum err send_once(struct io *io, struct attempt *attempt)
     bytes_clear(response);
     forget_response(remote);
     enum err err = remote->transport_error = exchange(io, attempt, response);
-    if (err == OK)
-        return check_response(attempt, bytes_slice(response));
+    if (err == OK) {
+        err = remote_result_check(remote, request, bytes_slice(response));
+        return err == ERR_INVALID && adopt_region(attempt) ? ERR_BUSY : err;
+    }
     bool permanent = err == ERR_INVALID || err == ERR_LIMIT || err == ERR_CORRUPT ||
                      (remote->service->fails_fast && err != ERR_CLOSED && err != ERR_NOT_FOUND);
     const char *cause = err == ERR_LIMIT ? "the request or its response is too long"
@@ -383,6 +341,24 @@ static enum err send_once(struct io *io, struct attempt *attempt)
     return remote_fail(remote, permanent ? ERR_IO : ERR_BUSY,
                        "a request to the %s at %s failed: %s", remote->service->role,
                        remote->service->address, cause);
+}
+
+/* After a HEAD that has failed with `err`, get the error document by a GET of one byte. */
+static enum err ask_for_code(struct io *io, struct remote *remote,
+                             const struct remote_request *head, enum err err)
+{
+    struct remote_request get = *head;
+    get.method = "GET";
+    get.range_bytes = 1;
+    unsigned status = remote->status;
+    AUTO_STRING cause = mem_format("%s", remote->cause);
+    AUTO_VALUE(attempt) attempt = {.remote = remote, .request = &get};
+    enum err explained = send_once(io, &attempt);
+    if (explained == ERR_BUSY || remote->status == status)
+        return explained;
+    forget_response(remote);
+    remote->status = status;
+    return remote_fail(remote, err, "%s", cause);
 }
 
 enum err remote_call(struct io *io, struct remote *remote, const struct remote_request *request)
@@ -397,6 +373,9 @@ enum err remote_call(struct io *io, struct remote *remote, const struct remote_r
         attempt = {.remote = remote, .request = request, .frame = {.max = 2 * CHUNK_BYTES}};
         enum err err = send_once(io, &attempt);
         TRY(attempt.stream_error);
+        if (remote_result_needs_code(remote, request) &&
+            strcmp(attempt.region, service->region) == 0)
+            err = ask_for_code(io, remote, request, err);
         if (err != ERR_BUSY) {
             service->failures = service_is_down(service) ? service->failures : 0;
             return err;

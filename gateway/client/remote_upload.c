@@ -11,10 +11,9 @@ enum err remote_upload_begin(struct io *io, struct remote_upload *upload, struct
     struct remote_request request = {.method = "POST", .query = "uploads=", .headers = headers};
     TRY(upload->send(io, upload->context, request));
     const char *id = s3_reply_text(upload->remote->reply.root, "UploadId");
-    if (id[0] == '\0' || strlen(id) > ID_BYTES_MAX)
+    if (strlen(id) > ID_BYTES_MAX)
         return remote_fail(upload->remote, ERR_LIMIT,
-                           "the %s has begun no multipart upload; check that the service "
-                           "supports them",
+                           "the %s's id of the upload is too long; use another service",
                            upload->remote->service->role);
     upload->query = s3_call_parameter("uploadId", id);
     upload->part_count = 0;

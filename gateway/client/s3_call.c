@@ -7,6 +7,7 @@
 #include "s3/uri.h"
 
 #include <assert.h>
+#include <ctype.h>
 #include <libxml/parser.h>
 #include <openssl/evp.h>
 
@@ -84,6 +85,9 @@ bool s3_call_is_transient(unsigned status)
 struct s3_reply s3_reply_parse(struct slice text)
 {
     xmlInitParser();
+    /* A service can keep the connection alive with white space, even before the declaration. */
+    while (text.bytes > 0 && isspace(text.data[0]))
+        text = slice_skip(text, 1);
     xmlDoc *xml = text.bytes == 0
                       ? NULL
                       : xmlReadMemory((const char *)text.data, (int)text.bytes, NULL, NULL,

@@ -40,7 +40,7 @@ static enum err find_incarnation(struct io *io, struct remote *remote,
     remote->body = (struct bytes){.max = bytes_max};
     if (err != OK && !is_definite(remote))
         return ERR_IO;
-    const xmlNode *list = s3_reply_child(remote->reply.root, "Buckets");
+    const xmlNode *list = err == OK ? s3_reply_child(remote->reply.root, "Buckets") : NULL;
     *out_incarnation = UNKNOWN_INCARNATION;
     for (const xmlNode *node = list != NULL ? list->children : NULL; node != NULL;
          node = node->next) {
@@ -51,14 +51,14 @@ static enum err find_incarnation(struct io *io, struct remote *remote,
 }
 
 static enum err explain_versioning(const struct remote *remote,
-                                   const struct replication_target *target,
+                                   const struct replication_target *target, enum err err,
                                    struct explanation *out_error)
 {
     if (strcmp(remote->code, "AccessDenied") == 0)
         *out_error = explanation_of(
             "the key lacks s3:GetBucketVersioning for the bucket %s; allow it at the target",
             target->bucket);
-    else if (remote->status == 501)
+    else if (err == ERR_UNSUPPORTED)
         *out_error = explanation_of(
             "the service has no versioning, which replication needs; use another service");
     else if (is_definite(remote) && remote->code[0] == '\0')
@@ -87,10 +87,10 @@ enum err s3_probe(struct io *io, struct remote *remote, const struct replication
         *out_heartbeat = heartbeat;
         return OK;
     }
-    if (err != OK || !s3_reply_is(remote->reply.root, "VersioningConfiguration"))
-        return explain_versioning(remote, target, out_error);
+    if (err != OK)
+        return explain_versioning(remote, target, err, out_error);
     heartbeat.has_versioning = strcmp(s3_reply_text(remote->reply.root, "Status"), "Enabled") == 0;
-    if (get_setting(io, remote, target, "object-lock=") != OK && !is_definite(remote))
+    if (get_setting(io, remote, target, "object-lock=") == ERR_IO)
         return fail(remote, target, out_error);
     heartbeat.has_object_lock =
         strcmp(s3_reply_text(remote->reply.root, "ObjectLockEnabled"), "Enabled") == 0;

@@ -69,7 +69,7 @@ enum err remote_key_refuse(struct remote_key *key, struct explanation reason)
 static void explain(struct remote_key *key, const struct remote_request *request)
 {
     const struct remote *remote = key->remote;
-    key->is_refusal = explanation_is_of_item(remote) || remote->status == 501;
+    key->is_refusal = explanation_is_of_item(remote) || key->result == ERR_UNSUPPORTED;
     if (remote->status == 403 && strcmp(request->method, "HEAD") == 0) /* which has no code */
         key->failure = explanation_of("the target denies reading an object; allow the key "
                                       "s3:ListBucket, s3:GetObject and s3:GetObjectVersion there");
@@ -88,6 +88,7 @@ static void explain(struct remote_key *key, const struct remote_request *request
 
 enum err remote_key_call(struct io *io, struct remote_key *key, struct remote_request request)
 {
+    key->result = ERR_IO;
     if (key->until_ns != 0 && io_now_ns(io) > key->until_ns)
         return remote_key_refuse(key, explanation_of("reading its versions at the target takes too "
                                                      "long; expire noncurrent versions there"));
@@ -96,7 +97,8 @@ enum err remote_key_call(struct io *io, struct remote_key *key, struct remote_re
         request.key = key->key;
     else if (request.key[0] == '\0')
         request.key = NULL;
-    if (remote_call(io, key->remote, &request) == OK)
+    key->result = remote_call(io, key->remote, &request);
+    if (key->result == OK)
         return OK;
     explain(key, &request);
     return ERR_IO;
@@ -129,19 +131,20 @@ enum err replica_read(struct io *io, struct remote_key *key, const char *id,
     AUTO_STRING query = remote_key_query(NULL, id);
     enum err err =
         remote_key_call(io, key, (struct remote_request){.method = "HEAD", .query = query});
-    if (err != OK && key->is_refusal)
-        return err;
+    /* A delete marker that is named by its id has the status 405. */
+    bool is_absent = (key->result == ERR_NOT_FOUND && strcmp(remote->code, "NoSuchBucket") != 0) ||
+                     (key->result == ERR_UNSUPPORTED && remote->status == 405);
+    bool is_unreadable = key->result == ERR_INVALID && remote->status == 400 && key->is_refusal;
+    TRY(is_absent || is_unreadable ? OK : err);
     if (id == NULL) {
         key->has_read_current = true;
         key->has_current =
             err == OK || slice_equal_text(remote_header(remote, "x-amz-delete-marker"), "true");
     }
-    if (remote->status == 404 || remote->status == 405 || remote->status == 400) {
-        *out_replica =
-            (struct replica){.kind = remote->status == 400 ? REPLICA_UNREADABLE : REPLICA_ABSENT};
+    if (err != OK) {
+        *out_replica = (struct replica){.kind = is_absent ? REPLICA_ABSENT : REPLICA_UNREADABLE};
         return OK;
     }
-    TRY(err);
     *out_replica =
         (struct replica){.kind = REPLICA_PRESENT,
                          .label = replica_label_parse(remote_header(remote, REPLICA_LABEL_HEADER)),

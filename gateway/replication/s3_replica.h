@@ -49,6 +49,7 @@ struct remote_key {
 
     struct explanation failure;
     bool is_refusal; /* the failure concerns only this key */
+    enum err result; /* of the last remote_call */
 
     /* The part of its history that has been listed, newest first. */
     struct history history;

@@ -45,11 +45,8 @@ static enum err send_request(struct io *io, void *context, struct remote_request
 {
     struct transfer *transfer = context;
     enum err err = remote_key_call(io, transfer->key, request);
-    unsigned status = transfer->key->remote->status;
-    bool is_rejected = status / 100 == 3 || status / 100 == 4 || status == 501 || status == 507 ||
-                       strcmp(transfer->key->remote->code, "SlowDown") == 0;
-    transfer->is_unknown =
-        request.is_sent_once && err != OK && !is_rejected && transfer->read_error == OK;
+    transfer->is_unknown = request.is_sent_once && err != OK && transfer->key->remote->is_unknown &&
+                           transfer->read_error == OK;
     return err;
 }
 

@@ -95,11 +95,8 @@ static enum err compare_ranges(struct io *io, struct verification *run,
                                                     .query = query,
                                                     .data = &data,
                                                     .range_offset = *offset,
-                                                    .range_bytes = bytes}));
-        if (data.bytes != bytes)
-            return remote_key_refuse(
-                &run->key,
-                explanation_of("the target does not send the requested range of its data"));
+                                                    .range_bytes = bytes,
+                                                    .version = &(struct listed){.bytes = total}}));
         TRY(compare_range(io, source, bytes_slice(&data), &equal_bytes));
         run->page->compared_bytes += equal_bytes;
         *offset += equal_bytes;

@@ -81,8 +81,9 @@ static enum err open_remote(struct io *io, struct s3_store *self)
     return OK;
 }
 
-/* ERR_NOT_FOUND: status 404. ERR_IO: any other status. Without one, the transport's error. */
-static enum err explain(struct s3_store *self, const char *method)
+/* After a response, ERR_NOT_FOUND if that is the `result`, or ERR_IO. Otherwise the transport's
+ * error. */
+static enum err explain(struct s3_store *self, const char *method, enum err result)
 {
     const struct remote *remote = &self->remote;
     const char *address = self->service.address;
@@ -98,17 +99,18 @@ static enum err explain(struct s3_store *self, const char *method)
         return backup_store_fail(&self->store, ERR_IO,
                                  "%s responded with status %u: %s; check SHALE_BACKUP_REGION",
                                  address, remote->status, misdirected);
+    if (remote->code[0] == '\0')
+        return backup_store_fail(&self->store, ERR_IO, "cannot use %s: %s", address, remote->cause);
     const char *message = strcmp(remote->code, "ExpiredToken") == 0
                               ? "the session token has expired; give new credentials"
                               : s3_reply_text(remote->reply.root, "Message");
-    return backup_store_fail(&self->store, remote->status == 404 ? ERR_NOT_FOUND : ERR_IO,
+    return backup_store_fail(&self->store, result == ERR_NOT_FOUND ? result : ERR_IO,
                              "%s responded to %s with status %u %s%s%s", address, method,
                              remote->status, remote->code, message[0] != '\0' ? ": " : "", message);
 }
 
-/* request.key is the name of a file. `root` is NULL, or the element that the response must have. */
-static enum err send_request(struct io *io, struct s3_store *self, struct remote_request request,
-                             const char *root)
+/* request.key is the name of a file. */
+static enum err send_request(struct io *io, struct s3_store *self, struct remote_request request)
 {
     struct remote *remote = &self->remote;
     TRY(open_remote(io, self));
@@ -118,10 +120,7 @@ static enum err send_request(struct io *io, struct s3_store *self, struct remote
     request.key = key;
     self->service.failures = 0; /* every request gets its retries */
     enum err err = remote_call(io, remote, &request);
-    enum err explained = err != OK ? explain(self, request.method) : OK;
-    if (root != NULL && remote->status / 100 == 2 && !s3_reply_is(remote->reply.root, root))
-        explained = backup_store_fail(&self->store, ERR_IO, "%s did not respond with a %s %s",
-                                      self->service.address, root, remote->code);
+    enum err explained = err != OK ? explain(self, request.method, err) : OK;
     return err == ERR_CANCELED || err == ERR_TIMEOUT ? err : explained;
 }
 
@@ -130,12 +129,9 @@ static enum err send_request(struct io *io, struct s3_store *self, struct remote
 static enum err send_for_upload(struct io *io, void *context, struct remote_request request)
 {
     struct s3_store *self = context;
-    bool is_put = strcmp(request.method, "PUT") == 0;
-    const char *root = self->upload.query == NULL ? "InitiateMultipartUploadResult"
-                                                  : "CompleteMultipartUploadResult";
     request.key = self->name;
-    request.with_md5 = is_put; /* a bucket with Object Lock requires it */
-    return send_request(io, self, request, is_put ? NULL : root);
+    request.with_md5 = strcmp(request.method, "PUT") == 0; /* Object Lock requires it */
+    return send_request(io, self, request);
 }
 
 static enum err explain_upload(struct s3_store *self, enum err err)
@@ -206,7 +202,7 @@ static enum err commit(struct io *io, struct backup_store *store)
 static enum err delete_at(struct io *io, struct s3_store *self, const char *name, const char *query)
 {
     struct remote_request request = {.method = "DELETE", .key = name, .query = query};
-    enum err err = send_request(io, self, request, NULL);
+    enum err err = send_request(io, self, request);
     return err == ERR_NOT_FOUND ? OK : err;
 }
 
@@ -232,12 +228,10 @@ static enum err read_piece(struct io *io, struct backup_store *store, const char
                                      .data = &data,
                                      .range_offset = offset,
                                      .range_bytes = data.max};
-    enum err err = send_request(io, self_of(store), request, NULL);
+    enum err err = send_request(io, self_of(store), request);
     if (remote->status == 416) /* the range begins at the end */
         return OK;
     TRY(err);
-    if (remote->status != 206 && offset > 0)
-        return backup_store_fail(store, ERR_IO, "the endpoint ignores the Range header");
     bytes_append(out, bytes_slice(&data));
     return OK;
 }
@@ -260,7 +254,7 @@ static enum err list(struct io *io, struct backup_store *store, const char *pref
         AUTO_STRING query = mem_format("%s%slist-type=2&%s", token != NULL ? token : "",
                                        token != NULL ? "&" : "", selection);
         struct remote_request request = {.method = "GET", .query = query};
-        TRY(send_request(io, self, request, "ListBucketResult"));
+        TRY(send_request(io, self, request));
         const xmlNode *root = self->remote.reply.root;
         for (const xmlNode *node = root->children; node != NULL; node = node->next) {
             const char *name =
@@ -290,7 +284,7 @@ static enum err sweep(struct io *io, struct backup_store *store, const char *pre
     AUTO_STRING selection = s3_call_parameter("prefix", key_prefix);
     AUTO_STRING query = mem_format("%s&uploads=", selection);
     struct remote_request request = {.method = "GET", .query = query};
-    TRY(send_request(io, self, request, "ListMultipartUploadsResult"));
+    TRY(send_request(io, self, request));
     AUTO_VALUE(s3_reply) result = self->remote.reply; /* the next request would free it */
     self->remote.reply = (struct s3_reply){0};
     for (const xmlNode *node = result.root->children; node != NULL; node = node->next) {

@@ -374,14 +374,15 @@ def test_notification_rules_are_copied_where_their_target_exists(new_server, tar
 
 
 @pytest.mark.full
-@pytest.mark.parametrize("status", [404, 405, 501])
-def test_nothing_is_deleted_if_the_source_hides_its_versioning(server, s3, bucket, target, copied, status):
+@pytest.mark.parametrize(("status", "code"), [(404, "NoSuchKey"), (405, "MethodNotAllowed"), (501, "NotImplemented")])
+def test_nothing_is_deleted_if_the_source_hides_its_versioning(server, s3, bucket, target, copied, status, code):
     s3.put_object(Bucket=bucket, Key="hidden", Body=b"x")
     put_history(s3, bucket)
     hiding = []
 
     def source(_, path, forward):
-        return (status, [], b"") if hiding and "?versioning" in path else forward()
+        error = f"<Error><Code>{code}</Code></Error>".encode()
+        return (status, [], error) if hiding and "?versioning" in path else forward()
 
     with proxy(server.port, source) as url:
         run_import(url, target, bucket)

@@ -7,6 +7,7 @@ shale_unit_test(vault_logins USES kms base PRIVATE kms)
 shale_unit_test(link_page USES exchange runtime s3 base)
 shale_unit_test(forwarded USES exchange s3 base)
 shale_unit_test(fetch USES http_client KERNEL)
+shale_unit_test(remote_result USES base PRIVATE s3_remote)
 shale_unit_test(target_definition USES notify base)
 shale_unit_test(retry_after USES notify base PRIVATE notify)
 

@@ -1,7 +1,8 @@
 /* Signed requests to another S3 service, with retries. */
 #pragma once
 #include "gateway/http_transport.h"
-#include "gateway/s3_call.h"
+#include "gateway/s3_listing.h"
+#include "s3/operation.h"
 
 enum {
     REMOTE_PIECE_BYTES = 8 << 20, /* the most object data that one request reads */
@@ -56,6 +57,7 @@ struct remote {
     struct http_channel *channel; /* NULL with a stand-in */
     unsigned status;              /* 0: no response */
     enum err transport_error;     /* why there is none, as from http_client_call */
+    bool is_unknown;              /* it has failed, but may have taken effect or still do so */
     char code[64];                /* of an S3 error */
     char cause[REMOTE_CAUSE_BYTES_MAX];
     struct bytes body;
@@ -92,15 +94,25 @@ struct remote_request {
     const struct remote_stream *stream;
     struct bytes *data; /* receives object data, up to its `max`; NULL: a document is expected */
     uint64_t range_offset, range_bytes; /* of the data; 0 bytes: all of it */
-    const char *admin_operation;        /* for messages, if it is a request to MinIO's admin API */
+    const struct listed *version;       /* NULL, or the size and ETag of what is being read */
+    const char *admin_operation;        /* its name, if it is a request to MinIO's admin API */
 };
 enum { REMOTE_HEADERS_MAX = S3_CALL_HEADERS_MAX - 7 };
+/* S3_OP_NONE if it is not part of the S3 API. */
+enum s3_operation remote_request_operation(const struct remote_request *request);
+/* Whether it has this query parameter or header. */
+bool remote_request_has(const struct remote_request *request, const char *name);
 
-/* Send the request, and repeat it after network errors and the statuses 408, 429 and 5xx. The
- * signature covers the body. On failure, remote->cause is a message for the user.
- * ERR_NOT_FOUND: 404. ERR_PRECONDITION: 412. ERR_UNSUPPORTED: 405 or 501. ERR_LOCKED: the object is
- * archived. ERR_INVALID: any other refusal. ERR_IO: the retries were used up, or cannot help. */
+/* Send the request, and repeat it after network errors, incomplete results and the statuses 408,
+ * 429 and 5xx. The signature covers the body. OK means that the response is the operation's
+ * complete result: its document with the required fields, or the requested bytes, which are fewer
+ * only at the end of the object. On failure, remote->cause is a message for the user.
+ * ERR_NOT_FOUND: the service says that it lacks the bucket, object or setting. ERR_UNSUPPORTED: it
+ * lacks the operation. ERR_PRECONDITION: 412. ERR_LOCKED: the object is archived. ERR_INVALID: any
+ * other refusal. ERR_IO: the retries were used up, or cannot help. */
 enum err remote_call(struct io *io, struct remote *remote, const struct remote_request *request);
+/* Whether the last request was refused because the object has a customer's key (SSE-C). */
+bool remote_needs_customer_key(const struct remote *remote);
 /* A header of the last response, or an empty slice. */
 struct slice remote_header(const struct remote *remote, const char *name);
 /* Call `visit` for each header of the last response. */

@@ -38,7 +38,8 @@ static enum err parse_member(zip_t *archive, const struct member *member, const 
 {
     if (zip_name_locate(archive, member->name, 0) < 0) {
         *member->value = json_object();
-        return member->is_required ? refuse(out_cause, "it is not an IAM export of MinIO") : OK;
+        return member->is_required ? refuse(out_cause, "it is not a complete IAM export of MinIO")
+                                   : OK;
     }
     AUTO_VALUE(bytes) text = {.max = IAM_EXPORT_BYTES_MAX};
     if (!extract(archive, member->name, &text))
@@ -59,13 +60,14 @@ static enum err parse_member(zip_t *archive, const struct member *member, const 
 
 enum err iam_export_parse(struct slice bytes, struct iam_export *export, const char **out_cause)
 {
+    /* MinIO also writes the empty files. A missing one could have had a group's Deny. */
     const struct member members[] = {
         {"iam-assets/policies.json", &export->policies, true, false, false},
         {"iam-assets/users.json", &export->users, true, true, true},
-        {"iam-assets/groups.json", &export->groups, false, true, false},
-        {"iam-assets/svcaccts.json", &export->service_accounts, false, true, true},
-        {"iam-assets/user_mappings.json", &export->user_policies, false, false, false},
-        {"iam-assets/group_mappings.json", &export->group_policies, false, false, false},
+        {"iam-assets/groups.json", &export->groups, true, true, false},
+        {"iam-assets/svcaccts.json", &export->service_accounts, true, true, true},
+        {"iam-assets/user_mappings.json", &export->user_policies, true, false, false},
+        {"iam-assets/group_mappings.json", &export->group_policies, true, false, false},
         {"iam-assets/stsuser_mappings.json", &export->sts_policies, false, false, false},
     };
     zip_source_t *source = zip_source_buffer_create(bytes.data, bytes.bytes, 0, NULL);

@@ -40,6 +40,8 @@ def write_archive(path, policies, users=None, groups=None, keys=None):
     files = {
         "policies": {name: {"Version": "2012-10-17", "Statement": rules} for name, rules in policies.items()},
         "users": {},
+        "groups": {},
+        "user_mappings": {},
         "svcaccts": keys or {},
         "stsuser_mappings": {dn: {"policy": names} for dn, names in (users or {}).items()},
         "group_mappings": {dn: {"policy": names} for dn, names in (groups or {}).items()},

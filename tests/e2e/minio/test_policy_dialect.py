@@ -96,6 +96,7 @@ def import_users(host, folder, policies, users, groups=None, status=0):
     files = {
         "policies": {name: json.loads(text) for name, text in policies.items()},
         "users": {name: {"secretKey": f"{name}-password", "status": "enabled"} for name in users},
+        "svcaccts": {},
         "user_mappings": {name: {"policy": policy} for name, policy in users.items()},
         "groups": {name: {"status": "enabled", "members": one[1:]} for name, one in (groups or {}).items()},
         "group_mappings": {name: {"policy": one[0]} for name, one in (groups or {}).items()},

@@ -4,6 +4,7 @@
 
 #include "base/array.h"
 #include "base/mem.h"
+#include "drive_source.h"
 #include "equivalence.h"
 #include "foreign_policy.h"
 #include "policy_copy.h"
@@ -22,22 +23,19 @@ struct setting {
     const char *note; /* the finding about a setting that is never copied */
 };
 
-static const struct setting versioning = {
-    .title = "versioning state", .subresource = "versioning"};
-static const struct setting ownership = {
-    .title = "object ownership", .subresource = "ownershipControls"};
+static const struct setting versioning = {.title = "versioning state", .subresource = "versioning"};
+static const struct setting ownership = {.title = "object ownership",
+                                         .subresource = "ownershipControls"};
 static const struct setting block = {.title = "public access block",
                                      .subresource = "publicAccessBlock"};
 static const struct setting lock = {.title = "object lock configuration",
                                     .subresource = "object-lock"};
-static const struct setting acl = {
-    .title = "ACL", .subresource = "acl"};
+static const struct setting acl = {.title = "ACL", .subresource = "acl"};
 static const struct setting policy = {.title = "bucket policy", .subresource = "policy"};
 static const struct setting after_objects[] = {
     {.title = "tag set", .subresource = "tagging"},
     {.title = "CORS configuration", .subresource = "cors"},
-    {.title = "default encryption",
-     .subresource = "encryption"},
+    {.title = "default encryption", .subresource = "encryption"},
     {.title = "website configuration", .subresource = "website"},
     {.title = "lifecycle configuration",
      .subresource = "lifecycle",
@@ -85,6 +83,17 @@ static bool is_same(const struct document *a, const struct document *b)
 
 /* --- reading and writing --- */
 
+/* What the source's key may not read is unknown, which makes the import incomplete. It differs from
+ * a request that the source does not understand, since another key would succeed. */
+static enum err source_error(const struct remote *source, enum err err)
+{
+    bool is_not_understood =
+        strcmp(source->code, "InvalidArgument") == 0 || strcmp(source->code, "InvalidRequest") == 0;
+    return err == ERR_INVALID && !is_not_understood ? ERR_LOCKED : err;
+}
+
+/* The document stays zeroed if the service says that it lacks the setting or the feature.
+ * ERR_LOCKED: the source withholds it. */
 static enum err read_setting(struct io *io, struct bucket_job *job, struct remote *remote,
                              const struct setting *setting, struct document *document)
 {
@@ -97,7 +106,7 @@ static enum err read_setting(struct io *io, struct bucket_job *job, struct remot
     if (err == ERR_UNSUPPORTED ||
         (err == ERR_NOT_FOUND && strcmp(remote->code, "NoSuchBucket") != 0))
         return OK;
-    TRY(err);
+    TRY(remote == &main->source ? source_error(remote, err) : err);
     document->is_of_minio =
         remote->service->is_minio ||
         slice_equal_text(remote_header(remote, S3_POLICY_DIALECT_HEADER), "minio");
@@ -140,6 +149,12 @@ static enum err put_document(struct io *io, struct bucket_job *job, const struct
 static bool is_refusal(enum err err)
 {
     return err == ERR_INVALID || err == ERR_UNSUPPORTED;
+}
+
+/* For an error of read_setting: whether the rest of the bucket can be imported all the same. */
+static bool is_tolerable(enum err err)
+{
+    return err == OK || err == ERR_LOCKED || is_refusal(err);
 }
 
 /* Build the configuration up from nothing, without the rules that the destination refuses. */
@@ -253,7 +268,7 @@ static enum err create(struct io *io, struct bucket_job *job)
         return ERR_INVALID;
     }
     enum err err = read_setting(io, job, &main->source, &ownership, &controls);
-    TRY(is_refusal(err) ? OK : err); /* it is reported when the setting is copied */
+    TRY(is_tolerable(err) ? OK : err); /* it is reported when the setting is copied */
     bool is_enforced = strcmp(ownership_of(&controls), "BucketOwnerEnforced") == 0;
     bool is_preferred = strcmp(ownership_of(&controls), "BucketOwnerPreferred") == 0;
     /* MinIO has no ACLs, but responds as if everything were private. */
@@ -261,7 +276,7 @@ static enum err create(struct io *io, struct bucket_job *job)
     if (job->has_acls) {
         AUTO_VALUE(document) grants = {0};
         err = read_setting(io, job, &main->source, &acl, &grants);
-        TRY(is_refusal(err) ? OK : err);
+        TRY(is_tolerable(err) ? OK : err);
         note_error(job, "ACLs", err);
         job->has_acls = grants.xml.root != NULL;
     }
@@ -322,7 +337,7 @@ static enum err check_deny(struct io *io, struct bucket_job *job)
     AUTO_VALUE(document) wanted = {0};
     AUTO_VALUE(document) found = {0};
     enum err err = read_setting(io, job, &main->source, &policy, &wanted);
-    TRY(is_refusal(err) ? OK : err); /* it is reported when the policy is copied */
+    TRY(is_tolerable(err) ? OK : err); /* it is reported when the policy is copied */
     job->lacks_deny = err != OK;
     if (!statement_any_denies(wanted.json))
         return OK;
@@ -357,17 +372,26 @@ static enum err check_public(struct io *io, struct bucket_job *job)
     return check_deny(io, job);
 }
 
+/* Without this setting, a version that shows no lock could have one. Drives hide no locks. */
+static enum err check_locking(struct io *io, struct bucket_job *job)
+{
+    struct remote *source = &job->import->main.source;
+    AUTO_VALUE(document) locking = {0};
+    enum err err = read_setting(io, job, source, &lock, &locking);
+    job->has_locks = is_set(&locking);
+    job->is_unlocked = source->service->is_minio && err == OK && !job->has_locks;
+    /* The error is reported when the setting is copied. */
+    return is_refusal(err) || drives_of(source->service) != NULL ? OK : err;
+}
+
 enum err bucket_prepare(struct io *io, struct bucket_job *job)
 {
     TRY(create(io, job));
     TRY(copy_versioning(io, job));
+    TRY(check_locking(io, job));
     /* Imported versions are exempt from the default retention. If a lock is missing, the writes
      * of locked versions fail. */
     (void)try_setting(io, job, &lock, true);
-    AUTO_VALUE(document) locking = {0};
-    job->is_unlocked = job->import->source.is_minio &&
-                       read_setting(io, job, &job->import->main.source, &lock, &locking) == OK &&
-                       !is_set(&locking);
     (void)try_setting(io, job, &ownership, true);
     job->lacks_block = !try_setting(io, job, &block, true);
     return check_public(io, job);
@@ -420,7 +444,7 @@ static enum err copy_minio_quota(struct io *io, struct bucket_job *job, bool com
     import->main.cause = source->cause;
     enum err err = remote_call(io, source, &request);
     if (err != OK)
-        return err == ERR_NOT_FOUND ? OK : err;
+        return err == ERR_NOT_FOUND ? OK : source_error(source, err);
     json_auto_t *quota = json_loadb((const char *)source->body.data, source->body.bytes, 0, NULL);
     if (!json_is_object(quota))
         return remote_fail(source, ERR_IO, "the source's document is malformed");
@@ -529,19 +553,16 @@ static bool should_write_policy(struct bucket_job *job, const struct document *w
     return false;
 }
 
-static enum err note_legal_holds(struct io *io, struct bucket_job *job, const json_t *of_bucket)
+static void note_legal_holds(struct bucket_job *job, const json_t *of_bucket)
 {
-    struct import *import = job->import;
-    AUTO_VALUE(document) locking = {0};
+    const struct import *import = job->import;
     /* After a swap, an init job or a claim can give anybody the built-in `writeonly`. */
-    if (import->source.is_minio && (import->has_minio_variables || import->limits_legal_holds ||
-                                    minio_policy_limits_legal_holds(of_bucket)))
-        TRY(read_setting(io, job, &import->main.source, &lock, &locking));
-    if (is_set(&locking))
+    if (job->has_locks && import->source.is_minio &&
+        (import->has_minio_variables || import->limits_legal_holds ||
+         minio_policy_limits_legal_holds(of_bucket)))
         JOB_NOTE(job, FINDING_DIFFERS, NULL,
                  "an upload with a legal hold needs s3:PutObjectLegalHold, which some policies "
                  "lack; most releases of MinIO did not check that");
-    return OK;
 }
 
 static enum err copy_policy(struct io *io, struct bucket_job *job, bool complete)
@@ -551,7 +572,7 @@ static enum err copy_policy(struct io *io, struct bucket_job *job, bool complete
     AUTO_VALUE(document) found = {0};
     TRY(read_setting(io, job, &import->main.source, &policy, &wanted));
     TRY(read_setting(io, job, &import->main.destination, &policy, &found));
-    note_error(job, lock.title, note_legal_holds(io, job, wanted.json));
+    note_legal_holds(job, wanted.json);
     bool is_translated =
         wanted.is_of_minio && !import->replace_settings &&
         policy_copy_is_translation(wanted.json, MINIO_POLICY_OF_BUCKET, found.json);

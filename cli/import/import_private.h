@@ -53,6 +53,8 @@ struct bucket_job {
     bool versioned;         /* at the source: enabled or suspended */
     bool hides_versioning;  /* the source did not report its state, so it may have more versions */
     bool is_unlocked;       /* the source is a MinIO whose bucket certainly has no object lock */
+    bool has_locks;         /* the source's bucket has object lock */
+    bool lacks_tags;        /* the source has shown that it does not support tags of objects */
     bool has_acls;          /* the source's ACLs are in effect */
     bool takes_acls;        /* the destination accepts public ACLs */
     bool lacks_block;       /* the source's public access block may not be in effect here */

@@ -139,13 +139,10 @@ static void read_encryption(const struct import *import, const json_t *headers,
         append_header(&properties->encryption, "x-amz-server-side-encryption-context", context);
 }
 
-static enum err read_lock(struct io *io, struct remote *remote, const json_t *headers,
-                          struct properties *properties)
+static enum err take_retention(struct io *io, struct remote *remote, const char *mode,
+                               const char *until, struct properties *properties)
 {
-    const char *mode = header_text(headers, "x-amz-object-lock-mode");
-    const char *until = header_text(headers, "x-amz-object-lock-retain-until-date");
     uint64_t until_ms = 0;
-    properties->hold = strcmp(header_text(headers, "x-amz-object-lock-legal-hold"), "ON") == 0;
     if (mode[0] == '\0')
         return OK;
     properties->compliance = strcasecmp(mode, "COMPLIANCE") == 0;
@@ -158,7 +155,7 @@ static enum err read_lock(struct io *io, struct remote *remote, const json_t *he
     return OK;
 }
 
-/* --- tags and grants --- */
+/* --- locks, tags and grants --- */
 
 static enum err read_subresource(struct io *io, struct worker *worker, struct remote *remote,
                                  const struct listed *version, const char *subresource)
@@ -166,10 +163,41 @@ static enum err read_subresource(struct io *io, struct worker *worker, struct re
     AUTO_STRING query = properties_query(worker, remote, version, subresource);
     return worker_call(
         io, worker, remote,
-        (struct remote_request){.method = "GET", .key = version->key, .query = query});
+        (struct remote_request){
+            .method = "GET", .key = version->key, .query = query, .version = version});
 }
 
-static void read_tags(const xmlNode *root, struct properties *properties)
+/* Afterwards the reply is the document, or has no such elements if the version lacks it. */
+static enum err read_optional(struct io *io, struct worker *worker, struct remote *remote,
+                              const struct listed *version, const char *subresource)
+{
+    enum err err = read_subresource(io, worker, remote, version, subresource);
+    bool is_unset = strcmp(remote->code, "NoSuchObjectLockConfiguration") == 0 ||
+                    slice_starts_with(slice_of_text(remote->code), SLICE_LITERAL("NoSuchTagSet"));
+    return is_unset ? OK : err;
+}
+
+/* A service omits the headers of a lock that the key may not read, so their absence proves nothing.
+ * Its policy can differ for each version. */
+static enum err complete_lock(struct io *io, struct worker *worker, const struct listed *version,
+                              struct properties *properties)
+{
+    struct remote *remote = &worker->source;
+    bool shows_retention = remote_header(remote, "x-amz-object-lock-mode").bytes > 0;
+    bool shows_hold = remote_header(remote, "x-amz-object-lock-legal-hold").bytes > 0;
+    if (!shows_retention) {
+        TRY(read_optional(io, worker, remote, version, "retention"));
+        TRY(take_retention(io, remote, s3_reply_text(remote->reply.root, "Mode"),
+                           s3_reply_text(remote->reply.root, "RetainUntilDate"), properties));
+    }
+    if (!shows_hold) {
+        TRY(read_optional(io, worker, remote, version, "legal-hold"));
+        properties->hold = strcmp(s3_reply_text(remote->reply.root, "Status"), "ON") == 0;
+    }
+    return OK;
+}
+
+static void take_tags(const xmlNode *root, struct properties *properties)
 {
     const xmlNode *set = s3_reply_child(root, "TagSet");
     struct xml_writer xml = xml_document(&properties->tagging, "Tagging", true);
@@ -188,6 +216,23 @@ static void read_tags(const xmlNode *root, struct properties *properties)
         xml_close(&xml);
     }
     xml_finish(&xml);
+}
+
+/* The count of tags is omitted in the same way, except by MinIO. */
+static enum err read_tags(struct io *io, struct worker *worker, struct remote *remote,
+                          const struct listed *version, bool is_counted,
+                          struct properties *properties)
+{
+    struct bucket_job *job = worker->job;
+    bool may_hide = remote == &worker->source && !remote->service->is_minio && !job->lacks_tags;
+    bool asks = is_counted || may_hide;
+    enum err err = asks ? read_optional(io, worker, remote, version, "tagging") : OK;
+    if (err != OK && (is_counted || err != ERR_UNSUPPORTED))
+        return err;
+    /* The status 405 can also mean that a delete marker has replaced this version. */
+    job->lacks_tags |= err == ERR_UNSUPPORTED && remote->status != 405;
+    take_tags(asks && err == OK ? remote->reply.root : NULL, properties);
+    return OK;
 }
 
 static const struct permission {
@@ -339,7 +384,9 @@ static enum err read_headers(struct io *io, struct worker *worker, struct remote
     remote_each_header(remote, collect_header, headers);
     read_content(headers, properties);
     read_encryption(worker->job->import, headers, properties);
-    return read_lock(io, remote, headers, properties);
+    properties->hold = strcmp(header_text(headers, "x-amz-object-lock-legal-hold"), "ON") == 0;
+    return take_retention(io, remote, header_text(headers, "x-amz-object-lock-mode"),
+                          header_text(headers, "x-amz-object-lock-retain-until-date"), properties);
 }
 
 enum err properties_read_head(struct io *io, struct worker *worker, struct remote *remote,
@@ -366,14 +413,10 @@ enum err properties_read(struct io *io, struct worker *worker, struct remote *re
     if (remote_header(remote, "x-amz-missing-meta").bytes > 0)
         JOB_NOTE(worker->job, FINDING_DIFFERS, version->key,
                  "the source cannot send all user metadata");
-    /* Not every service counts the tags in the response to a HEAD. */
     bool is_tagged = remote_header(remote, "x-amz-tagging-count").bytes > 0;
-    bool asks =
-        is_tagged || (data == NULL && remote == &worker->source && !remote->service->is_minio);
-    enum err err = asks ? read_subresource(io, worker, remote, version, "tagging") : OK;
-    if (err != OK && (is_tagged || err != ERR_UNSUPPORTED))
-        return err;
-    read_tags(asks ? remote->reply.root : NULL, properties);
+    if (remote == &worker->source && worker->job->has_locks && drives_of(remote->service) == NULL)
+        TRY(complete_lock(io, worker, version, properties));
+    TRY(read_tags(io, worker, remote, version, is_tagged, properties));
     TRY(read_acl(io, worker, remote, version, &properties->grants));
     if (properties->content.overflow || properties->encryption.overflow ||
         properties->tags.overflow || properties->tagging.overflow)

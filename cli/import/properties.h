@@ -27,13 +27,14 @@ char *properties_query(const struct worker *worker, const struct remote *remote,
 char *properties_condition(const struct remote *remote, const struct listed *version);
 
 /* Fill zeroed properties. With `data`, the version is read into it by the same request.
+ * It fails unless the source's lock, tags and ACL could all be read.
  * ERR_PRECONDITION, ERR_NOT_FOUND: the version has changed since it was listed.
  * ERR_LOCKED: it is encrypted with a customer's key, or `data` is given and it is archived. */
 enum err properties_read(struct io *io, struct worker *worker, struct remote *remote,
                          const struct listed *version, struct bytes *data,
                          struct properties *properties);
 
-/* The same without tags and grants, which take further requests. */
+/* The same with only what the headers show. */
 enum err properties_read_head(struct io *io, struct worker *worker, struct remote *remote,
                               const struct listed *version, struct properties *properties);
 

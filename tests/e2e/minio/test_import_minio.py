@@ -360,8 +360,9 @@ def test_a_deny_waits_for_the_final_run_and_a_403_names_its_remedy(minio, new_se
         return run_import(minio.url, new, "--final", keys=(user, f"{user}-password"), status=status)
 
     assert re.search("403 to GetBucketVersioning .*; allow s3:GetBucketVersioning for", final("lister", 1))
-    assert "403 to GetBucketQuota; allow admin:GetBucketQuota for" in (output := final("reader", 3))
-    assert "now also applies to signed users" in output
+    assert "403 to GetBucketQuota (AccessDenied); allow admin:GetBucketQuota for" in final("reader", 1)
+    assert setting(copied, "bucket_policy", "guarded") is None
+    assert "now also applies to signed users" in final("importer", 3)
     assert error_of(copied.get_object, Bucket="guarded", Key="first") == "AccessDenied"
 
     assert re.search("destination responded 403 to HeadBucket; .*delete that policy", final("importer", 1))

@@ -936,7 +936,7 @@ def test_common_labels_and_annotations_reach_everything_but_immutable_fields():
 
 
 def test_the_released_chart_has_the_same_names_and_immutable_fields(tmp_path):
-    if subprocess.run(["git", "-C", ROOT, "archive", "-o", tmp_path / "old.tgz", "ba57838:deploy/helm"]).returncode:
+    if subprocess.run(["git", "-C", ROOT, "archive", "-o", tmp_path / "old.tgz", "d715903:deploy/helm"]).returncode:
         pytest.skip("this clone lacks the history")
     values = {"gateways": {"enabled": True}, "meta": {"enabled": True}, "controller": {"enabled": True}}
     old, new = (from_file(tmp_path, values, "store", chart) for chart in (tmp_path / "old.tgz", CHART))

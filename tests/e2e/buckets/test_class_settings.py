@@ -14,7 +14,7 @@ from helpers.errors import error_of
 from helpers.objects import read
 from helpers.problems import assert_problems, gauges
 from helpers.recovery import recover
-from helpers.releases import each_release, release, switch
+from helpers.releases import release, switch
 from helpers.wire import eventually
 
 
@@ -128,7 +128,7 @@ def test_an_upgraded_store_stays_uncompressed_until_it_is_switched_on(new_server
 
 
 @pytest.mark.full
-@pytest.mark.parametrize("version", each_release([4, 13]))
+@pytest.mark.parametrize("version", [4, 13])
 def test_an_upgraded_store_stays_uncompressed_after_losing_its_metadata(new_server, tmp_path, version):
     server = new_server()
     server.wrapper = release(version)

@@ -206,7 +206,7 @@ def test_roles_wait_for_the_upgrade(new_role_cluster, noise):
     servers[1].role = "server"
     servers[1].start()
     switch(servers[0], [])
-    assert eventually(lambda: servers[0].metrics()["shale_feature_level"] == 14, SECONDS)
+    assert eventually(lambda: servers[0].metrics()["shale_feature_level"] == 15, SECONDS)
     storaged.start()
     assert eventually(lambda: slots(storaged) > 0, SECONDS)
     read(servers[0], bodies)

@@ -21,8 +21,9 @@ REVISIONS = {
     11: "44423d2",
     12: "9dc5d49",
     13: "ba57838",
+    14: "d715903",
 }
-LATEST = 14
+LATEST = 15
 SECONDS_MAX = 60
 
 

@@ -183,7 +183,7 @@ def test_a_host_of_an_earlier_format_version_is_refused_with_the_reason(new_clus
     cluster = new_cluster(2, 1, ["--cluster-plain"]).start()
     host = cluster.hosts[0]
     cluster_id = (host.directories[0] / "meta/identity").read_bytes()[16:32]
-    assert eventually(lambda: host.metrics()["shale_feature_level"] == 14, 60)
+    assert eventually(lambda: host.metrics()["shale_feature_level"] == 15, 60)
     for frame_version_max, format_version in (
         (1, 4),
         (2, 5),
@@ -195,8 +195,9 @@ def test_a_host_of_an_earlier_format_version_is_refused_with_the_reason(new_clus
         (8, 11),
         (9, 12),
         (10, 13),
+        (11, 14),
     ):
         kind, head = shake_hands(host, cluster_id, frame_version_max)
         assert kind == REFUSAL and b"upgrade the host that runs a release of format version %d" % format_version in head
-    kind, head = shake_hands(host, cluster_id, frame_version_max=11)
+    kind, head = shake_hands(host, cluster_id, frame_version_max=12)
     assert kind == HELLO and head[3] == 1, "without a recovery the hello keeps its first layout"

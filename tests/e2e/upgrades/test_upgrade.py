@@ -26,7 +26,7 @@ from helpers.upgrade_data import (
 )
 from helpers.usage import check_usage
 
-ARCHIVES = [f"version-{version}-{drives}" for version in range(1, 14) for drives in ("one-drive", "three-drives")]
+ARCHIVES = [f"version-{version}-{drives}" for version in range(1, 15) for drives in ("one-drive", "three-drives")]
 QUICK_ARCHIVES = [ARCHIVES[0], "version-4-three-drives", "version-7-one-drive", ARCHIVES[-1]]
 EXTRACTED = ["plain/inline", "plain/block", "copy/parts"]
 
@@ -121,7 +121,7 @@ def test_it_becomes_the_first_host_of_a_cluster(old, tmp_path):
         cluster.kill9()
 
 
-@pytest.mark.parametrize("version", [3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13])
+@pytest.mark.parametrize("version", [3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14])
 def test_versions_locks_and_people_stay(tmp_path, version):
     drives, said = unpack(f"version-{version}-kept", tmp_path)
     server = server_on(drives, tmp_path / "server.log").start()

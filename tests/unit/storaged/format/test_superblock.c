@@ -95,12 +95,12 @@ static enum err decode_as_version(struct fixture *f, uint32_t version)
 
 /* Older builds would take a sealed secret for the secret itself (1), a delete marker for an object
  * (2), or stop at a version with an ACL (3). */
-static void versions_up_to_14_are_read_and_at_least_4_is_written(void **state)
+static void versions_up_to_15_are_read_and_at_least_4_is_written(void **state)
 {
     (void)state;
     struct fixture *f = fixture_new();
     assert_int_equal(load_u32(f->file + 12), 4);
-    for (uint32_t version = 1; version <= 14; version++) {
+    for (uint32_t version = 1; version <= 15; version++) {
         f->in.version = version;
         superblock_encode(&f->in, f->file);
         assert_int_equal(load_u32(f->file + 12), version > 4 ? version : 4);
@@ -108,7 +108,7 @@ static void versions_up_to_14_are_read_and_at_least_4_is_written(void **state)
         assert_memory_equal(&f->in, &f->out, sizeof f->in);
     }
     assert_int_equal(decode_as_version(f, 0), ERR_UNSUPPORTED);
-    assert_int_equal(decode_as_version(f, 15), ERR_UNSUPPORTED);
+    assert_int_equal(decode_as_version(f, 16), ERR_UNSUPPORTED);
     mem_free(f);
 }
 
@@ -149,7 +149,7 @@ int main(void)
         cmocka_unit_test(one_good_copy_is_enough),
         cmocka_unit_test(the_newest_copy_counts),
         cmocka_unit_test(a_short_or_empty_file_is_corrupt),
-        cmocka_unit_test(versions_up_to_14_are_read_and_at_least_4_is_written),
+        cmocka_unit_test(versions_up_to_15_are_read_and_at_least_4_is_written),
         cmocka_unit_test(a_large_table_has_short_entries),
         cmocka_unit_test(segments_are_a_32nd_of_the_drive_within_bounds),
     };

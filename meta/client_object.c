@@ -435,6 +435,7 @@ enum err meta_upload_create(struct io *io, struct meta_client *client,
     TRY(client_check_key(create->key));
     TRY(check_attributes(create->attributes, create->tags));
     TRY(check_acl(create->protection.acl));
+    TRY(check_conditions(io, client, &create->conditions));
     bool is_protected = object_is_protected(&create->protection);
     struct command command = {
         .type = is_protected ? COMMAND_UPLOAD_CREATE_PROTECTED : COMMAND_UPLOAD_CREATE,
@@ -444,12 +445,15 @@ enum err meta_upload_create(struct io *io, struct meta_client *client,
                    .tags = create->tags,
                    .checksum_algorithm = create->checksum_algorithm,
                    .checksum_type = create->checksum_type,
-                   .protection = create->protection},
+                   .protection = create->protection,
+                   .conditions = create->conditions},
     };
     set_class(create->storage_class, COMMAND_UPLOAD_CREATE_CLASS, &command,
               &command.upload.storage_class);
     TRY(set_encryption(create->encryption, COMMAND_UPLOAD_CREATE_ENCRYPTED, &command,
                        &command.upload.encryption));
+    if (create->conditions.kind != CONDITION_NONE)
+        command.type = COMMAND_UPLOAD_CREATE_CONDITIONAL;
     struct object_written written;
     TRY(propose_written(io, client, &command, &written));
     *out_upload_id = written.stamp;

@@ -16,6 +16,9 @@ enum { RENEWALS_PER_LIMIT = 4 };
 enum s3_error multipart_create(struct io *io, struct context *context, struct object_draft *draft,
                                uint64_t *out_upload_id)
 {
+    if (draft->upload_conditions.kind != CONDITION_NONE)
+        TRY(context_require_feature(io, context, FEATURE_UPLOAD_CONDITIONS,
+                                    "create a multipart upload with If-Match or If-None-Match"));
     /* An object that the object quota has no room for would be refused only at completion. */
     TRY(quota_check(io, context, s3_request_key(context->request), 0, 0, 0));
     TRY(encryption_create_key(io, context, &draft->encryption));
@@ -29,9 +32,10 @@ enum s3_error multipart_create(struct io *io, struct context *context, struct ob
         .protection = draft->protection,
         .storage_class = draft->storage_class,
         .encryption = bytes_slice(&draft->encryption.envelope),
+        .conditions = draft->upload_conditions,
     };
     enum err err = meta_upload_create(io, context->gateway->options.meta, &create, out_upload_id);
-    return context_written(context, &(struct write_conditions){0}, err, "upload create");
+    return context_written(context, &create.conditions, err, "upload create");
 }
 
 enum s3_error multipart_missing(struct context *context)

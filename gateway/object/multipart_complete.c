@@ -78,11 +78,13 @@ enum s3_error multipart_commit(struct io *io, struct context *context, const str
     TRY(imported_conditions(io, context, &complete.conditions));
     struct object_written written;
     enum err err = meta_upload_complete(io, context_event_client(context), &complete, &written);
+    const struct write_conditions *reported =
+        complete.conditions.kind != CONDITION_NONE ? &complete.conditions : &upload->conditions;
     if (err == ERR_NOT_FOUND)
-        return not_found(io, context, &complete.conditions);
+        return not_found(io, context, reported);
     if (err == ERR_INVALID)
         return S3_FAIL(S3_INVALID_PART, "a part was replaced concurrently");
-    TRY(context_written(context, &complete.conditions, err, "upload complete"));
+    TRY(context_written(context, reported, err, "upload complete"));
     context_note_write(context, complete.key, &written);
     *out_stored = (struct object_stored){
         .written = written,

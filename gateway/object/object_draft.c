@@ -54,7 +54,7 @@ enum s3_error object_draft_read(struct io *io, struct context *context, struct o
 {
     enum s3_operation operation = s3_request_operation(context->request);
     TRY(context_class_requested(io, context, &draft->storage_class));
-    if (operation == S3_OP_PUT_OBJECT) { /* an upload gets its conditions at completion */
+    if (operation == S3_OP_PUT_OBJECT) {
         TRY(context_write_conditions(context, &draft->conditions));
         TRY(imported_conditions(io, context, &draft->conditions));
     }

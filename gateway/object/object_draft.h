@@ -16,6 +16,7 @@ struct object_draft {
     enum checksum_algorithm checksum;          /* to compute; NONE: the operation's default */
     enum checksum_type checksum_type;          /* of an upload that has a `checksum` */
     struct write_conditions source_conditions; /* of a copy, on the version that it reads */
+    struct write_conditions upload_conditions; /* that a multipart upload keeps */
     /* Limits of S3 that other protocols lack. */
     bool allows_any_size;       /* a put continues in parts, and a copy shares, beyond 5 GiB */
     bool allows_unchanged_copy; /* of an object onto itself */

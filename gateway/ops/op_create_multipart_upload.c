@@ -29,6 +29,8 @@ enum s3_error op_create_multipart_upload(struct io *io, struct context *context)
     TRY(context_refuse_unsupported(context));
     AUTO_VALUE(object_draft) draft = {0};
     TRY(object_draft_read(io, context, &draft));
+    /* MinIO's SDKs send a condition only here, and not with the completion. */
+    TRY(context_write_conditions(context, &draft.upload_conditions));
     uint64_t id;
     TRY(multipart_create(io, context, &draft, &id));
     encryption_headers(context, &draft.encryption);

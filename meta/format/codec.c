@@ -141,6 +141,15 @@ void codec_encryption(struct codec *codec, struct slice *encryption)
         codec_fail(codec);
 }
 
+void codec_upload_conditions(struct codec *codec, struct write_conditions *conditions)
+{
+    CODEC_NUMBER(codec, conditions->kind, CONDITION_ETAG);
+    if (conditions->kind == CONDITION_NONE)
+        codec_fail(codec);
+    if (conditions->kind == CONDITION_ETAG)
+        codec_etag(codec, &conditions->etag);
+}
+
 #define BLOCK_REF_FRAMED (UINT32_C(1) << 31) /* in the length */
 
 void block_ref_store(uint8_t *at, const struct block_ref *ref)

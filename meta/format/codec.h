@@ -29,6 +29,8 @@ void codec_lock(struct codec *codec, struct object_lock *lock);
 void codec_storage_class(struct codec *codec, uint8_t *storage_class);
 /* The envelope of an encrypted version or upload, which is never empty. */
 void codec_encryption(struct codec *codec, struct slice *encryption);
+/* The conditions that an upload keeps. Their absence is stored by omission. */
+void codec_upload_conditions(struct codec *codec, struct write_conditions *conditions);
 void codec_version_clocks(struct codec *codec, struct version_clocks *clocks);
 bool version_replication_is_set(const struct version_replication *replication);
 void codec_version_replication(struct codec *codec, struct version_replication *replication);

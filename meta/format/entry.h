@@ -196,6 +196,7 @@ enum err entry_decode(struct slice entry, struct entry_header *out_header,
     X(VERSION_CRC, 201, crc, KEY(crc), 12, METADATA)                                               \
     X(PART_COPY, 202, part_copy, KEY(part_copy), 13, DATA)                                         \
     X(UPLOAD_RENEW, 203, upload_renew, KEY(upload), 14, METADATA)                                  \
+    X(UPLOAD_CREATE_CONDITIONAL, 204, upload_conditional, KEY(upload), 15, DATA)                   \
     X(FILE_OPEN, 210, file_open, KEY(intent), 11, METADATA)                                        \
     X(ACCESS_MERGE, 156, catalog, ROOT, 11, DELETE)                                                \
     X(KEY_COPY, 157, catalog, GROUP, 11, METADATA)                                                 \
@@ -441,6 +442,7 @@ struct command_upload {
     uint8_t storage_class;               /* COMMAND_UPLOAD_CREATE_CLASS */
     struct slice encryption;             /* COMMAND_UPLOAD_CREATE_ENCRYPTED */
     uint64_t until_ms;                   /* COMMAND_UPLOAD_RENEW */
+    struct write_conditions conditions;  /* COMMAND_UPLOAD_CREATE_CONDITIONAL */
 };
 struct command_tag {
     uint64_t bucket_id;

@@ -326,6 +326,15 @@ void walk_upload_encrypted(struct codec *codec, struct command *command)
     codec_encryption(codec, &command->upload.encryption);
 }
 
+void walk_upload_conditional(struct codec *codec, struct command *command)
+{
+    walk_upload(codec, command);
+    walk_protection(codec, &command->upload.protection);
+    CODEC_NUMBER(codec, command->upload.storage_class, STORAGE_CLASS_COUNT - 1);
+    codec_slice(codec, &command->upload.encryption, META_ENCRYPTION_BYTES_MAX);
+    codec_upload_conditions(codec, &command->upload.conditions);
+}
+
 void walk_copy_etag(struct codec *codec, struct command *command)
 {
     walk_copy(codec, command);

@@ -347,7 +347,9 @@ static void walk_upload_row(struct codec *codec, struct upload_row *row)
     codec_slice(codec, &row->tags, META_TAGS_BYTES_MAX);
     /* The optional fields end with the last one that is set. */
     struct object_protection *protection = &row->protection;
-    bool has_encryption = row->encryption.bytes > 0 || row->renewed_ms != 0;
+    bool has_conditions = row->conditions.kind != CONDITION_NONE;
+    bool has_renewal = row->renewed_ms != 0 || has_conditions;
+    bool has_encryption = row->encryption.bytes > 0 || has_renewal;
     bool has_class = row->storage_class != 0 || has_encryption;
     if (!codec_continues(codec, object_is_protected(protection) || has_class))
         return;
@@ -370,10 +372,15 @@ static void walk_upload_row(struct codec *codec, struct upload_row *row)
         return;
     }
     codec_slice(codec, &row->encryption, META_ENCRYPTION_BYTES_MAX);
-    bool is_renewed = codec_continues(codec, row->renewed_ms != 0);
-    if (is_renewed)
-        codec_number(codec, &row->renewed_ms, UINT64_MAX);
-    if (is_renewed ? row->renewed_ms == 0 : row->encryption.bytes == 0)
+    if (!codec_continues(codec, has_renewal)) {
+        if (row->encryption.bytes == 0)
+            codec_fail(codec);
+        return;
+    }
+    codec_number(codec, &row->renewed_ms, UINT64_MAX);
+    if (codec_continues(codec, has_conditions))
+        codec_upload_conditions(codec, &row->conditions);
+    else if (row->renewed_ms == 0)
         codec_fail(codec);
 }
 

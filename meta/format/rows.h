@@ -312,6 +312,7 @@ struct upload_row {
     uint8_t storage_class;
     struct slice encryption;
     uint64_t renewed_ms; /* meta_upload_renew; 0: never */
+    struct write_conditions conditions;
 };
 enum part_origin {
     PART_UPLOADED = 0,

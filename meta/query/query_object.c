@@ -418,6 +418,8 @@ static void upload_find_results(struct codec *codec, void *argument)
     codec_slice(codec, &upload->protection.acl, META_ACL_BYTES_MAX);
     CODEC_NUMBER(codec, upload->storage_class, STORAGE_CLASS_COUNT - 1);
     codec_slice(codec, &upload->encryption, META_ENCRYPTION_BYTES_MAX);
+    if (codec_continues(codec, upload->conditions.kind != CONDITION_NONE))
+        codec_upload_conditions(codec, &upload->conditions);
 }
 
 static void upload_find_release(void *argument)

@@ -52,7 +52,8 @@ enum err key_copies_check_command(struct change *change, const struct command *c
         return check_envelope(change, command->across.put.encryption, result);
     if (command->type == COMMAND_REPLICATION_RECEIVE)
         return check_envelope(change, command->receive.put.encryption, result);
-    if (command->type == COMMAND_UPLOAD_CREATE_ENCRYPTED)
+    if (command->type == COMMAND_UPLOAD_CREATE_ENCRYPTED ||
+        command->type == COMMAND_UPLOAD_CREATE_CONDITIONAL)
         return check_envelope(change, command->upload.encryption, result);
     for (uint32_t i = 0; command->type == COMMAND_REWRAP && i < command->rewrap.count; i++)
         TRY(check_envelope(change, command->rewrap.envelopes[i].replacement, result));

@@ -406,6 +406,7 @@ enum err state_upload_find(struct lane *lane, struct state *state, uint64_t buck
         .tags = slice_of(tags, row.tags.bytes),
         .encryption = slice_of(encryption, row.encryption.bytes),
         .protection = {.lock = row.protection.lock, .acl = slice_of(acl, row.protection.acl.bytes)},
+        .conditions = row.conditions,
     };
     *out_upload = upload;
     return OK;

@@ -24,6 +24,11 @@ static enum err apply_upload_create(struct change *change, const struct command_
                                     struct result *result)
 {
     TRY(bucket_check_open(change, command->bucket_id));
+    if (command->conditions.kind != CONDITION_NONE) {
+        AUTO_VALUE(version) current;
+        TRY(version_read(change, command->bucket_id, command->key, &current));
+        TRY(version_judge(&current, &command->conditions));
+    }
     uint64_t id = change_stamp(change);
     struct upload_row row = {.created_ms = change->wall_ms,
                              .checksum_algorithm = command->checksum_algorithm,
@@ -32,7 +37,8 @@ static enum err apply_upload_create(struct change *change, const struct command_
                              .tags = command->tags,
                              .encryption = command->encryption,
                              .storage_class = command->storage_class,
-                             .protection = command->protection};
+                             .protection = command->protection,
+                             .conditions = command->conditions};
     struct row_key key = row_key_upload(command->bucket_id, command->key, id);
     CHANGE_WRITE(change, &key, upload_row, &row);
     usage_note_upload(change, command->bucket_id, &key, USAGE_ADD, 1, 0);
@@ -403,6 +409,7 @@ static enum err apply_upload_complete(struct change *change, const struct comman
     if (err == ERR_NOT_FOUND)
         return complete_repeated(command, &old, result);
     TRY(err);
+    TRY(version_judge(&old, &upload.conditions));
     TRY(version_judge(&old, &command->conditions));
     return complete_version(change, command, &upload, &old, result);
 }
@@ -412,6 +419,7 @@ DEFINE_APPLY(UPLOAD_CREATE_LOCK, apply_upload_create(change, &command->upload, r
 DEFINE_APPLY(UPLOAD_CREATE_PROTECTED, apply_upload_create(change, &command->upload, result))
 DEFINE_APPLY(UPLOAD_CREATE_CLASS, apply_upload_create(change, &command->upload, result))
 DEFINE_APPLY(UPLOAD_CREATE_ENCRYPTED, apply_upload_create(change, &command->upload, result))
+DEFINE_APPLY(UPLOAD_CREATE_CONDITIONAL, apply_upload_create(change, &command->upload, result))
 DEFINE_APPLY(PART_PUT, apply_part_put(change, &command->put, result))
 DEFINE_APPLY(PART_PUT_ENCRYPTED, apply_part_put(change, &command->put, result))
 DEFINE_APPLY(PART_COPY, apply_part_copy(change, &command->part_copy, result))

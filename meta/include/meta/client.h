@@ -213,8 +213,12 @@ struct upload_create {
     struct object_protection protection;       /* likewise */
     uint8_t storage_class;                     /* as in struct object_put */
     struct slice encryption;                   /* likewise */
+    /* CONDITION_ABSENT, CONDITION_PRESENT or CONDITION_ETAG, from feature level 15. They must hold
+     * now, and again at the completion, together with the conditions of that. */
+    struct write_conditions conditions;
 };
-/* Begin a multipart upload. ERR_NOT_FOUND: the bucket is gone. */
+/* Begin a multipart upload. ERR_NOT_FOUND: the bucket is gone, or the object that the conditions
+ * need. ERR_PRECONDITION. */
 enum err meta_upload_create(struct io *io, struct meta_client *client,
                             const struct upload_create *create, uint64_t *out_upload_id);
 /* ERR_NOT_FOUND. */

@@ -437,6 +437,7 @@ struct upload {
     struct object_protection protection; /* that the object will get */
     uint8_t storage_class;               /* likewise, and that of its parts */
     struct slice encryption;             /* likewise */
+    struct write_conditions conditions;  /* as in struct upload_create */
 };
 void upload_free(struct upload *upload);
 DEFINE_AUTO(upload, upload_free)

@@ -568,6 +568,29 @@ static void abort_idle_upload(struct history *history)
     history->server = NULL;
 }
 
+static void create_conditional_uploads(struct history *history)
+{
+    AUTO(meta_group) server = server_new();
+    history->server = server;
+    history->level = FEATURE_LEVEL_15;
+    PIN(BUCKET_OPEN, .bucket = {.id = 1});
+    struct command_upload absent = {1, KEY, .conditions = {CONDITION_ABSENT}};
+    struct command_upload matching = {1, KEY, .encryption = NAME,
+                                      .conditions = {CONDITION_ETAG, .etag = {.md5 = {7}}}};
+    assert_int_equal(PIN(UPLOAD_CREATE_CONDITIONAL, .upload = matching).err, ERR_NOT_FOUND);
+    struct command_put put = {1, KEY, .part_number = 1};
+    put.upload_id = PIN(UPLOAD_CREATE_CONDITIONAL, .upload = absent).written.stamp;
+    struct part_name part = {1, PIN(PART_PUT, .put = put).written.stamp};
+    PIN(OBJECT_PUT, .put = {1, KEY, .etag = matching.conditions.etag});
+    assert_int_equal(PIN(UPLOAD_CREATE_CONDITIONAL, .upload = absent).err, ERR_PRECONDITION);
+    assert_int_equal(PIN(UPLOAD_CREATE_CONDITIONAL, .upload = matching).err, OK);
+    absent.upload_id = put.upload_id;
+    assert_int_equal(PIN(UPLOAD_RENEW, .upload = absent).err, OK);
+    struct command_complete complete = {1, KEY, put.upload_id, .parts = &part, .part_count = 1};
+    assert_int_equal(PIN(UPLOAD_COMPLETE, .complete = complete).err, ERR_PRECONDITION);
+    history->server = NULL;
+}
+
 static void run_released_commands(struct history *history)
 {
     assert_non_null(history->expected);
@@ -622,6 +645,7 @@ static void commands_keep_their_bytes_and_effects(void **unused)
     make_cuts(&history);
     copy_part(&history);
     abort_idle_upload(&history);
+    create_conditional_uploads(&history);
     end_history(&history);
 
     for (unsigned type = 0; type <= UINT8_MAX; type++) {

@@ -61,6 +61,8 @@ static const struct {
       .put = {.key = KEY, .protection = PROTECTION, .storage_class = 1, .encryption = KEY}}},
     {"encrypted upload",
      {.type = COMMAND_UPLOAD_CREATE_ENCRYPTED, .upload = {.key = KEY, .encryption = KEY}}},
+    {"conditional upload",
+     {.type = COMMAND_UPLOAD_CREATE_CONDITIONAL, .upload = {.key = KEY, .conditions = ETAG}}},
     {"encrypted part",
      {.type = COMMAND_PART_PUT_ENCRYPTED, .put = {.key = KEY, .upload_id = 3, .part_number = 1}}},
     {"part put",

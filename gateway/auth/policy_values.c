@@ -312,6 +312,8 @@ static void format(struct policy_values *values, enum s3_key_source source, stru
         append_time(until_ms, out);
     else if (source == S3_KEY_TOKEN_ISSUE_TIME && context->session.kind != SESSION_NONE)
         append_time(context->session.issued_ms, out);
+    else if (source == S3_KEY_IF_MATCH)
+        bytes_append_format(out, "\"%s\"", etag_of_object(&values->upload->conditions.etag).text);
     else if (source == S3_KEY_RETENTION_DAYS)
         append_retention_days(values, out);
     else if (source == S3_KEY_VERSION_ID && version != NULL && version->choice != VERSION_LATEST)
@@ -370,10 +372,21 @@ static struct slice encryption_header_of_upload(struct policy_values *values, co
     return optional(settings.mode == SSE_CUSTOMER ? "AES256" : NULL);
 }
 
+/* The condition that a completion gets from its upload, which is enforced like its own. */
+static enum condition_rule inherited_condition(struct policy_values *values)
+{
+    bool completes =
+        s3_request_operation(values->context->request) == S3_OP_COMPLETE_MULTIPART_UPLOAD;
+    return completes && policy_values_upload(values) != NULL ? values->upload->conditions.kind
+                                                             : CONDITION_NONE;
+}
+
 /* A header that describes a new object counts when the upload is created, not on its parts. */
 static struct slice sent_header(struct policy_values *values, const struct s3_policy_key *key)
 {
     const char *name = key->name + strlen("s3:");
+    if (key->group == S3_KEYS_IF_NONE_MATCH && header(values, name).data == NULL)
+        return optional(inherited_condition(values) == CONDITION_ABSENT ? "*" : NULL);
     if (!policy_values_are_inherited(values) || (key->group & (S3_KEYS_ACL | S3_KEYS_STORAGE)) == 0)
         return header(values, name);
     if (key->source == S3_KEY_ACL)
@@ -384,11 +397,15 @@ static struct slice sent_header(struct policy_values *values, const struct s3_po
                                                     : ABSENT;
 }
 
-static struct slice if_match(const struct policy_values *values)
+static struct slice if_match(struct policy_values *values)
 {
-    if (s3_request_operation(values->context->request) != S3_OP_DELETE_OBJECTS)
+    if (s3_request_operation(values->context->request) == S3_OP_DELETE_OBJECTS)
+        return values->details->if_match.bytes > 0 ? values->details->if_match : ABSENT;
+    if (header(values, "if-match").data != NULL)
         return header(values, "if-match");
-    return values->details->if_match.bytes > 0 ? values->details->if_match : ABSENT;
+    enum condition_rule inherited = inherited_condition(values);
+    return inherited == CONDITION_ETAG ? formatted(values, S3_KEY_IF_MATCH)
+                                       : optional(inherited == CONDITION_PRESENT ? "*" : NULL);
 }
 
 static struct slice role_parameter(const struct role_request *role, const char *key)

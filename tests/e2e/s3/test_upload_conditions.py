@@ -5,9 +5,10 @@ import subprocess
 
 import pytest
 from helpers.commands import admin
-from helpers.errors import error_of
+from helpers.errors import DENIED, error_of
 from helpers.key_ranges import split
 from helpers.minio_process import KEYS, running_minio
+from helpers.policies import put_policy, statement
 from helpers.programs import program
 from helpers.releases import LATEST, level, release, switch
 from helpers.server import ACCESS_KEY, SECRET_KEY
@@ -110,6 +111,19 @@ def test_one_of_several_racing_uploads_wins_and_can_repeat_its_completion(server
     assert read(s3, any_bucket) == b"%d" % winner
     assert uploads.pop(winner).complete() == results[winner].result()
     assert [error_of(upload.complete) for upload in uploads] == [FAILED] * len(uploads)
+
+
+@pytest.mark.basic
+@pytest.mark.parametrize("header", ["if-none-match", "if-match"])
+def test_a_policy_that_requires_a_condition_accepts_that_of_the_upload(server, s3, bucket, header):
+    value = put(s3, bucket, b"original") if header == "if-match" else "*"
+    lacks = {"StringNotEquals": {f"s3:{header}": value}, "Bool": {"s3:ObjectCreationOperation": "true"}}
+    put_policy(s3, bucket, statement(bucket, "s3:PutObject", effect="Deny", Condition=lacks))
+    assert error_of(Upload(server, bucket, {}, b"plain").complete) == DENIED
+    if header == "if-match":
+        assert error_of(Upload(server, bucket, {header: "*"}, b"other").complete) == DENIED
+    Upload(server, bucket, {header: value}, b"conditional").complete()
+    assert read(s3, bucket) == b"conditional"
 
 
 def test_the_condition_outlasts_a_split_and_a_crash_beside_the_other_settings(new_server):

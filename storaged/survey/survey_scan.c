@@ -5,6 +5,7 @@
 #include "survey_table.h"
 
 #include "base/array.h"
+#include "base/compare.h"
 #include "base/mem.h"
 #include "base/text.h"
 #include "base/text_list.h"
@@ -16,7 +17,10 @@
 enum {
     READ_BYTES = 4 << 20,
     NAMES_BYTES_MAX = 64 << 20,
-    NONCE_AT = 48, /* docs/internals/formats/drives.md#records */
+    /* docs/internals/formats/drives.md#records */
+    CLUSTER_ID_AT = 16,
+    DRIVE_ID_AT = 32,
+    NONCE_AT = 48,
     /* where a trailer is looked for: its head and its entries */
     TRAILER_BYTES_MAX = RECORD_ALIGN_BYTES + 32 * SEGMENT_ENTRIES_MAX,
 };
@@ -44,6 +48,8 @@ struct segment_survey {
     uint32_t offset_count, offset_capacity;
     struct bad_record *bad;
     uint32_t bad_count, bad_capacity;
+    uint64_t *unreadable; /* offsets of blocks; rising while the scan is fed */
+    uint32_t unreadable_count, unreadable_capacity;
     enum err err;
 };
 
@@ -148,13 +154,26 @@ static bool hash_matches(struct segment_survey *scan, const struct record *recor
     return hash128_equal(&hash, &record->payload_hash) != 0;
 }
 
+/* The scan gets filler for bytes that cannot be read, and a client's data may equal it. */
+static const char *fault_of(struct segment_survey *scan, const struct segment_event *event)
+{
+    uint64_t end = event->offset + event->bytes;
+    if (end > scan->bytes)
+        return what_payload;
+    for (uint32_t i = scan->unreadable_count; i > 0 && scan->unreadable[i - 1] >= event->offset;
+         i--) {
+        if (scan->unreadable[i - 1] < end)
+            return what_payload;
+    }
+    return hash_matches(scan, event->record) ? NULL : what_hash;
+}
+
 static void on_event(void *context, const struct segment_event *event)
 {
     struct segment_survey *scan = context;
     switch (event->kind) {
     case SEGMENT_RECORD:
-        add_record(scan, event->record, event->offset,
-                   hash_matches(scan, event->record) ? NULL : what_hash);
+        add_record(scan, event->record, event->offset, fault_of(scan, event));
         break;
     case SEGMENT_BAD:
         add_record(scan, event->record, event->offset, what_payload);
@@ -184,6 +203,7 @@ static void feed(struct segment_survey *scan, const uint8_t *data, size_t bytes)
 static void report_unreadable(void *context, uint64_t offset)
 {
     struct segment_survey *scan = context;
+    ARRAY_APPEND(scan->unreadable, scan->unreadable_count, scan->unreadable_capacity, offset);
     survey_report(scan->drive->survey, scan->path, offset, what_unreadable, NULL, 0);
 }
 
@@ -206,6 +226,7 @@ static void add_progress(struct survey *survey, uint64_t bytes)
 static enum err read_all(struct segment_survey *scan)
 {
     AUTO(buf) buf = buf_new(READ_BYTES);
+    scan->unreadable_count = 0;
     for (uint64_t data_end = 0;;) {
         uint64_t from = scan->scan.position;
         size_t bytes = READ_BYTES;
@@ -294,15 +315,17 @@ static void judge_bad(struct segment_survey *scan)
 
 /* --- without the payload --- */
 
-/* Feed the scan from a place that looks like the trailer on; true when it is one. */
-static enum err try_trailer(struct segment_survey *scan, uint64_t offset, struct buf *buf)
+/* `block` begins like a trailer, but may be payload. Only a real one seals the scan. */
+static enum err try_trailer(struct segment_survey *scan, uint64_t offset, const uint8_t *block,
+                            struct buf *buf)
 {
     struct segment_identity identity = scan->scan.identity;
     segment_scan_deinit(&scan->scan);
     segment_scan_init(&scan->scan, &identity, offset, on_event, scan);
-    while (!scan->scan.sealed) {
-        size_t bytes = 0;
-        TRY(read_blocks(scan, buf, scan->scan.position, READ_BYTES, &bytes));
+    segment_scan_feed(&scan->scan, slice_of(block, RECORD_ALIGN_BYTES));
+    while (scan->scan.state == SCAN_TRAILER) {
+        size_t bytes = MIN(scan->scan.trailer_wanted - scan->scan.trailer.bytes, READ_BYTES);
+        TRY(read_blocks(scan, buf, scan->scan.position, bytes, &bytes));
         if (bytes == 0)
             break;
         segment_scan_feed(&scan->scan, slice_of(buf->data, bytes));
@@ -329,7 +352,7 @@ static enum err find_trailer(struct segment_survey *scan, bool *out_found)
             const uint8_t *block = buf->data + at - RECORD_ALIGN_BYTES;
             if (memcmp(block, trailer_magic, sizeof trailer_magic) != 0)
                 continue;
-            TRY(try_trailer(scan, low + at - RECORD_ALIGN_BYTES, rest));
+            TRY(try_trailer(scan, low + at - RECORD_ALIGN_BYTES, block, rest));
             *out_found = scan->scan.sealed;
         }
         high = low;
@@ -432,32 +455,33 @@ static enum err identify(struct drive_survey *drive, const struct segment_identi
     return OK;
 }
 
-/* Both headers are gone: every record carries the nonce too, and the ids beside it, which no
- * client knows. */
+/* Both headers are gone: every record carries the nonce too. Payload does not pass for a record,
+ * even if it is a copy of this segment, because a header names its drive and its own offset. If
+ * the drive is unknown too, only the first block is certain not to be payload. */
 static enum err find_nonce(struct segment_survey *scan, struct segment_identity *identity)
 {
     AUTO(buf) buf = buf_new(READ_BYTES);
-    struct record *record = mem_new(struct record);
-    enum err found = ERR_CORRUPT;
-    for (uint64_t offset = SEGMENT_HEADER_BYTES; found != OK && offset < scan->bytes;
-         offset += READ_BYTES) {
+    AUTO_FREE struct record *record = mem_new(struct record);
+    bool is_known = scan->drive->identified;
+    uint64_t end = is_known ? scan->bytes : SEGMENT_HEADER_BYTES + RECORD_HEADER_BYTES;
+    for (uint64_t offset = SEGMENT_HEADER_BYTES; offset < end; offset += READ_BYTES) {
         size_t bytes = 0;
-        enum err err = read_blocks(scan, buf, offset, READ_BYTES, &bytes);
-        if (err != OK) {
-            mem_free(record);
-            return err;
-        }
-        for (size_t at = 0; found != OK && at < bytes; at += RECORD_ALIGN_BYTES) {
+        TRY(read_blocks(scan, buf, offset, READ_BYTES, &bytes));
+        for (size_t at = 0; at < bytes && offset + at < end; at += RECORD_ALIGN_BYTES) {
             const uint8_t *block = buf->data + at;
             if (!record_looks_like(block, RECORD_HEADER))
                 continue;
+            if (!is_known) {
+                memcpy(identity->cluster_id, block + CLUSTER_ID_AT, sizeof identity->cluster_id);
+                memcpy(identity->drive.bytes, block + DRIVE_ID_AT, sizeof identity->drive.bytes);
+            }
             memcpy(identity->nonce, block + NONCE_AT, RECORD_NONCE_BYTES);
-            found = record_decode(slice_of(block, RECORD_HEADER_BYTES), identity, RECORD_HEADER,
-                                  offset + at, record);
+            if (record_decode(slice_of(block, RECORD_HEADER_BYTES), identity, RECORD_HEADER,
+                              offset + at, record) == OK)
+                return identify(scan->drive, identity);
         }
     }
-    mem_free(record);
-    return found;
+    return ERR_CORRUPT;
 }
 
 /* ERR_NOT_FOUND: nothing in it was ever durable. */
@@ -538,9 +562,28 @@ static enum err list_segments(struct io *io, struct drive_survey *drive)
     return OK;
 }
 
+/* Before the scan, because a segment without headers needs the ids to tell records from payload. */
+static enum err identify_by_headers(struct io *io, struct drive_survey *drive)
+{
+    AUTO(buf) buf = buf_new(SEGMENT_HEADER_BYTES);
+    for (uint32_t i = 0; !drive->identified && i < drive->segment_count; i++) {
+        AUTO_STRING path = survey_segment_path(drive, drive->segments[i].number);
+        AUTO(file) file = NULL;
+        struct segment_header header;
+        size_t bytes = 0;
+        TRY(io_open(io, path, FILE_DIRECT, &file));
+        if (io_read(io, file, buf, 0, SEGMENT_HEADER_BYTES, 0, &bytes) == OK &&
+            segment_header_decode(buf_slice(buf, 0, bytes), &header) == OK &&
+            header.identity.segment == drive->segments[i].number)
+            TRY(identify(drive, &header.identity));
+    }
+    return OK;
+}
+
 enum err survey_scan_drive(struct io *io, struct drive_survey *drive)
 {
     TRY(list_segments(io, drive));
+    TRY(identify_by_headers(io, drive));
     for (uint32_t i = 0; i < drive->segment_count; i++) {
         struct segment_survey *scan = mem_new(struct segment_survey);
         scan->io = io;
@@ -552,6 +595,7 @@ enum err survey_scan_drive(struct io *io, struct drive_survey *drive)
         file_close(scan->file);
         mem_free(scan->offsets);
         mem_free(scan->bad);
+        mem_free(scan->unreadable);
         mem_free(scan->path);
         mem_free(scan);
         TRY(err);

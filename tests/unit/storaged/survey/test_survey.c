@@ -317,6 +317,134 @@ static void bytes_that_the_metadata_does_not_name_are_refused(void **state)
     run(name_other_bytes, NULL);
 }
 
+/* --- payload that resembles something else --- */
+
+static struct block_ref put_bytes(struct record_set *set, uint64_t sequence, struct slice bytes)
+{
+    return set_put_content(set, sequence, bytes, 0, &hint);
+}
+
+/* Both kinds of survey find each record once and intact, and `damage_count` other faults. */
+static void expect_intact(struct io *io, const struct record_set *set, const struct block_ref *refs,
+                          uint32_t count, uint32_t damage_count)
+{
+    for (int headers_only = 0; headers_only < 2; headers_only++) {
+        struct findings findings;
+        struct survey_drive drive;
+        struct survey *survey = survey_all(io, set, headers_only != 0, &findings);
+        CHECK(findings.damage_count == damage_count);
+        CHECK(survey_drives(survey, &drive, 1) == 1 && drive.records == count);
+        for (uint32_t i = 0; i < count; i++) {
+            struct survey_block block;
+            AUTO(buf) buf = NULL;
+            CHECK(survey_find(survey, refs[i].id, &block));
+            CHECK(survey_judge(&block, &refs[i]).state == SURVEY_WHOLE);
+            CHECK(survey_read(io, survey, &block, &refs[i], &buf) == OK);
+        }
+        survey_close(survey);
+    }
+}
+
+static void store_uniform_bytes(struct io *io, void *argument)
+{
+    (void)argument;
+    static const uint32_t sizes[] = {4096, 70000, 300000, 1 << 20};
+    AUTO_FREE uint8_t *body = mem_alloc(1 << 20);
+    struct block_ref refs[8];
+    struct record_set *set = set_new(io, 1, 0);
+    for (uint32_t i = 0; i < 8; i++) {
+        memset(body, i < 4 ? 0xff : 0, 1 << 20);
+        refs[i] = put_bytes(set, i + 1, slice_of(body, sizes[i % 4]));
+    }
+    expect_intact(io, set, refs, 8, 0);
+    set_seal(set, 0);
+    expect_intact(io, set, refs, 8, 0);
+    set_free(set);
+}
+
+static void zeros_and_ones_are_payload(void **state)
+{
+    (void)state;
+    run(store_uniform_bytes, NULL);
+}
+
+static void store_a_trailer(struct io *io, void *argument)
+{
+    (void)argument;
+    struct record_set *set = set_new(io, 1, 0);
+    AUTO_VALUE(bytes) trailer = {.max = 1 << 20};
+    segment_trailer_encode(&set->identities[0], SEGMENT_HEADER_BYTES, NULL, 0, &trailer);
+    struct block_ref refs[2];
+    refs[0] = put_bytes(set, 1, bytes_slice(&trailer));
+    refs[1] = set_put_block(set, 2, 9000, 0, &hint);
+    expect_intact(io, set, refs, 2, 0);
+    set_free(set);
+}
+
+static void a_trailer_in_an_object_does_not_repeat_records(void **state)
+{
+    (void)state;
+    run(store_a_trailer, NULL);
+}
+
+/* The object imitates a record of a drive without ids, at the place where it is stored. */
+static void lose_all_identities(struct io *io, void *argument)
+{
+    (void)argument;
+    struct record_set *set = set_new(io, 1, 0);
+    uint8_t imitation[RECORD_HEADER_BYTES];
+    AUTO_FREE struct record *record = mem_new(struct record);
+    *record = (struct record){.kind = RECORD_ONE_SHOT,
+                              .block = {SET_VOLUME, 77},
+                              .data_shards = 1,
+                              .unit_bytes = RECORD_ALIGN_BYTES,
+                              .offset = SEGMENT_HEADER_BYTES + RECORD_HEADER_BYTES};
+    record_encode(record, &(struct segment_identity){.segment = 1}, RECORD_HEADER, imitation);
+    struct block_ref ref = put_bytes(set, 1, slice_of(imitation, sizeof imitation));
+    CHECK(io_unlink(io, "/drive-0/superblock") == OK);
+    set_flip(set, 0, 20);
+    set_flip(set, 0, 4096 + 20);
+    expect_intact(io, set, &ref, 1, 2);
+    set_free(set);
+}
+
+static void payload_does_not_identify_a_segment(void **state)
+{
+    (void)state;
+    run(lose_all_identities, NULL);
+}
+
+static void lose_uniform_bytes(struct io *io, void *argument)
+{
+    (void)argument;
+    for (int is_cut = 0; is_cut < 2; is_cut++) {
+        uint8_t body[8192];
+        struct findings findings;
+        struct survey_block block;
+        struct record_set *set = set_new(io, 1, 0);
+        memset(body, is_cut ? 0 : 0xff, sizeof body);
+        struct block_ref ref = put_bytes(set, 1, slice_of(body, sizeof body));
+        uint64_t end = set->ends[0];
+        if (is_cut)
+            CHECK(io_truncate(io, set->files[0], end - 100) == OK);
+        else
+            sim_set_fault(machine, &(struct sim_fault){
+                                       .prefix = SEGMENT_1, .bad_from = end - 100, .bad_to = end});
+        struct survey *survey = survey_all(io, set, false, &findings);
+        CHECK(survey_find(survey, ref.id, &block) && block.bad == 1);
+        survey_close(survey);
+        sim_clear_faults(machine);
+        set_free(set);
+        CHECK(io_remove_tree(io, "/drive-0") == OK);
+    }
+}
+
+static void unreadable_bytes_are_not_taken_for_zeros_or_ones(void **state)
+{
+    (void)state;
+    run(lose_uniform_bytes, NULL);
+}
+
 /* --- the survey as a whole --- */
 
 static void look_twice(struct io *io, void *argument)
@@ -478,6 +606,10 @@ int main(void)
         TEST(a_drive_is_known_by_its_segments_when_its_superblock_is_gone),
         TEST(the_torn_end_of_an_open_segment_is_no_damage),
         TEST(bytes_that_the_metadata_does_not_name_are_refused),
+        TEST(zeros_and_ones_are_payload),
+        TEST(a_trailer_in_an_object_does_not_repeat_records),
+        TEST(payload_does_not_identify_a_segment),
+        TEST(unreadable_bytes_are_not_taken_for_zeros_or_ones),
         TEST(nothing_is_written),
         TEST(drives_in_use_or_given_twice_are_refused),
         TEST(drives_that_were_not_given_are_named),

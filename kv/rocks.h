@@ -28,6 +28,7 @@ struct rocks_kv {
     uint64_t step_odds_min;  /* for rocks_steps_take */
     _Atomic bool recovering; /* from a flush that found no space */
 
+    bool is_read_only;
     bool resumes;
     struct kv_options options;
     /* With `resumes`. Writes and reopening are on one thread; others use `db` with the lock held

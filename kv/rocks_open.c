@@ -2,6 +2,7 @@
 #include "base/encode.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "kv/read_only.h"
 #include "rocks.h"
 #include "rocks_log.h"
 #include <assert.h>
@@ -34,6 +35,7 @@ enum {
     BATCH_COUNT_AT = 8,
     BATCH_RECORDS_AT = 12,
     UNFLUSHED_BYTES_MAX = 64 << 20,
+    READ_ONLY_FILES_MAX = 20, /* the least that RocksDB takes; a tool may open hundreds of stores */
 };
 /* Of the write buffer. */
 static const double MEMTABLE_FILTER_RATIO = 0.02;
@@ -41,6 +43,7 @@ static const double MEMTABLE_FILTER_RATIO = 0.02;
 struct rocks_provider {
     struct kv_provider provider;
     rocksdb_cache_t *cache; /* NULL: each store has its own */
+    bool is_read_only;
 };
 
 /* --- errors: the C interface gives a status as text only (rocksdb/util/status.cc) --- */
@@ -241,6 +244,16 @@ static enum err check_directory(const char *path, bool create)
     return OK;
 }
 
+/* Takes `options`. */
+static enum err open_read_only(struct rocks_kv *rocks, rocksdb_options_t *options)
+{
+    char *message = NULL;
+    rocksdb_options_set_max_open_files(options, READ_ONLY_FILES_MAX);
+    rocks->db = rocksdb_open_for_read_only(options, rocks->path, 0, &message);
+    rocksdb_options_destroy(options);
+    return rocks_error(rocks->path, "open", message);
+}
+
 static enum err open_db(struct rocks_kv *rocks, const struct kv_options *wanted)
 {
     rocksdb_options_t *options = NULL;
@@ -248,6 +261,8 @@ static enum err open_db(struct rocks_kv *rocks, const struct kv_options *wanted)
     if (!wanted->discard)
         TRY(check_directory(rocks->path, wanted->create));
     TRY(options_new(rocks->cache, wanted, &options));
+    if (rocks->is_read_only)
+        return open_read_only(rocks, options);
     rocks_files_attach(rocks->files, options);
     if (wanted->blob_bytes_min > 0) {
         rocks_reclaim_options(options, wanted);
@@ -285,6 +300,7 @@ enum err rocks_open(struct kv_provider *provider, struct lane *lane, const char 
     kv->operations = &rocks_operations;
     rocks->path = mem_format("%s", path);
     rocks->cache = CONTAINER_OF(provider, struct rocks_provider, provider)->cache;
+    rocks->is_read_only = CONTAINER_OF(provider, struct rocks_provider, provider)->is_read_only;
     rocks->files = rocks_files_new(log_wait);
     rocks->tombstones = rocks_tombstones_new();
     rocks->read = rocksdb_readoptions_create();
@@ -335,6 +351,13 @@ struct kv_provider *kv_provider_rocks_new(size_t cache_bytes)
     *rocks = (struct rocks_provider){.provider = {.open = rocks_open},
                                      .cache = rocksdb_cache_create_lru(cache_bytes)};
     return &rocks->provider;
+}
+
+struct kv_provider *kv_provider_rocks_new_read_only(size_t cache_bytes)
+{
+    struct kv_provider *provider = kv_provider_rocks_new(cache_bytes);
+    CONTAINER_OF(provider, struct rocks_provider, provider)->is_read_only = true;
+    return provider;
 }
 
 void kv_provider_rocks_free(struct kv_provider *provider)

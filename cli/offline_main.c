@@ -10,6 +10,7 @@
 #include "expand.h"
 #include "kms/key_file.h"
 #include "kms_flags.h"
+#include "kv/read_only.h"
 #include "places.h"
 #include "runtime/runtime.h"
 #include "runtime/sync.h"
@@ -21,8 +22,11 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/resource.h>
 #include <sys/signalfd.h>
 #include <unistd.h>
+
+enum { INDEX_CACHE_BYTES = 64 << 20 };
 
 struct offline_main {
     struct offline_options offline;
@@ -356,11 +360,23 @@ static void main_fiber(struct io *io, void *argument)
         close_output(io, main);
 }
 
+/* Each drive's index keeps some files open. */
+static void raise_file_limit(void)
+{
+    struct rlimit limit;
+    if (getrlimit(RLIMIT_NOFILE, &limit) != 0)
+        return;
+    limit.rlim_cur = limit.rlim_max;
+    (void)setrlimit(RLIMIT_NOFILE, &limit); /* an open that fails is reported */
+}
+
 static void run_all(struct offline_main *main)
 {
     struct runtime *runtime = NULL;
     struct runtime_options options = {.reactor_count = 1};
+    raise_file_limit();
     main->offline.kv = kv_provider_rocks();
+    main->offline.indexes = kv_provider_rocks_new_read_only(INDEX_CACHE_BYTES);
     main->offline.print = print;
     main->offline.complain = complain;
     main->offline.progress = progress;
@@ -385,6 +401,7 @@ static void run_all(struct offline_main *main)
     }
     if (main->signal_fd >= 0)
         close(main->signal_fd);
+    kv_provider_rocks_free(main->offline.indexes);
     mem_free(main->output_new);
     mem_free(main->scratch);
 }
@@ -467,7 +484,8 @@ const struct command fsck_command = {
     .description = "Check the drives of one stopped host, or of several or all stopped hosts of a "
                    "cluster. Nothing is written to the drives.\n"
                    "The check verifies the checksums of every record, decodes erasure-coded "
-                   "blocks, and looks for every shard that the metadata places on these drives. "
+                   "blocks, looks for every shard that the metadata places on these drives, and "
+                   "compares each drive's index with its records. "
                    "Shards on other hosts are reported as not checked. Give all drives of each "
                    "host: shards on omitted drives count as missing.\n"
                    "Objects whose master key is in a file or in Vault are reported as unknown "

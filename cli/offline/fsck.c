@@ -36,6 +36,7 @@ struct fsck {
     bool is_cut, is_outdated;  /* some replica that was used is, or may be */
     bool is_preserved;         /* only snapshots have the version that is being checked */
     uint64_t damage_count, replaced_count;
+    uint64_t index_count; /* disagreements between an index and the segments */
     uint64_t block_count, whole_count, degraded_count, lost_count, orphan_count, torn_count;
     uint64_t unchecked_count, undetermined_count, unreadable_count;
     uint64_t shards_verified, shards_unchecked;
@@ -151,6 +152,51 @@ static void tell_absent(const struct fsck *fsck)
     }
 }
 
+/* --- indexes --- */
+
+#define REBUILD_INDEX "; delete the drive's folder index, which the server then rebuilds"
+
+static const char *index_text(enum survey_index_fault fault)
+{
+    switch (fault) {
+    case SURVEY_INDEX_FALSE_MARK:
+        return "the index marks an intact record as damaged; the server clears the mark by itself "
+               "after its next start, at the latest in a scrub";
+    case SURVEY_INDEX_NO_RECORD:
+        return "the index names a record that is not there";
+    case SURVEY_INDEX_NO_ROW:
+        return "the index lacks an intact record" REBUILD_INDEX;
+    case SURVEY_INDEX_UNREADABLE:
+        break;
+    }
+    return "the index cannot be read" REBUILD_INDEX;
+}
+
+static void on_index_finding(void *context, const struct survey_index_finding *finding)
+{
+    struct fsck *fsck = context;
+    if (!take_line(fsck, &fsck->index_count))
+        return;
+    struct report_line line = report_begin(&fsck->report, "index");
+    report_text(&line, "directory", slice_of_text(finding->directory));
+    if (finding->fault != SURVEY_INDEX_UNREADABLE) {
+        report_text(&line, "file", slice_of_text(finding->file));
+        report_number(&line, "offset", finding->offset);
+        report_block(&line, "block", finding->block);
+        report_number(&line, "slot", finding->slot);
+    }
+    report_text(&line, "what", slice_of_text(index_text(finding->fault)));
+    report_end(&line);
+}
+
+static enum err check_indexes(struct fsck *fsck, const struct survey_block *block, bool is_live)
+{
+    const struct volume *volume =
+        is_live ? offline_layout_volume(fsck->node.layout, block->id) : NULL;
+    return survey_check_indexes(fsck->node.io, fsck->node.survey, block, volume, on_index_finding,
+                                fsck);
+}
+
 /* --- blocks --- */
 
 static bool has_fault(const struct block_verdict *verdict)
@@ -255,6 +301,7 @@ static enum err check_block(struct fsck *fsck, const struct meta_offline_block *
         survey_refer(fsck->node.survey, &block);
     struct block_verdict verdict = offline_layout_assess(fsck->node.layout, &block, ref, false);
     TRY(check_bytes(fsck, &block, ref, &verdict));
+    TRY(check_indexes(fsck, &block, true));
     count_block(fsck, &verdict);
     if (!has_fault(&verdict) || !take_line(fsck, &fsck->block_lines))
         return OK;
@@ -573,12 +620,13 @@ static bool has_better_copy(const struct fsck *fsck, const struct survey_block *
     return false;
 }
 
-static void check_records(struct fsck *fsck)
+static enum err check_records(struct fsck *fsck)
 {
     struct survey_block block;
     for (uint64_t cursor = 0; survey_next(fsck->node.survey, &cursor, &block);) {
         if (block.referred)
             continue;
+        TRY(check_indexes(fsck, &block, false));
         struct block_verdict verdict =
             offline_layout_assess(fsck->node.layout, &block, NULL, false);
         if (has_fault(&verdict) && has_better_copy(fsck, &block, verdict.state)) {
@@ -591,6 +639,7 @@ static void check_records(struct fsck *fsck)
         if (has_fault(&verdict) && take_line(fsck, &fsck->block_lines))
             tell_block_and_hint(fsck, &block, &verdict);
     }
+    return OK;
 }
 
 /* --- the end --- */
@@ -605,7 +654,7 @@ static enum offline_status status_of(const struct fsck *fsck)
     if (fsck->lost_count > 0 || fsck->objects_lost > 0 || (meta_failed && !scope.partial))
         return OFFLINE_LOST;
     bool voters_missing = scope.cluster && !scope.remote_hosts && fsck->is_outdated;
-    bool sound = fsck->damage_count == 0 && fsck->degraded_count == 0 &&
+    bool sound = fsck->damage_count == 0 && fsck->index_count == 0 && fsck->degraded_count == 0 &&
                  fsck->undetermined_count == 0 && fsck->objects_undetermined == 0 &&
                  node->replicas_damaged == 0 && !meta_failed && !voters_missing &&
                  (fsck->ranges_pending == 0 || scope.remote_hosts);
@@ -680,6 +729,7 @@ static void tell_more(const struct fsck *fsck, const char *kind, uint64_t lines)
 static void tell_summary(const struct fsck *fsck, enum offline_status status)
 {
     tell_more(fsck, "damage", fsck->damage_lines);
+    tell_more(fsck, "index", fsck->index_count);
     tell_more(fsck, "block", fsck->block_lines);
     tell_more(fsck, "lost", fsck->lost_lines);
     tell_more(fsck, "undetermined", fsck->undetermined_lines);
@@ -703,6 +753,8 @@ static void tell_summary(const struct fsck *fsck, enum offline_status status)
         report_number(&line, "shards_verified", fsck->shards_verified);
         report_number(&line, "shards_unchecked", fsck->shards_unchecked);
     }
+    if (fsck->index_count > 0)
+        report_number(&line, "index_faults", fsck->index_count);
     if (fsck->objects_unknown > 0)
         report_number(&line, "objects_unknown", fsck->objects_unknown);
     if (fsck->ranges_missing > 0)
@@ -714,16 +766,13 @@ static void tell_summary(const struct fsck *fsck, enum offline_status status)
 
 static enum err check_all(struct fsck *fsck)
 {
-    if (fsck->node.root.meta == NULL) {
-        check_records(fsck);
-        return OK;
-    }
+    if (fsck->node.root.meta == NULL)
+        return check_records(fsck);
     TRY(check_ranges(fsck));
     offline_layout_set_current(fsck->node.layout, false); /* the rest may have been deleted */
     if (fsck->ranges_missing > 0)
-        check_records(fsck);
-    else
-        count_orphans(fsck);
+        return check_records(fsck);
+    count_orphans(fsck);
     return OK;
 }
 

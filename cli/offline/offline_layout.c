@@ -236,6 +236,12 @@ static const struct volume *find_volume(const struct offline_layout *layout, uin
                    compare_volume);
 }
 
+const struct volume *offline_layout_volume(const struct offline_layout *layout,
+                                           struct block_id block)
+{
+    return find_volume(layout, block.volume);
+}
+
 /* --- life cycle --- */
 
 void offline_layout_set_current(struct offline_layout *layout, bool meta_is_current)

@@ -39,6 +39,10 @@ bool offline_layout_next_remote_host(const struct offline_layout *layout, uint32
 /* Append a list of the hosts and drives that were not given and may hold data. */
 void offline_layout_name_absent(const struct offline_layout *layout, struct bytes *out);
 
+/* The placement of a block according to the metadata, or NULL. Borrowed. */
+const struct volume *offline_layout_volume(const struct offline_layout *layout,
+                                           struct block_id block);
+
 enum block_state {
     BLOCK_HEALTHY = 1,  /* every shard was verified where it belongs */
     BLOCK_UNCHECKED,    /* no fault on the given drives; some shards belong on other hosts */

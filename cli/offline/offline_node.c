@@ -48,6 +48,7 @@ bool offline_node_open(struct io *io, const struct offline_options *options,
     with_directories.directories = options->directories;
     with_directories.directory_count = options->directory_count;
     with_directories.memory_bytes = options->memory_bytes;
+    with_directories.indexes = options->indexes;
     const char *bad = NULL;
     *out_node = (struct offline_node){.io = io, .options = options};
     enum err err = survey_open(io, &with_directories, &bad, &out_node->survey);

@@ -5,6 +5,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "erasure/geometry.h"
+#include "kv/kv.h"
 #include "runtime/sync.h"
 #include <assert.h>
 #include <inttypes.h>
@@ -122,8 +123,11 @@ void survey_close(struct survey *survey)
 {
     if (survey == NULL)
         return;
+    if (survey->index_lane != NULL)
+        lane_free(survey->index_lane);
     for (uint32_t i = 0; i < survey->drive_count; i++) {
         struct drive_survey *drive = &survey->drives[i];
+        kv_close(drive->index_store);
         file_close(drive->lock);
         mem_free(drive->superblock);
         mem_free(drive->segments);
@@ -247,6 +251,13 @@ enum err survey_add(struct survey *survey, const struct survey_shard *shard)
     return OK;
 }
 
+void survey_clear(struct survey *survey)
+{
+    survey->shard_count = 0;
+    for (uint32_t i = 0; i < survey->drive_count; i++)
+        survey->drives[i].segment_count = 0;
+}
+
 static int compare_shards(const void *a, const void *b)
 {
     const struct survey_shard *left = a;
@@ -275,6 +286,7 @@ enum err survey_scan(struct io *io, struct survey *survey)
 {
     struct fiber_group group;
     fiber_group_init(&group);
+    survey_clear(survey);
     enum err err = OK;
     for (uint32_t i = 0; err == OK && i < survey->drive_count && i < SCANS_MAX; i++)
         err = fiber_group_spawn(io, &group, scan_fiber, survey);
@@ -334,6 +346,7 @@ static void add_up(const struct survey *survey, struct survey_block *block)
         }
     }
     block->bad &= ~block->good;
+    block->is_hint = (shards[0].flags & SHARD_HINT) != 0;
     block->referred = (shards[0].flags & SHARD_REFERRED) != 0;
 }
 
@@ -449,7 +462,7 @@ struct survey_verdict survey_judge(const struct survey_block *block, const struc
     verdict.missing = all & ~(block->good | block->bad);
     if (ref != NULL && ref->bytes != block->bytes)
         return verdict;
-    if (ref != NULL && block->data_shards == 1 && block->good != 0 &&
+    if (ref != NULL && block->data_shards == 1 && block->good != 0 && !block->is_hint &&
         memcmp(&block->hash, ref->hash.bytes, sizeof block->hash) != 0)
         return verdict;
     uint32_t usable =

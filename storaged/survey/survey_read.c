@@ -1,6 +1,7 @@
 /* Bytes of blocks out of records, for those who have no index. */
 #include "survey_table.h"
 
+#include "base/compare.h"
 #include "base/mem.h"
 #include "erasure/geometry.h"
 #include "storaged/frames.h"
@@ -11,6 +12,7 @@ enum { PIECE_BYTES = 4 << 20 };
 
 /* A record being read: its header or footer, decoded. */
 struct record_reader {
+    bool is_buffered; /* neighbouring reads are likely to want the same cells */
     struct file *file;
     struct buf *head; /* what the record's slices point into */
     struct record record;
@@ -64,7 +66,7 @@ static enum err read_head(struct io *io, const struct survey *survey,
     memcpy(identity.nonce, segment->nonce, RECORD_NONCE_BYTES);
     uint64_t offset = (uint64_t)shard->place * RECORD_ALIGN_BYTES;
     AUTO_STRING path = survey_segment_path(drive, shard->segment);
-    TRY(io_open(io, path, FILE_DIRECT, &reader->file));
+    TRY(io_open(io, path, reader->is_buffered ? FILE_RANDOM : FILE_DIRECT, &reader->file));
     reader->head = buf_new(RECORD_FOOTER_BYTES_MAX);
     if (shard->kind == RECORD_STREAMED)
         return read_footer(io, &identity, shard, reader);
@@ -73,10 +75,10 @@ static enum err read_head(struct io *io, const struct survey *survey,
                          RECORD_HEADER, offset, &reader->record);
 }
 
-static enum err check_cells(const struct record *record, uint32_t from, const struct buf *payload)
+static enum err check_cells(const struct record *record, uint32_t from, uint32_t to,
+                            const struct buf *payload)
 {
-    for (uint32_t cell = from / RECORD_CELL_BYTES; cell < record_cells(record->payload_bytes);
-         cell++) {
+    for (uint32_t cell = from / RECORD_CELL_BYTES; cell < record_cells(to); cell++) {
         struct slice bytes = buf_slice(payload, (size_t)cell * RECORD_CELL_BYTES - from,
                                        record_cell_bytes(record->payload_bytes, cell));
         if (!record_cell_matches(record->cell_crcs, record->payload_bytes, cell, bytes))
@@ -87,31 +89,32 @@ static enum err check_cells(const struct record *record, uint32_t from, const st
     return OK;
 }
 
-/* From `from`, which is the start of a cell, to the end. */
+/* Whole cells: `from` is the start of one, and `to` the end of one. */
 static enum err read_payload(struct io *io, const struct survey_shard *shard, uint32_t from,
-                             struct record_reader *reader, struct buf **out_payload)
+                             uint32_t to, struct record_reader *reader, struct buf **out_payload)
 {
     const struct record *record = &reader->record;
     uint64_t offset = (uint64_t)shard->place * RECORD_ALIGN_BYTES;
     if (!block_id_equal(record->block, shard->block) || record->slot != shard->slot ||
         record->offset != offset || record->payload_bytes != shard->payload_bytes)
         return FAIL(ERR_CORRUPT, "unexpected record at offset=%" PRIu64, offset);
-    size_t bytes = (size_t)record_align(record->payload_bytes - from);
+    size_t bytes = (size_t)record_align(to - from);
     AUTO(buf) payload = buf_new(bytes > 0 ? bytes : RECORD_ALIGN_BYTES);
     TRY(read_exactly(io, reader->file, payload, offset + RECORD_HEADER_BYTES + from, bytes));
-    TRY(check_cells(record, from, payload));
+    TRY(check_cells(record, from, to, payload));
     *out_payload = TAKE(payload);
     return OK;
 }
 
 static enum err read_shard(struct io *io, const struct survey *survey,
-                           const struct survey_shard *shard, uint32_t from,
-                           struct buf **out_payload)
+                           const struct survey_shard *shard, uint32_t from, uint32_t to,
+                           bool is_buffered, struct buf **out_payload)
 {
     struct record_reader *reader = mem_new(struct record_reader);
+    reader->is_buffered = is_buffered;
     enum err err = read_head(io, survey, shard, reader);
     if (err == OK)
-        err = read_payload(io, shard, from, reader, out_payload);
+        err = read_payload(io, shard, from, to, reader, out_payload);
     reader_free(reader);
     return err;
 }
@@ -146,7 +149,7 @@ static enum err load_slot(struct io *io, const struct survey *survey,
         if (shard->slot != slot || (shard->flags & SHARD_BAD) != 0 ||
             shard->payload_bytes != want || shard->block_bytes != block->bytes)
             continue;
-        err = read_shard(io, survey, shard, image->from, &image->payloads[slot]);
+        err = read_shard(io, survey, shard, image->from, want, false, &image->payloads[slot]);
         if (err == ERR_CANCELED || err == ERR_TIMEOUT)
             return err;
     }
@@ -257,6 +260,46 @@ enum err survey_read(struct io *io, struct survey *survey, const struct survey_b
     if (ref != NULL && !hash128_equal(&hash, &ref->hash))
         return FAIL(ERR_CORRUPT, "hash mismatch block=%" PRIu64 "-%" PRIu64, block->id.volume,
                     block->id.sequence);
+    *out_buf = TAKE(out);
+    return OK;
+}
+
+/* `at.bytes` bytes of one data shard. */
+static enum err read_cells(struct io *io, const struct survey *survey,
+                           const struct survey_block *block, struct geometry_position at,
+                           uint8_t *out)
+{
+    uint32_t from = at.shard_offset / RECORD_CELL_BYTES * RECORD_CELL_BYTES;
+    uint32_t end = at.shard_offset + at.bytes;
+    for (uint32_t i = 0; i < block->count; i++) {
+        const struct survey_shard *shard = &survey->shards[block->first + i];
+        if (shard->slot != at.slot || (shard->flags & SHARD_BAD) != 0 ||
+            shard->block_bytes != block->bytes || shard->payload_bytes < end)
+            continue;
+        AUTO(buf) cells = NULL;
+        uint32_t to = MIN(record_cells(end) * RECORD_CELL_BYTES, shard->payload_bytes);
+        if (read_shard(io, survey, shard, from, to, true, &cells) != OK)
+            continue;
+        memcpy(out, cells->data + (at.shard_offset - from), at.bytes);
+        return OK;
+    }
+    return FAIL(ERR_CORRUPT, "no intact cells slot=%u", at.slot);
+}
+
+enum err survey_read_range(struct io *io, const struct survey *survey,
+                           const struct survey_block *block, uint32_t offset, uint32_t bytes,
+                           struct buf **out_buf)
+{
+    if ((uint64_t)offset + bytes > block->bytes)
+        return FAIL(ERR_CORRUPT, "range beyond the end of the block");
+    struct geometry geometry = {block->data_shards, block->parity_shards, block->unit_bytes};
+    AUTO(buf) out = buf_new(bytes);
+    for (uint32_t done = 0; done < bytes;) {
+        struct geometry_position at = geometry_locate(geometry, block->bytes, offset + done);
+        at.bytes = MIN(at.bytes, bytes - done);
+        TRY(read_cells(io, survey, block, at, out->data + done));
+        done += at.bytes;
+    }
     *out_buf = TAKE(out);
     return OK;
 }

@@ -9,6 +9,7 @@ enum shard_flag {
     SHARD_TORN = 2, /* bad, and what a crash leaves of a write that nobody was told of */
     SHARD_REFERRED = 4,
     SHARD_TRAILER = 8, /* known from the trailer only: its header is damaged */
+    SHARD_HINT = 16,   /* known from the index only */
 };
 struct survey_shard {
     struct block_id block;
@@ -34,6 +35,8 @@ struct survey_segment {
     bool known;
 };
 
+enum index_state { INDEX_UNTRIED, INDEX_OPEN, INDEX_ABSENT };
+
 struct drive_survey {
     struct survey *survey;
     uint32_t index;
@@ -47,6 +50,8 @@ struct drive_survey {
     uint32_t segment_count, segment_capacity;
     uint64_t records, bad_records, torn_records, payload_bytes;
     enum err err;
+    enum index_state index_state;
+    struct kv *index_store;
 };
 
 struct survey {
@@ -57,6 +62,7 @@ struct survey {
     struct survey_shard *shards; /* sorted after the scan */
     uint64_t shard_count, shard_capacity, shards_max;
     uint64_t done_bytes, total_bytes;
+    struct lane *index_lane; /* NULL until an index is read */
 };
 
 void survey_report(struct survey *survey, const char *file, uint64_t offset, const char *what,
@@ -66,6 +72,9 @@ char *survey_segment_path(const struct drive_survey *drive, uint64_t segment);
 const struct survey_segment *survey_segment(const struct drive_survey *drive, uint64_t number);
 /* ERR_LIMIT. */
 enum err survey_add(struct survey *survey, const struct survey_shard *shard);
+
+/* Forget all shards and segments. */
+void survey_clear(struct survey *survey);
 
 /* survey_scan.c: everything on one drive. */
 enum err survey_scan_drive(struct io *io, struct drive_survey *drive);

@@ -5,7 +5,8 @@
  * that no server starts beside it. Any drives of one cluster may be given; to the survey, shards
  * on the others are missing.
  *
- * Life: open (identities), scan, then the questions. All on one reactor. */
+ * Life: open (identities), scan, then the questions. Before the scan, survey_look_up can prepare
+ * the questions about one block. All on one reactor. */
 #pragma once
 #include "base/buf.h"
 #include "meta/types.h"
@@ -13,6 +14,7 @@
 #include "storaged/client.h"
 
 struct frame_index; /* storaged/frames.h */
+struct kv_provider;
 struct survey;
 
 /* Every drive of the largest cluster, with room for drives that were replaced. */
@@ -44,6 +46,8 @@ struct survey_options {
     /* Do not read the payload of records that a segment's trailer lists: for those who read what
      * they want with survey_read, which checks it. */
     bool headers_only;
+    /* Opens the drives' indexes without changing them. NULL: as if there were none. */
+    struct kv_provider *indexes;
     /* Called while scanning; none of them waits. May be NULL. */
     void (*on_damage)(void *context, const struct survey_damage *damage);
     void (*on_record)(void *context, const struct survey_record *record);
@@ -99,6 +103,7 @@ struct survey_block {
     uint32_t good;  /* bit per slot with a whole record */
     uint32_t bad;   /* bit per slot with damaged records only */
     uint64_t hash;  /* k = 1: the first half of its hash, as stored */
+    bool is_hint;   /* only the indexes say all this, and they have no hash */
     bool torn;      /* no more than what a crash cut off: nobody was told of it */
     bool referred;  /* survey_refer was called */
 };
@@ -137,6 +142,11 @@ bool survey_bad_place(const struct survey *survey, const struct survey_block *bl
  * block->bytes of them. With `ref` their hash is compared with it. ERR_CORRUPT: cannot be had. */
 enum err survey_read(struct io *io, struct survey *survey, const struct survey_block *block,
                      const struct block_ref *ref, struct buf **out_buf);
+/* A short range of the stored bytes, from the cells of the data shards alone. Each cell is checked,
+ * but not the block's hash. ERR_CORRUPT: those cells cannot be had; survey_read may still work. */
+enum err survey_read_range(struct io *io, const struct survey *survey,
+                           const struct survey_block *block, uint32_t offset, uint32_t bytes,
+                           struct buf **out_buf);
 /* Read only the end of a block that is known to be framed. ERR_CORRUPT: unreadable or invalid. */
 enum err survey_read_frame_index(struct io *io, const struct survey *survey,
                                  const struct survey_block *block, struct frame_index **out_index);
@@ -144,3 +154,34 @@ enum err survey_read_frame_index(struct io *io, const struct survey *survey,
  * record can be read. */
 enum err survey_hint(struct io *io, struct survey *survey, const struct survey_block *block,
                      struct buf **out_buf, struct block_hint *out_hint);
+
+/* --- the drives' indexes --- */
+
+/* Instead of the scan: let the table hold only this block, as the indexes of the volume's drives
+ * describe it. That is a hint, which the reads verify against the records. It lacks what a missing,
+ * damaged or unflushed index lacks. `volume` may be NULL. */
+void survey_look_up(struct io *io, struct survey *survey, struct block_id id,
+                    const struct volume *volume);
+
+enum survey_index_fault {
+    SURVEY_INDEX_FALSE_MARK = 1, /* the row is marked bad, and its record is intact */
+    SURVEY_INDEX_NO_RECORD,      /* the row names a place where no such record is */
+    SURVEY_INDEX_NO_ROW,     /* no row names the intact record, and no start would scan for it */
+    SURVEY_INDEX_UNREADABLE, /* reported once for the drive, without a shard or a place */
+};
+struct survey_index_finding {
+    enum survey_index_fault fault;
+    const char *directory; /* of the drive */
+    struct block_id block;
+    uint8_t slot;
+    const char *file;
+    uint64_t offset;
+};
+typedef void survey_index_fn(void *context, const struct survey_index_finding *finding);
+/* After the scan: compare a block's records with its rows. `volume` says where the shards of a live
+ * block belong, and is otherwise NULL. Other shards are checked for false marks only, because a
+ * crash restores the rows of deleted records, and not every file system erases such records. A
+ * drive without an index has no findings. */
+enum err survey_check_indexes(struct io *io, struct survey *survey,
+                              const struct survey_block *block, const struct volume *volume,
+                              survey_index_fn *found, void *context);

@@ -22,6 +22,7 @@ struct offline_options {
     const char *const *directories;
     uint32_t directory_count;
     struct kv_provider *kv;
+    struct kv_provider *indexes; /* as in struct survey_options */
     const char *scratch;   /* an empty directory for copies of the metadata */
     uint64_t memory_bytes; /* of the table of shards; 0 = default */
     const char *metadata;  /* the replica to read in place of the drives' own; or NULL */

@@ -17,6 +17,7 @@
 #include "vacant.h"
 
 #include <errno.h>
+#include <inttypes.h>
 #include <pthread.h>
 #include <signal.h>
 #include <stdio.h>
@@ -26,7 +27,7 @@
 #include <sys/signalfd.h>
 #include <unistd.h>
 
-enum { INDEX_CACHE_BYTES = 64 << 20 };
+enum { INDEX_CACHE_BYTES = 64 << 20, LOGGED_PROGRESS_S = 10 };
 
 struct offline_main {
     struct offline_options offline;
@@ -34,7 +35,7 @@ struct offline_main {
     struct extract_options extract;
     struct kms_config kms;
     struct kms_secret customer_key;
-    bool is_extract;
+    bool is_extract, is_recursive;
     struct command_line line;
     char *directories[OFFLINE_DIRECTORIES_MAX];
     uint64_t memory_mib;
@@ -42,7 +43,7 @@ struct offline_main {
     const char *output;
     char *output_new; /* written first; renamed when the object is whole */
     char *scratch;
-    bool terminal;
+    bool terminal, has_status_line;
     uint64_t shown_ns;
     struct io *io;
     struct file *file; /* NULL: standard output */
@@ -106,6 +107,13 @@ static enum err check_extract_flags(const struct offline_main *main)
         return command_refuse(
             &extract_command,
             "cannot use --snapshot with --no-metadata, --upload-id or --write-id");
+    if (main->is_recursive &&
+        (extract->list || extract->upload_id != 0 || extract->write_sequence != 0))
+        return command_refuse(&extract_command,
+                              "cannot use --recursive with --list, --upload-id or --write-id");
+    if (main->is_recursive && (main->output == NULL || strcmp(main->output, "-") == 0))
+        return command_refuse(&extract_command,
+                              "cannot use --recursive without a directory; give it with -o DIR");
     if (extract->list && main->output != NULL)
         command_warn("--output has no effect with --list, which prints to standard output");
     if (extract->list && extract->holes)
@@ -117,12 +125,12 @@ static enum err check_extract_flags(const struct offline_main *main)
     return OK;
 }
 
-/* The last operand of extract is BUCKET/KEY; with --list also BUCKET or BUCKET/PREFIX. */
+/* The last operand of extract is BUCKET/KEY; with --list or --recursive, BUCKET[/PREFIX]. */
 static enum err take_object(struct offline_main *main)
 {
     const char *name = main->line.operands[--main->line.operand_count];
     const char *slash = strchr(name, '/');
-    if (main->extract.list && slash != name && name[0] != '\0') {
+    if ((main->extract.list || main->is_recursive) && slash != name && name[0] != '\0') {
         size_t bucket_bytes = strcspn(name, "/");
         main->extract.bucket = slice_of(name, bucket_bytes);
         main->extract.key = slice_of_text(slash == NULL ? "" : slash + 1);
@@ -160,13 +168,18 @@ static enum err refuse(const char *path, char *why)
     return ERR_INVALID;
 }
 
+static bool writes_file(const struct offline_main *main)
+{
+    return !main->extract.list && !main->is_recursive && strcmp(main->output, "-") != 0;
+}
+
 static enum err check_places(const struct offline_main *main)
 {
     for (uint32_t i = 0; i < main->offline.directory_count; i++)
         TRY(refuse(main->directories[i], places_examine_drive(main->directories[i], R_OK)));
     TRY(refuse("the directory for temporary files (--tmp)",
                places_examine_folder(main->temporary)));
-    if (!main->is_extract || main->extract.list || strcmp(main->output, "-") == 0)
+    if (!main->is_extract || !writes_file(main))
         return OK;
     const char *slash = strrchr(main->output, '/');
     AUTO_STRING folder = slash == NULL
@@ -204,9 +217,9 @@ static enum err check(struct offline_main *main)
 
 static void clear_progress(struct offline_main *main)
 {
-    if (main->shown_ns != 0)
+    if (main->has_status_line)
         fputs("\r\033[K", stderr);
-    main->shown_ns = 0;
+    main->has_status_line = false;
 }
 
 static void print(void *context, struct slice text)
@@ -223,15 +236,38 @@ static void complain(void *context, struct slice text)
     fprintf(stderr, "shale: %.*s", SLICE_PRINT(text));
 }
 
+/* A recursive run may take days, so it also logs its progress where there is no terminal. */
+static bool is_progress_due(struct offline_main *main)
+{
+    uint64_t now_ns = io_now_ns(main->io);
+    uint64_t pause_ns = main->terminal ? IO_NS_PER_S / 5 : LOGGED_PROGRESS_S * IO_NS_PER_S;
+    if ((!main->terminal && !main->is_recursive) ||
+        (main->shown_ns != 0 && now_ns < main->shown_ns + pause_ns))
+        return false;
+    main->shown_ns = now_ns;
+    return true;
+}
+
+/* Takes `text`. */
+static void show_progress(struct offline_main *main, char *text)
+{
+    main->has_status_line = main->terminal;
+    fprintf(stderr, main->terminal ? "\r%s\033[K" : "shale: %s\n", text);
+    mem_free(text);
+}
+
 static void progress(void *context, uint64_t done_bytes, uint64_t total_bytes)
 {
-    struct offline_main *main = context;
-    uint64_t now_ns = io_now_ns(main->io);
-    if (!main->terminal || now_ns < main->shown_ns + IO_NS_PER_S / 5)
-        return;
-    main->shown_ns = now_ns;
-    fprintf(stderr, "\rread %.1f of %.1f GiB\033[K", (double)done_bytes / (1 << 30),
-            (double)total_bytes / (1 << 30));
+    if (is_progress_due(context))
+        show_progress(context, mem_format("read %.1f of %.1f GiB", (double)done_bytes / (1 << 30),
+                                          (double)total_bytes / (1 << 30)));
+}
+
+static void show_copied(void *context, uint64_t count, uint64_t bytes)
+{
+    if (is_progress_due(context))
+        show_progress(context, mem_format("extracting: %" PRIu64 " objects and %.1f GiB done",
+                                          count, (double)bytes / (1 << 30)));
 }
 
 static enum err write_bytes(struct io *io, void *context, struct buf *buf, size_t offset,
@@ -254,7 +290,7 @@ static enum err write_bytes(struct io *io, void *context, struct buf *buf, size_
 
 static enum err open_output(struct io *io, struct offline_main *main)
 {
-    if (main->extract.list || strcmp(main->output, "-") == 0)
+    if (!writes_file(main))
         return OK;
     main->output_new = mem_format("%s.partial", main->output);
     enum err err =
@@ -264,7 +300,7 @@ static enum err open_output(struct io *io, struct offline_main *main)
     return err;
 }
 
-/* Under its name only when the bytes are what was asked for. */
+/* Under its name only if everything that was found has been written. */
 static void close_output(struct io *io, struct offline_main *main)
 {
     if (main->file == NULL) {
@@ -272,7 +308,7 @@ static void close_output(struct io *io, struct offline_main *main)
             main->status = OFFLINE_REFUSED;
         return;
     }
-    bool keep = main->status == OFFLINE_WHOLE ||
+    bool keep = main->status == OFFLINE_WHOLE || main->status == OFFLINE_UNVERIFIED ||
                 (main->status == OFFLINE_LOST && main->extract.holes && main->file_offset > 0);
     enum err err = keep ? io_sync(io, main->file) : OK;
     file_close(TAKE(main->file));
@@ -298,6 +334,8 @@ static void work_fiber(struct io *io, void *argument)
     } else if (main->is_extract) {
         main->extract.offline = main->offline;
         main->extract.write = write_bytes;
+        main->extract.directory = main->is_recursive ? main->output : NULL;
+        main->extract.copied = show_copied;
         main->status = (int)extract_run(io, &main->extract);
     } else {
         main->fsck.offline = main->offline;
@@ -499,10 +537,16 @@ const struct command fsck_command = {
 static const struct flag extract_flags[] = {
     {.name = "output",
      .letter = 'o',
-     .value = "FILE",
+     .value = "PATH",
      FIELD(output),
      .default_text = "the last component of the key",
-     .help = "Write the object to this file; `-` is standard output."},
+     .help = "Write the object to this file; `-` is standard output. With --recursive, the "
+             "directory to fill."},
+    {.name = "recursive",
+     .letter = 'r',
+     FIELD(is_recursive),
+     .help = "Extract all objects of BUCKET or BUCKET/PREFIX. Repeating the command continues an "
+             "interrupted run."},
     {.name = "list",
      FIELD(extract.list),
      .help = "Extract nothing. List what is stored for BUCKET/KEY, or the keys in BUCKET or "
@@ -548,8 +592,10 @@ static const struct flag extract_flags[] = {
 };
 
 static const struct exit_status extract_statuses[] = {
-    {OFFLINE_WHOLE, "The complete object was written."},
-    {OFFLINE_LOST, "All or part of the object is lost."},
+    {OFFLINE_WHOLE, "Every object was written, and is verified to be complete and current."},
+    {OFFLINE_UNVERIFIED, "Output was written, but may be incomplete or outdated, because the "
+                         "metadata is missing or may be out of date."},
+    {OFFLINE_LOST, "All or part of an object is lost."},
     {OFFLINE_REFUSED,
      "More drives or a key are needed, the command could not run, or usage error."},
     {0},
@@ -557,14 +603,15 @@ static const struct exit_status extract_statuses[] = {
 
 const struct command extract_command = {
     .name = "shale extract",
-    .summary = "read an object from the drives of stopped hosts",
+    .summary = "read objects from the drives of stopped hosts",
     .operands = "DIR... BUCKET/KEY",
     .description =
-        "Read one object from the drives of stopped hosts and verify it. Nothing is written to the "
-        "drives. With --list, the last operand can also be BUCKET or BUCKET/PREFIX.\n"
-        "If the object needs shards from other hosts of the cluster, those hosts are named; add "
+        "Read objects from the drives of stopped hosts and verify them. Nothing is written to the "
+        "drives. With --list or --recursive, the last operand can also be BUCKET or "
+        "BUCKET/PREFIX.\n"
+        "If an object needs shards from other hosts of the cluster, those hosts are named; add "
         "their drives. If the metadata is unreadable, the blocks are located from their shard "
-        "records.",
+        "records, and the output is unverified.",
     .flags = extract_flags,
     .statuses = extract_statuses,
     .usage_status = OFFLINE_REFUSED,

@@ -3,7 +3,10 @@
  * By the metadata: the current version, byte for byte as acknowledged. By the records alone: each
  * says of which object it is a block, in which write or upload, and at which place; so the blocks
  * of each write are put together again. What cannot be known then is where a write ended and
- * whether it was acknowledged, and that is said. */
+ * whether it was acknowledged, so that output is never verified.
+ *
+ * The metadata has the hash of each block, so the drives' indexes may say where it is. All segments
+ * are scanned only if that fails, and at most once. */
 #include "extract.h"
 
 #include "base/array.h"
@@ -11,13 +14,47 @@
 
 #include <inttypes.h>
 
-enum { NAMES_BYTES_MAX = 3072 }; /* of a list of hosts or drives in one message */
+enum {
+    NAMES_BYTES_MAX = 3072, /* of a list of hosts or drives in one message */
+    WHY_BYTES_MAX = 8192,
+    SUBJECT_BYTES_MAX = 8192, /* of an escaped key */
+};
+
+static void note_why(const struct extract *extract, const char *text)
+{
+    bytes_append_format(extract->why, "%s%s", extract->why->bytes > 0 ? "; " : "", text);
+}
 
 void extract_complain(const struct extract *extract, const char *text)
 {
-    const struct extract_options *options = extract->options;
-    offline_complain(&options->offline, "%.*s/%.*s: %s\n", SLICE_PRINT(options->bucket),
-                     SLICE_PRINT(options->key), text);
+    AUTO_VALUE(bytes) subject = {.max = SUBJECT_BYTES_MAX};
+    report_escape(&subject, extract->options->bucket);
+    bytes_append_byte(&subject, '/');
+    report_escape(&subject, extract->key);
+    offline_complain(&extract->options->offline, "%.*s: %s\n", SLICE_PRINT(bytes_slice(&subject)),
+                     text);
+    note_why(extract, text);
+}
+
+/* Among many objects, it goes only to the report. */
+static void doubt(const struct extract *extract, const char *text)
+{
+    if (extract->tree != NULL)
+        note_why(extract, text);
+    else
+        extract_complain(extract, text);
+}
+
+void extract_begin(struct extract *extract, struct slice key)
+{
+    extract->key = key;
+    bytes_clear(extract->why);
+    extract->piece_count = 0;
+    extract->bytes = extract->written_bytes = 0;
+    if (extract->decryptor != NULL)
+        chunk_decryptor_free(TAKE(extract->decryptor));
+    extract->may_be_ciphertext = extract->is_ciphertext = extract->has_holes = false;
+    extract->output_err = OK;
 }
 
 /* True when drives that were not given may hold newer metadata or further records. */
@@ -60,15 +97,33 @@ const char *extract_error_text(enum err err)
                                 : err_text(err);
 }
 
-static void warn_of_replica(struct extract *extract, const struct offline_group *group)
+/* NULL: it has everything that was acknowledged. */
+static const char *doubt_about(const struct offline_group *group)
 {
     if (group->is_cut)
-        extract_complain(extract, "the metadata log is damaged: this may be an older version");
-    else if (offline_layout_scope(extract->node.layout).cluster && !group->is_current &&
-             !extract->is_outdated)
-        extract_complain(extract, "the metadata may be out of date: these drives hold too few "
-                                  "voting replicas to verify it");
-    extract->is_outdated |= !group->is_current;
+        return "the metadata log is damaged: this may be an older version";
+    return group->is_current ? NULL
+                             : "the metadata may be out of date: these drives hold too few voting "
+                               "replicas to verify it";
+}
+
+static void warn_of_replica(struct extract *extract, const struct offline_group *group)
+{
+    const char *text = doubt_about(group);
+    if (text != NULL && (group->is_cut || !extract->is_outdated))
+        extract_complain(extract, text);
+    extract->is_outdated |= text != NULL;
+}
+
+enum offline_status extract_doubt_replicas(const struct extract *extract)
+{
+    const char *text = doubt_about(extract->ranges.group);
+    if (text == NULL)
+        text = doubt_about(&extract->node.root);
+    if (text == NULL)
+        return OFFLINE_WHOLE;
+    note_why(extract, text); /* it was printed when the replica was opened */
+    return OFFLINE_UNVERIFIED;
 }
 
 enum err extract_seek(struct extract *extract, struct key_position position)
@@ -103,6 +158,25 @@ static void on_progress(void *context, uint64_t done_bytes, uint64_t total_bytes
         options->progress(options->context, done_bytes, total_bytes);
 }
 
+void extract_show_progress(const struct extract *extract)
+{
+    const struct extract_options *options = extract->options;
+    if (options->copied != NULL)
+        options->copied(options->offline.context, extract->done_count, extract->done_bytes);
+}
+
+/* False after a complaint. */
+static bool scan_once(struct extract *extract)
+{
+    if (extract->scan == SCAN_NOT_BEGUN) {
+        extract->looked_up = (struct block_id){0};
+        extract->scan = offline_node_scan(&extract->node) ? SCAN_DONE : SCAN_FAILED;
+        if (extract->scan == SCAN_DONE)
+            extract_sort_candidates(extract);
+    }
+    return extract->scan == SCAN_DONE;
+}
+
 static bool by_records(const struct extract_options *options)
 {
     return options->offline.no_metadata || options->upload_id != 0 || options->write_sequence != 0;
@@ -111,9 +185,9 @@ static bool by_records(const struct extract_options *options)
 /* --- pieces --- */
 
 /* How many bytes of the output a piece makes. */
-static uint32_t output_bytes(const struct extract *extract, const struct piece *piece)
+static uint32_t output_bytes(const struct piece *piece)
 {
-    if (extract->decryptor != NULL || piece->ref.framed)
+    if (!piece->is_ciphertext)
         return piece->extent.bytes;
     return piece->is_packed ? piece->extent.ref.bytes : piece->ref.bytes;
 }
@@ -121,7 +195,7 @@ static uint32_t output_bytes(const struct extract *extract, const struct piece *
 void extract_add_piece(struct extract *extract, const struct piece *piece)
 {
     ARRAY_APPEND(extract->pieces, extract->piece_count, extract->piece_capacity, *piece);
-    extract->bytes = piece->offset + output_bytes(extract, piece);
+    extract->bytes = piece->offset + output_bytes(piece);
 }
 
 static enum err pieces_of_object(struct extract *extract, const struct object *object)
@@ -135,8 +209,12 @@ static enum err pieces_of_object(struct extract *extract, const struct object *o
             return FAIL(ERR_CORRUPT, "object ends at offset=%" PRIu64, offset);
         for (uint32_t i = 0; i < page->count; i++) {
             const struct extent *extent = &page->extents[i];
-            struct piece piece = {
-                .offset = extract->bytes, .ref = extent->ref, .has_ref = true, .extent = *extent};
+            struct piece piece = {.offset = extract->bytes,
+                                  .ref = extent->ref,
+                                  .has_ref = true,
+                                  .extent = *extent,
+                                  .is_ciphertext =
+                                      object->encryption.bytes > 0 && extract->options->ciphertext};
             if (object->layout == LAYOUT_PACKED) {
                 piece.is_packed = true;
                 piece.slot = object->pack;
@@ -159,7 +237,6 @@ static const struct block_ref *ref_of(const struct piece *piece)
 /* Say why a piece cannot be written, if it cannot. `read_failed`: it was tried. */
 static void assess_piece(const struct extract *extract, struct piece *piece, bool read_failed)
 {
-    const struct offline_options *options = &extract->options->offline;
     const struct offline_layout *layout = extract->node.layout;
     struct survey_block block = {.id = piece->ref.id};
     if (!piece->lost)
@@ -171,19 +248,33 @@ static void assess_piece(const struct extract *extract, struct piece *piece, boo
         piece->lost && verdict.state != BLOCK_LOST && offline_layout_scope(layout).partial;
     if (!piece->lost)
         return;
-    AUTO_STRING range =
-        mem_format("bytes %" PRIu64 " to %" PRIu64 " (block %" PRIu64 "-%" PRIu64 ")",
-                   piece->offset, piece->offset + output_bytes(extract, piece) - 1,
-                   piece->ref.id.volume, piece->ref.id.sequence);
+    AUTO_STRING range = mem_format(
+        "bytes %" PRIu64 " to %" PRIu64 " (block %" PRIu64 "-%" PRIu64 ")", piece->offset,
+        piece->offset + output_bytes(piece) - 1, piece->ref.id.volume, piece->ref.id.sequence);
     if (!piece->elsewhere) {
-        offline_complain(options, "lost: %s\n", range);
+        AUTO_STRING text = mem_format("lost: %s", range);
+        extract_complain(extract, text);
         return;
     }
     AUTO_VALUE(bytes) names = {.max = NAMES_BYTES_MAX};
     offline_layout_name_sources(layout, block.id, &verdict, &names);
-    offline_complain(options, "not on these drives: %s need %u more %s from: %.*s\n", range,
-                     verdict.shortfall, verdict.shortfall == 1 ? "shard" : "shards",
-                     SLICE_PRINT(bytes_slice(&names)));
+    AUTO_STRING text =
+        mem_format("not on these drives: %s need %u more %s from: %.*s", range, verdict.shortfall,
+                   verdict.shortfall == 1 ? "shard" : "shards", SLICE_PRINT(bytes_slice(&names)));
+    extract_complain(extract, text);
+}
+
+static enum err emit(struct extract *extract, struct buf *buf, size_t bytes)
+{
+    const struct extract_options *options = extract->options;
+    if (extract->tree == NULL)
+        return options->write(extract->node.io, options->offline.context, buf, 0, bytes);
+    extract->output_err = output_tree_append(extract->tree, buf_slice(buf, 0, bytes));
+    TRY(extract->output_err);
+    extract->written_bytes += bytes;
+    extract->done_bytes += bytes;
+    extract_show_progress(extract);
+    return io_yield(extract->node.io);
 }
 
 static enum err write_zeros(struct extract *extract, uint64_t bytes)
@@ -193,26 +284,26 @@ static enum err write_zeros(struct extract *extract, uint64_t bytes)
     memset(buf->data, 0, ZEROS_BYTES);
     for (; bytes > 0;) {
         size_t count = bytes < ZEROS_BYTES ? (size_t)bytes : ZEROS_BYTES;
-        TRY(extract->options->write(extract->node.io, extract->options->offline.context, buf, 0,
-                                    count));
+        TRY(emit(extract, buf, count));
         bytes -= count;
     }
     return OK;
 }
 
-/* Write one block, or the inline bytes. ERR_MISMATCH: it is ciphertext that cannot be decrypted. */
+/* Write one block, or the inline bytes. ERR_MISMATCH: it looks encrypted, without a key. */
 static enum err write_stored(struct extract *extract, const struct extent *extent, struct buf *buf,
                              size_t bytes)
 {
-    if (extract->may_be_ciphertext && chunk_is_ciphertext(slice_of(buf->data, bytes)))
-        return FAIL(ERR_MISMATCH, "block is encrypted");
+    extract->is_ciphertext |=
+        extract->may_be_ciphertext && chunk_is_ciphertext(slice_of(buf->data, bytes));
+    if (extract->is_ciphertext && !extract->options->ciphertext)
+        return FAIL(ERR_MISMATCH, "block looks encrypted");
     extract->may_be_ciphertext = false; /* all blocks of a write are alike */
     if (extract->decryptor != NULL) {
         TRY(chunk_decrypt(extract->decryptor, extent, 0, buf->data, bytes));
         bytes = extent->bytes;
     }
-    return extract->options->write(extract->node.io, extract->options->offline.context, buf, 0,
-                                   bytes);
+    return emit(extract, buf, bytes);
 }
 
 /* All frames are checked before any is written. */
@@ -225,8 +316,33 @@ static enum err write_framed(struct extract *extract, struct slice stored, uint3
     TRY(frame_span_decode(extract->coder, index, span, slice_first(stored, span.stored_bytes),
                           plain->data));
     extract->may_be_ciphertext = false; /* I620 */
-    return extract->options->write(extract->node.io, extract->options->offline.context, plain, 0,
-                                   bytes);
+    return emit(extract, plain, bytes);
+}
+
+static bool find_block(struct extract *extract, struct block_id id, struct survey_block *out_block)
+{
+    struct offline_node *node = &extract->node;
+    if (extract->scan != SCAN_DONE && !block_id_equal(extract->looked_up, id)) {
+        survey_look_up(node->io, node->survey, id, offline_layout_volume(node->layout, id));
+        extract->looked_up = id;
+    }
+    return survey_find(node->survey, id, out_block);
+}
+
+/* A packed object from its own cells, even if the rest of the pack is lost. ERR_CORRUPT. */
+static enum err write_from_cells(struct extract *extract)
+{
+    const struct piece *piece = &extract->pieces[0];
+    uint32_t bytes = piece->extent.ref.bytes;
+    struct survey_block block;
+    AUTO(buf) buf = NULL;
+    if (!piece->is_packed || !find_block(extract, piece->ref.id, &block) ||
+        block.bytes != piece->ref.bytes)
+        return ERR_CORRUPT; /* the caller tries the whole block */
+    TRY(survey_read_range(extract->node.io, extract->node.survey, &block, piece->slot.offset, bytes,
+                          &buf));
+    TRY(packed_bytes_check(&piece->slot, buf_slice(buf, 0, bytes)));
+    return write_stored(extract, &piece->extent, buf, bytes);
 }
 
 /* ERR_CORRUPT: the block cannot be had after all. */
@@ -234,7 +350,7 @@ static enum err write_piece(struct extract *extract, const struct piece *piece)
 {
     struct survey_block block;
     AUTO(buf) buf = NULL;
-    if (piece->lost || !survey_find(extract->node.survey, piece->ref.id, &block))
+    if (piece->lost || !find_block(extract, piece->ref.id, &block))
         return ERR_CORRUPT; /* told by the caller */
     TRY(survey_read(extract->node.io, extract->node.survey, &block, ref_of(piece), &buf));
     if (piece->ref.framed)
@@ -262,51 +378,100 @@ static enum offline_status give_up(const struct extract *extract)
     return OFFLINE_REFUSED;
 }
 
-static enum offline_status write_pieces(struct extract *extract)
+/* The status after writing has ended with `err`. */
+static enum offline_status conclude(const struct extract *extract, enum err err)
+{
+    if (err == OK)
+        return extract->has_holes ? OFFLINE_LOST : OFFLINE_WHOLE;
+    if (err == ERR_MISMATCH && extract->is_ciphertext)
+        extract_complain(extract,
+                         "cannot decrypt the object: it looks encrypted, and a data key is "
+                         "stored only in the metadata; extract it from a metadata "
+                         "replica, or use --ciphertext to write the stored bytes");
+    else if (extract->output_err == OK)
+        extract_complain(extract, err_text(err));
+    return OFFLINE_REFUSED;
+}
+
+/* After the scan. */
+static enum offline_status write_pieces(struct extract *extract, uint32_t from)
 {
     bool lost = false;
     bool holes = extract->options->holes;
-    for (uint32_t i = 0; i < extract->piece_count; i++) {
+    for (uint32_t i = from; i < extract->piece_count; i++) {
         assess_piece(extract, &extract->pieces[i], false);
         lost = lost || extract->pieces[i].lost;
     }
     if (lost && !holes)
         return give_up(extract);
-    for (uint32_t i = 0; i < extract->piece_count; i++) {
+    enum err err = OK;
+    for (uint32_t i = from; err == OK && i < extract->piece_count; i++) {
         struct piece *piece = &extract->pieces[i];
-        enum err err = write_piece(extract, piece);
+        err = write_piece(extract, piece);
         if (err == ERR_CORRUPT && !piece->lost)
             assess_piece(extract, piece, true);
         if (err == ERR_CORRUPT && !holes)
             return give_up(extract);
         if (err == ERR_CORRUPT) {
-            lost = true;
-            err = write_zeros(extract, output_bytes(extract, piece));
-        }
-        if (err != OK) {
-            extract_complain(extract,
-                             err == ERR_MISMATCH && extract->may_be_ciphertext
-                                 ? "cannot decrypt the object: its data key is stored only in the "
-                                   "metadata; extract it from a metadata replica, or use "
-                                   "--ciphertext to write the encrypted bytes"
-                                 : err_text(err));
-            return OFFLINE_REFUSED;
+            extract->has_holes = true;
+            err = write_zeros(extract, output_bytes(piece));
         }
     }
-    return lost ? OFFLINE_LOST : OFFLINE_WHOLE;
+    return conclude(extract, err);
 }
 
-static enum offline_status write_inline(struct extract *extract, const struct object *object)
+/* Before the scan. ERR_CORRUPT: the indexes do not lead to the pieces from *next on. */
+static enum err write_indexed(struct extract *extract, uint32_t *next)
 {
-    if (object->bytes == 0)
-        return OFFLINE_WHOLE;
+    enum err err = write_from_cells(extract);
+    if (err != ERR_CORRUPT)
+        return err;
+    for (uint32_t i = 0; i < extract->piece_count; i++) {
+        const struct block_ref *ref = &extract->pieces[i].ref;
+        struct survey_block block;
+        if (!find_block(extract, ref->id, &block) || survey_judge(&block, ref).state == SURVEY_LOST)
+            return ERR_CORRUPT; /* the caller scans */
+    }
+    for (; *next < extract->piece_count; ++*next)
+        TRY(write_piece(extract, &extract->pieces[*next]));
+    return OK;
+}
+
+static enum err write_inline(struct extract *extract, const struct object *object)
+{
     AUTO(buf) buf = buf_new(object->inline_bytes.bytes);
     memcpy(buf->data, object->inline_bytes.data, object->inline_bytes.bytes);
     struct extent extent = extent_of_small(object);
-    enum err err = write_stored(extract, &extent, buf, object->inline_bytes.bytes);
-    if (err != OK)
-        extract_complain(extract, err_text(err));
-    return err == OK ? OFFLINE_WHOLE : OFFLINE_REFUSED;
+    return write_stored(extract, &extent, buf, object->inline_bytes.bytes);
+}
+
+enum offline_status extract_write(struct extract *extract, const struct object *object)
+{
+    if (object == NULL) {
+        extract->may_be_ciphertext = true;
+        return write_pieces(extract, 0);
+    }
+    if (object->encryption.bytes > 0 && !extract->options->ciphertext &&
+        !extract_open_envelope(extract, object->encryption))
+        return OFFLINE_REFUSED;
+    if (object->bytes == 0)
+        return OFFLINE_WHOLE;
+    if (object->layout == LAYOUT_INLINE)
+        return conclude(extract, write_inline(extract, object));
+    uint32_t next = 0;
+    enum err err = extract->scan == SCAN_DONE ? ERR_CORRUPT : write_indexed(extract, &next);
+    if (err != ERR_CORRUPT)
+        return conclude(extract, err);
+    if (!scan_once(extract)) {
+        extract_complain(extract, "cannot find the object: the drives' indexes do not lead to it, "
+                                  "and the scan of the segments has failed");
+        return OFFLINE_REFUSED;
+    }
+    err = write_from_cells(extract);
+    if (err != ERR_CORRUPT)
+        return conclude(extract, err);
+    extract_find_copies(extract, object);
+    return write_pieces(extract, next);
 }
 
 /* --- the two ways --- */
@@ -357,44 +522,65 @@ static enum err find_bucket(struct extract *extract, struct bucket *out_bucket)
     return ERR_PRECONDITION;
 }
 
+enum err extract_find_object(struct extract *extract, uint64_t bucket_id,
+                             struct object **out_object)
+{
+    AUTO(object) object = NULL;
+    struct version_ref version = extract_version(extract);
+    TRY(meta_offline_object_find(extract->node.io, extract->ranges.group->meta, bucket_id,
+                                 extract->key, &version, &object));
+    if (object->layout == LAYOUT_INLINE)
+        extract->bytes = object->inline_bytes.bytes;
+    else
+        TRY(pieces_of_object(extract, object));
+    *out_object = TAKE(object);
+    return OK;
+}
+
+enum offline_status extract_object_failed(const struct extract *extract, enum err err)
+{
+    extract_complain(extract, err == ERR_CORRUPT
+                                  ? "the object's metadata is damaged; use --no-metadata to find "
+                                    "its blocks by their record headers"
+                                  : extract_error_text(err));
+    return extract_metadata_failed(extract, err);
+}
+
 static enum err find_object(struct extract *extract, struct object **out_object)
 {
     struct bucket bucket;
-    const struct extract_options *options = extract->options;
     TRY(find_bucket(extract, &bucket));
-    struct version_ref version = extract_version(extract);
-    TRY(extract_seek(extract, (struct key_position){bucket.id, options->key}));
-    TRY(meta_offline_object_find(extract->node.io, extract->ranges.group->meta, bucket.id,
-                                 options->key, &version, out_object));
-    struct slice envelope = (*out_object)->encryption;
-    if (envelope.bytes > 0 && !options->list && !options->ciphertext &&
-        !extract_open_envelope(extract, envelope))
-        return ERR_MISMATCH;
-    if ((*out_object)->layout == LAYOUT_INLINE)
-        return OK;
-    return pieces_of_object(extract, *out_object);
+    TRY(extract_seek(extract, (struct key_position){bucket.id, extract->key}));
+    return extract_find_object(extract, bucket.id, out_object);
+}
+
+/* List or copy the keys that begin so. */
+static enum offline_status prefix_by_metadata(struct extract *extract)
+{
+    struct bucket bucket;
+    enum err err = find_bucket(extract, &bucket);
+    if (err == ERR_PRECONDITION)
+        return OFFLINE_REFUSED; /* the cause has been named */
+    if (err == OK)
+        return extract->tree != NULL ? extract_all(extract, bucket.id)
+                                     : extract_list_by_metadata(extract, bucket.id);
+    if (err == ERR_NOT_FOUND)
+        return extract_not_found(extract, "bucket not found in the metadata");
+    extract_complain(extract, err_text(err));
+    return extract_metadata_failed(extract, err);
 }
 
 /* One key, or what begins so. */
 static enum offline_status list_by_metadata(struct extract *extract)
 {
     AUTO(object) object = NULL;
-    struct bucket bucket;
     enum err err = extract_names_one(extract) ? find_object(extract, &object) : ERR_NOT_FOUND;
-    if (err == OK) {
-        tell_object(extract, object);
-        return OFFLINE_WHOLE;
-    }
-    if (err != ERR_PRECONDITION)
-        err = find_bucket(extract, &bucket);
     if (err == ERR_PRECONDITION)
         return OFFLINE_REFUSED; /* the cause has been named */
-    if (err == OK)
-        return extract_list_by_metadata(extract, bucket.id);
-    if (err == ERR_NOT_FOUND)
-        return extract_not_found(extract, "bucket not found in the metadata");
-    extract_complain(extract, err_text(err));
-    return extract_metadata_failed(extract, err);
+    if (err != OK)
+        return prefix_by_metadata(extract);
+    tell_object(extract, object);
+    return OFFLINE_WHOLE;
 }
 
 static enum offline_status extract_by_metadata(struct extract *extract)
@@ -406,81 +592,107 @@ static enum offline_status extract_by_metadata(struct extract *extract)
                                           "search for data of a deleted or incomplete object");
     if (err == ERR_NOT_LEADER)
         extract_tell_missing_range(extract);
-    if (err == ERR_MISMATCH || err == ERR_NOT_LEADER || err == ERR_PRECONDITION)
+    if (err == ERR_NOT_LEADER || err == ERR_PRECONDITION)
         return OFFLINE_REFUSED; /* the cause has been named */
-    if (err != OK) {
-        extract_complain(extract, err == ERR_CORRUPT
-                                      ? "the object's metadata is damaged; use --no-metadata to "
-                                        "find its blocks by their record headers"
-                                      : extract_error_text(err));
-        return extract_metadata_failed(extract, err);
-    }
-    if (object->layout == LAYOUT_INLINE)
-        return write_inline(extract, object);
-    extract_find_copies(extract, object);
-    return write_pieces(extract);
+    if (err != OK)
+        return extract_object_failed(extract, err);
+    enum offline_status status = extract_write(extract, object);
+    return status == OFFLINE_WHOLE ? extract_doubt_replicas(extract) : status;
 }
 
-static void warn(const struct extract *extract, uint32_t others)
+void extract_doubt_write(const struct extract *extract, const struct write *write, uint32_t others)
 {
     const struct piece *last = &extract->pieces[extract->piece_count - 1];
     if (others > 0)
-        extract_complain(extract, "found several writes of this key, using the newest, which is "
-                                  "only the end of the object if it was an append; list them "
-                                  "with --list and select one with --write-id or --upload-id");
+        doubt(extract, "found several writes of this key, using the newest, which is only the end "
+                       "of the object if it was an append; list them with --list and select one "
+                       "with --write-id or --upload-id");
+    if (extract->candidates.blocks[write->from].upload_id != 0)
+        doubt(extract, "the records do not show whether this upload was completed, or with which "
+                       "parts, and a copied part may have no records under this key");
     if (extract->incomplete)
-        extract_complain(extract, "part or block numbers have gaps: the object may be incomplete");
+        doubt(extract, "part or block numbers have gaps: the object may be incomplete");
     if (extract->is_length_unknown)
-        extract_complain(
-            extract,
-            "the length of a compressed block is unknown without its data: it counts as 64 MiB");
+        doubt(extract,
+              "the length of a compressed block is unknown without its data: it counts as 64 MiB");
     if (last->extent.bytes == EXTRACT_FULL_BLOCK_BYTES && !(last->lost && last->ref.framed))
-        extract_complain(extract,
-                         "the last block is full: the object may continue in a missing block");
-    extract_complain(extract, "found by record headers: this write may not have been acknowledged");
+        doubt(extract, "the last block is full: the object may continue in a missing block");
+    doubt(extract, "found by record headers: this write may not have been acknowledged, and the "
+                   "object may have been extended, replaced or deleted since");
+}
+
+void extract_tell_other_drives(const struct extract *extract)
+{
     if (may_be_outdated(extract))
         tell_not_given(extract, "other drives may hold more parts of it, or a newer write");
+}
+
+enum offline_status extract_no_records(const struct extract *extract)
+{
+    return extract_not_found(extract, "no records found on these drives; objects of up to 16 KiB "
+                                      "can be found only through the metadata");
 }
 
 static enum offline_status extract_by_records(struct extract *extract)
 {
     struct write write;
     uint32_t end = 0;
-    extract_sort_candidates(extract);
     if (extract->too_many) {
-        extract_complain(extract, "too many records for this key");
+        extract_complain(extract,
+                         "the records of these keys exceed the memory limit; raise it with "
+                         "--memory MIB, or give a longer prefix");
         return OFFLINE_REFUSED;
     }
     if (extract->options->list)
         return extract_list_by_records(extract);
+    if (extract->tree != NULL)
+        return extract_all(extract, 0);
     uint32_t count = extract_choose_write(extract, 0, false, &end, &write);
     if (count == 0)
-        return extract_not_found(extract, "no records found on these drives; objects of up to 16 "
-                                          "KiB can be found only through the metadata");
+        return extract_no_records(extract);
     extract_pieces_of_write(extract, &write);
-    warn(extract, count - 1);
-    extract->may_be_ciphertext = !extract->options->ciphertext;
-    return write_pieces(extract);
+    extract_doubt_write(extract, &write, count - 1);
+    extract_tell_other_drives(extract);
+    enum offline_status status = extract_write(extract, NULL);
+    return status == OFFLINE_WHOLE ? OFFLINE_UNVERIFIED : status;
+}
+
+/* Only the scan identifies a drive whose superblock is damaged. */
+static bool are_drives_identified(const struct survey *survey)
+{
+    AUTO_FREE struct survey_drive *drives = mem_alloc_array(SURVEY_DRIVES_MAX, sizeof *drives);
+    for (uint32_t i = survey_drives(survey, drives, SURVEY_DRIVES_MAX); i > 0; i--) {
+        if (!drives[i - 1].identified)
+            return false;
+    }
+    return true;
 }
 
 static enum offline_status run(struct extract *extract)
 {
-    if (!by_records(extract->options) && !offline_node_read_metadata(&extract->node, NULL))
+    const struct extract_options *options = extract->options;
+    struct offline_node *node = &extract->node;
+    if (extract->tree != NULL && output_tree_open(extract->tree) != OK) {
+        extract_tell_output_failure(extract);
         return OFFLINE_REFUSED;
-    bool lists = extract->node.root.meta != NULL && extract->options->list;
-    if (!lists && !offline_node_scan(&extract->node))
-        return OFFLINE_REFUSED;
-    if (!offline_node_locate(&extract->node))
-        return OFFLINE_REFUSED;
-    if (extract->node.root.meta != NULL) {
-        warn_of_replica(extract, &extract->node.root);
-        return lists ? list_by_metadata(extract) : extract_by_metadata(extract);
     }
-    if (extract->options->snapshot != NULL) {
+    if (!by_records(options) && !offline_node_read_metadata(node, NULL))
+        return OFFLINE_REFUSED;
+    bool scans =
+        node->root.meta == NULL || (!options->list && !are_drives_identified(node->survey));
+    if ((scans && !scan_once(extract)) || !offline_node_locate(node))
+        return OFFLINE_REFUSED;
+    if (node->root.meta != NULL) {
+        warn_of_replica(extract, &node->root);
+        if (extract->tree != NULL)
+            return prefix_by_metadata(extract);
+        return options->list ? list_by_metadata(extract) : extract_by_metadata(extract);
+    }
+    if (options->snapshot != NULL) {
         extract_complain(extract, "cannot read a snapshot: these drives have no readable metadata");
         return OFFLINE_REFUSED;
     }
-    if (!by_records(extract->options))
+    if (!by_records(options))
         extract_complain(extract,
                          "no readable metadata on these drives; using record headers instead");
     return extract_by_records(extract);
@@ -488,11 +700,16 @@ static enum offline_status run(struct extract *extract)
 
 enum offline_status extract_run(struct io *io, const struct extract_options *options)
 {
+    AUTO_VALUE(bytes) why = {.max = WHY_BYTES_MAX};
     struct extract *extract = mem_new(struct extract);
     extract->options = options;
+    extract->key = options->key;
+    extract->why = &why;
     extract->coder = frame_coder_new();
     extract->report =
         (struct report){.print = options->offline.print, .context = options->offline.context};
+    if (options->directory != NULL)
+        extract->tree = output_tree_new(options->directory, extract_memory_bytes(extract));
     struct survey_options survey = {.headers_only = true,
                                     .on_record = extract_on_record,
                                     .on_progress = on_progress,
@@ -504,9 +721,11 @@ enum offline_status extract_run(struct io *io, const struct extract_options *opt
         offline_ranges_deinit(&extract->ranges);
         offline_node_close(&extract->node);
     }
+    output_tree_free(extract->tree);
     candidates_deinit(&extract->candidates);
     if (extract->decryptor != NULL)
         chunk_decryptor_free(extract->decryptor);
+    explicit_bzero(extract->named_keys, sizeof extract->named_keys);
     frame_coder_free(extract->coder);
     mem_free(extract->packs);
     mem_free(extract->pieces);

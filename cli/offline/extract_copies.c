@@ -11,12 +11,13 @@
 
 enum { LENGTH_BUCKETS = 65521 }; /* a prime, because many lengths are round numbers */
 
-/* Of blocks that share only their length or bucket with a lost one. There can be millions. */
+/* Of blocks that share only their length or bucket with a lost one, in one run. There can be
+ * millions, so passing over a block counts too. */
 #define UNRELATED_BYTES_MAX (UINT64_C(16) << 30)
+enum { PASSED_BLOCK_BYTES = 16 };
 
 struct search {
     struct extract *extract;
-    uint64_t unrelated_bytes; /* that were read */
     uint32_t lost_count;
     uint32_t lost_by_length[LENGTH_BUCKETS];
 };
@@ -71,8 +72,9 @@ static void try_related(struct search *search)
                survey_next_of_sequence(survey, piece->ref.id.sequence, &cursor, &block))
             (void)try_block(search, &block); /* there are few */
     }
-    extract_sort_candidates(extract);
-    for (uint32_t i = 0; search->lost_count > 0 && i < extract->candidates.count; i++) {
+    uint32_t from = 0, to = 0;
+    candidates_of_key(&extract->candidates, extract->key, &from, &to);
+    for (uint32_t i = from; search->lost_count > 0 && i < to; i++) {
         if (survey_find(survey, extract->candidates.blocks[i].block, &block))
             (void)try_block(search, &block); /* likewise */
     }
@@ -80,7 +82,8 @@ static void try_related(struct search *search)
 
 static bool goes_on(const struct search *search)
 {
-    return search->lost_count > 0 && search->unrelated_bytes < UNRELATED_BYTES_MAX;
+    return search->lost_count > 0 && search->extract->unrelated_bytes < UNRELATED_BYTES_MAX &&
+           !io_canceled(search->extract->node.io);
 }
 
 /* The records of a copied or renamed object have the key under which they were first written. */
@@ -89,7 +92,7 @@ static void try_unrelated(struct search *search)
     struct survey_block block;
     uint64_t cursor = 0;
     while (goes_on(search) && survey_next(search->extract->node.survey, &cursor, &block))
-        search->unrelated_bytes += try_block(search, &block);
+        search->extract->unrelated_bytes += PASSED_BLOCK_BYTES + try_block(search, &block);
 }
 
 /* --- packed objects --- */
@@ -142,11 +145,10 @@ static void try_packs(struct search *search, const struct object *object)
     for (uint32_t i = 0; goes_on(search) && i < extract->pack_count; i++) {
         struct survey_block block;
         AUTO(buf) buf = NULL;
-        if (!survey_find(survey, extract->packs[i], &block) || block.referred ||
+        if (!survey_find(survey, extract->packs[i], &block) ||
             survey_judge(&block, NULL).state == SURVEY_LOST)
             continue;
-        survey_refer(survey, &block); /* so that it is read once */
-        search->unrelated_bytes += block.bytes;
+        extract->unrelated_bytes += block.bytes;
         if (survey_read(extract->node.io, survey, &block, NULL, &buf) != OK ||
             !find_in_pack(extract, object, buf_slice(buf, 0, block.bytes)))
             continue;
@@ -160,26 +162,32 @@ static void try_packs(struct search *search, const struct object *object)
 
 void extract_find_copies(struct extract *extract, const struct object *object)
 {
-    AUTO_FREE struct search *search = mem_new(struct search);
-    search->extract = extract;
+    AUTO_FREE struct search *search = NULL;
     for (uint32_t i = 0; i < extract->piece_count; i++) {
         struct piece *piece = &extract->pieces[i];
         struct survey_block block;
         assert(piece->has_ref);
         piece->lost = !survey_find(extract->node.survey, piece->ref.id, &block) ||
                       survey_judge(&block, &piece->ref).state == SURVEY_LOST;
-        search->lost_count += piece->lost;
-        search->lost_by_length[piece->ref.bytes % LENGTH_BUCKETS] += piece->lost;
+        if (!piece->lost)
+            continue;
+        if (search == NULL)
+            search = mem_new(struct search);
+        search->lost_count++;
+        search->lost_by_length[piece->ref.bytes % LENGTH_BUCKETS]++;
     }
+    if (search == NULL)
+        return;
+    search->extract = extract;
     try_related(search);
     if (object->layout == LAYOUT_PACKED)
         try_packs(search, object);
     else
         try_unrelated(search);
-    if (search->lost_count > 0 && !goes_on(search))
-        extract_complain(extract,
-                         "stopped searching other objects' blocks for a copy after 16 GiB; "
-                         "if a large object had another key, try that key with --no-metadata");
+    if (search->lost_count > 0 && extract->unrelated_bytes >= UNRELATED_BYTES_MAX)
+        extract_complain(
+            extract, "stopped searching other objects' blocks for a copy after 16 GiB in this run; "
+                     "if a large object had another key, try that key with --no-metadata");
     for (uint32_t i = 0; i < extract->piece_count; i++)
         extract->pieces[i].lost = false; /* the caller assesses each, and says what it lacks */
 }

@@ -1,8 +1,11 @@
 /* The data key of an encrypted object, from the metadata and the keys that the operator gave. */
+#include "base/compare.h"
 #include "base/mem.h"
 #include "extract.h"
 #include "kms/master_keys.h"
 #include "offline_keys.h"
+
+#include <stdio.h>
 
 static bool refuse(const struct extract *extract, const char *cause, const char *detail)
 {
@@ -55,7 +58,19 @@ static bool unwrap_with_given_key(const struct extract *extract,
                                 : "; give it with --kms-key-file");
 }
 
-static bool find_wrapping_key(const struct extract *extract, const struct kms_envelope *envelope,
+static bool unwrap_named_key(const struct extract *extract, const struct kms_envelope *envelope,
+                             struct kms_secret *out_key)
+{
+    struct kms_key_version version;
+    enum err err = find_version(extract, envelope, &version);
+    if (err != OK)
+        return refuse(extract, "its named key is unreadable in the metadata: ", err_text(err));
+    return version.master.provider == KMS_PROVIDER_GENERATED
+               ? unwrap_with_generated_key(extract, envelope, &version, out_key)
+               : unwrap_with_given_key(extract, envelope, &version, out_key);
+}
+
+static bool find_wrapping_key(struct extract *extract, const struct kms_envelope *envelope,
                               struct kms_secret *out_key)
 {
     if (envelope->mode == KMS_MODE_CUSTOMER) {
@@ -64,13 +79,23 @@ static bool find_wrapping_key(const struct extract *extract, const struct kms_en
         *out_key = *extract->options->customer_key;
         return true;
     }
-    struct kms_key_version version;
-    enum err err = find_version(extract, envelope, &version);
-    if (err != OK)
-        return refuse(extract, "its named key is unreadable in the metadata: ", err_text(err));
-    return version.master.provider == KMS_PROVIDER_GENERATED
-               ? unwrap_with_generated_key(extract, envelope, &version, out_key)
-               : unwrap_with_given_key(extract, envelope, &version, out_key);
+    for (uint32_t i = 0; i < MIN(extract->named_key_count, EXTRACT_NAMED_KEYS_MAX); i++) {
+        const struct named_key *known = &extract->named_keys[i];
+        if (known->version != envelope->key_version ||
+            !slice_equal_text(envelope->key_name, known->name))
+            continue;
+        *out_key = known->secret;
+        return known->is_available ||
+               refuse(extract, "an earlier object has already failed for lack of key ",
+                      known->name);
+    }
+    struct named_key *key =
+        &extract->named_keys[extract->named_key_count++ % EXTRACT_NAMED_KEYS_MAX];
+    snprintf(key->name, sizeof key->name, "%.*s", SLICE_PRINT(envelope->key_name));
+    key->version = envelope->key_version;
+    key->is_available = unwrap_named_key(extract, envelope, &key->secret);
+    *out_key = key->secret;
+    return key->is_available;
 }
 
 bool extract_open_envelope(struct extract *extract, struct slice encoded)

@@ -1,4 +1,4 @@
-/* `shale extract --list` of a bucket or a prefix: keys with sizes and times. */
+/* The keys of a bucket or a prefix, and `shale extract --list` of them with sizes and times. */
 #include "extract.h"
 
 #include "base/mem.h"
@@ -26,17 +26,26 @@ static enum offline_status end_of_list(const struct extract *extract, uint64_t c
 
 /* --- by the metadata --- */
 
-static void tell_entry(const struct extract *extract, const struct list_entry *entry)
+struct walk {
+    uint64_t bucket_id;
+    extract_key_fn *visit;
+    void *context;
+    uint64_t count;
+};
+
+static enum err tell_entry(void *context, const struct list_entry *entry)
 {
+    const struct extract *extract = context;
     struct report_line line = report_begin(&extract->report, "object");
     report_text(&line, "key", entry->key);
     report_number(&line, "bytes", entry->bytes);
     report_time(&line, "modified", entry->modified_ms);
     report_end(&line);
+    return OK;
 }
 
 /* The list goes on strictly after a key, and the prefix may be one itself. */
-static enum err tell_prefix_itself(struct extract *extract, uint64_t bucket_id, uint64_t *count)
+static enum err visit_prefix_itself(struct extract *extract, struct walk *walk)
 {
     AUTO(object) object = NULL;
     struct slice key = extract->options->key;
@@ -44,26 +53,25 @@ static enum err tell_prefix_itself(struct extract *extract, uint64_t bucket_id, 
     if (key.bytes == 0)
         return OK;
     enum err err = meta_offline_object_find(extract->node.io, extract->ranges.group->meta,
-                                            bucket_id, key, &version, &object);
+                                            walk->bucket_id, key, &version, &object);
     if (err == ERR_NOT_FOUND)
         return OK;
     TRY(err);
     struct list_entry entry = {
         .key = key, .bytes = object->bytes, .modified_ms = object->modified_ms};
-    tell_entry(extract, &entry);
-    ++*count;
-    return OK;
+    walk->count++;
+    return walk->visit(walk->context, &entry);
 }
 
 /* Those of the open key range. */
-static enum err tell_keys(struct extract *extract, uint64_t bucket_id, uint64_t *count)
+static enum err visit_keys(struct extract *extract, struct walk *walk)
 {
     AUTO(list_page) page = NULL;
     struct slice prefix = extract->options->key;
     struct slice after = prefix;
     do {
         struct list_page *next = NULL;
-        TRY(meta_offline_object_list(extract->node.io, extract->ranges.group->meta, bucket_id,
+        TRY(meta_offline_object_list(extract->node.io, extract->ranges.group->meta, walk->bucket_id,
                                      extract->snapshot, after, &next));
         list_page_free(page); /* `after` was in it */
         page = next;
@@ -72,8 +80,8 @@ static enum err tell_keys(struct extract *extract, uint64_t bucket_id, uint64_t 
                 return OK;
             if (page->entries[i].change == KEY_SKIPPED)
                 continue;
-            tell_entry(extract, &page->entries[i]);
-            ++*count;
+            walk->count++;
+            TRY(walk->visit(walk->context, &page->entries[i]));
         }
         if (page->count > 0)
             after = page->entries[page->count - 1].key;
@@ -96,9 +104,10 @@ static void tell_not_listed(const struct extract *extract, uint64_t bucket_id)
     report_end(&line);
 }
 
-/* ERR_NOT_LEADER: some keys are in ranges without a replica here; the others have been listed. */
-static enum err tell_ranges(struct extract *extract, uint64_t bucket_id, uint64_t *count)
+/* ERR_NOT_LEADER: some keys are in ranges without a replica here; the others have been visited. */
+static enum err visit_ranges(struct extract *extract, struct walk *walk)
 {
+    uint64_t bucket_id = walk->bucket_id;
     struct slice prefix = extract->options->key;
     struct key_position position = {bucket_id, prefix};
     struct key_bound end;
@@ -106,9 +115,9 @@ static enum err tell_ranges(struct extract *extract, uint64_t bucket_id, uint64_
     do {
         enum err err = extract_seek(extract, position);
         if (err == OK && position.key.bytes == prefix.bytes)
-            err = tell_prefix_itself(extract, bucket_id, count);
+            err = visit_prefix_itself(extract, walk);
         if (err == OK)
-            err = tell_keys(extract, bucket_id, count);
+            err = visit_keys(extract, walk);
         if (err == ERR_NOT_LEADER) {
             if (result == OK || !offline_node_is_given_range(&extract->node))
                 extract_tell_missing_range(extract);
@@ -123,22 +132,28 @@ static enum err tell_ranges(struct extract *extract, uint64_t bucket_id, uint64_
     return result;
 }
 
-enum offline_status extract_list_by_metadata(struct extract *extract, uint64_t bucket_id)
+enum offline_status extract_each_key(struct extract *extract, uint64_t bucket_id,
+                                     extract_key_fn *visit, void *context)
 {
-    uint64_t count = 0;
-    enum err err = tell_ranges(extract, bucket_id, &count);
+    struct walk walk = {.bucket_id = bucket_id, .visit = visit, .context = context};
+    enum err err = visit_ranges(extract, &walk);
     if (err == ERR_NOT_LEADER || err == ERR_PRECONDITION) {
         extract_complain(extract, "the listing is partial: keys that it lacks may still exist");
         return OFFLINE_REFUSED;
     }
     if (err == OK)
-        return end_of_list(extract, count);
+        return end_of_list(extract, walk.count);
     extract_complain(
         extract,
         err == ERR_CORRUPT
             ? "the metadata is damaged; use --no-metadata to list objects from record headers"
             : extract_error_text(err));
     return extract_metadata_failed(extract, err);
+}
+
+enum offline_status extract_list_by_metadata(struct extract *extract, uint64_t bucket_id)
+{
+    return extract_each_key(extract, bucket_id, tell_entry, extract);
 }
 
 /* --- by the records --- */

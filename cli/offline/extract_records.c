@@ -3,15 +3,18 @@
 #include "extract.h"
 
 #include "base/array.h"
+#include "base/compare.h"
 
-enum { CANDIDATES_MAX = 1 << 20, LISTED_MAX = 1 << 24 };
+#include <stdlib.h>
+
+enum { CANDIDATES_MAX = 1 << 28, PACKS_MAX = 1 << 24, KEY_OVERHEAD_BYTES = 48 };
 /* A sequence begins with the Raft term of its lease (docs/internals/formats.md). */
 enum { SEQUENCE_TERM_SHIFT = 24 };
 
 static bool is_asked_for(const struct extract_options *options, const struct block_hint *hint)
 {
-    return options->list ? slice_starts_with(hint->key, options->key)
-                         : slice_equal(hint->key, options->key);
+    return options->list || options->directory != NULL ? slice_starts_with(hint->key, options->key)
+                                                       : slice_equal(hint->key, options->key);
 }
 
 void extract_on_record(void *context, const struct survey_record *record)
@@ -22,15 +25,19 @@ void extract_on_record(void *context, const struct survey_record *record)
     bool is_pack = hint->key.bytes == 0; /* only the metadata knows its members */
     if (!slice_equal(hint->bucket_name, extract->options->bucket))
         return;
-    if (is_pack && extract->pack_count < LISTED_MAX)
+    if (is_pack && extract->pack_count < PACKS_MAX)
         ARRAY_APPEND(extract->packs, extract->pack_count, extract->pack_capacity, record->block);
     if (is_pack || !is_asked_for(extract->options, hint))
         return;
-    if (all->count == (extract->options->list ? LISTED_MAX : CANDIDATES_MAX)) {
+    if (all->count == CANDIDATES_MAX || extract->candidate_bytes > extract_memory_bytes(extract)) {
         extract->too_many = true;
         return;
     }
+    uint32_t key_count = all->key_count;
     candidates_add(all, hint->key, record);
+    extract->candidate_bytes += sizeof *all->blocks;
+    if (all->key_count > key_count)
+        extract->candidate_bytes += hint->key.bytes + KEY_OVERHEAD_BYTES;
 }
 
 static bool is_readable(void *context, const struct candidate *candidate)
@@ -41,9 +48,26 @@ static bool is_readable(void *context, const struct candidate *candidate)
            survey_judge(&block, NULL).state != SURVEY_LOST;
 }
 
+static int compare_packs(const void *a, const void *b)
+{
+    const struct block_id *left = a;
+    const struct block_id *right = b;
+    int order = compare_u64(left->volume, right->volume);
+    return order != 0 ? order : compare_u64(left->sequence, right->sequence);
+}
+
 void extract_sort_candidates(struct extract *extract)
 {
     candidates_sort(&extract->candidates, is_readable, extract);
+    if (extract->pack_count == 0)
+        return;
+    qsort(extract->packs, extract->pack_count, sizeof *extract->packs, compare_packs);
+    uint32_t count = 1;
+    for (uint32_t i = 1; i < extract->pack_count; i++) {
+        if (!block_id_equal(extract->packs[i], extract->packs[count - 1]))
+            extract->packs[count++] = extract->packs[i];
+    }
+    extract->pack_count = count;
 }
 
 /* 0: unknown. */
@@ -160,6 +184,5 @@ void extract_pieces_of_write(struct extract *extract, const struct write *write)
     extract->piece_count = 0;
     extract->bytes = 0;
     extract->is_length_unknown = false;
-    if (!candidates_walk_write(&extract->candidates, write, add_block, extract))
-        extract->incomplete = true;
+    extract->incomplete = !candidates_walk_write(&extract->candidates, write, add_block, extract);
 }

@@ -7,7 +7,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 
-enum { COMPLAINT_BYTES_MAX = 4096, PATHS_BYTES_MAX = 16 << 20 };
+enum { COMPLAINT_BYTES_MAX = 16 << 10, PATHS_BYTES_MAX = 16 << 20 };
 static_assert((int)OFFLINE_DIRECTORIES_MAX == (int)SURVEY_DRIVES_MAX);
 
 void offline_complain(const struct offline_options *options, const char *format, ...)

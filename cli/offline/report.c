@@ -39,9 +39,8 @@ static size_t utf8_bytes(struct slice text)
 }
 
 /* A byte that is no text stands as the character of its number, as JSON has no other way. */
-static void add_quoted(struct bytes *out, struct slice value)
+void report_escape(struct bytes *out, struct slice value)
 {
-    bytes_append_byte(out, '"');
     while (value.bytes > 0) {
         size_t bytes = utf8_bytes(value);
         uint8_t first = value.data[0];
@@ -55,6 +54,12 @@ static void add_quoted(struct bytes *out, struct slice value)
             bytes_append(out, slice_first(value, bytes));
         value = slice_skip(value, bytes == 0 ? 1 : bytes);
     }
+}
+
+static void add_quoted(struct bytes *out, struct slice value)
+{
+    bytes_append_byte(out, '"');
+    report_escape(out, value);
     bytes_append_byte(out, '"');
 }
 

@@ -10,6 +10,9 @@ struct report {
     void *context;
 };
 
+/* Append text with its control characters escaped as in JSON. */
+void report_escape(struct bytes *out, struct slice value);
+
 struct report_line {
     const struct report *report;
     struct bytes text;

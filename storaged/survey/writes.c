@@ -23,17 +23,24 @@ static void grow_table(struct candidates *candidates)
     }
 }
 
+/* The slot that has the key, or the empty one where it belongs. */
+static uint64_t slot_of_key(const struct candidates *candidates, struct slice key)
+{
+    uint64_t at = hash64_of(key) % candidates->slot_count;
+    while (candidates->slots[at] != 0 &&
+           !slice_equal(key, candidates_key(candidates, candidates->slots[at] - 1)))
+        at = (at + 1) % candidates->slot_count;
+    return at;
+}
+
 /* Its index; a new one is copied. */
 static uint32_t index_of_key(struct candidates *candidates, struct slice key)
 {
     if (2 * candidates->key_count >= candidates->slot_count)
         grow_table(candidates);
-    uint64_t at = hash64_of(key) % candidates->slot_count;
-    for (; candidates->slots[at] != 0; at = (at + 1) % candidates->slot_count) {
-        uint32_t index = candidates->slots[at] - 1;
-        if (slice_equal(key, slice_of(candidates->keys[index], candidates->key_bytes[index])))
-            return index;
-    }
+    uint64_t at = slot_of_key(candidates, key);
+    if (candidates->slots[at] != 0)
+        return candidates->slots[at] - 1;
     if (candidates->key_count == candidates->key_capacity) {
         candidates->key_capacity =
             candidates->key_capacity == 0 ? 64 : 2 * candidates->key_capacity;
@@ -140,6 +147,28 @@ void candidates_sort(struct candidates *all, candidate_readable_fn *is_readable,
             all->blocks[++count] = all->blocks[i];
     }
     all->count = count + 1;
+}
+
+/* The first candidate whose key has this index or a higher one. */
+static uint32_t lower_bound(const struct candidates *all, uint32_t key)
+{
+    uint32_t low = 0;
+    for (uint32_t high = all->count; low < high;) {
+        uint32_t middle = low + (high - low) / 2;
+        if (all->blocks[middle].key < key)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    return low;
+}
+
+void candidates_of_key(const struct candidates *all, struct slice key, uint32_t *out_from,
+                       uint32_t *out_to)
+{
+    uint32_t number = all->count > 0 ? all->slots[slot_of_key(all, key)] : 0;
+    *out_from = number > 0 ? lower_bound(all, number - 1) : 0;
+    *out_to = lower_bound(all, number);
 }
 
 static bool same_write(const struct candidate *a, const struct candidate *b)

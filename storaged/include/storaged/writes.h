@@ -42,6 +42,10 @@ typedef bool candidate_readable_fn(void *context, const struct candidate *candid
  * of a re-encoded block. */
 void candidates_sort(struct candidates *all, candidate_readable_fn *is_readable, void *context);
 
+/* The sorted candidates [*out_from, *out_to) of a key, which may be none. */
+void candidates_of_key(const struct candidates *all, struct slice key, uint32_t *out_from,
+                       uint32_t *out_to);
+
 /* Sorted candidates [from, to) that were written together: one upload, or one PUT. */
 struct write {
     uint32_t from, to;

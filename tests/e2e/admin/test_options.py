@@ -40,7 +40,7 @@ RELEASED_FLAGS = {
     "admin": "address ca credentials json watch",
     "bench": "operations size parts connections seconds rate threads bucket region json svg",
     "fsck": "assume-lost json all no-decode no-metadata memory tmp",
-    "extract": "list holes metadata no-metadata upload-id write-id memory tmp",
+    "extract": "recursive list holes metadata no-metadata upload-id write-id memory tmp",
     "meta recover": "accept-loss dry-run",
     "meta set-aside": "dry-run",
 }

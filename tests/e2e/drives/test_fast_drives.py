@@ -84,7 +84,17 @@ def test_the_label_survives_a_move_and_the_other_one_is_refused(new_server, tmp_
     assert not list(unused.iterdir())
     assert "no damage found" in shale("fsck", disk, one, two)
     for flags in [], ["--no-metadata"]:
-        shale("extract", *flags, disk, one, two, "data/hot", "-o", tmp_path / f"copy{len(flags)}")
+        shale(
+            "extract",
+            *flags,
+            disk,
+            one,
+            two,
+            "data/hot",
+            "-o",
+            tmp_path / f"copy{len(flags)}",
+            status=1 if flags else 0,
+        )
         assert (tmp_path / f"copy{len(flags)}").read_bytes() == BODY
     moved = two.rename(tmp_path / "moved")
     server.flags, server.environment = FLAGS, {"SHALE_FAST_DRIVE": f"{moved},{one}"}

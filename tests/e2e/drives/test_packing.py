@@ -133,8 +133,13 @@ def test_fsck_names_the_objects_of_a_lost_pack(new_server, tmp_path):
     for lost, drive in enumerate(server.directories[:3], 1):
         shutil.rmtree(drive / "segments")
         (drive / "segments").mkdir()
-        status, out, _ = shale_bytes("extract", "-o", "-", *server.directories, f"{BUCKET}/00011")
-        assert (status, out) == ((0, objects["00011"]) if lost <= 2 else (2, b""))
+        output = tmp_path / f"copies-{lost}"
+        status, _, errors = shale_bytes("extract", "--recursive", "-o", output, *server.directories, BUCKET)
+        copies = {path.name: path.read_bytes() for path in (output / "verified" / BUCKET).iterdir()}
+        if lost <= 2:
+            assert (status, copies) == (0, objects), errors
+        else:  # what lies in a data shard that is left can still be read
+            assert status == 2 and copies and copies.items() < objects.items(), errors
     status, kinds, _ = fsck(*server.directories)
     assert status == 2
     assert {line.get("object") for line in kinds["lost"]} >= {f"{BUCKET}/{key}" for key in objects}

@@ -365,7 +365,7 @@ def test_extract_decrypts_or_writes_nothing(new_host, tmp_path, noise):
     assert extract([host], "customer", out, "--sse-c-key-file", key_file) == noise[:20_000]
     for key in ("chunks", "customer"):
         assert "only in the metadata" in extract([host], key, out, "--no-metadata", status=3)
-    assert len(extract([host], "customer", out, "--no-metadata", "--ciphertext")) == 20_000 + 32
+    assert len(extract([host], "customer", out, "--no-metadata", "--ciphertext", status=1)) == 20_000 + 32
     (host.directories[0] / "seal-key").unlink()
     assert "seal-key" in extract([host], "chunks", out, status=3)
 

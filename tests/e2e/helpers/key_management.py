@@ -83,5 +83,5 @@ def extract(hosts, key, output, *flags, status=0, **variables):
     output.unlink(missing_ok=True)
     drives = [drive for host in hosts for drive in host.directories]
     said = shale("extract", "-o", output, *flags, *drives, f"{BUCKET}/{key}", status=status, **variables)
-    assert output.exists() == (status == 0)
-    return output.read_bytes() if status == 0 else said
+    assert output.exists() == (status <= 1)
+    return output.read_bytes() if status <= 1 else said

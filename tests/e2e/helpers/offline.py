@@ -1,6 +1,7 @@
 """Drives with known objects, and runs of `shale fsck` and `shale extract` on them."""
 
 import functools
+import hashlib
 import json
 import random
 
@@ -81,10 +82,24 @@ def make_drives(folder, count, end):
     return drives
 
 
-def extract_all(drives, flags=(), but=()):
+def extract_all(drives, flags=(), but=(), verified=True):
     for key, body in expected().items():
         if key in but:
             continue
         status, out, errors = shale_bytes("extract", *flags, "-o", "-", *drives, f"bucket/{key}")
-        assert (key, status) == (key, 0), errors
+        assert (key, status) == (key, 0 if verified else 1), errors
         assert out == body
+
+
+def files_below(folder):
+    return {str(path.relative_to(folder)): path.read_bytes() for path in folder.rglob("*") if path.is_file()}
+
+
+def fingerprint(drive):
+    """Names, times and contents of everything."""
+    found = {}
+    for path in sorted(drive.rglob("*")):
+        info = path.stat()
+        body = hashlib.sha256(path.read_bytes()).hexdigest() if path.is_file() else ""
+        found[str(path.relative_to(drive))] = (info.st_size, info.st_mtime_ns, info.st_ctime_ns, body)
+    return found

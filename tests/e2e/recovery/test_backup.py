@@ -72,7 +72,7 @@ def test_a_host_is_restored_from_a_directory(new_server, tmp_path):
     assert files_of(server) == before
 
     assert "incarnation 1" in restore(server, backups, "--accept-loss")
-    shale("extract", "--no-metadata", *server.directories, f"{BUCKET}/later/0", "-o", tmp_path / "saved")
+    shale("extract", "--no-metadata", *server.directories, f"{BUCKET}/later/0", "-o", tmp_path / "saved", status=1)
     assert (tmp_path / "saved").read_bytes() == later["later/0"]
     server.start()
     assert keys_of(server) == set(objects)

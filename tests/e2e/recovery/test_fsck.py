@@ -1,6 +1,5 @@
 """shale fsck and shale extract over the drives of a stopped server: nothing changes, nothing wrong comes out, losses are named."""
 
-import hashlib
 import os
 import re
 import shutil
@@ -10,7 +9,7 @@ import pytest
 from helpers.commands import shale_bytes
 from helpers.damage import find_bytes, flip
 from helpers.ledger import content
-from helpers.offline import PARTS, expected, extract_all, fsck, make_drives
+from helpers.offline import PARTS, expected, extract_all, fingerprint, fsck, make_drives
 from helpers.server import BINARY, Server
 from helpers.units import MIB
 from helpers.wire import eventually, request
@@ -27,16 +26,6 @@ def original(tmp_path_factory):
 def drive(original, tmp_path):
     shutil.copytree(original, tmp_path / "drive")
     return tmp_path / "drive"
-
-
-def fingerprint(drive):
-    """Names, times and contents of everything."""
-    found = {}
-    for path in sorted(drive.rglob("*")):
-        info = path.stat()
-        body = hashlib.sha256(path.read_bytes()).hexdigest() if path.is_file() else ""
-        found[str(path.relative_to(drive))] = (info.st_size, info.st_mtime_ns, info.st_ctime_ns, body)
-    return found
 
 
 def test_a_whole_drive_is_whole_and_stays_as_it_was(drive):
@@ -72,6 +61,8 @@ def test_a_running_server_is_left_alone(new_server):
 @pytest.mark.parametrize("arguments", [
     ("fsck",), ("fsck", "--unknown", "/tmp"), ("fsck", "--memory", "none", "/tmp"), ("fsck", "--tmp"), ("extract", "/tmp"),
     ("extract", "/tmp", "nokey"), ("extract", "--write-id", "7", "/tmp", "bucket/key"), ("extract", "--json", "/tmp", "b/k"),
+    ("extract", "-r", "/tmp", "b"), ("extract", "-r", "-o", "-", "/tmp", "b"),
+    ("extract", "-r", "--list", "-o", "x", "/tmp", "b"),
 ])  # fmt: skip
 def test_bad_arguments_are_refused(arguments):
     status, out, errors = shale_bytes(*arguments)
@@ -148,7 +139,7 @@ def test_without_metadata_the_records_say_whose_they_are(drive):
     assert status == 2 and "no readable replica" in found["metadata"][0]["what"]
     assert found["summary"][0]["lost"] == 0 and found["summary"][0]["blocks"] >= 7
     small = ["empty", "inline", "one block"]
-    extract_all([drive], but=small)
+    extract_all([drive], but=small, verified=False)
     status, out, errors = shale_bytes("extract", "-o", "-", drive, "bucket/inline")
     assert (status, out) == (2, b"") and "found only through the metadata" in errors
     # Two writes of it are there when the first was not collected yet; the newest is not told by a clock.
@@ -157,7 +148,7 @@ def test_without_metadata_the_records_say_whose_they_are(drive):
     for line in out.decode().splitlines():
         write_id = line.split("write_id=")[1].split()[0]
         status, out, _ = shale_bytes("extract", "--write-id", write_id, "-o", "-", drive, "bucket/one block")
-        assert status == 0 and out in (expected()["one block"], content(99, 100_000))
+        assert status == 1 and out in (expected()["one block"], content(99, 100_000))
 
 
 def listed(*arguments):
@@ -225,14 +216,14 @@ def test_damage_of_the_log_is_told_with_its_place(drive):
     [damage] = found["damage"]
     assert (damage["file"], damage["offset"]) == (str(path), 8192)
     assert "damaged" in found["metadata"][0]["what"]
-    extract_all([drive])
+    extract_all([drive], verified=False)
 
 
 def test_a_damaged_identity_leaves_the_records(drive):
     flip(drive / "meta/identity", 20)
     status, found, _ = fsck(drive)
     assert status == 2 and found["damage"][0]["file"] == str(drive / "meta/identity")
-    extract_all([drive], but=["empty", "inline", "one block"])
+    extract_all([drive], but=["empty", "inline", "one block"], verified=False)
 
 
 def test_a_damaged_store_is_damage(drive):
@@ -300,7 +291,7 @@ def test_two_of_three_drives_have_everything(three, missing):
     assert found["not_given"][0]["directory"] == str(three[missing])
     if named:
         extract_all(rest)
-    extract_all(rest, flags=["--no-metadata"], but=["empty", "inline", "one block"])
+    extract_all(rest, flags=["--no-metadata"], but=["empty", "inline", "one block"], verified=False)
 
 
 def test_three_drives_are_whole(three):

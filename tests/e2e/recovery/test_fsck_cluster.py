@@ -132,7 +132,7 @@ def test_any_two_hosts_rebuild_an_object(original):
 def test_extract_on_one_host_gives_what_it_can_and_names_the_hosts_it_needs(original):
     drives = original.drives[:1]
     status, out, errors = extract(drives, "inline")
-    assert (status, out) == (0, OBJECTS["inline"]) and "may be out of date" in errors
+    assert (status, out) == (1, OBJECTS["inline"]) and "may be out of date" in errors
     for key, flags in [("large", ()), ("large", ("--no-metadata",)), ("absent", ())]:
         status, out, errors = extract(drives, key, *flags)
         assert (status, out) == (3, b""), errors
@@ -188,7 +188,7 @@ def test_destroyed_replicas_are_a_loss_only_when_no_other_is_left(copy):
     assert status == 1 and "out of date" in found["metadata"][0]["what"]
     shutil.rmtree(copy.drives[2] / "meta")
     assert fsck(*copy.drives)[0] == 2
-    assert extract(copy.drives, "large")[:2] == (0, OBJECTS["large"])
+    assert extract(copy.drives, "large")[:2] == (1, OBJECTS["large"])
 
 
 def test_a_drive_of_another_cluster_is_refused(original, new_server):
@@ -237,9 +237,9 @@ def test_a_replaced_host_with_an_older_replica(new_cluster, tmp_path):
     assert "not_checked" not in found and found["metadata"][0]["used"] != str(old / "meta")
     assert found["summary"][0]["whole"] == BLOCKS + 1
     assert extract([old, *drives], "inline")[:2] == (0, LATER)
-    assert extract([old, drives[0]], "large")[:2] == (0, OBJECTS["large"])
+    assert extract([old, drives[0]], "large")[:2] == (1, OBJECTS["large"]), "one voter of three"
     status, out, errors = extract([old], "inline")
-    assert (status, out) == (0, OBJECTS["inline"]) and "may be out of date" in errors
+    assert (status, out) == (1, OBJECTS["inline"]) and "may be out of date" in errors
     # Leftovers on the old drive do not stand in for shards that the new host lacks.
     shutil.rmtree(drives[2] / "segments")
     status, found, _ = fsck(old, *drives)

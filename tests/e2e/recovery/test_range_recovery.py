@@ -11,6 +11,7 @@ from helpers.backups import destroy_replicas, restore
 from helpers.commands import admin, shale
 from helpers.key_ranges import check, ranges, settle
 from helpers.ledger import content
+from helpers.offline import files_below
 from helpers.wire import eventually, request
 
 pytestmark = pytest.mark.full
@@ -27,6 +28,11 @@ def listed(output):
 def extracted(replica, drives, name, tmp_path):
     shale("extract", "--metadata", replica, *drives, name, "-o", tmp_path / "saved")
     return (tmp_path / "saved").read_bytes()
+
+
+def copied(drives, output, status):
+    shale("extract", "--recursive", *drives, "data", "-o", output, status=status)
+    return files_below(output / "verified" / "data")
 
 
 def superseded(host, group):
@@ -46,8 +52,11 @@ def test_the_offline_tools_read_every_range_and_name_a_missing_one(split, tmp_pa
         shale("extract", *drives, f"data/{key}", "-o", tmp_path / key[-1])
         assert (tmp_path / key[-1]).read_bytes() == bodies[key]
 
+    assert copied(drives, tmp_path / "all", status=0) == bodies
+
     for drive in drives:
         shutil.rmtree(drive / "ranges" / f"{middle:016x}")
+    assert copied(drives, tmp_path / "some", status=3) == {key: bodies[key] for key in bodies if not "m/2" <= key < "x"}
     summary = fsck(drives[0])
     assert (summary["objects"], summary["ranges_unchecked"], summary["orphans"]) == (4, 1, 0)
     assert fsck(*drives, status=2)["ranges_unchecked"] == 1

@@ -138,7 +138,7 @@ def test_even_a_forced_acceptance_keeps_the_last_copy_of_a_block(new_server, tmp
     admin(server, "recovery", "accept", "force")
     assert_reported(server, {"o/0": "shards_missing"})  # a start looks for orphans
     server.stop()
-    shale("extract", "--no-metadata", *server.directories, f"{BUCKET}/o/0", "-o", tmp_path / "saved")
+    shale("extract", "--no-metadata", *server.directories, f"{BUCKET}/o/0", "-o", tmp_path / "saved", status=1)
     assert (tmp_path / "saved").read_bytes() == objects["o/0"]
 
 

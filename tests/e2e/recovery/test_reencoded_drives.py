@@ -26,7 +26,7 @@ def profiles(server):
 
 
 def extract_blocks(drives, flags):
-    extract_all(drives, flags, but=("empty", "inline") if flags else ())
+    extract_all(drives, flags, but=("empty", "inline") if flags else (), verified=not flags)
 
 
 @pytest.fixture(scope="module")

@@ -140,7 +140,7 @@ static void take_a_put(struct io *io, void *argument)
     for (uint32_t i = 0; i < 3; i++)
         put(set, 10 + i, bytes[i], 0x11, hint_of(10, i));
     put(set, 9, 50000, 0x11, hint_of(10, 1)); /* left behind when the second block was moved */
-    CHECK(extract(set, (struct extract_options){.list = false}, &result) == OFFLINE_WHOLE);
+    CHECK(extract(set, (struct extract_options){.list = false}, &result) == OFFLINE_UNVERIFIED);
     CHECK(has_blocks(&result, 10, bytes, 3));
     result_deinit(&result);
     clear_disk(set);
@@ -154,11 +154,11 @@ static void take_the_newest(struct io *io, void *argument)
     struct record_set *set = set_new(io, 1, 1);
     put(set, 20, bytes[0], 0, hint_of(20, 0));
     put(set, 21, bytes[1], 0, hint_of(21, 0));
-    CHECK(extract(set, (struct extract_options){.list = false}, &result) == OFFLINE_WHOLE);
+    CHECK(extract(set, (struct extract_options){.list = false}, &result) == OFFLINE_UNVERIFIED);
     CHECK(has_blocks(&result, 21, bytes + 1, 1));
     CHECK(contains(&result.errors, "several writes"));
     struct extract_options older = {.write_volume = SET_VOLUME, .write_sequence = 20};
-    CHECK(extract(set, older, &result) == OFFLINE_WHOLE);
+    CHECK(extract(set, older, &result) == OFFLINE_UNVERIFIED);
     CHECK(has_blocks(&result, 20, bytes, 1));
     CHECK(extract(set, (struct extract_options){.list = true}, &result) == OFFLINE_WHOLE);
     CHECK(contains(&result.out, "write_id=5-20") && contains(&result.out, "write_id=5-21"));
@@ -242,7 +242,7 @@ static void take_an_upload(struct io *io, void *argument)
     put(set, 29, 100, 0, part_of(9, 2));
     put(set, 30, bytes[0], 1, part_of(9, 1));
     put(set, 31, bytes[1], 2, part_of(9, 2));
-    CHECK(extract(set, (struct extract_options){.upload_id = 9}, &result) == OFFLINE_WHOLE);
+    CHECK(extract(set, (struct extract_options){.upload_id = 9}, &result) == OFFLINE_UNVERIFIED);
     CHECK(has_blocks(&result, 30, bytes, 3));
     CHECK(extract(set, (struct extract_options){.upload_id = 8}, &result) == OFFLINE_LOST);
     result_deinit(&result);
@@ -308,7 +308,7 @@ static void take_framed_parts(struct io *io, void *argument)
     put_part(set, 1, bytes_slice(&first), true, 1);
     put_part(set, 2, bytes_slice(&first), false, 0);
     put_part(set, 3, bytes_slice(&last), true, 2);
-    CHECK(extract(set, (struct extract_options){.list = false}, &result) == OFFLINE_WHOLE);
+    CHECK(extract(set, (struct extract_options){.list = false}, &result) == OFFLINE_UNVERIFIED);
     CHECK(slice_equal(bytes_slice(&result.object), bytes_slice(&object)));
     AUTO_STRING size = mem_format(" bytes=%zu ", object.bytes);
     struct extract_options list = {.list = true};

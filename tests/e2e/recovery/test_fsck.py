@@ -263,6 +263,80 @@ def test_too_little_memory_is_said(drive):
     assert status == 3 and "--tmp" in errors
 
 
+# --- the index ---
+
+
+def stop_after_rebuilding_the_index(new_server, drive):
+    shutil.rmtree(drive / "index")
+    server = new_server([drive]).start()
+    assert eventually(lambda: "the index is rebuilt" in server.log())
+    server.stop()
+
+
+def overwrite(path, offset, data):
+    with open(path, "r+b") as file:
+        file.seek(offset)
+        former = file.read(len(data))
+        file.seek(offset)
+        file.write(data)
+    return former
+
+
+@pytest.mark.parametrize("offset, phrase", [(4096, "marks an intact record as damaged"), (0, "lacks an intact record")])
+def test_an_intact_record_that_the_index_hides_is_reported(new_server, drive, offset, phrase):
+    """While the index is rebuilt, the record's payload or header reads as zeros."""
+    body = expected()["one block"]
+    path, at = find_bytes(drive, body[:4096])
+    header = at - 4096
+    former = overwrite(path, header + offset, bytes(4096))
+    stop_after_rebuilding_the_index(new_server, drive)
+    assert "index" not in fsck(drive)[1]
+    overwrite(path, header + offset, former)
+
+    before = fingerprint(drive)
+    status, found, _ = fsck(drive)
+    [line] = found["index"]
+    assert (status, line["file"], line["offset"]) == (1, str(path), header) and phrase in line["what"]
+    assert (found["summary"][0]["index_faults"], found["summary"][0]["objects_lost"]) == (1, 0)
+    assert ("index" in fsck("--no-metadata", drive)[1]) == (offset > 0), "only the metadata says what is live"
+    assert shale_bytes("extract", "-o", "-", drive, "bucket/one block")[:2] == (0, body)
+    assert fingerprint(drive) == before
+    stop_after_rebuilding_the_index(new_server, drive)
+    assert fsck(drive)[0] == 0
+
+
+def test_a_row_without_its_record_is_reported(drive):
+    path, at = find_bytes(drive, expected()["one block"][:4096])
+    overwrite(path, at - 4096, bytes(6 * 4096))
+    status, found, _ = fsck(drive)
+    [line] = found["index"]
+    assert (status, line["file"], line["offset"]) == (2, str(path), at - 4096) and "not there" in line["what"]
+
+
+def test_a_damaged_index_is_reported_and_a_missing_one_is_not(drive):
+    for table in drive.glob("index/*/*.sst"):
+        flip(table, 10)
+    status, found, _ = fsck(drive)
+    assert status == 1 and ["cannot be read" in line["what"] for line in found["index"]] == [True]
+    extract_all([drive])
+    (drive / "index/damaged").touch()
+    assert fsck(drive)[0] == 0
+    shutil.rmtree(drive / "index")
+    assert fsck(drive)[0] == 0 and not (drive / "index").exists()
+
+
+def test_an_index_that_a_kill_left_behind_is_no_fault(new_server, drive):
+    """It has the row of a record that was punched, and lacks that of a new one."""
+    server = new_server([drive]).start()
+    path, at = find_bytes(drive, expected()["one block"][:4096])
+    assert request(server, "PUT", "bucket", "one block", body=content(7, 50_000)).status == 200
+    assert eventually(lambda: path.read_bytes()[at - 4096 : at] == bytes(4096) if path.exists() else True, 60)
+    server.kill9()
+    status, found, _ = fsck(drive)
+    assert status == 0 and "index" not in found, found
+    assert shale_bytes("extract", "-o", "-", drive, "bucket/one block")[:2] == (0, content(7, 50_000))
+
+
 # --- several drives ---
 
 

@@ -387,6 +387,34 @@ static void a_trailer_in_an_object_does_not_repeat_records(void **state)
     run(store_a_trailer, NULL);
 }
 
+/* As when a backup of a drive is uploaded to the server that uses it. */
+static void store_the_segment_in_itself(struct io *io, void *argument)
+{
+    (void)argument;
+    struct record_set *set = set_new(io, 1, 0);
+    struct block_ref refs[4];
+    refs[0] = set_put_block(set, 1, 300000, 0, &hint);
+    refs[1] = set_put_block(set, 2, 9000, 0, &hint);
+    size_t bytes = set->ends[0];
+    AUTO(buf) copy = buf_new(bytes);
+    CHECK(io_read(io, set->files[0], copy, 0, bytes, 0, &bytes) == OK);
+    refs[2] = put_bytes(set, 3, buf_slice(copy, 0, bytes));
+    refs[3] = set_put_block(set, 4, 9000, 0, &hint);
+    expect_intact(io, set, refs, 4, 0);
+    set_seal(set, 0);
+    expect_intact(io, set, refs, 4, 0);
+    set_flip(set, 0, 20);
+    set_flip(set, 0, 4096 + 20);
+    expect_intact(io, set, refs, 4, 1);
+    set_free(set);
+}
+
+static void a_copy_of_the_segment_is_payload(void **state)
+{
+    (void)state;
+    run(store_the_segment_in_itself, NULL);
+}
+
 /* The object imitates a record of a drive without ids, at the place where it is stored. */
 static void lose_all_identities(struct io *io, void *argument)
 {
@@ -608,6 +636,7 @@ int main(void)
         TEST(bytes_that_the_metadata_does_not_name_are_refused),
         TEST(zeros_and_ones_are_payload),
         TEST(a_trailer_in_an_object_does_not_repeat_records),
+        TEST(a_copy_of_the_segment_is_payload),
         TEST(payload_does_not_identify_a_segment),
         TEST(unreadable_bytes_are_not_taken_for_zeros_or_ones),
         TEST(nothing_is_written),

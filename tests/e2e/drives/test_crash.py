@@ -17,9 +17,14 @@ def test_eight_crashes_in_a_row(new_server):
 
 
 @pytest.mark.full
+def test_a_crash_when_the_drive_is_idle(new_server):
+    crash_many_times(new_server(), 2, idle_before=[0])
+
+
+@pytest.mark.full
 @pytest.mark.soak
 def test_two_hundred_crashes_in_a_row(new_server):
-    crash_many_times(new_server(), 200)
+    crash_many_times(new_server(), 200, idle_before=range(0, 200, 25))
 
 
 def test_killed_while_it_starts(new_server):

@@ -15,7 +15,7 @@ import pytest
 from helpers.crashes import crash_many_times
 from helpers.damage import damage, files_by_kind, written_blocks
 from helpers.drives import directories_of, empty, wait_until_whole
-from helpers.ledger import Crowd, matches
+from helpers.ledger import Crowd, write_of
 from helpers.server import BINARY, LoopDisk, NotStarted, loop_disks_missing, run
 from helpers.wire import eventually, request
 
@@ -199,7 +199,7 @@ def check_no_wrong_bytes(server, crowd):
                 continue
             assert answer.status in (200, 404, 500, 503), answer
             if answer.status == 200:
-                assert any(matches(value, answer.body) for value in entry.allowed()), f"wrong bytes of {key}"
+                assert write_of(answer) in entry.allowed(), f"wrong bytes of {key}"
 
 
 @pytest.mark.parametrize("gone", [0, pytest.param(1, marks=pytest.mark.full)])

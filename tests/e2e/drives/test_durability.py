@@ -4,8 +4,7 @@ import random
 import time
 
 import pytest
-from helpers.crashes import cut_and_check
-from helpers.ledger import Crowd
+from helpers.crashes import crowd_with_own_files, cut_and_check
 from helpers.server import Server
 from helpers.wire import Connection, encode_path, request
 
@@ -55,13 +54,13 @@ def test_an_acknowledged_put_was_flushed(standing, size, flushes_min):
         assert disk.flushes() - before >= 1, "an acknowledged delete"
 
 
-def cut_many_times(disk, server, cycles):
+def cut_many_times(disk, server, cycles, idle_before=()):
     server.start()
     assert request(server, "PUT", "power").status == 200
-    crowd = Crowd(server, "power", 8)
+    crowd = crowd_with_own_files(server, "power")
     moments = random.Random(9)
-    for _ in range(cycles):
-        cut_and_check(disk, server, crowd, moments.uniform(0.2, 1.5))
+    for cycle in range(cycles):
+        cut_and_check(disk, server, crowd, moments.uniform(0.2, 1.5), cycle in idle_before)
     assert crowd.acknowledged > 10 * cycles, "too little was written to show anything"
     server.stop()
 
@@ -71,9 +70,14 @@ def test_three_power_cuts(standing):
 
 
 @pytest.mark.full
+def test_a_power_cut_when_the_drive_is_idle(standing):
+    cut_many_times(*standing, 2, idle_before=[1])
+
+
+@pytest.mark.full
 @pytest.mark.soak
 def test_fifty_power_cuts(standing):
-    cut_many_times(*standing, 50)
+    cut_many_times(*standing, 50, idle_before=range(5, 50, 10))
 
 
 def test_a_device_that_fails_is_not_written_on(standing):

@@ -8,7 +8,7 @@ import shutil
 import threading
 
 import pytest
-from helpers.bodies import incompressible
+from helpers.bodies import dense, incompressible
 from helpers.commands import exit_status
 from helpers.crashes import cut_and_check
 from helpers.disk_space import Filler
@@ -163,7 +163,7 @@ def test_it_deletes_and_starts_although_another_program_has_filled_it(small):
 @pytest.mark.full
 def test_power_cuts_lose_nothing_while_it_fills(small):
     disk, server = small
-    crowd = Crowd(server, "bucket", 4, fills=True)
+    crowd = Crowd(server, "bucket", 4, bodies=dense)
     crowd.tolerate(507)
     moments = random.Random(9)
     for _ in range(10):

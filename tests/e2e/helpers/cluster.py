@@ -9,7 +9,7 @@ import time
 
 import botocore.exceptions
 
-from helpers.ledger import varied_content
+from helpers.bodies import distinct
 from helpers.server import Server
 from helpers.wire import eventually
 
@@ -150,7 +150,7 @@ class Client:
         return self._read(key, tries - 1)
 
     def _step(self, key, seed, size):
-        body = varied_content(seed, size)
+        body = distinct(size, seed)
         self.written.pop(key, None)  # nobody knows until the answer
         self._client(self._host()).put_object(Bucket=self.bucket, Key=key, Body=body)
         self.written[key] = (seed, size)
@@ -179,7 +179,7 @@ class Client:
         """Everything is there, through this host."""
         client = host.client()
         for key, (seed, size) in self.written.items():
-            assert client.get_object(Bucket=self.bucket, Key=key)["Body"].read() == varied_content(seed, size), key
+            assert client.get_object(Bucket=self.bucket, Key=key)["Body"].read() == distinct(size, seed), key
 
 
 def address_of(host):

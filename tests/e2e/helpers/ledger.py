@@ -4,41 +4,40 @@ Each worker owns its keys, so what one of its keys may hold is known: the value 
 delete, or that of a request whose answer did not come. Once seen after a crash, a value is settled.
 """
 
-import functools
+import hashlib
 import http.client
 import random
 import threading
+from typing import NamedTuple
 
-from helpers.bodies import compressible, mixed
+from helpers.bodies import drawn
 from helpers.wire import UNSIGNED, Connection, encode_path
 
 PART = 5 << 20
-SIZES = [0, 1, 700, 16 << 10, (16 << 10) + 1, 100_000, 1 << 20, 3_000_000]
+SIZES = [0, 1, 700, 16 << 10, (16 << 10) + 1, 100_000, 300_000, 1 << 20, 3_000_000]
 KEYS_PER_WORKER = 12
+WRITE_HEADER = "x-amz-meta-write"
 GONE = (OSError, http.client.HTTPException)  # of a server that was killed
 
 _noise = random.Random(5).randbytes(12 << 20)
 
 
-def content(seed, size, source=_noise):
-    """`size` bytes that no other seed gives. By default they do not compress."""
+def content(seed, size):
+    """`size` bytes that no other seed gives. They do not compress."""
     start = seed * 7919 % (1 << 20)
     head = f"{seed}:{size};".encode()
-    return (head + source[start : start + size])[:size]
+    return (head + _noise[start : start + size])[:size]
 
 
-@functools.cache
-def _sources():
-    return _noise, compressible(len(_noise)), mixed(len(_noise))
+class Write(NamedTuple):
+    """Bodies can be identical, so an object also has the number of its write in its metadata."""
 
-
-def varied_content(seed, size):
-    """As content, but two seeds of three give bytes that compress, wholly or in runs."""
-    return content(seed, size, _sources()[seed % 3])
+    number: int
+    digest: bytes
 
 
 class Entry:
-    """What a key may hold: values are (seed, size), None for no object."""
+    """What a key may hold: values are a Write, or None for no object."""
 
     def __init__(self):
         self.settled = None
@@ -51,9 +50,11 @@ class Entry:
 class Upload:
     """A multipart upload that may live through crashes."""
 
-    def __init__(self, upload_id):
+    def __init__(self, upload_id, write):
         self.id = upload_id
-        self.parts = {}  # number -> (ETag, seed, size), acknowledged
+        self.write = write  # its number
+        self.etags = {}  # by the number of an acknowledged part
+        self.digest = hashlib.sha256()  # of those parts
 
 
 class Worker:
@@ -70,17 +71,17 @@ class Worker:
         self.random = previous.random if previous else random.Random(1000 + number)
         self.entries = previous.entries if previous else {self._key(i): Entry() for i in range(KEYS_PER_WORKER)}
         self.uploads = previous.uploads if previous else {}
-        self.seed = previous.seed if previous else 3 * number << 32
+        self.seed = previous.seed if previous else number << 32
         self.multipart = multipart
         self.tolerated = ()
         self.pause = 0
-        self.seed_step = 1
+        self.bodies = drawn
 
     def _key(self, index):
         return f"worker-{self.number}/key {index}"
 
     def _next_seed(self):
-        self.seed += self.seed_step
+        self.seed += 1
         return self.seed
 
     def _run(self):
@@ -121,10 +122,10 @@ class Worker:
             self.acknowledged += 1
 
     def _put(self, connection, key):
-        value = (self._next_seed(), self.random.choice(SIZES))
-        path = encode_path(self.bucket, key)
-        body = varied_content(*value)
-        self._change(key, value, lambda: connection.request("PUT", path, body=body, payload=UNSIGNED))
+        seed, path = self._next_seed(), encode_path(self.bucket, key)
+        body = self.bodies(self.random.choice(SIZES), seed)
+        value, headers = Write(seed, hashlib.sha256(body).digest()), {WRITE_HEADER: str(seed)}
+        self._change(key, value, lambda: connection.request("PUT", path, (), headers, body, payload=UNSIGNED))
 
     def _delete(self, connection, key):
         self._change(key, None, lambda: connection.request("DELETE", encode_path(self.bucket, key)))
@@ -134,24 +135,27 @@ class Worker:
         path = encode_path(self.bucket, key)
         upload = self.uploads.get(key)
         if upload is None:
-            answer = connection.request("POST", path, [("uploads", "")])
+            write = self._next_seed()
+            answer = connection.request("POST", path, [("uploads", "")], {WRITE_HEADER: str(write)})
             if self._expect_upload(answer):
-                self.uploads[key] = Upload(answer.text("UploadId"))
+                self.uploads[key] = Upload(answer.text("UploadId"), write)
             return
-        if len(upload.parts) < 2:
-            number = len(upload.parts) + 1
-            seed, size = self._next_seed(), PART if number == 1 else 1000
+        if len(upload.etags) < 2:
+            number = len(upload.etags) + 1
+            size = PART if number == 1 else 1000
+            part = self.bodies(size, self._next_seed()).ljust(size, b"\0")
             query = [("partNumber", number), ("uploadId", upload.id)]
-            answer = connection.request("PUT", path, query, body=varied_content(seed, size), payload=UNSIGNED)
+            answer = connection.request("PUT", path, query, body=part, payload=UNSIGNED)
             if self._expect(answer, 200):
-                upload.parts[number] = (answer.headers["ETag"], seed, size)
+                upload.etags[number] = answer.headers["ETag"]
+                upload.digest.update(part)
             return
         items = "".join(
-            f"<Part><PartNumber>{number}</PartNumber><ETag>{part[0]}</ETag></Part>"
-            for number, part in upload.parts.items()
+            f"<Part><PartNumber>{number}</PartNumber><ETag>{etag}</ETag></Part>"
+            for number, etag in upload.etags.items()
         )
         body = f"<CompleteMultipartUpload>{items}</CompleteMultipartUpload>".encode()
-        value = tuple(part[1:] for part in upload.parts.values())
+        value = Write(upload.write, upload.digest.digest())
         del self.uploads[key]
         self._change(key, value, lambda: connection.request("POST", path, [("uploadId", upload.id)], body=body))
 
@@ -173,39 +177,34 @@ class Worker:
                 answer = connection.request("GET", encode_path(self.bucket, key), [("uploadId", upload.id)])
                 assert answer.status == 200, f"the acknowledged upload of {key} is lost: {answer}"
                 seen = dict(zip(map(int, answer.all("Part/PartNumber")), answer.all("Part/ETag")))
-                for number, part in upload.parts.items():
-                    assert seen.get(number) == part[0], f"part {number} of {key}: {seen}, acknowledged {part}"
+                for number, etag in upload.etags.items():
+                    assert seen.get(number) == etag, f"part {number} of {key}: {seen}, acknowledged {etag}"
 
     def _check_key(self, connection, key, entry):
         answer = connection.request("GET", encode_path(self.bucket, key))
         assert answer.status in (200, 404), f"{key}: {answer}"
-        seen = None if answer.status == 404 else answer.body
-        for value in entry.allowed():
-            if matches(value, seen):
-                entry.settled, entry.pending = value, []
-                return
-        shown = "no object" if seen is None else f"{len(seen)} bytes {seen[:40]!r}"
-        raise AssertionError(f"{key}: {shown}, acknowledged {entry.settled}, unanswered {entry.pending}")
+        seen = write_of(answer)
+        assert seen in entry.allowed(), f"{key}: {seen}, acknowledged {entry.settled}, unanswered {entry.pending}"
+        entry.settled, entry.pending = seen, []
 
     def live_keys(self):
         return {key for key, entry in self.entries.items() if entry.settled is not None}
 
 
-def matches(value, seen):
-    if value is None or seen is None:
-        return value is None and seen is None
-    if value and isinstance(value[0], tuple):
-        return seen == b"".join(varied_content(*part) for part in value)
-    return seen == varied_content(*value)
+def write_of(answer):
+    """What the response to a GET shows that the key holds."""
+    if answer.status == 404:
+        return None
+    return Write(int(answer.headers.get(WRITE_HEADER, 0)), hashlib.sha256(answer.body).digest())
 
 
 class Crowd:
     """The workers of one test; their books live as long as the crowd."""
 
-    def __init__(self, server, bucket, count, multipart=True, pause=0, fills=False):
+    def __init__(self, server, bucket, count, multipart=True, pause=0, bodies=drawn):
         """`pause`: seconds between two requests of a worker. Tests that take long by the clock leave the processors to
-        others. `fills`: no body compresses."""
-        self.seed_step = 3 if fills else 1  # see varied_content
+        others. `bodies` makes one from a size and a seed."""
+        self.bodies = bodies
         self.server = server
         self.pause = pause
         self.bucket = bucket
@@ -221,7 +220,7 @@ class Crowd:
         for worker in self.workers:
             worker.tolerated = self.tolerated
             worker.pause = self.pause
-            worker.seed_step = self.seed_step
+            worker.bodies = self.bodies
             worker.thread.start()
 
     def tolerate(self, *statuses):

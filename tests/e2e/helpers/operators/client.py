@@ -11,7 +11,7 @@ import typing
 import xml.etree.ElementTree
 from collections.abc import Callable, Iterable, Iterator, Sequence
 
-from helpers.ledger import content
+from helpers.bodies import dense
 from helpers.operators.deployment import WAIT_SECONDS_MAX, Deployment, Fault
 from helpers.wire import Answer, Connection, encode_path, md5_text
 
@@ -24,7 +24,7 @@ LOCK = {"x-amz-object-lock-mode": "COMPLIANCE", "x-amz-object-lock-retain-until-
 
 T = typing.TypeVar("T")
 Version = tuple[str, str]  # a key and a version id, which is "null" without versioning
-Body = tuple[int, int]  # the arguments of ledger.content
+Body = tuple[int, int]  # the arguments of bodies.dense
 
 
 @dataclasses.dataclass(eq=False)
@@ -38,7 +38,7 @@ class Bucket:
     upload_bytes: int = 0  # of abandoned multipart uploads
 
     def stored_bytes(self) -> int:
-        return self.upload_bytes + sum(len(key) + (body[1] if body else 0) for (key, _), body in self.versions.items())
+        return self.upload_bytes + sum(len(key) + (body[0] if body else 0) for (key, _), body in self.versions.items())
 
 
 def entries(answer: Answer, *tags: str) -> list[dict[str, str]]:
@@ -142,8 +142,8 @@ class Client:
     def put(self, bucket: Bucket, key: str, size: int, how: str = "plain") -> bool:
         """False if it was refused for lack of space, which is a fault unless the store may be full."""
         self.sent_bytes += len(key) + size
-        body = (next(self.numbers), size)
-        data = content(*body)
+        body = (size, next(self.numbers))
+        data = dense(*body)
         assert len(data) == size
         headers = {"x-amz-server-side-encryption": "AES256"} if bucket.is_encrypted else {}
         headers |= LOCK if bucket.is_locked else {}
@@ -255,7 +255,7 @@ class Client:
     def read(self, bucket: Bucket, version: Version) -> bool:
         key, version_id = version
         query = {"versionId": version_id} if bucket.is_versioned else {}
-        if self.send("GET", bucket, key, query).body != content(*bucket.versions[version]):
+        if self.send("GET", bucket, key, query).body != dense(*bucket.versions[version]):
             raise Fault(f"wrong bytes in {bucket.name}/{key}, version {version_id}")
         return True
 

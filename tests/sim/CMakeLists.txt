@@ -1,11 +1,12 @@
 # The whole node in the simulator. Longer runs: ./dev sim --seeds N --base SEED.
 add_compile_options(-O1)
-add_library(sim_support STATIC linearizability.c sim_admin_call.c sim_client.c sim_encryption.c
-            sim_ending.c sim_filling.c sim_request.c sim_seeds.c sim_segment.c sim_story.c
-            sim_story_ranges.c sim_tiers.c)
+add_library(sim_support STATIC linearizability.c sim_admin_call.c sim_body.c sim_body_files.c
+            sim_client.c sim_encryption.c sim_ending.c sim_filling.c sim_request.c sim_seeds.c
+            sim_segment.c sim_story.c sim_story_ranges.c sim_tiers.c)
 target_include_directories(sim_support PUBLIC .)
 target_link_libraries(sim_support PUBLIC node cluster gateway s3 meta storaged kv runtime_sim base
-                      PRIVATE node_admin storaged_format)
+                      PRIVATE node_admin node_backup meta_log storaged_format erasure
+                      PkgConfig::ZSTD)
 shale_see_private(sim_support runtime_sim)
 
 foreach(name availability backup backup_check catalog check cluster fencing first_start gateways

@@ -26,7 +26,7 @@ static void put_with(struct host *host, const char *target, uint32_t bytes, cons
                      const char *value)
 {
     uint8_t content[SMALL + 8];
-    content_fill(content, SMALL, 7);
+    body_fill_dense(content, SMALL, 7);
     struct request request = {.method = "PUT",
                               .target = target,
                               .body = slice_of(content, bytes),

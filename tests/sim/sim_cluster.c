@@ -229,15 +229,22 @@ void host_end(struct host *host, bool with_power)
 
 /* --- clients --- */
 
-static bool has_content(const struct content *content, struct slice body)
+/* The caller frees it. */
+static uint8_t *body_of(const struct content *content)
 {
-    if (content->seed == 0 || content->bytes != body.bytes)
+    uint8_t *body = mem_alloc(content->bytes + 8);
+    (content->is_named ? body_fill : body_fill_distinct)(body, content->bytes, content->seed);
+    return body;
+}
+
+static bool has_content(const struct content *content, const struct memory_exchange *memory)
+{
+    struct slice body = bytes_slice(&memory->answer);
+    if (content->seed == 0 || content->bytes != body.bytes ||
+        write_of_response(memory) != (content->is_named ? content->seed : 0))
         return false;
-    uint8_t *expected = mem_alloc(content->bytes + 8);
-    body_fill(expected, content->bytes, content->seed);
-    bool same = body.bytes == 0 || memcmp(expected, body.data, body.bytes) == 0;
-    mem_free(expected);
-    return same;
+    AUTO_FREE uint8_t *expected = body_of(content);
+    return body.bytes == 0 || memcmp(expected, body.data, body.bytes) == 0;
 }
 
 static void look_for_content(struct operation *operation, const struct memory_exchange *memory)
@@ -254,7 +261,7 @@ static void look_for_content(struct operation *operation, const struct memory_ex
         bytes_append(operation->out_body, body);
     }
     while (operation->found < operation->expected_count &&
-           !has_content(&operation->expected[operation->found], body))
+           !has_content(&operation->expected[operation->found], memory))
         operation->found++;
 }
 
@@ -288,6 +295,12 @@ void operation_run(struct io *io, struct operation *operation)
     struct world *world = operation->host->world;
     io_call(io, sim_machine_io(operation->host->machine, (unsigned)draw(world, REACTORS)), perform,
             operation);
+}
+
+void client_await_work(struct io *io, const struct world *world)
+{
+    while (world->is_idle)
+        (void)io_sleep_ms(io, 500); /* never canceled here */
 }
 
 struct host *some_host(struct world *world)
@@ -327,11 +340,12 @@ bool key_note_outcome(struct world *world, struct key *key, unsigned status, str
 bool key_write(struct io *io, struct host *host, struct key *key, struct content content)
 {
     struct world *world = host->world;
-    uint8_t *body = mem_alloc(content.bytes + 8);
-    body_fill(body, content.bytes, content.seed);
-    struct operation operation = {
-        .host = host,
-        .request = {.method = content.seed != 0 ? "PUT" : "DELETE", .target = key->target}};
+    uint8_t *body = body_of(&content);
+    AUTO_STRING write = content.is_named ? mem_format("%" PRIu64, content.seed) : NULL;
+    struct operation operation = {.host = host,
+                                  .request = {.method = content.seed != 0 ? "PUT" : "DELETE",
+                                              .target = key->target,
+                                              .headers = {{WRITE_HEADER, write}}}};
     if (content.seed != 0)
         operation.request.body = slice_of(body, content.bytes);
     operation.request.is_stream = content.seed % 4 == 1;
@@ -349,10 +363,10 @@ static bool write_key(struct io *io, struct world *world, struct key *key)
 {
     struct content content = {0};
     if (draw(world, 6) > 0)
-        content.seed = ++world->next_seed;
-    static const uint32_t bytes_max[] = {100, 100, 20000, 40000, 40000, 200000, 200000, 1500000};
+        content = (struct content){.seed = ++world->next_seed, .is_named = true};
+    static const uint32_t bytes_max[] = {100, 100, 20000, 40000, 40000, 200000, 900000, 1500000};
     if (content.seed != 0)
-        content.bytes = (uint32_t)draw(world, bytes_max[draw(world, 8)]);
+        content.bytes = body_length((uint32_t)draw(world, bytes_max[draw(world, 8)]), content.seed);
     return key_write(io, some_host(world), key, content);
 }
 
@@ -404,18 +418,24 @@ static void client_fiber(struct io *io, void *argument)
         bool reads = key->unknown_count == UNKNOWN_MAX || draw(world, 2) == 0;
         bool served = reads ? key_read(io, some_host(world), key) : write_key(io, world, key);
         (void)io_sleep_ms(io, draw(world, served ? 1000 : 300)); /* never canceled here */
+        client_await_work(io, world);
     }
     world->clients_running--;
 }
 
 /* --- a slow reader --- */
 
-enum { SLOW_BYTES = 3000000, SLOW_SEED = 1 };
+enum { SLOW_BYTES = 3000000 };
+
+static struct content slow_content(const struct world *world)
+{
+    return (struct content){.seed = world->seed + 1, .bytes = SLOW_BYTES};
+}
 
 static void slow_read_fiber(struct io *io, void *argument)
 {
     struct world *world = argument;
-    struct content expected = {.seed = SLOW_SEED, .bytes = SLOW_BYTES};
+    struct content expected = slow_content(world);
     struct operation operation = {.host = &world->hosts[world->host_count - 1],
                                   .request = {.method = "GET", .target = "/bucket/slow"},
                                   .expected = &expected,
@@ -432,8 +452,8 @@ static void read_slowly_fiber(struct io *io, void *argument)
 {
     struct world *world = argument;
     struct fiber_group reader;
-    uint8_t *body = mem_alloc(SLOW_BYTES + 8);
-    body_fill(body, SLOW_BYTES, SLOW_SEED);
+    struct content content = slow_content(world);
+    uint8_t *body = body_of(&content);
     struct operation put = {
         .host = &world->hosts[0],
         .request = {.method = "PUT", .target = "/bucket/slow", .body = slice_of(body, SLOW_BYTES)}};
@@ -660,6 +680,14 @@ static void swap_drives(struct world *world, struct host *host)
     }
 }
 
+static void leave_idle(struct world *world)
+{
+    world->is_idle = true;
+    (void)sim_run(world->sim, clients_ended, world,
+                  sim_now_ns(world->sim) + SIM_IDLE_MS * IO_NS_PER_MS);
+    world->is_idle = false;
+}
+
 static void strike(struct world *world, struct host *host, enum fault fault)
 {
     switch (fault) {
@@ -704,6 +732,8 @@ static void inject(struct world *world)
         fault = FAULT_POWER;
     if (fault >= FAULT_DRIVE)
         wait_until_whole(world, "before a loss");
+    else if (fault >= FAULT_KILL && draw(world, 3) == 0)
+        leave_idle(world);
     world->faults[fault]++;
     if (world->verbose)
         fprintf(stderr, "%" PRIu64 " -- %s %s\n", sim_now_ns(world->sim), fault_names[fault],

@@ -36,6 +36,7 @@ enum fault {
 struct content {
     uint64_t seed;
     uint32_t bytes;
+    bool is_named; /* by WRITE_HEADER, so it may have any body; otherwise it has a distinct one */
 };
 
 struct key {
@@ -85,6 +86,7 @@ struct world {
     uint64_t scenarios[SCENARIOS_MAX], claims_checked; /* sim_scenarios.h */
     const char *scenario;                              /* that runs; NULL: none */
     unsigned clients_running;
+    bool is_idle;                      /* clients pause, see client_await_work */
     bool versions;                     /* buckets keep them, see sim_versions.h */
     bool encrypts;                     /* sim_encryption.h */
     bool packs;                        /* sim_packing.h */
@@ -120,6 +122,8 @@ struct operation {
 void operation_run(struct io *io, struct operation *operation);
 /* Repeat a PUT through any host until it succeeds, or its bucket exists. */
 void request_insist(struct io *io, struct world *world, const struct request *request);
+/* Between two requests of a client: wait while the drives are left idle before a crash. */
+void client_await_work(struct io *io, const struct world *world);
 struct host *some_host(struct world *world);
 uint64_t draw(struct world *world, uint64_t bound);
 _Noreturn void die(const struct world *world, const char *what, const char *of);

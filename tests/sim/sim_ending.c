@@ -55,6 +55,8 @@ static void restart_all(const struct ending *ending)
 {
     uint32_t *order = mem_alloc_array(ending->host_count, sizeof *order);
     uint64_t clean_in_2 = draw(ending, 3); /* a power failure, a mixture, or a shutdown */
+    if (clean_in_2 < 2 && draw(ending, 3) > 0)
+        client_sleep_ms(ending, SIM_IDLE_MS);
     shuffle(ending, order);
     for (uint32_t i = 0; i < ending->host_count; i++) {
         bool is_clean = draw(ending, 2) < clean_in_2;
@@ -451,10 +453,10 @@ static char *target_of(const struct ending *ending, const struct ending_host *ho
 }
 
 static void write_and_read(const struct ending *ending, const struct ending_host *host,
-                           uint32_t bytes, enum fill_kind kind)
+                           uint32_t bytes, void (*fill)(uint8_t *, uint32_t, uint64_t))
 {
     uint8_t *content = mem_alloc(bytes + 8);
-    body_fill(content, bytes, draw(ending, UINT32_MAX) * FILL_KIND_COUNT + kind);
+    fill(content, bytes, draw(ending, UINT32_MAX));
     AUTO_STRING target = target_of(ending, host, bytes);
     struct request put = {.method = "PUT", .target = target, .body = slice_of(content, bytes)};
     AUTO_VALUE(reply) written = client_call(ending, host, &put);
@@ -473,7 +475,7 @@ static void write_compressed(const struct ending *ending, const struct ending_ho
     struct counter *stored =
         metrics_counter(host->metrics, "shale_storage_written_bytes_total", NULL, "");
     uint64_t before = counter_value(stored);
-    write_and_read(ending, host, LARGE_BYTES, FILL_COMPRESSIBLE);
+    write_and_read(ending, host, LARGE_BYTES, text_fill);
     uint64_t bytes = counter_value(stored) - before;
     AUTO_STRING target = target_of(ending, host, LARGE_BYTES);
     bool is_encrypted = ending->encrypts && sim_encryption_mode(target) != SSE_NONE;
@@ -487,7 +489,7 @@ static void write_streams(const struct ending *ending)
     bool is_small = sim_space_of(ending->hosts[0].machine).total_bytes <= UINT64_C(1) << 30;
     uint32_t bytes = is_small ? STREAM_BYTES : LARGE_BYTES;
     uint8_t *content = mem_alloc(bytes + 8);
-    content_fill(content, bytes, ending->seed);
+    body_fill_dense(content, bytes, ending->seed);
     struct request put = {.method = "PUT",
                           .target = "/ending/stream",
                           .body = slice_of(content, bytes),
@@ -510,8 +512,8 @@ static void write_again(const struct ending *ending)
     if (status != 200 && status != 409) /* 409: an attempt without a response has created it */
         client_fail(ending, "cannot create a bucket: %u", status);
     for (uint32_t i = 0; i < ending->host_count; i++) {
-        write_and_read(ending, &ending->hosts[i], SMALL_BYTES, FILL_RANDOM);
-        write_and_read(ending, &ending->hosts[i], LARGE_BYTES, FILL_RANDOM);
+        write_and_read(ending, &ending->hosts[i], SMALL_BYTES, body_fill_dense);
+        write_and_read(ending, &ending->hosts[i], LARGE_BYTES, body_fill_dense);
         write_compressed(ending, &ending->hosts[i]);
     }
     write_streams(ending);

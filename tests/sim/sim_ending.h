@@ -1,7 +1,7 @@
 /* The ending of every simulation of a host or cluster: after any history, the store starts,
  * deletes and writes again. Once the faults are repaired, it
  *
- *   1. stops all hosts, cleanly or not, and starts them in a random order;
+ *   1. stops all hosts, cleanly or not and idle or not, and starts them in a random order;
  *   2. reads every version, and expects those that were listed before the stop;
  *   3. deletes all snapshots, uploads, versions, markers and buckets that are not locked;
  *   4. waits until the simulated disks, not the product's reports, show the space returned;

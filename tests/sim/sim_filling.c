@@ -70,11 +70,11 @@ static unsigned put_objects(const struct ending *ending, unsigned count_max, uin
     char *key = target + strlen(target);
     unsigned count = 0;
     for (; count < count_max; count++) {
-        content_fill((uint8_t *)key, key_bytes, draw(ending, UINT64_MAX));
+        noise_fill((uint8_t *)key, key_bytes, draw(ending, UINT64_MAX));
         for (uint32_t i = 0; i < key_bytes; i++)
             key[i] = (char)('a' + (uint8_t)key[i] % 26);
         key[key_bytes] = '\0';
-        content_fill(body, bytes, draw(ending, UINT64_MAX));
+        body_fill_dense(body, bytes, draw(ending, UINT64_MAX));
         if (!put(ending, target, slice_of(body, bytes)))
             break;
     }

@@ -73,7 +73,7 @@ static enum err begin_block(struct io *io, struct host *host, void *argument)
     AUTO(buf) buf = buf_new(LARGE + 8);
     struct block_ref ref;
     struct lease lease;
-    content_fill(buf->data, LARGE, 1);
+    body_fill_dense(buf->data, LARGE, 1);
     block->client = storage_client_new(node_storage(host->node));
     TRY(block_writer_open(io, block->client, &hint, LARGE, &block->writer));
     TRY(block_writer_append(io, block->writer, buf, 0, LARGE));
@@ -169,7 +169,7 @@ static enum err read_slowly(struct io *io, struct host *host, void *argument)
     request_perform(io, &requester, &(struct request){.method = "GET", .target = "/bucket/slow"},
                     &memory, &status);
     uint8_t *content = mem_alloc(SLOW_BYTES + 8);
-    content_fill(content, SLOW_BYTES, SLOW_SEED);
+    body_fill_dense(content, SLOW_BYTES, SLOW_SEED);
     bool is_whole = slice_equal(bytes_slice(&memory.answer), slice_of(content, SLOW_BYTES));
     mem_free(content);
     memory_exchange_deinit(&memory);

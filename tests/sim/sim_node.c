@@ -1,6 +1,6 @@
 /* The whole node in the simulator: S3 requests, signed like a client's, against gateway,
  * metadata and storage on a simulated disk, through power cuts, kills and orderly stops at random
- * events, with disks that fail, fill up or hang for a while in some lives. A last life without
+ * events or when idle, with disks that fail, fill up or hang in some lives. A last life without
  * faults looks whether nothing is left that no object needs. With several drives (--drives, else
  * the seed decides) some are hurt at random moments, never more at a time than the redundancy
  * bears; at the end everything is whole, and readable with that many drives taken away. Then
@@ -16,8 +16,8 @@
  *
  * Each key belongs to one client fiber, so what a key may hold is a short list: the last
  * acknowledged state, and the states of requests since then whose outcome nobody was told.
- * Reading a key back must give one of them, bit for bit. 4xx, 503 and 507 promise that nothing
- * happened. */
+ * Reading a key back must give one of them, bit for bit and with its WRITE_HEADER. 4xx, 503 and 507
+ * promise that nothing happened. */
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/text.h"
@@ -33,8 +33,11 @@
 #include "sim_tiers.h"
 #include "storaged/server.h"
 
+#include <inttypes.h>
+
 enum {
     READ_SETS = 2,       /* of drives taken away at the end */
+    LAST_WRITES = 12,    /* so that the crash of the ending finds open segments */
     OUT_SECONDS = 40,    /* a drive that is away so long is rebuilt */
     TIERS_SECONDS = 600, /* until all blocks are in their tier */
     READY_SECONDS = 60,  /* until reads and writes must succeed */
@@ -74,9 +77,11 @@ static const struct mutant {
 };
 enum { MUTANT_COUNT = sizeof mutants / sizeof mutants[0] };
 
-static bool content_matches(const struct content *content, struct slice body)
+static bool content_matches(const struct content *content, const struct memory_exchange *memory)
 {
-    if (!content->exists || content->bytes != body.bytes)
+    struct slice body = bytes_slice(&memory->answer);
+    if (!content->exists || content->bytes != body.bytes ||
+        content->seed != write_of_response(memory))
         return false;
     uint8_t *expected = mem_alloc(content->bytes + 8);
     body_fill(expected, content->bytes, content->seed);
@@ -183,7 +188,7 @@ static void key_verify(struct io *io, struct world *world, struct key_state *key
     bool whole = !memory.answer.overflow && memory.exchange.content_bytes == memory.answer_bytes;
     if (status == 200 && whole) {
         uint32_t i = 0;
-        while (i < key->candidate_count && !content_matches(&key->candidates[i], body))
+        while (i < key->candidate_count && !content_matches(&key->candidates[i], &memory))
             i++;
         if (i == key->candidate_count)
             die(world, "wrong bytes", key->name);
@@ -229,17 +234,19 @@ static uint32_t draw_bytes(struct world *world)
 static void put_object(struct io *io, struct world *world, struct key_state *key)
 {
     struct content content = {.exists = true, .seed = world->next_seed++};
-    content.bytes = draw_bytes(world);
+    content.bytes = body_length(draw_bytes(world), content.seed);
+    AUTO_STRING write = mem_format("%" PRIu64, content.seed);
     bool conditional = draw(world, 10) == 0;
     uint8_t *body = mem_alloc(content.bytes + 8);
     body_fill(body, content.bytes, content.seed);
     char target[160];
     key_target(key, target, sizeof target, "");
-    struct request put = {.method = "PUT",
-                          .target = target,
-                          .body = slice_of(body, content.bytes),
-                          .is_stream = content.seed % 4 == 0,
-                          .headers = {{"if-none-match", conditional ? "*" : NULL}}};
+    struct request put = {
+        .method = "PUT",
+        .target = target,
+        .body = slice_of(body, content.bytes),
+        .is_stream = content.seed % 4 == 0,
+        .headers = {{"if-none-match", conditional ? "*" : NULL}, {WRITE_HEADER, write}}};
     struct memory_exchange memory;
     unsigned status;
     perform(io, world, &put, &memory, &status);
@@ -305,7 +312,9 @@ static void write_parts(struct io *io, struct world *world, struct key_state *ke
 {
     char target[160];
     key_target(key, target, sizeof target, "?uploads");
-    struct request create = {.method = "POST", .target = target};
+    AUTO_STRING write = mem_format("%" PRIu64, content.seed);
+    struct request create = {
+        .method = "POST", .target = target, .headers = {{WRITE_HEADER, write}}};
     struct memory_exchange memory;
     unsigned status;
     perform(io, world, &create, &memory, &status);
@@ -356,7 +365,7 @@ static void multipart(struct io *io, struct world *world, struct key_state *key)
 {
     unsigned part_count = draw(world, 8) == 0 ? 2 : 1;
     struct content content = {.exists = true, .seed = world->next_seed++};
-    uint32_t last = 1 + (uint32_t)draw(world, 400 << 10);
+    uint32_t last = body_length(1 + (uint32_t)draw(world, 400 << 10), content.seed);
     content.bytes = (part_count - 1) * PART_BYTES_MIN + last;
     content.parts = part_count;
     write_parts(io, world, key, content, NULL);
@@ -432,8 +441,12 @@ struct client {
 static void client_body(struct io *io, void *argument)
 {
     struct client *client = argument;
-    while (client->world->running && !io_canceled(io))
-        client_step(io, client->world, client->number);
+    while (client->world->running && !io_canceled(io)) {
+        if (client->world->is_idle)
+            (void)io_sleep_ms(io, 1000); /* canceled: the loop ends */
+        else
+            client_step(io, client->world, client->number);
+    }
 }
 
 static void client_fiber(struct io *io, void *argument)
@@ -662,6 +675,8 @@ static void serve(struct io *io, struct world *world)
         read_all(io, world);
         break;
     case PURPOSE_END:
+        for (; world->last_writes > 0 && !io_canceled(io); world->last_writes--)
+            write_some(io, world);
         while (world->running && io_sleep_ms(io, 100) == OK)
             ;
         break;
@@ -789,11 +804,20 @@ static void begin_life(struct host *host, enum purpose purpose)
     struct world *world = host->world;
     world->purpose = purpose;
     world->running = true;
+    world->is_idle = false;
     host->ended = false;
     host->copy_full = false;
     host->node = NULL;
     if (sim_spawn(host->machine, 0, node_fiber, host) != OK)
         die(world, "no fiber", "");
+}
+
+static void run_until_idle(struct host *host)
+{
+    struct world *world = host->world;
+    world->is_idle = true;
+    (void)sim_run(world->sim, life_ended, host,
+                  sim_now_ns(world->sim) + SIM_IDLE_MS * IO_NS_PER_MS);
 }
 
 /* Run the node until a random event, then end it and roll the stores back. */
@@ -804,8 +828,10 @@ static void live(struct host *host, enum stop_kind ending)
     world->faulty = !world->lies && draw(world, host->drive_count == 1 ? 3 : 2) == 0;
     begin_life(host, PURPOSE_SERVE);
     uint64_t until_ns = sim_now_ns(world->sim) + LIFE_NS_MAX;
-    /* Half the cuts fall into the start: formatting, recovery, the first entries. */
-    uint64_t life_events = draw(world, 2) == 0 ? 1500 : 12000;
+    /* Not with a mutant, whose missing syncs show in what was written last. */
+    bool idles = !world->faulty && !world->lies && ending != ORDERLY && draw(world, 3) > 0;
+    /* Half the other cuts fall into the start: formatting, recovery, the first entries. */
+    uint64_t life_events = !idles && draw(world, 2) == 0 ? 1500 : 12000;
     if (host->drive_count > 1)
         life_events += life_events / 4 * host->drive_count;
     if (!world->faulty)
@@ -814,6 +840,8 @@ static void live(struct host *host, enum stop_kind ending)
         run_with_fault(host, life_events, until_ns);
     else
         drives_hurt_while_running(host, life_events, until_ns);
+    if (idles)
+        run_until_idle(host);
     if (host->ended && !world->faulty)
         die(world, "node ended by itself", "");
     end_life(host, ending, until_ns + LIFE_NS_MAX);
@@ -916,6 +944,11 @@ static void verify_for_ending(void *context)
         die(world, "reading does not end", "");
 }
 
+static bool has_written_last(void *world)
+{
+    return ((const struct world *)world)->last_writes == 0;
+}
+
 static void finish(struct host *host, uint64_t seed)
 {
     struct world *world = host->world;
@@ -941,7 +974,10 @@ static void finish(struct host *host, uint64_t seed)
         .context = world};
     sim_power_on(host->machine);
     drives_put_back(host);
+    world->last_writes = world->disk_bytes == 0 ? LAST_WRITES : 0;
     start_for_ending(host);
+    if (!sim_run(world->sim, has_written_last, world, sim_now_ns(world->sim) + AUDIT_NS_MAX))
+        die(world, "writing does not end", "");
     if (world->disk_bytes != 0)
         filling_run(&ending);
     ending_run(&ending);
@@ -1027,7 +1063,7 @@ static uint64_t run_seed(uint64_t seed, const struct run *run, struct world *tot
     struct world world = {.verbose = run->verbose,
                           .encrypts = run->encrypts,
                           .splits = run->splits,
-                          .next_seed = seed << 20,
+                          .next_seed = (seed << 20) + 1, /* 0 names no write */
                           .lies = run->mutant != NULL,
                           .host = {.world = &world, .drive_count = run->drives},
                           .auto_recover = seed / 10 % 2 == 1};

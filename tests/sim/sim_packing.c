@@ -67,7 +67,8 @@ static void act(struct io *io, struct client *client)
 {
     struct world *world = client->world;
     struct key *key = &client->keys[draw(world, PACKING_KEYS)];
-    struct content content = {.seed = ++world->next_seed, .bytes = packing_draw_bytes(world)};
+    struct content content = {
+        .seed = ++world->next_seed, .bytes = packing_draw_bytes(world), .is_named = true};
     uint64_t choice = key->unknown_count == UNKNOWN_MAX ? UINT64_MAX : draw(world, 10);
     if (choice < 3)
         (void)key_write(io, some_host(world), key, content);
@@ -156,6 +157,7 @@ void packing_client_fiber(struct io *io, void *argument)
         for (uint64_t left = draw(world, BURST_MAX); left > 0; left--)
             act(io, client);
         (void)io_sleep_ms(io, draw(world, REST_MS_MAX)); /* never canceled here */
+        client_await_work(io, world);
     }
     finish(io, client);
     mem_free(client);

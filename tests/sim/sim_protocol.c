@@ -641,7 +641,7 @@ static void a_copy_in_place_undoes_no_edit(struct world *world)
 static struct buf *content_of(uint32_t bytes, uint64_t seed)
 {
     struct buf *content = buf_new(bytes + 8);
-    content_fill(content->data, bytes, seed);
+    body_fill_dense(content->data, bytes, seed);
     return content;
 }
 
@@ -761,7 +761,7 @@ static void a_write_survives_a_pause(struct world *usual)
     world_begin(world, world->host_count);
     uint32_t bytes = BLOCK_BYTES_MAX + (4 << 20);
     AUTO_VALUE(bytes) content = {.max = bytes + 8};
-    content_fill(bytes_extend(&content, bytes + 8), bytes, 9);
+    body_fill_dense(bytes_extend(&content, bytes + 8), bytes, 9);
     struct slice body = slice_of(content.data, bytes);
     prepare(world);
     CHECK(world, CALL(world, ANN, PUT("paused"), .body = body, .is_chunked = true,

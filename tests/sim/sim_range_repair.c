@@ -76,7 +76,7 @@ static enum err write_stray(struct io *io, struct host *host, struct storage_cli
         .bucket_name = SLICE_LITERAL("none"), .key = SLICE_LITERAL("stray"), .ordinal = 1};
     AUTO(block_writer) writer = NULL;
     AUTO(buf) buf = buf_new(STRAY_BYTES);
-    memset(buf->data, (uint8_t)(index + 1), STRAY_BYTES);
+    body_fill_distinct(buf->data, STRAY_BYTES, index);
     TRY(block_writer_open(io, client, &hint, STRAY_BYTES, &writer));
     strays->begun = block_writer_id(writer);
     if (strays->interrupt != NULL)

@@ -149,7 +149,7 @@ static void write_key(struct io *io, struct round *round, enum call_kind kind, u
     char offset[16];
     uint32_t bytes = kind == CALL_DELETE ? 0 : draw_bytes(world);
     uint8_t *body = mem_alloc(bytes + 8);
-    body_fill(body, bytes, ++world->next_seed);
+    body_fill_distinct(body, bytes, ++world->next_seed);
     struct call call = {.kind = kind,
                         .key = key,
                         .value = {.crc = crc32c_update(0, slice_of(body, bytes)), .bytes = bytes},
@@ -648,6 +648,7 @@ void renames_client_fiber(struct io *io, void *argument)
         run_bursts(io, round);
         rename_ns[kind] = round->rename_ns;
         check(io, round);
+        client_await_work(io, world);
     }
     mem_free(round);
     abandon_and_list(io, world, number);

@@ -37,33 +37,6 @@ void sim_make_gateway(struct node_options *options, struct host_list *list, cons
     snprintf(list->own_address, sizeof list->own_address, "%s:9000", name);
 }
 
-/* splitmix64 */
-void content_fill(uint8_t *out, uint32_t bytes, uint64_t seed)
-{
-    for (uint32_t at = 0; at < bytes; at += 8) {
-        seed += UINT64_C(0x9e3779b97f4a7c15);
-        uint64_t z = seed;
-        z = (z ^ (z >> 30)) * UINT64_C(0xbf58476d1ce4e5b9);
-        z = (z ^ (z >> 27)) * UINT64_C(0x94d049bb133111eb);
-        z ^= z >> 31;
-        if (bytes - at >= sizeof z)
-            memcpy(out + at, &z, sizeof z); /* one store */
-        else
-            memcpy(out + at, &z, bytes - at);
-    }
-}
-
-void body_fill(uint8_t *out, uint32_t bytes, uint64_t seed)
-{
-    enum { LINE_BYTES = 128, RANDOM_BYTES = 16, RUN_LINES = 700 };
-    enum fill_kind kind = (enum fill_kind)(seed % FILL_KIND_COUNT);
-    content_fill(out, bytes, seed);
-    for (uint32_t line = 0; kind != FILL_RANDOM && line < bytes / LINE_BYTES; line++) {
-        if (kind == FILL_COMPRESSIBLE || (line / RUN_LINES + seed / FILL_KIND_COUNT) % 2 == 0)
-            memset(out + (size_t)line * LINE_BYTES + RANDOM_BYTES, ' ', LINE_BYTES - RANDOM_BYTES);
-    }
-}
-
 static void hash_payload(struct slice body, char out_hex[2 * SHA256_BYTES + 1])
 {
     struct sha256 sha256;
@@ -148,4 +121,11 @@ void request_perform(struct io *io, const struct requester *requester,
         memory->headers[i] = (struct s3_header){0}; /* they pointed into this frame */
     if (*out_status == 0 || *out_status >= 500)
         (void)io_sleep_ms(io, 20); /* a fenced node answers at once; canceled: the end comes */
+}
+
+uint64_t write_of_response(const struct memory_exchange *memory)
+{
+    uint64_t number = 0;
+    struct slice text = memory_exchange_answer_header(memory, WRITE_HEADER);
+    return text_parse_u64(text, UINT64_MAX, &number) == OK ? number : 0;
 }

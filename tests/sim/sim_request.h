@@ -1,9 +1,10 @@
-/* Signed S3 requests against a node of the simulator, and contents made from a seed. */
+/* Signed S3 requests against a node of the simulator. */
 #pragma once
 #include "gateway/exchange_memory.h"
 #include "kv/memory.h"
 #include "node/node.h"
 #include "runtime/sim.h"
+#include "sim_body.h"
 
 enum { REQUEST_ANSWER_BYTES_MAX = 80 << 20, REQUEST_VERSION_BYTES = 33 };
 
@@ -46,13 +47,15 @@ struct request {
 void request_perform(struct io *io, const struct requester *requester,
                      const struct request *request, struct memory_exchange *memory,
                      unsigned *out_status);
-/* Random bytes, which take their full size on the drives. `out` has room for 7 bytes more. */
-void content_fill(uint8_t *out, uint32_t bytes, uint64_t seed);
 
-/* Mixed bodies alternate between the other two, in runs that are not aligned with frames. */
-enum fill_kind { FILL_RANDOM, FILL_COMPRESSIBLE, FILL_MIXED, FILL_KIND_COUNT };
-/* As content_fill, of the kind `seed % FILL_KIND_COUNT`. */
-void body_fill(uint8_t *out, uint32_t bytes, uint64_t seed);
+/* The header that names a write whose body others may have too (body_fill). Copies keep it. */
+#define WRITE_HEADER "x-amz-meta-write"
+/* Its number in a response, or 0. */
+uint64_t write_of_response(const struct memory_exchange *memory);
+
+/* After so long without writes, the drives have flushed their indexes. A start then finds the last
+ * records in the index and not by a scan, so some crashes wait for it. */
+enum { SIM_IDLE_MS = 32000 };
 
 /* Body memory with which large uploads have no window, and several at once wait for their turn. */
 enum { SIM_SCARCE_BODY_BYTES = 8 << 20 };

@@ -58,7 +58,7 @@ static void put_version(struct host *host, struct version *version)
 {
     uint8_t *content = mem_alloc(version->bytes + 8);
     AUTO_STRING target = mem_format("/locked/%s", version->key);
-    content_fill(content, version->bytes, version->bytes);
+    body_fill_dense(content, version->bytes, version->bytes);
     struct request request = {
         .method = "PUT",
         .target = target,

@@ -57,7 +57,7 @@ static void put_all(struct io *io, struct run *run)
     request(io, run, &(struct request){.method = "PUT", .target = "/bucket"});
     for (unsigned i = 0; i < OBJECTS; i++) {
         AUTO_STRING target = mem_format("/bucket/%u", i);
-        content_fill(body, OBJECT_BYTES, i);
+        body_fill_dense(body, OBJECT_BYTES, i);
         request(io, run,
                 &(struct request){
                     .method = "PUT", .target = target, .body = slice_of(body, OBJECT_BYTES)});

@@ -79,7 +79,7 @@ static void write_key(struct io *io, struct round *round, enum call_kind kind, u
         sizes[draw(world, sizeof sizes / sizeof sizes[0])] + (uint32_t)draw(world, 200);
     bytes = kind == CALL_DELETE ? 0 : bytes;
     uint8_t *body = mem_alloc(bytes + 8);
-    body_fill(body, bytes, ++world->next_seed);
+    body_fill_distinct(body, bytes, ++world->next_seed);
     struct call call = {.kind = kind,
                         .key = key,
                         .value = {.crc = crc32c_update(0, slice_of(body, bytes)), .bytes = bytes},

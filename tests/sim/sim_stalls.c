@@ -30,7 +30,7 @@ static void client_fiber(struct io *io, void *argument)
     bool is_get = strcmp(client->method, "GET") == 0;
     AUTO_STRING target = mem_format("/bucket/%u", client->key);
     AUTO(buf) buf = buf_new(client->bytes + 8);
-    content_fill(buf->data, client->bytes, client->key);
+    body_fill_dense(buf->data, client->bytes, client->key);
     struct slice content = slice_of(buf->data, client->bytes);
     struct requester requester = {.sim = sim, .node = client->host->node, .at_once = true};
     struct request request = {.method = client->method, .target = target};

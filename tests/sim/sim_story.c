@@ -199,7 +199,7 @@ unsigned call_s3_once(struct host *host, const char *method, const char *target,
                       uint32_t bytes)
 {
     uint8_t *content = mem_alloc(bytes + 8);
-    (host->world->varies_bodies ? body_fill : content_fill)(content, bytes, seed);
+    (host->world->varies_bodies ? body_fill_distinct : body_fill_dense)(content, bytes, seed);
     struct call call = {.request = {.method = method, .target = target}};
     *(strcmp(method, "GET") == 0 ? &call.expected : &call.request.body) = slice_of(content, bytes);
     CHECK(host->world, on(host, perform, &call) == OK);

@@ -43,7 +43,7 @@ struct world {
     uint64_t day_ms;              /* likewise, of lifecycle rules; 0: a day */
     bool abandons_seal_key;       /* likewise */
     bool encrypts, has_lost_data; /* as in struct ending */
-    bool varies_bodies;           /* call_s3 uses body_fill; otherwise no body compresses */
+    bool varies_bodies;           /* in call_s3; otherwise they are dense (sim_body.h) */
     const char *lacks_ending;     /* why this story cannot have one; NULL: it can */
     struct host hosts[HOSTS_MAX];
     struct host gateways[GATEWAYS_MAX]; /* run only if the story starts them */

@@ -73,7 +73,7 @@ static struct slice content_of(uint64_t version)
 {
     uint32_t bytes = is_in_blocks(version) ? 20000 : SMALL;
     uint8_t *data = mem_alloc(bytes + 8);
-    body_fill(data, bytes, version);
+    body_fill_distinct(data, bytes, version);
     memcpy(data, &version, sizeof version);
     return slice_of(data, bytes);
 }

@@ -102,7 +102,7 @@ static bool write_object(struct io *io, struct client *client, struct claim *cla
         (struct content){.seed = ++world->next_seed, .bytes = 1 + (uint32_t)draw(world, 60000)};
     claim->is_cold = false;
     AUTO_VALUE(bytes) data = {.max = claim->content.bytes + 8};
-    body_fill(bytes_extend(&data, data.max), claim->content.bytes, claim->content.seed);
+    body_fill_distinct(bytes_extend(&data, data.max), claim->content.bytes, claim->content.seed);
     struct request put = {.method = "PUT",
                           .target = claim->key,
                           .body = slice_of(data.data, claim->content.bytes),
@@ -228,7 +228,7 @@ static bool check_claim(struct io *io, struct client *client, const struct claim
     if (call.status == 404)
         return true;
     AUTO_VALUE(bytes) data = {.max = claim->content.bytes + 8};
-    body_fill(bytes_extend(&data, data.max), claim->content.bytes, claim->content.seed);
+    body_fill_distinct(bytes_extend(&data, data.max), claim->content.bytes, claim->content.seed);
     if (!slice_equal(bytes_slice(&call.body), slice_of(data.data, claim->content.bytes)))
         die(client->world, "a transition changed the bytes of an object", claim->key);
     struct claim now = *claim;

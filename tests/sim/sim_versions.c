@@ -62,7 +62,7 @@ static void lock_one(struct io *io, struct lock_client *client)
     locked->content = (struct content){.seed = ++world->next_seed,
                                        .bytes = (uint32_t)draw(world, LOCKED_BYTES_MAX)};
     uint8_t *body = mem_alloc(locked->content.bytes + 8);
-    body_fill(body, locked->content.bytes, locked->content.seed);
+    body_fill_distinct(body, locked->content.bytes, locked->content.seed);
     struct operation put = {
         .host = some_host(world),
         .request = {.method = "PUT",
@@ -121,6 +121,7 @@ void lock_client_fiber(struct io *io, void *argument)
         else
             try_to_delete(io, client);
         (void)io_sleep_ms(io, draw(world, 3000)); /* never canceled here */
+        client_await_work(io, world);
     }
     uint64_t until_ns = io_now_ns(io) + 60 * IO_NS_PER_S;
     for (uint32_t i = 0; i < client->count * world->host_count;) {

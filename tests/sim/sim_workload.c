@@ -111,7 +111,7 @@ static unsigned send_body(struct io *io, struct workload *workload, struct reque
                           struct content content)
 {
     uint8_t *body = mem_alloc(content.bytes + 8);
-    body_fill(body, content.bytes, content.seed);
+    body_fill_distinct(body, content.bytes, content.seed);
     struct operation operation = {.host = some_ready_host(workload), .request = request};
     operation.request.body = slice_of(body, content.bytes);
     if (operation.host->node != NULL)

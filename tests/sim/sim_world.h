@@ -80,6 +80,7 @@ struct world {
     uint64_t acknowledged, unknown, refused, verified, hurts, mended;
     struct open_upload uploads[UPLOADS_MAX];
     uint32_t upload_count;
+    unsigned last_writes; /* that are still due before the common ending */
     enum purpose purpose;
     bool faulty;   /* disks fail in this life */
     bool lies;     /* a mutant runs */
@@ -88,6 +89,7 @@ struct world {
     bool bucket_made;
     bool has_read_all; /* in the common ending */
     bool running;      /* clients go on */
+    bool is_idle;      /* but send nothing */
     bool verbose;
 };
 

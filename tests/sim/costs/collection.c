@@ -166,7 +166,7 @@ static enum err write_orphan(struct io *io, struct host *host, void *argument)
     struct block_hint hint = {.bucket_name = SLICE_LITERAL("bucket"), .key = SLICE_LITERAL("lost")};
     struct block_writer *writer = NULL;
     AUTO(buf) buf = buf_new(BLOCK_BYTES);
-    memset(buf->data, 1, BLOCK_BYTES);
+    body_fill_dense(buf->data, BLOCK_BYTES, 1);
     enum err err = block_writer_open(io, client, &hint, BLOCK_BYTES, &writer);
     if (err == OK)
         err = block_writer_append(io, writer, buf, 0, BLOCK_BYTES);

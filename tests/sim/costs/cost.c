@@ -166,7 +166,7 @@ static void send_request(struct io *io, const struct client *client, uint32_t nu
     char target[OBJECT_TARGET_BYTES];
     object_target(target, number);
     uint8_t *content = mem_alloc(client->left.bytes + 8);
-    content_fill(content, client->left.bytes, number);
+    body_fill_dense(content, client->left.bytes, number);
     struct slice body = slice_of(content, client->left.bytes);
     struct request request = {.method = client->left.method, .target = target};
     if (strcmp(request.method, "PUT") == 0)

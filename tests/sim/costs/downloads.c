@@ -109,7 +109,7 @@ static void copy_to_sample(struct host *host, void *argument)
 static struct buf *content_new(void)
 {
     struct buf *buf = buf_new(OBJECT_BYTES);
-    content_fill(buf->data, OBJECT_BYTES, 1);
+    body_fill_dense(buf->data, OBJECT_BYTES, 1);
     return buf;
 }
 

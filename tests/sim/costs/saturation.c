@@ -173,7 +173,7 @@ static void saturate(struct world *world, uint64_t mbit_per_s, uint32_t object_b
     double rebuilt_bytes = sum_of(world, "shale_repair_bytes_total");
 
     AUTO(buf) content = buf_new(object_bytes);
-    content_fill(content->data, object_bytes, 0);
+    body_fill_dense(content->data, object_bytes, 0);
     struct load load = {.world = world,
                         .content = buf_slice(content, 0, object_bytes),
                         .running_count = world->host_count * STREAMS_PER_HOST + 1,
@@ -260,7 +260,7 @@ void small_requests_pass_large_transfers(struct world *world)
     sim_set_network_model(world->sim,
                           (struct sim_network_model){2 * IO_NS_PER_MS, MBIT_PER_S * 1000000 / 8});
     AUTO(buf) content = buf_new(OBJECT_BYTES);
-    content_fill(content->data, OBJECT_BYTES, 0);
+    body_fill_dense(content->data, OBJECT_BYTES, 0);
     double seconds[ROUNDS];
     for (unsigned round = 0; round < ROUNDS; round++)
         seconds[round] = slowest_small_seconds(world, buf_slice(content, 0, OBJECT_BYTES));

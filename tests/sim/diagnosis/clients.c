@@ -15,7 +15,7 @@ static bool send_request(struct io *io, struct client *client, const char *metho
     bool is_get = strcmp(method, "GET") == 0;
     AUTO_STRING target = mem_format("/bucket/%u-%s", key, client->host->name);
     AUTO(buf) buf = buf_new(object.bytes + 8);
-    content_fill(buf->data, object.bytes, object.seed);
+    body_fill_dense(buf->data, object.bytes, object.seed);
     struct slice content = slice_of(buf->data, object.bytes);
     struct requester requester = {
         .sim = run->world.sim, .node = client->host->node, .at_once = true};

@@ -42,7 +42,7 @@ static void start_cluster(struct run *run, uint64_t seed)
     static const uint32_t sizes[] = {3, 3, 3, 3, 4, 4, 5, 6};
     enum { LARGE_SHARE = 25 }; /* of the seeds, which have monitors */
     uint8_t draws[RUN_HOSTS_MAX + 16];
-    content_fill(draws, RUN_HOSTS_MAX + 8, seed << 32);
+    noise_fill(draws, RUN_HOSTS_MAX + 8, seed << 32);
     struct world *world = &run->world;
     *world =
         (struct world){.seed = seed,

@@ -80,7 +80,7 @@ static struct bytes content_of(const struct history *history, unsigned change)
 {
     uint32_t bytes = history->changes[change].bytes;
     struct bytes content = {.max = bytes};
-    body_fill(bytes_extend(&content, bytes), bytes, change);
+    body_fill_distinct(bytes_extend(&content, bytes), bytes, change);
     return content;
 }
 

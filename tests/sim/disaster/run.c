@@ -10,7 +10,7 @@
 unsigned run_draw(struct run *run, unsigned bound)
 {
     uint64_t drawn = 0;
-    content_fill((uint8_t *)&drawn, sizeof drawn, run->random++);
+    noise_fill((uint8_t *)&drawn, sizeof drawn, run->random++);
     return (unsigned)(drawn % bound);
 }
 

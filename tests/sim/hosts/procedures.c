@@ -24,7 +24,7 @@ struct walk {
 static uint32_t draw(struct walk *walk, uint32_t bound)
 {
     uint64_t drawn = 0;
-    content_fill((uint8_t *)&drawn, sizeof drawn, walk->random++);
+    noise_fill((uint8_t *)&drawn, sizeof drawn, walk->random++);
     return (uint32_t)(drawn % bound);
 }
 

@@ -52,7 +52,7 @@ static bool put(struct io *io, struct sim_site *site, unsigned key, const char *
     struct version *version = history_begin_version(site, key);
     if (version == NULL)
         return false;
-    version->bytes = draw_bytes(site->run);
+    version->bytes = body_length(draw_bytes(site->run), version->number);
     version->creation->value = run_draw(site->run, 2) * version->number;
     AUTO_STRING contents = contents_of(version);
     AUTO_STRING target = key_target(key, "");

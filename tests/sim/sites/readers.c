@@ -34,7 +34,7 @@ static const struct {
 unsigned readers_choose(struct readers *readers, unsigned bound)
 {
     uint64_t drawn = 0;
-    content_fill((uint8_t *)&drawn, sizeof drawn, readers->random++);
+    noise_fill((uint8_t *)&drawn, sizeof drawn, readers->random++);
     return (unsigned)(drawn % bound);
 }
 

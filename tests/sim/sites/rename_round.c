@@ -73,7 +73,7 @@ static void send_contents(struct io *io, const struct round *round, struct sim_s
 {
     uint32_t bytes = call->kind == CALL_DELETE ? 0 : draw_bytes(site->run);
     uint8_t *body = mem_alloc(bytes + 8);
-    body_fill(body, bytes, sim_draw(site->run->sim, UINT64_MAX));
+    body_fill_distinct(body, bytes, sim_draw(site->run->sim, UINT64_MAX));
     call->value = value_of(slice_of(body, bytes));
     AUTO_STRING target = path_of(round, FILES_BUCKET, call->key, "");
     AUTO_STRING offset = call->kind == CALL_APPEND ? mem_format("%u", call->offset) : NULL;

@@ -21,7 +21,7 @@ const char *const TOTAL_NAMES[TOTAL_COUNT] = {
 unsigned run_choose(struct run *run, unsigned bound)
 {
     uint64_t drawn = 0;
-    content_fill((uint8_t *)&drawn, sizeof drawn, run->random++);
+    noise_fill((uint8_t *)&drawn, sizeof drawn, run->random++);
     return (unsigned)(drawn % bound);
 }
 

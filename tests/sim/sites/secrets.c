@@ -81,7 +81,7 @@ static const struct {
 static unsigned choose(struct secrets *secrets, unsigned bound)
 {
     uint64_t drawn = 0;
-    content_fill((uint8_t *)&drawn, sizeof drawn, secrets->random++);
+    noise_fill((uint8_t *)&drawn, sizeof drawn, secrets->random++);
     return (unsigned)(drawn % bound);
 }
 

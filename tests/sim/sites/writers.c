@@ -81,7 +81,7 @@ static void put(struct io *io, struct turn *turn, bool appends)
     bytes += turn->is_dump ? DUMP_BYTES : 0;
     AUTO_STRING offset = appends ? mem_format("%u", version.bytes) : NULL;
     AUTO_STRING body = mem_alloc(bytes + 8);
-    body_fill((uint8_t *)body, bytes, ++turn->writers->serial);
+    body_fill_distinct((uint8_t *)body, bytes, ++turn->writers->serial);
     submit(io, turn,
            (struct request){.method = "PUT",
                             .target = turn->path,

@@ -37,6 +37,7 @@
 #include "sim_events.h"
 #include "sim_growth.h"
 #include "sim_leaks.h"
+#include "sim_marks.h"
 #include "sim_packing.h"
 #include "sim_renames.h"
 #include "sim_scenarios.h"
@@ -132,6 +133,7 @@ static void serve(struct io *io, struct host *host, struct node *node)
     if (host->world->seed % 3 == 0)
         meta_group_encode_queries(node_meta(node));
     host->node = node;
+    marks_check(io, node);
     while (!host->stopping && !node_must_restart(node) && !node_was_removed(node) &&
            io_sleep_ms(io, 10) == OK)
         ;

@@ -30,6 +30,7 @@
 #include "sim_drives.h"
 #include "sim_encryption.h"
 #include "sim_filling.h"
+#include "sim_marks.h"
 #include "sim_tiers.h"
 #include "storaged/server.h"
 
@@ -717,6 +718,7 @@ static void node_fiber(struct io *io, void *argument)
     struct node_options options = node_options(host, directories);
     enum err err = node_start(io, &options, &host->node);
     if (err == OK) {
+        marks_check(io, host->node);
         if (host->drive_count == 2)
             drives_note_voter(io, host);
         serve(io, world);

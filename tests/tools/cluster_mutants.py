@@ -62,7 +62,7 @@ MUTANTS = (
     Mutant("zeros-condemn-a-record", "storaged/drive/segment_check.c", "TRY(bad_mark_review(io, drive, &key, &place));",
            "place.bad = true;\n"
            "TRY(drive_index_restore(io, drive, (void *)(uintptr_t)segment, &(struct index_entry){key, place}, 1));",
-           ("sim_node", "--drives", "1", "--seeds", "40", "--base", "1000")),
+           ("sim_node", "--seeds", "40", "--base", "1000")),
     Mutant("deleted-records-keep-their-space", "storaged/drive/drive_segments.c", "io_punch(io, file, offset, bytes);",
            "offset + bytes > 0 ? OK : ERR_IO;", ("test_storage_life",)),
     Mutant("can-stop-ignores-links", "node/maintenance/stop_check.c", "if (worst == NULL)", "if (true)", DIAGNOSIS),

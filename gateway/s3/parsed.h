@@ -86,6 +86,9 @@ bool is_token_request(const struct s3_request *request);
 /* request.c: "GET". */
 extern const char *const method_names[S3_OPTIONS + 1];
 
+/* route.c: a preflight, GetObject or HeadObject. Pages append anything to such a URL, and to ignore
+ * a subresource of a newer API changes nothing there. */
+bool ignores_unknown_parameters(const struct s3_request *request);
 /* route.c: set request->operation. */
 enum s3_error route_request(struct s3_request *request, struct s3_failure *failure);
 /* credential.c: set credential, claim, payload; mark the signed headers. */

@@ -108,10 +108,25 @@ enum s3_error origin_form(const struct s3_head *head, struct slice *out_target)
     return S3_OK;
 }
 
+static bool affects_object_read(struct slice name)
+{
+    static const char *const names[] = {"partNumber", "versionId", "AWSAccessKeyId", "Expires",
+                                        "Signature"};
+    for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
+        if (slice_equal_text(name, names[i]))
+            return true;
+    }
+    return slice_starts_with(name, SLICE_LITERAL("response-")) ||
+           slice_equal_nocase(slice_first(name, 6), SLICE_LITERAL("x-amz-"));
+}
+
 static enum s3_error check_query(const struct s3_request *request, struct s3_failure *failure)
 {
+    bool ignores_unknown = ignores_unknown_parameters(request);
     for (uint32_t i = 0; i < request->query_count; i++) {
         struct slice name = request->query[i].name;
+        if (ignores_unknown && !affects_object_read(name))
+            continue;
         bool is_amz = slice_equal_nocase(slice_first(name, 6), SLICE_LITERAL("x-amz-"));
         /* A listener repeats it for each kind of event. */
         if (request->method == S3_GET && slice_equal_text(name, "events"))
@@ -258,9 +273,9 @@ static enum s3_error parse(struct s3_request *request, struct s3_failure *failur
 {
     TRY(parse_method(request, failure));
     TRY(parse_target(request, failure));
-    TRY(check_query(request, failure));
     build_view(request);
     TRY(parse_address(request));
+    TRY(check_query(request, failure));
     /* A preflight has the target of the request that it asks for, so perhaps a signature over
      * headers that it does not have. */
     if (request->method != S3_OPTIONS)

@@ -1,4 +1,5 @@
 /* From method, address and query to the name of the operation. */
+#include "base/array.h"
 #include "parsed.h"
 #include "s3/import_origin.h"
 #include <assert.h>
@@ -62,6 +63,41 @@ static bool is_subresource(struct slice name)
             return true;
     }
     return false;
+}
+
+/* Amazon's subresources that select no operation here. */
+static const char *const lacking_subresources[] = {"annotation", "default-storage-class",
+                                                   "metadataAnnotationTable", "part"};
+
+/* With a value, only the name of a read of objects does: `session=abc` is the client's own. */
+static bool names_subresource(const struct s3_pair *pair)
+{
+    for (size_t i = 0; pair->value.bytes == 0 && i < COUNT_OF(lacking_subresources); i++) {
+        if (slice_equal_text(pair->name, lacking_subresources[i]))
+            return true;
+    }
+    for (int op = S3_OP_NONE + 1; pair->name.bytes > 0 && op < S3_OP_END; op++) {
+        const struct route *route = &routes[op];
+        bool reads_object = route->scope == S3_SCOPE_OBJECT && route->method == S3_GET;
+        if ((pair->value.bytes == 0 || reads_object) &&
+            slice_equal_text(pair->name, route->subresource))
+            return true;
+    }
+    return false;
+}
+
+bool ignores_unknown_parameters(const struct s3_request *request)
+{
+    /* A preflight asks about another request and carries the query of that one. */
+    if (request->method == S3_OPTIONS)
+        return true;
+    if (request->key.bytes == 0 || (request->method != S3_GET && request->method != S3_HEAD))
+        return false;
+    for (uint32_t i = 0; i < request->query_count; i++) {
+        if (names_subresource(&request->query[i]))
+            return false;
+    }
+    return true;
 }
 
 static bool is_plain_parameter(struct slice name)
@@ -143,9 +179,6 @@ static enum s3_error refuse_method(const struct s3_request *request, struct slic
 
 static enum s3_operation find_operation(const struct s3_request *request, struct slice subresource)
 {
-    /* A preflight asks about another request and carries the query of that one. */
-    if (request->method == S3_OPTIONS)
-        subresource = slice_of(NULL, 0);
     enum s3_scope scope = scope_of(request);
     for (int op = S3_OP_NONE + 1; op < S3_OP_END; op++) {
         const struct route *route = &routes[op];
@@ -191,7 +224,8 @@ static enum s3_error refuse_extensions(const struct s3_request *request,
 enum s3_error route_request(struct s3_request *request, struct s3_failure *failure)
 {
     struct slice subresource = {0};
-    TRY(find_subresource(request, failure, &subresource));
+    if (!ignores_unknown_parameters(request))
+        TRY(find_subresource(request, failure, &subresource));
     enum s3_operation operation = find_operation(request, subresource);
     if (operation == S3_OP_NONE)
         return refuse_method(request, subresource, failure);

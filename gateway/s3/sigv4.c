@@ -161,8 +161,8 @@ static bool hides_signed_parameter(struct slice text)
     return false;
 }
 
-/* Version 2 leaves most of the query unsigned. Parameters of listings may be, as with S3; what
- * selects another operation may not. */
+/* Version 2 leaves most of the query unsigned. Parameters of listings may be, as with S3, and
+ * those that a read of an object ignores; what selects another operation may not. */
 static enum s3_error check_coverage_v2(const struct s3_request *request, struct s3_failure *failure)
 {
     static const char *const unsigned_names[] = {
@@ -190,9 +190,11 @@ static enum s3_error check_coverage_v2(const struct s3_request *request, struct 
         "version-id-marker",
         "withUpdatedAt", /* MinIO's clients add it to ?lifecycle */
     };
+    bool reads_object =
+        request->operation == S3_OP_GET_OBJECT || request->operation == S3_OP_HEAD_OBJECT;
     for (uint32_t i = 0; i < request->query_count; i++) {
         struct slice name = request->query[i].name;
-        bool allowed = canonical_v2_signs(name) ||
+        bool allowed = reads_object || canonical_v2_signs(name) ||
                        slice_equal_nocase(slice_first(name, 2), SLICE_LITERAL("x-"));
         for (size_t j = 0; j < sizeof unsigned_names / sizeof unsigned_names[0]; j++)
             allowed |= slice_equal_text(name, unsigned_names[j]);

@@ -197,26 +197,67 @@ static enum s3_error check_type(struct context *context, const struct upload *up
     return S3_OK;
 }
 
-enum s3_error completion_check(struct context *context, const struct upload *upload,
-                               const struct completion *completion)
+static bool is_expected(const struct completion *completion, const struct checksum *checksum)
 {
-    TRY(check_size(context, completion));
-    if (!multipart_checksum_asked(upload))
-        return S3_OK; /* S3 ignores them then */
-    TRY(check_type(context, upload));
     struct checksum expected = completion->expected;
-    if (expected.algorithm == CHECKSUM_NONE)
-        return S3_OK;
     /* A composite checksum may be sent without its part count. */
-    if (completion->checksum.type == CHECKSUM_COMPOSITE && expected.type == CHECKSUM_FULL_OBJECT) {
+    if (checksum->type == CHECKSUM_COMPOSITE && expected.type == CHECKSUM_FULL_OBJECT) {
         expected.type = CHECKSUM_COMPOSITE;
         expected.part_count = completion->part_count;
     }
-    if (!checksum_equal(&expected, &completion->checksum))
-        return S3_FAIL_SAY(&context->failure, S3_BAD_DIGEST,
-                           "The %s you specified did not match the calculated checksum.",
-                           checksum_name(expected.algorithm));
-    return S3_OK;
+    return checksum_equal(&expected, checksum);
+}
+
+static enum s3_error bad_digest(struct context *context, const struct completion *completion)
+{
+    return S3_FAIL_SAY(&context->failure, S3_BAD_DIGEST,
+                       "The %s you specified did not match the calculated checksum.",
+                       checksum_name(completion->expected.algorithm));
+}
+
+/* The upload keeps no checksums of the expected algorithm. Those in the list take their place:
+ * each was verified when its part arrived, and its ETag identifies that part. */
+static enum s3_error check_by_list(struct context *context,
+                                   const struct body_complete_multipart *list,
+                                   const struct completion *completion)
+{
+    enum checksum_algorithm algorithm = completion->expected.algorithm;
+    for (uint32_t i = 0; i < list->part_count; i++)
+        if (list->parts[i].checksum.algorithm != algorithm)
+            return S3_FAIL_SAY(&context->failure, S3_INVALID_REQUEST,
+                               "cannot verify %s: the upload was created without that algorithm; "
+                               "name it in x-amz-checksum-algorithm of CreateMultipartUpload",
+                               checksum_header(algorithm));
+    for (enum checksum_type type = CHECKSUM_FULL_OBJECT; type <= CHECKSUM_COMPOSITE; type++) {
+        if (!checksum_type_allowed(algorithm, type))
+            continue;
+        AUTO(multipart_digest) digest =
+            multipart_digest_new(context->gateway->methods, algorithm, type);
+        for (uint32_t i = 0; i < list->part_count; i++)
+            multipart_digest_add(digest, completion->parts[i].etag.md5, &list->parts[i].checksum,
+                                 completion->parts[i].bytes);
+        struct etag etag;
+        struct checksum whole;
+        multipart_digest_finish(digest, &etag, &whole);
+        if (is_expected(completion, &whole))
+            return S3_OK;
+    }
+    return bad_digest(context, completion);
+}
+
+enum s3_error completion_check(struct context *context, const struct upload *upload,
+                               const struct body_complete_multipart *list,
+                               const struct completion *completion)
+{
+    enum checksum_algorithm algorithm = completion->expected.algorithm;
+    TRY(check_size(context, completion));
+    if (multipart_checksum_asked(upload))
+        TRY(check_type(context, upload));
+    if (algorithm == CHECKSUM_NONE)
+        return S3_OK;
+    if (!multipart_checksum_asked(upload) && algorithm != completion->checksum.algorithm)
+        return check_by_list(context, list, completion);
+    return is_expected(completion, &completion->checksum) ? S3_OK : bad_digest(context, completion);
 }
 
 bool completion_etag(const struct context *context, const struct body_complete_multipart *list,

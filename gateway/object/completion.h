@@ -28,6 +28,7 @@ enum s3_error completion_build(struct context *context, const struct upload *upl
 /* The headers that say what the client expects of the whole: x-amz-mp-object-size,
  * x-amz-checksum-type and x-amz-checksum-*. S3_INVALID_REQUEST, S3_BAD_DIGEST. */
 enum s3_error completion_check(struct context *context, const struct upload *upload,
+                               const struct body_complete_multipart *list,
                                const struct completion *completion);
 /* The ETag that the list gives by itself: of a retried completion, whose parts are no longer there.
  * False when an ETag of the list is none of ours. */

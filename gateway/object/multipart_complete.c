@@ -124,6 +124,6 @@ enum s3_error multipart_complete(struct io *io, struct context *context,
     bool has_checksums = encryption->has_key || !encryption_hides_digests(encryption);
     AUTO_VALUE(completion) completion = {0};
     TRY(completion_build(context, upload, list, parts, has_checksums, &completion));
-    TRY(completion_check(context, upload, &completion));
+    TRY(completion_check(context, upload, list, &completion));
     return multipart_commit(io, context, upload, encryption, &completion, &result->stored);
 }

@@ -23,6 +23,17 @@ struct batch {
     uint32_t next; /* to be taken by the next free fiber */
 };
 
+/* An empty version id is refused, as by DeleteObject: its sender meant a version, and would delete
+ * the current one. But MinIO's JavaScript SDK sends one for every object that has none. */
+static struct slice version_of(const struct context *context,
+                               const struct body_delete_object *object)
+{
+    bool is_none = object->version_id.bytes == 0 &&
+                   slice_starts_with(s3_request_header(context->request, "user-agent"),
+                                     SLICE_LITERAL("MinIO ("));
+    return is_none ? slice_of(NULL, 0) : object->version_id;
+}
+
 static enum s3_error delete_one(struct io *io, struct context *context,
                                 const struct body_delete_object *object,
                                 struct version_deleted *out_deleted)
@@ -32,8 +43,8 @@ static enum s3_error delete_one(struct io *io, struct context *context,
                                &condition));
     condition.has_size = object->has_size;
     condition.size = object->size;
-    struct slice version = object->version_id.bytes > 0 ? object->version_id : slice_of(NULL, 0);
-    return delete_key(io, context, object->key, version, &condition, out_deleted);
+    return delete_key(io, context, object->key, version_of(context, object), &condition,
+                      out_deleted);
 }
 
 /* The status of the request is 200 all the same, and a key that timed out may be gone. */

@@ -11,30 +11,20 @@ import re
 import xml.etree.ElementTree
 
 import botocore.exceptions
-import botocore.session
 import pytest
 from helpers.provisioning import admin
 from helpers.receivers import Webhook, targets
 from helpers.server import ACCESS_KEY, SECRET_KEY
+from helpers.service_model import MODEL, SUPPORTED, UNSUPPORTED
 from helpers.wire import base64_text, eventually, md5_text
 
 pytestmark = pytest.mark.basic
 
-MODEL = botocore.session.get_session().get_service_model("s3")
 FUTURE = datetime.datetime(2100, 1, 1, tzinfo=datetime.UTC)
 MISSING_VERSION = "00000000ffffffff"
 MISSING_UPLOAD = "0" * 32
 KEY_NAME = "model-key"
 TARGET_NAME = "model-target"
-
-# The features that docs/reference/s3-compatibility.md lists as unsupported.
-UNSUPPORTED = re.compile(
-    "Analytics|Inventory|Metrics|IntelligentTiering|Metadata|Abac|Session|Directory|Torrent|Select|WriteGet"
-    "|Annotation|GetPart$|DefaultStorageClass|UpdateObjectEncryption"
-)
-# Deprecated forms that share their route with the current one.
-DEPRECATED = re.compile("(Get|Put)Bucket(Lifecycle|Notification)$")
-SUPPORTED = [name for name in MODEL.operation_names if not UNSUPPORTED.search(name) and not DEPRECATED.search(name)]
 
 # "Operation:Field.Path" of the fields that Shale never returns, and why.
 NEVER_RETURNED = {

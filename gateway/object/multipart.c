@@ -7,6 +7,7 @@
 #include "imported.h"
 #include "meta/expire.h"
 #include "quota_check.h"
+#include "s3/condition.h"
 #include "upload_text.h"
 
 #include <inttypes.h>
@@ -63,6 +64,18 @@ enum s3_error multipart_find(struct io *io, struct context *context, struct uplo
     return s3_error_from(err, "upload lookup");
 }
 
+enum s3_error multipart_check_part_conditions(struct context *context, const struct upload *upload)
+{
+    struct write_conditions sent;
+    TRY(context_write_conditions(context, &sent));
+    if (sent.kind == CONDITION_NONE || (sent.kind == upload->conditions.kind &&
+                                        object_etag_equal(&sent.etag, &upload->conditions.etag)))
+        return S3_OK;
+    return S3_FAIL_SAY(&context->failure, S3_NOT_IMPLEMENTED,
+                       "cannot apply If-Match or If-None-Match to a part; send it with "
+                       "CreateMultipartUpload or CompleteMultipartUpload");
+}
+
 enum s3_error multipart_keep_active(struct io *io, struct context *context, uint64_t upload_id,
                                     uint64_t created_ms, struct intent_keeper **out_keeper)
 {
@@ -97,10 +110,12 @@ enum s3_error multipart_part_number(struct context *context, uint32_t *out_numbe
 
 enum s3_error multipart_abort(struct io *io, struct context *context)
 {
-    if (imported_is_requested(context)) {
+    struct slice initiated = s3_request_header(context->request, "x-amz-if-match-initiated-time");
+    if (imported_is_requested(context) || initiated.data != NULL) {
         AUTO(upload) upload = NULL;
         TRY(multipart_find(io, context, &upload));
         TRY(imported_check_upload(io, context, upload));
+        TRY(abort_condition_check(initiated, upload->created_ms, &context->failure));
     }
     uint64_t id;
     TRY(multipart_id(context, &id));

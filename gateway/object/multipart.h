@@ -13,6 +13,8 @@ enum s3_error multipart_create(struct io *io, struct context *context, struct ob
 
 /* The upload that the query of the request names, in context->bucket. S3_NO_SUCH_UPLOAD. */
 enum s3_error multipart_find(struct io *io, struct context *context, struct upload **out_upload);
+/* A part may repeat the condition that its upload keeps. S3_NOT_IMPLEMENTED: it has another. */
+enum s3_error multipart_check_part_conditions(struct context *context, const struct upload *upload);
 /* Before a part arrives: the upload is not idle (gateway/expiry.h) until the keeper is freed. */
 enum s3_error multipart_keep_active(struct io *io, struct context *context, uint64_t upload_id,
                                     uint64_t created_ms, struct intent_keeper **out_keeper);
@@ -46,7 +48,8 @@ struct object_etag multipart_md5_of_sequence(uint64_t bytes, const struct object
 enum s3_error multipart_commit_part(struct io *io, struct context *context,
                                     struct object_writer *writer, const struct object_put *put,
                                     struct object_written *out_written);
-/* Abort the request's upload. S3_NO_SUCH_UPLOAD. */
+/* Abort the request's upload. S3_NO_SUCH_UPLOAD; S3_PRECONDITION_FAILED: it was not created at
+ * x-amz-if-match-initiated-time. */
 enum s3_error multipart_abort(struct io *io, struct context *context);
 
 /* Every part keeps a checksum of one algorithm, so that the whole object gets one: the upload's, or

@@ -161,7 +161,7 @@ static enum s3_error check_source(struct io *io, struct rename *rename, struct o
 
 static bool has_dates(const struct object_renaming *renaming)
 {
-    return renaming->if_modified_since.bytes > 0 || renaming->if_unmodified_since.bytes > 0;
+    return renaming->if_modified_since.data != NULL || renaming->if_unmodified_since.data != NULL;
 }
 
 /* The metadata compares no dates, so this does, and then requires the version that it has found. */

@@ -6,6 +6,8 @@
 
 #include <inttypes.h>
 
+#define WRITE_OFFSET_HEADER "x-amz-write-offset-bytes"
+
 static enum s3_error append(struct io *io, struct context *context, struct object_draft *draft,
                             struct object_stored *out_stored)
 {

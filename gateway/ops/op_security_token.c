@@ -96,6 +96,32 @@ static enum s3_error read_parameters(struct io *io, struct context *context,
     return error;
 }
 
+/* Credentials that were issued in spite of these would not be what the caller has asked for. */
+static enum s3_error refuse_parameters(struct context *context, const struct parameters *parameters)
+{
+    static const struct {
+        const char *name, *remedy;
+        const char *neutral; /* a value that asks for nothing, as an empty one does */
+    } refused[] = {
+        {"MinimumSessionTokenSize", "leave it out", "0"},
+        {"PolicyArns.member.1.arn", "use the Policy parameter instead", ""},
+        {"ProvidedContexts.member.1.ContextAssertion", "leave it out", ""},
+        {"ProvidedContexts.member.1.ProviderArn", "leave it out", ""},
+        {"SerialNumber", "require MFA at an identity provider instead", ""},
+        {"Tags.member.1.Key", "restrict the session with the Policy parameter instead", ""},
+        {"TokenCode", "require MFA at an identity provider instead", ""},
+        {"TransitiveTagKeys.member.1", "leave it out", ""},
+    };
+    for (size_t i = 0; i < sizeof refused / sizeof refused[0]; i++) {
+        struct slice value = parameter(context, parameters, refused[i].name);
+        if (value.bytes > 0 && !slice_equal_text(value, refused[i].neutral))
+            return S3_FAIL_SAY(&context->failure, S3_NOT_IMPLEMENTED,
+                               "%.*s is not implemented; %s.", (int)strcspn(refused[i].name, "."),
+                               refused[i].name, refused[i].remedy);
+    }
+    return S3_OK;
+}
+
 /* --- the answer --- */
 
 static struct xml_writer begin(struct bytes *document, const char *root)
@@ -156,9 +182,6 @@ static enum s3_error read_policy(struct io *io, struct context *context,
                                  const struct parameters *parameters, struct slice *out_text)
 {
     *out_text = parameter(context, parameters, "Policy");
-    if (parameter(context, parameters, "PolicyArns.member.1.arn").bytes > 0)
-        return S3_FAIL_SAY(&context->failure, S3_NOT_IMPLEMENTED,
-                           "PolicyArns is not implemented; use the Policy parameter instead.");
     if (out_text->bytes == 0)
         return S3_OK;
     if (out_text->bytes > SESSION_POLICY_BYTES_MAX)
@@ -396,6 +419,7 @@ enum s3_error op_security_token(struct io *io, struct context *context)
     AUTO(s3_policy) policy = NULL;
     AUTO_VALUE(parameters) parameters = {.policy = &policy};
     TRY(read_parameters(io, context, &parameters));
+    TRY(refuse_parameters(context, &parameters));
     struct slice action = parameter(context, &parameters, "Action");
     for (size_t i = 0; i < sizeof actions / sizeof actions[0]; i++)
         if (slice_equal_text(action, actions[i].name))

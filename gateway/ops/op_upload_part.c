@@ -22,6 +22,7 @@ enum s3_error op_upload_part(struct io *io, struct context *context)
     TRY(multipart_part_number(context, &number));
     AUTO(upload) upload = NULL;
     TRY(multipart_find(io, context, &upload));
+    TRY(multipart_check_part_conditions(context, upload));
     TRY(context_class_expect(io, context, upload->storage_class));
     AUTO_VALUE(encryption) encryption = {0};
     TRY(encryption_open_upload(io, context, upload, ENCRYPTION_NEED_DATA, &encryption));

@@ -119,6 +119,7 @@ static enum s3_error copy_part(struct io *io, struct context *context, struct co
     TRY(copy_source_open(io, context, &copy->source));
     AUTO(upload) upload = NULL;
     TRY(multipart_find(io, context, &upload));
+    TRY(multipart_check_part_conditions(context, upload));
     TRY(context_class_expect(io, context, upload->storage_class));
     TRY(encryption_open_upload(io, context, upload, ENCRYPTION_NEED_DATA, &copy->encryption));
     copy->upload = upload;

@@ -243,11 +243,6 @@ enum s3_error context_header_number(struct context *context, const char *name, u
 
 enum s3_error context_refuse_unsupported(struct context *context)
 {
-    if (s3_request_operation(context->request) != S3_OP_PUT_OBJECT &&
-        s3_request_header(context->request, WRITE_OFFSET_HEADER).bytes > 0) {
-        s3_failure_add(&context->failure, "Header", SLICE_LITERAL(WRITE_OFFSET_HEADER));
-        return S3_FAIL(S3_NOT_IMPLEMENTED, "only PutObject appends");
-    }
     struct slice version = s3_request_query(context->request, "versionId");
     if (version.data != NULL)
         return s3_fail_argument(&context->failure, "versionId", version,

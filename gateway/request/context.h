@@ -213,9 +213,7 @@ enum s3_error context_query_number(struct context *context, const char *name, ui
 enum s3_error context_header_number(struct context *context, const char *name, uint64_t missing,
                                     uint64_t max, uint64_t *out_value);
 
-#define WRITE_OFFSET_HEADER "x-amz-write-offset-bytes"
-/* What a write cannot honor, refused before anything is written: a version id, and a write offset
- * outside PutObject. */
+/* A version id, which a write cannot honor, is refused before anything is written. */
 enum s3_error context_refuse_unsupported(struct context *context);
 
 /* S3_NOT_IMPLEMENTED, "cannot WHAT: ...", while the cluster is below the level of the feature. */

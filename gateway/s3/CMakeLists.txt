@@ -13,6 +13,7 @@ shale_library(s3
             minio_action.c minio_condition.c minio_policy.c minio_resource.c statement.c
             policy_principal.c policy_resource.c post_policy.c post_request.c range.c request.c
             route.c session.c signer.c sigv4.c sse.c tagging.c uri.c web_claims.c web_token.c
+            refused_headers.c
             website_config.c website_page.c website_route.c xml.c import_origin.c minio_request.c
     HEADERS s3/acl.h s3/admin_request.h s3/body.h s3/checksum.h s3/chunked.h s3/condition.h
             s3/cors.h s3/date.h s3/encoded_word.h s3/error.h s3/form.h s3/head.h

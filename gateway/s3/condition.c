@@ -115,11 +115,23 @@ enum s3_error read_conditions_check(const struct read_conditions *conditions,
     return S3_OK;
 }
 
+/* *out_s is left as it is if the header is absent. */
+static enum s3_error require_date(const char *header, struct slice text, struct s3_failure *failure,
+                                  uint64_t *out_s)
+{
+    if (text.data == NULL || parse_date_s(text, out_s))
+        return S3_OK;
+    return s3_fail_argument(failure, header, text, "The date is not valid");
+}
+
 enum s3_error copy_conditions_check(const struct read_conditions *conditions,
                                     const struct condition_target *target,
                                     struct s3_failure *failure)
 {
     assert(target->exists);
+    uint64_t date_s;
+    TRY(require_date("If-Modified-Since", conditions->if_modified_since, failure, &date_s));
+    TRY(require_date("If-Unmodified-Since", conditions->if_unmodified_since, failure, &date_s));
     /* An empty list matches nothing (RFC 9110 §13.1.1). Only a read may safely overlook it. */
     bool lists_none = conditions->if_match.data != NULL && conditions->if_match.bytes == 0;
     switch (lists_none ? READ_IF_MATCH : judge_read(conditions, target)) {
@@ -216,14 +228,11 @@ enum s3_error delete_condition_parse(struct slice if_match, struct slice last_mo
     if_match = slice_trim(if_match);
     if (if_match.data != NULL)
         TRY(parse_if_match(if_match, failure, &condition.match));
-    uint64_t modified_s;
-    if (last_modified_time.data != NULL) {
-        if (!parse_date_s(last_modified_time, &modified_s))
-            return s3_fail_argument(failure, "x-amz-if-match-last-modified-time",
-                                    last_modified_time, "The date is not valid");
-        condition.has_modified = true;
-        condition.modified_ms = modified_s * 1000;
-    }
+    uint64_t modified_s = 0;
+    TRY(require_date("x-amz-if-match-last-modified-time", last_modified_time, failure,
+                     &modified_s));
+    condition.has_modified = last_modified_time.data != NULL;
+    condition.modified_ms = modified_s * 1000;
     if (size.data != NULL) {
         if (text_parse_u64(slice_trim(size), UINT64_MAX, &condition.size) != OK)
             return s3_fail_argument(failure, "x-amz-if-match-size", size, "The size is not valid");
@@ -248,4 +257,13 @@ enum s3_error delete_condition_check(const struct delete_condition *condition,
     if (condition->has_size && condition->size != target->size)
         return fail_condition(failure, "If-Match-Size");
     return S3_OK;
+}
+
+enum s3_error abort_condition_check(struct slice initiated, uint64_t created_ms,
+                                    struct s3_failure *failure)
+{
+    static const char *const header = "x-amz-if-match-initiated-time";
+    uint64_t initiated_s = created_ms / 1000;
+    TRY(require_date(header, initiated, failure, &initiated_s));
+    return initiated_s == created_ms / 1000 ? S3_OK : fail_condition(failure, header);
 }

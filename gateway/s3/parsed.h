@@ -91,6 +91,8 @@ extern const char *const method_names[S3_OPTIONS + 1];
 bool ignores_unknown_parameters(const struct s3_request *request);
 /* route.c: set request->operation. */
 enum s3_error route_request(struct s3_request *request, struct s3_failure *failure);
+/* refused_headers.c: S3_NOT_IMPLEMENTED if request->operation cannot honour a header. */
+enum s3_error refuse_headers(const struct s3_request *request, struct s3_failure *failure);
 /* credential.c: set credential, claim, payload; mark the signed headers. */
 enum s3_error credential_parse(struct s3_request *request, struct s3_failure *failure);
 /* post_request.c: the field is there; `name` in S3's letter case. S3_INVALID_ARGUMENT names it. */

@@ -4,7 +4,7 @@
 #include "s3/name.h"
 #include <assert.h>
 
-/* Which fields are headers: these and x-amz-*, without those of the signature. */
+/* Which fields are headers: these, if-* and x-amz-*, without those of the signature. */
 static const char *const header_fields[] = {
     "cache-control", "content-disposition", "content-encoding", "content-language",
     "content-md5",   "content-type",        "expires",
@@ -43,7 +43,8 @@ static bool is_header(struct slice name)
     if (slice_starts_with(name, SLICE_LITERAL("x-amz-")))
         return !is_one_of(name, signature_fields,
                           sizeof signature_fields / sizeof signature_fields[0]);
-    return is_one_of(name, header_fields, sizeof header_fields / sizeof header_fields[0]);
+    return slice_starts_with(name, SLICE_LITERAL("if-")) ||
+           is_one_of(name, header_fields, sizeof header_fields / sizeof header_fields[0]);
 }
 
 /* The view of the head goes: nobody signed it. Host stays, for the Location of the answer. */
@@ -104,7 +105,7 @@ enum s3_error s3_request_take_form(struct s3_request *request, struct s3_form *f
     view_form(request, form);
     /* The signature does not cover the file. */
     request->payload = (struct s3_payload){.mode = S3_PAYLOAD_UNSIGNED};
-    return S3_OK;
+    return refuse_headers(request, failure);
 }
 
 const struct s3_form *s3_request_form(const struct s3_request *request)

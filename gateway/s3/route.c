@@ -240,5 +240,5 @@ enum s3_error route_request(struct s3_request *request, struct s3_failure *failu
                                 "This operation does not accept partNumber without uploadId");
     TRY(refuse_extensions(request, operation, failure));
     request->operation = operation;
-    return S3_OK;
+    return refuse_headers(request, failure);
 }

@@ -1,35 +1,22 @@
 """XML request documents: every element of the S3 API is known, and nothing else is accepted."""
 
-import botocore.session
+import itertools
+import re
+
 import pytest
+from helpers.service_model import MODEL, SUPPORTED
 from helpers.wire import request
 
 pytestmark = pytest.mark.basic
 
-# Operation: method, key, query parameter.
-OPERATIONS = {
-    "CreateBucket": ("PUT", None, None),
-    "DeleteObjects": ("POST", None, "delete"),
-    "CompleteMultipartUpload": ("POST", "k", "uploadId"),
-    "PutBucketAcl": ("PUT", None, "acl"),
-    "PutBucketCors": ("PUT", None, "cors"),
-    "PutBucketLifecycleConfiguration": ("PUT", None, "lifecycle"),
-    "PutBucketOwnershipControls": ("PUT", None, "ownershipControls"),
-    "PutBucketTagging": ("PUT", None, "tagging"),
-    "PutBucketVersioning": ("PUT", None, "versioning"),
-    "PutObjectAcl": ("PUT", "k", "acl"),
-    "PutObjectLegalHold": ("PUT", "k", "legal-hold"),
-    "PutObjectLockConfiguration": ("PUT", None, "object-lock"),
-    "PutObjectRetention": ("PUT", "k", "retention"),
-    "PutObjectTagging": ("PUT", "k", "tagging"),
-    "PutPublicAccessBlock": ("PUT", None, "publicAccessBlock"),
-}
-UNIMPLEMENTED = {
-    "Bucket",
-    "DefaultEventHold",
-    "EventHoldDuration",
-    "Location",
-}
+PAYLOADS = {name: MODEL.operation_model(name).input_shape.serialization.get("payload") for name in SUPPORTED}
+OPERATIONS = [name for name, payload in PAYLOADS.items() if payload not in (None, "Body", "Policy")]
+# As PARENT/NAME.
+UNIMPLEMENTED = re.compile(
+    "CreateBucketConfiguration/(Bucket|Location)|RestoreRequest/(Type|SelectParameters|OutputLocation)"
+    "|Destination/(Account|AccessControlTranslation)|(Filter|And)/Not"
+    "|.*/(DefaultEventHold|EventHoldDuration|EventBridgeConfiguration|LoggingEnabled|ReplicaKmsKeyID)"
+)
 
 
 def element_paths(shape, name):
@@ -59,14 +46,14 @@ def target(server):
 def test_elements_of_the_api_are_known_and_others_are_named(server, target, operation):
     """An unknown element at the end of a path is reached only if the whole path is known."""
     bucket, upload = target
-    method, key, parameter = OPERATIONS[operation]
-    query = [(parameter, upload if parameter == "uploadId" else "")] if parameter else []
-    given = botocore.session.get_session().get_service_model("s3").operation_model(operation).input_shape
-    payload = given.serialization["payload"]
+    model, payload = MODEL.operation_model(operation), PAYLOADS[operation]
+    address, _, parameter = model.http["requestUri"].partition("?")
+    method, key, given = model.http["method"], "k" if "Key" in address else None, model.input_shape
+    query = [(parameter, "")] if parameter else [("uploadId", upload)] if key else []
     for path in element_paths(given.members[payload], payload):
         body = "".join(f"<{name}>" for name in path) + "<Stray/>" + "".join(f"</{name}>" for name in reversed(path))
         response = request(server, method, bucket, key, query, body=body.encode())
-        unimplemented = [name for name in path if name in UNIMPLEMENTED]
+        unimplemented = [pair[1] for pair in itertools.pairwise(path) if UNIMPLEMENTED.fullmatch("/".join(pair))]
         if unimplemented:
             assert response.code == "NotImplemented", body
             assert f"Element {unimplemented[0]} " in response.text("Message"), body

@@ -2,7 +2,7 @@
  *
  * Header values come in as they were sent, absent ones without bytes. The quotes of an
  * entity tag may be missing, as many S3 clients send it. Dates compare in whole seconds, because
- * HTTP dates have no more; an invalid date is as if the header were absent (RFC 9110 §13.1.3).
+ * HTTP dates have no more; a read ignores an invalid date (RFC 9110 §13.1.3).
  * The order of evaluation is RFC 9110 §13.2.2, which gives S3's documented cases: a true
  * If-Match beats If-Unmodified-Since, a false If-None-Match beats If-Modified-Since. */
 #pragma once
@@ -35,7 +35,7 @@ enum s3_error read_conditions_check(const struct read_conditions *conditions,
                                     const struct condition_target *target,
                                     struct s3_failure *failure);
 /* For the source of a copy or rename: as above, but it fails instead of giving 304 (S3 CopyObject),
- * and also if If-Match is present but empty. */
+ * and also if If-Match is present but empty. S3_INVALID_ARGUMENT: a date is not valid. */
 enum s3_error copy_conditions_check(const struct read_conditions *conditions,
                                     const struct condition_target *target,
                                     struct s3_failure *failure);
@@ -79,6 +79,11 @@ enum s3_error delete_condition_parse(struct slice if_match, struct slice last_mo
 enum s3_error delete_condition_check(const struct delete_condition *condition,
                                      const struct condition_target *target,
                                      struct s3_failure *failure);
+
+/* x-amz-if-match-initiated-time of AbortMultipartUpload, absent if its data is NULL.
+ * S3_INVALID_ARGUMENT, S3_PRECONDITION_FAILED. */
+enum s3_error abort_condition_check(struct slice initiated, uint64_t created_ms,
+                                    struct s3_failure *failure);
 
 /* Whether `list` (entity tags with or without quotes, weak or not, separated by commas, or "*")
  * names `etag`. The weak comparison of RFC 9110 §8.8.3.2 ignores W/; the strong one never

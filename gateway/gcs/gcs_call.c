@@ -41,6 +41,7 @@ static const struct {
     "access_token x-amz-* ifGeneration* ifMetageneration* ifSource*"
 #define HEADERS_OF_ANY_CALL                                                                        \
     "if-match if-none-match if-unmodified-since x-goog-if-* x-goog-encryption-*"
+#define CONDITIONS_OF_CHANGES "if-* x-amz-if-* x-goog-if-* x-goog-copy-source-*"
 #define HEADERS_OF_WRITES                                                                          \
     "content-range x-goog-acl x-goog-bucket-* x-goog-content-length-range x-goog-copy-source* "    \
     "x-goog-object-* x-goog-upload-command x-goog-upload-protocol"
@@ -122,11 +123,16 @@ static bool parameter_has_effect(const struct gcs_call *call, const struct s3_pa
            (pair->value.bytes == 0 && !gcs_names("GET HEAD", call->head->method));
 }
 
+static bool is_condition_of_change(const struct gcs_call *call, struct slice name)
+{
+    return !gcs_names("GET HEAD", call->head->method) && gcs_list_has(CONDITIONS_OF_CHANGES, name);
+}
+
 static bool header_has_effect(const struct gcs_call *call, struct slice name)
 {
     bool writes = gcs_list_has("PUT POST PATCH", call->head->method);
     bool uploads = writes && (call->is_xml || gcs_has_parameter(call, "uploadType"));
-    return gcs_list_has(HEADERS_OF_ANY_CALL, name) ||
+    return gcs_list_has(HEADERS_OF_ANY_CALL, name) || is_condition_of_change(call, name) ||
            (writes && gcs_list_has(HEADERS_OF_WRITES, name)) ||
            (uploads && gcs_list_has(HEADERS_OF_UPLOADS, name));
 }
@@ -154,6 +160,10 @@ enum s3_error gcs_call_check(struct gcs_call *call, const char *parameters, cons
     for (uint32_t i = 0; i < call->head->header_count; i++) {
         const struct s3_header *header = &call->head->headers[i];
         bool is_read = gcs_list_has(headers, header->name);
+        /* An unset variable in a script must not remove a precondition. */
+        if (header->value.bytes == 0 && is_condition_of_change(call, header->name))
+            return GCS_INVALID(call, "The value of %.*s must not be empty.",
+                               SLICE_PRINT(slice_first(header->name, SHOWN_BYTES_MAX)));
         if (header->value.bytes == 0 || (!is_read && !header_has_effect(call, header->name)))
             continue;
         if (!is_read || (gcs_list_has("x-goog-acl", header->name) &&

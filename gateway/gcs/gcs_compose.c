@@ -42,7 +42,7 @@ static enum s3_error read_number(struct gcs_call *call, const json_t *object, co
                                  struct gcs_number *out_number)
 {
     const json_t *value = json_object_get(object, name);
-    if (json_is_string(value) || gcs_is_empty(value))
+    if (json_string_length(value) > 0 || value == NULL || json_is_null(value))
         return gcs_number_parse(call, name, gcs_member(object, name), out_number);
     AUTO_STRING text = json_dumps(value, JSON_ENCODE_ANY);
     return gcs_number_parse(call, name, slice_of_text(text), out_number);

@@ -50,8 +50,7 @@ static enum s3_error check_source_headers(struct gcs_call *call, const struct ob
         .if_unmodified_since = gcs_header(call, "x-goog-copy-source-if-unmodified-since"),
     };
     struct condition_target target = {true, etag_slice(&etag), source->modified_ms, source->bytes};
-    enum s3_error error = read_conditions_check(&conditions, &target, &call->context->failure);
-    return error == S3_NOT_MODIFIED ? S3_PRECONDITION_FAILED : error;
+    return copy_conditions_check(&conditions, &target, &call->context->failure);
 }
 
 static enum s3_error attempt(struct io *io, void *argument, bool *out_has_raced)

@@ -19,7 +19,11 @@
 #define NEW_OBJECT                                                                                 \
     "content-encoding x-goog-acl x-goog-custom-time x-goog-storage-class " GCS_META_PREFIX "*"
 #define SOURCE "x-goog-copy-source"
-#define COPY SOURCE " " SOURCE "-generation " SOURCE "-if-* x-goog-metadata-directive"
+#define IF_SOURCE                                                                                  \
+    "x-goog-copy-source-if-generation-match x-goog-copy-source-if-metageneration-match "           \
+    "x-goog-copy-source-if-match x-goog-copy-source-if-none-match "                                \
+    "x-goog-copy-source-if-modified-since x-goog-copy-source-if-unmodified-since"
+#define COPY SOURCE " " SOURCE "-generation " IF_SOURCE " x-goog-metadata-directive"
 
 /* --- new objects --- */
 

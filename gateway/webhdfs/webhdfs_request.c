@@ -213,6 +213,32 @@ static enum s3_error refuse_other_identities(const struct query *query)
     return S3_OK;
 }
 
+/* WebHDFS has no conditional requests and no headers that protect a file. A read may ignore those
+ * that only spare a transfer. */
+static enum s3_error refuse_headers(const struct s3_head *head, struct s3_failure *failure)
+{
+    static const struct {
+        const char *prefix;
+        bool concerns_reads;
+    } refused[] = {{"if-match", true},
+                   {"if-unmodified-since", true},
+                   {"if-", false},
+                   {"x-amz-if-", false},
+                   {"x-amz-object-lock-", false},
+                   {"x-amz-server-side-encryption", false}};
+    bool reads = slice_equal_text(head->method, "GET");
+    for (uint32_t i = 0; i < head->header_count; i++) {
+        struct slice name = head->headers[i].name;
+        for (size_t j = 0; j < sizeof refused / sizeof refused[0]; j++)
+            if ((refused[j].concerns_reads || !reads) &&
+                is_word(slice_first(name, strlen(refused[j].prefix)), refused[j].prefix))
+                return S3_FAIL_SAY(failure, S3_NOT_IMPLEMENTED,
+                                   "cannot apply the header %.*s: WebHDFS lacks it; use S3",
+                                   SLICE_PRINT(slice_first(name, SHOWN_BYTES_MAX)));
+    }
+    return S3_OK;
+}
+
 static enum s3_error read_parameters(const struct query *query, const struct webhdfs_path *root,
                                      struct webhdfs_request *request)
 {
@@ -300,6 +326,7 @@ enum s3_error webhdfs_request_parse(const struct s3_head *head, const struct s3_
     TRY(read_path(&root, slice_take_field(&rest, '?'), failure, &request->path));
     TRY(split(rest, &request->arena, &query));
     TRY(refuse_other_identities(&query));
+    TRY(refuse_headers(head, failure));
     TRY(read_operation(&query, head->method, &request->operation));
     return read_parameters(&query, &root, request);
 }

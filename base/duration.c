@@ -2,6 +2,7 @@
 #include "base/duration.h"
 
 #include "base/array.h"
+#include "base/secret_file.h"
 #include "base/text.h"
 
 #include <ctype.h>
@@ -9,14 +10,23 @@
 #include <stdio.h>
 
 #define SECOND_NS UINT64_C(1000000000)
+#define HOUR_NS (3600 * SECOND_NS)
+#define DAY_NS (24 * HOUR_NS)
 
 /* Largest first. Go accepts both the micro sign and the Greek letter. */
 static const struct unit {
-    const char *name;
+    const char *symbol, *names;
     uint64_t ns;
-} UNITS[] = {{"d", 86400 * SECOND_NS}, {"h", 3600 * SECOND_NS}, {"m", 60 * SECOND_NS},
-             {"s", SECOND_NS},         {"ms", 1000000},         {"us", 1000},
-             {"\u00b5s", 1000},        {"\u03bcs", 1000},       {"ns", 1}};
+} UNITS[] = {
+    {"w", "week weeks", 7 * DAY_NS},
+    {"d", "day days", DAY_NS},
+    {"h", "hr hrs hour hours", HOUR_NS},
+    {"m", "min mins minute minutes", 60 * SECOND_NS},
+    {"s", "sec secs second seconds", SECOND_NS},
+    {"ms", "", 1000000},
+    {"us", "\u00b5s \u03bcs", 1000},
+    {"ns", "", 1},
+};
 
 static struct slice take_digits(struct slice *text)
 {
@@ -28,29 +38,44 @@ static struct slice take_digits(struct slice *text)
     return digits;
 }
 
-/* 0 if the text does not begin with a unit. */
-static uint64_t take_unit_ns(struct slice *text)
+static bool is_named(const struct unit *unit, struct slice name)
 {
-    for (size_t i = COUNT_OF(UNITS); i > 0; i--) { /* "ms" before "m" */
-        struct slice name = slice_of_text(UNITS[i - 1].name);
-        if (slice_starts_with(*text, name)) {
-            *text = slice_skip(*text, name.bytes);
-            return UNITS[i - 1].ns;
-        }
+    for (struct slice rest = slice_of_text(unit->names); rest.bytes > 0;) {
+        if (slice_equal_nocase(name, slice_take_field(&rest, ' ')))
+            return true;
+    }
+    return slice_equal_nocase(name, slice_of_text(unit->symbol));
+}
+
+/* Take all up to the next number. 0 if that is not a unit. */
+static uint64_t take_unit_ns(struct slice *text, uint64_t previous_ns)
+{
+    size_t bytes = 0;
+    while (bytes < text->bytes && !isdigit(text->data[bytes]) && text->data[bytes] != '.')
+        bytes++;
+    struct slice name = slice_trim(slice_first(*text, bytes));
+    *text = slice_skip(*text, bytes);
+    if (slice_equal_text(name, "M") && previous_ns != HOUR_NS)
+        return 0;
+    for (size_t i = 0; i < COUNT_OF(UNITS); i++) {
+        if (is_named(&UNITS[i], name))
+            return UNITS[i].ns;
     }
     return 0;
 }
 
 enum err duration_parse_ns(struct slice text, uint64_t *out_ns)
 {
-    uint64_t sum_ns = 0;
+    uint64_t sum_ns = 0, unit_ns = 0;
+    text = secret_trim(text);
     do {
         struct slice whole = take_digits(&text), fraction = {0};
         if (slice_starts_with(text, SLICE_LITERAL("."))) {
             text = slice_skip(text, 1);
             fraction = take_digits(&text);
         }
-        uint64_t ns = take_unit_ns(&text), count = 0;
+        unit_ns = take_unit_ns(&text, unit_ns);
+        uint64_t ns = unit_ns, count = 0;
         if (ns == 0 || whole.bytes + fraction.bytes == 0 ||
             (whole.bytes > 0 && text_parse_u64(whole, (INT64_MAX - sum_ns) / ns, &count) != OK))
             return ERR_INVALID;
@@ -78,11 +103,11 @@ enum err duration_parse(const char *text, uint64_t *out_seconds)
 
 struct duration_text duration_format(uint64_t seconds)
 {
-    const struct unit *unit = UNITS;
+    const struct unit *unit = UNITS + 1; /* from days on */
     while (seconds % (unit->ns / SECOND_NS) != 0)
         unit++;
     struct duration_text result;
     (void)snprintf(result.text, sizeof result.text, "%" PRIu64 "%s",
-                   seconds / (unit->ns / SECOND_NS), unit->name); /* it fits */
+                   seconds / (unit->ns / SECOND_NS), unit->symbol); /* it fits */
     return result;
 }

@@ -1,5 +1,6 @@
 /* One line per event to one sink. */
 #include "base/log.h"
+#include "base/choice.h"
 #include "base/log_queue.h"
 #include "base/log_redirect.h"
 #include <assert.h>
@@ -45,7 +46,7 @@ const char *log_level_text(enum log_level level)
 bool log_level_parse(const char *name, enum log_level *out_level)
 {
     for (unsigned i = 0; i < sizeof level_texts / sizeof *level_texts; i++) {
-        if (strcmp(name, level_texts[i]) != 0)
+        if (!choice_is(name, level_texts[i]))
             continue;
         *out_level = (enum log_level)i;
         return true;

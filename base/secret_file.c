@@ -117,7 +117,8 @@ void secret_free(char *secret)
 char *secret_variable_path(const char *name)
 {
     AUTO_STRING file_variable = mem_format("%s_FILE", name);
-    const char *path = getenv(file_variable);
+    const char *given = getenv(file_variable);
+    AUTO_STRING path = given != NULL ? mem_copy(given, strcspn(given, "\r\n")) : NULL;
     if (path == NULL || path[0] == '\0')
         return NULL;
     AUTO_STRING mounted = mem_format("/run/secrets/%s", path);

@@ -1,6 +1,8 @@
 /* See base/size.h. */
 #include "base/size.h"
 
+#include "base/mem.h"
+#include "base/secret_file.h"
 #include "base/text.h"
 
 #include <ctype.h>
@@ -33,7 +35,7 @@ static struct slice take_digits(const char **text)
     return digits;
 }
 
-enum err size_parse(const char *text, uint64_t *out_bytes)
+static enum err parse_trimmed(const char *text, uint64_t *out_bytes)
 {
     uint64_t integer = 0;
     uint64_t numerator = 0;
@@ -56,4 +58,27 @@ enum err size_parse(const char *text, uint64_t *out_bytes)
         return FAIL(ERR_INVALID, "invalid size");
     *out_bytes = bytes;
     return OK;
+}
+
+enum err size_parse(const char *text, uint64_t *out_bytes)
+{
+    AUTO_STRING trimmed = slice_to_text(secret_trim(slice_of_text(text)));
+    return parse_trimmed(trimmed, out_bytes);
+}
+
+struct slice rate_amount(const char *text)
+{
+    struct slice rate = secret_trim(slice_of_text(text));
+    bool has_suffix =
+        rate.bytes > 2 && slice_equal_nocase(slice_skip(rate, rate.bytes - 2), SLICE_LITERAL("/s"));
+    return slice_first(rate, rate.bytes - (has_suffix ? 2 : 0));
+}
+
+enum err size_parse_rate(const char *text, uint64_t *out_bytes)
+{
+    AUTO_STRING size = slice_to_text(rate_amount(text));
+    const char *prefix = strpbrk(size, "KMGTP");
+    if (prefix != NULL && strchr(prefix, 'b') != NULL)
+        return FAIL(ERR_INVALID, "the rate could be in bits");
+    return size_parse(size, out_bytes);
 }

@@ -1,6 +1,7 @@
 /* See minio_targets.h. */
 #include "minio_targets.h"
 
+#include "base/choice.h"
 #include "base/mem.h"
 #include "base/secret_file.h"
 #include "base/text.h"
@@ -73,17 +74,21 @@ static enum err require_text(struct draft *draft, const char *setting, const cha
     return ERR_INVALID;
 }
 
-/* MinIO takes even "true" for off here, and a broker that works with it expects that. */
+/* MinIO takes even "true" for off here. Either reading of it could be wrong: one drops TLS, and the
+ * other does not fit a broker that has worked with MinIO. */
 static enum err read_switch(const struct draft *draft, const char *setting, bool *out_on)
 {
     json_auto_t *value = NULL;
     TRY(read_setting(draft, setting, &value));
-    AUTO_STRING word = slice_to_text(trimmed(value));
-    *out_on = strcmp(word, "on") == 0;
-    if (!*out_on && word[0] != '\0' && !command_means_off(word))
-        command_warn("%.*s%s%s is off, as in MinIO; only the value 'on' turns it on",
-                     SLICE_PRINT(draft->family), setting, draft->suffix);
-    return OK;
+    const char *text = json_string_value(value);
+    *out_on = false;
+    if (text == NULL ||
+        (switch_parse(text, out_on) == OK && (!*out_on || slice_equal_text(trimmed(value), "on"))))
+        return OK;
+    return command_refuse(draft->source->command,
+                          "cannot use %.*s%s%s: expected " SWITCH_RULE "; MinIO reads all but 'on' "
+                          "as off",
+                          SLICE_PRINT(draft->family), setting, draft->suffix);
 }
 
 static enum err copy_switch(struct draft *draft, const char *setting, const char *field)

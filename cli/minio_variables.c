@@ -2,6 +2,7 @@
 #include "minio_variables.h"
 
 #include "base/array.h"
+#include "base/choice.h"
 #include "base/duration.h"
 #include "base/mem.h"
 #include "base/secret_file.h"
@@ -61,7 +62,7 @@ static enum err read_text(const struct translation *run, const char *name, const
     AUTO_STRING problem = NULL;
     if (secret_variable(name, out_text, &problem) != OK)
         return command_refuse(run->line->command, "%s", problem);
-    if (*out_text != NULL && (*out_text)[0] == '\0')
+    if (command_chomp(*out_text) != NULL && (*out_text)[0] == '\0')
         *out_text = NULL;
     return OK;
 }
@@ -73,18 +74,34 @@ static void wipe(const char *text)
         explicit_bzero((void *)(uintptr_t)text, strlen(text));
 }
 
-/* MinIO ignores white space around a switch, such as the carriage return of a Windows file. */
-static bool means_off(const char *text)
+static enum err refuse_value(const char *name, const char *text, const char *expected)
 {
-    AUTO_STRING word = slice_to_text(secret_trim(slice_of_text(text)));
-    return command_means_off(word);
+    static const struct flag variable = {0};
+    struct flag_value value = {
+        .flag = &variable, .text = text, .origin = FLAG_FROM_VARIABLE, .source = name};
+    return flag_refuse(&value, expected);
 }
 
-static enum err read_switch(const struct translation *run, const char *name, bool *out_on)
+/* *on stays as it is if the variable is not set. */
+static enum err read_switch(const struct translation *run, const char *name, bool *on)
 {
     const char *text = NULL;
     TRY(read_text(run, name, &text));
-    *out_on = text != NULL && !means_off(text);
+    if (text != NULL && switch_parse(text, on) != OK)
+        return refuse_value(name, text, SWITCH_RULE);
+    return OK;
+}
+
+/* A variable that is either `usual` or `other`. */
+static enum err read_either(const struct translation *run, const char *name, const char *usual,
+                            const char *other, bool *out_is_other)
+{
+    const char *text = NULL;
+    TRY(read_text(run, name, &text));
+    AUTO_STRING expected = mem_format("%s or %s", usual, other);
+    if (!choice_is(text, usual) && !choice_is(text, other))
+        return refuse_value(name, text, expected);
+    *out_is_other = choice_is(text, other);
     return OK;
 }
 
@@ -154,10 +171,8 @@ static enum err set_duration(struct translation *run, const struct row *row, con
     const char *text = NULL;
     uint64_t ns = 0;
     TRY(read_text(run, name, &text));
-    struct slice value = secret_trim(slice_of_text(text));
-    if (!slice_equal_text(value, "0") && duration_parse_ns(value, &ns) != OK)
-        return command_refuse(run->line->command,
-                              "cannot use %s: expected a duration such as 24h or 1h30m", name);
+    if (!choice_is(text, "0") && duration_parse_ns(slice_of_text(text), &ns) != OK)
+        return refuse_value(name, text, "a duration such as 24h or 1h30m");
     if (ns == 0) /* selects MinIO's default */
         return store(run, name, row->flag, strstr(name, "EXPIRY") != NULL ? "24h" : "6h");
     uint64_t seconds = (ns + IO_NS_PER_S - 1) / IO_NS_PER_S;
@@ -191,9 +206,8 @@ static enum err set_console_port(struct translation *run, const struct row *row,
 
 static enum err set_metrics_auth(struct translation *run, const struct row *row, const char *name)
 {
-    const char *text = NULL;
-    TRY(read_text(run, name, &text));
-    bool is_public = strcasecmp(text, "public") == 0;
+    bool is_public = false;
+    TRY(read_either(run, name, "jwt", "public", &is_public));
     if (run->options->acts_as_minio)
         TRY(store(run, name, "minio-metrics", is_public ? "public" : "jwt"));
     return is_public ? OK : store(run, name, row->flag, NULL);
@@ -217,9 +231,11 @@ static enum err set_parity(struct translation *run, const struct row *row, const
             return OK; /* server_options_complete refuses the operand */
     }
     TRY(read_text(run, name, &text));
-    if (strncmp(text, "EC:", 3) != 0 || run->options->cluster.count > 0 ||
-        text_parse_u64(slice_of_text(text + 3), CODEC_PARITY_SHARDS_MAX, &parity) != OK ||
-        parity >= drives)
+    struct slice count = secret_trim(slice_of_text(text));
+    if (!slice_equal_nocase(slice_take_field(&count, ':'), SLICE_LITERAL("EC")) ||
+        text_parse_u64(count, UINT64_MAX, &parity) != OK)
+        return refuse_value(name, text, "EC: and the number of parity shards, such as EC:2");
+    if (run->options->cluster.count > 0 || parity > CODEC_PARITY_SHARDS_MAX || parity >= drives)
         return OK;
     uint32_t data = drives - (uint32_t)parity;
     return store_new(run, name, row->flag,
@@ -331,25 +347,23 @@ static enum err take_setting(struct translation *run, const char *family, const 
     return read_text(run, name, out_text);
 }
 
-/* A misspelled "off" must neither enable a provider nor expose passwords. */
-static enum err check_switch(const struct translation *run, const char *name, const char *text)
+/* Likewise for read_switch. */
+static enum err take_switch(struct translation *run, const char *family, const char *setting,
+                            const char *suffix, bool *on)
 {
-    struct slice word = secret_trim(slice_of_text(text));
-    if (means_off(text) || slice_equal_nocase(word, SLICE_LITERAL("on")) ||
-        slice_equal_nocase(word, SLICE_LITERAL("true")))
-        return OK;
-    return command_refuse(run->line->command, "cannot use %s: expected on or off", name);
+    AUTO_STRING name = mem_format("%s%s%s", family, setting, suffix);
+    mark_used(run, name);
+    return read_switch(run, name, on);
 }
 
 /* MinIO uses a provider that has an address, unless it is turned off. */
 static enum err is_enabled(struct translation *run, const char *family, const char *suffix,
                            bool *out_enabled)
 {
-    const char *text = NULL;
-    AUTO_STRING name = mem_format("%sENABLE%s", family, suffix);
-    TRY(take_setting(run, family, "ENABLE", suffix, &text));
-    *out_enabled = is_gateway(run) && (text == NULL || !means_off(text));
-    return text != NULL ? check_switch(run, name, text) : OK;
+    bool on = true;
+    TRY(take_switch(run, family, "ENABLE", suffix, &on));
+    *out_enabled = on && is_gateway(run);
+    return OK;
 }
 
 /* Named providers have no flags, so their settings become the variables of sign_in_flags.h. */
@@ -365,21 +379,12 @@ static void export_setting(const char *setting, const char *suffix, const char *
         (void)setenv(name, text, 1); /* only memory can fail */
 }
 
-static enum err take_switch(struct translation *run, const char *setting, const char *suffix,
-                            bool *out_on)
-{
-    const char *text = NULL;
-    TRY(take_setting(run, OPENID, setting, suffix, &text));
-    *out_on = text != NULL && !means_off(text);
-    return OK;
-}
-
 /* The provider accepts only the URI that was registered for MinIO's console. */
 static enum err export_redirect_uri(struct translation *run, const char *suffix)
 {
     const char *fixed = NULL, *console = NULL;
     bool is_dynamic = false;
-    TRY(take_switch(run, "REDIRECT_URI_DYNAMIC", suffix, &is_dynamic));
+    TRY(take_switch(run, OPENID, "REDIRECT_URI_DYNAMIC", suffix, &is_dynamic));
     TRY(take_setting(run, OPENID, "REDIRECT_URI", suffix, &fixed));
     TRY(take_setting(run, "MINIO_", "BROWSER_REDIRECT_URL", "", &console));
     struct slice base = slice_of_text(is_dynamic || console == NULL ? "" : console);
@@ -409,8 +414,9 @@ static enum err add_issuer(struct translation *run, const struct row *row, const
             TRY(export_redirect_uri(run, suffix));
         wipe(text);
     }
-    TRY(take_switch(run, "CLAIM_USERINFO", suffix, &enabled));
-    export_setting("CLAIMS_FROM", suffix, enabled ? CLAIMS_FROM_USERINFO : NULL);
+    bool uses_userinfo = false;
+    TRY(take_switch(run, OPENID, "CLAIM_USERINFO", suffix, &uses_userinfo));
+    export_setting("CLAIMS_FROM", suffix, uses_userinfo ? CLAIMS_FROM_USERINFO : NULL);
     /* With a role policy, MinIO does not let tokens name policies. */
     TRY(take_setting(run, OPENID, "ROLE_POLICY", suffix, &text));
     export_setting("POLICIES", suffix, text);
@@ -445,12 +451,7 @@ static enum err set_ldap_text(struct translation *run, const struct row *row, co
 
 static enum err set_ldap_switch(struct translation *run, const struct row *row, const char *name)
 {
-    const char *text = NULL;
-    if (!uses_ldap(run))
-        return OK;
-    TRY(read_text(run, name, &text));
-    TRY(check_switch(run, name, text));
-    return set_if_on(run, row, name);
+    return uses_ldap(run) ? set_if_on(run, row, name) : OK;
 }
 
 static enum err set_ldap_password(struct translation *run, const struct row *row, const char *name)
@@ -488,9 +489,8 @@ static enum err refuse_if_off(struct translation *run, const struct row *row, co
 static enum err check_scheme(struct translation *run, const struct row *row, const char *name)
 {
     (void)row;
-    const char *text = NULL;
-    TRY(read_text(run, name, &text));
-    bool wants_tls = strcasecmp(text, "http") != 0;
+    bool wants_tls = false;
+    TRY(read_either(run, name, "http", "https", &wants_tls));
     if (wants_tls && is_gateway(run) && run->options->tls_cert == NULL)
         return command_refuse(run->line->command,
                               "cannot use %s: there is no certificate; put public.crt and "
@@ -540,8 +540,8 @@ static const struct row ROWS[] = {
      .help = "The base of the redirect URI `oauth_callback` for OpenID Connect. The console works "
              "under any URL."},
     {"MINIO_PROMETHEUS_AUTH_TYPE", set_metrics_auth, "admin-require-credentials",
-     "Any value but `public` sets --admin-require-credentials. For `minio server`, it also sets "
-     "--minio-metrics."},
+     "`jwt` sets --admin-require-credentials, and `public` does not. For `minio server`, both also "
+     "set --minio-metrics."},
     {"MINIO_STORAGE_CLASS_STANDARD", set_parity, "redundancy",
      "On a single host, `EC:M` sets --redundancy to M parity shards across all drives."},
     {"MINIO_COMPRESSION_ENABLE MINIO_COMPRESS", set_on_or_off, "compression",
@@ -618,7 +618,8 @@ static json_t *list_variables(void)
     json_t *names = json_object();
     for (size_t i = 0; environ != NULL && environ[i] != NULL; i++) {
         size_t bytes = strcspn(environ[i], "=");
-        if (strncmp(environ[i], "MINIO_", strlen("MINIO_")) != 0 || strlen(environ[i]) <= bytes + 1)
+        if (strncmp(environ[i], "MINIO_", strlen("MINIO_")) != 0 ||
+            command_variable_is_empty(environ[i]))
             continue;
         AUTO_STRING name = slice_to_text(slice_of(environ[i], bytes));
         json_t *spelling = json_string_nocheck(name);

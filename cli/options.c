@@ -3,6 +3,7 @@
 
 #include "admin_guard.h"
 #include "base/bytes.h"
+#include "base/choice.h"
 #include "base/duration.h"
 #include "base/mem.h"
 #include "base/slice.h"
@@ -258,7 +259,9 @@ static enum err set_idle_upload(void *settings, const struct flag_value *value)
 {
     struct server_options *options = settings;
     options->idle_upload_ms = EXPIRY_NEVER;
-    return strcmp(value->text, "never") == 0 ? OK : parse_duration(value, &options->idle_upload_ms);
+    if (choice_is(value->text, "never") || choice_is_none(value->text))
+        return OK;
+    return parse_duration(value, &options->idle_upload_ms);
 }
 
 static enum err set_idle_upload_interval(void *settings, const struct flag_value *value)
@@ -613,6 +616,7 @@ const struct flag server_flags[] = {
      .scope = STORAGE,
      .value = "DIR",
      .set = set_fast_drive,
+     .verbatim = true,
      .help = "Use this directory, usually an SSD, as a drive of the fast tier, which stores the "
              "classes that ask for it. Repeat the flag, separate directories with commas, or give "
              "a range such as `/mnt/ssd{1...3}`. In a cluster, a host may have only such drives."},
@@ -620,6 +624,7 @@ const struct flag server_flags[] = {
      .scope = STORAGE,
      .value = "DIR",
      .set = set_metadata_drive,
+     .verbatim = true,
      .help = "Keep the Raft logs, the metadata stores and the drives' indexes in this directory, "
              "usually an SSD. It takes no shards. Repeat the flag, separate directories with "
              "commas, or give a range such as `/mnt/ssd{1...3}`."},

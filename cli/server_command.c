@@ -76,10 +76,10 @@ const struct command server_command = {
     .operands_flag = "fast-drive",
     .description = "Serve the S3 API. Each DIR is one drive, and a host has at most 64. A range "
                    "such as `/mnt/d{1...6}` stands for six directories.",
-    .notes = "Every flag has an environment variable: --admin-address is SHALE_ADMIN_ADDRESS. A "
-             "flag overrides its variable, and an empty variable counts as unset. For a flag "
-             "without a value, the values `0`, `false`, `no`, `off`, `n`, `f`, `disable` and "
-             "`disabled` turn it off, in any letter case; any other value turns it on.",
+    .notes =
+        "Every flag has an environment variable: --admin-address is SHALE_ADMIN_ADDRESS. A "
+        "flag overrides its variable, and an empty variable counts as unset. The variable of a "
+        "flag without a value is `on` or `off`.",
     .flags = server_flags,
     .variable_prefix = "SHALE_",
     .derive = server_options_derive,

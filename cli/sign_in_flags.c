@@ -119,6 +119,7 @@ static enum err read_variable(struct sign_in_options *options, const struct comm
         *field = getenv(variable);
     else if (secret_variable(variable, field, &problem) != OK)
         return command_refuse(command, "%s", problem);
+    *field = command_chomp(*field);
     return OK;
 }
 

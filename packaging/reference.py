@@ -31,6 +31,24 @@ the same flags as this page.
 - Every secret variable `NAME` has a form `NAME_FILE`, which names a file that holds the value. A final line break is
   ignored. A relative path that does not exist is also tried in `/run/secrets`. Setting both forms is an error.
 - A range such as `'/mnt/d{1...6}'` stands for several directories. Leading zeros set the width: `{01...12}`.
+
+## Values
+
+Flags, variables and provisioning files take the same spellings, in any letter case. Anything else is refused, such as
+a switch that still has its quotes or a comment.
+
+| Kind | Spellings |
+|---|---|
+| On | `on`, `true`, `yes`, `enable`, `enabled`, `t`, `y` or `1` |
+| Off | `off`, `false`, `no`, `disable`, `disabled`, `f`, `n` or `0` |
+| Size | `512MiB` or `4Gi` in powers of 1024; `500MB` or `1.5T` in powers of 1000 |
+| Rate | A size, with or without `/s`. `50Mb` is refused, because it could mean bits. |
+| Duration | `90s`, `10m`, `1h30m`, `90d`, `2w` or `2 weeks`. `6M` is refused, because it could mean months. |
+| No limit | `none` or `off` |
+
+A flag whose value is `MIB` or `SECONDS` takes a bare number in that unit, or a size or a duration. A line break at the
+end of a variable is ignored, except in a drive's path, the cluster secret, the backup passphrase and a target's
+password. Save files as UTF-8, with or without a byte order mark and carriage returns.
 """
 
 SERVICE = """\

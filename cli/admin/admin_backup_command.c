@@ -2,6 +2,7 @@
 #include "admin_handlers.h"
 
 #include "backup_secrets.h"
+#include "base/choice.h"
 #include "base/duration.h"
 #include "base/mem.h"
 #include "base/text.h"
@@ -159,7 +160,7 @@ static int run_now(struct admin_run *run)
 static bool parse_interval(const char *word, uint64_t *out_seconds)
 {
     *out_seconds = 0;
-    if (strcmp(word, "manual") == 0 || duration_parse(word, out_seconds) == OK)
+    if (choice_is(word, "manual") || duration_parse(word, out_seconds) == OK)
         return true;
     fputs("shale: cannot set the interval: specify one such as 15m, 6h or 1d, or manual\n", stderr);
     return false;

@@ -1,6 +1,7 @@
 /* `shale admin limits`. */
 #include "admin_handlers.h"
 
+#include "base/choice.h"
 #include "base/mem.h"
 #include "meta/rate_limits.h"
 #include "table.h"
@@ -51,7 +52,7 @@ static char *parameter_of(const char *word, bool (*parse)(const char *, uint64_t
                           const char *rule)
 {
     uint64_t limit = 0;
-    if (strcmp(word, "none") == 0)
+    if (choice_is_none(word))
         return mem_format("none");
     if (parse(word, &limit))
         return mem_format("%" PRIu64, limit);

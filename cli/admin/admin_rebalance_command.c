@@ -2,6 +2,7 @@
 #include "admin_handlers.h"
 
 #include "admin_columns.h"
+#include "base/choice.h"
 #include "base/mem.h"
 #include "base/size.h"
 #include "base/text.h"
@@ -159,14 +160,10 @@ int admin_rebalance_pause(struct admin_run *run)
 int admin_rebalance_limit(struct admin_run *run)
 {
     const char *word = run->words[2];
-    if (strcmp(word, "off") == 0 || strcmp(word, "none") == 0)
+    if (choice_is_none(word))
         return post(run, "/rebalance/limit?bytes_per_second=none", show_limit);
-    struct slice text = slice_of_text(word);
-    if (text.bytes > 2 && strcmp(word + text.bytes - 2, "/s") == 0)
-        text.bytes -= 2;
-    AUTO_STRING size = slice_to_text(text);
     uint64_t limit = 0;
-    if (size_parse(size, &limit) != OK || limit == 0) {
+    if (size_parse_rate(word, &limit) != OK || limit == 0) {
         run->usage_error = "cannot set the rate limit: specify a positive size per second such as "
                            "50MiB or 1GB, or off";
         return ADMIN_USAGE;

@@ -1,6 +1,7 @@
 /* See admin_replication_command.h. */
 #include "admin_replication_command.h"
 
+#include "base/choice.h"
 #include "base/mem.h"
 #include "base/secret_file.h"
 #include "base/size.h"
@@ -169,12 +170,8 @@ static int add_rate_limit(struct admin_run *run, char **target)
     const char *word = run->replication.rate_limit;
     if (word == NULL)
         return 0;
-    struct slice text = slice_of_text(word);
-    if (text.bytes > 2 && strcmp(word + text.bytes - 2, "/s") == 0)
-        text.bytes -= 2;
-    AUTO_STRING size = slice_to_text(text);
     uint64_t limit = 0;
-    if (strcmp(word, "off") != 0 && (size_parse(size, &limit) != OK || limit == 0))
+    if (!choice_is_none(word) && (size_parse_rate(word, &limit) != OK || limit == 0))
         return refuse(run, "--rate-limit must be a positive size per second such as 10MiB, or off");
     AUTO_STRING value = limit != 0 ? mem_format("%" PRIu64, limit) : mem_format("none");
     add_parameter(target, "bytes_per_second", value);

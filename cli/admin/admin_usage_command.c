@@ -1,6 +1,7 @@
 /* `shale admin usage` and `shale admin quota`. */
 #include "admin_handlers.h"
 
+#include "base/choice.h"
 #include "base/mem.h"
 #include "base/size.h"
 #include "base/text.h"
@@ -168,7 +169,7 @@ static bool append_limit(struct bytes *query, const char *name, const char *word
 {
     bool is_size = strcmp(name, "bytes") == 0;
     uint64_t limit = 0;
-    if (strcmp(word, "none") == 0) {
+    if (choice_is_none(word)) {
         bytes_append_format(query, "&%s=none", name);
         return true;
     }

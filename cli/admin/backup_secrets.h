@@ -6,7 +6,7 @@
 /* Rows for a command's table of flags, which only document the variables. */
 /* clang-format off */
 #define BACKUP_VARIABLES                                                                           \
-    {.variable = "SHALE_BACKUP_PASSPHRASE", .secret = true,                                        \
+    {.variable = "SHALE_BACKUP_PASSPHRASE", .secret = true, .verbatim = true,                      \
      .help = "The passphrase of the backups, of at least 12 bytes."},                              \
     {.variable = "SHALE_BACKUP_ACCESS_KEY", .has_file = true,                                      \
      .help = "Access key of the backups' S3 service."},                                            \

@@ -3,6 +3,7 @@
 
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/size.h"
 #include "base/text.h"
 #include "bench_private.h"
 #include "host_limits.h"
@@ -199,25 +200,6 @@ static void run_all(struct io *io, void *argument)
 
 /* --- arguments --- */
 
-static bool parse_size(const char *text, uint64_t *out)
-{
-    static const struct {
-        const char *name;
-        unsigned shift;
-    } units[] = {{"KiB", 10}, {"MiB", 20}, {"GiB", 30}, {"K", 10}, {"M", 20}, {"G", 30}, {"", 0}};
-    size_t digits = strspn(text, "0123456789");
-    for (unsigned i = 0; i < sizeof units / sizeof *units; i++) {
-        if (strcmp(text + digits, units[i].name) != 0)
-            continue;
-        uint64_t number = 0;
-        if (text_parse_u64(slice_of(text, digits), SIZE_MAX_BYTES >> units[i].shift, &number) != OK)
-            return false;
-        *out = number << units[i].shift;
-        return true;
-    }
-    return false;
-}
-
 static bool parse_operations(struct bench *bench, const char *text)
 {
     struct slice rest = slice_of_text(text);
@@ -226,7 +208,7 @@ static bool parse_operations(struct bench *bench, const char *text)
         struct slice name = slice_first(rest, slice_find(rest, ','));
         unsigned found = 0;
         while (found < BENCH_OPERATION_COUNT &&
-               !slice_equal_text(name, bench_operation_names[found]))
+               !slice_equal_nocase(name, slice_of_text(bench_operation_names[found])))
             found++;
         if (found == BENCH_OPERATION_COUNT || bench->operation_count == BENCH_OPERATIONS_MAX)
             return false;
@@ -239,7 +221,7 @@ static bool parse_operations(struct bench *bench, const char *text)
 static enum err set_size(void *settings, const struct flag_value *value)
 {
     struct bench *bench = settings;
-    if (!parse_size(value->text, &bench->size))
+    if (size_parse(value->text, &bench->size) != OK || bench->size > SIZE_MAX_BYTES)
         return flag_refuse(value, "a size of at most 1GiB, such as 512, 4KiB or 16MiB");
     return OK;
 }
@@ -300,7 +282,7 @@ static const struct flag flags[] = {
      .default_value = "32",
      .help = "Number of concurrent connections."},
     {.name = "seconds",
-     .value = "N",
+     .value = "SECONDS",
      FIELD(seconds),
      .min = 1,
      .max = 86400,

@@ -44,15 +44,17 @@ enum flag_storage {
  * A table ends with an empty row. */
 struct flag {
     const char *heading;
-    const char *name;  /* without dashes */
-    char letter;       /* short form, or 0 */
-    const char *value; /* placeholder such as "FILE"; NULL for a switch */
+    const char *name; /* without dashes */
+    char letter;      /* short form, or 0 */
+    /* A placeholder such as "FILE"; NULL for a switch. A number of "MIB" or "SECONDS" can also be
+     * given as a size or a duration. */
+    const char *value;
     const char *help;
     const char *variable;          /* NULL: derived from the command's variable_prefix, if any */
     const char *fallback_variable; /* read if `variable` is unset or empty */
     const char *default_value;     /* stored by the parser as if it had been given */
     const char *default_text;      /* describes a default that is applied elsewhere */
-    const char *choices;           /* the only valid values, separated by spaces */
+    const char *choices;           /* the only values that are stored; see choice_parse */
     const char *needs;             /* a flag without which this one is an error */
     const char *ignored_without;   /* a flag without which this one draws a warning */
     uint64_t min, max;             /* of a number */
@@ -65,7 +67,8 @@ struct flag {
     /* The value is never printed, and VARIABLE_FILE can name a file that holds it. If the row only
      * documents the variable, read it with secret_variable (base/secret_file.h). */
     bool secret;
-    /* Others may know the secret with the padding of its file, so that is kept, with a warning. */
+    /* Others may know the secret or path with its padding, so that is kept. A secret gets a
+     * warning. */
     bool verbatim;
     bool has_file; /* VARIABLE_FILE works as for a secret: access keys, which come with one */
     /* An empty text is stored, not refused. An empty variable counts as unset, unless this is set
@@ -97,7 +100,7 @@ struct action {
     const char *operands; /* as in struct command */
     const char *help;
     const void *handler; /* for the caller */
-    const char *choices; /* completions of the first operand, separated by spaces */
+    const char *choices; /* words for the first operand; see choice_parse */
     const char *example; /* the arguments after the command's name */
     const char *same_as; /* the row has only a name, which is another spelling of this action */
     const char *heading;
@@ -119,8 +122,8 @@ struct command {
     const char *name;    /* in full: "shale meta recover" */
     const char *summary; /* a lower-case phrase */
     /* "DIR... [NAME]": brackets mark optional operands and dots repeated ones. The parser enforces
-     * the count that this implies. Completion offers words in lower case, as in "[on|off]", and
-     * paths for FILE and DIR. NULL: none. */
+     * the count that this implies. Completion offers paths for FILE and DIR, and words in lower
+     * case, as in "[on|off]", which an action gets in that spelling. NULL: none. */
     const char *operands;
     const char *operands_flag; /* with this flag, the operands may be left out; may be NULL */
     const char *description;
@@ -181,6 +184,12 @@ enum err command_line_set(struct command_line *line, void *settings, const char 
 
 /* Whether this value of a variable turns a switch off. Any other value turns it on. */
 bool command_means_off(const char *text);
+
+/* Remove the line breaks at the end of a variable's value, in place. A shell keeps those of a
+ * Windows file, and Kubernetes that of a Secret. Returns `text`, which may be NULL. */
+const char *command_chomp(const char *text);
+/* Whether NAME=VALUE of the environment counts as unset, because that leaves no value. */
+bool command_variable_is_empty(const char *entry);
 
 /* Report a value that does not have the `expected` form. Returns ERR_INVALID. */
 enum err flag_refuse(const struct flag_value *value, const char *expected);

@@ -105,6 +105,22 @@ static enum err spell_action(struct command_line *line, uint32_t depth)
     return OK;
 }
 
+/* Likewise for the operands that are choices. Any other word is left to the handler. */
+static void spell_choices(struct command_line *line)
+{
+    struct slice synopsis = slice_of_text(line->action->operands);
+    for (uint32_t i = line->name_count; i < line->operand_count; i++) {
+        struct slice choices = command_next_word(&synopsis);
+        if (slice_starts_with(choices, SLICE_LITERAL("[")))
+            choices = slice_skip(slice_first(choices, slice_find(choices, ']')), 1);
+        if (slice_find(choices, '|') == choices.bytes)
+            choices = slice_of_text(i == line->name_count ? line->action->choices : NULL);
+        const char *choice = command_spell_choice(line->operands[i], choices);
+        if (choice != NULL)
+            line->operands[i] = choice;
+    }
+}
+
 static enum err select_action(struct command_line *line)
 {
     const struct command *command = line->command;
@@ -122,7 +138,9 @@ static enum err select_action(struct command_line *line)
     AUTO_STRING synopsis = action_synopsis(command, row);
     AUTO_STRING usage = mem_format("%s %s", command->name, synopsis);
     TRY(check_count(command, usage, line->action->operands, line->operand_count - depth));
-    return spell_action(line, depth);
+    TRY(spell_action(line, depth));
+    spell_choices(line);
+    return OK;
 }
 
 enum err command_check_operands(struct command_line *line)

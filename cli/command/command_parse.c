@@ -1,9 +1,13 @@
 /* Reads defaults, the environment and the arguments into a command's settings. See command.h. */
 #include "command_private.h"
 
+#include "base/array.h"
 #include "base/bytes.h"
+#include "base/choice.h"
+#include "base/duration.h"
 #include "base/mem.h"
 #include "base/secret_file.h"
+#include "base/size.h"
 #include "base/text.h"
 
 #include <assert.h>
@@ -18,6 +22,7 @@ enum {
     GETOPT_OPERAND = 1, /* getopt_long's result for an operand, given a leading '-' */
     GETOPT_LONG_FLAG = 256,
     CHOICES_BYTES_MAX = 512,
+    NS_PER_S = 1000000000,
 };
 
 struct parser {
@@ -30,41 +35,77 @@ struct parser {
 
 /* --- values --- */
 
-static enum err check_choice(const struct flag_value *value)
+static enum err parse_choice(struct flag_value *value)
 {
+    const char *choice = command_spell_choice(value->text, slice_of_text(value->flag->choices));
+    if (choice != NULL) {
+        value->text = choice;
+        return OK;
+    }
     AUTO_VALUE(bytes) expected = {.max = CHOICES_BYTES_MAX};
     for (struct slice rest = slice_of_text(value->flag->choices); rest.bytes > 0;) {
-        struct slice choice = command_next_word(&rest);
-        if (slice_equal_text(choice, value->text))
-            return OK;
+        struct slice word = command_next_word(&rest);
         if (expected.bytes > 0)
             bytes_append_text(&expected, rest.bytes > 0 ? ", " : " or ");
-        bytes_append(&expected, choice);
+        bytes_append(&expected, word);
     }
     AUTO_STRING text = slice_to_text(bytes_slice(&expected));
     return flag_refuse(value, text);
 }
 
+static enum err parse_mib(const char *text, uint64_t *out_mib)
+{
+    uint64_t bytes = 0;
+    TRY(size_parse(text, &bytes));
+    *out_mib = bytes >> 20;
+    return OK;
+}
+
+static enum err parse_seconds(const char *text, uint64_t *out_seconds)
+{
+    uint64_t ns = 0;
+    TRY(duration_parse_ns(slice_of_text(text), &ns));
+    *out_seconds = ns / NS_PER_S;
+    return ns % NS_PER_S == 0 ? OK : ERR_INVALID;
+}
+
+/* The placeholders that name the unit of a bare number. */
+static const struct unit {
+    const char *placeholder, *hint;
+    enum err (*parse)(const char *text, uint64_t *out_number);
+} UNITS[] = {
+    {"MIB", " MiB, which can be written as in 4GiB", parse_mib},
+    {"SECONDS", " seconds, which can be written as in 10m", parse_seconds},
+};
+
 static enum err parse_number(const struct flag_value *value, uint64_t *out_number)
 {
     const struct flag *flag = value->flag;
+    const struct unit *unit = NULL;
     assert(flag->max > flag->min);
-    if (text_parse_u64(slice_of_text(value->text), flag->max, out_number) == OK &&
-        *out_number >= flag->min)
+    for (size_t i = 0; i < COUNT_OF(UNITS) && flag->value != NULL; i++) {
+        if (strcmp(flag->value, UNITS[i].placeholder) == 0)
+            unit = &UNITS[i];
+    }
+    enum err err = text_parse_u64(secret_trim(slice_of_text(value->text)), UINT64_MAX, out_number);
+    if (err != OK && unit != NULL)
+        err = unit->parse(value->text, out_number);
+    if (err == OK && *out_number >= flag->min && *out_number <= flag->max)
         return OK;
     AUTO_STRING expected =
-        mem_format("an integer from %" PRIu64 " to %" PRIu64, flag->min, flag->max);
+        mem_format("%s%" PRIu64 " to %" PRIu64 "%s", unit != NULL ? "" : "an integer from ",
+                   flag->min, flag->max, unit != NULL ? unit->hint : "");
     return flag_refuse(value, expected);
 }
 
-static enum err store(struct parser *parser, const struct flag_value *value)
+static enum err store(struct parser *parser, struct flag_value *value)
 {
     const struct flag *flag = value->flag;
     void *field = (char *)parser->settings + flag->offset;
     uint64_t number = 0;
     parser->line->origins[flag - parser->flags] = value->origin;
     if (flag->choices != NULL)
-        TRY(check_choice(value));
+        TRY(parse_choice(value));
     switch (flag->storage) {
     case FLAG_STORE_NONE:
         break;
@@ -112,6 +153,20 @@ bool command_means_off(const char *text)
     return false;
 }
 
+const char *command_chomp(const char *text)
+{
+    for (size_t bytes = slice_of_text(text).bytes;
+         bytes > 0 && (text[bytes - 1] == '\r' || text[bytes - 1] == '\n'); bytes--)
+        ((char *)(uintptr_t)text)[bytes - 1] = '\0'; /* the environment is writable */
+    return text;
+}
+
+bool command_variable_is_empty(const char *entry)
+{
+    const char *equals = strchr(entry, '=');
+    return equals == NULL || equals[1 + strspn(equals + 1, "\r\n")] == '\0';
+}
+
 static enum err look_up(const struct flag *flag, const char *name, const char **out_text)
 {
     AUTO_STRING problem = NULL;
@@ -155,11 +210,16 @@ static enum err read_variable(struct parser *parser, const struct flag *flag)
             continue;
         }
         TRY(look_up(flag, names[i], &value.text));
+        if (!flag->verbatim)
+            value.text = command_chomp(value.text);
         bool keeps_empty = flag->name == NULL && flag->takes_empty;
         if (value.text == NULL || (value.text[0] == '\0' && !keeps_empty))
             continue;
         if (flag->name != NULL && flag->value == NULL) {
-            if (command_means_off(value.text))
+            bool on = false;
+            if (switch_parse(value.text, &on) != OK)
+                return flag_refuse(&value, SWITCH_RULE);
+            if (!on)
                 return OK;
             value.text = NULL;
         }

@@ -39,6 +39,8 @@ const struct action *action_next(const struct action *action);
 char *command_synopsis(const struct command *command);
 /* Remove the first word and the following space from `rest`, and return the word. */
 struct slice command_next_word(struct slice *rest);
+/* `text` as `choices` spells it (base/choice.h), or NULL. It lives as long as the process. */
+const char *command_spell_choice(const char *text, struct slice choices);
 
 /* --- command_actions.c --- */
 

@@ -1,6 +1,8 @@
 /* Lookups in the command tables. See command_private.h. */
 #include "command_private.h"
 
+#include "base/array.h"
+#include "base/choice.h"
 #include "base/mem.h"
 
 #include <assert.h>
@@ -130,4 +132,18 @@ struct slice command_next_word(struct slice *rest)
     struct slice word = slice_first(*rest, slice_find(*rest, ' '));
     *rest = slice_skip(*rest, word.bytes + 1);
     return word;
+}
+
+const char *command_spell_choice(const char *text, struct slice choices)
+{
+    /* The tables have no terminated copy of a single choice. */
+    static char words[COMMAND_FLAGS_MAX][COMMAND_NAME_BYTES];
+    struct slice choice;
+    if (choice_parse(text, choices, &choice) != OK)
+        return NULL;
+    size_t i = 0;
+    for (; words[i][0] != '\0' && !slice_equal_text(choice, words[i]); i++)
+        assert(i + 1 < COUNT_OF(words));
+    assert(choice.bytes < COMMAND_NAME_BYTES);
+    return memcpy(words[i], choice.data, choice.bytes);
 }

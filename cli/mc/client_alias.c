@@ -2,6 +2,7 @@
  * configuration, or is `local`. */
 #include "client.h"
 
+#include "base/choice.h"
 #include "s3/sigv4.h"
 
 #include <ctype.h>
@@ -91,10 +92,12 @@ static enum err load(struct io *io, struct client *client, struct alias *alias)
 /* A certificate seldom names localhost, so that of the container's own server is not checked. */
 static enum err choose_trust(struct client *client)
 {
-    struct slice insecure = slice_of_text(client_variable("MC_INSECURE"));
+    const char *insecure = client_variable("MC_INSECURE");
+    bool is_insecure = false;
+    if (insecure != NULL && switch_parse(insecure, &is_insecure) != OK)
+        return client_fail("cannot use MC_INSECURE: expected " SWITCH_RULE);
     const char *bundle = client_variable("CURL_CA_BUNDLE"), *cause = NULL;
-    if (client->alias.is_own || client_has(client, "insecure") || slice_equal_text(insecure, "1") ||
-        slice_equal_text(insecure, "true")) {
+    if (client->alias.is_own || client_has(client, "insecure") || is_insecure) {
         client->service.trust = mem_new(struct http_trust);
         client->service.trust->pin = mem_format("*");
     } else if (bundle != NULL &&

@@ -2,6 +2,7 @@
  * flags with one dash, switches with "=false", and several names for a command. */
 #include "client.h"
 
+#include "base/choice.h"
 #include "base/log.h"
 #include "runtime/runtime.h"
 
@@ -227,13 +228,14 @@ static enum err parse_flags(struct client *client, int argc, char **argv)
         const char *value = equals != NULL ? equals + 1 : is_switch ? "true" : argv[++i];
         if (value == NULL)
             return client_fail("cannot use --%s without a value", name);
-        if (is_switch && strcmp(value, "false") == 0) {
+        bool on = true;
+        if (is_switch && switch_parse(value, &on) != OK)
+            return client_unsupported("a command with --%s=VALUE", name);
+        if (!on) {
             json_object_del(client->flags, name);
             continue;
         }
-        if (is_switch && strcmp(value, "true") != 0)
-            return client_unsupported("a command with --%s=VALUE", name);
-        if (json_object_set_new(client->flags, name, json_string(value)) != 0)
+        if (json_object_set_new(client->flags, name, json_string(is_switch ? "true" : value)) != 0)
             return client_fail("cannot use --%s: its value is not UTF-8", name);
     }
     argv[client->count] = NULL;

@@ -1,5 +1,6 @@
 /* Reactors on threads: start them, run a program on them, find out when all its work has ended. */
 #include "runtime/runtime.h"
+#include "base/choice.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/thread.h"
@@ -118,7 +119,7 @@ bool io_way_named(const char *name, enum io_way *out_way)
 {
     static const char *const names[] = {"auto", "uring", "threads"};
     for (unsigned i = 0; i < sizeof names / sizeof *names; i++) {
-        if (strcmp(name, names[i]) != 0)
+        if (!choice_is(name, names[i]))
             continue;
         *out_way = (enum io_way)i;
         return true;

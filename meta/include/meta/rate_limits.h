@@ -7,37 +7,21 @@
 #include "base/text.h"
 #include "meta/types.h"
 
-#include <string.h>
-
 enum { RATE_REQUESTS_MAX = 1000000, RATE_BYTES_MIN = 64 << 10, RATE_LIMITS_STORED_BYTES = 16 };
 #define RATE_BYTES_MAX (UINT64_C(1) << 40)
 #define RATE_REQUESTS_RULE "a number of requests per second from 1 to 1000000"
 #define RATE_BYTES_RULE "a size per second from 64KiB to 1TiB, such as 50MiB"
 
-/* Rates are printed with "/s", and so may be typed with it. */
-static inline size_t rate_length_without_unit(const char *text)
-{
-    size_t length = strlen(text);
-    return length > 2 && strcmp(text + length - 2, "/s") == 0 ? length - 2 : length;
-}
-
 /* False: `text` breaks the rule above. */
 static inline bool rate_requests_parse(const char *text, uint64_t *out_requests)
 {
-    struct slice number = slice_of(text, rate_length_without_unit(text));
-    return text_parse_u64(number, RATE_REQUESTS_MAX, out_requests) == OK && *out_requests > 0;
+    return text_parse_u64(rate_amount(text), RATE_REQUESTS_MAX, out_requests) == OK &&
+           *out_requests > 0;
 }
 
-/* A size. "50Mb" is refused, because for a rate it usually means bits. */
 static inline bool rate_bytes_parse(const char *text, uint64_t *out_bytes)
 {
-    char size[32];
-    size_t length = rate_length_without_unit(text);
-    if (length == 0 || length >= sizeof size || text[length - 1] == 'b')
-        return false;
-    memcpy(size, text, length);
-    size[length] = '\0';
-    return size_parse(size, out_bytes) == OK && *out_bytes >= RATE_BYTES_MIN &&
+    return size_parse_rate(text, out_bytes) == OK && *out_bytes >= RATE_BYTES_MIN &&
            *out_bytes <= RATE_BYTES_MAX;
 }
 

@@ -351,5 +351,5 @@ def test_minios_variables_configure_providers(new_server, realm):
     assert exchange(server, realm.token())[0] == 403
     server.stop()
     server.environment["MINIO_IDENTITY_OPENID_ENABLE_OLD"] = "of"
-    with pytest.raises(NotStarted, match="ENABLE_OLD: expected on or off"):
+    with pytest.raises(NotStarted, match="ENABLE_OLD=.*: expected on or off"):
         server.start()

@@ -53,7 +53,7 @@ def test_what_goes_wrong_is_said(server):
     assert "https://HOST:PORT" in bench("ftp://127.0.0.1", status=2)
     assert "no objects to read" in bench("--operations", "get", server.url, status=1)
     assert "put,get,stat" in bench("--operations", "putt", status=2)
-    assert "4KiB" in bench("--size", "4kb", status=2)
+    assert "4KiB" in bench("--size", "4kx", status=2)
     assert "at least 5 MiB" in bench("--operations", "multipart", server.url, status=1)
 
 

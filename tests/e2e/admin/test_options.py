@@ -138,9 +138,13 @@ def test_every_number_is_checked_in_both_forms(shale, tables):
             if "range" not in flag:
                 continue
             low, high = flag["range"]
+            expected = {
+                "MIB": f"{low} to {high} MiB, which can be written as in 4GiB",
+                "SECONDS": f"{low} to {high} seconds, which can be written as in 10m",
+            }.get(flag["value"], f"an integer from {low} to {high}")
             for arguments, number in ((f"--{flag['name']} ", low - 1), (f"--{flag['name']}=", high + 1)):
                 done = shale(f"{name} {arguments}{number}")
-                message = f"shale: cannot use --{flag['name']} '{number}': expected an integer from {low} to {high}\n"
+                message = f"shale: cannot use --{flag['name']} '{number}': expected {expected}\n"
                 assert (done.returncode, done.stderr) == (USAGE_STATUS[name], message)
 
 

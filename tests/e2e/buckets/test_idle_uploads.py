@@ -165,11 +165,11 @@ def test_an_outage_or_a_jump_of_the_clock_is_no_idle_time(new_server, was_off):
     assert time.monotonic() - begun >= 6
 
 
-@pytest.mark.parametrize("value", ["1", "1w", "-1h", "1e3s", "h", "1h x"])
+@pytest.mark.parametrize("value", ["1", "1M", "-1h", "1e3s", "h", "1h x"])
 def test_a_malformed_duration_of_minio_stops_the_start(new_server, value):
     server = new_server()
     server.environment["MINIO_API_STALE_UPLOADS_EXPIRY"] = value
-    with pytest.raises(NotStarted, match="cannot use MINIO_API_STALE_UPLOADS_EXPIRY: expected a duration"):
+    with pytest.raises(NotStarted, match="cannot use MINIO_API_STALE_UPLOADS_EXPIRY=.*: expected a duration"):
         server.start()
 
 

@@ -27,6 +27,7 @@ static void sizes_are_read_exactly(void **state)
         {"500 GB", 500000000000},
         {"1.5TiB", 1649267441664},
         {"0.001KiB", 1},
+        {" 4GIB\r", 4294967296},
         {"2.05PB", 2050000000000000},
         {"18446744073709551615", UINT64_MAX},
     };
@@ -51,11 +52,28 @@ static void malformed_and_huge_sizes_are_refused(void **state)
     }
 }
 
+static void rates_are_sizes_that_cannot_be_bits(void **state)
+{
+    static const struct {
+        const char *text;
+        uint64_t bytes; /* 0: refused */
+    } cases[] = {{"50MB", 50000000}, {"50mb/s", 50000000}, {"1MiB/S\r", 1 << 20},
+                 {"7/s", 7},         {"50Mb", 0},          {"1Gib/s", 0},
+                 {"/s", 0},          {"1MB/h", 0}};
+    (void)state;
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        uint64_t bytes = 0;
+        assert_int_equal(size_parse_rate(cases[i].text, &bytes) == OK, cases[i].bytes != 0);
+        assert_int_equal(bytes, cases[i].bytes);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(sizes_are_read_exactly),
         cmocka_unit_test(malformed_and_huge_sizes_are_refused),
+        cmocka_unit_test(rates_are_sizes_that_cannot_be_bits),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

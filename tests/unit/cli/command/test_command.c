@@ -221,6 +221,11 @@ static void valid_command_lines_fill_the_settings(void **state)
         {&copy, "T_FORCE=off a", "count=8 <a>", NULL},
         {&copy, "T_FORCE=no --force a", "force count=8 <a>", NULL},
         {&copy, "T_FORCE=true a", "force count=8 <a>", NULL},
+        /* The spellings of values. */
+        {&copy, "T_FORCE=false\r T_COUNT=3\r T_NAME=x\r\n a", "name=x count=3 <a>", NULL},
+        {&copy, "T_FORCE=\r T_COUNT=\r a", "count=8 <a>", NULL},
+        {&copy, "T_FORCE=YES --mode SAFE a", "mode=safe force count=8 <a>", NULL},
+        {&admin, "level HIGH", "count=8 (level) <level> <high>", NULL},
         /* Settings that do not do what they seem to. */
         {&copy, "--force-fast a", "fast count=8 <a>", "--force-fast has no effect without --force"},
         {&copy, "T_FORCE_FAST=1 a", "fast count=8 <a>",
@@ -280,6 +285,9 @@ static void invalid_command_lines_are_explained(void **state)
          "cannot use --size '18446744073709551616': expected an integer from 1 to "
          "18446744073709551615"},
         {&copy, "T_COUNT=x a", "cannot use T_COUNT='x': expected an integer from 1 to 64"},
+        {&copy, "T_FORCE=\"no\" a", "cannot use T_FORCE='\"no\"': expected on or off"},
+        {&copy, "T_FORCE=none --force a", "cannot use T_FORCE='none': expected on or off"},
+        {&copy, "--count 1KiB a", "cannot use --count '1KiB': expected an integer from 1 to 64"},
         {&copy, "--output= a", "cannot use --output '': expected a non-empty value"},
         {&copy, "--mode sa a", "cannot use --mode 'sa': expected auto, slow or safe"},
         {&copy, "--mode \033[2J\n a",
@@ -315,6 +323,36 @@ static void invalid_command_lines_are_explained(void **state)
         assert_string_equal(outcome.err, expected);
         assert_string_equal(outcome.out, "");
         assert_int_equal(outcome.status, USAGE);
+        outcome_deinit(&outcome);
+    }
+}
+
+static void a_number_with_a_unit_can_be_a_size_or_a_duration(void **state)
+{
+    (void)state;
+    static const struct flag unit_flags[] = {
+        {.name = "memory", .value = "MIB", FIELD(size), .min = 8, .max = 8192, .help = "Memory."},
+        {.name = "delay", .value = "SECONDS", FIELD(count), .max = 3600, .help = "Delay."},
+        {0},
+    };
+    static const struct command units = {.name = "t", .flags = unit_flags, .usage_status = USAGE};
+    static const char *const samples[][2] = {
+        {"--memory 512 --delay 90", "size=512 count=90"},
+        {"--memory 4GiB --delay 10m", "size=4096 count=600"},
+        {"--memory 1.5gi --delay 1H", "size=1536 count=3600"},
+        {"--memory 1GB --delay 0s", "size=953 count=0"},
+        {"--memory 512KiB", ""},
+        {"--memory 9GiB", ""},
+        {"--memory 16777216", ""},
+        {"--memory 10s", ""},
+        {"--delay 1500ms", ""},
+        {"--delay 2h", ""},
+        {"--delay 1GiB", ""},
+    };
+    for (size_t i = 0; i < sizeof samples / sizeof *samples; i++) {
+        struct outcome outcome = parse(&units, samples[i][0]);
+        assert_string_equal(outcome.out, samples[i][1]);
+        assert_int_equal(outcome.status, samples[i][1][0] != '\0' ? -1 : USAGE);
         outcome_deinit(&outcome);
     }
 }
@@ -459,6 +497,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(valid_command_lines_fill_the_settings),
         cmocka_unit_test(invalid_command_lines_are_explained),
+        cmocka_unit_test(a_number_with_a_unit_can_be_a_size_or_a_duration),
         cmocka_unit_test(long_input_is_truncated_in_messages),
         cmocka_unit_test(help_is_generated_from_the_table),
         cmocka_unit_test(an_action_has_only_the_flags_of_its_scope),

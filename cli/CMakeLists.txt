@@ -17,7 +17,7 @@ add_executable(shale
     server_command.c kms_flags.c spare_memory.c stopped_drives.c vacant.c
     import_record.c server_settings.c startup_import.c startup_provision.c
     recover_command.c webhdfs_listener.c website_listener.c extra_listeners.c sign_in_flags.c
-    wrong_port.c)
+    wrong_port.c server_variables.c)
 target_link_libraries(shale PRIVATE cli_admin cli_bench cli_command cli_host cli_import cli_terminal
     offline node_admin gateway_webhdfs
     gateway_gcs

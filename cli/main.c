@@ -12,6 +12,7 @@
 #include "offline_main.h"
 #include "recover_command.h"
 #include "server_command.h"
+#include "server_variables.h"
 #include "version.h"
 
 #include <stdio.h>
@@ -49,7 +50,7 @@ static const struct flag flags[] = {
     {0},
 };
 
-static const struct command shale_command = {
+const struct command shale_command = {
     .name = "shale",
     .summary = "S3-compatible object store",
     .description =

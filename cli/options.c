@@ -62,6 +62,8 @@ static enum err set_region(void *settings, const struct flag_value *value)
         return flag_refuse(value, "a region name of 1 to 64 characters");
     if (strchr(value->text, '/') != NULL) /* it separates the parts of a credential scope */
         return flag_refuse(value, "a region name without '/'");
+    if (strpbrk(value->text, "\"'#") != NULL) /* a file of variables has kept them */
+        return flag_refuse(value, "a region name without quotes or a comment");
     options->region = value->text;
     return OK;
 }

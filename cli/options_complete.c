@@ -10,6 +10,7 @@
 #include "kms_flags.h"
 #include "minio_options.h"
 #include "s3/website.h"
+#include "server_variables.h"
 #include "sign_in_flags.h"
 
 #include <assert.h>
@@ -257,6 +258,7 @@ enum err server_options_derive(void *settings, struct command_line *line)
 {
     struct server_options *options = settings;
     options->roles = line->command->scope;
+    TRY(server_variables_check(options, line->command));
     if (options->acts_as_minio)
         TRY(minio_options_find_operands(options, line));
     return minio_options_apply(options, line);

@@ -79,7 +79,9 @@ const struct command server_command = {
     .notes =
         "Every flag has an environment variable: --admin-address is SHALE_ADMIN_ADDRESS. A "
         "flag overrides its variable, and an empty variable counts as unset. The variable of a "
-        "flag without a value is `on` or `off`.",
+        "flag without a value is `on` or `off`. A `SHALE_` variable stops the start unless a "
+        "command of Shale or the provisioning file reads it, or Kubernetes defines it for a "
+        "Service.",
     .flags = server_flags,
     .variable_prefix = "SHALE_",
     .derive = server_options_derive,

@@ -12,7 +12,6 @@
 #include <unistd.h>
 
 #define PREFIX "SHALE_WEB_IDENTITY_"
-#define LDAP_PREFIX "SHALE_LDAP_"
 
 /* No name begins with another, so a variable has one reading. */
 #define SETTING(name, member)                                                                      \
@@ -56,12 +55,6 @@ enum err sign_in_check_keys(void *settings, const struct flag_value *value)
 }
 
 /* --- named providers --- */
-
-/* Kubernetes defines these for a Service whose name gives the same prefix. */
-static bool is_service_link(const char *rest)
-{
-    return strncmp(rest, "SERVICE_", 8) == 0 || strncmp(rest, "PORT", 4) == 0;
-}
 
 static const struct setting *find_setting(const char *rest)
 {
@@ -123,56 +116,14 @@ static enum err read_variable(struct sign_in_options *options, const struct comm
     return OK;
 }
 
-static bool is_among(const char *text, const char *const *words)
-{
-    while (*words != NULL && strcasecmp(text, *words) != 0)
-        words++;
-    return *words != NULL;
-}
-
-/* Elsewhere a misspelled variable draws a warning, and a misspelled "off" enables a switch. Here
- * the first would drop a group that denies, and the second would expose passwords. */
-static enum err check_ldap_variable(const struct directory_options *options,
-                                    const struct command *command, const char *variable)
-{
-    static const char *const settings[] = {"SERVER",
-                                           "STARTTLS",
-                                           "PLAINTEXT",
-                                           "CA",
-                                           "LOOKUP_DN",
-                                           "USER_BASE",
-                                           "USER_FILTER",
-                                           "GROUP_BASE",
-                                           "GROUP_FILTER",
-                                           "LOOKUP_PASSWORD",
-                                           "LOOKUP_PASSWORD_FILE",
-                                           NULL};
-    static const char *const values[] = {"on", "off", "true", "false", "yes", "no", "1", "0", NULL};
-    if (!is_among(variable + strlen(LDAP_PREFIX), settings))
-        return command_refuse(command, "cannot use %s: there is no such setting", variable);
-    if (options->allows_plaintext && strcmp(variable, LDAP_PREFIX "PLAINTEXT") == 0 &&
-        !is_among(getenv(variable), values))
-        return command_refuse(command, "cannot use %s: expected on or off", variable);
-    return OK;
-}
-
-static bool is_setting(const char *variable, const char *prefix)
-{
-    return strncmp(variable, prefix, strlen(prefix)) == 0 &&
-           !is_service_link(variable + strlen(prefix));
-}
-
 static enum err read_variables(struct sign_in_options *options, const struct command *command)
 {
     for (size_t i = 0; environ != NULL && environ[i] != NULL; i++) {
-        size_t name_bytes = strcspn(environ[i], "=");
-        if (name_bytes + 1 >= strlen(environ[i])) /* an empty one counts as unset */
+        if (strncmp(environ[i], PREFIX, strlen(PREFIX)) != 0 ||
+            command_variable_is_empty(environ[i]) || command_variable_is_service_link(environ[i]))
             continue;
-        AUTO_STRING variable = slice_to_text(slice_of(environ[i], name_bytes));
-        if (is_setting(variable, PREFIX))
-            TRY(read_variable(options, command, variable));
-        else if (is_setting(variable, LDAP_PREFIX))
-            TRY(check_ldap_variable(&options->ldap, command, variable));
+        AUTO_STRING variable = mem_copy(environ[i], strcspn(environ[i], "="));
+        TRY(read_variable(options, command, variable));
     }
     return OK;
 }

@@ -191,6 +191,15 @@ const char *command_chomp(const char *text);
 /* Whether NAME=VALUE of the environment counts as unset, because that leaves no value. */
 bool command_variable_is_empty(const char *entry);
 
+/* Whether NAME=VALUE is one of the variables that Kubernetes defines for a Service. */
+bool command_variable_is_service_link(const char *entry);
+
+/* Refuse a variable that has the prefix of `command`, unless a command of `program` reads it, it is
+ * empty or a service link, or `has_use` says that something else reads it. */
+enum err command_check_variables(const struct command *command, const struct command *program,
+                                 bool (*has_use)(const void *settings, const char *name),
+                                 const void *settings);
+
 /* Report a value that does not have the `expected` form. Returns ERR_INVALID. */
 enum err flag_refuse(const struct flag_value *value, const char *expected);
 

@@ -69,8 +69,8 @@ void suggestion_consider(struct suggestion *suggestion, struct slice candidate)
         candidate.bytes >= COMMAND_NAME_BYTES)
         return;
     size_t cost = edit_distance(typed, candidate);
-    bool abbreviates = !suggestion->typos_only && slice_starts_with(candidate, typed);
-    if (!abbreviates && cost > (typed.bytes <= 4 ? 1U : 2U))
+    bool extends = suggestion->is_variable && slice_starts_with(typed, candidate);
+    if (!extends && !slice_starts_with(candidate, typed) && cost > (typed.bytes <= 4 ? 1U : 2U))
         return;
     if (suggestion->best[0] != '\0' && suggestion->cost <= cost)
         return;

@@ -228,38 +228,8 @@ static enum err read_variable(struct parser *parser, const struct flag *flag)
     return OK;
 }
 
-/* Only near misses are reported: service managers and Kubernetes define variables with the same
- * prefix, such as SHALE_SERVICE_HOST. */
-static void warn_if_misspelled(const struct parser *parser, const char *prefix, struct slice name)
-{
-    struct suggestion suggestion = {.typed = slice_skip(name, strlen(prefix)), .typos_only = true};
-    for (const struct flag *flag = parser->flags; !flag_is_end(flag); flag++) {
-        char buffer[COMMAND_NAME_BYTES];
-        const char *variable = flag_variable(parser->command, flag, buffer);
-        if (variable == NULL || strncmp(variable, prefix, strlen(prefix)) != 0)
-            continue;
-        AUTO_STRING file_variable = flag_has_file(flag) ? mem_format("%s_FILE", variable) : NULL;
-        AUTO_STRING stem = flag->takes_suffix ? mem_format("%s_", variable) : NULL;
-        if (slice_equal_text(name, variable) || slice_equal_text(name, file_variable) ||
-            (stem != NULL && slice_starts_with(name, slice_of_text(stem))))
-            return;
-        if (file_variable != NULL)
-            suggestion_consider(&suggestion, slice_of_text(file_variable + strlen(prefix)));
-        suggestion_consider(&suggestion, slice_of_text(variable + strlen(prefix)));
-    }
-    AUTO_STRING quoted = command_quote(name);
-    if (suggestion.best[0] != '\0')
-        command_warn("unknown variable %s has no effect; did you mean %s%s?", quoted, prefix,
-                     suggestion.best);
-}
-
 static enum err read_environment(struct parser *parser)
 {
-    const char *prefix = command_variable_prefix(parser->command);
-    for (size_t i = 0; prefix != NULL && environ != NULL && environ[i] != NULL; i++) {
-        if (strncmp(environ[i], prefix, strlen(prefix)) == 0)
-            warn_if_misspelled(parser, prefix, slice_of(environ[i], strcspn(environ[i], "=")));
-    }
     for (const struct flag *flag = parser->flags; !flag_is_end(flag); flag++)
         TRY(read_variable(parser, flag));
     return OK;

@@ -71,7 +71,7 @@ char *command_quote(struct slice text);
 /* The search for the name that the user probably meant. */
 struct suggestion {
     struct slice typed;
-    bool typos_only;               /* do not match names that merely start with `typed` */
+    bool is_variable;              /* also match names that `typed` starts with */
     char best[COMMAND_NAME_BYTES]; /* empty until a candidate is close enough */
     size_t cost;
 };

@@ -4,6 +4,7 @@ peer_layouts="a b c"
 export S3_ACCESS=benchaccess S3_SECRET=benchsecretbench
 peer_start() { # LAYOUT DIR
     local host=127.0.0.1 i plain=--cluster-plain binary=${SHALE_BINARY:-$BIN/shale}
+    export -n SHALE_BINARY # the server would refuse it
     export SHALE_ROOT_USER=$S3_ACCESS SHALE_ROOT_PASSWORD=$S3_SECRET
     export SHALE_CLUSTER_SECRET=0123456789abcdef0123456789abcdef
     [ -z "${BENCH_NETNS:-}" ] || host=10.99.0.1

@@ -272,7 +272,7 @@ def test_a_provider_that_hangs_delays_no_other(new_server, pods):
 @pytest.mark.parametrize(
     "variables, cause",
     [
-        ({"POLICY_CLAM_A": "x"}, "POLICY_CLAM_A: there is no such setting"),
+        ({"POLICY_CLAM_A": "x"}, "unknown variable .SHALE_WEB_IDENTITY_POLICY_CLAM_A."),
         ({"POLICY_CLAIM": "policy"}, "provider oidc: set its keys"),
         ({"AUDIENCE_A": "x"}, "provider a: set its keys"),
         ({"KEYS_A": "https://127.0.0.1:1/k"}, "provider a: set its issuer"),

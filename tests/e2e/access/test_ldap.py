@@ -4,7 +4,6 @@ import concurrent.futures
 import contextlib
 import itertools
 import json
-import os
 import socket
 import subprocess
 import types
@@ -255,7 +254,7 @@ def test_a_remote_client_needs_https(new_server, settings):
 
 
 def test_doctor_checks_the_settings(settings, tmp_path):
-    environment = os.environ | settings | {"SHALE_LDAP_USER_FILTER": "(uid=bob)"}
+    environment = settings | {"SHALE_LDAP_USER_FILTER": "(uid=bob)"}
     command = [BINARY, "doctor", "--address", "127.0.0.1:0", "--admin-address", "127.0.0.1:0", tmp_path]
     done = subprocess.run(command, env=environment, capture_output=True, text=True, timeout=120, check=False)
     assert done.returncode != 0 and "--ldap-user-filter must be" in " ".join((done.stdout + done.stderr).split())
@@ -319,7 +318,7 @@ def test_the_log_explains_a_wrong_lookup_account(start):
 @pytest.mark.parametrize(
     "changes, cause",
     [
-        ({"GROUP_FILTR": "x"}, "SHALE_LDAP_GROUP_FILTR: there is no such setting"),
+        ({"GROUP_FILTR": "x"}, "did you mean SHALE_LDAP_GROUP_FILTER"),
         ({"PLAINTEXT": "flase"}, "expected on or off"),
         ({"SERVER": ""}, "without --ldap-server"),
         ({"SERVER": "ldaps://127.0.0.1"}, "HOST or HOST:PORT"),

@@ -166,7 +166,7 @@ MESSAGES = [
     ("server d --cluster=127.0.0.{1..3}:1", 2, "expected HOST:PORT of each host"),
     ("server /nonexistent/d --drive-sleep --cluster 127.0.0.1:1", 2, "cannot use --drive-sleep with --cluster"),
     ("server - --cluster-plain", 2, "warning: --cluster-plain has no effect without --cluster"),
-    ("SHALE_DOMAINS=a server -", 2, "unknown variable 'SHALE_DOMAINS' has no effect; did you mean SHALE_DOMAIN?"),
+    ("SHALE_DOMAINS=a server -", 2, "unknown variable 'SHALE_DOMAINS'; did you mean SHALE_DOMAIN?"),
     ("admin", 2, "usage: shale admin"),
     ("admin drives drian d", 2, "unknown subcommand 'drian' of 'drives': expected one of list, show, add, drain"),
     ("admin key add ann key hunter2", 2, "too many operands; usage: shale admin key add USER [ACCESS_KEY]"),

@@ -1,21 +1,17 @@
 """What a data directory may contain besides a drive: empty directories, which become buckets, and MinIO's data."""
 
 import shutil
-import subprocess
 
 import pytest
+from helpers.commands import run_shale
 from helpers.objects import bucket_names
-from helpers.server import BINARY, NAMED_MINIO, NotStarted, loop_disks_missing
+from helpers.server import NAMED_MINIO, NotStarted, loop_disks_missing
 from helpers.wire import eventually
 
 
 def make_directories(root, *names):
     for name in names:
         (root / name).mkdir(parents=True, exist_ok=True)
-
-
-def shale(*arguments):
-    return subprocess.run([BINARY, *map(str, arguments)], capture_output=True, text=True, check=False)
 
 
 def outside_the_drive(root):
@@ -83,7 +79,7 @@ def test_minios_data_is_refused_until_imported_and_never_changed(new_server, tmp
     server = new_server(data)
     with pytest.raises(NotStarted, match=f"shale import --minio-drives {data}`"):
         server.start()
-    assert "shale import --minio-drives" in shale("doctor", data).stdout
+    assert "shale import --minio-drives" in run_shale("doctor", data).stdout
     assert not (data / ".shale").exists()
 
     server.directories = [tmp_path / "imported"]
@@ -98,9 +94,9 @@ def test_minios_data_is_refused_until_imported_and_never_changed(new_server, tmp
     assert bucket_names(server.start()) == ["fresh", "photos"]
     server.stop()
 
-    assert shale("fsck", data).returncode == 0
-    assert shale("extract", data, "photos/cat", "-o", "-").stdout == "an object"
-    assert f"{data}/.shale/meta" in shale("meta", "recover", "--dry-run", data).stdout
+    assert run_shale("fsck", data).returncode == 0
+    assert run_shale("extract", data, "photos/cat", "-o", "-").stdout == "an object"
+    assert f"{data}/.shale/meta" in run_shale("meta", "recover", "--dry-run", data).stdout
     assert outside_the_drive(data) == before
 
 

@@ -216,7 +216,7 @@ static void valid_command_lines_fill_the_settings(void **state)
         {&copy, "T_NAME= OTHER_NAME=y a", "name=y count=8 <a>", NULL},
         {&copy, "T_USER= T_API_TOKEN=12345678 a", "token=12345678 user= count=8 <a>", NULL},
         {&copy, "T_KEY=k --cert c a", "cert=c count=8 <a>", NULL},
-        {&copy, "T_HELP=1 T_SERVICE_HOST=x T_FO=1 a", "count=8 <a>", NULL},
+        {&copy, "T_HELP=1 a", "count=8 <a>", NULL},
         {&copy, "T_FORCE=False a", "count=8 <a>", NULL},
         {&copy, "T_FORCE=off a", "count=8 <a>", NULL},
         {&copy, "T_FORCE=no --force a", "force count=8 <a>", NULL},
@@ -230,8 +230,6 @@ static void valid_command_lines_fill_the_settings(void **state)
         {&copy, "--force-fast a", "fast count=8 <a>", "--force-fast has no effect without --force"},
         {&copy, "T_FORCE_FAST=1 a", "fast count=8 <a>",
          "T_FORCE_FAST has no effect without --force"},
-        {&copy, "T_CUONT=3 a", "count=8 <a>",
-         "unknown variable 'T_CUONT' has no effect; did you mean T_COUNT?"},
         /* Actions. */
         {&admin, "user", "count=8 (user) <user>", NULL},
         {&admin, "T_COUNT=2 user --force set ann", "force count=2 (user set) <user> <set> <ann>",

@@ -6,6 +6,7 @@
 #include "gateway/http_trust.h"
 #include "minio_cluster.h"
 #include "minio_variables.h"
+#include "places.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -282,7 +283,8 @@ void minio_options_make_parents(const struct server_options *options)
         AUTO_STRING path = drive_path_data_directory(options->directories[i]);
         for (char *slash = strchr(path + 1, '/'); slash != NULL; slash = strchr(slash + 1, '/')) {
             *slash = '\0';
-            (void)mkdir(path, 0755); /* the node explains a directory that is still missing */
+            if (!places_name_is_accidental(path))
+                (void)mkdir(path, 0755); /* the node explains a directory that is still missing */
             *slash = '/';
         }
     }

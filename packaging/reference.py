@@ -31,6 +31,7 @@ the same flags as this page.
 - Every secret variable `NAME` has a form `NAME_FILE`, which names a file that holds the value. A final line break is
   ignored. A relative path that does not exist is also tried in `/run/secrets`. Setting both forms is an error.
 - A range such as `'/mnt/d{1...6}'` stands for several directories. Leading zeros set the width: `{01...12}`.
+  Shale expands no other pattern, and creates no drive with one or with a control character in its name.
 
 ## Values
 

@@ -5,6 +5,7 @@
 #include "base/mem.h"
 #include "runtime/io.h"
 
+#include <ctype.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <mntent.h>
@@ -230,10 +231,25 @@ bool places_lacks_mount(const char *drive)
     return unfit != NULL;
 }
 
+bool places_name_is_accidental(const char *path)
+{
+    const char *name = basename(path);
+    for (const char *c = name; *c != '\0'; c++) {
+        if (iscntrl((unsigned char)*c) || strchr("*?[]{}", *c) != NULL)
+            return true;
+    }
+    return name[0] == '$' || name[0] == '~';
+}
+
+/* The parent directories must exist, so somebody has chosen their names. */
 static char *examine_new(const char *drive)
 {
+    AUTO_STRING directory = drive_path_data_directory(drive);
     if (has_superblock(drive, ""))
         return NULL;
+    if (places_name_is_accidental(directory))
+        return mem_format("its name has a control character, or a pattern or variable that was not "
+                          "expanded; list the directories, or write a range such as d{1...4}");
     char *unfit = examine_mounts(drive);
     return unfit != NULL ? unfit : examine_neighbours(drive);
 }

@@ -5,7 +5,7 @@ import re
 import pytest
 from helpers.admin_api import get_json
 from helpers.commands import admin, refused, run_shale
-from helpers.server import ROOT, NotStarted
+from helpers.server import NAMED_MINIO, ROOT, NotStarted
 from helpers.users import s3_status
 
 
@@ -118,3 +118,35 @@ def test_the_provisioning_file_can_read_variables_of_its_own(new_server, tmp_pat
         server.start()
     server.environment = variables
     assert s3_status(server.start(), "app-key", "a-secret-key") == 200
+
+
+@pytest.mark.parametrize("name", ["d*", "d?", "d[1-4]", "d1\r", "d1\nd2", "$DRIVES"])
+def test_no_drive_is_created_from_a_pattern(tmp_path, name):
+    assert "its name has a control character, or a pattern" in refused(tmp_path, name, cwd=tmp_path)
+
+
+def test_no_way_to_create_a_drive_takes_a_pattern(new_server, tmp_path):
+    server = new_server(tmp_path / "m*/data")
+    server.wrapper = NAMED_MINIO
+    with pytest.raises(NotStarted, match="does not exist"):
+        server.start()
+    server = new_server(tmp_path / "d")
+    server.environment = {"SHALE_FAST_DRIVE": f"{tmp_path}/ssd\r"}
+    with pytest.raises(NotStarted, match="control character"):
+        server.start()
+    server.environment = {}
+    assert "or a pattern" in admin(server.start(), "drives", "add", tmp_path / "e*", status=1)
+    assert [*tmp_path.glob("m*"), *tmp_path.glob("ssd*"), *tmp_path.glob("e*")] == []
+
+
+def test_existing_drives_open_under_any_name(new_server, tmp_path):
+    folder = tmp_path / "disks [old]"
+    folder.mkdir()
+    server = new_server(folder / "d", ["--fast-drive", str(folder / "ssd")]).start()
+    server.client().create_bucket(Bucket="kept")
+    server.client().put_object(Bucket="kept", Key="a", Body=b"a" * 100_000)
+    server.stop()
+    server.directories, server.flags = [(folder / "d").rename(folder / "d*")], []
+    server.environment = {"SHALE_FAST_DRIVE": str((folder / "ssd").rename(folder / "ssd\r"))}
+    assert server.start().client().get_object(Bucket="kept", Key="a")["Body"].read() == b"a" * 100_000
+    assert sorted(path.name for path in folder.iterdir()) == ["d*", "ssd\r"]

@@ -1,6 +1,10 @@
 /* The settings of a bucket that are lists of rules: its lifecycle and its notifications. */
 #include "client.h"
 
+#include "plan.h"
+#include "s3/body.h"
+#include "s3/lifecycle.h"
+
 enum { RULE_ID_CHARS = 20 };
 
 /* Begin a document with the rules of the last response. */
@@ -105,50 +109,45 @@ static enum err add_expiry(struct io *io, struct client *client)
     return client_put_setting(io, client, &path, "lifecycle", &document);
 }
 
-/* The JSON has the names of the XML, except that those of lists are plurals. */
-/* NOLINTNEXTLINE(misc-no-recursion): `depth` is bounded */
-static enum err write_json(struct xml_writer *xml, const char *name, json_t *value, unsigned depth)
+#define RULES_NAME "stdin"
+
+/* Presents the rules as the file that a provisioning file names. */
+static enum err read_input(void *rules, enum input_kind kind, const char *name, struct bytes *out,
+                           char **out_cause)
 {
-    size_t bytes = strlen(name);
-    if (depth == XML_DEPTH_MAX || bytes == 0 || xmlValidateNCName((const xmlChar *)name, 0) != 0)
-        return client_fail("cannot import the rules: '%s' is not one of their fields", name);
-    if (json_is_array(value)) {
-        AUTO_STRING singular = mem_copy(name, bytes - (name[bytes - 1] == 's'));
-        for (size_t i = 0; i < json_array_size(value); i++)
-            TRY(write_json(xml, singular, json_array_get(value, i), depth + 1));
-    } else if (json_is_object(value)) {
-        xml_open(xml, name);
-        for (void *at = json_object_iter(value); at != NULL; at = json_object_iter_next(value, at))
-            TRY(write_json(xml, json_object_iter_key(at), json_object_iter_value(at), depth + 1));
-        xml_close(xml);
-    } else if (!json_is_null(value)) {
-        AUTO_STRING literal = json_dumps(value, JSON_ENCODE_ANY);
-        xml_element_text(xml, name, json_is_string(value) ? json_string_value(value) : literal);
-    }
+    (void)out_cause;
+    assert(kind == INPUT_FILE);
+    bytes_append(out,
+                 strcmp(name, RULES_NAME) == 0
+                     ? bytes_slice(rules)
+                     : SLICE_LITERAL("buckets: {target: {lifecycle: {file: " RULES_NAME "}}}"));
     return OK;
 }
 
-static bool is_given(const json_t *object, const char *name)
-{
-    const json_t *value = json_object_get(object, name);
-    return value != NULL && !json_is_null(value);
-}
-
+/* A condition that got lost would make a rule expire the whole bucket, so provisioning's reader
+ * takes the rules: it refuses null values and repeated or unknown keys. */
 static enum err import_lifecycle(struct io *io, struct client *client)
 {
+    AUTO_VALUE(bytes) rules = {.max = PROVISION_FILE_BYTES_MAX};
     AUTO_VALUE(bytes) document = {.max = CLIENT_DOCUMENT_BYTES_MAX};
-    struct xml_writer xml = xml_fragment(&document);
+    AUTO(provision_plan) plan = provision_plan_new();
+    AUTO_STRING error = NULL;
+    struct provision_source source = {.read = read_input, .context = &rules};
     struct client_path path;
-    json_auto_t *lifecycle = NULL;
+    bool minimum_varies = false;
     TRY(client_open(io, client, client->words[0], PATH_OF_BUCKET, &path));
-    TRY(client_read_json("-", &lifecycle));
-    const json_t *rules = json_object_get(lifecycle, "Rules");
-    for (size_t i = 0; i < json_array_size(rules); i++) {
-        json_t *rule = json_array_get(rules, i);
-        if (!is_given(rule, "Prefix") && !is_given(rule, "Filter"))
-            json_object_set_new(rule, "Filter", json_object());
+    TRY(client_read_file("-", &rules));
+    body_library_init();
+    if (provision_plan_read(plan, &source, "mc", &error) != OK)
+        return client_fail("cannot import the rules: %s", error);
+    for (const struct provision_step *step = plan->steps; step < plan->steps + plan->step_count;
+         step++) {
+        if (step->kind == STEP_BUCKET_CONFIG && step->config == BUCKET_CONFIG_LIFECYCLE)
+            bytes_append(&document,
+                         lifecycle_stored_document(bytes_slice(&step->value), &minimum_varies));
     }
-    TRY(write_json(&xml, "LifecycleConfiguration", lifecycle, 0));
+    if (document.bytes == 0)
+        return client_fail("cannot import the rules: there are none");
     return client_put_setting(io, client, &path, "lifecycle", &document);
 }
 

@@ -356,8 +356,35 @@ def test_bad_input_is_an_error_with_a_message(new_server, tmp_path):
         mc admin user info s $LONG
         mc quota set s/app
         echo '{"Rules": [{"<": 1}]}' | mc ilm import s/app
+        echo '{"Rules": []}' | mc ilm import s/app
         echo '{"Rules": [{"Status": "Enabled", "Filter": "a/", "Expiration": {"Days": 1}}]}' | mc ilm import s/app
     """.strip().splitlines():
         done = side.run(f"{{ {line}; }} 2>&1 | tr -cd ' -~'")
         assert done.returncode == 1 and done.stdout.startswith("mc: cannot "), (line, done.stdout[:300])
     assert side.state() == before
+
+
+def test_an_imported_rule_keeps_its_filter_or_is_refused(new_server, tmp_path):
+    side = Side(new_server, tmp_path, OURS)
+    s3 = side.server.client()
+    s3.create_bucket(Bucket="app")
+
+    def import_rule(condition, encoding="utf-8"):
+        text = '{\r\n\t"Rules": [{"Status": "Enabled", %s,\r\n\t\t"Expiration": {"Days": 1}}]\r\n}\r\n'
+        (side.folder / "rules.json").write_bytes(text.replace("%s", condition).encode(encoding))
+        return side.run("mc ilm import s/app <rules.json")
+
+    for condition, cause in [
+        ('"Prefix": null', "Prefix has no value"),
+        ('"Filter": {"Prefix": null}', "Prefix has no value"),
+        ('"Filter": {"Prefix": []}', "Prefix does not take a list"),
+        ('"Filter": {"Prefix": "a/"}, "Filter": {}', "the key 'Filter' is repeated"),
+        ('"Filtre": {"Prefix": "a/"}', "Filtre"),
+    ]:
+        done = import_rule(condition)
+        assert done.returncode == 1 and "cannot import the rules: stdin:2: " in done.stderr and cause in done.stderr
+    assert "error" in setting(s3.get_bucket_lifecycle_configuration, "app")
+    for encoding in "utf-8", "utf-8-sig", "utf-16":
+        assert import_rule(f'"Filter": {{"Prefix": "é/{encoding}"}}', encoding).returncode == 0
+        (rule,) = s3.get_bucket_lifecycle_configuration(Bucket="app")["Rules"]
+        assert (rule["Filter"], rule["Expiration"]) == ({"Prefix": f"é/{encoding}"}, {"Days": 1})

@@ -4,6 +4,7 @@
 #include "admin_columns.h"
 #include "base/duration.h"
 #include "base/mem.h"
+#include "base/secret_file.h"
 #include "s3/date.h"
 #include "s3/json_fields.h"
 #include "s3/policy.h"
@@ -213,8 +214,9 @@ static json_t *read_pair(const char *access_key)
     fprintf(stderr, "secret key: ");
     if (fgets(secret, sizeof secret, stdin) == NULL)
         secret[0] = '\0';
-    secret[strcspn(secret, "\r\n")] = '\0';
-    json_t *pair = json_pack("{s:s, s:s}", "access_key", access_key, "secret_key", secret);
+    struct slice text = secret_trim(slice_of(secret, strcspn(secret, "\r\n")));
+    json_t *pair = json_pack("{s:s, s:s%}", "access_key", access_key, "secret_key",
+                             (const char *)text.data, text.bytes);
     OPENSSL_cleanse(secret, sizeof secret);
     return pair;
 }
@@ -270,11 +272,12 @@ static int read_key_options(struct admin_run *run, json_t *fields)
     AUTO_VALUE(bytes) text = {0};
     if (!read_policy(run->key_policy_path, &text))
         return ADMIN_CARE;
-    json_t *policy = json_loadb((const char *)text.data, text.bytes, JSON_REJECT_DUPLICATES, NULL);
+    struct slice json = secret_trim(bytes_slice(&text));
+    json_t *policy = json_loadb((const char *)json.data, json.bytes, JSON_REJECT_DUPLICATES, NULL);
     if (json_object_set_new(fields, "policy", policy) == 0)
         return 0;
-    run->usage_error = "cannot add the key: --policy needs a file with a JSON policy of at most "
-                       "20 KiB, without duplicate fields";
+    run->usage_error = "cannot add the key: --policy needs a UTF-8 file with a JSON policy of at "
+                       "most 20 KiB, without duplicate fields";
     return ADMIN_USAGE;
 }
 

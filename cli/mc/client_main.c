@@ -4,6 +4,7 @@
 
 #include "base/choice.h"
 #include "base/log.h"
+#include "base/secret_file.h"
 #include "runtime/runtime.h"
 
 #include <ctype.h>
@@ -116,7 +117,8 @@ const char *client_variable(const char *name)
 char *client_read_line(FILE *file)
 {
     char line[LINE_BYTES_MAX];
-    return mem_copy(line, fgets(line, sizeof line, file) != NULL ? strcspn(line, "\r\n") : 0);
+    size_t bytes = fgets(line, sizeof line, file) != NULL ? strcspn(line, "\r\n") : 0;
+    return slice_to_text(secret_trim(slice_of(line, bytes)));
 }
 
 char *client_word_or_line(const struct client *client, unsigned index)
@@ -142,9 +144,12 @@ enum err client_read_json(const char *path, json_t **out_object)
 {
     AUTO_VALUE(bytes) text = {.max = CLIENT_DOCUMENT_BYTES_MAX};
     TRY(client_read_file(path, &text));
-    json_auto_t *object = json_loadb((const char *)text.data, text.bytes, 0, NULL);
+    struct slice json = secret_trim(bytes_slice(&text));
+    json_auto_t *object =
+        json_loadb((const char *)json.data, json.bytes, JSON_REJECT_DUPLICATES, NULL);
     if (!json_is_object(object))
-        return client_fail("cannot use '%s': expected a JSON object", path);
+        return client_fail(
+            "cannot use '%s': expected a JSON object in UTF-8, without repeated keys", path);
     *out_object = TAKE(object);
     return OK;
 }

@@ -388,3 +388,24 @@ def test_an_imported_rule_keeps_its_filter_or_is_refused(new_server, tmp_path):
         assert import_rule(f'"Filter": {{"Prefix": "é/{encoding}"}}', encoding).returncode == 0
         (rule,) = s3.get_bucket_lifecycle_configuration(Bucket="app")["Rules"]
         assert (rule["Filter"], rule["Expiration"]) == ({"Prefix": f"é/{encoding}"}, {"Days": 1})
+
+
+def test_keys_are_created_from_files_that_windows_saved(new_server, tmp_path):
+    side = Side(new_server, tmp_path, OURS)
+    (side.folder / "windows.json").write_bytes(b"\xef\xbb\xbf" + FILES["policy.json"].encode() + b"\r\n")
+    (side.folder / "secret").write_bytes(b"\xef\xbb\xbfa-secret-key\r\n")
+    (side.folder / "twice.json").write_text(FILES["policy.json"].replace('"Effect"', '"Effect": "Deny", "Effect"'))
+    side.environment |= {"SHALE_ROOT_USER": ACCESS_KEY, "SHALE_ROOT_PASSWORD": SECRET_KEY}
+    shale = f"{BINARY} admin --address 127.0.0.1:{side.server.admin_port}"
+    done = side.run(
+        "set -e; mc mb s/app; mc cp seed/page.html s/app; mc admin user add s ann <secret\n"
+        "mc admin policy attach s readwrite --user ann\n"
+        "mc admin accesskey add s ann --access-key of-mc --secret-key a-secret-key --policy windows.json\n"
+        f"{shale} key add ann of-shale --policy windows.json <secret"
+    )
+    assert done.returncode == 0, done.stderr
+    for key, may_write in ("ann", True), ("of-mc", False), ("of-shale", False):
+        side.environment["MC_HOST_k"] = side.environment["URL"].replace("//", f"//{key}:a-secret-key@")
+        assert side.run("mc cat k/app/page.html").stdout == "<p>"
+        assert (side.run("mc pipe k/app/new").returncode == 0) == may_write
+    assert "repeated keys" in side.run("mc admin accesskey add s ann --policy twice.json").stderr

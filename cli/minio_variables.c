@@ -13,6 +13,7 @@
 #include "minio_cluster.h"
 #include "minio_targets.h"
 
+#include <ctype.h>
 #include <errno.h>
 #include <fnmatch.h>
 #include <inttypes.h>
@@ -688,11 +689,22 @@ void minio_variables_print(FILE *out)
 
 /* --- the file of variables --- */
 
-static bool load_line(struct slice line)
+/* A shell drops it, but MinIO takes it for part of the value. */
+static bool has_comment(struct slice value)
+{
+    for (size_t i = 1; i < value.bytes; i++) {
+        if (value.data[i] == '#' && isblank(value.data[i - 1]))
+            return true;
+    }
+    return false;
+}
+
+/* Returns what is wrong with the line, or NULL. */
+static const char *load_line(struct slice line)
 {
     line = secret_trim(line);
     if (line.bytes == 0 || line.data[0] == '#')
-        return true;
+        return NULL;
     if (slice_starts_with(line, SLICE_LITERAL("export ")))
         line = slice_skip(line, strlen("export "));
     size_t equals = slice_find(line, '=');
@@ -700,11 +712,13 @@ static bool load_line(struct slice line)
     if (value.bytes >= 2 && (value.data[0] == '"' || value.data[0] == '\'') &&
         value.data[value.bytes - 1] == value.data[0])
         value = slice_of(value.data + 1, value.bytes - 2);
+    else if (has_comment(slice_skip(line, equals + 1)))
+        return "may end in a comment; move that to a line of its own, or quote the whole value";
     AUTO_STRING name = slice_to_text(slice_trim(slice_first(line, equals)));
     char *text = slice_to_text(value);
     bool loaded = equals < line.bytes && setenv(name, text, 1) == 0;
     secret_free(text);
-    return loaded;
+    return loaded ? NULL : "is not NAME=VALUE";
 }
 
 enum err minio_variables_load_file(const struct command *command)
@@ -717,18 +731,20 @@ enum err minio_variables_load_file(const struct command *command)
     if (path == NULL || (stat(path, &status) == 0 ? S_ISREG(status.st_mode) && status.st_size == 0
                                                   : errno == ENOENT))
         return OK;
-    if (secret_file_read(path, &text, &cause) != OK)
+    if (secret_file_read_verbatim(path, &text, &cause) != OK)
         return command_refuse(command, "cannot read the file named by " ENV_FILE ": %s", cause);
-    bool loaded = true;
-    for (struct slice rest = slice_of_text(text); loaded && rest.bytes > 0;) {
+    const char *fault = NULL;
+    unsigned number = 0;
+    for (struct slice rest = slice_of_text(text); fault == NULL && rest.bytes > 0; number++) {
         struct slice line = slice_first(rest, strcspn((const char *)rest.data, "\r\n"));
-        rest = slice_skip(rest, line.bytes + 1);
-        loaded = load_line(line);
+        rest = slice_skip(rest, line.bytes);
+        rest = slice_skip(rest, slice_starts_with(rest, SLICE_LITERAL("\r\n")) ? 2 : 1);
+        fault = load_line(line);
     }
     secret_free(text);
-    if (!loaded)
-        return command_refuse(command, "cannot read the file named by " ENV_FILE
-                                       ": a line is not NAME=VALUE");
+    if (fault != NULL)
+        return command_refuse(command, "cannot read the file named by " ENV_FILE ": line %u %s",
+                              number, fault);
     (void)unsetenv(ENV_FILE); /* the name is valid */
     return OK;
 }

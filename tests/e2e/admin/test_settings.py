@@ -39,6 +39,14 @@ def test_other_variables_of_minio_are_refused_by_name():
         assert f"cannot use {name}" in verdict(**kafka, **{name: bad})
 
 
+def test_a_comment_in_minios_file_of_variables_becomes_no_part_of_a_value(tmp_path):
+    file = tmp_path / "variables"
+    for value, is_clear in ("hunter2 # old", False), ('"hunter2" # old', False), ('"a # b"', True), ("a#b", True):
+        file.write_bytes(f"\ufeff# settings\r\n\r\nMINIO_ROOT_PASSWORD={value}\r\n".encode())
+        says = verdict(MINIO_CONFIG_ENV_FILE=str(file))
+        assert says == "accepted" if is_clear else "line 3 may end in a comment" in says and "hunter2" not in says
+
+
 def test_the_usual_spellings_take_effect(new_server, tmp_path):
     """As a shell passes on the lines of a Windows file."""
     (tmp_path / "token").write_text("t" * 32)

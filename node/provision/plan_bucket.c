@@ -181,7 +181,7 @@ static enum err read_versioning(struct bucket_reader *bucket, const struct tree_
 {
     struct plan_reader *reader = bucket->reader;
     const struct tree_node *lock = tree_get(bucket->settings, "object_lock");
-    if (reader_is_bool(node, true) || reader_is_word(node, "enabled"))
+    if (reader_is_bool(node, true))
         return add_versioning(reader, node, VERSIONING_ENABLED);
     if (!reader_is_bool(node, false) && !reader_is_word(node, "suspended"))
         return reader_fail(reader, node, "expected true, false or suspended");
@@ -337,8 +337,7 @@ static enum err read_replication(struct bucket_reader *bucket, const struct tree
     struct plan_reader *reader = bucket->reader;
     const struct tree_node *versioning = tree_get(bucket->settings, "versioning");
     const struct tree_node *lock = tree_get(bucket->settings, "object_lock");
-    if (versioning != NULL && !reader_is_bool(versioning, true) &&
-        !reader_is_word(versioning, "enabled"))
+    if (versioning != NULL && !reader_is_bool(versioning, true))
         return reader_fail(reader, node, "replication requires versioning");
     if (versioning == NULL && (lock == NULL || is_none(lock))) {
         reader->setting = "versioning";

@@ -1,6 +1,7 @@
 /* See plan_reader.h. */
 #include "plan_reader.h"
 
+#include "base/choice.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "gateway/permissions.h"
@@ -8,7 +9,6 @@
 
 #include <stdarg.h>
 #include <stdio.h>
-#include <strings.h>
 
 /* --- errors --- */
 
@@ -118,20 +118,18 @@ enum err reader_text(struct plan_reader *reader, const struct tree_node *node,
 
 bool reader_is_word(const struct tree_node *node, const char *word)
 {
-    return node->kind == TREE_TEXT && strcasecmp(node->text, word) == 0;
+    return node->kind == TREE_TEXT && choice_is(node->text, word);
 }
 
 bool reader_is_bool(const struct tree_node *node, bool value)
 {
-    return reader_is_word(node, value ? "true" : "false") ||
-           reader_is_word(node, value ? "yes" : "no") || reader_is_word(node, value ? "on" : "off");
+    return node->kind == TREE_TEXT && switch_is_word(node->text, value);
 }
 
 enum err reader_bool(struct plan_reader *reader, const struct tree_node *node, bool *out_value)
 {
-    if (!reader_is_bool(node, true) && !reader_is_bool(node, false))
+    if (node->kind != TREE_TEXT || switch_parse(node->text, out_value) != OK)
         return reader_fail(reader, node, "expected true or false");
-    *out_value = reader_is_bool(node, true);
     return OK;
 }
 

@@ -46,7 +46,7 @@ enum err reader_text(struct plan_reader *reader, const struct tree_node *node,
                      const char **out_text);
 /* Whether `node` is the scalar `word`, in any letter case. */
 bool reader_is_word(const struct tree_node *node, const char *word);
-/* Whether `node` spells `value`: true, yes or on; false, no or off. */
+/* Whether `node` spells `value` in letters (base/choice.h). */
 bool reader_is_bool(const struct tree_node *node, bool value);
 /* `node` must spell true or false. */
 enum err reader_bool(struct plan_reader *reader, const struct tree_node *node, bool *out_value);

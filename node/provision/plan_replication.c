@@ -129,7 +129,7 @@ static enum err read_rate(struct plan_reader *reader, const struct tree_node *no
         return OK;
     TRY(reader_text(reader, node, &text));
     if (!is_none(node) &&
-        (size_parse(text, out_rate) != OK || *out_rate == 0 || *out_rate > INT64_MAX))
+        (size_parse_rate(text, out_rate) != OK || *out_rate == 0 || *out_rate > INT64_MAX))
         return reader_fail(reader, node, "expected none, or the bytes of a second, such as 10MB");
     set_field(definition, "rate_limit", json_integer((json_int_t)*out_rate));
     return OK;

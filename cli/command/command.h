@@ -182,9 +182,6 @@ bool command_line_lacks(const struct command_line *line, const char *name);
 enum err command_line_set(struct command_line *line, void *settings, const char *name,
                           const char *text, const char *source);
 
-/* Whether this value of a variable turns a switch off. Any other value turns it on. */
-bool command_means_off(const char *text);
-
 /* Remove the line breaks at the end of a variable's value, in place. A shell keeps those of a
  * Windows file, and Kubernetes that of a Secret. Returns `text`, which may be NULL. */
 const char *command_chomp(const char *text);

@@ -15,7 +15,6 @@
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
-#include <strings.h>
 #include <unistd.h>
 
 enum {
@@ -142,16 +141,6 @@ static enum err read_defaults(struct parser *parser)
 }
 
 /* --- the environment --- */
-
-bool command_means_off(const char *text)
-{
-    static const char *const words[] = {"0", "false", "no", "off", "n", "f", "disable", "disabled"};
-    for (size_t i = 0; i < sizeof words / sizeof *words; i++) {
-        if (strcasecmp(text, words[i]) == 0)
-            return true;
-    }
-    return false;
-}
 
 const char *command_chomp(const char *text)
 {

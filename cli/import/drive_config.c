@@ -2,10 +2,10 @@
  * unnamed target is "_". */
 #include "drive_config.h"
 
+#include "base/choice.h"
 #include "base/mem.h"
 #include "base/secret_file.h"
 #include "base/text.h"
-#include "command.h"
 
 #include <fnmatch.h>
 #include <stdlib.h>
@@ -55,6 +55,13 @@ static const char *value_of(const json_t *settings, const char *key)
     return strcmp(key, "enable") == 0 ? "on" : "";
 }
 
+/* What may be in effect is reported. */
+static bool is_off(const char *text)
+{
+    bool on = true;
+    return switch_parse(text, &on) == OK && !on;
+}
+
 /* Values are not shown, because URLs can contain secrets. */
 static void check_targets(struct import_report *report, const struct rule *rule,
                           const char *subsystem, json_t *targets)
@@ -64,8 +71,7 @@ static void check_targets(struct import_report *report, const struct rule *rule,
         const json_t *settings = json_object_iter_value(at);
         const char *value = value_of(settings, rule->key), *enable = value_of(settings, "enable");
         const char *target = json_object_iter_key(at);
-        if (value[0] != '\0' && strcmp(value, rule->harmless) != 0 &&
-            (enable[0] == '\0' || !command_means_off(enable)))
+        if (value[0] != '\0' && strcmp(value, rule->harmless) != 0 && !is_off(enable))
             import_report_note(
                 report, rule->kind, subsystem, strcmp(target, "_") != 0 ? target : NULL,
                 "MinIO's stored setting `%s` is not imported; %s", rule->key, rule->advice);
@@ -113,7 +119,7 @@ static bool uses_ldap(const json_t *config)
 {
     const char *enable = ldap_setting(config, "MINIO_IDENTITY_LDAP_ENABLE", "enable");
     return ldap_setting(config, "MINIO_IDENTITY_LDAP_SERVER_ADDR", "server_addr")[0] != '\0' &&
-           (enable[0] == '\0' || !command_means_off(enable));
+           !is_off(enable);
 }
 
 void drive_config_check(struct io *io, struct import *import, bool has_archive)

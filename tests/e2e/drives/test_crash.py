@@ -34,7 +34,7 @@ def test_killed_while_it_starts(new_server):
     for _ in range(8):
         process = subprocess.Popen(
             [BINARY, "server", server.directories[0], "--address", "127.0.0.1:0", "--admin-address", "127.0.0.1:0"],
-            stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL,
+            stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL, env={},
         )  # fmt: skip
         time.sleep(moments.uniform(0, 0.3))
         process.kill()

@@ -483,6 +483,7 @@ static enum err run_node(struct io *io, struct server *server, const struct http
         .idle_upload_ms = options->idle_upload_ms,
         .idle_upload_interval_ms = options->idle_upload_interval_ms,
         .sign_in = &options->sign_in,
+        .proxies = &options->proxies,
         .kms = options->kms,
         .pack = options->pack,
         .checks_mounts = true,

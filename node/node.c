@@ -455,6 +455,7 @@ static enum err services_start(struct io *io, const struct node_options *options
         .day_ms = options->day_ms,
         .idle_upload_ms = options->idle_upload_ms,
         .sign_in = options->sign_in,
+        .proxies = options->proxies,
         .directory = node->directory,
         .event_transport = options->event_transport,
         .remote_transport = options->remote_transport,

@@ -195,7 +195,7 @@ enum s3_error authorize_bucket_lookup(struct context *context, enum s3_error loo
     if (lookup != S3_NO_SUCH_BUCKET || caller_is_known(context))
         return lookup;
     s3_failure_deinit(&context->failure); /* its details tell that the bucket is missing */
-    return S3_FAIL(S3_ACCESS_DENIED, "anonymous request");
+    return decision_refuse_anonymous(context, "lookup");
 }
 
 /* Refuses a request that no body could make allowed. Whatever its handler responded, even about a
@@ -222,7 +222,7 @@ static enum s3_error authorize_any_body(struct io *io, struct context *context,
         if (decision.allowed)
             return S3_OK;
     }
-    return S3_FAIL(S3_ACCESS_DENIED, "action=%s user=", row->action);
+    return decision_refuse_anonymous(context, row->action);
 }
 
 static enum s3_error read_version(struct context *context, struct version_ref *out_version)

@@ -3,6 +3,7 @@
 
 #include "access.h"
 #include "caller.h"
+#include "gateway/forwarded.h"
 #include "gateway/permissions.h"
 #include "grants.h"
 #include "meta/lost_found_bucket.h"
@@ -213,26 +214,52 @@ enum s3_error decision_make(const struct s3_policy_question *question,
     return error;
 }
 
+/* What a denial adds if a condition on the address can have caused it. */
+static const char *proxy_advice(const struct context *context)
+{
+    AUTO_VALUE(bytes) claimed = {.max = sizeof(struct forwarded_claims)};
+    policy_append_claimed_addresses(context, &claimed);
+    return claimed.bytes == 0 ? ""
+                              : ". A condition on aws:SourceIp also tests the addresses in the "
+                                "request's forwarding headers; name every proxy in --trusted-proxy "
+                                "(SHALE_TRUSTED_PROXY).";
+}
+
+static enum s3_error refuse_plainly(struct context *context, const char *action, const char *advice)
+{
+    if (advice[0] == '\0')
+        return S3_FAIL(S3_ACCESS_DENIED, "action=%s user=%s", action, context->user);
+    return S3_FAIL_SAY(&context->failure, S3_ACCESS_DENIED, "Access Denied%s", advice);
+}
+
+enum s3_error decision_refuse_anonymous(struct context *context, const char *action)
+{
+    return refuse_plainly(context, action, proxy_advice(context));
+}
+
 enum s3_error decision_refuse(const struct s3_policy_question *question,
                               const struct decision *decision)
 {
     const struct policy_values *values = question->context;
     struct context *context = values->context;
     const char *user = context->user[0] != '\0' ? context->user : context->access_key;
-    if (decision->is_waiting && user[0] != '\0')
+    if (user[0] == '\0')
+        return decision_refuse_anonymous(context, question->action);
+    if (decision->is_waiting)
         return S3_FAIL_SAY(&context->failure, S3_ACCESS_DENIED,
                            "The permission for this request " FORMER_ACCESS_TEXT);
-    if (decision->denied_by == NULL || user[0] == '\0')
-        return S3_FAIL(S3_ACCESS_DENIED, "action=%s user=%s", question->action, user);
+    const char *advice = values->has_tested_address ? proxy_advice(context) : "";
+    if (decision->denied_by == NULL)
+        return refuse_plainly(context, question->action, advice);
     if (question->arn.bytes > 0)
         return S3_FAIL_SAY(&context->failure, S3_ACCESS_DENIED,
                            "User: %s is not authorized to perform: %s with an explicit deny in %s "
-                           "policy",
-                           user, question->action, decision->denied_by);
+                           "policy%s",
+                           user, question->action, decision->denied_by, advice);
     return S3_FAIL_SAY(
         &context->failure, S3_ACCESS_DENIED,
         "User: %s is not authorized to perform: %s on resource: "
-        "\"arn:aws:s3:::%.*s%s%.*s\" with an explicit deny in %s policy",
+        "\"arn:aws:s3:::%.*s%s%.*s\" with an explicit deny in %s policy%s",
         user, question->action, SLICE_PRINT(question->bucket), question->key.bytes > 0 ? "/" : "",
-        SLICE_PRINT(slice_first(question->key, SHOWN_BYTES_MAX)), decision->denied_by);
+        SLICE_PRINT(slice_first(question->key, SHOWN_BYTES_MAX)), decision->denied_by, advice);
 }

@@ -37,3 +37,6 @@ enum s3_error decision_make(const struct s3_policy_question *question,
 /* S3_ACCESS_DENIED, with Amazon's message if the Deny is explicit. */
 enum s3_error decision_refuse(const struct s3_policy_question *question,
                               const struct decision *decision);
+/* The same for an anonymous request. The message depends on the request alone, so it does not tell
+ * whether the bucket exists. */
+enum s3_error decision_refuse_anonymous(struct context *context, const char *action);

@@ -4,7 +4,6 @@
 
 #include "bucket_region.h"
 #include "caller.h"
-#include "gateway/cluster_dialect.h"
 #include "gateway/forwarded.h"
 #include "grants.h"
 #include "meta/bucket_snapshots.h"
@@ -146,16 +145,6 @@ static void add_prefixes(struct policy_values *values, struct slice name, struct
 
 /* --- others --- */
 
-static bool has_minio_dialect(struct policy_values *values)
-{
-    enum cluster_dialect dialect = DIALECT_UNSET;
-    enum err err =
-        cluster_dialect_find(values->io, values->context->gateway->options.meta, &dialect);
-    if (err != OK)
-        values->error = s3_error_from(err, "policy dialect");
-    return dialect_is_minio(dialect);
-}
-
 /* With and without the leading slash, and percent-encoded or not. */
 static void add_object_paths(struct slice bucket, struct slice key, struct bytes *out)
 {
@@ -281,15 +270,25 @@ static void add_spellings(const struct context *context, struct slice name, stru
         add(out, alias);
 }
 
-/* MinIO believes the forwarding headers of any peer, so its users never had to name their proxy.
- * A policy that sees only that proxy's address would admit clients that MinIO refused (I301). */
-static void add_claimed_address(struct policy_values *values, struct bytes *out)
+/* A policy that saw only the address of a proxy that nobody has declared would admit all of its
+ * clients. Every hop counts, because a client can put its own before those that proxies append. */
+void policy_append_claimed_addresses(const struct context *context, struct bytes *out)
 {
-    const struct context *context = values->context;
-    struct slice claimed = forwarded_claimed_address(&context->exchange->head);
-    if (claimed.bytes > 0 && !slice_equal(claimed, context_client_address(context)) &&
-        has_minio_dialect(values))
-        add(out, claimed);
+    const struct trusted_proxies *proxies = context->gateway->options.proxies;
+    struct forwarded_claims room;
+    struct slice rest = forwarded_claimed_addresses(&context->exchange->head, &room);
+    for (bool is_first = true; rest.bytes > 0; is_first = false) {
+        struct slice hop = slice_take_field(&rest, ',');
+        bool is_proxy = !is_first && proxies != NULL && trusted_proxies_contain(proxies, hop);
+        if (!is_proxy && !slice_equal(hop, context_client_address(context)))
+            add(out, hop);
+    }
+}
+
+static void add_claimed_addresses(struct policy_values *values, struct bytes *out)
+{
+    policy_append_claimed_addresses(values->context, out);
+    values->has_tested_address = true;
 }
 
 static void collect(struct policy_values *values, const struct s3_policy_key *key,
@@ -309,7 +308,7 @@ static void collect(struct policy_values *values, const struct s3_policy_key *ke
     else if (source == S3_KEY_CLAIM)
         add_spellings(context, name, out);
     else if (source == S3_KEY_SOURCE_IP)
-        add_claimed_address(values, out);
+        add_claimed_addresses(values, out);
     else if (source == S3_KEY_IF_MATCH)
         add_etags(values, name, out);
     else if (strcmp(key->name, "s3:" SSE_KEY_ID_HEADER) == 0)

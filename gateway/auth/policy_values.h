@@ -52,8 +52,9 @@ struct policy_values {
     const char *assumed_acl, *assumed_storage_class;
     struct former_bucket former; /* replaces the access settings of `bucket`; zero: none */
 
-    unsigned keys_used;  /* the groups that conditions have asked for */
-    enum s3_error error; /* a value could not be read, so the verdict is void */
+    unsigned keys_used;      /* the groups that conditions have asked for */
+    bool has_tested_address; /* one of them is about aws:SourceIp */
+    enum s3_error error;     /* a value could not be read, so the verdict is void */
 
     struct bytes request_tags, object_tags, bucket_tags;
     bool has_request_tags, has_object_tags, has_bucket_tags, has_upload; /* were looked up */
@@ -71,6 +72,9 @@ s3_policy_value_fn policy_value;
 s3_policy_value_fn policy_value_without_upload;
 /* The `alias` of struct s3_policy_question (policy_aliases.c). */
 s3_policy_value_fn policy_alias;
+/* The aliases of aws:SourceIp, each ended by a NUL: the addresses in forwarding headers that are
+ * neither the client's nor a trusted proxy's. */
+void policy_append_claimed_addresses(const struct context *context, struct bytes *out);
 
 /* The tags that the request sets, encoded. */
 struct slice policy_values_request_tags(struct policy_values *values);

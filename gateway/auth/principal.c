@@ -33,7 +33,7 @@ static void add_header(struct principal *principal, const char *name, struct sli
     principal->headers[index] = (struct s3_header){slice_of_text(name), value};
 }
 
-uint32_t principal_inherit_headers(const struct s3_head *origin,
+uint32_t principal_inherit_headers(const struct s3_head *origin, struct forwarded_claims *room,
                                    struct s3_header out_headers[PRINCIPAL_INHERITED_HEADERS_MAX])
 {
     static const char *const copied[] = {"user-agent", "referer"};
@@ -44,7 +44,7 @@ uint32_t principal_inherit_headers(const struct s3_head *origin,
         if (header != NULL)
             out_headers[count++] = (struct s3_header){slice_of_text(copied[i]), header->value};
     }
-    struct slice claimed = forwarded_claimed_address(origin);
+    struct slice claimed = forwarded_claimed_addresses(origin, room);
     if (claimed.bytes > 0)
         out_headers[count++] = (struct s3_header){SLICE_LITERAL(FORWARDED_REAL_IP), claimed};
     assert(count <= PRINCIPAL_INHERITED_HEADERS_MAX);
@@ -69,7 +69,7 @@ struct principal *principal_new(struct gateway *gateway, const struct exchange *
         .request_id = origin->request_id,
     };
     principal->exchange.head.header_count =
-        principal_inherit_headers(&origin->head, principal->headers);
+        principal_inherit_headers(&origin->head, &principal->claims, principal->headers);
     return principal;
 }
 

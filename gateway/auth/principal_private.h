@@ -12,6 +12,7 @@ struct principal {
     struct context context;
     struct exchange exchange;
     struct s3_header headers[PRINCIPAL_HEADERS_MAX];
+    struct forwarded_claims claims;
     char peer[FORWARDED_PEER_BYTES];
     char date[S3_DATE_BASIC_CHARS + 1];
     struct bytes authorization;

@@ -1,6 +1,7 @@
 /* See gateway/forwarded.h. */
 #include "gateway/forwarded.h"
 
+#include "base/array.h"
 #include "base/text.h"
 
 #include <arpa/inet.h>
@@ -382,16 +383,7 @@ enum err forwarded_find_client(const struct trusted_proxies *proxies, struct sli
     return OK;
 }
 
-/* --- the address that a request claims --- */
-
-static struct slice first_element(const struct s3_head *head, const char *name)
-{
-    struct elements elements = elements_of(head, name);
-    struct slice first = SLICE_LITERAL("");
-    for (struct slice element; elements_previous(&elements, &element);)
-        first = element;
-    return first;
-}
+/* --- the addresses that a request claims --- */
 
 static struct slice without_port(struct slice hop)
 {
@@ -402,17 +394,35 @@ static struct slice without_port(struct slice hop)
     return slice_find(rest, ':') < rest.bytes ? hop : slice_first(hop, colon);
 }
 
-struct slice forwarded_claimed_address(const struct s3_head *head)
+/* The value of `for` in an element of Forwarded, or nothing. */
+static struct slice node_of(struct slice element)
 {
-    struct slice hop = first_element(head, "X-Forwarded-For");
-    if (hop.bytes == 0)
-        hop = first_element(head, FORWARDED_REAL_IP);
     struct slice prefix = SLICE_LITERAL("for=");
-    struct slice element = first_element(head, "Forwarded");
-    while (hop.bytes == 0 && element.bytes > 0) {
+    while (element.bytes > 0) {
         struct slice pair = take_last(&element, ';');
         if (slice_equal_nocase(slice_first(pair, prefix.bytes), prefix))
-            hop = unquote(slice_skip(pair, prefix.bytes));
+            return unquote(slice_skip(pair, prefix.bytes));
     }
-    return without_port(hop);
+    return slice_of(NULL, 0);
+}
+
+struct slice forwarded_claimed_addresses(const struct s3_head *head, struct forwarded_claims *room)
+{
+    /* The list grows from its end, so the header that MinIO prefers is read last. */
+    static const char *const names[] = {"Forwarded", FORWARDED_REAL_IP, "X-Forwarded-For"};
+    size_t start = sizeof room->text;
+    for (size_t i = 0; i < COUNT_OF(names); i++) {
+        struct elements elements = elements_of(head, names[i]);
+        for (struct slice element; elements_previous(&elements, &element);) {
+            struct slice hop = without_port(i == 0 ? node_of(element) : element);
+            if (hop.bytes == 0)
+                continue;
+            if (hop.bytes >= start)
+                return SLICE_LITERAL("unknown");
+            start -= hop.bytes + 1;
+            room->text[start] = ',';
+            memcpy(room->text + start + 1, hop.data, hop.bytes);
+        }
+    }
+    return slice_skip(slice_of(room->text + start, sizeof room->text - start), 1);
 }

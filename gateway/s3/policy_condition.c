@@ -532,21 +532,24 @@ static bool alias_fits(const struct condition *condition, struct slice key, json
     return other_spelling_fits(condition->comparison, key, values, variables, question);
 }
 
-/* The alias of aws:SourceIp is a second address: an Allow needs both, and a Deny either. One that
+/* The aliases of aws:SourceIp are further addresses: an Allow needs all, and a Deny any. One that
  * cannot be compared always restricts. */
-static bool second_address_restricts(const struct condition *condition, struct slice key,
-                                     json_t *values, bool denies, bool variables,
-                                     const struct s3_policy_question *question)
+static bool other_address_restricts(const struct condition *condition, struct slice key,
+                                    json_t *values, bool denies, bool variables,
+                                    const struct s3_policy_question *question)
 {
     struct slice alias;
     struct address address;
     if (question->alias == NULL || condition->comparison->kind == ABSENCE ||
-        !slice_equal_text(key, "aws:sourceip") ||
-        !question->alias(question->context, key, 0, &alias))
+        !slice_equal_text(key, "aws:sourceip"))
         return false;
-    bool is_met =
-        fits_one(condition, values, variables, alias, question) != condition->comparison->negated;
-    return is_met == denies || !parse_address(alias, &address);
+    for (uint32_t i = 0; question->alias(question->context, key, i, &alias); i++) {
+        bool is_met = fits_one(condition, values, variables, alias, question) !=
+                      condition->comparison->negated;
+        if (is_met == denies || !parse_address(alias, &address))
+            return true;
+    }
+    return false;
 }
 
 static bool holds(const struct condition *condition, const char *name, json_t *values, bool denies,
@@ -566,7 +569,7 @@ static bool holds(const struct condition *condition, const char *name, json_t *v
         !question->value(question->context, key, 0, &value))
         return denies;
     bool as_sent = holds_as_sent(condition, key, values, variables, question);
-    if (second_address_restricts(condition, key, values, denies, variables, question))
+    if (other_address_restricts(condition, key, values, denies, variables, question))
         return denies;
     /* Aliases only restrict: they extend a Deny of certain values, and an Allow's exceptions. */
     if (denies)

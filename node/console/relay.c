@@ -166,7 +166,8 @@ void relay_init_get(struct relay *relay, struct exchange *outer, struct slice ta
         .request_id = outer->request_id,
         .started_ns = outer->started_ns,
     };
-    relay->exchange.head.header_count = principal_inherit_headers(&outer->head, relay->headers);
+    relay->exchange.head.header_count =
+        principal_inherit_headers(&outer->head, &relay->claims, relay->headers);
 }
 
 void relay_init(struct relay *relay, struct exchange *outer, struct slice target)

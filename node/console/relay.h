@@ -3,6 +3,7 @@
  * request like any other. */
 #pragma once
 #include "console_request.h"
+#include "gateway/forwarded.h"
 #include "s3/date.h"
 
 /* How a successful response is presented. */
@@ -17,6 +18,7 @@ struct relay {
     struct exchange exchange;
     struct exchange *outer;
     struct s3_header headers[S3_HEADERS_MAX];
+    struct forwarded_claims claims;
     bool has_too_many_headers;
     struct presentation presentation;
     char date[S3_DATE_BASIC_CHARS + 1]; /* this and `authorization`: set by relay_sign */

@@ -72,6 +72,7 @@ struct gateway_options {
     uint64_t day_ms;                       /* of lifecycle rules; 0: a day */
     uint64_t idle_upload_ms;               /* gateway/expiry.h */
     const struct sign_in_options *sign_in; /* borrowed; NULL: there are no identity providers */
+    const struct trusted_proxies *proxies; /* borrowed; may be NULL */
     struct directory *directory;           /* gateway/directory.h; NULL: there is none */
     uint32_t requests_max; /* running at once per reactor, 0 = 2000; more wait for their turn, too
                               many or too long: 503 SlowDown */

@@ -13,10 +13,12 @@ struct principal;
 /* The Host of the requests that the server signs itself. No --domain matches a single label. */
 #define PRINCIPAL_HOST "console"
 
+struct forwarded_claims;
+
 enum { PRINCIPAL_INHERITED_HEADERS_MAX = 4 };
 /* The first headers of such a request: its Host, and what policies read of the client's request
- * `origin`, from which they borrow. Returns their count. */
-uint32_t principal_inherit_headers(const struct s3_head *origin,
+ * `origin`. They borrow from it and from `room`. Returns their count. */
+uint32_t principal_inherit_headers(const struct s3_head *origin, struct forwarded_claims *room,
                                    struct s3_header out_headers[PRINCIPAL_INHERITED_HEADERS_MAX]);
 
 struct credentials {

@@ -45,6 +45,7 @@ struct node_options {
     uint64_t idle_upload_ms, idle_upload_interval_ms; /* gateway/expiry.h */
     struct pack_options pack;
     const struct sign_in_options *sign_in; /* borrowed, or NULL */
+    const struct trusted_proxies *proxies; /* likewise */
     struct kms_config kms;
     size_t body_budget_bytes;       /* 0 = the gateway's default */
     uint32_t connections_max;       /* see gateway_options */

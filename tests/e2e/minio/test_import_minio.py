@@ -310,6 +310,8 @@ def test_a_client_behind_a_proxy_gains_nothing(minio, new_server, is_trusted):
         ({"Forwarded": 'for="[2001:db8::7]:4711"'}, "2001:db8::7"),
     ]:
         honest = readable(minio.url, {"X-Forwarded-For": verified} if is_trusted else {})
+        for later in re.findall(r"[\d.]{7,}", " ".join(headers.values()))[1:]:  # which MinIO ignores
+            honest &= readable(minio.url, {"X-Forwarded-For": later})
         assert readable(new.url, headers) == readable(minio.url, headers) & honest != set(), headers
 
 

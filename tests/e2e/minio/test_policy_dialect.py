@@ -360,14 +360,14 @@ def test_an_upgrade_of_a_swapped_server_widens_nothing(new_site, provider, tmp_p
     assert rights(site.user(text=deletes)) == {"put", "tag", "erase"}
 
 
-@pytest.mark.parametrize("dialect, status", [("minio", 403), ("aws", 200)])
-def test_the_address_that_a_request_claims_restricts_the_console_and_the_admin_api(new_site, dialect, status):
+@pytest.mark.parametrize("dialect", ["minio", "aws"])
+def test_the_address_that_a_request_claims_restricts_the_console_and_the_admin_api(new_site, dialect):
     site, host = new_site()
     admin(host.start(), "policy", "dialect", dialect)
     bucket, local = site.bucket(), {"IpAddress": {"aws:SourceIp": "127.0.0.0/8"}}
     root = Console(host.admin_port).login()
     user = root.add_user(allow("*", Condition=local), {"Effect": "Allow", "Action": "admin:*", "Condition": local})
-    for headers, expected in ({}, 200), ({"X-Forwarded-For": "192.0.2.7"}, status):
+    for headers, expected in ({}, 200), ({"X-Forwarded-For": "127.0.0.2, 192.0.2.7"}, 403):
         assert user.s3("GET", bucket, headers=headers).status == expected
         assert user.call("GET", "api/admin/access", headers=headers).status == expected
 

@@ -12,6 +12,7 @@ import types
 
 import pytest
 from helpers import wire
+from helpers.access_site import Request, Site, allow, deny
 from helpers.certificates import Authority
 from helpers.commands import run_shale
 from helpers.proxies import Endpoint, example_proxy
@@ -93,7 +94,8 @@ def client_through(endpoint):
         ("internal", {}, 200),
         ("internal", {"X-Forwarded-For": OUTSIDER}, 403),
         ("internal", {"X-Forwarded-For": f"{INSIDER}, {OUTSIDER}"}, 403),
-        ("internal", {"X-Forwarded-For": f"{OUTSIDER}, {INSIDER}, fd00::1"}, 200),
+        ("internal", {"X-Forwarded-For": f"{INSIDER}, fd00::1"}, 200),
+        ("internal", {"X-Forwarded-For": f"{OUTSIDER}, {INSIDER}, fd00::1"}, 403),
         ("internal", {"X-Forwarded-For": "unknown"}, 403),
         ("internal", {"Forwarded": 'for="[2001:db8::7]:4711"'}, 200),
         ("internal", {"Forwarded": 'for="[2001:db9::7]:4711"'}, 403),
@@ -115,6 +117,42 @@ def test_headers_from_other_addresses_are_ignored(backend):
             response = send(backend, f"/site/{key}", OUTSIDER, headers)
             assert response.status == 403
             assert logged_source(backend, response).startswith(f"{OUTSIDER}:")
+
+
+@pytest.mark.parametrize(
+    "headers, status",
+    [
+        ({}, 200),
+        ({"X-Forwarded-For": "127.0.5.2:4711", "X-Real-IP": "127.0.5.2"}, 200),
+        ({"X-Forwarded-For": OUTSIDER}, 403),
+        ({"X-Real-IP": OUTSIDER}, 403),
+        ({"Forwarded": f"proto=http;for={OUTSIDER}"}, 403),
+        ({"X-Forwarded-For": "unknown"}, 403),
+        # The client has sent addresses of its own.
+        ({"X-Forwarded-For": f"127.0.5.2, {OUTSIDER}"}, 403),
+        ({"X-Forwarded-For": f"127.0.5.2, {OUTSIDER}, 127.0.5.3"}, 403),
+        ({"X-Forwarded-For": "127.0.5.2", "X-Real-IP": OUTSIDER}, 403),
+        ({"X-Forwarded-For": "127.0.5.2", "Forwarded": f"for=127.0.5.2, for={OUTSIDER}"}, 403),
+        ({"X-Forwarded-For": f"127.0.5.2, {OUTSIDER}" + ", 127.0.5.2" * 100}, 403),
+    ],
+)
+def test_an_undeclared_proxy_lends_its_address_to_nobody(backend, headers, status):
+    response = send(backend, "/site/internal", INSIDER, headers)
+    assert response.status == status
+    if status == 403:
+        assert "--trusted-proxy" in response.text("Message")
+        assert send(backend, "/absent/internal", INSIDER, headers).text("Message") == response.text("Message")
+
+
+def test_a_denial_names_the_setting_only_if_a_policy_tests_the_address(backend):
+    site, outside = Site([backend]), {"NotIpAddress": {"aws:SourceIp": "127.0.0.0/8"}}
+    fenced, limited = site.user(allow("*"), deny("*", Condition=outside)), site.user(allow("ListBucket"))
+    local = site.user(allow("*", Condition={"IpAddress": {"aws:SourceIp": "127.0.0.0/8"}}))
+    request = Request("GET", "site", "secure", headers={"x-real-ip": "192.0.2.7"})
+    assert [user.status("GET", "site", "secure") for user in (fenced, local, limited)] == [200, 200, 403]
+    named = ["--trusted-proxy" in user.send(request).text("Message") for user in (fenced, local, limited)]
+    site.close()
+    assert named == [True, True, False]
 
 
 def test_the_source_limit_applies_to_each_client_and_not_to_the_proxy(new_server):

@@ -63,7 +63,10 @@ enum err forwarded_find_client(const struct trusted_proxies *proxies, struct sli
 
 #define FORWARDED_REAL_IP "x-real-ip"
 
-/* The client's address as MinIO reads it from any peer: the first hop of X-Forwarded-For, else of
- * X-Real-IP, else of Forwarded, without a port. Empty if there is none. It points into `head`.
- * Anyone can forge it, so it may only restrict access. */
-struct slice forwarded_claimed_address(const struct s3_head *head);
+struct forwarded_claims {
+    char text[512];
+};
+/* Every hop of X-Forwarded-For, X-Real-IP and Forwarded in this order, without ports and separated
+ * by commas, or "unknown" if they exceed `room`. The first is the client's address as MinIO reads
+ * it. Anybody can forge them, so they may only restrict what a request can do. */
+struct slice forwarded_claimed_addresses(const struct s3_head *head, struct forwarded_claims *room);

@@ -25,6 +25,7 @@ static const struct setting {
     SETTING("KEYS", keys),
     SETTING("DISCOVERY", discovery),
     SETTING("ISSUER", issuer),
+    SETTING("EXTRA_ISSUERS", extra_issuers),
     SETTING("AUDIENCE", audience),
     SETTING("CA", ca),
     SETTING("CLIENT_ID", client_id),
@@ -151,7 +152,8 @@ static bool needs_keys(const struct issuer_options *issuer)
 {
     return strcmp(issuer->name, PROVIDER_DEFAULT) != 0 || issuer->client_id != NULL ||
            issuer->username_claim != NULL || issuer->groups_claim != NULL ||
-           issuer->policy_claim != NULL || issuer->policies != NULL;
+           issuer->policy_claim != NULL || issuer->policies != NULL ||
+           issuer->extra_issuers != NULL;
 }
 
 /* NULL if there is none. */
@@ -165,8 +167,9 @@ static const char *find_problem(const struct issuer_options *issuer)
     if (issuer->discovery != NULL &&
         (!fetch_url_is_usable(issuer->discovery, issuer->is_development) || url[0] == '\0'))
         return "its discovery URL must be https://.../.well-known/openid-configuration";
-    if (url[0] == '\0' && strcmp(issuer->name, PROVIDER_DEFAULT) != 0)
-        return "set its issuer, which tells its tokens from those of other providers";
+    if (url[0] == '\0' && issuer_is_used(issuer))
+        return "set its issuer (--web-identity-issuer) to the iss claim of its tokens, or set its "
+               "discovery URL; the same keys can sign the tokens of other tenants";
     if (issuer->client_id != NULL && issuer->discovery == NULL && !fetch_url_is_allowed(url))
         return "its client needs an HTTPS URL as the issuer, or a discovery URL";
     if (issuer->client_id == NULL &&
@@ -188,11 +191,20 @@ static bool are_same(const char *a, const char *b)
     return a != NULL && b != NULL && strcmp(a, b) == 0;
 }
 
+/* Whether `a` accepts one of the issuers of `b`, as far as the settings tell. */
+static bool accepts_issuer_of(const struct issuer_options *a, const struct issuer_options *b)
+{
+    bool accepts = issuer_accepts(a, issuer_url(a), issuer_url(b));
+    for (struct slice rest = slice_of_text(b->extra_issuers); rest.bytes > 0 && !accepts;)
+        accepts = issuer_accepts(a, issuer_url(a), slice_trim(slice_take_field(&rest, ',')));
+    return accepts;
+}
+
 /* Whether the same tokens would fit both. */
 static bool overlap(const struct issuer_options *a, const struct issuer_options *b)
 {
     return issuer_is_used(a) && issuer_is_used(b) &&
-           (issuer_has_url(a, issuer_url(b)) || issuer_has_url(b, issuer_url(a))) &&
+           (accepts_issuer_of(a, b) || accepts_issuer_of(b, a)) &&
            (are_same(issuer_audience(a), issuer_audience(b)) ||
             are_same(issuer_audience(a), issuer_sts_client(b)) ||
             are_same(issuer_sts_client(a), issuer_audience(b)) ||

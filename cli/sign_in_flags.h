@@ -17,8 +17,11 @@
      .help = "Take the keys and the issuer from the provider's "                                   \
              "`/.well-known/openid-configuration` at this HTTPS URL."},                            \
     {.name = "web-identity-issuer", .value = "URL", ISSUER_FIELD(type, issuer),                    \
-     .takes_empty = true, .default_text = "any issuer",                                            \
-     .help = "Required `iss` claim of tokens."},                                                   \
+     .takes_empty = true, .default_text = "that of the discovery document",                        \
+     .help = "Required `iss` claim of tokens. Without a discovery URL, it must be set."},          \
+    {.name = "web-identity-extra-issuers", .value = "LIST", ISSUER_FIELD(type, extra_issuers),     \
+     .help = "Further `iss` claims to accept, separated by commas, such as "                       \
+             "`https://sts.windows.net/TENANT_ID/` for Entra ID's tokens of version 1."},          \
     {.name = "web-identity-audience", .value = "NAME", ISSUER_FIELD(type, audience),               \
      .default_text = "sts.amazonaws.com", .help = "Required `aud` claim of tokens."},              \
     {.name = "web-identity-ca", .value = "FILE", ISSUER_FIELD(type, ca), .takes_empty = true,      \

@@ -5,6 +5,7 @@
 #include "base/mem.h"
 #include "gateway/fetch.h"
 #include "gateway/http_trust.h"
+#include "s3/json_fields.h"
 
 #include <ctype.h>
 #include <errno.h>
@@ -84,9 +85,9 @@ static void parse(struct lane *lane, void *argument)
         job->result = web_keys_new(bytes_slice(job->document), job->out_keys, job->reason);
 }
 
-enum err key_document_discover(struct io *io, struct lane *lane,
-                               const struct issuer_options *options, const char *member,
-                               char **out_url, char reason[WEB_KEYS_REASON_BYTES])
+static enum err read_discovery(struct io *io, struct lane *lane,
+                               const struct issuer_options *options, json_t **out_document,
+                               char *reason)
 {
     AUTO_VALUE(fetch_response) response = {.body.max = WEB_KEYS_BYTES_MAX};
     struct fetch_request request = {
@@ -94,43 +95,70 @@ enum err key_document_discover(struct io *io, struct lane *lane,
     TRY(read_url(io, lane, &request, &response, reason));
     json_auto_t *document =
         json_loadb((const char *)response.body.data, response.body.bytes, 0, NULL);
-    const char *url = json_string_value(json_object_get(document, member));
-    const char *issuer = json_string_value(json_object_get(document, "issuer"));
-    AUTO_STRING missing = mem_format("it is not a discovery document with an HTTPS %s", member);
-    const char *problem = NULL;
-    if (url == NULL || strstr(url, "://") == NULL ||
-        !fetch_url_is_usable(url, options->is_development) ||
-        (strncasecmp(options->discovery, "https:", 6) == 0 && strncasecmp(url, "https:", 6) != 0))
-        problem = missing;
-    else if (!issuer_has_url(options, slice_of_text(issuer)))
-        problem = "it names another issuer; set the issuer to the one that it names";
-    if (problem != NULL) {
-        explain(ERR_IO, problem, reason);
+    struct slice issuer = text_slice_of(document, "issuer");
+    if (issuer_accepts(options, issuer, issuer)) {
+        *out_document = TAKE(document);
+        return OK;
+    }
+    if (issuer.bytes == 0)
+        explain(ERR_IO, "it is not a discovery document with an issuer", reason);
+    else
+        (void)snprintf(reason, REASON_BYTES, "it names another issuer, %.*s, instead of %s",
+                       SLICE_PRINT(issuer), options->issuer); /* a long one is cut */
+    return ERR_IO;
+}
+
+/* The URL is borrowed from the discovery document. */
+static enum err find_url(const struct issuer_options *options, const json_t *document,
+                         const char *member, const char **out_url, char *reason)
+{
+    const char *url = text_of(document, member);
+    if (strstr(url, "://") == NULL || !fetch_url_is_usable(url, options->is_development) ||
+        (strncasecmp(options->discovery, "https:", 6) == 0 && strncasecmp(url, "https:", 6) != 0)) {
+        (void)snprintf(reason, REASON_BYTES, "it is not a discovery document with an HTTPS %s",
+                       member); /* it fits */
         return ERR_IO;
     }
+    *out_url = url;
+    return OK;
+}
+
+enum err key_document_discover(struct io *io, struct lane *lane,
+                               const struct issuer_options *options, const char *member,
+                               char **out_url, char reason[WEB_KEYS_REASON_BYTES])
+{
+    json_auto_t *document = NULL;
+    const char *url = NULL;
+    TRY(read_discovery(io, lane, options, &document, reason));
+    TRY(find_url(options, document, member, &url, reason));
     *out_url = mem_format("%s", url);
     return OK;
 }
 
 enum err key_document_load(struct io *io, struct lane *lane, const struct issuer_options *options,
-                           struct web_keys **out_keys, char reason[WEB_KEYS_REASON_BYTES])
+                           struct web_keys **out_keys, char **out_issuer,
+                           char reason[WEB_KEYS_REASON_BYTES])
 {
-    AUTO_STRING discovered = NULL;
+    json_auto_t *discovery = NULL;
+    const char *source = options->keys;
+    if (options->keys == NULL || options->issuer == NULL)
+        TRY(read_discovery(io, lane, options, &discovery, reason));
     if (options->keys == NULL)
-        TRY(key_document_discover(io, lane, options, "jwks_uri", &discovered, reason));
-    const char *source = options->keys != NULL ? options->keys : discovered;
+        TRY(find_url(options, discovery, "jwks_uri", &source, reason));
     AUTO_VALUE(fetch_response) response = {.body.max = WEB_KEYS_BYTES_MAX};
     struct fetch_request request = {
         .url = source, .ca_path = options->ca, .allows_http = options->is_development};
     struct parsing job = {.document = &response.body, .out_keys = out_keys, .reason = reason};
-    if (discovered != NULL || key_document_is_url(source))
+    if (options->keys == NULL || key_document_is_url(source))
         TRY(read_url(io, lane, &request, &response, reason));
     else
         job.path = source;
     enum err err = lane_run(io, lane, parse, &job);
     if (err != OK)
         explain(err, err_text(err), reason);
-    return err != OK ? err : job.result;
+    TRY(err != OK ? err : job.result);
+    *out_issuer = discovery != NULL ? mem_format("%s", text_of(discovery, "issuer")) : NULL;
+    return OK;
 }
 
 /* --- at startup --- */

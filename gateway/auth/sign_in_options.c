@@ -23,13 +23,24 @@ static struct slice path_of(struct slice url)
     return slice_skip(rest, slice_find(rest, '/'));
 }
 
-bool issuer_has_url(const struct issuer_options *options, struct slice url)
+static struct slice without_slash(struct slice url)
 {
-    if (options->issuer == NULL && url.bytes > 0 && url.data[url.bytes - 1] == '/')
-        url.bytes--;
-    if (options->issuer == NULL && options->is_development)
-        return url.bytes > 0 && slice_equal(path_of(url), path_of(issuer_url(options)));
-    return url.bytes > 0 && slice_equal(url, issuer_url(options));
+    return slice_first(url, url.bytes - (url.bytes > 0 && url.data[url.bytes - 1] == '/'));
+}
+
+bool issuer_accepts(const struct issuer_options *options, struct slice discovered, struct slice iss)
+{
+    if (iss.bytes == 0)
+        return false;
+    for (struct slice rest = slice_of_text(options->extra_issuers); rest.bytes > 0;) {
+        if (slice_equal(iss, slice_trim(slice_take_field(&rest, ','))))
+            return true;
+    }
+    if (options->issuer != NULL)
+        return slice_equal_text(iss, options->issuer);
+    if (discovered.bytes > 0 && options->is_development)
+        return slice_equal(path_of(without_slash(iss)), path_of(without_slash(discovered)));
+    return discovered.bytes > 0 && slice_equal(without_slash(iss), without_slash(discovered));
 }
 
 const char *issuer_sts_client(const struct issuer_options *options)

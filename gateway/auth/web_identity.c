@@ -7,6 +7,7 @@
 #include "gateway/sign_in_options.h"
 #include "identity_claims.h"
 #include "runtime/sync.h"
+#include "s3/json_fields.h"
 #include "s3/web_claims.h"
 #include "userinfo.h"
 
@@ -15,6 +16,8 @@
 
 /* Waiting requests occupy slots, of which a provider that hangs must leave most to the others. */
 enum { WAITERS_MAX = 64 };
+/* Anybody can send a token, so only this many refusals are logged per reactor in KEYS_NS_MIN. */
+enum { LOGGED_REFUSALS_MAX = 20, LOGGED_ISSUER_BYTES_MAX = 200 };
 
 #define REFUSE(context, ...)                                                                       \
     S3_FAIL_SAY(&(context)->failure, S3_INVALID_IDENTITY_TOKEN, __VA_ARGS__)
@@ -23,8 +26,11 @@ enum { WAITERS_MAX = 64 };
 struct reactor_keys {
     struct semaphore loading;
     struct web_keys *keys;
+    char *issuer;            /* of the discovery document, or NULL */
     uint64_t read_ns;        /* 0: never */
     uint32_t userinfo_count; /* of running requests */
+    uint32_t logged_count;
+    uint64_t logged_until_ns;
 };
 
 struct provider {
@@ -66,8 +72,10 @@ void web_identity_free(struct web_identity *identity)
     for (unsigned i = 0; identity != NULL && i < ISSUERS_MAX; i++) {
         struct provider *provider = &identity->providers[i];
         lane_free(provider->lane);
-        for (unsigned k = 0; provider->reactors != NULL && k < identity->reactor_count; k++)
+        for (unsigned k = 0; provider->reactors != NULL && k < identity->reactor_count; k++) {
             web_keys_free(provider->reactors[k].keys);
+            mem_free(provider->reactors[k].issuer);
+        }
         mem_free(provider->reactors);
     }
     mem_free(identity);
@@ -75,24 +83,35 @@ void web_identity_free(struct web_identity *identity)
 
 /* --- keys --- */
 
+static struct reactor_keys *reactor_of(struct io *io, const struct provider *provider)
+{
+    return &provider->reactors[io_reactor_index(io)];
+}
+
 /* When the provider does not answer, the keys that are known stay good. */
 static void load(struct io *io, const struct provider *provider, struct reactor_keys *reactor)
 {
     const struct issuer_options *options = provider->options;
     struct web_keys *keys = NULL;
+    char *issuer = NULL;
     char reason[WEB_KEYS_REASON_BYTES];
-    enum err err = key_document_load(io, provider->lane, options, &keys, reason);
+    enum err err = key_document_load(io, provider->lane, options, &keys, &issuer, reason);
     if (err == ERR_CANCELED)
         return;
     reactor->read_ns = io_now_ns(io);
     if (err != OK) {
-        log_warn("gateway: cannot load the JWKS from %s: %s; check the web identity settings and "
-                 "the identity provider",
-                 options->keys != NULL ? options->keys : options->discovery, reason);
+        bool has_both = options->keys != NULL && options->issuer == NULL;
+        log_warn("gateway: cannot load the JWKS from %s%s%s: %s; check the web identity settings "
+                 "and the identity provider",
+                 options->keys != NULL ? options->keys : options->discovery,
+                 has_both ? ", or the issuer from " : "", has_both ? options->discovery : "",
+                 reason);
         return;
     }
     web_keys_free(reactor->keys);
     reactor->keys = keys;
+    mem_free(reactor->issuer);
+    reactor->issuer = issuer;
 }
 
 static enum s3_error refresh(struct io *io, struct context *context,
@@ -117,10 +136,9 @@ static enum s3_error refresh(struct io *io, struct context *context,
 static enum s3_error verify(struct io *io, struct context *context, const struct provider *provider,
                             struct slice token, const struct web_token_rules *rules)
 {
-    struct reactor_keys *reactor = &provider->reactors[io_reactor_index(io)];
+    struct reactor_keys *reactor = reactor_of(io, provider);
     struct web_token verified;
     bool is_unknown = false;
-    TRY(refresh(io, context, provider, reactor, KEYS_NS_MAX));
     enum s3_error error =
         web_token_check(token, reactor->keys, rules, NULL, &verified, &is_unknown);
     if (error == S3_OK)
@@ -163,22 +181,42 @@ static enum s3_error describe(struct context *context, const struct issuer_optio
     return S3_OK;
 }
 
-static bool is_from(const struct provider *provider, const json_t *claims)
+/* --- issuers --- */
+
+static bool is_from(struct io *io, const struct provider *provider, const json_t *claims)
 {
     return provider->options != NULL &&
-           issuer_has_url(provider->options, slice_of_text(text_claim(claims, "iss")));
+           issuer_accepts(provider->options, slice_of_text(reactor_of(io, provider)->issuer),
+                          text_slice_of(claims, "iss"));
 }
 
-static bool takes_any_issuer(const struct provider *provider)
+static void log_wrong_issuer(struct io *io, const struct provider *provider, const json_t *claims)
 {
-    return provider->options != NULL && issuer_url(provider->options).bytes == 0;
+    const struct issuer_options *options = provider->options;
+    struct reactor_keys *reactor = reactor_of(io, provider);
+    if (io_now_ns(io) >= reactor->logged_until_ns) {
+        reactor->logged_until_ns = io_now_ns(io) + KEYS_NS_MIN;
+        reactor->logged_count = 0;
+    }
+    if (reactor->logged_count == LOGGED_REFUSALS_MAX)
+        return;
+    reactor->logged_count++;
+    const char *own = options->issuer != NULL ? options->issuer : reactor->issuer;
+    log_warn("gateway: refused a token of another issuer; if it is the provider's, add it to "
+             "--web-identity-extra-issuers provider=%s expected=%s%s%s issuer=%.*s",
+             options->name, own != NULL ? own : "unknown",
+             options->extra_issuers != NULL ? "," : "",
+             options->extra_issuers != NULL ? options->extra_issuers : "",
+             SLICE_PRINT(slice_first(text_slice_of(claims, "iss"), LOGGED_ISSUER_BYTES_MAX)));
 }
+
+/* --- tokens --- */
 
 static enum s3_error add_userinfo(struct io *io, struct context *context,
                                   const struct provider *provider, struct slice access_token,
                                   json_t *claims)
 {
-    struct reactor_keys *reactor = &provider->reactors[io_reactor_index(io)];
+    struct reactor_keys *reactor = reactor_of(io, provider);
     if (reactor->userinfo_count == WAITERS_MAX)
         return S3_FAIL(S3_SLOW_DOWN, "too many sign-ins are waiting for UserInfo");
     reactor->userinfo_count++;
@@ -190,11 +228,14 @@ static enum s3_error add_userinfo(struct io *io, struct context *context,
 
 static enum s3_error check(struct io *io, struct context *context, const struct provider *provider,
                            struct slice token, struct slice access_token, json_t *claims,
-                           struct web_token_rules *rules, struct external_identity *out_identity)
+                           const struct web_token_rules *rules,
+                           struct external_identity *out_identity)
 {
-    if (!is_from(provider, claims) && !takes_any_issuer(provider))
+    TRY(refresh(io, context, provider, reactor_of(io, provider), KEYS_NS_MAX));
+    if (!is_from(io, provider, claims)) {
+        log_wrong_issuer(io, provider, claims);
         return REFUSE(context, "The token's iss claim does not match the configured issuer.");
-    rules->issuer = provider->options->issuer;
+    }
     TRY(verify(io, context, provider, token, rules));
     if (issuer_uses_userinfo(provider->options))
         TRY(add_userinfo(io, context, provider, access_token, claims));
@@ -208,28 +249,77 @@ static struct web_token_rules sts_rules(struct io *io, const struct provider *pr
                                     .now_ms = io_wall_ms(io)};
 }
 
+static bool is_for(struct io *io, const struct provider *provider, const json_t *claims)
+{
+    struct web_token_rules rules = sts_rules(io, provider);
+    return web_token_is_for(claims, &rules);
+}
+
+static bool is_requester(const struct provider *provider, const json_t *claims)
+{
+    const char *client = issuer_sts_client(provider->options);
+    return client != NULL && strcmp(text_of(claims, "azp"), client) == 0;
+}
+
+/* Read the discovery documents of the providers that the token can be from. One that hangs must not
+ * delay the tokens of others, so a mere audience counts only if no other provider fits. */
+static enum s3_error discover(struct io *io, struct context *context, const json_t *claims)
+{
+    const struct provider *providers = context->gateway->web_identity->providers;
+    enum s3_error error = S3_OK;
+    bool has_provider = false;
+    for (unsigned i = 0; i < 2 * ISSUERS_MAX; i++) {
+        const struct provider *provider = &providers[i % ISSUERS_MAX];
+        const struct issuer_options *options = provider->options;
+        if (options == NULL)
+            continue;
+        bool is_likely =
+            issuer_accepts(options, issuer_url(options), text_slice_of(claims, "iss")) ||
+            is_requester(provider, claims);
+        bool is_read = i < ISSUERS_MAX
+                           ? is_likely
+                           : !is_likely && !has_provider && is_for(io, provider, claims);
+        if (is_read && options->issuer == NULL) {
+            enum s3_error own =
+                refresh(io, context, provider, reactor_of(io, provider), KEYS_NS_MAX);
+            error = own != S3_OK ? own : error;
+        }
+        has_provider |= is_from(io, provider, claims) && is_for(io, provider, claims);
+    }
+    if (!has_provider)
+        return error;
+    s3_failure_deinit(&context->failure);
+    return S3_OK;
+}
+
+static enum s3_error refuse_issuer(struct io *io, struct context *context, const json_t *claims)
+{
+    const struct provider *providers = context->gateway->web_identity->providers;
+    for (unsigned i = 0; i < ISSUERS_MAX; i++) {
+        if (providers[i].options != NULL)
+            log_wrong_issuer(io, &providers[i], claims);
+    }
+    return REFUSE(context, "The token's iss claim does not match any configured issuer.");
+}
+
 /* The claims are not verified yet: they only select the keys and the rules. Providers can share an
  * issuer if their audiences differ. `aud` can name several of them, so `azp` decides first. */
 static enum s3_error choose(struct io *io, struct context *context, const json_t *claims,
                             const struct provider **out_provider)
 {
     const struct provider *providers = context->gateway->web_identity->providers;
-    const char *requester = text_claim(claims, "azp");
     unsigned fitting = 0;
-    *out_provider = &providers[0];
+    *out_provider = NULL;
     for (unsigned i = 0; i < ISSUERS_MAX; i++) {
-        if (!is_from(&providers[i], claims))
+        if (!is_from(io, &providers[i], claims))
             continue;
-        struct web_token_rules rules = sts_rules(io, &providers[i]);
-        bool fits = web_token_is_for(claims, &rules);
+        bool fits = is_for(io, &providers[i], claims);
         if (fits || fitting == 0)
             *out_provider = &providers[i];
-        if (requester != NULL && rules.client_id != NULL && strcmp(requester, rules.client_id) == 0)
+        if (is_requester(&providers[i], claims))
             return S3_OK;
         fitting += fits;
     }
-    if ((*out_provider)->options == NULL)
-        return REFUSE(context, "The token's iss claim does not match any configured issuer.");
     return fitting > 1 ? REFUSE(context, "The token's aud claim names several providers.") : S3_OK;
 }
 
@@ -253,7 +343,10 @@ enum s3_error web_identity_check(struct io *io, struct context *context, struct 
             "Web identity federation is not configured on this server; see --web-identity-keys.");
     TRY(split(context, token, &parts));
     const struct provider *provider = NULL;
+    TRY(discover(io, context, parts.claims));
     TRY(choose(io, context, parts.claims, &provider));
+    if (provider == NULL)
+        return refuse_issuer(io, context, parts.claims);
     struct web_token_rules rules = sts_rules(io, provider);
     return check(io, context, provider, token, access_token, parts.claims, &rules, out_identity);
 }

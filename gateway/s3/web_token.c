@@ -385,8 +385,6 @@ static enum s3_error check_claims(const json_t *claims, const struct web_token_r
 {
     struct slice subject = member(claims, "sub");
     uint64_t not_before_ms = 0;
-    if (rules->issuer != NULL && !slice_equal_text(member(claims, "iss"), rules->issuer))
-        return REFUSE(failure, "The token's iss claim does not match the configured issuer.");
     if (!web_token_is_for(claims, rules))
         return REFUSE(failure, "The token's aud claim does not include %s.",
                       rules->audience != NULL ? rules->audience : rules->client_id);

@@ -109,7 +109,8 @@ static enum err read_discovery(struct io *io, struct oidc_provider *provider,
     const char *token = member(&reply, "token_endpoint");
     if (reply.status != 200 || !json_is_object(reply.json))
         return fail(ERR_IO, cause, "the identity provider has no discovery document", "");
-    if (!issuer_has_url(&provider->options, slice_of_text(member(&reply, "issuer"))))
+    struct slice issuer = slice_of_text(member(&reply, "issuer"));
+    if (!issuer_accepts(&provider->options, issuer, issuer))
         return fail(ERR_IO, cause, "the configured issuer differs from the provider's issuer, ",
                     member(&reply, "issuer"));
     if (!fetch_url_is_usable(authorization, request.allows_http) ||

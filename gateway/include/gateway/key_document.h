@@ -9,9 +9,12 @@
 bool key_document_is_url(const char *source);
 
 /* Read and parse the provider's JWKS, using `lane` for what blocks. Takes at most a few seconds. On
- * any error, including ERR_CANCELED, `reason` has the cause. */
+ * any error, including ERR_CANCELED, `reason` has the cause.
+ * out_issuer  that of the discovery document, or NULL if it was not needed; release it with
+ *             mem_free. */
 enum err key_document_load(struct io *io, struct lane *lane, const struct issuer_options *options,
-                           struct web_keys **out_keys, char reason[WEB_KEYS_REASON_BYTES]);
+                           struct web_keys **out_keys, char **out_issuer,
+                           char reason[WEB_KEYS_REASON_BYTES]);
 /* Likewise, the URL in a `member` of its discovery document; release it with mem_free. */
 enum err key_document_discover(struct io *io, struct lane *lane,
                                const struct issuer_options *options, const char *member,

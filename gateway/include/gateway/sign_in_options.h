@@ -14,10 +14,11 @@ enum { ISSUERS_MAX = 9, PROVIDER_NAME_BYTES_MAX = 32 };
 /* An OpenID Connect provider. It is in use if it has `keys` or `discovery`. */
 struct issuer_options {
     const char *name;
-    const char *keys;      /* a file or URL with its JWKS; NULL: as `discovery` says */
-    const char *discovery; /* the URL of its discovery document */
-    const char *ca;        /* certificates to trust for its URLs; NULL: the system's */
-    const char *issuer;    /* `iss` of its tokens; NULL: any, or as `discovery` implies */
+    const char *keys;          /* a file or URL with its JWKS; NULL: as `discovery` says */
+    const char *discovery;     /* the URL of its discovery document */
+    const char *ca;            /* certificates to trust for its URLs; NULL: the system's */
+    const char *issuer;        /* `iss` of its tokens; NULL: as `discovery` says */
+    const char *extra_issuers; /* further values of `iss`, separated by commas */
     const char *audience;
     const char *client_id, *client_secret;
     bool is_console_client; /* STS does not accept the tokens of `client_id` */
@@ -51,10 +52,13 @@ struct sign_in_options {
 
 bool issuer_is_used(const struct issuer_options *options);
 bool issuer_uses_userinfo(const struct issuer_options *options);
-/* The `iss` that `options` require or imply; empty: any. */
+/* `issuer`, or else the one that the discovery URL suggests, which no token is checked against.
+ * Empty if there is neither. */
 struct slice issuer_url(const struct issuer_options *options);
-/* Whether `url` is that one. A discovery URL does not tell whether it ends with a slash. */
-bool issuer_has_url(const struct issuer_options *options, struct slice url);
+/* Whether `iss` names the provider. `discovered` is the issuer in its discovery document, or empty
+ * if that is unknown. */
+bool issuer_accepts(const struct issuer_options *options, struct slice discovered,
+                    struct slice iss);
 /* The `aud` that STS accepts; NULL: only the tokens of the client. */
 const char *issuer_audience(const struct issuer_options *options);
 /* The client whose tokens STS accepts, or NULL. */

@@ -21,10 +21,10 @@ from helpers.releases import release, switch
 from helpers.server import NotStarted, Server
 from helpers.sessions import ROLE, client_of, exchange, session_of
 from helpers.sign_in import new_group, prepare, rights
-from helpers.web_identity import Provider
+from helpers.web_identity import ISSUER, ISSUER_FLAGS, Provider, serving
 from helpers.wire import eventually
 
-PODS = "https://kubernetes.default.svc"
+PODS = ISSUER
 
 
 class RealmHandler(Handler):
@@ -77,7 +77,7 @@ def pods(tmp_path_factory):
 def site(tmp_path_factory, realm, pods):
     """The pods' issuer is the default provider. Another client of the realm is a provider of its own."""
     folder = tmp_path_factory.mktemp("issuers")
-    server = Server(folder / "drive", folder / "server.log", ["--web-identity-keys", str(pods.path)])
+    server = Server(folder / "drive", folder / "server.log", [*ISSUER_FLAGS, "--web-identity-keys", str(pods.path)])
     server.environment = realm.environment | {
         "SHALE_WEB_IDENTITY_KEYS_GUESTS": str(realm.signer.path),
         "SHALE_WEB_IDENTITY_ISSUER_GUESTS": realm.issuer,
@@ -253,10 +253,47 @@ def test_the_console_offers_each_provider_that_has_a_client(site, realm):
     assert rights(key) == set()
 
 
+@pytest.mark.parametrize("has_own_keys", [False, True])
+def test_the_discovery_document_names_the_issuer(new_server, pods, has_own_keys):
+    """Entra ID takes a tenant's domain in the URL, names it by its id, and signs for all tenants with the same keys."""
+    tenant, version_1 = "https://login.example/1111/v2.0", "https://sts.example/1111/"
+
+    class Tenant(Handler):
+        def do_GET(self):
+            base = f"http://127.0.0.1:{self.server.server_port}"
+            urls = {name: f"{base}/keys" for name in ("jwks_uri", "authorization_endpoint", "token_endpoint")}
+            self.reply(200, json.loads(pods.path.read_text()) if self.path == "/keys" else {"issuer": tenant} | urls)
+
+    with serving(Tenant) as port:
+        by_domain, server = f"http://127.0.0.1:{port}/example.org/v2.0", new_server(flags=["--reactors", "1"])
+        settings = {"DISCOVERY": f"{by_domain}/.well-known/openid-configuration", "CLIENT_ID": CLIENT}
+        settings |= {"POLICIES": "readonly"} | ({"KEYS": str(pods.path)} if has_own_keys else {})
+        server.environment = {f"SHALE_WEB_IDENTITY_{name}_ENTRA": value for name, value in settings.items()}
+        issuers = [tenant, version_1, by_domain, tenant.replace("1111", "2222"), version_1.replace("1111", "2222"), ""]
+
+        def statuses():
+            return [exchange(server, pods.token(iss=issuer, aud=CLIENT))[0] for issuer in issuers]
+
+        server.start()
+        assert statuses() == [200, 400, 400, 400, 400, 400]
+        assert eventually(lambda: f"provider=entra expected={tenant} issuer={version_1}" in server.log())
+        Console(server.admin_port).ok("POST", "api/oidc/start", {"redirect_uri": REDIRECT, "provider": "entra"})
+
+        server.environment["SHALE_WEB_IDENTITY_EXTRA_ISSUERS_ENTRA"] = f"https://unused.example, {version_1}"
+        server.restart()
+        assert statuses() == [200, 200, 400, 400, 400, 400]
+
+
+def test_the_default_provider_refuses_other_issuers(site, pods):
+    new_group(site, "readonly", "oidc:user:of-any-tenant")
+    statuses = [exchange(site, pods.token(iss=one, sub="of-any-tenant"))[0] for one in (PODS, f"{PODS}/other", "")]
+    assert statuses == [200, 400, 400]
+
+
 def test_a_provider_that_hangs_delays_no_other(new_server, pods):
     with socket.create_server(("127.0.0.1", 0)) as silent, concurrent.futures.ThreadPoolExecutor(1) as pool:
         issuer = f"http://127.0.0.1:{silent.getsockname()[1]}"
-        server = new_server(flags=["--reactors", "1", "--web-identity-keys", str(pods.path)])
+        server = new_server(flags=["--reactors", "1", *ISSUER_FLAGS, "--web-identity-keys", str(pods.path)])
         server.environment = {
             "SHALE_WEB_IDENTITY_POLICIES": "readonly",
             "SHALE_WEB_IDENTITY_DISCOVERY_SLOW": f"{issuer}/.well-known/openid-configuration",
@@ -276,6 +313,9 @@ def test_a_provider_that_hangs_delays_no_other(new_server, pods):
         ({"POLICY_CLAIM": "policy"}, "provider oidc: set its keys"),
         ({"AUDIENCE_A": "x"}, "provider a: set its keys"),
         ({"KEYS_A": "https://127.0.0.1:1/k"}, "provider a: set its issuer"),
+        ({"KEYS": "https://127.0.0.1:1/k"}, "provider oidc: set its issuer .--web-identity-issuer."),
+        ({"KEYS": "https://127.0.0.1:1/k", "EXTRA_ISSUERS": "a"}, "provider oidc: set its issuer"),
+        ({"KEYS_A": "/k", "ISSUER_A": "a", "KEYS_B": "/k", "ISSUER_B": "b", "EXTRA_ISSUERS_B": "c, a"}, "same issuer"),
         ({"KEYS_A": "/missing", "ISSUER_A": "a"}, "cannot load SHALE_WEB_IDENTITY_KEYS_A /missing"),
         ({"DISCOVERY_A": "https://127.0.0.1:1/realm"}, "provider a: its discovery URL"),
         ({"KEYS_LDAP": "/k"}, "neither OIDC nor LDAP"),

@@ -13,12 +13,13 @@ import urllib3
 from helpers.access_site import ACCOUNT, ETAG, UNTIL, Request, allow, deny, document, running_site, tagging
 from helpers.names import unique
 from helpers.proxies import free_address
+from helpers.web_identity import ISSUER_FLAGS
 from helpers.wire import eventually
 
 
 @pytest.fixture(scope="module", params=[1, pytest.param(3, marks=pytest.mark.full)], ids=["one_host", "three_hosts"])
 def site(request, tmp_path_factory, provider):
-    flags = ("--web-identity-keys", str(provider.path))
+    flags = (*ISSUER_FLAGS, "--web-identity-keys", str(provider.path))
     yield from running_site(tmp_path_factory.mktemp("privilege"), request.param, flags)
 
 

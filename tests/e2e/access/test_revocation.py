@@ -13,6 +13,7 @@ from helpers.cluster import Cluster
 from helpers.console_client import Console, send
 from helpers.policies import policy_for
 from helpers.sessions import assume, of_pod, sts_of
+from helpers.web_identity import ISSUER_FLAGS
 from helpers.wire import EMPTY_SHA256, Signer, eventually
 
 SECONDS_MAX = 30  # other hosts cache keys and users for 5 s
@@ -22,7 +23,7 @@ SOURCES = itertools.cycle([f"127.0.1.{number}" for number in range(1, 251)])  # 
 
 @pytest.fixture(scope="module")
 def hosts(tmp_path_factory, provider):
-    flags = ["--reactors", "1", "--web-identity-keys", str(provider.path)]
+    flags = ["--reactors", "1", *ISSUER_FLAGS, "--web-identity-keys", str(provider.path)]
     cluster = Cluster(tmp_path_factory.mktemp("revocation"), 3, 1, flags)
     try:
         cluster.start()

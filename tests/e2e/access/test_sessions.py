@@ -22,7 +22,7 @@ from helpers.policies import policy_for, put_policy, statement
 from helpers.server import NotStarted
 from helpers.sessions import ROLE, assume, of_pod, s3_of, sts_of
 from helpers.users import read_pair
-from helpers.web_identity import served, serving
+from helpers.web_identity import ISSUER_FLAGS, served, serving
 from helpers.wire import eventually
 
 DENIED = (403, "AccessDenied")
@@ -205,12 +205,12 @@ def test_keys_of_a_url(new_server, provider, tmp_path):
     authority = Authority(tmp_path)
     with served(provider.path.parent, *authority.give("web", 1)) as url:
         trusting = new_server(
-            flags=["--web-identity-keys", url, "--web-identity-ca", str(authority.certificate)]
+            flags=[*ISSUER_FLAGS, "--web-identity-keys", url, "--web-identity-ca", str(authority.certificate)]
         ).start()
         admin(trusting, "user", "set", "backup", "readwrite")
         admin(trusting, "user", "subjects", "backup", "*")
         s3_of(trusting, of_pod(trusting, provider.token())).create_bucket(Bucket="made")
-        doubting = new_server(flags=["--web-identity-keys", url]).start()
+        doubting = new_server(flags=[*ISSUER_FLAGS, "--web-identity-keys", url]).start()
         assert error_of(of_pod, doubting, provider.token()) == (503, "ServiceUnavailable")
         assert "SSL certificate problem" in doubting.log()
 
@@ -237,24 +237,26 @@ def test_keys_come_chunked_and_never_over_plain_http_after_https(new_server, pro
     authority = Authority(tmp_path)
     with serving(Handler) as port, serving(Handler, authority.give("web", 1)) as tls_port:
         plain = f"http://127.0.0.1:{port}/keys"
-        direct = new_server(flags=["--web-identity-keys", plain])
+        direct = new_server(flags=[*ISSUER_FLAGS, "--web-identity-keys", plain])
         direct.environment = {"http_proxy": f"http://127.0.0.1:{tls_port}", "no_proxy": ""}
         # The token is verified first; only then is the role found missing.
         assert error_of(of_pod, direct.start(), provider.token()) == DENIED
-        redirected = new_server(flags=["--web-identity-keys", f"https://127.0.0.1:{tls_port}/moved"])
+        redirected = new_server(flags=[*ISSUER_FLAGS, "--web-identity-keys", f"https://127.0.0.1:{tls_port}/moved"])
         redirected.environment = {"SSL_CERT_FILE": str(authority.certificate)}
         assert error_of(of_pod, redirected.start(), provider.token()) == (503, "ServiceUnavailable")
     assert requests[0] == "GET /keys HTTP/1.1" and set(requests[1:]) == {"GET /moved HTTP/1.1"}
     assert "redirects to a URL that is not https://" in redirected.log()
     with pytest.raises(NotStarted, match="web-identity-keys"):  # it is not fetched at startup
-        new_server(flags=["--web-identity-keys", "http://127.example.com/keys"]).start()
+        new_server(flags=[*ISSUER_FLAGS, "--web-identity-keys", "http://127.example.com/keys"]).start()
 
 
 @pytest.mark.full  # waits out the 10 s between two reads
 def test_a_failed_first_read_of_the_keys_is_retried(new_server, provider, tmp_path):
     authority = Authority(tmp_path)
     with served(tmp_path, *authority.give("web", 1)) as url:
-        server = new_server(flags=["--web-identity-keys", url, "--web-identity-ca", str(authority.certificate)]).start()
+        server = new_server(
+            flags=[*ISSUER_FLAGS, "--web-identity-keys", url, "--web-identity-ca", str(authority.certificate)]
+        ).start()
         for _ in range(8):  # every reactor has its own copy of the keys
             assert error_of(of_pod, server, provider.token()) == (503, "ServiceUnavailable")
         assert "status 404" in server.log()
@@ -269,11 +271,13 @@ def test_keys_that_are_too_long(new_server, provider, tmp_path):
     keys = folder / "keys.json"
     keys.write_bytes(provider.path.read_bytes() + b" " * (256 << 10))
     with served(folder, *authority.give("web", 1)) as url:
-        server = new_server(flags=["--web-identity-keys", url, "--web-identity-ca", str(authority.certificate)]).start()
+        server = new_server(
+            flags=[*ISSUER_FLAGS, "--web-identity-keys", url, "--web-identity-ca", str(authority.certificate)]
+        ).start()
         assert error_of(of_pod, server, provider.token()) == (503, "ServiceUnavailable")
         assert "it is too long" in server.log()
     with pytest.raises(NotStarted, match="it is too long"):
-        new_server(flags=["--web-identity-keys", str(keys)]).start()
+        new_server(flags=[*ISSUER_FLAGS, "--web-identity-keys", str(keys)]).start()
 
 
 @pytest.mark.parametrize(
@@ -297,13 +301,13 @@ def test_an_unusable_file_stops_the_start(new_server, provider, tmp_path, flag, 
         path.write_bytes(content)
     files = {"keys": provider.path} | {flag: path}
     with pytest.raises(NotStarted, match=f"cannot load --web-identity-{flag} {path}: .*{cause}"):
-        new_server(flags=[word for name in files for word in (f"--web-identity-{name}", str(files[name]))]).start()
+        new_server(flags=[*ISSUER_FLAGS, *(f"--web-identity-{name}={file}" for name, file in files.items())]).start()
 
 
 def test_keys_and_tokens_as_editors_save_them(new_server, provider, tmp_path):
     text = json.dumps(json.loads(provider.path.read_text()), indent=2)
     (tmp_path / "keys.json").write_text(f"\ufeff\n{text}\n", newline="\r\n")
-    server = new_server(flags=["--web-identity-keys", str(tmp_path / "keys.json")]).start()
+    server = new_server(flags=[*ISSUER_FLAGS, "--web-identity-keys", str(tmp_path / "keys.json")]).start()
     admin(server, "user", "set", "backup", "readwrite")
     admin(server, "user", "subjects", "backup", "*")
     token = provider.token()

@@ -10,6 +10,9 @@ import time
 import jwt
 from cryptography.hazmat.primitives.asymmetric import rsa
 
+ISSUER = "https://provider"
+ISSUER_FLAGS = ("--web-identity-issuer", ISSUER)
+
 
 class Provider:
     """An OpenID Connect provider, as far as a server looks at it."""
@@ -29,7 +32,7 @@ class Provider:
 
     def token(self, key="one", **claims):
         now = int(time.time())
-        said = {"iss": "https://provider", "aud": ["sts.amazonaws.com"], "sub": "system:serviceaccount:shop:backup"}
+        said = {"iss": ISSUER, "aud": ["sts.amazonaws.com"], "sub": "system:serviceaccount:shop:backup"}
         said |= {"iat": now, "exp": now + 600}
         private, algorithm = self.keys[key]
         return jwt.encode(said | claims, jwt.Key.load(private, algorithm), headers={"kid": key})

@@ -14,7 +14,7 @@ from helpers.images import Container, Image
 from helpers.network import Network
 from helpers.server import ACCESS_KEY, ROOT, SECRET_KEY
 from helpers.sessions import of_pod
-from helpers.web_identity import Provider, served
+from helpers.web_identity import ISSUER_FLAGS, Provider, served
 from helpers.wire import eventually
 
 SECRET = "a-secret-of-the-cluster-for-tests"
@@ -98,7 +98,9 @@ def test_it_trusts_the_public_certificate_authorities(image, tmp_path):
     try:
         network.enter(network.names[0])
         with served(tmp_path, *authority.give("web", 1)) as url:
-            command = image.command(tmp_path / "data", [*image.config["Cmd"], "--web-identity-keys", url])
+            command = image.command(
+                tmp_path / "data", [*image.config["Cmd"], *ISSUER_FLAGS, "--web-identity-keys", url]
+            )
             container = Container(tmp_path / "log", ["env", "-u", "SSL_CERT_FILE", "-u", "SSL_CERT_DIR", *command], {})
             try:
                 assert eventually(container.start().is_ready, 20)

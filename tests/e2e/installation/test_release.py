@@ -21,7 +21,7 @@ from helpers.programs import program
 from helpers.releases import VERSION
 from helpers.server import BINARY, LEAVE_DISKS, ROOT, make_artifact, run
 from helpers.sessions import of_pod
-from helpers.web_identity import Provider, served
+from helpers.web_identity import ISSUER_FLAGS, Provider, served
 
 # Its C library is older than the build's, and it has neither OpenSSL 3 nor CA certificates.
 OLDER_SUITE = "bullseye"
@@ -231,7 +231,7 @@ def test_the_tarball_runs_on_another_system(dist, own_network, new_server, tmp_p
         exec chroot "$0" /opt/shale/bin/shale "$@" """
     inside = ["env", "-u", "SSL_CERT_FILE", "-u", "SSL_CERT_DIR", "unshare", "--mount", "sh", "-ec", script, str(root)]
     with served(tmp_path, *authority.give("web", 1)) as url:
-        server = new_server("/drive", ["--web-identity-keys", url])
+        server = new_server("/drive", [*ISSUER_FLAGS, "--web-identity-keys", url])
         server.wrapper = inside
         store_an_object(server.start())
         # The token is verified first, which takes the keys; only then is the role found missing.

@@ -16,6 +16,7 @@ from helpers.names import unique
 from helpers.releases import LATEST, level, release, switch
 from helpers.sessions import exchange
 from helpers.sites import add
+from helpers.web_identity import ISSUER_FLAGS
 from helpers.wire import eventually
 
 NO_DELETES = document(allow("*"), deny("DeleteObject"))
@@ -24,7 +25,7 @@ VERSIONING = "<VersioningConfiguration><Status>Enabled</Status></VersioningConfi
 
 
 def flags_of(provider):
-    return ["--web-identity-keys", str(provider.path), "--web-identity-policy-claim", "policy"]
+    return [*ISSUER_FLAGS, "--web-identity-keys", str(provider.path), "--web-identity-policy-claim", "policy"]
 
 
 @pytest.fixture(scope="module")

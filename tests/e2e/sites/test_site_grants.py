@@ -13,7 +13,7 @@ from helpers.replicating import admin
 from helpers.sessions import of_pod
 from helpers.site_access import client_of, make_public, new_key, reads, waiting
 from helpers.sites import add, catch_up, contents, fill, problems, put_unsendable, status_of, wait, wait_until_healthy
-from helpers.web_identity import Provider
+from helpers.web_identity import ISSUER_FLAGS, Provider
 
 
 @pytest.fixture
@@ -167,7 +167,7 @@ def test_a_policy_that_changes_during_a_lag_leaves_what_both_versions_allow(two,
 @pytest.mark.parametrize("way", ["tag", "subject", "dialect"])
 def test_what_a_policy_depends_on_waits_like_the_policy(new_server, tmp_path, way):
     provider = Provider(tmp_path)
-    flags = ["--reactors", "1", "--web-identity-keys", str(provider.path)]
+    flags = ["--reactors", "1", *ISSUER_FLAGS, "--web-identity-keys", str(provider.path)]
     a, b = (new_server(flags=flags).start() for _ in range(2))
     fill(a, "photos", secret=b"private", kept=b"kept")
     admin(a, "policy", "dialect", "minio" if way == "dialect" else "aws")

@@ -23,8 +23,8 @@ enum err web_keys_new(struct slice document, struct web_keys **out_keys,
 void web_keys_free(struct web_keys *keys);
 DEFINE_AUTO(web_keys, web_keys_free)
 
+/* The caller checks `iss`, by which it has chosen the keys. */
 struct web_token_rules {
-    const char *issuer;   /* `iss`; NULL: whoever has the keys */
     const char *audience; /* one of `aud`; can be NULL if there is a client */
     /* Also accept tokens for this client, by `aud` or `azp`: Keycloak's access tokens have other
      * audiences, such as "account". Can be NULL. */

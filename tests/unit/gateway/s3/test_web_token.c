@@ -98,11 +98,6 @@ static const struct {
      "eyJhbGciOiJub25lIiwidHlwIjoiSldUIn0.eyJpc3MiOiJodHRwczovL3Byb3ZpZGVyIiwiYXVkIjpbIm90aGVy"
      "Iiwic2hhbGUiXSwic3ViIjoicG9kIiwiZXhwIjoyMDAwfQ.",
      S3_INVALID_IDENTITY_TOKEN, false},
-    {"another issuer",
-     "eyJhbGciOiJFUzI1NiIsImtpZCI6ImVjIiwidHlwIjoiSldUIn0.eyJpc3MiOiJ4IiwiYXVkIjpbIm90aGVyIiwi"
-     "c2hhbGUiXSwic3ViIjoicG9kIiwiZXhwIjoyMDAwfQ.REGuRI2YU-DTF6-nsd9-t_wGzCSHBvkoS9ncPCMOJqWmI"
-     "x3SQnQFSFaOTLAIZPL9PzBD5SnMN_X2mMxHqiCcqw",
-     S3_INVALID_IDENTITY_TOKEN, false},
     {"another audience",
      "eyJhbGciOiJFUzI1NiIsImtpZCI6ImVjIiwidHlwIjoiSldUIn0.eyJpc3MiOiJodHRwczovL3Byb3ZpZGVyIiwi"
      "YXVkIjpbIngiXSwic3ViIjoicG9kIiwiZXhwIjoyMDAwfQ.yAI83kv_KhD9TFjJsk-n5Pkt70ysqWLhyq_M9rFie"
@@ -137,8 +132,7 @@ static const struct {
 static enum s3_error check(struct slice token, const struct web_keys *keys,
                            struct web_token *out_token, bool *out_unknown_key)
 {
-    struct web_token_rules rules = {
-        .issuer = "https://provider", .audience = "shale", .now_ms = 1500 * 1000};
+    struct web_token_rules rules = {.audience = "shale", .now_ms = 1500 * 1000};
     return web_token_check(token, keys, &rules, NULL, out_token, out_unknown_key);
 }
 

@@ -188,15 +188,17 @@ enum err editor_remove_keys(struct access_editor *editor, struct slice user)
 }
 
 /* One write revokes all credentials of the user, so an interrupted removal leaves none valid. The
- * keys go before the record, so that none is left without a user. */
+ * record goes last: it makes a repetition, or the creation of a namesake, finish the removal. */
 static enum err revoke_user(struct access_editor *editor, struct slice name)
 {
+    AUTO_VALUE(bytes) stored = {.max = META_ACCESS_VALUE_BYTES_MAX};
     json_auto_t *record = NULL;
     if (permissions_name_is_valid(name) || is_external_user_name(name))
-        TRY(access_record_find(editor, ACCESS_USER, name, &record));
+        TRY(editor_read(editor, ACCESS_USER, name, &stored, &record));
     if (record != NULL)
         TRY(put(editor, ACCESS_USER, name, SLICE_LITERAL(REMOVED_USER)));
-    return editor_remove_keys(editor, name);
+    TRY(editor_remove_keys(editor, name));
+    return stored.bytes > 0 ? editor_remove_grants(editor, name) : OK;
 }
 
 enum err access_remove(struct access_editor *editor, enum access_kind kind, struct slice name)

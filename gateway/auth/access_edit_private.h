@@ -22,5 +22,7 @@ enum err editor_check_name(struct access_editor *editor, struct slice name);
 enum err editor_new_id(struct access_editor *editor, uint64_t *out_id);
 /* Remove all keys that name this user. */
 enum err editor_remove_keys(struct access_editor *editor, struct slice user);
+/* End what bucket policies grant to this name, and keep what they deny it. */
+enum err editor_remove_grants(struct access_editor *editor, struct slice user);
 /* The position of `name` in an array of strings, or the size of the array. */
 size_t name_index(const json_t *names, struct slice name);

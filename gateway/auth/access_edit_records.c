@@ -176,9 +176,11 @@ static enum err create_user(struct access_editor *editor, const struct record_ch
     TRY(editor_new_id(editor, &id));
     if (has_predecessor || id == 0) /* without an id, a leftover key would be valid again */
         TRY(editor_remove_keys(editor, change->name));
+    if (has_predecessor)
+        TRY(editor_remove_grants(editor, change->name));
     if (id != 0)
         (void)json_object_set_new(record, "id", json_integer((json_int_t)id));
-    return OK;
+    return permissions_begin_incarnation(editor->io, editor->meta, record);
 }
 
 static enum err set_limits(struct access_editor *editor, struct rate_limits limits, json_t *record)

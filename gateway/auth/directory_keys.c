@@ -92,8 +92,8 @@ static enum err try_enroll(struct io *io, struct meta_client *meta,
     json_auto_t *user = NULL;
     TRY(external_user_load(io, meta, name, &stored, &user));
     if (!external_user_is(user, identity)) { /* as a sign-in would */
-        json_decref(user);
-        user = external_user_new(io, identity);
+        json_auto_t *before = TAKE(user);
+        TRY(external_user_new(io, meta, identity, before, &user));
     }
     (void)json_object_update_missing_new(user, json_pack("{s:{s:{}}}", "account", "logins"));
     json_t *logins = account_field(user, "logins");

@@ -3,6 +3,7 @@
 
 #include "base/mem.h"
 #include "gateway/directory_keys.h"
+#include "gateway/permissions.h"
 
 enum { ATTEMPTS_MAX = 16, CLOCK_MARGIN_MS = 15 * 60 * 1000 };
 
@@ -128,10 +129,19 @@ json_int_t external_user_new_id(struct io *io)
     return (json_int_t)(random >> 1 | 1);
 }
 
-json_t *external_user_new(struct io *io, const struct external_identity *identity)
+enum err external_user_new(struct io *io, struct meta_client *meta,
+                           const struct external_identity *identity, const json_t *before,
+                           json_t **out_record)
 {
-    return json_pack("{s:I, s:s, s:[], s:[], s:[], s:[]}", "id", external_user_new_id(io),
-                     "subject", identity->subject, "earlier", "policies", "groups", "matched");
+    json_auto_t *record =
+        json_pack("{s:I, s:s, s:[], s:[], s:[], s:[]}", "id", external_user_new_id(io), "subject",
+                  identity->subject, "earlier", "policies", "groups", "matched");
+    if (before == NULL)
+        TRY(permissions_begin_incarnation(io, meta, record));
+    else /* it can have none */
+        (void)json_object_set(record, "incarnation", json_object_get(before, "incarnation"));
+    *out_record = TAKE(record);
+    return OK;
 }
 
 bool external_user_is(const json_t *record, const struct external_identity *identity)
@@ -163,7 +173,8 @@ static enum err try_store(struct io *io, struct meta_client *meta,
                         !(is_same_subject && grant_includes(grant, before));
     if (before != NULL && !is_same_subject && !ends_earlier) /* entries move, and keep their name */
         return FAIL(ERR_EXISTS, "another subject has the name user=%s", name);
-    json_auto_t *after = external_user_new(io, identity);
+    json_auto_t *after = NULL;
+    TRY(external_user_new(io, meta, identity, before, &after));
     if (is_same_subject)
         (void)json_object_set(after, "account", json_object_get(before, "account")); /* if any */
     (void)json_object_set(after, "limits", json_object_get(before, "limits"));       /* if any */

@@ -38,8 +38,10 @@ enum err external_user_load(struct io *io, struct meta_client *meta, const char 
                             struct bytes *stored, json_t **out_record);
 /* Whether the record, which can be NULL, has the identity's subject. */
 bool external_user_is(const json_t *record, const struct external_identity *identity);
-/* A record with an empty grant. */
-json_t *external_user_new(struct io *io, const struct external_identity *identity);
+/* A record with an empty grant, to replace `before`, which can be NULL. */
+enum err external_user_new(struct io *io, struct meta_client *meta,
+                           const struct external_identity *identity, const json_t *before,
+                           json_t **out_record);
 json_int_t external_user_new_id(struct io *io);
 /* ERR_PRECONDITION: the record is no longer `stored`. ERR_LIMIT: it is too large. */
 enum err external_user_replace(struct io *io, struct meta_client *meta, const char *name,

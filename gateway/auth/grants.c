@@ -1,8 +1,10 @@
 /* See grants.h. */
 #include "grants.h"
 
+#include "gateway/access_edit.h"
 #include "policy_values.h"
 #include "public_access.h"
+#include "s3/json_fields.h"
 #include "s3/minio_request.h"
 
 #define OWNERSHIP_REMEDY                                                                           \
@@ -96,21 +98,54 @@ enum s3_error grants_parse_headers(const struct context *context, bool of_bucket
     return S3_OK;
 }
 
-/* Users must be there; the owner is not always one. */
-static enum s3_error check_users(struct io *io, struct context *context, const struct acl *acl,
-                                 struct slice owner)
+/* The owner is not always a user. */
+static bool names_user(const struct acl_grant *grant, struct slice owner)
 {
-    for (uint32_t i = 0; i < acl->count; i++) {
-        struct slice id = acl->grants[i].id;
-        AUTO_VALUE(bytes) record = {.max = META_ACCESS_VALUE_BYTES_MAX};
-        if (acl->grants[i].kind != ACL_USER || slice_equal(id, owner))
-            continue;
-        enum err err =
-            meta_access_find(io, context->gateway->options.meta, ACCESS_USER, id, &record);
-        if (err == ERR_NOT_FOUND)
-            return s3_fail_argument(&context->failure, "CanonicalUser/ID", id, "Invalid id");
-        TRY(s3_error_from(err, "grantee"));
+    return grant->kind == ACL_USER && !slice_equal(grant->id, owner);
+}
+
+static enum s3_error find_grantee(struct io *io, const struct context *context, struct slice name,
+                                  bool *out_exists, uint64_t *out_incarnation)
+{
+    struct access_editor editor = access_editor_of(io, context->gateway);
+    json_auto_t *record = NULL;
+    TRY(s3_error_from(access_record_find(&editor, ACCESS_USER, name, &record), "grantee"));
+    *out_exists = record != NULL;
+    *out_incarnation = number_of(record, "incarnation");
+    return S3_OK;
+}
+
+/* Tie each grant to the user who has its name now. */
+static enum s3_error bind_users(struct io *io, struct context *context, struct acl *acl,
+                                struct slice owner)
+{
+    for (struct acl_grant *grant = acl->grants; grant < acl->grants + acl->count; grant++) {
+        bool exists = true;
+        grant->incarnation = 0;
+        if (names_user(grant, owner))
+            TRY(find_grantee(io, context, grant->id, &exists, &grant->incarnation));
+        if (!exists)
+            return s3_fail_argument(&context->failure, "CanonicalUser/ID", grant->id, "Invalid id");
     }
+    return S3_OK;
+}
+
+enum s3_error grants_unbind(struct io *io, struct context *context, struct slice owner,
+                            struct acl *acl)
+{
+    uint32_t kept = 0;
+    for (uint32_t i = 0; i < acl->count; i++) {
+        struct acl_grant grant = acl->grants[i];
+        uint64_t incarnation = grant.incarnation;
+        bool exists = true;
+        if (names_user(&grant, owner))
+            TRY(find_grantee(io, context, grant.id, &exists, &incarnation));
+        if (!exists || incarnation != grant.incarnation)
+            continue;
+        grant.incarnation = 0;
+        acl->grants[kept++] = grant;
+    }
+    acl->count = kept;
     return S3_OK;
 }
 
@@ -133,13 +168,13 @@ static enum s3_error require_acls(struct io *io, struct context *context)
 }
 
 /* Everybody whom it names exists, and the bucket may be as open as it says. */
-static enum s3_error take(struct io *io, struct context *context, const struct acl *acl,
+static enum s3_error take(struct io *io, struct context *context, struct acl *acl,
                           struct bytes *out)
 {
     struct slice owner = slice_of_text(context->bucket.owner);
     uint8_t blocks = 0;
+    TRY(bind_users(io, context, acl, owner));
     acl_encode(out, acl, owner);
-    TRY(check_users(io, context, acl, owner));
     if (!acl_is_public(acl))
         return S3_OK;
     TRY(public_access_blocks(io, context, context->bucket.id, &blocks));
@@ -177,7 +212,7 @@ enum s3_error grants_of_new_bucket(struct io *io, struct context *context, struc
         s3_failure_summarize(&context->failure, slice_of_text(s3_error_message(error)));
         return error;
     }
-    TRY(check_users(io, context, &acl, owner));
+    TRY(bind_users(io, context, &acl, owner));
     acl_encode(out, &acl, owner);
     return S3_OK;
 }
@@ -196,15 +231,19 @@ enum s3_error grants_of_body(struct io *io, struct context *context,
     return take(io, context, &acl, out);
 }
 
-enum s3_error grants_check_stored(struct io *io, struct context *context, struct slice encoded)
+enum s3_error grants_of_replica(struct io *io, struct context *context, struct bytes *encoded)
 {
-    AUTO_VALUE(bytes) again = {.max = META_ACL_BYTES_MAX};
+    AUTO_VALUE(bytes) bound = {.max = META_ACL_BYTES_MAX};
     struct acl acl;
-    if (encoded.bytes == 0)
+    if (encoded->bytes == 0)
         return S3_OK;
-    TRY(s3_error_from(acl_decode(encoded, slice_of_text(context->bucket.owner), &acl), "ACL"));
+    TRY(s3_error_from(acl_decode(bytes_slice(encoded), slice_of_text(context->bucket.owner), &acl),
+                      "ACL"));
     TRY(require_acls(io, context));
-    return take(io, context, &acl, &again);
+    TRY(take(io, context, &acl, &bound));
+    bytes_clear(encoded);
+    bytes_append(encoded, bytes_slice(&bound));
+    return S3_OK;
 }
 
 /* --- whom they let in --- */
@@ -277,6 +316,7 @@ enum s3_error grants_in_effect(struct io *io, struct context *context, const str
             acl.grants[kept++] = acl.grants[i];
     }
     acl.count = kept;
+    TRY(grants_unbind(io, context, owner, &acl));
     acl_encode(out, &acl, owner);
     return S3_OK;
 }
@@ -303,8 +343,10 @@ enum s3_error grants_judge(const struct s3_policy_question *question,
     if (ownership == OWNERSHIP_ENFORCED)
         return S3_OK;
     TRY(public_access_blocked(values->io, values->context, bucket->id, values->former, &blocks));
+    const struct permissions *user = values->context->permissions;
     struct acl_asker asker = {
         .id = question->user,
+        .incarnation = user != NULL ? permissions_incarnation(user) : 0,
         .ignores_groups = (blocks & PUBLIC_ACCESS_IGNORE_ACLS) != 0,
     };
     if (!mapping->of_object)

@@ -34,11 +34,15 @@ enum s3_error grants_of_new_bucket(struct io *io, struct context *context, struc
 enum s3_error grants_of_body(struct io *io, struct context *context,
                              const struct body_access_control_policy *policy, struct bytes *out);
 
-/* Whether the bucket takes this encoded ACL of an object. Errors as above. */
-enum s3_error grants_check_stored(struct io *io, struct context *context, struct slice encoded);
+/* The same of an object's ACL from another cluster, which it replaces. Errors as above. */
+enum s3_error grants_of_replica(struct io *io, struct context *context, struct bytes *encoded);
 
-/* Append an encoded ACL without the grants that the bucket's ownership or its public access block
- * has switched off. */
+/* Prepare a stored ACL for those who know users only by name. It loses the grants to removed users,
+ * which a client would otherwise write back for a namesake. */
+enum s3_error grants_unbind(struct io *io, struct context *context, struct slice owner,
+                            struct acl *acl);
+/* Append an encoded ACL in that form, and without the grants that the bucket's ownership or its
+ * public access block has switched off. */
 enum s3_error grants_in_effect(struct io *io, struct context *context, const struct bucket *bucket,
                                struct slice encoded, struct bytes *out);
 

@@ -6,6 +6,8 @@
 #include "former_access.h"
 #include "gateway/cluster_dialect.h"
 #include "gateway/directory_keys.h"
+#include "meta/features.h"
+#include "s3/json_fields.h"
 #include "s3/minio_policy.h"
 #include "s3/policy_dialect.h"
 #include "s3/uri.h"
@@ -20,7 +22,7 @@ struct permissions {
     uint32_t reference_count;
     struct permissions *former; /* the state before, which has to agree; or NULL */
     struct access_moment end;   /* of a former state */
-    uint64_t user_id;
+    uint64_t user_id, incarnation;
     struct rate_limits limits;
     json_t *claims, *subjects;
     char account[sizeof(((struct identity *)NULL)->access_key)];
@@ -93,6 +95,20 @@ const char *permissions_account(const struct permissions *permissions)
 uint64_t permissions_user_id(const struct permissions *permissions)
 {
     return permissions->user_id;
+}
+
+uint64_t permissions_incarnation(const struct permissions *permissions)
+{
+    return permissions->incarnation;
+}
+
+enum err permissions_begin_incarnation(struct io *io, struct meta_client *meta, json_t *record)
+{
+    uint32_t level = 0;
+    TRY(meta_feature_level(io, meta, &level));
+    if (level_has(level, FEATURE_GRANT_RECORDS)) /* only memory can fail */
+        (void)json_object_set_new(record, "incarnation", json_integer(external_user_new_id(io)));
+    return OK;
 }
 
 struct rate_limits permissions_limits(const struct permissions *permissions)
@@ -297,8 +313,10 @@ static enum err load_state(struct access_view *view, struct slice user, uint64_t
         TRY(directory_keys_grant(view->io, view->meta, record, user_id, &lasting));
     const json_t *grant = lasting != NULL ? lasting : grant_of(record, user_id);
     AUTO(permissions) permissions = mem_new(struct permissions);
-    *permissions = (struct permissions){
-        .reference_count = 1, .user_id = id_of(grant), .limits = permissions_limits_in(record)};
+    *permissions = (struct permissions){.reference_count = 1,
+                                        .user_id = id_of(grant),
+                                        .incarnation = number_of(record, "incarnation"),
+                                        .limits = permissions_limits_in(record)};
     permissions->claims =
         is_external_user_name(user) ? json_incref(json_object_get(grant, "claims")) : json_object();
     permissions->subjects = json_incref(json_object_get(record, "subjects"));

@@ -34,6 +34,7 @@ enum s3_error op_get_acl(struct io *io, struct context *context)
     TRY(find_acl(io, context, &stored));
     TRY(s3_error_from(acl_decode(bytes_slice(&stored), slice_of_text(context->bucket.owner), &acl),
                       "ACL"));
+    TRY(grants_unbind(io, context, slice_of_text(context->bucket.owner), &acl));
     AUTO_VALUE(bytes) document = {.max = CONTEXT_DOCUMENT_BYTES_MAX};
     struct xml_writer xml = xml_document(&document, "AccessControlPolicy", true);
     owner_element(&xml, "Owner", context->bucket.owner);

@@ -215,7 +215,7 @@ static enum s3_error check_acl(struct io *io, struct arrival *arrival)
     /* A site's ACL may be older than the removal of a user, or than a setting that disables it. */
     if (arrival->descriptor.is_from_site)
         return S3_OK;
-    enum s3_error error = grants_check_stored(io, context, bytes_slice(&arrival->acl));
+    enum s3_error error = grants_of_replica(io, context, &arrival->acl);
     if (error != S3_INVALID_ARGUMENT && error != S3_ACCESS_CONTROL_LIST_NOT_SUPPORTED)
         return error;
     return refuse(

@@ -6,7 +6,7 @@
 
 #include <string.h>
 
-enum { ACL_VERSION = 1 };
+enum { ACL_VERSION = 1, ACL_VERSION_INCARNATIONS = 2 };
 
 static const struct {
     enum acl_grantee kind;
@@ -182,12 +182,17 @@ void acl_encode(struct bytes *out, const struct acl *acl, struct slice owner)
 {
     if (acl_is_private(acl, owner))
         return;
-    encode_u8(out, ACL_VERSION);
+    bool has_incarnations = false;
+    for (uint32_t i = 0; i < acl->count; i++)
+        has_incarnations |= acl->grants[i].incarnation != 0;
+    encode_u8(out, has_incarnations ? ACL_VERSION_INCARNATIONS : ACL_VERSION);
     encode_varint(out, acl->count);
     for (uint32_t i = 0; i < acl->count; i++) {
         encode_u8(out, (uint8_t)acl->grants[i].kind);
         encode_u8(out, acl->grants[i].permission);
         encode_slice(out, acl->grants[i].id);
+        if (has_incarnations)
+            encode_u64(out, acl->grants[i].incarnation);
     }
 }
 
@@ -197,7 +202,8 @@ enum err acl_decode(struct slice encoded, struct slice owner, struct acl *out_ac
     *out_acl = private_acl(owner);
     if (encoded.bytes == 0)
         return OK;
-    if (decode_u8(&decoder) != ACL_VERSION)
+    uint8_t version = decode_u8(&decoder);
+    if (version != ACL_VERSION && version != ACL_VERSION_INCARNATIONS)
         return FAIL(ERR_UNSUPPORTED, "unsupported ACL version");
     uint64_t count = decode_varint(&decoder);
     if (count > ACL_GRANT_COUNT_MAX)
@@ -208,6 +214,8 @@ enum err acl_decode(struct slice encoded, struct slice owner, struct acl *out_ac
         uint8_t permission = decode_u8(&decoder);
         out_acl->grants[i] = (struct acl_grant){
             .kind = (enum acl_grantee)kind, .permission = permission, .id = decode_slice(&decoder)};
+        if (version == ACL_VERSION_INCARNATIONS)
+            out_acl->grants[i].incarnation = decode_u64(&decoder);
         if (kind == 0 || kind > ACL_LOG_DELIVERY || permission == 0 ||
             permission > ACL_FULL_CONTROL)
             decoder.failed = true;
@@ -221,7 +229,8 @@ static bool is_for(const struct acl_grant *grant, const struct acl_asker *asker)
 {
     switch (grant->kind) {
     case ACL_USER:
-        return asker->id.bytes > 0 && slice_equal(grant->id, asker->id);
+        return asker->id.bytes > 0 && slice_equal(grant->id, asker->id) &&
+               grant->incarnation == asker->incarnation;
     case ACL_EVERYBODY:
         return !asker->ignores_groups;
     case ACL_AUTHENTICATED:

@@ -2,7 +2,9 @@
  *
  * An account number, alone or in an ARN, is not compared, so that policies written for AWS keep
  * naming the same users. */
+#include "base/mem.h"
 #include "policy_private.h"
+#include "s3/statement.h"
 
 /* The two types that can name a caller. No request comes from a Service or Federated principal. */
 static bool is_local_type(const char *type)
@@ -163,4 +165,31 @@ bool policy_principals_apply(const struct policy_statement *statement,
             named =
                 names_caller(json_text_string(policy_list_at(lists[i], k)), question, restricts);
     return named != statement->not_principals;
+}
+
+/* --- removed users --- */
+
+static bool names_user(struct slice text, struct slice user)
+{
+    if (!has_resource_type(text, "assumed-role/"))
+        return slice_equal(principal_name(text), user);
+    struct slice session = slice_skip(arn_resource(text), strlen("assumed-role/"));
+    return slice_equal(slice_first(session, slice_find(session, '/')), user);
+}
+
+void statement_remove_user(json_t *statement, struct slice user)
+{
+    const char *element = statement_denies(statement) ? "NotPrincipal" : "Principal";
+    json_t *lists[LIST_COUNT];
+    local_lists(json_object_get(statement, element), lists);
+    for (unsigned i = 0; i < LIST_COUNT; i++) {
+        for (size_t k = 0; k < policy_list_count(lists[i]); k++) {
+            json_t *principal = policy_list_at(lists[i], k);
+            if (!json_is_string(principal) || !names_user(json_text_string(principal), user))
+                continue;
+            AUTO_STRING text =
+                mem_format(STATEMENT_REMOVED_PREFIX "%s", json_string_value(principal));
+            (void)json_string_set(principal, text); /* only memory can fail */
+        }
+    }
 }

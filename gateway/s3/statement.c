@@ -2,6 +2,7 @@
 #include "s3/statement.h"
 
 #include "base/mem.h"
+#include "policy_private.h"
 
 #include <stdarg.h>
 #include <string.h>
@@ -87,4 +88,13 @@ void statement_note(json_t *notes, size_t index, const char *format, ...)
     va_end(arguments);
     AUTO_STRING line = mem_format("statement %zu %s", index + 1, text);
     statement_add(notes, line);
+}
+
+json_t *statement_document(struct slice stored)
+{
+    json_t *document = NULL;
+    if (stored.bytes == 0 || policy_read_json(&stored, NULL, &document) != S3_OK)
+        return NULL;
+    (void)statement_list(document, "Statement"); /* a value, not a result */
+    return document;
 }

@@ -336,8 +336,8 @@ struct admin_result admin_make_key(struct io *io, const struct admin_call *call)
 /* NULL: it is listed already. */
 static json_t *describe(enum access_kind kind, struct slice name, struct slice value)
 {
-    static const char *const internal[] = {"id",     "earlier", "matched",
-                                           "claims", "account", "removed"};
+    static const char *const internal[] = {"id",      "earlier", "matched",    "claims",
+                                           "account", "removed", "incarnation"};
     json_auto_t *text = json_stringn((const char *)name.data, name.bytes);
     if (kind == ACCESS_POLICY)
         return permissions_built_in(name).data == NULL ? TAKE(text) : NULL;

@@ -60,8 +60,16 @@ enum err access_record_change(struct access_editor *editor, enum access_kind kin
                               const struct record_change *change);
 /* Validate the document, and store it in the cluster's dialect. */
 enum err access_policy_put(struct access_editor *editor, struct slice name, struct slice document);
-/* Remove a key, a user with its keys, or a group or policy that is not in use. */
+/* Remove a key, a user with its keys and its grants in bucket policies, or a group or policy that
+ * is not in use. */
 enum err access_remove(struct access_editor *editor, enum access_kind kind, struct slice name);
+
+/* Changes a result of statement_document (s3/statement.h). It can be called several times. */
+typedef void policy_edit_fn(json_t *document, const void *context);
+/* Store what `edit` makes of the bucket's policy, if there is one and that differs. A policy
+ * without statements is deleted. A concurrent change is never overwritten. */
+enum err access_bucket_policy_edit(struct access_editor *editor, const struct bucket *bucket,
+                                   policy_edit_fn *edit, const void *context);
 
 /* --- keys --- */
 

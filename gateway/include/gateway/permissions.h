@@ -4,6 +4,8 @@
  * [NAME...], "subjects": [PATTERN...], "disabled": true, "id": NUMBER}, of a group {"policies":
  * [NAME...], "disabled": true}, of a policy the document. The id tells a user from earlier ones of
  * the same name; it is absent, and counts as 0, for users created below feature level 5.
+ * From level 15, a new user also gets an "incarnation", which ACLs store with its name. Unlike the
+ * id, it is the same for all sign-ins of an external user.
  * Users can also have "limits": {"requests": NUMBER, "bytes": NUMBER}, each of them optional.
  * Groups can also have "identities": [PATTERN...] (gateway/external_identity.h). */
 #pragma once
@@ -52,6 +54,11 @@ enum err permissions_provide_policy(struct io *io, struct meta_client *meta, str
 
 /* The id of the user. Credentials that carry another id belong to a removed user. */
 uint64_t permissions_user_id(const struct permissions *permissions);
+
+uint64_t permissions_incarnation(const struct permissions *permissions);
+/* Give the record of a new user its incarnation, if the feature level allows. */
+enum err permissions_begin_incarnation(struct io *io, struct meta_client *meta,
+                                       struct json_t *record);
 
 struct rate_limits permissions_limits(const struct permissions *permissions);
 /* Those that are stored now. ERR_NOT_FOUND: no such user, or one that is disabled. */

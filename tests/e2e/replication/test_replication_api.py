@@ -151,6 +151,21 @@ def test_a_grant_that_the_source_ignores_does_not_open_the_replica(pair, switche
     ]
 
 
+def test_a_grant_reaches_the_user_of_that_name_at_the_target_unless_its_own_was_removed(pair):
+    pair.remote.create_bucket(Bucket=pair.copy, ObjectOwnership="ObjectWriter")
+    ownership = {"Rules": [{"ObjectOwnership": "ObjectWriter"}]}
+    pair.s3.put_bucket_ownership_controls(Bucket=pair.bucket, OwnershipControls=ownership)
+    for host, name in itertools.product((pair.source, pair.target), ("grantee", "leaver")):
+        admin(host, "user", "set", name)
+    pair.write("key", GrantRead="id=grantee, id=leaver")
+    admin(pair.source, "user", "remove", "leaver")
+    admin(pair.source, "user", "set", "leaver")
+    pair.define()
+    assert list(pair.copied()) == ["key"]
+    grants = pair.remote.get_object_acl(Bucket=pair.copy, Key="key")["Grants"]
+    assert [one["Grantee"]["ID"] for one in grants] == ["grantee"]
+
+
 def test_rules_are_returned_as_put_and_select_what_is_sent(pair):
     pair.define("--no-rule")
     assert error_code(pair.get) == "ReplicationConfigurationNotFoundError"

@@ -3,6 +3,8 @@
  *
  *     version u8 (1) | count varint | count x { kind u8, permission u8, id slice }
  *
+ * Version 2 adds the incarnation as a u64 to each grant. It is used only if one is not 0.
+ *
  * No list at all, and no bytes, is one that grants the owner everything and others nothing. */
 #pragma once
 #include "base/bytes.h"
@@ -32,7 +34,8 @@ enum acl_permission {
 struct acl_grant {
     enum acl_grantee kind;
     uint8_t permission;
-    struct slice id; /* ACL_USER */
+    struct slice id;      /* ACL_USER */
+    uint64_t incarnation; /* tells that user from others of its name (gateway/permissions.h) */
 };
 /* Ids are borrowed. */
 struct acl {
@@ -57,7 +60,8 @@ enum err acl_decode(struct slice encoded, struct slice owner, struct acl *out_ac
 
 /* Who asks. */
 struct acl_asker {
-    struct slice id;     /* empty: nobody knows */
+    struct slice id; /* empty: nobody knows */
+    uint64_t incarnation;
     bool ignores_groups; /* the public access block takes grants to groups away */
 };
 /* Whether the list gives that permission. */

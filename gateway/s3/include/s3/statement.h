@@ -1,6 +1,8 @@
 /* Access to policies as JSON, for the translations of minio_policy.h and foreign_policy.h. Every
  * function accepts any JSON value, and NULL. */
 #pragma once
+#include "base/slice.h"
+
 #include <jansson.h>
 #include <stdbool.h>
 
@@ -24,6 +26,14 @@ bool statement_is_for_everyone(json_t *statement);
 /* Add one condition. */
 void statement_require(json_t *statement, const char *comparison, const char *key,
                        const char *value);
+
+/* A stored policy, whose Statement is made an array; NULL if there is none. */
+json_t *statement_document(struct slice stored);
+
+/* A principal with this prefix matches nobody: no user or access key has a slash. */
+#define STATEMENT_REMOVED_PREFIX "removed/"
+/* Put that before each principal that names `user`, wherever being named is an advantage. */
+void statement_remove_user(json_t *statement, struct slice user);
 
 /* Add a line for the report about statement `index`, counted from 0, to the array `notes`. */
 void statement_note(json_t *notes, size_t index, const char *format, ...)

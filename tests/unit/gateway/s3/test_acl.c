@@ -125,7 +125,7 @@ static void what_is_stored_is_read_again(void **state)
                                  OK);
     }
     struct acl acl;
-    assert_int_equal(acl_decode(SLICE_LITERAL("\x02"), OWNER, &acl), ERR_UNSUPPORTED);
+    assert_int_equal(acl_decode(SLICE_LITERAL("\x03"), OWNER, &acl), ERR_UNSUPPORTED);
     assert_int_equal(acl_decode(SLICE_LITERAL("\x01\xff\x01"), OWNER, &acl), ERR_CORRUPT);
     assert_int_equal(acl_decode(SLICE_LITERAL("\x01\x01\x05\x01\x01"), OWNER, &acl), ERR_CORRUPT);
 }

@@ -1,0 +1,73 @@
+/* Bucket policies; see gateway/access_edit.h. */
+#include "access_edit_private.h"
+
+#include "base/compare.h"
+#include "base/log.h"
+#include "base/mem.h"
+#include "meta/iterators.h"
+#include "s3/json_fields.h"
+#include "s3/policy_dialect.h"
+#include "s3/statement.h"
+
+/* ERR_STALE: it was changed concurrently. ERR_NOT_FOUND: there is no policy, or no bucket. */
+static enum err edit_once(struct access_editor *editor, const struct bucket *bucket,
+                          policy_edit_fn *edit, const void *context)
+{
+    AUTO_VALUE(bytes) stored = {.max = META_BUCKET_CONFIG_BYTES_MAX};
+    TRY(meta_bucket_config_find(editor->io, editor->meta, bucket->id, BUCKET_CONFIG_POLICY,
+                                &stored));
+    json_auto_t *before = statement_document(bytes_slice(&stored));
+    json_auto_t *after = json_deep_copy(before);
+    edit(after, context);
+    const json_t *statements = json_object_get(after, "Statement");
+    if (before == NULL || json_equal(before, after)) /* an unreadable policy grants nothing */
+        return OK;
+    /* The members keep their order, so the mark of a dialect stays in its place. */
+    AUTO_STRING text = json_array_size(statements) > 0 ? json_dumps(after, JSON_COMPACT) : NULL;
+    if (slice_of_text(text).bytes > MAX(stored.bytes, (size_t)S3_POLICY_BYTES_MAX))
+        return access_refuse(editor, ERR_LIMIT,
+                             "cannot update the policy of bucket '%s': it would be too long; take "
+                             "the user out of it, and try again",
+                             bucket->name);
+    enum err err =
+        meta_bucket_config_replace(editor->io, editor->meta, bucket->id, BUCKET_CONFIG_POLICY,
+                                   bytes_slice(&stored), slice_of_text(text));
+    return err == ERR_PRECONDITION ? ERR_STALE : editor_wrote(editor, err);
+}
+
+enum err access_bucket_policy_edit(struct access_editor *editor, const struct bucket *bucket,
+                                   policy_edit_fn *edit, const void *context)
+{
+    for (unsigned attempt = 0; attempt < UPDATE_ATTEMPTS_MAX; attempt++) {
+        enum err err = edit_once(editor, bucket, edit, context);
+        if (err != ERR_STALE)
+            return err == ERR_NOT_FOUND ? OK : err;
+    }
+    return access_refuse(editor, ERR_BUSY,
+                         "cannot update the policy of bucket '%s': it is being modified "
+                         "concurrently; try again",
+                         bucket->name);
+}
+
+static void remove_user(json_t *document, const void *user)
+{
+    const json_t *statements = json_object_get(document, "Statement");
+    /* A policy of MinIO's dialect grants nothing to users. */
+    if (strcmp(text_of(document, S3_POLICY_DIALECT), "minio") == 0)
+        return;
+    for (size_t i = 0; i < json_array_size(statements); i++)
+        statement_remove_user(json_array_get(statements, i), *(const struct slice *)user);
+}
+
+enum err editor_remove_grants(struct access_editor *editor, struct slice user)
+{
+    AUTO_VALUE(bucket_iterator) buckets = {.client = editor->meta};
+    while (bucket_iterator_next(editor->io, &buckets)) {
+        uint32_t write_count = editor->write_count;
+        TRY(access_bucket_policy_edit(editor, buckets.bucket, remove_user, &user));
+        if (editor->write_count > write_count)
+            log_info("gateway: ended the grants of a removed user user=%.*s bucket=%s",
+                     SLICE_PRINT(user), buckets.bucket->name);
+    }
+    return buckets.err;
+}

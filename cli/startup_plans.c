@@ -59,8 +59,12 @@ enum err startup_plans_read(const struct server_options *options, struct startup
     struct slice unseen = bytes_slice(&out_plans->directories.unseen);
     AUTO_STRING all =
         mem_format("%.*s%s", SLICE_PRINT(unseen), options->buckets != NULL ? options->buckets : "");
-    return startup_provision_read(options->provision, unseen.bytes > 0 ? all : options->buckets,
-                                  &out_plans->plan);
+    TRY(startup_provision_read(options->provision, unseen.bytes > 0 ? all : options->buckets,
+                               &out_plans->plan));
+    if (out_plans->plan != NULL)
+        out_plans->plan->spares_presets =
+            json_object_get(options->minio_provision, "buckets") != NULL;
+    return OK;
 }
 
 /* Waits for the metadata, as provisioning does. */

@@ -34,6 +34,8 @@ enum err startup_provision_read(const char *path, const char *buckets,
         log_error("provision: %s", error);
         return err;
     }
+    plan->path = path != NULL ? mem_format("%s", path) : NULL;
+    plan->is_start = true;
     *out_plan = TAKE(plan);
     return OK;
 }
@@ -98,8 +100,18 @@ static enum err apply_until_done(struct io *io, struct admin *admin,
 static enum err record(struct io *io, struct task *task)
 {
     struct startup_provision *startup = task->owner;
-    TRY(provision_history_flush(io, startup->meta, &startup->history));
-    log_info("provision: recorded the fingerprints of the provisioned secrets");
+    struct provision_report *report = &startup->report;
+    if (report->history.pending_count > 0) {
+        TRY(provision_history_flush(io, node_meta_client(startup->node), &report->history));
+        log_info("provision: recorded the fingerprints of the provisioned secrets");
+    }
+    if (report->ledger.declared == NULL)
+        return task_done(task);
+    enum err err = provision_catch_up(io, startup->node, report);
+    AUTO_STRING error = TAKE(report->error);
+    if (err != OK)
+        return error != NULL ? FAIL(err, "%s", error) : err;
+    log_info("provision: recorded the access that the file grants");
     return task_done(task);
 }
 
@@ -130,11 +142,12 @@ enum err startup_provision_apply(struct io *io, struct startup_provision *startu
     else
         log_info("provision: applied changes=%u skipped=%u", report.change_count,
                  admin->provision_skipped);
-    if (report.history.pending_count == 0)
+    if (report.history.pending_count == 0 &&
+        (report.ledger.declared == NULL || report.ledger.is_open))
         return OK;
-    startup->meta = node_meta_client(admin->node);
-    startup->history = report.history;
-    report.history = (struct provision_history){0};
+    startup->node = admin->node;
+    startup->report = report;
+    report = (struct provision_report){0};
     return task_start(io, &RECORD_TASK, startup, NULL);
 }
 
@@ -142,6 +155,6 @@ void startup_provision_stop(struct io *io, struct startup_provision *startup)
 {
     task_stop(io, NULL, startup);
     task_stop(io, NULL, &startup->postponed);
-    provision_history_deinit(&startup->history);
+    provision_report_deinit(&startup->report);
     *startup = (struct startup_provision){.postponed = startup->postponed};
 }

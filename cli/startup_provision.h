@@ -4,7 +4,6 @@
 #include "admin.h"
 #include "plan.h"
 #include "provision_apply.h"
-#include "provision_history.h"
 #include "provision_postponed.h"
 
 /* Read and validate the values of both flags; *out_plan is NULL if both are. Logs an error.
@@ -12,10 +11,10 @@
 enum err startup_provision_read(const char *path, const char *buckets,
                                 struct provision_plan **out_plan);
 
-/* Records the fingerprints of the applied secrets once an upgrade allows it. Starts all zero. */
+/* Records the applied secrets and grants once an upgrade allows it. Starts all zero. */
 struct startup_provision {
-    struct meta_client *meta;
-    struct provision_history history;
+    struct node *node;
+    struct provision_report report;
     struct postponed_steps postponed; /* the owner starts and releases them */
 };
 

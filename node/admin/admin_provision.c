@@ -43,6 +43,7 @@ static struct admin_result serve(struct io *io, const struct admin_call *call, j
     struct provision_source source = provision_bundle_source(inputs);
     if (provision_plan_read(plan, &source, path, &error) != OK)
         return refuse(400, error);
+    plan->path = mem_format("%s", path);
     return apply(io, call, plan, dry_run != 0 || admin_query_switch(call->query, "dry_run"));
 }
 

@@ -29,6 +29,7 @@ void provision_plan_free(struct provision_plan *plan)
     }
     if (plan != NULL) {
         mem_free(plan->steps);
+        mem_free(plan->path);
         json_decref(plan->uses);
     }
     mem_free(plan);

@@ -60,6 +60,10 @@ struct provision_plan {
     struct provision_step *steps;
     uint32_t step_count;
     json_t *uses; /* maps an item to an object whose keys are the earlier items that it refers to */
+    /* Of the operator's file, or NULL. Only such a plan withdraws access (provision_ledger.h). */
+    char *path;
+    bool is_start;       /* this host starts with that file */
+    bool spares_presets; /* another plan of this start can have stored predefined policies */
 };
 
 /* An empty plan. */
@@ -97,3 +101,6 @@ enum err provision_plan_read(struct provision_plan *plan, const struct provision
  * list in messages. Errors as provision_plan_read. */
 enum err provision_plan_add_buckets(struct provision_plan *plan, const char *origin,
                                     const char *list, char **out_error);
+
+/* Whether `text` is exactly a policy that the setting `anonymous` gives that bucket. */
+bool plan_is_anonymous_policy(struct slice text, const char *bucket);

@@ -142,6 +142,26 @@ static const struct anonymous_level {
      "\"s3:ListMultipartUploadParts\""},
 };
 
+static char *anonymous_policy(const struct anonymous_level *level, const char *bucket)
+{
+    return mem_format("{\"Version\":\"2012-10-17\",\"Statement\":["
+                      "{\"Effect\":\"Allow\",\"Principal\":{\"AWS\":[\"*\"]},"
+                      "\"Action\":[\"s3:GetBucketLocation\"%s],\"Resource\":[\"arn:aws:s3:::%s\"]},"
+                      "{\"Effect\":\"Allow\",\"Principal\":{\"AWS\":[\"*\"]},"
+                      "\"Action\":[%s],\"Resource\":[\"arn:aws:s3:::%s/*\"]}]}",
+                      level->bucket_actions, bucket, level->object_actions, bucket);
+}
+
+bool plan_is_anonymous_policy(struct slice text, const char *bucket)
+{
+    for (size_t i = 0; i < COUNT_OF(ANONYMOUS_LEVELS); i++) {
+        AUTO_STRING policy = anonymous_policy(&ANONYMOUS_LEVELS[i], bucket);
+        if (slice_equal_text(text, policy))
+            return true;
+    }
+    return false;
+}
+
 static enum err read_anonymous(struct bucket_reader *bucket, const struct tree_node *node)
 {
     struct plan_reader *reader = bucket->reader;
@@ -155,13 +175,7 @@ static enum err read_anonymous(struct bucket_reader *bucket, const struct tree_n
         const struct anonymous_level *level = &ANONYMOUS_LEVELS[i];
         if (!reader_is_word(node, level->name))
             continue;
-        AUTO_STRING text = mem_format(
-            "{\"Version\":\"2012-10-17\",\"Statement\":["
-            "{\"Effect\":\"Allow\",\"Principal\":{\"AWS\":[\"*\"]},"
-            "\"Action\":[\"s3:GetBucketLocation\"%s],\"Resource\":[\"arn:aws:s3:::%s\"]},"
-            "{\"Effect\":\"Allow\",\"Principal\":{\"AWS\":[\"*\"]},"
-            "\"Action\":[%s],\"Resource\":[\"arn:aws:s3:::%s/*\"]}]}",
-            level->bucket_actions, reader->name, level->object_actions, reader->name);
+        AUTO_STRING text = anonymous_policy(level, reader->name);
         struct tree_node policy = {
             .kind = TREE_TEXT, .file = node->file, .line = node->line, .text = text};
         return read_policy(bucket, &policy);

@@ -32,6 +32,17 @@ void provision_report_deinit(struct provision_report *report)
     json_decref(report->skipped);
     mem_free(report->error);
     provision_history_deinit(&report->history);
+    provision_ledger_deinit(&report->ledger);
+}
+
+static void add_line(struct provision_report *report, const char *change, bool is_made)
+{
+    if (is_made)
+        log_info("provision: %s", change);
+    if (report->changes == NULL)
+        report->changes = json_array();
+    if (report->change_count++ < PROVISION_CHANGES_LISTED_MAX)
+        (void)json_array_append_new(report->changes, json_string(change)); /* only memory */
 }
 
 static void add_change(struct provision_report *report, const struct provision_step *step,
@@ -39,12 +50,7 @@ static void add_change(struct provision_report *report, const struct provision_s
 {
     AUTO_STRING change =
         mem_format("%s %s", state == STEP_MISSING ? "add" : "change", step->subject);
-    if (pass == PASS_APPLY)
-        log_info("provision: %s", change);
-    if (report->changes == NULL)
-        report->changes = json_array();
-    if (report->change_count++ < PROVISION_CHANGES_LISTED_MAX)
-        (void)json_array_append_new(report->changes, json_string(change)); /* only memory */
+    add_line(report, change, pass == PASS_APPLY);
 }
 
 static enum err apply_step(struct step_run *run, struct provision_history *history)
@@ -83,6 +89,7 @@ static enum err run_step(struct step_run *run, enum pass pass, struct job *job)
         return pass == PASS_APPLY ? provision_history_record(run, history) : OK;
     job->differs = true;
     TRY(provision_history_check(run));
+    TRY(provision_ledger_check(run, &job->report->ledger));
     if (pass == PASS_CHECK)
         return OK;
     if (job->report->postponed != NULL && run->step->kind == STEP_BUCKET_REPLICATION) {
@@ -98,19 +105,7 @@ static enum err run_step(struct step_run *run, enum pass pass, struct job *job)
     return pass == PASS_APPLY ? provision_history_record(run, history) : OK;
 }
 
-/* ERR_BUSY: the metadata is unavailable. ERR_PRECONDITION: probably a concurrent change, which need
- * not recur. ERR_INVALID: anything else. */
-static enum err classify(enum err err)
-{
-    if (meta_err_passes(err) || err == ERR_CLOSED || err == ERR_CANCELED || err == ERR_FENCED ||
-        err == ERR_STALE || err == ERR_STALE_EPOCH)
-        return ERR_BUSY;
-    if (err == ERR_NOT_FOUND || err == ERR_LOCKED || err == ERR_PRECONDITION)
-        return ERR_PRECONDITION;
-    return ERR_INVALID;
-}
-
-/* Fails as `classify`, and then sets the error of the report. */
+/* Fails as `provision_classify`, and then sets the error of the report. */
 static enum err run_pass(struct io *io, struct job *job, enum pass pass)
 {
     for (uint32_t i = 0; i < job->step_count; i++) {
@@ -130,11 +125,11 @@ static enum err run_pass(struct io *io, struct job *job, enum pass pass)
         if (err == OK)
             continue;
         if (cause == NULL)
-            cause = mem_format("%s", classify(err) != ERR_INVALID
+            cause = mem_format("%s", provision_classify(err) != ERR_INVALID
                                          ? "the metadata is unavailable or busy"
                                          : err_text(err));
         job->report->error = mem_format("%s: %s: %s", step->origin, step->subject, cause);
-        return classify(err);
+        return provision_classify(err);
     }
     return OK;
 }
@@ -158,6 +153,16 @@ static enum err try_item(struct io *io, struct job *job, json_t *uses)
     return run_pass(io, job, PASS_APPLY);
 }
 
+/* Takes the error of the report. */
+static void skip(struct provision_report *report, const char *item)
+{
+    AUTO_STRING error = TAKE(report->error);
+    log_error("provision: skipped %s: %s", item, error);
+    if (report->skipped == NULL)
+        report->skipped = json_object();
+    (void)json_object_set_new_nocheck(report->skipped, item, json_true()); /* only memory */
+}
+
 static enum err apply_or_skip(struct io *io, struct job *job, json_t *uses)
 {
     struct provision_report *report = job->report;
@@ -171,11 +176,7 @@ static enum err apply_or_skip(struct io *io, struct job *job, json_t *uses)
     }
     if (err == OK || err == ERR_BUSY)
         return err;
-    AUTO_STRING error = TAKE(report->error);
-    log_error("provision: skipped %s: %s", item, error);
-    if (report->skipped == NULL)
-        report->skipped = json_object();
-    (void)json_object_set_new_nocheck(report->skipped, item, json_true()); /* only memory */
+    skip(report, item);
     return OK;
 }
 
@@ -194,6 +195,51 @@ static enum err apply_each(struct io *io, struct node *node, const struct provis
             TRY(apply_or_skip(io, &job, json_object_get(plan->uses, item)));
     }
     return OK;
+}
+
+/* --- withdrawing access --- */
+
+/* Fails as provision_apply. A host must start even if it cannot withdraw something (I141). */
+static enum err result_of_ledger(struct provision_report *report, enum provision_mode mode,
+                                 enum err err)
+{
+    AUTO_STRING cause = TAKE(report->ledger.cause);
+    if (err == OK)
+        return OK;
+    report->error = mem_format("cannot record or withdraw the access that the file grants: %s",
+                               cause != NULL ? cause : err_text(err));
+    if (provision_classify(err) != ERR_INVALID)
+        return ERR_BUSY;
+    if (mode != PROVISION_EACH)
+        return ERR_INVALID;
+    skip(report, "withdrawals");
+    return OK;
+}
+
+static enum err open_ledger(struct io *io, struct node *node, enum provision_mode mode,
+                            struct provision_report *report)
+{
+    enum err err = provision_ledger_open(io, node, &report->ledger, mode == PROVISION_PREVIEW);
+    return result_of_ledger(report, mode, err);
+}
+
+static enum err withdraw(struct io *io, struct node *node, enum provision_mode mode,
+                         struct provision_report *report)
+{
+    json_auto_t *changes = json_array();
+    enum err err = provision_ledger_settle(io, node, &report->ledger, mode == PROVISION_PREVIEW,
+                                           report->skipped, changes);
+    for (size_t i = 0; i < json_array_size(changes); i++)
+        add_line(report, json_string_value(json_array_get(changes, i)), mode != PROVISION_PREVIEW);
+    return result_of_ledger(report, mode, err);
+}
+
+enum err provision_catch_up(struct io *io, struct node *node, struct provision_report *report)
+{
+    TRY(meta_feature_require(io, node_meta_client(node), FEATURE_GRANT_RECORDS));
+    report->ledger.occasion = VERSION_FOUND;
+    TRY(open_ledger(io, node, PROVISION_ALL, report));
+    return withdraw(io, node, PROVISION_ALL, report);
 }
 
 /* --- the plan --- */
@@ -219,17 +265,26 @@ static enum err check_level(struct io *io, struct node *node, const struct provi
     return err != OK ? ERR_BUSY : ERR_UNSUPPORTED;
 }
 
+static enum err apply_all(struct io *io, struct node *node, const struct provision_plan *plan,
+                          enum provision_mode mode, struct provision_report *report)
+{
+    struct job job = {
+        .node = node, .steps = plan->steps, .step_count = plan->step_count, .report = report};
+    TRY(run_pass(io, &job, mode == PROVISION_PREVIEW ? PASS_PREVIEW : PASS_CHECK));
+    TRY(open_ledger(io, node, mode, report));
+    return mode == PROVISION_ALL ? run_pass(io, &job, PASS_APPLY) : OK;
+}
+
 enum err provision_apply(struct io *io, struct node *node, const struct provision_plan *plan,
                          enum provision_mode mode, struct provision_report *report)
 {
     assert(report->error == NULL);
     TRY(check_level(io, node, plan, report));
+    provision_ledger_init(&report->ledger, plan);
     if (mode == PROVISION_EACH)
-        return apply_each(io, node, plan, report);
-    struct job job = {
-        .node = node, .steps = plan->steps, .step_count = plan->step_count, .report = report};
-    enum err err = run_pass(io, &job, mode == PROVISION_PREVIEW ? PASS_PREVIEW : PASS_CHECK);
-    if (err == OK && mode == PROVISION_ALL)
-        err = run_pass(io, &job, PASS_APPLY);
-    return err == ERR_PRECONDITION ? ERR_BUSY : err;
+        TRY(open_ledger(io, node, mode, report));
+    enum err err = mode == PROVISION_EACH ? apply_each(io, node, plan, report)
+                                          : apply_all(io, node, plan, mode, report);
+    TRY(err == ERR_PRECONDITION ? ERR_BUSY : err);
+    return withdraw(io, node, mode, report);
 }

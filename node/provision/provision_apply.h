@@ -3,11 +3,13 @@
  * Steps are first checked against the current state, so a conflicting plan or item changes
  * nothing (I72). A step writes only if its value differs from the stored one, and no step removes a
  * bucket, object, user or key. Applying a plan again, or on several hosts at once, is therefore
- * safe, and completes an attempt that was interrupted. */
+ * safe, and completes an attempt that was interrupted. Afterwards, the access that the file has
+ * granted before and no longer declares is withdrawn (provision_ledger.h). */
 #pragma once
 #include "node/node.h"
 #include "plan.h"
 #include "provision_history.h"
+#include "provision_ledger.h"
 #include "provision_postponed.h"
 
 enum { PROVISION_CHANGES_LISTED_MAX = 1000 };
@@ -19,6 +21,7 @@ struct provision_report {
     json_t *skipped; /* an object whose keys are the items that were skipped; NULL: none */
     char *error;     /* after a failure: "FILE:LINE: subject: cause" */
     struct provision_history history;
+    struct provision_ledger ledger;
     /* Borrowed, or NULL. If the caller sets it, replication steps that differ are added to it
      * instead of being applied. */
     struct postponed_steps *postponed;
@@ -40,3 +43,6 @@ enum provision_mode {
  * ERR_BUSY         the metadata is unavailable or was changed concurrently; try again. */
 enum err provision_apply(struct io *io, struct node *node, const struct provision_plan *plan,
                          enum provision_mode mode, struct provision_report *report);
+/* Record and withdraw what a plan with this report could not, because an upgrade was incomplete.
+ * ERR_UNSUPPORTED: it still is. */
+enum err provision_catch_up(struct io *io, struct node *node, struct provision_report *report);

@@ -585,3 +585,13 @@ enum err provision_step_apply(struct step_run *run)
     }
     return apply_setting(run);
 }
+
+enum err provision_classify(enum err err)
+{
+    if (meta_err_passes(err) || err == ERR_CLOSED || err == ERR_CANCELED || err == ERR_FENCED ||
+        err == ERR_STALE || err == ERR_STALE_EPOCH)
+        return ERR_BUSY;
+    if (err == ERR_NOT_FOUND || err == ERR_LOCKED || err == ERR_PRECONDITION)
+        return ERR_PRECONDITION;
+    return ERR_INVALID;
+}

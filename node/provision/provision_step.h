@@ -28,3 +28,7 @@ enum err provision_step_apply(struct step_run *run);
 /* Give `bucket` the settings with which a STEP_BUCKET creates it. Returns a bit for each kind of
  * config that this sets. */
 uint32_t provision_initial_settings(const struct provision_step *step, struct new_bucket *bucket);
+
+/* ERR_BUSY: the metadata is unavailable. ERR_PRECONDITION: probably a concurrent change, which need
+ * not recur. ERR_INVALID: anything else. */
+enum err provision_classify(enum err err);

@@ -75,7 +75,9 @@ def test_a_start_applies_the_file_once_and_deletes_nothing(new_server, tmp_path)
 
     file.write_text("buckets: [other]")
     assert bucket_names(server.restart()) == ["assets", "backups", "extra", "other", "scratch"]
-    assert_example_applies(server)
+    assert server.client().head_object(Bucket="assets", Key="logo")
+    file.write_text(EXAMPLE)
+    assert_example_applies(server.restart())
     assert APP_SECRET not in server.log()
 
 

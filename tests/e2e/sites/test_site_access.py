@@ -6,6 +6,7 @@ import os
 import pytest
 from helpers.console_client import send
 from helpers.errors import refusal
+from helpers.provisioning import apply
 from helpers.recovery_points import mark_point, points, summary
 from helpers.replicating import admin
 from helpers.site_access import client_of, make_public, new_key
@@ -95,3 +96,21 @@ def test_a_restriction_after_a_return_can_be_lifted_in_another_role(two, command
     assert send(host.port, "GET", "/photos/key").status == 403
     admin(host, "site", "resume")
     assert send(host.port, "GET", "/photos/key").status == 200
+
+
+@pytest.mark.full
+def test_the_other_site_knows_what_was_provisioned_and_which_user_an_acl_means(two, tmp_path):
+    a, b = two
+    apply(a, tmp_path, "buckets: {photos: {anonymous: read, ownership: ObjectWriter}}")
+    new_key(a, "ann")
+    a.client().put_object(Bucket="photos", Key="former", GrantRead="id=ann")
+    admin(a, "user", "remove", "ann")
+    key = new_key(a, "ann")
+    admin(a, "user", "detach", "ann", "readwrite")
+    a.client().put_object(Bucket="photos", Key="own", GrantRead="id=ann")
+    add(a, b)
+    wait(lambda: up_to(b), a, b)
+    admin(a, "site", "switch")
+    assert "withdraw bucket photos: policy" in apply(b, tmp_path, "buckets: [photos]")
+    client_of(b, key).get_object(Bucket="photos", Key="own")
+    refusal(client_of(b, key).get_object, Bucket="photos", Key="former")

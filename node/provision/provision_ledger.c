@@ -1,0 +1,373 @@
+/* See provision_ledger.h. Changes of JSON fail only without memory.
+ *
+ * The record of a grant has its kind, name, lists and user, and also:
+ * "file"   the digest of the file's name; empty for the hosts' file
+ * "id"     of the user, once it exists
+ * "owns"   the user or key works only while the file declares it
+ * "state"  "disabling", and then "disabled", once it has left the file. Without a state, only
+ *          somebody else can have disabled it, and it is never enabled here. */
+#include "provision_ledger.h"
+
+#include "base/array.h"
+#include "base/log.h"
+#include "base/mem.h"
+#include "meta/features.h"
+#include "meta/iterators.h"
+#include "provision_withdraw.h"
+#include "runtime/deadline.h"
+#include "s3/json_fields.h"
+#include "s3/policy_dialect.h"
+#include "s3/statement.h"
+
+#define GRANT_PREFIX "provision/grant/"
+#define GRANT_TIMEOUT_NS (10 * IO_NS_PER_S)
+
+struct ledger_run {
+    struct io *io;
+    struct node *node;
+    struct provision_ledger *ledger;
+    struct withdrawal withdrawal;
+    const json_t *skipped;
+    json_t *subjects; /* for note_subject */
+    const char *kind; /* for settle_grant */
+    bool is_current;  /* false: another version of the file is in force */
+};
+
+static struct ledger_run run_of(struct io *io, struct node *node, struct provision_ledger *ledger,
+                                bool is_preview)
+{
+    struct withdrawal withdrawal = {access_editor_of(io, node_gateway(node)), node,
+                                    .is_preview = is_preview};
+    return (struct ledger_run){io, node, ledger, withdrawal, .is_current = true};
+}
+
+void provision_ledger_init(struct provision_ledger *ledger, const struct provision_plan *plan)
+{
+    if (plan->path == NULL || ledger->declared != NULL)
+        return;
+    const char *slash = strrchr(plan->path, '/');
+    *ledger = (struct provision_ledger){
+        .declared = plan_grants(plan),
+        .file = short_digest_of(slice_of_text(slash != NULL ? slash + 1 : plan->path)),
+        .version = plan_access_digest(plan),
+        .occasion = plan->is_start ? VERSION_STARTED : VERSION_APPLIED,
+        .spares_presets = plan->spares_presets,
+    };
+}
+
+void provision_ledger_deinit(struct provision_ledger *ledger)
+{
+    json_decref(ledger->declared);
+    mem_free(ledger->cause);
+    *ledger = (struct provision_ledger){0};
+}
+
+static enum err save(struct ledger_run *run, struct provision_record *record)
+{
+    return run->withdrawal.is_preview ? OK : provision_record_save(run->io, run->node, record);
+}
+
+/* Also forgets a grant that has nothing left to withdraw. */
+static enum err save_grant(struct ledger_run *run, struct provision_record *record)
+{
+    bool is_needed = flag_of(record->value, "owns");
+    for (const char *const *list = GRANT_LISTS; *list != NULL; list++) {
+        if (json_array_size(json_object_get(record->value, *list)) == 0)
+            (void)json_object_del(record->value, *list);
+        else
+            is_needed = true;
+    }
+    if (!is_needed)
+        (void)json_object_clear(record->value);
+    return save(run, record);
+}
+
+typedef enum err grant_fn(struct ledger_run *run, struct provision_record *record);
+
+static enum err visit_grants(struct ledger_run *run, grant_fn *visit)
+{
+    AUTO_VALUE(access_iterator)
+    records = {.client = node_meta_client(run->node),
+               .kind = ACCESS_TENANCY,
+               .after = SLICE_LITERAL(GRANT_PREFIX)};
+    enum err result = OK;
+    while (
+        WITH_DETACHED_TIMEOUT(run->io, GRANT_TIMEOUT_NS, access_iterator_next(run->io, &records)) &&
+        slice_starts_with(records.name, SLICE_LITERAL(GRANT_PREFIX))) {
+        SCOPED_DETACHED_TIMEOUT(run->io, GRANT_TIMEOUT_NS);
+        AUTO_VALUE(provision_record) record = {0};
+        provision_record_init(&record, records.name, records.value);
+        AUTO_STRING subject = grant_subject(record.value);
+        run->withdrawal.editor.cause[0] = '\0';
+        enum err err = visit(run, &record);
+        if (err == OK)
+            continue;
+        const char *cause = run->withdrawal.editor.cause;
+        mem_free(run->ledger->cause);
+        run->ledger->cause =
+            mem_format("%s: %s", subject, cause[0] != '\0' ? cause : err_text(err));
+        if (provision_classify(err) != ERR_INVALID)
+            return err;
+        result = err;
+    }
+    return records.err != OK ? records.err : result;
+}
+
+/* --- recording --- */
+
+static void add_entries(json_t *record, const char *list, const json_t *entries)
+{
+    if (json_object_get(record, list) == NULL)
+        (void)json_object_set_new(record, list, json_array());
+    for (size_t i = 0; i < json_array_size(entries); i++)
+        statement_add(json_object_get(record, list), statement_text(entries, i));
+}
+
+static enum err note_subject(struct ledger_run *run, struct provision_record *record)
+{
+    AUTO_STRING subject = grant_subject(record->value);
+    (void)json_object_set_new(run->subjects, subject, json_true());
+    return OK;
+}
+
+/* Earlier releases have recorded nothing, but the exact text of a predefined policy shows that a
+ * file has stored it. */
+static enum err adopt_preset(struct ledger_run *run, json_t *record)
+{
+    struct meta_client *meta = node_meta_client(run->node);
+    AUTO_VALUE(bytes) stored = {.max = META_BUCKET_CONFIG_BYTES_MAX};
+    struct bucket bucket;
+    enum err err = meta_bucket_find(run->io, meta, text_slice_of(record, "name"), &bucket);
+    if (err == OK)
+        err = meta_bucket_config_find(run->io, meta, bucket.id, BUCKET_CONFIG_POLICY, &stored);
+    if (err != OK)
+        return err == ERR_NOT_FOUND ? OK : err;
+    s3_policy_unmark(&stored);
+    json_auto_t *ids = allowing_statement_ids(bytes_slice(&stored));
+    if (plan_is_anonymous_policy(bytes_slice(&stored), bucket.name))
+        add_entries(record, "statements", ids);
+    return OK;
+}
+
+/* The file owns a user that it creates. */
+static enum err identify_user(struct ledger_run *run, json_t *record, const json_t *grant)
+{
+    struct holder user;
+    TRY(withdrawal_find_holder(&run->withdrawal, grant, &user));
+    if (number_of(record, "id") != 0 && number_of(record, "id") != user.id)
+        (void)json_object_clear(record);
+    if (user.exists)
+        (void)json_object_set_new(record, "id", json_integer((json_int_t)user.id));
+    else
+        (void)json_object_set_new(record, "owns", json_true());
+    return OK;
+}
+
+/* `adopts`: an earlier release may have applied the file. */
+static enum err record_grant(struct ledger_run *run, const char *subject, const json_t *grant,
+                             bool adopts)
+{
+    SCOPED_DETACHED_TIMEOUT(run->io, GRANT_TIMEOUT_NS);
+    const char *file = run->ledger->is_of_hosts ? "" : run->ledger->file.text;
+    AUTO_STRING key = mem_format("%s %s", file, subject);
+    AUTO_STRING name = mem_format(GRANT_PREFIX "%s", short_digest_of(slice_of_text(key)).text);
+    AUTO_VALUE(provision_record) record = {0};
+    TRY(provision_record_load(run->io, run->node, name, &record));
+    json_t *value = record.value;
+    if (strcmp(text_of(value, "user"), text_of(grant, "user")) != 0)
+        (void)json_object_clear(value);
+    if (grant_is(grant, "user"))
+        TRY(identify_user(run, value, grant));
+    (void)json_object_update_new(
+        value, json_pack("{s:s, s:s, s:s, s:s*}", "file", file, "kind", text_of(grant, "kind"),
+                         "name", text_of(grant, "name"), "user", text_or(grant, "user", NULL)));
+    if (grant_is(grant, "key") || (adopts && flag_of(grant, "has_keys")))
+        (void)json_object_set_new(value, "owns", json_true());
+    if (adopts && grant_is(grant, "bucket") && !run->ledger->spares_presets)
+        TRY(adopt_preset(run, value));
+    for (const char *const *list = GRANT_LISTS; *list != NULL; list++)
+        add_entries(value, *list, json_object_get(grant, *list));
+    return save_grant(run, &record);
+}
+
+static enum err record_grants(struct ledger_run *run, bool adopts)
+{
+    json_auto_t *recorded = json_object();
+    const char *subject;
+    json_t *grant;
+    run->subjects = recorded;
+    if (adopts)
+        TRY(visit_grants(run, note_subject));
+    json_object_foreach(run->ledger->declared, subject, grant) TRY(
+        record_grant(run, subject, grant, adopts && json_object_get(recorded, subject) == NULL));
+    return OK;
+}
+
+static enum err finish_adoption(struct ledger_run *run)
+{
+    SCOPED_DETACHED_TIMEOUT(run->io, GRANT_TIMEOUT_NS);
+    AUTO_VALUE(provision_record) state = {0};
+    TRY(provision_record_load(run->io, run->node, PROVISION_FILE_RECORD, &state));
+    (void)json_object_set_new(state.value, "adopted", json_true());
+    return save(run, &state);
+}
+
+enum err provision_ledger_open(struct io *io, struct node *node, struct provision_ledger *ledger,
+                               bool is_preview)
+{
+    SCOPED_DETACHED_TIMEOUT(io, GRANT_TIMEOUT_NS);
+    AUTO_VALUE(provision_record) state = {0};
+    uint32_t level = 0;
+    ledger->is_open = false;
+    if (ledger->declared != NULL)
+        TRY(meta_feature_level(io, node_meta_client(node), &level));
+    if (!level_has(level, FEATURE_GRANT_RECORDS))
+        return OK;
+    struct ledger_run run = run_of(io, node, ledger, is_preview);
+    TRY(provision_record_load(io, node, PROVISION_FILE_RECORD, &state));
+    bool is_start = ledger->occasion != VERSION_APPLIED;
+    ledger->is_of_hosts = is_start || strcmp(text_of(state.value, "file"), ledger->file.text) == 0;
+    if (ledger->is_of_hosts && !is_preview) {
+        TRY(provision_version_offer(io, node, ledger->file.text, ledger->version.text,
+                                    ledger->occasion));
+        TRY(provision_version_is_current(io, node, ledger->version.text, &run.is_current));
+    }
+    bool adopts = is_start && run.is_current && !flag_of(state.value, "adopted");
+    if (!is_preview && (run.is_current || ledger->occasion == VERSION_FOUND))
+        TRY(record_grants(&run, adopts));
+    if (adopts)
+        TRY(finish_adoption(&run));
+    ledger->is_open = true;
+    return OK;
+}
+
+/* The version is read after the step's value. A host that has withdrawn that value had put its own
+ * version in force before, so this cannot miss it. */
+enum err provision_ledger_check(struct step_run *run, const struct provision_ledger *ledger)
+{
+    bool is_current = true;
+    if (ledger->is_open && ledger->occasion == VERSION_STARTED && step_decides_access(run->step))
+        TRY(provision_version_is_current(run->io, run->node, ledger->version.text, &is_current));
+    if (is_current)
+        return OK;
+    mem_free(run->cause);
+    run->cause = mem_format("a later version of this file is in force; update the file, or return "
+                            "to it with `shale admin provision apply`");
+    return ERR_INVALID;
+}
+
+/* --- withdrawing --- */
+
+/* NULL if the file does not declare what the record is about. */
+static const json_t *find_declared(const struct ledger_run *run, const json_t *record)
+{
+    AUTO_STRING subject = grant_subject(record);
+    const json_t *grant = json_object_get(run->ledger->declared, subject);
+    return strcmp(text_of(grant, "user"), text_of(record, "user")) == 0 ? grant : NULL;
+}
+
+static enum err disable(struct ledger_run *run, struct provision_record *record)
+{
+    const char *state = text_of(record->value, "state");
+    bool was_disabled = strcmp(state, "disabled") == 0;
+    struct holder holder;
+    TRY(withdrawal_find_holder(&run->withdrawal, record->value, &holder));
+    /* Somebody has removed, disabled or enabled it, and has thereby taken it over. */
+    if (!holder.exists || (holder.is_disabled ? state[0] == '\0' : was_disabled)) {
+        (void)json_object_del(record->value, "owns");
+        (void)json_object_del(record->value, "state");
+        return OK;
+    }
+    if (!holder.is_disabled) {
+        (void)json_object_set_new(record->value, "state", json_string("disabling"));
+        TRY(save(run, record));
+        TRY(withdrawal_set_disabled(&run->withdrawal, record->value, true));
+    }
+    (void)json_object_set_new(record->value, "state", json_string("disabled"));
+    return OK;
+}
+
+static enum err enable(struct ledger_run *run, json_t *record, const json_t *grant)
+{
+    struct holder holder;
+    if (!run->is_current || json_object_get(run->skipped, text_of(grant, "item")) != NULL)
+        return OK;
+    TRY(withdrawal_find_holder(&run->withdrawal, record, &holder));
+    if (holder.is_disabled && json_object_get(grant, "disabled") == NULL)
+        TRY(withdrawal_set_disabled(&run->withdrawal, record, false));
+    (void)json_object_del(record, "state");
+    return OK;
+}
+
+static enum err trim_list(struct ledger_run *run, json_t *record, const char *list,
+                          const json_t *declared)
+{
+    const json_t *recorded = json_object_get(record, list);
+    json_auto_t *kept = json_array();
+    json_auto_t *dropped = json_array();
+    for (size_t i = 0; i < json_array_size(recorded); i++) {
+        const char *entry = statement_text(recorded, i);
+        statement_add(statement_contains(declared, entry) ? kept : dropped, entry);
+    }
+    /* A step replaces a declared list, which a preview has reported but not done. */
+    if (declared == NULL || !run->withdrawal.is_preview)
+        TRY(withdrawal_remove(&run->withdrawal, record, list, dropped));
+    (void)json_object_set(record, list, kept);
+    return OK;
+}
+
+/* Whether this file may withdraw the grant. The version is read after the record, which a later
+ * version writes only once it is in force. A host that cannot tell a rollback from an outdated file
+ * withdraws in any case. */
+static enum err may_withdraw(struct ledger_run *run, const json_t *record, bool *out_may)
+{
+    const struct provision_ledger *ledger = run->ledger;
+    const char *file = text_of(record, "file");
+    *out_may = strcmp(file, ledger->file.text) == 0 || (ledger->is_of_hosts && file[0] == '\0');
+    if (ledger->is_of_hosts && !run->withdrawal.is_preview && run->is_current)
+        TRY(provision_version_is_current(run->io, run->node, ledger->version.text,
+                                         &run->is_current));
+    *out_may &= run->is_current ||
+                (ledger->occasion == VERSION_STARTED && provision_version_is_forgotten(run->node));
+    return OK;
+}
+
+static enum err settle_grant(struct ledger_run *run, struct provision_record *record)
+{
+    json_t *value = record->value;
+    const json_t *grant = find_declared(run, value);
+    bool is_own = false;
+    if (!grant_is(value, run->kind))
+        return OK;
+    TRY(may_withdraw(run, value, &is_own));
+    if (grant != NULL && json_object_get(value, "state") != NULL)
+        TRY(enable(run, value, grant));
+    if (is_own && grant == NULL && flag_of(value, "owns"))
+        TRY(disable(run, record));
+    for (const char *const *list = GRANT_LISTS; is_own && *list != NULL; list++)
+        TRY(trim_list(run, value, *list, json_object_get(grant, *list)));
+    if (is_own && grant_is(grant, "user") && json_object_get(value, "id") == NULL)
+        TRY(identify_user(run, value, grant));
+    return save_grant(run, record);
+}
+
+enum err provision_ledger_settle(struct io *io, struct node *node, struct provision_ledger *ledger,
+                                 bool is_preview, const json_t *skipped, json_t *changes)
+{
+    /* Users come before groups, whose policies tell whether a membership only denies. */
+    static const char *const kinds[] = {"bucket", "key", "user", "group"};
+    struct ledger_run run = run_of(io, node, ledger, is_preview);
+    enum err result = OK;
+    run.skipped = skipped;
+    run.withdrawal.changes = changes;
+    for (size_t i = 0; ledger->is_open && i < COUNT_OF(kinds); i++) {
+        run.kind = kinds[i];
+        enum err err = visit_grants(&run, settle_grant);
+        if (err != OK && provision_classify(err) != ERR_INVALID)
+            return err;
+        result = err != OK ? err : result;
+    }
+    if (ledger->is_open && !run.is_current)
+        log_warn("provision: another version of this file is in force; give all hosts the same");
+    return result;
+}

@@ -160,6 +160,8 @@ webIdentity:
   # A ConfigMap whose keys.json holds the JWKS of the cluster's service account issuer. It lets
   # client pods authenticate with their service account tokens instead of secret keys.
   configMap: ""
+  # The `iss` claim of those tokens. Default: https://kubernetes.default.svc.cluster.local.
+  issuer: ""
 
 # The S3 service. The services of the console, WebHDFS, GCS and websites take the same values.
 service:

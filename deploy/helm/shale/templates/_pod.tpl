@@ -51,6 +51,8 @@
   (list "SHALE_TLS_CERT" "tls.secretName" $tls)
   (list "SHALE_ADMIN_TLS_CERT" "admin.tlsSecretName" $admin.tlsSecretName)
   (list "SHALE_WEB_IDENTITY_KEYS" "webIdentity.configMap" $identity)
+  (list "SHALE_WEB_IDENTITY_ISSUER" "webIdentity.issuer" (and $identity .Values.webIdentity.issuer))
+  (list "SHALE_WEB_IDENTITY_DISCOVERY" "webIdentity.issuer" (and $identity .Values.webIdentity.issuer))
   (list "SHALE_KMS_KEY_FILE" "encryption.keySecretName" $encryption.keySecretName)
   (list "SHALE_KMS_VAULT_ADDRESS" "encryption.vault.address" $vault.address)
   (list "SHALE_PROVISION" "provision.content" $provision.content)
@@ -201,6 +203,10 @@ spec:
         {{- if $identity }}
         - name: SHALE_WEB_IDENTITY_KEYS
           value: /identity/keys.json
+        {{- if not (or (has "SHALE_WEB_IDENTITY_ISSUER" $variables) (has "SHALE_WEB_IDENTITY_DISCOVERY" $variables)) }}
+        - name: SHALE_WEB_IDENTITY_ISSUER
+          value: {{ .Values.webIdentity.issuer | default "https://kubernetes.default.svc.cluster.local" | quote }}
+        {{- end }}
         {{- end }}
         {{- if $encryption.keySecretName }}
         - name: SHALE_KMS_KEY_FILE

@@ -87,8 +87,8 @@ static char *body_of(const struct call *call)
     if (file == NULL)
         return expand(call->step->body, call->trial);
     text_base64(&base64, slice_of_text(file));
-    return mem_format("{\"file\":\"f\",\"inputs\":{\"file:f\":\"%.*s\"}}",
-                      SLICE_PRINT(bytes_slice(&base64)));
+    return mem_format("{\"file\":\"f%u\",\"inputs\":{\"file:f%u\":\"%.*s\"}}", call->trial,
+                      call->trial, SLICE_PRINT(bytes_slice(&base64)));
 }
 
 /* Returns the body of the response. */
@@ -221,6 +221,19 @@ static const struct operation OPERATIONS[] = {
                 S3(GET, "/b@?object-lock"), ADMIN(GET, "/buckets/quota?bucket=b@", .shows = "7777"),
                 S3(GET, "/b@?policy")},
      "11111", "00000 10000 11100 11110"},
+    {"withdraw provisioned access",
+     {ADMIN(POST, "/provision",
+            .file = "{buckets: {b@: {anonymous: read}}, users: {u@: {policies: [readwrite],"
+                    " keys: [{access_key: key@, secret_key: simulator-secret}]}}}")},
+     ADMIN(POST, "/provision", .file = "{}"),
+     .probes = {S3(GET, "/b@?policy"), S3(GET, "/bucket/small", .access_key = "key@")}, "00", "01"},
+    {"remove a user that a bucket policy names",
+     {ADMIN(POST, "/access/user?name=u@"), S3(PUT, "/b@"),
+      S3(PUT, "/b@?policy", "{\"Statement\":{\"Effect\":\"Allow\",\"Principal\":{\"AWS\":\"u@\"},"
+                            "\"Action\":\"s3:*\",\"Resource\":\"arn:aws:s3:::b@\"}}")},
+     ADMIN(POST, "/access/remove?user=u@"),
+     .probes = {ADMIN(GET, "/access", .shows = "\"u@\""), S3(GET, "/b@?policy", .shows = "\"u@\"")},
+     "00", "10 11", 404},
     {"delete a bucket",
      {S3(PUT, "/b@"), S3(PUT, "/b@?tagging", "<Tagging><TagSet>" TAG "</TagSet></Tagging>")},
      S3(DELETE, "/b@"),

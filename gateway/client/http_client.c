@@ -14,6 +14,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/epoll.h>
+#include <sys/socket.h>
 #include <unistd.h>
 
 enum { EVENTS_MAX = 4, TRANSFER_BUFFER_BYTES = 64 << 10 };
@@ -27,6 +28,8 @@ struct http_client {
     CURL *easy;
     CURLM *multi; /* owns the connection */
     int epoll_fd;
+    int unix_fd; /* libcurl's latest Unix socket; -1: it uses TCP */
+    uint32_t socket_owner;
     enum err setup_error; /* returned by every call */
     char failure[CURL_ERROR_SIZE];
 };
@@ -114,6 +117,22 @@ static size_t send_piece(char *out, size_t size, size_t count, void *context)
     return part.bytes;
 }
 
+static int note_unix_socket(void *context, curl_socket_t fd, curlsocktype purpose)
+{
+    (void)purpose;
+    struct http_client *client = context;
+    client->unix_fd = fd;
+    return CURL_SOCKOPT_OK;
+}
+
+static bool has_expected_owner(const struct http_client *client)
+{
+    struct ucred peer;
+    socklen_t bytes = sizeof peer;
+    return getsockopt(client->unix_fd, SOL_SOCKET, SO_PEERCRED, &peer, &bytes) == 0 &&
+           peer.uid == client->socket_owner;
+}
+
 /* --- setup --- */
 
 static void start_libcurl(void)
@@ -191,6 +210,8 @@ static int begin_attempt(void *context, char *address, char *own_address, int po
 {
     (void)address, (void)own_address, (void)port, (void)own_port;
     struct transfer *transfer = context;
+    if (transfer->client->unix_fd >= 0 && !has_expected_owner(transfer->client))
+        return CURL_PREREQFUNC_ABORT;
     return transfer->attempts++ > 0 && transfer->call->is_sent_once ? CURL_PREREQFUNC_ABORT
                                                                     : CURL_PREREQFUNC_OK;
 }
@@ -220,6 +241,11 @@ static enum err set_up(struct http_client *client, const struct http_client_opti
     SET(client, CURLOPT_WRITEFUNCTION, receive_body);
     SET(client, CURLOPT_READFUNCTION, send_piece);
     SET(client, CURLOPT_PREREQFUNCTION, begin_attempt);
+    if (options->socket_name != NULL) {
+        SET(client, CURLOPT_ABSTRACT_UNIX_SOCKET, options->socket_name);
+        SET(client, CURLOPT_SOCKOPTFUNCTION, note_unix_socket);
+        SET(client, CURLOPT_SOCKOPTDATA, client);
+    }
     TRY(options->uses_proxy ? set_proxy(client, url) : OK);
     CURLcode code = options->https ? set_trust(client, options->trust) : CURLE_OK;
     return code == CURLE_OK ? OK : fail(client, ERR_MISMATCH, curl_easy_strerror(code));
@@ -233,7 +259,8 @@ struct http_client *http_client_new(const struct http_client_options *options)
     client->address = mem_format("%s", options->address);
     client->https = options->https;
     client->lane = options->lane;
-    client->epoll_fd = -1;
+    client->epoll_fd = client->unix_fd = -1;
+    client->socket_owner = options->socket_owner;
     client->setup_error = set_up(client, options);
     return client;
 }

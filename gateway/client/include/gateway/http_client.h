@@ -20,6 +20,10 @@ struct http_client_options {
     /* Where libcurl runs; NULL: on the calling fiber. A TLS handshake reads files and computes for
      * tens of milliseconds, so a server must give a lane. */
     struct lane *lane;
+    /* The name of an abstract Unix socket to use instead of TCP, or NULL. Nothing is sent unless
+     * the user with this uid listens there. */
+    const char *socket_name;
+    uint32_t socket_owner;
 };
 
 /* Opens no connection. A malformed address is reported by the first call. */

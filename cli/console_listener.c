@@ -45,6 +45,7 @@ enum err console_listener_start(struct io *io, const struct server_options *opti
     http.handler = serve_console;
     http.context = listener;
     http.proxies = &options->proxies;
+    http.has_local_socket = false;
     /* Its clients are like those of S3, and must leave room for health checks. */
     http.urgent = false;
     http.descriptors_kept = 2 * admin_http->descriptors_kept;
@@ -54,7 +55,8 @@ enum err console_listener_start(struct io *io, const struct server_options *opti
 void console_listener_serve_admin(struct io *io, void *context, struct exchange *exchange)
 {
     struct console_listener *listener = context;
-    bool may_reach_admin = !listener->options->admin_is_local || peer_is_loopback(exchange->peer);
+    bool may_reach_admin = !listener->options->admin_is_local || peer_is_loopback(exchange->peer) ||
+                           admin_is_local_caller(exchange);
     if (listener->shares_admin_listener && (console_owns(exchange) || !may_reach_admin))
         serve_console(io, listener, exchange);
     else if (admin_route_find(exchange) != NULL ||

@@ -301,6 +301,7 @@ static struct http_options admin_options(struct server *server)
         .tls_certificate_path = server->options->admin_tls_cert,
         .tls_key_path = server->options->admin_tls_key,
         .only_first_reactor = true,
+        .has_local_socket = true,
         .urgent = true,
         .descriptors_kept = server->descriptors_kept / 2,
     };
@@ -568,7 +569,7 @@ static void server_fiber(struct io *io, void *argument)
 {
     struct server *server = argument;
     struct http_options options = admin_options(server);
-    enum err err = admin_init(io, &server->admin);
+    admin_init(&server->admin);
     server->console.admin = &server->admin;
     extra_listeners_init(&server->extras, server->options);
     const struct extra_listener *websites = extra_listeners_find(&server->extras, WEBSITE_LISTENER);
@@ -577,8 +578,7 @@ static void server_fiber(struct io *io, void *argument)
                                 .version = SHALE_VERSION,
                                 .disabled = server->options->no_mc_admin,
                                 .metrics = server->options->minio_metrics};
-    if (err == OK)
-        err = mc_api_new(io, &mc, &server->mc);
+    enum err err = mc_api_new(io, &mc, &server->mc);
     if (err == OK)
         err = console_listener_start(io, server->options, &options, &server->console);
     if (err == OK)
@@ -598,7 +598,6 @@ static void server_fiber(struct io *io, void *argument)
     }
     console_listener_stop(io, &server->console);
     mc_api_free(server->mc);
-    admin_deinit(&server->admin);
     extra_listeners_deinit(&server->extras);
     mem_free(server->bound_address);
     server->result = err;

@@ -200,6 +200,7 @@ static enum err start_listeners(struct io *io, struct attempt *attempt,
     options.handler = admin_serve;
     options.context = &attempt->admin;
     options.only_first_reactor = true;
+    options.has_local_socket = true;
     return http_server_start(io, &options, &attempt->admin_listener);
 }
 
@@ -398,7 +399,7 @@ static enum err run_stage(struct io *io, struct startup_import *startup, struct 
                           enum err (*stage)(struct io *io, struct attempt *attempt))
 {
     struct attempt attempt = {.startup = startup, .node = admin->node, .admin = *admin};
-    TRY(admin_init(io, &attempt.admin));
+    admin_init(&attempt.admin);
     admin_release_node(io, admin);
     admin->releases_node = false;
     admin->provisioning = "importing MinIO's data; the log shows the progress";
@@ -408,7 +409,6 @@ static enum err run_stage(struct io *io, struct startup_import *startup, struct 
     stop_listener(io, attempt.s3);
     stop_listener(io, attempt.admin_listener);
     stop_listener(io, attempt.waiting);
-    admin_deinit(&attempt.admin);
     admin->provisioning = NULL;
     admin->node = attempt.node;
     return err;

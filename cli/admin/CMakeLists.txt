@@ -17,5 +17,5 @@ shale_module(cli_admin
             admin_explain_command.c admin_report_command.c admin_top_command.c
             admin_trace_command.c admin_wait.c
             admin_snapshot_command.c admin_snapshot_restore.c
-    USES node_provision kms runtime_linux s3 PkgConfig::CRYPTO PkgConfig::ZIP
+    USES http node_provision kms runtime_linux s3 PkgConfig::CRYPTO PkgConfig::ZIP
     EXPORTS http_client node_backup cli_command cli_terminal PkgConfig::JANSSON)

@@ -4,6 +4,7 @@
 #include "base/mem.h"
 #include "base/text.h"
 #include "gateway/http_client.h"
+#include "gateway/local_socket.h"
 #include "s3/uri.h"
 
 #include <string.h>
@@ -29,6 +30,17 @@ static unsigned call_timeout_s(const struct admin_run *run)
     return run->call_timeout_s != 0 ? run->call_timeout_s : ADMIN_CALL_TIMEOUT_S;
 }
 
+/* For each request, because the server can start or be upgraded while a command waits. */
+static struct http_client *choose_client(struct admin_run *run)
+{
+    uid_t owner = 0;
+    AUTO_STRING name = run->local == NULL ? local_socket_find(run->address, &owner) : NULL;
+    if (name != NULL)
+        run->local = http_client_new(&(struct http_client_options){
+            .address = run->address, .socket_name = name, .socket_owner = owner});
+    return run->local != NULL ? run->local : run->network;
+}
+
 static enum err ask_once(struct admin_run *run, const char *method, const char *target,
                          struct slice headers, struct bytes *out, struct http_result *result)
 {
@@ -43,7 +55,13 @@ static enum err ask_once(struct admin_run *run, const char *method, const char *
     bytes_clear(out);
     uint64_t former_ns =
         io_set_deadline(run->io, io_now_ns(run->io) + call_timeout_s(run) * IO_NS_PER_S);
+    run->client = choose_client(run);
     enum err err = http_client_call(run->io, run->client, &call, result);
+    if (err != OK && run->client == run->local && !http_client_sent_request(run->local)) {
+        http_client_free(TAKE(run->local)); /* the server has stopped or was replaced */
+        run->client = choose_client(run);
+        err = http_client_call(run->io, run->client, &call, result);
+    }
     (void)io_set_deadline(run->io, former_ns);
     return err;
 }

@@ -47,7 +47,9 @@ struct admin_run {
         const char *sort, *period;
         uint32_t rows;
     } top;
-    struct http_client *client;
+    struct http_client *network;          /* for the listener */
+    struct http_client *local;            /* for its socket; NULL: none was found */
+    struct http_client *client;           /* the one of them that made the last request */
     const struct http_download *download; /* see admin_stream */
     struct io *io;
     struct slice body; /* of the next question */

@@ -381,7 +381,7 @@ const struct command admin_command = {
              "`site`, `tenants`, `kms key`, `user`, `group`, "
              "`key` and `policy`, require "
              "credentials, unless you "
-             "connect over loopback as root or "
+             "run them on the server's host as root or "
              "as the server's user, which gives full access whatever credentials are set. "
              "Otherwise, the key of a user has the rights that the `admin:` actions in "
              "that user's policies grant.",

@@ -119,14 +119,16 @@ bool admin_connect(struct admin_run *run, const struct admin_connect_options *op
     const char *ca_path = unless_empty(options->ca_path);
     if (!http && (ca_path != NULL || pinned_path != NULL) && !load_trust(run, ca_path, pinned_path))
         return false;
-    run->client = http_client_new(&(struct http_client_options){
+    run->client = run->network = http_client_new(&(struct http_client_options){
         .address = run->address, .https = https || run->trust != NULL, .trust = run->trust});
     return set_credentials(run, options);
 }
 
 void admin_disconnect(struct admin_run *run)
 {
-    http_client_free(TAKE(run->client));
+    run->client = NULL;
+    http_client_free(TAKE(run->local));
+    http_client_free(TAKE(run->network));
     http_trust_free(TAKE(run->trust));
     mem_free(TAKE(run->credentials));
     mem_free(TAKE(run->address));

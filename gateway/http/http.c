@@ -4,6 +4,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "client_hello.h"
+#include "gateway/local_socket.h"
 #include "http_tls.h"
 #include "runtime/lane.h"
 
@@ -230,8 +231,24 @@ static enum err start_all(struct io *io, struct http_server *server)
 {
     for (unsigned i = 0; i < server->reactor_count; i++)
         TRY(http_address_listen(&server->address, &server->reactors[i].listen_fd));
+    http_address_format((const struct sockaddr *)&server->address.storage, server->address_text);
     TRY(start_each(io, server, start_watching));
     return start_each(io, server, start_accepting);
+}
+
+/* The TCP listener works without it. */
+static enum err start_local(struct io *io, struct http_server *server)
+{
+    uint64_t random = 0;
+    int fd = -1;
+    io_random(io, &random, sizeof random);
+    if (local_socket_listen(server->address_text, random, &fd) != OK)
+        return OK;
+    server->local = server_new(io, &server->options, 1);
+    server->local->is_local = true;
+    server->local->reactors[0].listen_fd = fd;
+    TRY(start_each(io, server->local, start_watching));
+    return start_each(io, server->local, start_accepting);
 }
 
 struct address_job {
@@ -271,11 +288,12 @@ enum err http_server_start(struct io *io, const struct http_options *options,
     enum err result = options->tls_certificate_path != NULL ? http_tls_start(io, server) : OK;
     if (result == OK)
         result = start_all(io, server);
+    if (result == OK && options->has_local_socket)
+        result = start_local(io, server);
     if (result != OK) {
         http_server_stop(io, server, 1);
         return result;
     }
-    http_address_format((const struct sockaddr *)&server->address.storage, server->address_text);
     *out_server = server;
     return OK;
 }
@@ -287,6 +305,8 @@ const char *http_server_address(const struct http_server *server)
 
 void http_server_stop(struct io *io, struct http_server *server, uint64_t deadline_ns)
 {
+    if (server->local != NULL) /* first, so that whoever gets the port next finds the name free */
+        http_server_stop(io, server->local, deadline_ns);
     for (unsigned i = 0; i < server->reactor_count; i++)
         io_call(io, io_reactor(io, i), quiesce_reactor, &server->reactors[i]);
     for (unsigned i = 0; i < server->reactor_count; i++) {

@@ -3,15 +3,18 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "gateway/forwarded.h"
+#include "gateway/local_socket.h"
 #include "http_guard.h"
 
 #include <assert.h>
 #include <errno.h>
 #include <netinet/tcp.h>
+#include <stdio.h>
 #include <sys/epoll.h>
 
 enum {
     NEWS_PER_TURN = 64,
+    LOCAL_DROP_BYTES = 4096,
     /* Of the library for one head: enough for one that arrives in TLS records of one byte. */
     HEAD_RUNS_MAX = 2 * S3_HEAD_BYTES_MAX,
 };
@@ -61,7 +64,8 @@ static enum err watch(struct connection *connection)
     struct reactor *reactor = connection->reactor;
     /* Or the end of an answer waits until the client's kernel acknowledges what came before it. */
     int on = 1;
-    if (setsockopt(connection->fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on) != 0)
+    if (!reactor->server->is_local &&
+        setsockopt(connection->fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on) != 0)
         return FAIL(ERR_CLOSED, "setsockopt failed cause=\"%s\"", strerrordesc_np(errno));
     http_socket_limit_queue(connection, HTTP_QUEUE_BYTES);
     struct epoll_event event = {.events = EPOLLIN | EPOLLOUT | EPOLLRDHUP | EPOLLET,
@@ -99,10 +103,13 @@ void http_connection_shut(struct connection *connection)
 static void drop_received(struct connection *connection)
 {
     while (connection->dropped_bytes < EXCHANGE_DRAIN_BYTES_MAX) {
-        /* MSG_TRUNC throws the bytes away in the kernel (tcp(7)). */
+        /* MSG_TRUNC throws the bytes away in the kernel, but only for TCP (tcp(7)). */
+        uint8_t unwanted[LOCAL_DROP_BYTES];
         ssize_t count =
-            recv(connection->fd, NULL, EXCHANGE_DRAIN_BYTES_MAX - connection->dropped_bytes,
-                 MSG_DONTWAIT | MSG_TRUNC);
+            connection->reactor->server->is_local
+                ? recv(connection->fd, unwanted, sizeof unwanted, MSG_DONTWAIT)
+                : recv(connection->fd, NULL, EXCHANGE_DRAIN_BYTES_MAX - connection->dropped_bytes,
+                       MSG_DONTWAIT | MSG_TRUNC);
         if (count < 0 && errno == EAGAIN)
             return;
         if (count == 0 || (count < 0 && errno != EINTR)) {
@@ -206,12 +213,26 @@ static void advance(struct connection *connection)
         refuse(connection, S3_SLOW_DOWN, NULL); /* after OK the connection may have ended */
 }
 
+static void name_peer(const struct http_server *server, struct connection *connection,
+                      const struct sockaddr *address)
+{
+    uid_t uid = 0;
+    /* Both texts fit. */
+    if (!server->is_local)
+        http_address_format(address, connection->peer);
+    else if (local_socket_trusts(connection->fd, &uid))
+        (void)snprintf(connection->peer, sizeof connection->peer, HTTP_TRUSTED_PEER_PREFIX "%u",
+                       uid);
+    else
+        (void)snprintf(connection->peer, sizeof connection->peer, HTTP_LOCAL_PEER);
+}
+
 void http_connection_open(struct reactor *reactor, struct connection *connection, int fd,
                           const struct sockaddr *address, socklen_t address_bytes)
 {
     connection->fd = fd;
     connection->owns_fd = true;
-    http_address_format(address, connection->peer);
+    name_peer(reactor->server, connection, address);
     const char *peer = connection->peer;
     uint32_t max = reactor->server->options.connections_per_source_max;
     const struct trusted_proxies *proxies = reactor->server->options.proxies;

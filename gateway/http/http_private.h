@@ -84,6 +84,8 @@ struct http_server {
     _Atomic uint32_t quiet_bodies;   /* requests with `is_quiet` */
     _Atomic uint32_t long_queues;    /* open connections with `has_long_queue` */
     struct http_tls *tls;            /* NULL: plain HTTP */
+    struct http_server *local;       /* serves the local socket; NULL: none */
+    bool is_local;                   /* it is the `local` of another */
     unsigned reactor_count;
     struct reactor reactors[];
 };

@@ -210,16 +210,6 @@ static void probe_client(struct request *request)
 
 /* --- exchanges --- */
 
-static bool http_endpoints(struct exchange *exchange, struct exchange_endpoints *out_endpoints)
-{
-    int fd = http_request_of(exchange)->connection->fd;
-    socklen_t client_bytes = sizeof out_endpoints->client;
-    socklen_t server_bytes = sizeof out_endpoints->server;
-    return fd >= 0 &&
-           getpeername(fd, (struct sockaddr *)&out_endpoints->client, &client_bytes) == 0 &&
-           getsockname(fd, (struct sockaddr *)&out_endpoints->server, &server_bytes) == 0;
-}
-
 static enum exchange_state http_state(struct exchange *exchange)
 {
     const struct connection *connection = http_request_of(exchange)->connection;
@@ -239,7 +229,6 @@ static const struct exchange_transport http_transport = {
     .respond = http_respond,
     .send = http_send,
     .withdraw = http_withdraw,
-    .endpoints = http_endpoints,
     .end = http_end,
     .state = http_state,
     .set_small_buffer = http_set_small_buffer,

@@ -4,7 +4,7 @@ shale_module(node_admin
             admin_cluster.c admin_estimate.c admin_guard.c admin_health.c admin_ids.c admin_json.c
             admin_keys.c admin_login.c admin_places.c admin_profiles.c admin_rebalance.c
             admin_recovery.c admin_removal.c admin_rights.c admin_storage.c admin_usage.c
-            minio_health.c process_metrics.c request_log.c socket_owner.c
+            minio_health.c process_metrics.c request_log.c
             request_format.c request_format_minio.c
             usage_metrics.c admin_holds.c admin_problems.c
             admin_bucket_class.c admin_bucket_slashes.c admin_ranges.c admin_lost_found.c

@@ -110,7 +110,7 @@ static void run_route(struct io *io, struct admin *admin, struct exchange *excha
                             "this host is still starting; see its log for the current step");
     } else if (!authenticates) {
         bool is_anonymous = route->run_anonymous != NULL &&
-                            !admin_is_local_administrator(io, &admin->auth, exchange, &caller);
+                            !admin_is_local_administrator(&admin->auth, exchange, &caller);
         run_handler(io, admin, exchange, route, is_anonymous ? route->run_anonymous : route->handle,
                     &caller);
     } else if (admin_authenticate(io, &admin->auth, admin->node, exchange, &caller)) {
@@ -176,11 +176,10 @@ void admin_serve(struct io *io, void *context, struct exchange *exchange)
     admin_track(io, context, exchange, serve, context);
 }
 
-enum err admin_init(struct io *io, struct admin *admin)
+void admin_init(struct admin *admin)
 {
     list_init(&admin->running);
     signal_init(&admin->request_ended);
-    return lane_new(io, "admin", 1, &admin->auth.lane);
 }
 
 void admin_release_node(struct io *io, struct admin *admin)
@@ -197,9 +196,4 @@ void admin_release_node(struct io *io, struct admin *admin)
     while (!list_empty(&admin->running))
         (void)signal_wait(io, &admin->request_ended, UINT64_MAX); /* nothing cancels the caller */
     admin->node = NULL;
-}
-
-void admin_deinit(struct admin *admin)
-{
-    lane_free(admin->auth.lane);
 }

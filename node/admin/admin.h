@@ -42,7 +42,7 @@ typedef struct admin_result admin_handler_fn(struct io *io, const struct admin_c
 typedef void admin_route_fn(struct io *io, const struct admin *admin, struct exchange *exchange);
 
 /* Complete an admin whose options are set, before its listener starts. On reactor 0. */
-enum err admin_init(struct io *io, struct admin *admin);
+void admin_init(struct admin *admin);
 /* An http_handler_fn; `context` is the struct admin. */
 void admin_serve(struct io *io, void *context, struct exchange *exchange);
 /* Run `handler` as a request that admin_release_node waits for, so that it can use `node` unless
@@ -56,8 +56,6 @@ void admin_serve_caller(struct io *io, struct admin *admin, struct exchange *exc
 /* Give running requests a second to finish, cancel the rest, and clear `node`, which can then be
  * stopped. */
 void admin_release_node(struct io *io, struct admin *admin);
-/* After the listener has stopped. */
-void admin_deinit(struct admin *admin);
 
 /* --- admin_process.c --- */
 

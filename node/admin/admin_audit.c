@@ -1,11 +1,15 @@
 /* See admin_audit.h. */
 #include "admin_audit.h"
 
+#include "gateway/http.h"
+
 static const char *user_of(const struct admin_caller *caller)
 {
     if (caller->principal != NULL && !principal_is_root(caller->principal))
         return principal_user(caller->principal);
-    return strncmp(caller->name, "uid:", 4) == 0 ? "(local)" : REQUEST_USER_ROOT;
+    return slice_starts_with(slice_of_text(caller->name), SLICE_LITERAL(HTTP_TRUSTED_PEER_PREFIX))
+               ? "(local)"
+               : REQUEST_USER_ROOT;
 }
 
 struct audit_record admin_audit_record(const struct admin_caller *caller,

@@ -6,48 +6,32 @@
 #include "admin_login.h"
 #include "base/hash.h"
 #include "base/log.h"
+#include "gateway/http.h"
 #include "gateway/login_limiter.h"
 #include "runtime/deadline.h"
-#include "socket_owner.h"
 
 #include <inttypes.h>
 #include <openssl/crypto.h>
 #include <stdio.h>
-#include <unistd.h>
 
 #define METADATA_TIMEOUT_NS (5 * IO_NS_PER_S)
 #define WARNING_INTERVAL_NS IO_NS_PER_S
 
 /* --- local callers --- */
 
-struct owner_lookup {
-    struct exchange_endpoints endpoints;
-    uid_t uid;
-    enum err result;
-};
-
-static void look_up_owner(struct lane *lane, void *argument)
+bool admin_is_local_caller(const struct exchange *exchange)
 {
-    (void)lane;
-    struct owner_lookup *lookup = argument;
-    lookup->result = socket_owner_find(&lookup->endpoints, &lookup->uid);
+    return slice_starts_with(exchange->peer, SLICE_LITERAL(HTTP_TRUSTED_PEER_PREFIX));
 }
 
-bool admin_is_local_administrator(struct io *io, const struct admin_auth *auth,
-                                  struct exchange *exchange, struct admin_caller *caller)
+bool admin_is_local_administrator(const struct admin_auth *auth, const struct exchange *exchange,
+                                  struct admin_caller *caller)
 {
-    struct owner_lookup lookup;
-    if (auth->requires_credentials || admin_guard_is_proxied(exchange) ||
-        admin_guard_is_browser(exchange) || !exchange_endpoints(exchange, &lookup.endpoints) ||
-        !socket_owner_is_loopback(&lookup.endpoints) ||
-        lane_run(io, auth->lane, look_up_owner, &lookup) != OK || lookup.result != OK)
+    if (auth->requires_credentials || !admin_is_local_caller(exchange))
         return false;
-    /* If the connection was reset meanwhile, the socket that was found may be another user's new
-     * connection from the same port. */
-    if (!exchange_endpoints(exchange, &lookup.endpoints))
-        return false;
-    (void)snprintf(caller->name, sizeof caller->name, "uid:%u", lookup.uid); /* it fits */
-    return lookup.uid == 0 || lookup.uid == geteuid();
+    /* It fits. */
+    (void)snprintf(caller->name, sizeof caller->name, "%.*s", SLICE_PRINT(exchange->peer));
+    return true;
 }
 
 /* --- credentials --- */
@@ -151,7 +135,7 @@ static bool check_credentials(struct io *io, struct admin_auth *auth, struct nod
                       : "cannot authenticate: this request requires the root credentials or the "
                         "key of a user with admin rights; set "
                         "SHALE_ROOT_USER and SHALE_ROOT_PASSWORD, use curl -u USER:PASSWORD, or "
-                        "connect over loopback as root or as the server's user");
+                        "run shale admin on the server's host as root or as the server's user");
         return false;
     }
     enum err err = verify_credentials(io, node, origin, caller);
@@ -180,7 +164,9 @@ bool admin_authenticate(struct io *io, struct admin_auth *auth, struct node *nod
     struct forwarded_client client;
     enum err found = forwarded_find_client(auth->proxies, exchange->peer, &exchange->head, &client);
     bool forwarded = found == OK;
-    struct slice source = forwarded ? slice_of_text(client.peer) : exchange->peer;
+    struct slice source = forwarded                         ? slice_of_text(client.peer)
+                          : admin_is_local_caller(exchange) ? SLICE_LITERAL(HTTP_LOCAL_PEER)
+                                                            : exchange->peer;
     /* It fits. */
     (void)snprintf(out_caller->source, sizeof out_caller->source, "%.*s", SLICE_PRINT(source));
     /* The request as policy conditions see it. */
@@ -190,13 +176,14 @@ bool admin_authenticate(struct io *io, struct admin_auth *auth, struct node *nod
         .tls_version = forwarded ? NULL : exchange->tls_version,
         .request_id = exchange->request_id,
     };
-    origin.head.tls = forwarded ? client.tls : exchange->head.tls;
+    origin.head.tls =
+        forwarded ? client.tls : exchange->head.tls || admin_is_local_caller(exchange);
     /* A client must not pass for its proxy in a condition by sending a malformed header. */
     if (found != OK && found != ERR_NOT_FOUND) {
         origin.peer = SLICE_LITERAL("unknown:0");
         origin.head.tls = false;
     }
-    return admin_is_local_administrator(io, auth, exchange, out_caller) ||
+    return admin_is_local_administrator(auth, exchange, out_caller) ||
            check_credentials(io, auth, node, exchange, &origin, out_caller);
 }
 

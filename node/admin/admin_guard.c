@@ -76,18 +76,6 @@ const char *admin_guard_refuses(const struct admin_guard *guard, const struct ex
 
 /* --- credentials --- */
 
-bool admin_guard_is_proxied(const struct exchange *exchange)
-{
-    static const char *const of_proxies[] = {
-        "Forwarded", "Via", "X-Forwarded-For", "X-Forwarded-Host", "X-Forwarded-Proto", "X-Real-IP",
-    };
-    for (unsigned i = 0; i < sizeof of_proxies / sizeof of_proxies[0]; i++) {
-        if (s3_head_find(&exchange->head, of_proxies[i]) != NULL)
-            return true;
-    }
-    return slice_equal_text(exchange->head.version, "HTTP/1.0");
-}
-
 /* Browsers send Sec-Fetch-Site only to secure origins, and Origin not with every GET. */
 bool admin_guard_is_browser(const struct exchange *exchange)
 {

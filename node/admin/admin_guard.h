@@ -1,7 +1,7 @@
 /* Who may ask the admin listener for what.
  *
- * The server's own user needs no login on loopback (admin_auth.h), so that user's browser must not
- * act for a foreign page, whether through a cross-origin request or through DNS rebinding. */
+ * Some routes need no login, and a browser repeats Basic credentials by itself. So it must not act
+ * for a foreign page, whether through a cross-origin request or through DNS rebinding. */
 #pragma once
 #include "gateway/exchange.h"
 
@@ -13,10 +13,7 @@ struct admin_guard {
 /* NULL: the request may go on; else what to answer with 403. The Host is to be an address,
  * `localhost` or one of the names; a page of another origin gets nothing. */
 const char *admin_guard_refuses(const struct admin_guard *guard, const struct exchange *exchange);
-/* Whether the request shows signs of a proxy, in which case the socket's owner is not the caller.
- * HTTP/1.0 counts as one: it is the only trace that a bare nginx proxy_pass leaves. */
-bool admin_guard_is_proxied(const struct exchange *exchange);
-/* Whether the request shows signs of a browser, which acts for pages and not for its local user. */
+/* Whether the request shows signs of a browser. */
 bool admin_guard_is_browser(const struct exchange *exchange);
 
 enum { ADMIN_CREDENTIALS_BYTES_MAX = 512 };

@@ -194,8 +194,7 @@ static struct event_origin origin_of(const struct snapshot_request *request, str
                                      const struct admin_caller *caller)
 {
     const char *user = caller->principal != NULL ? principal_user(caller->principal) : "";
-    struct slice peer =
-        caller->principal != NULL ? slice_of_text(caller->source) : request->exchange->peer;
+    struct slice peer = slice_of_text(caller->source);
     bool is_bracketed = slice_starts_with(peer, SLICE_LITERAL("["));
     return (struct event_origin){
         .bucket = slice_of_text(request->bucket.name),

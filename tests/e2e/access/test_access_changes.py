@@ -5,7 +5,6 @@ import json
 
 import pytest
 from helpers import admin_api
-from helpers.console_client import send
 from helpers.names import unique
 from helpers.provisioning import admin, apply
 
@@ -34,7 +33,7 @@ LONG = "x" * 300
     ids=lambda target: target[:32],
 )
 def test_malformed_requests_are_refused(server, target):
-    assert send(server.admin_port, "POST", f"/access/{target}").status in (400, 404)
+    assert admin_api.send_locally(server, "POST", f"/access/{target}").status in (400, 404)
 
 
 @pytest.mark.parametrize(
@@ -95,7 +94,7 @@ def test_concurrent_commands_each_change_one_policy(server):
     user, policies = unique("user"), [unique("policy") for _ in range(8)]
     text = json.dumps({"Statement": [{"Effect": "Allow", "Action": "s3:GetObject", "Resource": "*"}]})
     for name in policies:
-        assert send(server.admin_port, "POST", f"/access/policy?name={name}", text).status == 200
+        assert admin_api.send_locally(server, "POST", f"/access/policy?name={name}", text).status == 200
     admin_api.admin(server, "user", "set", user, *policies[:4])
     with concurrent.futures.ThreadPoolExecutor(8) as pool:
         verbs = 4 * ["detach"] + 4 * ["attach"]

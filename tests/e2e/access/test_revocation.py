@@ -5,10 +5,9 @@ import contextlib
 import itertools
 import json
 import threading
-import urllib.request
 
 import pytest
-from helpers.admin_api import admin
+from helpers.admin_api import admin, send_locally
 from helpers.cluster import Cluster
 from helpers.console_client import Console, send
 from helpers.policies import policy_for
@@ -48,7 +47,7 @@ def temporary(response):
 
 def add_key(host, user, access_key, secret_key="the-secret-key"):
     body = json.dumps({"access_key": access_key, "secret_key": secret_key}).encode()
-    urllib.request.urlopen(f"http://{host.address}:{host.admin_port}/access/key?user={user}", body, 60).close()
+    assert send_locally(host, "POST", f"/access/key?user={user}", body).status == 200
     return access_key, secret_key, None
 
 

@@ -1,5 +1,6 @@
 """Authentication, TLS and the audit log of the admin listener."""
 
+import contextlib
 import json
 import os
 import re
@@ -7,16 +8,17 @@ import shutil
 import signal
 import socket
 import subprocess
+import sys
 import types
 
 import pytest
-from helpers.admin_api import ask
+from helpers.admin_api import ask, send_locally
 from helpers.certificates import Authority
 from helpers.clients import curl
 from helpers.commands import shale_admin
 from helpers.confinement import needs_root
-from helpers.proxies import nginx, reserved_port
-from helpers.server import ACCESS_KEY, SECRET_KEY, NotStarted, Server
+from helpers.faulty_link import FaultyLink
+from helpers.server import ACCESS_KEY, BINARY, SECRET_KEY, SMALL_SEGMENTS, NotStarted, Server
 from helpers.server import ROOT as REPOSITORY
 from helpers.wire import basic, eventually
 
@@ -46,23 +48,45 @@ def as_user(uid):
     return ["setpriv", f"--reuid={uid}", f"--regid={uid}", "--clear-groups"]
 
 
-def socket_of(uid, port):
-    """A connection whose socket belongs to `uid`."""
-    connection = socket.socket()
-    os.fchown(connection.fileno(), uid, -1)
-    connection.settimeout(60)
-    connection.connect(("127.0.0.1", port))
-    return connection
+def status_for(uid, server, method, target, *options):
+    command = [*as_user(uid), "curl", "-sS", "--noproxy", "*", "-o", os.devnull, "-w", "%{http_code}", "-X", method]
+    url = f"http://127.0.0.1:{server.admin_port}{target}"
+    return int(subprocess.run([*command, *options, url], capture_output=True, timeout=60, check=True).stdout)
 
 
-def request_bytes(method, target):
-    return f"{method} {target} HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n".encode()
+def socket_name(port, address="127.0.0.1"):
+    return f"shale/admin/{address}:{port}"
 
 
-def status_for(uid, server, method, target):
-    with socket_of(uid, server.admin_port) as connection, connection.makefile("rb") as response:
-        connection.sendall(request_bytes(method, target))
-        return int(response.readline().split()[1])
+def on_socket(server):
+    return "--abstract-unix-socket", socket_name(server.admin_port)
+
+
+@contextlib.contextmanager
+def tunnel_to(server):
+    """Yields the port of a TCP tunnel that runs as the server's user, like `ssh -L` and `kubectl port-forward`."""
+    with contextlib.closing(FaultyLink(server.admin_port)) as link:
+        yield link.port
+
+
+@contextlib.contextmanager
+def taken_by(uid, name):
+    """Yields a socket with this name. The kernel reports the user who calls `listen`."""
+    with socket.socket(socket.AF_UNIX) as taken:
+        taken.bind(f"\0{name}")
+        script = f"import os, socket; os.setuid({uid}); socket.socket(fileno={taken.fileno()}).listen()"
+        subprocess.run([sys.executable, "-c", script], pass_fds=[taken.fileno()], check=True)
+        taken.setblocking(False)
+        yield taken
+
+
+def received_by(listener):
+    received = b""
+    with contextlib.suppress(BlockingIOError):
+        while True:
+            with listener.accept()[0] as connection:
+                received += connection.recv(4096)
+    return received
 
 
 def user_names(server):
@@ -85,12 +109,13 @@ def test_only_root_and_the_service_user_need_no_credentials(open_folder, new_ser
     server = new_server(open_folder / "drive")
     server.wrapper = as_user(SERVICE)
     server.start()
-    for uid in (STRANGER, NOBODY):
+    for uid, way in ((STRANGER, on_socket(server)), (NOBODY, on_socket(server)), (0, ()), (SERVICE, ())):
         for method, target in PROTECTED:
-            assert status_for(uid, server, method, target) == 401, (uid, target)
+            assert status_for(uid, server, method, target, *way) == 401, (uid, target)
         for target in ("/health/ready", "/metrics", "/cluster", "/drives", "/scrub", "/log"):
-            assert status_for(uid, server, "GET", target) == 200, (uid, target)
+            assert status_for(uid, server, "GET", target, *way) == 200, (uid, target)
     assert user_names(server) == []
+    assert status_for(SERVICE, server, "GET", "/access", *on_socket(server)) == 200
 
     address = ["--address", f"127.0.0.1:{server.admin_port}"]
     refused = shale_admin(*address, "user", "set", "ann", wrapper=as_user(STRANGER))
@@ -106,41 +131,96 @@ def test_only_root_and_the_service_user_need_no_credentials(open_folder, new_ser
 
 
 @needs_root
-def test_closing_the_socket_early_does_not_make_a_caller_root(node):
-    def handled():
-        return node.metrics()['shale_http_answers_total{server="admin",class="4xx"}']
-
-    before = handled()
-    node.process.send_signal(signal.SIGSTOP)
-    try:
-        with socket_of(STRANGER, node.admin_port) as connection:
-            connection.sendall(request_bytes("POST", "/access/user?name=mallory"))
-    finally:
-        node.process.send_signal(signal.SIGCONT)
-    assert eventually(lambda: handled() > before)
-    assert "mallory" not in user_names(node)
-
-
-@needs_root
 def test_unmapped_users_are_not_mistaken_for_a_server_that_runs_as_nobody(new_server):
     server = new_server()
     server.wrapper = [shutil.which("unshare"), f"--map-user={NOBODY}", f"--map-group={NOBODY}"]
     if subprocess.run([*server.wrapper, "true"], check=False).returncode != 0:
         pytest.skip("user namespaces are not available")
     server.start()
-    assert status_for(STRANGER, server, "GET", "/access") == 401
-    assert ask(server, "GET", "/access", Authorization=ROOT)[0] == 200
+    assert status_for(STRANGER, server, "GET", "/access", *on_socket(server)) == 401
+    assert send_locally(server, "GET", "/access", headers={"Authorization": ROOT}).status == 200
 
 
-def test_a_bare_proxy_pass_does_not_lend_its_user_to_its_clients(node, tmp_path):
-    """nginx runs as the server's own user here."""
-    with reserved_port() as port:
-        site = f"server {{ listen 127.0.0.1:{port}; location / {{ proxy_pass http://127.0.0.1:{node.admin_port}; }} }}"
-        with nginx(tmp_path, site, port):
-            for method, target in PROTECTED:
-                assert ask(node, method, target, port=port)[0] == 401, target
-            assert ask(node, "GET", "/access", port=port, Authorization=ROOT)[0] == 200
+def test_a_tunnel_does_not_lend_its_user_to_its_clients(node):
+    with tunnel_to(node) as port:
+        for method, target in PROTECTED:
+            assert ask(node, method, target, port=port)[0] == 401, target
+        assert "requires the root credentials" in shale_admin("--address", f":{port}", "user").stderr
+        assert shale_admin("--address", f":{port}", "user", **ROOT_VARIABLES).returncode == 0
     assert "mallory" not in user_names(node)
+
+
+@pytest.mark.parametrize(
+    ("bound", "spellings"),
+    [
+        ("127.0.0.1", ["127.0.0.1", "localhost", "", "http://127.0.0.1"]),
+        ("127.0.0.9", ["127.0.0.9"]),
+        ("0.0.0.0", ["0.0.0.0", "127.0.0.9", "localhost"]),
+        ("", ["", "127.0.0.9", "localhost"]),
+    ],
+)
+def test_shale_admin_finds_the_socket_of_a_listener(tmp_path, bound, spellings):
+    command = [BINARY, "server", tmp_path, "--address", "127.0.0.1:0", "--admin-address", f"{bound}:0"]
+    with subprocess.Popen(command, env=SMALL_SEGMENTS, stdout=subprocess.PIPE, text=True) as server:
+        try:
+            port = next(line for line in server.stdout if line.startswith("admin: ")).strip().rpartition(":")[2]
+            for spelling in spellings:
+                done = shale_admin("--address", f"{spelling}:{port}", "user")
+                assert done.returncode == 0, done
+            if bound.startswith("127."):
+                assert shale_admin("--address", f"127.0.0.10:{port}", "user").returncode == 3
+        finally:
+            server.terminate()
+
+
+@needs_root
+def test_a_user_who_takes_the_name_of_the_socket_gains_nothing(open_folder, new_server):
+    server = new_server(open_folder / "drive")
+    server.wrapper = as_user(SERVICE)
+    server.start().stop()
+    address = ["--address", f":{server.admin_port}"]
+    with taken_by(STRANGER, socket_name(server.admin_port)) as taken:
+        assert shale_admin(*address, "user").returncode == 3
+        server.start(ready=False)
+        for uid in (0, SERVICE):
+            assert shale_admin(*address, "user", "set", f"by-{uid}", wrapper=as_user(uid)).returncode == 0
+        assert received_by(taken) == b""
+    assert user_names(server) == ["by-0", f"by-{SERVICE}"]
+    assert eventually(lambda: "another process has the name of the admin socket" in server.log())
+    # Nor beside a listener that has no socket.
+    with tunnel_to(server) as port, taken_by(STRANGER, socket_name(port)) as taken:
+        assert "by-0" in shale_admin("--address", f":{port}", "user", **ROOT_VARIABLES).stdout
+        assert received_by(taken) == b""
+
+
+@needs_root
+def test_a_waiting_command_sends_nothing_to_whoever_takes_the_name_later(new_server):
+    server = new_server().start()
+    with subprocess.Popen(
+        [BINARY, "admin", "--address", f":{server.admin_port}", "drives", "--watch"], stdout=subprocess.PIPE
+    ) as watch:
+        assert watch.stdout.readline()
+        watch.send_signal(signal.SIGSTOP)
+        try:
+            server.stop()
+            with taken_by(STRANGER, socket_name(server.admin_port)) as taken:
+                watch.send_signal(signal.SIGCONT)
+                assert watch.wait(60) == 3
+                assert received_by(taken) == b""
+        finally:
+            watch.kill()
+
+
+def test_the_socket_needs_no_certificate(new_server, tmp_path):
+    certificate, key = Authority(tmp_path).give("admin", 2)
+    server = new_server(flags=["--admin-tls-cert", str(certificate), "--admin-tls-key", str(key)]).start()
+    for scheme in ("", "https://"):
+        assert shale_admin("--address", f"{scheme}127.0.0.1:{server.admin_port}", "user").returncode == 0
+
+
+def test_a_refusal_reaches_a_local_client_that_is_still_sending(node):
+    response = send_locally(node, "POST", "/access/policy?name=large", b" " * 500_000)
+    assert response.status == 413 and b"exceeds" in response.body
 
 
 # --- the audit log ---
@@ -184,8 +264,10 @@ def locked(tmp_path_factory):
     certificate, key = authority.give("admin", 2)
     flags = ["--admin-tls-cert", str(certificate), "--admin-tls-key", str(key), "--admin-require-credentials"]
     server = Server(folder / "drive", folder / "server.log", flags).start(ready=False)
-    address = f"127.0.0.1:{server.admin_port}"
-    yield types.SimpleNamespace(server=server, authority=authority, certificate=certificate, address=address)
+    with tunnel_to(server) as port:  # or `shale admin` would use the socket
+        yield types.SimpleNamespace(
+            server=server, authority=authority, certificate=certificate, port=port, address=f"127.0.0.1:{port}"
+        )
     server.stop()
 
 
@@ -198,7 +280,8 @@ def test_only_health_is_open_when_credentials_are_required(locked):
         assert status(target) == 401, target
         assert status(target, "-u", f"{ACCESS_KEY}:{SECRET_KEY}") == 200, target
     assert status("/scrub", "-X", "POST") == status("/metrics", "-u", f"{ACCESS_KEY}:wrong") == 401
-    assert ask(locked.server, "GET", "/health/live")[0] == 400
+    assert ask(locked.server, "GET", "/health/live", port=locked.port)[0] == 400
+    assert locked.server.admin("/access")[0] == 401
 
 
 TOKEN = "0123456789abcdef" * 2
@@ -246,11 +329,11 @@ def test_shale_admin_uses_tls_and_credentials(locked, tmp_path):
     assert "requires the root credentials" in shale_admin(*ca, "metrics").stderr
     file = tmp_path / "root-credentials"
     file.write_text(f"access_key={ACCESS_KEY}\nsecret_key={SECRET_KEY}\n")
-    url = f"https://localhost:{locked.server.admin_port}"
+    url = f"https://localhost:{locked.port}"
     done = shale_admin("--address", url, "--credentials", file, "user", "set", "ann", SHALE_ADMIN_CA=ca[-1])
     assert done.returncode == 0, done
     # With the server's environment, as in a container's health check.
-    inside = {"SHALE_ADMIN_ADDRESS": f":{locked.server.admin_port}", "SHALE_ADMIN_TLS_CERT": locked.certificate}
+    inside = {"SHALE_ADMIN_ADDRESS": f":{locked.port}", "SHALE_ADMIN_TLS_CERT": locked.certificate}
     assert shale_admin("ready", **inside).stdout == "ready\n"
     for flag in ("--ca", "--credentials"):
         done = shale_admin("--address", url, flag, tmp_path / "missing", "status")
@@ -266,7 +349,7 @@ def test_shale_admin_rejects_a_certificate_that_it_cannot_verify(locked, tmp_pat
         # --ca replaces the system's authorities.
         ([locked.address, "--ca", other.certificate], {"SSL_CERT_FILE": locked.authority.certificate}),
         # The same listener under a name that is not in its certificate.
-        ([f"[::ffff:127.0.0.1]:{locked.server.admin_port}", "--ca", locked.authority.certificate], {}),
+        ([f"[::ffff:127.0.0.1]:{locked.port}", "--ca", locked.authority.certificate], {}),
     ):
         done = shale_admin("--address", *arguments, "live", **variables)
         assert done.returncode == 3 and "cannot establish TLS" in done.stderr, done

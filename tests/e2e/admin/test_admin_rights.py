@@ -256,21 +256,6 @@ def test_shale_admin_takes_the_key_of_a_user(new_server):
     assert "cannot authenticate" in run("user").stderr
 
 
-@pytest.mark.parametrize(
-    "headers",
-    [
-        {"User-Agent": "Mozilla/5.0"},
-        {"Sec-Fetch-Site": "same-origin"},
-        {"Host": "localhost", "Origin": "http://localhost"},
-    ],
-)
-def test_a_browser_on_loopback_is_no_administrator(node, headers):
-    assert send(node.admin_port, "GET", "/access").status == 200
-    assert send(node.admin_port, "GET", "/access", headers=headers).status == 401
-    assert send(node.admin_port, "POST", "/scrub", headers=headers).status == 401
-    assert send(node.admin_port, "GET", "/cluster", headers=headers).status == 200
-
-
 # --- own keys ---
 
 

@@ -10,6 +10,7 @@ import types
 import urllib.parse
 
 import pytest
+from helpers.admin_api import send_locally
 from helpers.commands import shale_admin
 from helpers.console_client import send
 from helpers.server import BINARY, ROOT, Server
@@ -18,7 +19,6 @@ from helpers.wire import eventually
 API = json.loads((ROOT / "docs/reference/admin-api.json").read_text())
 ROUTES = json.loads(subprocess.run([BINARY, "__routes"], capture_output=True, check=True).stdout)
 CHANGES = [route for route in ROUTES if route["method"] != "GET"]
-STRANGER = {"Via": "1.1 proxy"}  # ends the exemption of loopback callers
 NAME = "confidential"  # of a bucket, object, user, group, policy and KMS key, and part of every secret
 POLICY = {"Statement": [{"Effect": "Allow", "Action": "s3:GetObject", "Resource": "*"}]}
 
@@ -30,7 +30,7 @@ def site(tmp_path_factory):
     server = Server([folder / f"d{number}" for number in range(3)], folder / "server.log").start()
     with socket.socket() as receiver:
         receiver.bind(("127.0.0.1", 0))
-        site = types.SimpleNamespace(server=server, port=server.admin_port)
+        site = types.SimpleNamespace(server=server)
         try:
             populate(site, folder, f"http://127.0.0.1:{receiver.getsockname()[1]}")
             yield site
@@ -39,7 +39,7 @@ def site(tmp_path_factory):
 
 
 def get(site, path):
-    response = send(site.port, "GET", path)
+    response = send_locally(site.server, "GET", path)
     assert response.status == 200, (path, response.body)
     return response.json
 
@@ -60,7 +60,7 @@ def populate(site, folder, url):
         (f"/snapshots/create?bucket={NAME}&name={NAME}", {}),
         ("/backup/schedule", backups),
     ):
-        response = send(site.port, "POST", target, json.dumps(body))
+        response = send_locally(site.server, "POST", target, json.dumps(body))
         assert response.status == 200, (target, response.body)
     site.values = {
         "level": "debug",
@@ -126,7 +126,7 @@ def unchanged(site):
     assert state(site) == before
 
 
-def call(site, route, extra="", body=None, headers=None):
+def call(site, route, extra="", body=None, as_stranger=False):
     """A request that is valid, but for `extra` in its query and for `body`."""
     path, changes = route["path"], route in CHANGES
     names = [one["name"] for one in route["parameters"] if one["required"]]
@@ -136,7 +136,8 @@ def call(site, route, extra="", body=None, headers=None):
         query |= site.queries.get(path, {})
     if changes and body is None and path in site.bodies:
         body = json.dumps(site.bodies[path])
-    return send(site.port, route["method"], f"{path}?{urllib.parse.urlencode(query)}&{extra}", body, headers)
+    request = (route["method"], f"{path}?{urllib.parse.urlencode(query)}&{extra}", body)
+    return send(site.server.admin_port, *request) if as_stranger else send_locally(site.server, *request)
 
 
 def assert_refused(response, words, route):
@@ -146,13 +147,13 @@ def assert_refused(response, words, route):
 def test_only_status_is_public_and_it_names_nothing(site, unchanged):
     public = []
     for route in ROUTES:
-        response = call(site, route, headers=STRANGER)
+        response = call(site, route, as_stranger=True)
         assert response.status == (401 if route["access"] == "private" else 200), route["path"]
         assert NAME.encode() not in response.body, route["path"]
         public += [route["path"]] * (response.status == 200)
         for parameter in route["parameters"]:
             if parameter["needs"]:
-                assert call(site, route, f"{parameter['name']}=true", headers=STRANGER).status == 401
+                assert call(site, route, f"{parameter['name']}=true", as_stranger=True).status == 401
     # A route must not join these without a review of what it reveals.
     assert " ".join(public) == (
         "/health/live /health/ready /metrics /log /problems /cluster /capacity "
@@ -176,7 +177,7 @@ def test_misspelled_repeated_and_invalid_parameters_are_refused(site, unchanged)
             if parameter["type"] == "switch" or parameter["words"]:
                 assert_refused(call(site, route, f"{name}=yes"), f"parameter '{name}'", route)
         if any(one["required"] or one["alternative"] for one in route["parameters"]):
-            assert_refused(send(site.port, route["method"], route["path"]), "parameter", route)
+            assert_refused(send_locally(site.server, route["method"], route["path"]), "parameter", route)
 
 
 def test_misspelled_and_repeated_fields_are_refused(site, unchanged):
@@ -240,10 +241,10 @@ def run_all(commands):
 
 def test_a_misspelled_name_creates_nothing_and_fails(site, unchanged):
     for query in ("disabled=true", "disabled=false", "detach=readonly", f"leave={NAME}", "groups=", "subjects="):
-        response = send(site.port, "POST", f"/access/user?name=alcie&{query}")
+        response = send_locally(site.server, "POST", f"/access/user?name=alcie&{query}")
         assert response.status == 404 and "no such user" in response.json["error"], query
     for query in ("disabled=true", "disabled=false", "detach=readonly"):
-        assert send(site.port, "POST", f"/access/group?name=alcie&{query}").status == 404, query
+        assert send_locally(site.server, "POST", f"/access/group?name=alcie&{query}").status == 404, query
     messages = {
         "user disable alcie": "no such user",
         "user enable alcie": "no such user",
@@ -263,14 +264,16 @@ def test_a_misspelled_name_creates_nothing_and_fails(site, unchanged):
         f"buckets class {NAME} ALCIE": "no such class",
         "classes reset ALCIE": "no such class",
     }
-    results = run_all(["--address", f"127.0.0.1:{site.port}", *words.split()] for words in messages)
+    results = run_all(["--address", f"127.0.0.1:{site.server.admin_port}", *words.split()] for words in messages)
     for done, message in zip(results, messages.values(), strict=True):
         assert done.returncode == 1 and message in done.stderr, done
 
 
 def test_provisioning_creates_a_disabled_user(site, tmp_path):
     (tmp_path / "shale.yaml").write_text("users: {dormant: {disabled: true}}")
-    done = shale_admin("--address", f"127.0.0.1:{site.port}", "provision", "apply", tmp_path / "shale.yaml")
+    done = shale_admin(
+        "--address", f"127.0.0.1:{site.server.admin_port}", "provision", "apply", tmp_path / "shale.yaml"
+    )
     assert done.returncode == 0, done
     assert [user["disabled"] for user in get(site, "/access")["users"] if user["name"] == "dormant"] == [True]
 
@@ -291,7 +294,7 @@ def test_each_command_shows_its_own_flags_and_refuses_the_others(site, unchanged
         operands = [NAME for operand in action.get("operands", "").split() if not operand.startswith("[")]
         others[action["name"]] = [
             "--address",
-            f"127.0.0.1:{site.port}",
+            f"127.0.0.1:{site.server.admin_port}",
             *action["name"].split(),
             *operands,
             "--dry-run",

@@ -11,6 +11,7 @@ import urllib.parse
 
 import pytest
 from helpers import wire
+from helpers.admin_api import send_locally
 from helpers.certificates import Authority
 from helpers.console_client import send
 from helpers.kube_api import KubeApi
@@ -336,7 +337,7 @@ def test_an_assignment_is_for_one_namespace_only(site, shale):
     assert wire.request(shale, "PUT", site.name).status == 200
     admin(shale, "tenants", "assign", site.name, "heir", status=2)
     for query in ("tenant=heir", "tenant=heir&tenant_id=", "tenant_id=1"):
-        assert send(shale.admin_port, "POST", f"/tenants/assign?bucket={site.name}&{query}").status == 400
+        assert send_locally(shale, "POST", f"/tenants/assign?bucket={site.name}&{query}").status == 400
     command = site.start().bucket("heir", "BucketTaken").split("`")[1].split()[2:]
     site.stop()
     admin(shale, *command)
@@ -616,7 +617,7 @@ def test_two_controllers_agree(site):
 
 def post(shale, route, bucket, tenant, body=None, **more):
     query = {"bucket": bucket, "tenant": tenant, "tenant_id": f"id-{tenant}", "id": bucket, "generation": 1} | more
-    return send(shale.admin_port, "POST", f"/tenants/{route}?{urllib.parse.urlencode(query)}", body)
+    return send_locally(shale, "POST", f"/tenants/{route}?{urllib.parse.urlencode(query)}", body)
 
 
 def declare(shale, bucket, tenant, **settings):

@@ -2,15 +2,15 @@
 
 import base64
 import concurrent.futures
-import contextlib
-import http.client
 import json
 import re
 import types
 
 import pytest
 from helpers import wire
+from helpers.admin_api import send_locally
 from helpers.alerts import assert_fire, scrape
+from helpers.console_client import send
 from helpers.errors import error_code
 from helpers.objects import bucket_names
 from helpers.problems import assert_problems
@@ -27,14 +27,6 @@ EVERYTHING = ROOT / "tests/fuzz/corpus/provision/everything.yaml"
 def status_as(server, access_key, secret_key, method, target):
     client = types.SimpleNamespace(port=server.port, signer=wire.Signer(access_key, secret_key))
     return wire.request(client, method, *target[1:].split("/", 1)).status
-
-
-def send(port, method, target, body=""):
-    """The status and body of the response to a request without credentials."""
-    with contextlib.closing(http.client.HTTPConnection("127.0.0.1", port, timeout=60)) as connection:
-        connection.request(method, target, body)
-        response = connection.getresponse()
-        return response.status, response.read().decode()
 
 
 def anonymous_status(server, method, target):
@@ -141,7 +133,7 @@ def test_no_host_revives_a_rotated_secret(new_role_cluster, tmp_path):
 
     def set_by_hand(secret):
         body = json.dumps({"access_key": "app", "secret_key": secret})
-        assert send(first.admin_port, "POST", "/access/key?user=app", body)[0] == 200
+        assert send_locally(first, "POST", "/access/key?user=app", body)[0] == 200
 
     set_by_hand("set-by-hand")
     assert start_with(second, tmp_path, new) == stale
@@ -346,8 +338,8 @@ def test_a_request_cannot_read_the_files_or_variables_of_the_server(running, tmp
     for reference in (f"{{file: {tmp_path}/secret}}", "{env: PATH}"):
         text = f"users: {{eve: {{keys: {{access_key: eve, secret_key: {reference}}}}}}}"
         body = {"file": "f", "inputs": {"file:f": base64.b64encode(text.encode()).decode()}}
-        status, response = send(running.admin_port, "POST", "/provision", json.dumps(body))
-        assert status == 400 and "the request lacks" in response
+        response = send_locally(running, "POST", "/provision", json.dumps(body))
+        assert response.status == 400 and b"the request lacks" in response.body
 
 
 @pytest.mark.full

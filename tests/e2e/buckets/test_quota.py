@@ -36,9 +36,8 @@ def test_usage_equals_a_recount_in_the_api_and_the_metrics(server, s3):
 
 
 def test_bucket_names_need_credentials(server, bucket):
-    browser = {"User-Agent": "Mozilla/5.0"}  # it does not get the exemption for loopback
     for path in ("/metrics/buckets", "/buckets/usage", f"/buckets/quota?bucket={bucket}"):
-        assert ask(server, "GET", path, **browser)[0] == 401
+        assert ask(server, "GET", path, port=server.admin_port)[0] == 401
     assert bucket not in server.admin("/metrics")[1]
 
 

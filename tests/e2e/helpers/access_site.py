@@ -4,7 +4,6 @@ import contextlib
 import dataclasses
 import datetime
 import hmac
-import http.client
 import itertools
 import json
 import urllib.parse
@@ -14,7 +13,7 @@ from pathlib import Path
 from helpers.cluster import Cluster
 from helpers.forms import BOUNDARY, form, policy_text, sign_v4
 from helpers.names import unique
-from helpers.server import ACCESS_KEY, SECRET_KEY, Server
+from helpers.server import ACCESS_KEY, SECRET_KEY, AdminConnection, Server
 from helpers.wire import Answer, Connection, Signer, encode_path, eventually, md5_text
 
 ACCOUNT = "000000000000"
@@ -142,7 +141,7 @@ class Site:
             self._last.close()
 
     def admin(self, target: str, body: str | bytes = "") -> tuple[int, dict[str, str]]:
-        with contextlib.closing(http.client.HTTPConnection("127.0.0.1", self.hosts[0].admin_port, timeout=60)) as admin:
+        with contextlib.closing(AdminConnection(self.hosts[0])) as admin:
             admin.request("POST", target, body)
             response = admin.getresponse()
             return response.status, json.loads(response.read())

@@ -1,5 +1,6 @@
 """Requests to the admin listener, and checks of its responses against the OpenAPI description."""
 
+import contextlib
 import http.client
 import json
 import subprocess
@@ -7,13 +8,19 @@ import urllib.parse
 
 import jsonschema
 
-from helpers.server import BINARY, ROOT
+from helpers.console_client import Response
+from helpers.server import BINARY, ROOT, AdminConnection
 
 API = json.loads((ROOT / "docs/reference/admin-api.json").read_text())
 
 
 def ask(node, method, path, port=None, **headers):
-    """(status, text) of the admin listener, or another port; names with _ for -."""
+    """(status, text) of the admin listener, or another port; names with _ for -.
+
+    Without a port and headers, the request goes to the admin socket.
+    """
+    if port is None and not headers:
+        return node.admin(path, method, 20)
     connection = http.client.HTTPConnection("127.0.0.1", port or node.admin_port, timeout=20)
     connection.putrequest(method, path, skip_host="Host" in headers)
     for name, value in headers.items():
@@ -23,6 +30,13 @@ def ask(node, method, path, port=None, **headers):
     text = answer.read().decode()
     connection.close()
     return answer.status, text
+
+
+def send_locally(host, method, target, body=None, headers=None):
+    with contextlib.closing(AdminConnection(host)) as connection:
+        connection.request(method, target, body, headers or {})
+        response = connection.getresponse()
+        return Response(response.status, response.headers, response.read())
 
 
 def get_json(server, route):

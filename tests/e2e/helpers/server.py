@@ -4,16 +4,16 @@ import contextlib
 import ctypes
 import errno
 import fcntl
+import http.client
 import itertools
 import os
 import pathlib
 import re
 import signal
+import socket
 import struct
 import subprocess
 import time
-import urllib.error
-import urllib.request
 
 import boto3
 import botocore.config
@@ -47,6 +47,23 @@ def own_ports():
 
 
 PORTS = own_ports()
+
+
+class AdminConnection(http.client.HTTPConnection):
+    """To the admin socket of a host, or to its port if it is in another network or runs a release without one."""
+
+    def __init__(self, host, timeout=60):
+        super().__init__(host.address, host.admin_port, timeout=timeout)
+
+    def connect(self):
+        for bound in [self.host, "0.0.0.0", "[::]"] if self.host.startswith("127.") else [self.host]:
+            local = socket.socket(socket.AF_UNIX)
+            local.settimeout(self.timeout)
+            if local.connect_ex(f"\0shale/admin/{bound}:{self.port}") == 0:
+                self.sock = local
+                return
+            local.close()
+        super().connect()
 
 
 class Server:
@@ -160,13 +177,11 @@ class Server:
         return f"{self.scheme}://{self.address}:{self.port}"
 
     def admin(self, path, method="GET", timeout=10):
-        """Status and text of the admin listener."""
-        call = urllib.request.Request(f"http://{self.address}:{self.admin_port}{path}", method=method)
-        try:
-            with urllib.request.urlopen(call, timeout=timeout) as response:
-                return response.status, response.read().decode()
-        except urllib.error.HTTPError as error:
-            return error.code, error.read().decode()
+        """Status and text of the admin API."""
+        with contextlib.closing(AdminConnection(self, timeout)) as connection:
+            connection.request(method, path)
+            response = connection.getresponse()
+            return response.status, response.read().decode()
 
     def is_ready(self):
         try:

@@ -6,6 +6,7 @@ import uuid
 
 import pytest
 from botocore.exceptions import ClientError
+from helpers.admin_api import send_locally
 from helpers.console_client import send
 from helpers.recovery_points import points, summary
 from helpers.releases import LATEST, level, release, switch
@@ -30,7 +31,7 @@ def policy(*prefixes, principal=None):
 
 
 def post(host, target, body=None):
-    response = send(host.admin_port, "POST", target, body=body)
+    response = send_locally(host, "POST", target, body=body)
     assert response.status == 200, response.body
 
 

@@ -1,6 +1,5 @@
 shale_unit_test(admin_guard USES exchange base node_admin)
 shale_unit_test(backup USES base node_backup)
-shale_unit_test(socket_owner USES exchange base node_admin)
 shale_unit_test(node USES node gateway meta storaged kv runtime base PRIVATE meta)
 shale_unit_test(snapshot_schedule USES base node_snapshots)
 shale_unit_test(ticket USES base node_console)

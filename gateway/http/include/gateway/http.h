@@ -25,6 +25,11 @@ struct trusted_proxies;
 
 enum { HTTP_CONNECTIONS_PER_SOURCE_DEFAULT = 512 };
 
+/* The `peer` of an exchange on the local socket: "uid:N" for root and this process's user. Others
+ * count as clients on the loopback interface. */
+#define HTTP_TRUSTED_PEER_PREFIX "uid:"
+#define HTTP_LOCAL_PEER "127.0.0.1:0"
+
 /* Runs on a fiber of the reactor that owns the connection. The exchange lives until it returns. A
  * handler that returns without an answer, or in the middle of one, closes the connection. */
 typedef void http_handler_fn(struct io *io, void *context, struct exchange *exchange);
@@ -59,6 +64,8 @@ struct http_options {
     /* PEM files; both: HTTPS only, TLS 1.2 or 1.3. NULL: plain HTTP. */
     const char *tls_certificate_path; /* with its chain */
     const char *tls_key_path;
+    /* Also serve on gateway/local_socket.h, without TLS and with connection limits of its own. */
+    bool has_local_socket;
 };
 
 /* Whether servers with these options could start beside each other now: their addresses are free

@@ -74,32 +74,6 @@ static void pages_get_nothing_by_any_way(void **unused)
     }
 }
 
-static void proxy_headers_and_http_1_0_mark_a_proxied_request(void **unused)
-{
-    (void)unused;
-    static const struct {
-        const char *version, *header;
-        bool proxied;
-    } cases[] = {
-        {"HTTP/1.1", "Accept", false},
-        {"HTTP/1.0", "Accept", true},
-        {"HTTP/1.1", "X-Forwarded-For", true},
-        {"HTTP/1.1", "X-Forwarded-Host", true},
-        {"HTTP/1.1", "X-Forwarded-Proto", true},
-        {"HTTP/1.1", "X-Real-IP", true},
-        {"HTTP/1.1", "Via", true},
-        {"HTTP/1.1", "forwarded", true},
-    };
-    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
-        struct memory_exchange memory;
-        begin(&memory, &(struct headers){.host = "localhost"});
-        memory_exchange_header(&memory, cases[i].header, SLICE_LITERAL("10.0.0.1"));
-        memory.exchange.head.version = slice_of_text(cases[i].version);
-        assert_int_equal(admin_guard_is_proxied(&memory.exchange), cases[i].proxied);
-        memory_exchange_deinit(&memory);
-    }
-}
-
 static void credentials_are_whole_or_nothing(void **unused)
 {
     (void)unused;
@@ -134,7 +108,6 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(pages_get_nothing_by_any_way),
-        cmocka_unit_test(proxy_headers_and_http_1_0_mark_a_proxied_request),
         cmocka_unit_test(credentials_are_whole_or_nothing),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -578,6 +578,20 @@ static bool secrets_equal(struct slice a, struct slice b)
     return equal;
 }
 
+enum s3_error access_count_sign_in(struct io *io, struct context *context, struct slice access_key,
+                                   bool key_exists, bool is_correct)
+{
+    struct login_attempt attempt = {.peer = context->exchange->peer,
+                                    .access_key = access_key,
+                                    .key_exists = key_exists,
+                                    .is_correct = is_correct};
+    if (login_limiter_check(io, context->gateway->logins, &attempt) != ERR_LIMIT)
+        return S3_OK;
+    return S3_FAIL_SAY(&context->failure, S3_SLOW_DOWN,
+                       "Too many sign-ins have failed; retry in %d seconds.",
+                       LOGIN_KEY_INTERVAL_MS / 1000);
+}
+
 enum s3_error access_check_secret(struct io *io, struct context *context, struct slice access_key,
                                   struct slice secret, struct slice session_token)
 {
@@ -588,9 +602,10 @@ enum s3_error access_check_secret(struct io *io, struct context *context, struct
     if (!is_access_key(access_key))
         return refuse_login(context);
     TRY(identify(io, context, &credential, &key, &expected));
-    if (!secrets_equal(secret, expected) || expected.bytes == 0)
-        return refuse_login(context);
-    return load_caller(io, context, key);
+    bool is_correct = secrets_equal(secret, expected) && expected.bytes > 0;
+    if (session_token.bytes == 0) /* the secret of a session is random */
+        TRY(access_count_sign_in(io, context, access_key, key != NULL, is_correct));
+    return is_correct ? load_caller(io, context, key) : refuse_login(context);
 }
 
 enum s3_error access_check_proof(struct io *io, struct context *context, struct slice access_key,

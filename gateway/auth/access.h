@@ -42,6 +42,10 @@ enum s3_error access_resume(struct io *io, struct context *context);
 enum s3_error access_find_seal_key(struct io *io, struct context *context,
                                    uint8_t out_key[SESSION_SEAL_BYTES]);
 
+/* Count a sign-in (gateway/login_limiter.h), without waiting. S3_SLOW_DOWN: it must be refused,
+ * whether it is correct or not. */
+enum s3_error access_count_sign_in(struct io *io, struct context *context, struct slice access_key,
+                                   bool key_exists, bool is_correct);
 /* Whether a request that ended with `error` had an unknown key or a wrong signature. */
 bool access_is_failed_login(enum s3_error error);
 /* Throttle such a request (gateway/login_limiter.h). Returns `error`, or S3_SLOW_DOWN. */

@@ -5,6 +5,7 @@
 #include "base/encode.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "gateway/forwarded.h"
 
 #include <arpa/inet.h>
 #include <openssl/sha.h>
@@ -69,7 +70,10 @@ static uint64_t tag_of(const struct login_limiter *limiter, enum counter counter
     uint8_t digest[SHA256_DIGEST_LENGTH];
     AUTO_VALUE(bytes) input = {.max = SEED_BYTES + ADDRESS_BYTES + 1 + KEY_BYTES_MAX};
     bytes_append(&input, slice_of(limiter->seed, SEED_BYTES));
-    parse_source(peer, bytes_extend(&input, ADDRESS_BYTES));
+    /* Every user of this host can send from all of 127.0.0.0/8. */
+    bool is_local_sign_in = counter != COUNTER_FAILURES && peer_is_loopback(peer);
+    parse_source(is_local_sign_in ? SLICE_LITERAL("127.0.0.1:0") : peer,
+                 bytes_extend(&input, ADDRESS_BYTES));
     bytes_append_byte(&input, (uint8_t)counter);
     bytes_append(&input, slice_first(access_key, KEY_BYTES_MAX));
     (void)SHA256(input.data, input.bytes, digest); /* it returns `digest` */
@@ -195,18 +199,24 @@ enum err login_limiter_throttle(struct io *io, struct login_limiter *limiter, st
     return waits ? OK : FAIL(ERR_LIMIT, "too many failed attempts to authenticate");
 }
 
-enum err login_limiter_admit(struct io *io, struct login_limiter *limiter,
+enum err login_limiter_check(struct io *io, struct login_limiter *limiter,
                              const struct login_attempt *attempt)
 {
     uint64_t now_ms = io_now_ns(io) / IO_NS_PER_MS;
     provide_seed(io, limiter);
     enum login_result result = login_limiter_decide(limiter, attempt, now_ms);
-    if (result == LOGIN_ACCEPTED)
-        return OK;
     if (result == LOGIN_THROTTLED) {
         warn_throttled(limiter, attempt->peer, now_ms);
         return FAIL(ERR_LIMIT, "too many failed sign-ins");
     }
-    TRY(login_limiter_throttle(io, limiter, attempt->peer));
-    return FAIL(ERR_PRECONDITION, "wrong credentials");
+    return result == LOGIN_ACCEPTED ? OK : FAIL(ERR_PRECONDITION, "wrong credentials");
+}
+
+enum err login_limiter_admit(struct io *io, struct login_limiter *limiter,
+                             const struct login_attempt *attempt)
+{
+    enum err err = login_limiter_check(io, limiter, attempt);
+    if (err == ERR_PRECONDITION)
+        TRY(login_limiter_throttle(io, limiter, attempt->peer));
+    return err;
 }

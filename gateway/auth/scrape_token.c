@@ -13,7 +13,6 @@
 static enum s3_error verify(struct io *io, struct context *context, const struct identity *key,
                             void *argument)
 {
-    (void)io, (void)context;
     const struct web_token_parts *token = argument;
     struct slice algorithm = slice_of_text(text_of(token->head, "alg"));
     const EVP_MD *digest = slice_equal_text(algorithm, "HS512")   ? EVP_sha512()
@@ -22,13 +21,14 @@ static enum s3_error verify(struct io *io, struct context *context, const struct
                                                                   : NULL;
     uint8_t expected[EVP_MAX_MD_SIZE];
     unsigned bytes = 0;
-    if (digest == NULL ||
+    bool is_correct =
+        digest != NULL &&
         HMAC(digest, key->secret_key, (int)strlen(key->secret_key), token->signed_text.data,
-             token->signed_text.bytes, expected, &bytes) == NULL ||
-        token->signature.bytes != bytes ||
-        CRYPTO_memcmp(expected, token->signature.data, bytes) != 0)
-        return S3_FAIL(S3_SIGNATURE_DOES_NOT_MATCH, "signature of a scrape token");
-    return S3_OK;
+             token->signed_text.bytes, expected, &bytes) != NULL &&
+        token->signature.bytes == bytes &&
+        CRYPTO_memcmp(expected, token->signature.data, bytes) == 0;
+    TRY(access_count_sign_in(io, context, slice_of_text(key->access_key), true, is_correct));
+    return is_correct ? S3_OK : S3_FAIL(S3_SIGNATURE_DOES_NOT_MATCH, "signature of a scrape token");
 }
 
 /* Both limits are optional (RFC 7519 §4.1). */

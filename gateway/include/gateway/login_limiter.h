@@ -10,7 +10,8 @@
  * that has used up its failures is refused even with the right secret, because anything else would
  * confirm a guess. A source that has used up its failures still admits the right secret of a key
  * that has no recent failure. Its other attempts leave no entry unless their key exists, so a
- * single source cannot push its own entries out of the table. */
+ * single source cannot push its own entries out of the table. For sign-ins, all loopback addresses
+ * are one source. */
 #pragma once
 #include "base/own.h"
 #include "base/slice.h"
@@ -61,7 +62,10 @@ enum login_result login_limiter_decide(struct login_limiter *limiter,
 bool login_limiter_refuses(struct login_limiter *limiter, struct slice peer,
                            struct slice access_key, uint64_t now_ms);
 
-/* Decide a sign-in, and throttle it if it is wrong.
+/* Decide a sign-in without waiting.
  * ERR_PRECONDITION: wrong credentials. ERR_LIMIT: refused without a cause. */
+enum err login_limiter_check(struct io *io, struct login_limiter *limiter,
+                             const struct login_attempt *attempt);
+/* The same, and throttle it if it is wrong. */
 enum err login_limiter_admit(struct io *io, struct login_limiter *limiter,
                              const struct login_attempt *attempt);

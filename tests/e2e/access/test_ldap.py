@@ -47,7 +47,7 @@ ACCOUNTS = [
 ]
 ENTRIES = [*ACCOUNTS, group("Writers", ANN), group("readers", ANN, BOB)]
 WRONG = (403, "The user name or the password is wrong.")
-_sources = (f"127.0.{1 + number // 250}.{1 + number % 250}" for number in itertools.count())
+_sources = (f"10.0.{1 + number // 250}.{1 + number % 250}" for number in itertools.count())
 
 
 @pytest.fixture(scope="module")
@@ -80,7 +80,7 @@ def map_groups(server):
 def site(tmp_path_factory, settings):
     folder = tmp_path_factory.mktemp("ldap")
     flags = ["--log-level", "debug", "--request-log", str(folder / "requests"), "--reactors", "1"]
-    flags += ["--webhdfs-address", "127.0.0.1:0", "--gcs-address", "127.0.0.1:0"]
+    flags += ["--webhdfs-address", "127.0.0.1:0", "--gcs-address", "127.0.0.1:0", "--trusted-proxy", "127.0.0.1"]
     server = Server(folder / "drive", folder / "server.log", flags)
     server.environment = settings
     yield map_groups(server.start())
@@ -92,7 +92,7 @@ def site(tmp_path_factory, settings):
 @pytest.fixture
 def start(new_server, settings):
     def start(**changes):
-        server = new_server(flags=["--reactors", "1"])
+        server = new_server(flags=["--reactors", "1", "--trusted-proxy", "127.0.0.1"])
         server.environment = settings | {
             name if "TLS_" in name else f"SHALE_LDAP_{name}": value for name, value in changes.items()
         }
@@ -101,10 +101,14 @@ def start(new_server, settings):
     return start
 
 
+def forwarded(source):
+    return {"X-Forwarded-For": source, "X-Forwarded-Proto": "https"}
+
+
 def sign_in(server, name, password=PASSWORD, source=None):
     """Each call comes from another address, so that the limit on failed sign-ins stays out of the way."""
     fields = {"LDAPUsername": name, "LDAPPassword": password}
-    return sts(server, "AssumeRoleWithLDAPIdentity", source=source or next(_sources), **fields)
+    return sts(server, "AssumeRoleWithLDAPIdentity", forwarded(source or next(_sources)), **fields)
 
 
 def outcome(answer):
@@ -112,7 +116,7 @@ def outcome(answer):
 
 
 def to_console(server, name, password=PASSWORD, source="127.0.0.1"):
-    console = Console(server.admin_port, source=source)
+    console = Console(server.admin_port, headers=forwarded(source))
     return console.call("POST", "api/ldap/login", {"username": name, "password": password})
 
 

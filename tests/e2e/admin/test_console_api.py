@@ -140,15 +140,17 @@ def test_malformed_sign_ins(server, body, content_type, status):
     assert response.status == status and response.json["error"].startswith("cannot ")
 
 
-def test_guessing_is_limited_without_locking_others_out(server, root):
+def test_guessing_is_limited_without_locking_others_out(new_server):
+    server = new_server(flags=["--trusted-proxy", "127.0.0.1"]).start()
+    root = Console(server.admin_port).login()
     victim, colleague = root.add_user(), root.add_user()
-    guesser = Console(server.admin_port, source="127.0.0.77")
+    guesser = Console(server.admin_port, headers={"X-Forwarded-For": "192.0.2.77"})
     assert [guesser.try_login(victim.key[0], f"guess-{n}").status for n in range(5)] == 5 * [401]
     right = guesser.try_login(*victim.key)
     assert right.status == 429 and int(right.headers["Retry-After"]) > 0
     assert 429 in [guesser.try_login(f"name-{n}", "guess").status for n in range(40)]
     assert guesser.try_login(*colleague.key).status == 200
-    assert Console(server.admin_port, source="127.0.0.78").try_login(*victim.key).status == 200
+    assert Console(server.admin_port, headers={"X-Forwarded-For": "192.0.2.78"}).try_login(*victim.key).status == 200
 
 
 def test_no_other_route_tests_a_secret(server, root, s3, bucket):

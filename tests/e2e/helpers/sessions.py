@@ -46,10 +46,10 @@ def of_pod(server, token, role="backup", **more):
     return sts.assume_role_with_web_identity(**sent | more)
 
 
-def sts(server, action, source="127.0.0.1", **fields):
+def sts(server, action, headers=None, **fields):
     """An unsigned request, as MinIO's clients send it: the status, and the texts of the response by element."""
     body = urllib.parse.urlencode({"Action": action, "Version": "2011-06-15"} | fields)
-    response = send(server.port, "POST", "/", body, FORM, source)
+    response = send(server.port, "POST", "/", body, FORM | (headers or {}))
     return response.status, {one.tag.rpartition("}")[2]: one.text for one in ET.fromstring(response.body).iter()}
 
 

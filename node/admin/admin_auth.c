@@ -59,9 +59,34 @@ enum err admin_recheck_administrator(struct io *io, struct node *node,
     return err;
 }
 
+/* Root's access key can contain a colon. */
+static bool names_key(struct slice given, struct slice access_key)
+{
+    return slice_starts_with(given, access_key) &&
+           slice_starts_with(slice_skip(given, access_key.bytes), SLICE_LITERAL(":"));
+}
+
+/* Right and wrong passwords reach the limiter by the same steps, or the right one of many
+ * concurrent guesses would overtake the others. Callers whom the kernel vouches for are exempt, so
+ * that no client on the loopback interface can lock them out. */
+static enum err admit_root(struct io *io, struct node *node, struct exchange *exchange,
+                           const struct exchange *origin, const struct identity *root)
+{
+    struct login_attempt attempt = {
+        .peer = origin->peer,
+        .access_key = slice_of_text(root->access_key),
+        .key_exists = true,
+        .is_correct = admin_guard_knows(exchange, root->access_key, root->secret_key),
+    };
+    if (admin_is_local_caller(exchange))
+        return attempt.is_correct ? OK : FAIL(ERR_PRECONDITION, "wrong credentials");
+    return login_limiter_check(io, gateway_login_limiter(node_gateway(node)), &attempt);
+}
+
 /* Reads the root identity for every request, because any host can replace it at any time.
- * ERR_PRECONDITION: the credentials are wrong. */
+ * ERR_NOT_FOUND: `given` names another key. */
 static enum err verify_root(struct io *io, struct node *node, struct exchange *exchange,
+                            const struct exchange *origin, struct slice given,
                             struct admin_caller *caller)
 {
     struct identity *root = OPENSSL_secure_zalloc(sizeof *root);
@@ -69,13 +94,17 @@ static enum err verify_root(struct io *io, struct node *node, struct exchange *e
         return FAIL(ERR_BUSY, "the secure heap is full");
     enum err err =
         WITH_TIMEOUT(io, METADATA_TIMEOUT_NS, meta_identity_root(io, node_meta_client(node), root));
-    if (err == OK && !admin_guard_knows(exchange, root->access_key, root->secret_key))
-        err = FAIL(ERR_PRECONDITION, "wrong credentials");
+    if (err == OK)
+        err = names_key(given, slice_of_text(root->access_key))
+                  ? admit_root(io, node, exchange, origin, root)
+                  : ERR_NOT_FOUND;
     if (err == OK)
         (void)snprintf(caller->name, sizeof caller->name, "root:%s",
                        root->access_key); /* it fits */
     caller->root_fingerprint = err == OK ? fingerprint(root) : 0;
     OPENSSL_secure_clear_free(root, sizeof *root);
+    if (err == ERR_PRECONDITION && !admin_is_local_caller(exchange))
+        TRY(login_limiter_throttle(io, gateway_login_limiter(node_gateway(node)), origin->peer));
     return err;
 }
 
@@ -92,14 +121,16 @@ static enum err verify_user(struct io *io, struct node *node, const struct excha
 }
 
 /* ERR_PRECONDITION: the credentials are wrong. ERR_LIMIT: too many attempts have failed. */
-static enum err verify_credentials(struct io *io, struct node *node, struct exchange *origin,
-                                   struct admin_caller *caller)
+static enum err verify_credentials(struct io *io, struct node *node, struct exchange *exchange,
+                                   const struct exchange *origin, struct admin_caller *caller)
 {
     uint8_t given[ADMIN_CREDENTIALS_BYTES_MAX];
     size_t bytes = 0;
-    bool decoded = admin_guard_decode(origin, given, &bytes);
-    enum err err = verify_root(io, node, origin, caller);
-    if (err == ERR_PRECONDITION && decoded)
+    enum err err = admin_guard_decode(exchange, given, &bytes)
+                       ? verify_root(io, node, exchange, origin, slice_of(given, bytes), caller)
+                       : FAIL(ERR_PRECONDITION, "malformed credentials");
+    admin_guard_erase(exchange);
+    if (err == ERR_NOT_FOUND)
         err = verify_user(io, node, origin, slice_of(given, bytes), caller);
     OPENSSL_cleanse(given, sizeof given);
     return err;
@@ -123,7 +154,7 @@ static void challenge(struct io *io, struct exchange *exchange, const char *mess
 }
 
 static bool check_credentials(struct io *io, struct admin_auth *auth, struct node *node,
-                              struct exchange *exchange, struct exchange *origin,
+                              struct exchange *exchange, const struct exchange *origin,
                               struct admin_caller *caller)
 {
     if (s3_head_find(&exchange->head, "Authorization") == NULL) {
@@ -138,7 +169,7 @@ static bool check_credentials(struct io *io, struct admin_auth *auth, struct nod
                         "run shale admin on the server's host as root or as the server's user");
         return false;
     }
-    enum err err = verify_credentials(io, node, origin, caller);
+    enum err err = verify_credentials(io, node, exchange, origin, caller);
     if (err == ERR_PRECONDITION) {
         warn_rejected(io, auth, caller);
         challenge(io, exchange,

@@ -103,12 +103,15 @@ bool admin_guard_knows(const struct exchange *exchange, const char *user, const 
     int wanted_bytes = snprintf((char *)wanted, sizeof wanted, "%s:%s", user, password);
     bool decoded = admin_guard_decode(exchange, given, &given_bytes);
     bool equal = CRYPTO_memcmp(given, wanted, sizeof given) == 0;
-    /* The buffer of the connection is not cleared when it is used again. */
-    struct slice text = header(exchange, "Authorization");
-    OPENSSL_cleanse((void *)(uintptr_t)text.data, text.bytes);
     OPENSSL_cleanse(given, sizeof given);
     OPENSSL_cleanse(wanted, sizeof wanted);
     return decoded && equal && given_bytes == (size_t)wanted_bytes;
+}
+
+void admin_guard_erase(const struct exchange *exchange)
+{
+    struct slice text = header(exchange, "Authorization");
+    OPENSSL_cleanse((void *)(uintptr_t)text.data, text.bytes);
 }
 
 bool admin_guard_is_token(const char *text)

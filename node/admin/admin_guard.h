@@ -21,8 +21,10 @@ enum { ADMIN_CREDENTIALS_BYTES_MAX = 512 };
 bool admin_guard_decode(const struct exchange *exchange, uint8_t out[ADMIN_CREDENTIALS_BYTES_MAX],
                         size_t *out_bytes);
 /* The request has `user` and `password` as Basic credentials (RFC 7617). Takes equally long
- * whatever is wrong with them. Erases them from the request. */
+ * whatever is wrong with them. */
 bool admin_guard_knows(const struct exchange *exchange, const char *user, const char *password);
+/* Erase the credentials, because the connection's buffer is not cleared when it is used again. */
+void admin_guard_erase(const struct exchange *exchange);
 
 /* 32 to 256 visible ASCII characters: too long to guess, so wrong tokens need no throttle. */
 bool admin_guard_is_token(const char *text);

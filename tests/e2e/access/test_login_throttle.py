@@ -1,11 +1,9 @@
-"""Failed authentication is throttled per source on both listeners, and valid requests are not."""
+"""Wrong signatures are throttled per source and correctly signed requests are not."""
 
-import base64
 import concurrent.futures
 
 import pytest
 from helpers.access_site import StsSigner
-from helpers.console_client import send
 from helpers.server import ACCESS_KEY, SECRET_KEY
 from helpers.wire import Connection, Signer
 
@@ -21,11 +19,6 @@ def signed(signer, method, path, headers, body=b""):
             connection.close()
 
     return attempt
-
-
-def basic(host, secret, client):
-    pair = base64.b64encode(f"{ACCESS_KEY}:{secret}".encode()).decode()
-    return send(host.admin_port, "GET", "/access", headers={"Authorization": f"Basic {pair}"} | client).status
 
 
 FORM = {"content-type": "application/x-www-form-urlencoded"}
@@ -46,7 +39,6 @@ WAYS = {
         403,
         503,
     ),
-    "admin": (basic, 401, 429),
 }
 
 

@@ -1,4 +1,5 @@
 // Buckets and their simple settings.
+import { isDenied } from "./errors";
 import { postJson } from "./http";
 import { getXmlSetting, putSetting, s3, s3Xml } from "./s3";
 import { child, children, leaf, node, text } from "./xml";
@@ -34,6 +35,10 @@ export type Versioning = "Enabled" | "Suspended" | "Off";
 export async function getVersioning(bucket: string, signal?: AbortSignal): Promise<Versioning> {
   return (text(await getXmlSetting({ bucket }, "versioning", signal), "Status") || "Off") as Versioning;
 }
+
+/** "unknown": the user may not read it. */
+export const currentVersioning = (bucket: string, signal?: AbortSignal): Promise<Versioning | "unknown"> =>
+  getVersioning(bucket, signal).catch((error) => (isDenied(error) ? "unknown" : Promise.reject(error)));
 
 export function setVersioning(bucket: string, status: "Enabled" | "Suspended"): Promise<void> {
   return putSetting({ bucket }, "versioning", node("VersioningConfiguration", leaf("Status", status)));

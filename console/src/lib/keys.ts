@@ -8,6 +8,9 @@ export function parentOf(key: string): string {
 /** The last segment, with its slash if it has one. */
 export const nameOf = (key: string): string => key.slice(parentOf(key).length);
 
+/** `a/` for `a`. The empty path stays: it is the top of the bucket. */
+export const asFolder = (path: string): string => (path === "" || path.endsWith("/") ? path : `${path}/`);
+
 /** `a/`, `a/b/` for `a/b/`. */
 export function ancestry(prefix: string): string[] {
   return [...prefix.matchAll(/\//g)].map((slash) => prefix.slice(0, slash.index + 1));

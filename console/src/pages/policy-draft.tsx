@@ -36,6 +36,15 @@ export function usePolicyDraft(loaded: string, { read, write }: Storage) {
     setText((typed) => (typed === text ? saved : typed));
     setInConflict(false);
   };
+  /** Applies `change` to the policy that is stored now, and drops the draft. */
+  const amend = async (change: (current: string) => string) => {
+    const policy = change(await read());
+    await write(policy);
+    const saved = await read().catch(() => policy);
+    setStored(saved);
+    setText(saved);
+    setInConflict(false);
+  };
   const discard = () => {
     setText(stored);
     setInConflict(false);
@@ -46,6 +55,7 @@ export function usePolicyDraft(loaded: string, { read, write }: Storage) {
     setText,
     stored,
     save,
+    amend,
     formKey: discards,
     submit: inConflict ? "Overwrite with my version" : "Save policy",
     discardButton: inConflict && <Button onClick={discard}>Discard my changes</Button>,

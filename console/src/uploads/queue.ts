@@ -1,4 +1,5 @@
 // The uploads of this tab. They continue while the user moves between pages.
+import { currentVersioning } from "../api/buckets";
 import { hasStatus, isDenied, isTransient } from "../api/errors";
 import { headObject, isConflict, writeCondition } from "../api/objects";
 import { session } from "../api/session";
@@ -13,8 +14,11 @@ export interface Upload {
   readonly id: number;
   readonly transfer: Transfer;
   state: UploadState;
-  /** What it may replace: nothing, the object with this ETag, or anything. In state "exists": if the user agrees. */
-  replaces: "nothing" | { etag: string } | "anything";
+  /**
+   * What it may replace: nothing, the object with this ETag, anything, or anything while the bucket keeps versions.
+   * In state "exists": if the user agrees.
+   */
+  replaces: "nothing" | { etag: string } | "anything" | "versioned";
   /** Whether the key has been looked at before sending. */
   checked: boolean;
   error?: unknown;
@@ -71,23 +75,30 @@ function findExisting(
     );
 }
 
+const keepsVersions = async ({ transfer }: Upload, signal: AbortSignal): Promise<boolean> =>
+  (await currentVersioning(transfer.object.bucket, signal)) === "Enabled";
+
+async function conditionOf(upload: Upload, signal: AbortSignal): Promise<Record<string, string>> {
+  const { replaces } = upload;
+  if (replaces === "anything" || (replaces === "versioned" && (await keepsVersions(upload, signal)))) return {};
+  return writeCondition(typeof replaces === "string" ? null : replaces.etag);
+}
+
 /** Returns false if the user has to decide first. */
 async function store(upload: Upload, signal: AbortSignal): Promise<boolean> {
+  const { transfer } = upload;
   const mustAsk = async (unreadable: Upload["replaces"]) => {
     const found = await findExisting(upload, unreadable, signal);
+    const isVersioned = found !== "nothing" && (await transfer.retry(() => keepsVersions(upload, signal), signal));
     signal.throwIfAborted();
-    Object.assign(upload, { replaces: found, checked: true });
-    return found !== "nothing";
+    Object.assign(upload, { replaces: isVersioned ? "versioned" : found, checked: true });
+    return found !== "nothing" && !isVersioned;
   };
   // This only saves sending a file in vain. The condition of the write is what protects an object.
   if (!upload.checked && (await mustAsk("nothing"))) return false;
   for (let conflicts = 1; ; conflicts++) {
-    const { replaces, transfer } = upload;
     try {
-      await transfer.send(
-        replaces === "anything" ? {} : writeCondition(replaces === "nothing" ? null : replaces.etag),
-        signal,
-      );
+      await transfer.send(() => conditionOf(upload, signal), signal);
       return true;
     } catch (error) {
       if (!isConflict(error) || conflicts === CONFLICTS_MAX) throw error;
@@ -140,15 +151,15 @@ function update(list: Upload[]): void {
   changed();
 }
 
-/** With `replace`, existing files are overwritten without a question. */
-export function enqueue(bucket: string, prefix: string, files: PickedFile[], replace: boolean): void {
+/** An existing object is replaced without a question only if the bucket keeps it as a version. */
+export function enqueue(bucket: string, prefix: string, files: PickedFile[]): void {
   const added = files.map(
     ({ path, file }): Upload => ({
       id: ++lastId,
       transfer: new Transfer({ bucket, key: prefix + path }, file, changed),
       state: "queued",
-      replaces: replace && !path.endsWith("/") ? "anything" : "nothing",
-      checked: replace || path.endsWith("/"),
+      replaces: "nothing",
+      checked: path.endsWith("/"),
     }),
   );
   update([...(uploads.value.every(isFinished) ? [] : uploads.value), ...added]);

@@ -12,6 +12,9 @@ const PART_BYTES_MIN = 8 * 2 ** 20;
 export const REQUESTS_MAX = 4;
 const RETRY_DELAYS_MS = [500, 1000, 2000, 4000, 8000, 15_000, 15_000, 15_000];
 
+/** Gives the condition of a write, just before each attempt at the request that stores the object. */
+export type Condition = () => Promise<Record<string, string>>;
+
 const connections = new Semaphore(REQUESTS_MAX);
 
 export class Transfer {
@@ -43,9 +46,10 @@ export class Transfer {
   }
 
   /** At most one call may be running. If `condition` fails, the parts are kept for a call with another. */
-  async send(condition: Record<string, string>, signal: AbortSignal): Promise<void> {
+  async send(condition: Condition, signal: AbortSignal): Promise<void> {
     const type = { "Content-Type": this.file.type || "application/octet-stream" };
-    if (this.file.size <= this.partBytes) return this.sendPart(0, {}, { ...type, ...condition }, signal);
+    if (this.file.size <= this.partBytes)
+      return this.sendPart(0, {}, async () => ({ ...type, ...(await condition()) }), signal);
 
     // Not aborted by the signal: without the id in the response, the upload could not be discarded.
     this.uploadId ??= await this.retry(() => createMultipart(this.object, type), signal);
@@ -55,11 +59,11 @@ export class Transfer {
       await forEachConcurrently(
         parts.filter((index) => !this.etags.has(index)),
         REQUESTS_MAX,
-        (index) => this.sendPart(index, { uploadId, partNumber: `${index + 1}` }, {}, signal),
+        (index) => this.sendPart(index, { uploadId, partNumber: `${index + 1}` }, async () => ({}), signal),
       );
       signal.throwIfAborted();
       const etags = parts.map((index) => this.etags.get(index) as string);
-      await this.retry(() => completeMultipart(this.object, uploadId, etags, condition), signal);
+      await this.retry(async () => completeMultipart(this.object, uploadId, etags, await condition()), signal);
       this.uploadId = undefined;
     } catch (error) {
       if (error instanceof ApiError && error.code === "NoSuchUpload") this.forget();
@@ -80,7 +84,7 @@ export class Transfer {
     this.storedBytes = 0;
   }
 
-  private async sendPart(index: number, query: Query, headers: Record<string, string>, signal: AbortSignal) {
+  private async sendPart(index: number, query: Query, headers: Condition, signal: AbortSignal) {
     const body = this.file.slice(index * this.partBytes, (index + 1) * this.partBytes);
     const url = apiUrl("s3", { ...targetQuery(this.object), ...query });
     const onProgress = (bytes: number) => {
@@ -89,7 +93,7 @@ export class Transfer {
     };
     const attempt = async () => {
       signal.throwIfAborted();
-      const all = { ...headers, ...(await payloadHashHeader(body)), ...authorization() };
+      const all = { ...(await payloadHashHeader(body)), ...(await headers()), ...authorization() };
       return putBlob({ url, headers: all, body, signal, onProgress }).finally(() => this.inFlightBytes.delete(index));
     };
     this.etags.set(index, await this.retry(() => connections.run(attempt), signal));

@@ -394,7 +394,7 @@ def test_the_policy_editor_shows_the_servers_validation_and_makes_a_prefix_publi
 
     page.fill({"Policy document": " "})
     page.click("Allow public downloads")
-    page.fill({"Prefix": "pub/"})
+    page.fill({"Folder": "pub/"})
     page.click("Add to the policy", "Save policy")
     page.shows("This policy grants access to everyone")
     assert fetch(f"{server.url}/{bucket}/pub/file") == b"pub/file"

@@ -17,6 +17,11 @@ const FLAG_LABELS: Record<BlockFlag, string> = {
   IgnorePublicAcls: "Ignore existing public ACLs",
 };
 
+const FLAG_HINTS: Partial<Record<BlockFlag, string>> = {
+  RestrictPublicBuckets:
+    "This stops only anonymous clients. Every signed-in user keeps the access that the policy gives to everyone.",
+};
+
 function BlockForm({ bucket, state: { may }, reload, stored }: BucketProps & { stored: BlockFlag[] }) {
   const [before, setBefore] = useState(stored);
   const [flags, setFlags] = useState(stored);
@@ -35,6 +40,7 @@ function BlockForm({ bucket, state: { may }, reload, stored }: BucketProps & { s
         <Checkbox
           key={flag}
           label={FLAG_LABELS[flag]}
+          hint={FLAG_HINTS[flag]}
           disabled={!may.setBlock}
           value={flags.includes(flag)}
           onChange={(on) => setFlags(on ? [...flags, flag] : flags.filter((one) => one !== flag))}

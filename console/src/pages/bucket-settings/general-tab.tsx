@@ -78,7 +78,6 @@ function EmptyBucketCard({ bucket, state, reload }: BucketProps) {
     <DeleteDialog
       bucket={bucket}
       selection={[{ kind: "folder", key: "", bytes: 0 }]}
-      versioning={state.versioning}
       mayDeleteVersions={may.deleteVersions && state.may.listVersions}
       abortUploads={abortUploads}
       onChange={reload}

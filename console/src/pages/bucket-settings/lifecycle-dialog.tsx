@@ -6,6 +6,7 @@ import { FormDialog } from "../../ui/dialog";
 import { Checkbox, TextField } from "../../ui/fields";
 import { Notice } from "../../ui/notice";
 import { PairsEditor } from "../../ui/pairs-editor";
+import { PrefixField } from "../../ui/prefix-field";
 import { RulePreview } from "./lifecycle-preview";
 import type { SaveRule } from "./rule-list";
 import { TransitionsEditor } from "./transitions-editor";
@@ -62,12 +63,7 @@ export function LifecycleDialog({ bucket, stored, mayPreview, save }: Props) {
     >
       <div class="columns">
         <TextField label="Name" required value={rule.id} onChange={(id) => change({ id })} />
-        <TextField
-          label="Prefix"
-          placeholder="All objects"
-          value={rule.prefix}
-          onChange={(prefix) => change({ prefix })}
-        />
+        <PrefixField initial={rule.prefix} onChange={(prefix) => change({ prefix })} />
       </div>
       <details open={Boolean(stored && (stored.tags.length > 0 || stored.largerThan || stored.smallerThan))}>
         <summary>Filter by size and tags</summary>

@@ -17,7 +17,7 @@ import { replaceRule, type SaveRule } from "./rule-list";
 function describe(rule: LifecycleRule): string {
   const days = (count: string) => formatCount(Number(count), "day");
   const scope = [
-    rule.prefix && `under ${rule.prefix}`,
+    rule.prefix && `${rule.prefix.endsWith("/") ? "under" : "beginning with"} ${rule.prefix}`,
     ...rule.tags.map(([key, value]) => `tagged ${key}=${value}`),
     rule.largerThan && `larger than ${formatBytes(Number(rule.largerThan))}`,
     rule.smallerThan && `smaller than ${formatBytes(Number(rule.smallerThan))}`,

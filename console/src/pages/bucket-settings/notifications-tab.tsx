@@ -14,6 +14,7 @@ import { confirmAction, FormDialog, openDialog } from "../../ui/dialog";
 import { CheckboxGroup, TextField } from "../../ui/fields";
 import { Card } from "../../ui/layout";
 import { Menu } from "../../ui/menu";
+import { PrefixField } from "../../ui/prefix-field";
 import { Empty, Loaded } from "../../ui/states";
 import { Detailed, Table } from "../../ui/table";
 import type { BucketProps } from "../buckets/bucket-state";
@@ -57,7 +58,7 @@ function RuleDialog({ rule, save }: { rule?: NotificationRule; save: SaveRule<No
         value={events}
         onChange={setEvents}
       />
-      <TextField label="Key prefix" value={prefix} onChange={setPrefix} />
+      <PrefixField label="Key prefix" initial={prefix} onChange={setPrefix} />
       <TextField label="Key suffix" value={suffix} onChange={setSuffix} />
     </FormDialog>
   );

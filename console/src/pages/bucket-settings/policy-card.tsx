@@ -1,7 +1,9 @@
 import { mdiEarth } from "@mdi/js";
 import { useState } from "preact/hooks";
 import { getSetting, putSetting } from "../../api/s3";
-import { objectsArn, readablePolicy, withStatements } from "../../lib/policy-text";
+import { asFolder } from "../../lib/keys";
+import { readablePolicy } from "../../lib/policy-text";
+import { publicResources, withoutPublicResource, withPublicFolder } from "../../lib/public-downloads";
 import { useLoad } from "../../lib/use-load";
 import { Button } from "../../ui/button";
 import { confirmAction, FormDialog, openDialog } from "../../ui/dialog";
@@ -14,23 +16,32 @@ import { toast } from "../../ui/toast";
 import type { BucketProps } from "../buckets/bucket-state";
 import { usePolicyDraft } from "../policy-draft";
 
-function PublicReadDialog({ onAdd }: { onAdd: (prefix: string) => void }) {
-  const [prefix, setPrefix] = useState("");
+function PublicReadDialog({ bucket, onAdd }: { bucket: string; onAdd: (folder: string) => void }) {
+  const [typed, setTyped] = useState("");
+  const folder = asFolder(typed);
   return (
-    <FormDialog title="Allow public downloads" submit="Add to the policy" onSubmit={async () => onAdd(prefix)}>
-      <p>
-        Anyone who knows the key of an object can download it without credentials. This takes effect when you save the
-        policy.
-      </p>
-      <TextField
-        label="Prefix"
-        placeholder="public/"
-        value={prefix}
-        onChange={setPrefix}
-        hint="Leave it empty for the whole bucket."
-      />
+    <FormDialog title="Allow public downloads" submit="Add to the policy" onSubmit={async () => onAdd(folder)}>
+      <TextField label="Folder" value={typed} onChange={setTyped} hint="Leave it empty for the whole bucket." />
+      <Notice tone="warn">
+        Anyone will be able to download every object in{" "}
+        <strong class="verbatim">{folder ? `${bucket}/${folder}` : "the whole bucket"}</strong> without credentials.
+      </Notice>
+      <p>This takes effect when you save the policy. You can undo it on this page.</p>
     </FormDialog>
   );
+}
+
+const patternOf = (resource: string) => resource.replace("arn:aws:s3:::", "");
+
+function PublicDownloads({ policy, onStop }: { policy: string; onStop: ((resource: string) => void) | undefined }) {
+  return publicResources(policy).map((resource) => (
+    <div key={resource} class="row">
+      <span>
+        Public downloads from <code class="verbatim">{patternOf(resource)}</code>
+      </span>
+      {onStop && <Button onClick={() => onStop(resource)}>Stop public downloads</Button>}
+    </div>
+  ));
 }
 
 async function readPolicy(bucket: string, signal?: AbortSignal): Promise<string> {
@@ -48,14 +59,17 @@ function Editor({ bucket, state: { may }, loaded, reload }: BucketProps & { load
     toast(policy ? "Policy saved" : "Policy deleted");
     reload();
   };
-  const addPublicRead = (prefix: string) =>
-    setText(
-      withStatements(
-        text,
-        { Effect: "Allow", Principal: "*", Action: "s3:GetObject", Resource: objectsArn(bucket, prefix) },
-        // MinIO's SDKs ask for it before they read.
-        { Effect: "Allow", Principal: "*", Action: "s3:GetBucketLocation", Resource: `arn:aws:s3:::${bucket}` },
-      ),
+  const addPublicRead = (folder: string) => setText(withPublicFolder(text, bucket, folder));
+  const stopPublicRead = (resource: string) =>
+    confirmAction(
+      `Stop public downloads from ${patternOf(resource)}?`,
+      `This removes that grant from the policy at once. Other statements and ACLs still apply.${text === stored ? "" : " Your unsaved changes are discarded."}`,
+      "Remove the grant",
+      async () => {
+        await draft.amend((current) => withoutPublicResource(current, resource));
+        toast("Grant removed");
+        reload();
+      },
     );
   const remove = () =>
     confirmAction(
@@ -68,7 +82,7 @@ function Editor({ bucket, state: { may }, loaded, reload }: BucketProps & { load
     <>
       {draft.discardButton}
       {may.setPolicy && (
-        <Button icon={mdiEarth} onClick={() => openDialog(<PublicReadDialog onAdd={addPublicRead} />)}>
+        <Button icon={mdiEarth} onClick={() => openDialog(<PublicReadDialog bucket={bucket} onAdd={addPublicRead} />)}>
           Allow public downloads
         </Button>
       )}
@@ -83,6 +97,7 @@ function Editor({ bucket, state: { may }, loaded, reload }: BucketProps & { load
       actions={actions}
       onSubmit={() => store(text)}
     >
+      <PublicDownloads policy={stored} onStop={may.setPolicy ? stopPublicRead : undefined} />
       <CodeField
         label="Policy document"
         value={text}

@@ -1,4 +1,4 @@
-// What all pages of a bucket need to know about it.
+// What all pages of a bucket need to know about it. It can be outdated, so an action reads again what it relies on.
 import { type BucketMarks, getMarks, getVersioning, type Versioning } from "../../api/buckets";
 import { type BucketLock, getBucketLock } from "../../api/object-lock";
 import { askRights, type Rights } from "../../api/permissions";

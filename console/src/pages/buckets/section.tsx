@@ -10,8 +10,10 @@ import { BucketPage } from "./bucket-page";
 import { loadBucketState } from "./bucket-state";
 import { BucketListPage } from "./list-page";
 
+const STATE_POLL_MS = 10_000;
+
 function InBucket({ bucket, route: { path, query } }: { bucket: string; route: Route }) {
-  const { data: state, ...load } = useLoad((signal) => loadBucketState(bucket, signal), []);
+  const { data: state, ...load } = useLoad((signal) => loadBucketState(bucket, signal), [], STATE_POLL_MS);
   if (!state) {
     return (
       <Page title={bucket} crumbs={[BUCKETS_CRUMB]}>

@@ -8,7 +8,9 @@ import { FormDialog, openDialog } from "../../ui/dialog";
 import { TextField } from "../../ui/fields";
 import { Card, Facts } from "../../ui/layout";
 import { type Pair, PairsEditor } from "../../ui/pairs-editor";
+import { Loaded } from "../../ui/states";
 import { toast } from "../../ui/toast";
+import { findNullVersions, LossNotice, useConsequences } from "../objects/versioning";
 
 const EDITED_HEADERS = ["Content-Type", "Cache-Control", "Content-Disposition", "Content-Encoding"];
 
@@ -28,8 +30,14 @@ function MetadataDialog({ object, onSaved }: { object: ObjectInfo; onSaved: () =
   const [headers, setHeaders] = useState(object.headers);
   const [metadata, setMetadata] = useState(object.metadata);
   const checkConflicts = useConflictCheck();
+  const { bucket, key, bytes } = object;
+  const hasId = object.version !== undefined && object.version !== "null";
+  const losses = useConsequences(bucket, async (versioning, signal) =>
+    versioning === "Suspended" && hasId ? findNullVersions(bucket, [{ kind: "object", key, bytes }], signal) : [],
+  );
   const submit = async () => {
     checkNames(metadata);
+    await losses.confirm();
     // The ETag, which the copy is conditional on, does not cover the metadata.
     const current = await headObject(object);
     const filled = Object.entries(headers).filter(([, value]) => value);
@@ -39,7 +47,7 @@ function MetadataDialog({ object, onSaved }: { object: ObjectInfo; onSaved: () =
     const attributes = { headers: Object.fromEntries(system.merged), metadata: custom.merged };
     await copyObject(
       object,
-      { bucket: object.bucket, key: object.key },
+      { bucket, key },
       { attributes, storageClass: current.storageClass, replaces: object.etag },
     ).catch((error) => {
       throw isConflict(error)
@@ -50,7 +58,7 @@ function MetadataDialog({ object, onSaved }: { object: ObjectInfo; onSaved: () =
     onSaved();
   };
   return (
-    <FormDialog title="Edit metadata" submit="Save" onSubmit={submit}>
+    <FormDialog title="Edit metadata" submit="Save" disabled={!losses.data} onSubmit={submit}>
       <div class="columns">
         {EDITED_HEADERS.map((name) => (
           <TextField
@@ -66,6 +74,7 @@ function MetadataDialog({ object, onSaved }: { object: ObjectInfo; onSaved: () =
         Saving copies the object onto itself. The copy has a new modification time and keeps the tags, but not the ACL,
         retention or legal hold.
       </p>
+      <Loaded of={losses}>{(found) => <LossNotice losses={found} />}</Loaded>
     </FormDialog>
   );
 }

@@ -91,7 +91,7 @@ export function ObjectPage({ object, tab, state }: { object: ObjectRef; tab: str
   const content = (allowed: ObjectRights) => {
     const common = { may: allowed, lockEnabled: state.lock !== undefined, onChange: found.reload };
     if (tab === "shards") return <Shards bucket={bucket} objectKey={key} />;
-    if (tab === "versions") return <Versions object={object} versioned={state.versioning === "Enabled"} {...common} />;
+    if (tab === "versions") return <Versions object={object} {...common} />;
     return <Loaded of={found}>{(info) => (info ? <Overview object={info} {...common} /> : missing)}</Loaded>;
   };
   return (

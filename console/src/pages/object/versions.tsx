@@ -19,6 +19,7 @@ import { Empty, Loaded } from "../../ui/states";
 import { Table } from "../../ui/table";
 import { toast, toastError } from "../../ui/toast";
 import { objectLink } from "../links";
+import { findNullVersions, LossNotice, useConsequences } from "../objects/versioning";
 import type { ObjectRights } from "./rights";
 
 const PAGE_VERSIONS = 50;
@@ -40,17 +41,51 @@ function DeleteVersionDialog(props: { object: ObjectRef; version: Entry; mayBypa
   );
 }
 
+function RestoreDialog(props: {
+  object: ObjectRef;
+  version: Entry;
+  current: Entry | undefined;
+  onRestored: () => void;
+}) {
+  const { object, version, current } = props;
+  const { bucket, key } = object;
+  const losses = useConsequences(bucket, async (versioning, signal) =>
+    versioning === "Suspended" && version.versionId !== "null" ? findNullVersions(bucket, [version], signal) : [],
+  );
+  const versioned = losses.versioning === "Enabled";
+  const submit = async () => {
+    await losses.confirm();
+    await copyObject(
+      { ...object, bytes: version.bytes, etag: version.etag ?? "" },
+      { bucket, key },
+      // Without versioning, the copy would destroy an object that was stored after the list had been read.
+      { storageClass: version.storageClass, replaces: versioned ? undefined : current?.etag || null },
+    ).catch((error) => {
+      throw isConflict(error) ? new Error("Not restored, because the object has changed; reload the page.") : error;
+    });
+    props.onRestored();
+  };
+  return (
+    <FormDialog title="Restore this version?" submit="Restore" disabled={!losses.data} onSubmit={submit}>
+      <p>
+        A copy of the version of {timeOf(version)} becomes the current one.
+        {versioned && " All existing versions are kept."}
+        {losses.versioning === "unknown" && " Unless versioning is enabled, it replaces the version with the ID null."}
+      </p>
+      <Loaded of={losses}>{(found) => <LossNotice losses={found} />}</Loaded>
+    </FormDialog>
+  );
+}
+
 interface Props {
   object: ObjectRef;
   may: ObjectRights;
   lockEnabled: boolean;
-  /** A restore then keeps the current version. */
-  versioned: boolean;
   onChange: () => void;
 }
 
 function versionActions(
-  { object: { bucket, key }, may, lockEnabled, versioned, onChange }: Props,
+  { object: { bucket, key }, may, lockEnabled, onChange }: Props,
   version: Entry,
   current: Entry | undefined,
 ): (MenuItem | false)[] {
@@ -60,29 +95,9 @@ function versionActions(
     toast(text);
     onChange();
   };
-  const restore = () =>
-    copyObject(
-      { ...object, bytes: version.bytes, etag: version.etag ?? "" },
-      { bucket, key },
-      // Without versioning, the copy would destroy an object that was stored after the list had been read.
-      { storageClass: version.storageClass, replaces: versioned ? undefined : current?.etag || null },
-    ).catch((error) => {
-      throw isConflict(error) ? new Error("Not restored, because the object has changed; reload the page.") : error;
-    });
   const askRestore = () =>
     openDialog(
-      <FormDialog
-        title="Restore this version?"
-        submit="Restore"
-        onSubmit={() => restore().then(done("Version restored"))}
-      >
-        <p>
-          A copy of the version of {timeOf(version)} becomes the current one.{" "}
-          {versioned
-            ? "All existing versions are kept."
-            : "Unless versioning is enabled, it replaces the version with the ID null."}
-        </p>
-      </FormDialog>,
+      <RestoreDialog object={object} version={version} current={current} onRestored={done("Version restored")} />,
     );
   const askDelete = () =>
     openDialog(

@@ -103,7 +103,7 @@ export function ObjectBrowser(props: { bucket: string; query: URLSearchParams; v
             onClick={downloadFolder}
           />
         )}
-        {may?.upload && <UploadControls bucket={bucket} folder={folder} versioned={versioning === "Enabled"} />}
+        {may?.upload && <UploadControls bucket={bucket} folder={folder} />}
       </div>
     </div>
   );

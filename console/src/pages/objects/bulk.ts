@@ -107,7 +107,14 @@ async function attempt(key: string, report: Report, work: () => Promise<void>): 
   }
 }
 
-export async function deleteAll(bucket: string, objects: Entry[], report: Report, signal: AbortSignal): Promise<void> {
+/** `confirm` runs before each request, and ends the operation by throwing. */
+export async function deleteAll(
+  bucket: string,
+  objects: Entry[],
+  report: Report,
+  signal: AbortSignal,
+  confirm?: () => Promise<void>,
+): Promise<void> {
   // Oldest first: if this stops midway, no old version has become the current one.
   const ordered = objects
     .map((entry) => ({ key: entry.key, versionId: entry.versionId, ...unchangedSince(entry) }))
@@ -120,11 +127,13 @@ export async function deleteAll(bucket: string, objects: Entry[], report: Report
     );
   const batched = ordered.filter(({ key }) => fitsXml(key));
   for (let at = 0; at < batched.length; at += DELETE_BATCH_MAX) {
+    await confirm?.();
     signal.throwIfAborted();
     const batch = batched.slice(at, at + DELETE_BATCH_MAX);
     reportRemaining(batch.length, await deleteBatch(bucket, batch));
   }
   for (const { key, versionId, ...condition } of ordered.filter((object) => !fitsXml(object.key))) {
+    await confirm?.();
     signal.throwIfAborted();
     await attempt(key, reportRemaining, () => deleteObject({ bucket, key, versionId }, condition));
   }

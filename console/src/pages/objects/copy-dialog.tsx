@@ -2,7 +2,7 @@ import { useState } from "preact/hooks";
 import { listBuckets } from "../../api/buckets";
 import type { Entry } from "../../api/listing";
 import { formatBytes, formatCount } from "../../lib/format";
-import { nameOf } from "../../lib/keys";
+import { asFolder, nameOf } from "../../lib/keys";
 import { useLoad } from "../../lib/use-load";
 import { FormDialog } from "../../ui/dialog";
 import { Checkbox, TextField } from "../../ui/fields";
@@ -11,6 +11,7 @@ import { Loaded } from "../../ui/states";
 import { toast } from "../../ui/toast";
 import { copyAll, OBJECTS_MAX, planFor } from "./bulk";
 import { useBulk } from "./bulk-progress";
+import { findNullVersions, type Losses, LossNotice, lossesAmong, useConsequences } from "./versioning";
 
 interface Props {
   bucket: string;
@@ -21,12 +22,16 @@ interface Props {
   onChange: (succeeded: boolean) => void;
 }
 
-const asFolder = (path: string) => (path === "" || path.endsWith("/") ? path : `${path}/`);
-
 /** Maps source keys to destination keys. One item takes `path` as its new name; several go into the folder `path`. */
 function renamer(folder: string, only: Entry | undefined, path: string): (key: string) => string {
   if (only?.kind === "object") return (key) => (asFolder(path) === path ? path + nameOf(key) : path);
   return (key) => asFolder(path) + key.slice((only?.key ?? folder).length);
+}
+
+/** A move takes the current version along, so only older ones can be lost. */
+async function findLosses(bucket: string, selection: Entry[], objects: Entry[], signal: AbortSignal): Promise<Losses> {
+  const losses = lossesAmong(await findNullVersions(bucket, selection, signal), objects);
+  return losses === "unknown" ? losses : losses.filter(({ latest }) => !latest);
 }
 
 export function CopyDialog({ bucket, folder, selection, move, onChange }: Props) {
@@ -36,7 +41,11 @@ export function CopyDialog({ bucket, folder, selection, move, onChange }: Props)
   const [replace, setReplace] = useState(false);
   const [keepProtection, setKeepProtection] = useState(move);
   const buckets = useLoad(listBuckets, []);
-  const plan = useLoad((signal) => planFor(bucket, selection, false, signal), []);
+  const plan = useConsequences(bucket, async (versioning, signal) => {
+    const found = await planFor(bucket, selection, false, signal);
+    const mayLose = move && versioning === "Suspended";
+    return { ...found, losses: mayLose ? await findLosses(bucket, selection, found.objects, signal) : [] };
+  });
   const bulk = useBulk(onChange);
   const verb = move ? "Move" : "Copy";
   const targetKey = renamer(folder, only, path);
@@ -45,6 +54,7 @@ export function CopyDialog({ bucket, folder, selection, move, onChange }: Props)
   const count = formatCount(objects.length, "object");
 
   const submit = async () => {
+    if (move) await plan.confirm();
     const job = { bucket, objects, targetBucket, targetKey, move, replace, keepProtection };
     await bulk.run(objects.length, (report, signal) => copyAll(job, report, signal)).finally(plan.reload);
     toast(`${move ? "Moved" : "Copied"} ${count}`);
@@ -83,12 +93,15 @@ export function CopyDialog({ bucket, folder, selection, move, onChange }: Props)
         />
       )}
       <Loaded of={plan}>
-        {({ bytes, complete }) =>
+        {({ bytes, complete, losses }) =>
           complete ? (
-            <p class="muted">
-              {count}, {formatBytes(bytes)}. Older versions stay where they are.
-              {!move && " ACLs, retention and legal holds are not copied."}
-            </p>
+            <>
+              <p class="muted">
+                {count}, {formatBytes(bytes)}. {losses.length > 0 ? "Other" : "Older"} versions stay where they are.
+                {!move && " ACLs, retention and legal holds are not copied."}
+              </p>
+              <LossNotice losses={losses} />
+            </>
           ) : (
             <Notice tone="warn">
               The console handles at most {OBJECTS_MAX.toLocaleString()} objects at once; use aws-cli or rclone.

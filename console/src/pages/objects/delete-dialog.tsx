@@ -3,7 +3,6 @@ import type { Versioning } from "../../api/buckets";
 import type { Entry } from "../../api/listing";
 import { formatBytes, formatCount } from "../../lib/format";
 import { nameOf } from "../../lib/keys";
-import { useLoad } from "../../lib/use-load";
 import { FormDialog } from "../../ui/dialog";
 import { Checkbox } from "../../ui/fields";
 import { Notice } from "../../ui/notice";
@@ -11,33 +10,43 @@ import { Loaded } from "../../ui/states";
 import { toast } from "../../ui/toast";
 import { abortAll, deleteAll, incompleteUploadsOf, OBJECTS_MAX, planFor } from "./bulk";
 import { useBulk } from "./bulk-progress";
+import { findNullVersions, type Losses, LossNotice, lossesAmong, useConsequences } from "./versioning";
 
 interface Props {
   bucket: string;
   /** The folder with the empty key stands for the whole bucket. */
   selection: Entry[];
-  /** Undefined if the user cannot read it. */
-  versioning: Versioning | undefined;
   mayDeleteVersions: boolean;
   /** Also aborts all incomplete uploads of the bucket. */
   abortUploads?: boolean;
   onChange: (succeeded: boolean) => void;
 }
 
-const CONSEQUENCES: Record<Versioning | "unknown", string> = {
-  Enabled: "The bucket keeps versions, so you can undelete later.",
-  Suspended: "Versioning is suspended: what was written since then cannot be restored.",
-  Off: "This cannot be undone.",
-  unknown: "This cannot be undone unless the bucket keeps versions.",
-};
+function consequence(versioning: Versioning | "unknown", objectCount: number, losses: Losses): string {
+  if (versioning === "Enabled") return "The bucket keeps versions, so you can undelete later.";
+  if (versioning === "Off") return "This cannot be undone.";
+  if (versioning === "unknown") return "This may be permanent: you are not allowed to see the bucket's versioning.";
+  if (losses === "unknown") return "";
+  const kept = objectCount - losses.filter(({ latest }) => latest).length;
+  if (kept === 0) return "This cannot be undone.";
+  return `You can undelete ${kept === objectCount ? "" : `only ${kept.toLocaleString()} of them `}later.`;
+}
 
-export function DeleteDialog({ bucket, selection, versioning, mayDeleteVersions, abortUploads, onChange }: Props) {
+export function DeleteDialog({ bucket, selection, mayDeleteVersions, abortUploads, onChange }: Props) {
   const [versions, setVersions] = useState(false);
-  const plan = useLoad(
-    async (signal) => ({
-      ...(await planFor(bucket, selection, versions, signal)),
-      uploads: abortUploads ? await incompleteUploadsOf(bucket, signal) : [],
-    }),
+  const plan = useConsequences(
+    bucket,
+    async (versioning, signal) => {
+      const found = await planFor(bucket, selection, versions, signal);
+      const mayLose = versioning === "Suspended" && !versions;
+      const losses = mayLose ? lossesAmong(await findNullVersions(bucket, selection, signal), found.objects) : [];
+      return {
+        ...found,
+        losses,
+        outcome: consequence(versions ? "Off" : versioning, found.objects.length, losses),
+        uploads: abortUploads ? await incompleteUploadsOf(bucket, signal) : [],
+      };
+    },
     [versions],
   );
   const bulk = useBulk(onChange);
@@ -50,7 +59,7 @@ export function DeleteDialog({ bucket, selection, versioning, mayDeleteVersions,
 
   const submit = async () => {
     await bulk.run(objects.length + uploads.length, async (report, signal) => {
-      await deleteAll(bucket, objects, report, signal);
+      await deleteAll(bucket, objects, report, signal, versions ? undefined : plan.confirm);
       await abortAll(bucket, uploads, report, signal);
     });
     toast(onlyUploads ? `Aborted ${uploadCount}` : `Deleted ${count}`);
@@ -68,12 +77,12 @@ export function DeleteDialog({ bucket, selection, versioning, mayDeleteVersions,
       onSubmit={submit}
     >
       <Loaded of={plan}>
-        {({ bytes, complete }) => (
+        {({ bytes, complete, losses, outcome }) => (
           <>
             <p>
-              This deletes <strong>{count}</strong> ({formatBytes(bytes)}) from {bucket}.{" "}
-              {CONSEQUENCES[versions ? "Off" : (versioning ?? "unknown")]}
+              This deletes <strong>{count}</strong> ({formatBytes(bytes)}) from {bucket}. {outcome}
             </p>
+            <LossNotice losses={losses} />
             {uploads.length > 0 && (
               <p>
                 It also aborts <strong>{uploadCount}</strong>, even if a client is still sending parts.
@@ -87,7 +96,7 @@ export function DeleteDialog({ bucket, selection, versioning, mayDeleteVersions,
           </>
         )}
       </Loaded>
-      {versioning !== "Off" && mayDeleteVersions && (
+      {plan.versioning && plan.versioning !== "Off" && mayDeleteVersions && (
         <Checkbox
           label="Permanently delete all versions"
           value={versions}

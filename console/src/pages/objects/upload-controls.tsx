@@ -10,14 +10,11 @@ import { enqueue, type PickedFile } from "../../uploads/queue";
 import { FolderDialog } from "./folder-dialog";
 import { LinkDialog } from "./link-dialog";
 
-/** The ways to add objects to a folder. `versioned`: an overwrite loses nothing, so it needs no question. */
-export function UploadControls({ bucket, folder, versioned }: { bucket: string; folder: string; versioned: boolean }) {
+/** The ways to add objects to a folder. */
+export function UploadControls({ bucket, folder }: { bucket: string; folder: string }) {
   const files = useRef<HTMLInputElement>(null);
   const directory = useRef<HTMLInputElement>(null);
-  const upload = useCallback(
-    (picked: PickedFile[]) => enqueue(bucket, folder, picked, versioned),
-    [bucket, folder, versioned],
-  );
+  const upload = useCallback((picked: PickedFile[]) => enqueue(bucket, folder, picked), [bucket, folder]);
   const chosen = (event: Event) =>
     filesOfInput(event.currentTarget as HTMLInputElement)
       .then(upload)

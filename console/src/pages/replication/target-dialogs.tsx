@@ -10,6 +10,7 @@ import {
 import { Dialog, FormDialog, openDialog } from "../../ui/dialog";
 import { Checkbox, CodeField, TextField } from "../../ui/fields";
 import { Notice } from "../../ui/notice";
+import { PrefixField } from "../../ui/prefix-field";
 import { toast } from "../../ui/toast";
 
 const MIB = 2 ** 20;
@@ -98,7 +99,7 @@ export function AddDialog({ bucket, onChange }: { bucket: string; onChange: () =
       />
       {connection.fields}
       <div class="columns">
-        <TextField label="Prefix" value={prefix} onChange={setPrefix} hint="Leave it empty for all objects." />
+        <PrefixField initial={prefix} onChange={setPrefix} />
         <TextField
           label="Storage class"
           value={storageClass}

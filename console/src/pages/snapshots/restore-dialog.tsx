@@ -13,8 +13,8 @@ import { formatCount } from "../../lib/format";
 import { useLoad } from "../../lib/use-load";
 import { Button } from "../../ui/button";
 import { closeDialog, Dialog, FormDialog, openDialog } from "../../ui/dialog";
-import { TextField } from "../../ui/fields";
 import { ErrorNotice, Notice } from "../../ui/notice";
+import { PrefixField } from "../../ui/prefix-field";
 import { Loaded, Loading } from "../../ui/states";
 import { Meter } from "../../ui/values";
 import { type ChangeLabels, DifferenceTable } from "./differences";
@@ -137,7 +137,7 @@ function RestoreDialog({ scope: initial, onChange }: Props) {
       disabled={!found}
       onSubmit={async () => openDialog(<RunningDialog scope={scope} onChange={onChange} expected={expected} />)}
     >
-      <TextField label="Prefix" value={prefix} onChange={setPrefix} hint="Leave it empty for the whole bucket." />
+      <PrefixField initial={prefix} onChange={setPrefix} />
       <Loaded of={dryRun}>{(data) => <DryRun {...data} />}</Loaded>
       <p class="muted">The present objects are first saved as another snapshot, so that you can undo the restore.</p>
     </FormDialog>

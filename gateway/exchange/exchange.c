@@ -96,12 +96,6 @@ void exchange_remove_header(struct exchange *exchange, const char *name)
     }
 }
 
-bool exchange_endpoints(struct exchange *exchange, struct exchange_endpoints *out_endpoints)
-{
-    return exchange->transport->endpoints != NULL &&
-           exchange->transport->endpoints(exchange, out_endpoints);
-}
-
 bool exchange_is_head(const struct exchange *exchange)
 {
     return slice_equal_text(exchange->head.method, "HEAD");

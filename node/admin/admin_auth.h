@@ -1,7 +1,7 @@
 /* Authentication on the admin listener (docs/reference/security.md). A caller is an administrator
  * if it presents the root credentials that are in force, or if the kernel identifies it as root
- * or as the server's own user on the local socket (gateway/local_socket.h). A caller who presents the
- * key of a user has the rights of that user's policies (admin_rights.h). */
+ * or as the server's own user on the local socket (gateway/local_socket.h). A caller who presents
+ * the key of a user has the rights of that user's policies (admin_rights.h). */
 #pragma once
 #include "gateway/exchange.h"
 #include "gateway/forwarded.h"

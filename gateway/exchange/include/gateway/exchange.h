@@ -11,8 +11,6 @@
 #include "runtime/io.h"
 #include "s3/head.h"
 
-#include <sys/socket.h>
-
 enum {
     EXCHANGE_DRAIN_BYTES_MAX = 8 << 20,
     EXCHANGE_HEADERS_MAX = 128,           /* of an answer */
@@ -25,11 +23,6 @@ enum {
 #define EXCHANGE_LENGTH_UNKNOWN UINT64_MAX
 
 struct exchange;
-
-/* The two ends of the TCP connection that carries an exchange. */
-struct exchange_endpoints {
-    struct sockaddr_storage client, server;
-};
 
 struct exchange_withdrawal {
     size_t unsent_bytes; /* the end of the slice, which has to be sent again */
@@ -56,8 +49,6 @@ struct exchange_transport {
     enum err (*send)(struct io *io, struct exchange *exchange, struct slice bytes);
     /* See exchange_withdraw. NULL if the transport cannot. */
     bool (*withdraw)(struct exchange *exchange, struct exchange_withdrawal *out_withdrawal);
-    /* See exchange_endpoints. NULL if the transport has no socket. */
-    bool (*endpoints)(struct exchange *exchange, struct exchange_endpoints *out_endpoints);
     /* See exchange_end. NULL if every response needs a length. */
     enum err (*end)(struct io *io, struct exchange *exchange);
     /* See exchange_state. NULL if it is always EXCHANGE_OPEN. */
@@ -145,9 +136,6 @@ enum exchange_state exchange_state(struct exchange *exchange);
 bool exchange_should_end(struct exchange *exchange);
 /* Complete a response of unknown length. Without this call the client sees it as truncated. */
 enum err exchange_end(struct io *io, struct exchange *exchange);
-/* The connection's addresses as the kernel reports them now, regardless of proxies. False if there
- * is no socket, or the connection has been closed or reset. */
-bool exchange_endpoints(struct exchange *exchange, struct exchange_endpoints *out_endpoints);
 bool exchange_is_head(const struct exchange *exchange);
 /* Whether bytes follow the head of the answer whose status is set. Not for HEAD, nor in a 304: both
  * only say the length that a 200 to a GET would have (RFC 9110 §8.6). */

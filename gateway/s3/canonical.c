@@ -8,6 +8,7 @@ struct encoded_pair {
     struct slice name;
     struct slice value;
     bool has_equals;
+    struct slice rank; /* orders the pairs of one name, before their positions do */
 };
 
 static int compare_pairs(const void *left, const void *right)
@@ -15,7 +16,7 @@ static int compare_pairs(const void *left, const void *right)
     const struct encoded_pair *a = left;
     const struct encoded_pair *b = right;
     int order = slice_compare(a->name, b->name);
-    /* Admin requests and listeners repeat names. MinIO's clients sign them in the order sent. */
+    order = order != 0 ? order : slice_compare(a->rank, b->rank);
     return order != 0 ? order : (a->name.data > b->name.data) - (a->name.data < b->name.data);
 }
 
@@ -27,13 +28,16 @@ static struct slice append_encoded(struct bytes *arena, struct slice text)
     return slice_of(arena->data + start, arena->bytes - start);
 }
 
-/* Sorted by encoded name. X-Amz-Signature cannot sign itself. */
+/* Sorted by encoded name, and then by value. But MinIO's clients sign the repeated names of admin
+ * requests and listeners in the order sent. X-Amz-Signature cannot sign itself. */
 static void append_query_v4(const struct s3_request *request, struct bytes *out)
 {
     struct encoded_pair pairs[S3_QUERY_PAIRS_MAX];
     uint32_t count = 0;
     if (request->query_count == 0)
         return;
+    bool reads_object =
+        request->operation == S3_OP_GET_OBJECT || request->operation == S3_OP_HEAD_OBJECT;
     size_t encoded_max = 3 * request->head->target.bytes;
     AUTO_VALUE(bytes) arena = {.max = encoded_max};
     bytes_reserve(&arena, encoded_max); /* room first, so that slices into it stay */
@@ -43,7 +47,9 @@ static void append_query_v4(const struct s3_request *request, struct bytes *out)
             slice_equal_nocase(pair->name, SLICE_LITERAL("x-amz-signature")))
             continue;
         pairs[count].name = append_encoded(&arena, pair->name);
-        pairs[count++].value = append_encoded(&arena, pair->value);
+        pairs[count].value = append_encoded(&arena, pair->value);
+        pairs[count].rank = reads_object ? pairs[count].value : slice_of(NULL, 0);
+        count++;
     }
     qsort(pairs, count, sizeof pairs[0], compare_pairs);
     for (uint32_t i = 0; i < count; i++) {
@@ -168,7 +174,8 @@ static void append_resource_v2(const struct s3_request *request, struct v2_spell
     for (uint32_t i = 0; i < request->query_count; i++) {
         const struct s3_pair *pair = &request->query[i];
         if (canonical_v2_signs(pair->name))
-            pairs[count++] = (struct encoded_pair){pair->name, pair->value, pair->has_equals};
+            pairs[count++] = (struct encoded_pair){
+                .name = pair->name, .value = pair->value, .has_equals = pair->has_equals};
     }
     qsort(pairs, count, sizeof pairs[0], compare_pairs);
     for (uint32_t i = 0; i < count; i++) {

@@ -4,7 +4,11 @@ import urllib.parse
 
 import botocore.session
 import pytest
+from botocore.auth import S3SigV4Auth
+from botocore.awsrequest import AWSRequest
+from botocore.credentials import Credentials
 from helpers.policies import put_policy, statement
+from helpers.server import ACCESS_KEY, SECRET_KEY
 from helpers.wire import request, send_unsigned
 
 pytestmark = pytest.mark.basic
@@ -43,6 +47,13 @@ def test_they_are_ignored_beside_known_ones_and_with_a_signature(server, s3, fon
     assert send_unsigned(server, "GET", f"{target}&e348&v=1").body == b"font"
     for added in ("attributes", "retention", "response-content-type=a", "versionId=null"):
         assert send_unsigned(server, "GET", f"{target}&{added}").status == 403, added
+
+
+def test_a_repeated_name_is_signed_in_the_order_of_its_values(server, font):
+    url = f"{server.url}{font}?v=2&v=1"
+    repeated = AWSRequest("GET", url)
+    S3SigV4Auth(Credentials(ACCESS_KEY, SECRET_KEY), "s3", "us-east-1").add_auth(repeated)
+    assert send_unsigned(server, "GET", f"{font}?v=2&v=1", dict(repeated.headers)).body == b"font"
 
 
 @pytest.mark.parametrize("name", ["versionId", "partNumber", "response-content-type", "x-amz-checksum-mode"])

@@ -1,5 +1,6 @@
 /* Conditional headers: four lines, used as the headers of a read, a write and a delete. */
 #include "s3/condition.h"
+#include "s3/date.h"
 #include <assert.h>
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes);
@@ -12,15 +13,26 @@ static struct slice next_line(struct slice *rest)
     return line;
 }
 
+/* Or absent. */
+static bool is_date(struct slice text)
+{
+    uint64_t ms;
+    return text.data == NULL || s3_date_parse_http(slice_trim(text), &ms) ||
+           s3_date_parse_extended(slice_trim(text), &ms);
+}
+
 static void check_read(const struct read_conditions *conditions,
                        const struct condition_target *target)
 {
     enum s3_error read = read_conditions_check(conditions, target, NULL);
     enum s3_error copy = copy_conditions_check(conditions, target, NULL);
     assert(read == S3_OK || read == S3_NOT_MODIFIED || read == S3_PRECONDITION_FAILED);
-    assert(copy == S3_OK || copy == S3_PRECONDITION_FAILED);
+    bool has_dates =
+        is_date(conditions->if_modified_since) && is_date(conditions->if_unmodified_since);
+    assert(has_dates ? copy == S3_OK || copy == S3_PRECONDITION_FAILED
+                     : copy == S3_INVALID_ARGUMENT);
     bool lists_none = conditions->if_match.data != NULL && conditions->if_match.bytes == 0;
-    assert((read == S3_OK && !lists_none) == (copy == S3_OK));
+    assert((read == S3_OK && !lists_none && has_dates) == (copy == S3_OK));
 }
 
 static void check_write(struct slice if_match, struct slice if_none_match,
@@ -55,6 +67,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes)
                                       .modified_ms = UINT64_C(1255369830500),
                                       .size = 5};
     check_read(&conditions, &target);
+    check_read(&(struct read_conditions){.if_match = conditions.if_match,
+                                         .if_none_match = conditions.if_none_match},
+               &target);
     check_write(conditions.if_match, conditions.if_none_match, &target);
     check_delete(conditions.if_match, conditions.if_modified_since, rest, &target);
     if (etag_list_contains(conditions.if_match, target.etag, false))

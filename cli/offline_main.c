@@ -25,6 +25,7 @@
 #include <string.h>
 #include <sys/resource.h>
 #include <sys/signalfd.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 enum { INDEX_CACHE_BYTES = 64 << 20, LOGGED_PROGRESS_S = 10 };
@@ -292,6 +293,15 @@ static enum err open_output(struct io *io, struct offline_main *main)
 {
     if (!writes_file(main))
         return OK;
+    /* The rename would replace a device, FIFO or link instead of writing to it. */
+    struct stat status;
+    if (lstat(main->output, &status) == 0 && !S_ISREG(status.st_mode)) {
+        fprintf(stderr,
+                "shale: cannot write to %s: it is not a regular file; name a file, or use `-o -` "
+                "and redirect the output\n",
+                main->output);
+        return ERR_EXISTS;
+    }
     main->output_new = mem_format("%s.partial", main->output);
     enum err err =
         io_open(io, main->output_new, FILE_WRITE | FILE_CREATE | FILE_EXCLUSIVE, &main->file);

@@ -357,3 +357,12 @@ def test_a_directory_that_cannot_be_used_is_refused(original, tmp_path):
         for output, cause in [(tmp_path, "another run"), (tmp_path / "file", "Not a directory")]:
             done = run_shale("extract", "-r", *original, "data", "-o", output)
             assert done.returncode == 3 and f"cannot write to {output}: {cause}" in done.stderr
+
+
+@pytest.mark.parametrize("make", [os.mkfifo, os.mkdir, lambda path: os.symlink("elsewhere", path)])
+def test_an_output_that_is_not_a_regular_file_is_left_alone(original, tmp_path, make):
+    make(output := tmp_path / "output")
+    before = output.lstat()
+    done = run_shale("extract", *original, "names/\x1b[2J", "-o", output)
+    assert done.returncode == 3 and "it is not a regular file" in done.stderr
+    assert output.lstat() == before and list(tmp_path.glob("output*")) == [output]

@@ -219,8 +219,9 @@ const char *assessment_data_advice(const struct assessment *data)
                "another host";
     case REDUNDANCY_UNAVAILABLE:
         if ((data->shortfalls & SHORTFALL_UNVERIFIED) != 0)
-            return "bring back any offline drives or hosts, and wait: the blocks that were "
-                   "unreadable are being verified again";
+            return "bring back any offline drives or hosts, complete any upgrade, and wait until "
+                   "the "
+                   "unreadable blocks have been verified again";
         return "bring back the offline drives or hosts; if they are gone for good, restore or "
                "delete the objects that shale admin unreadable lists, and delete the snapshots "
                "that keep them; if it lists none, run shale admin backup now, which releases "

@@ -8,6 +8,7 @@
 #include "damage.h"
 #include "gone.h"
 #include "losses.h"
+#include "meta/features.h"
 #include "meta/reencode.h"
 #include "meta/usage.h"
 #include "peer_inventory.h"
@@ -35,7 +36,7 @@ struct audit {
     struct damage_list damage;
     bool unlisted_loss;   /* a coordinator of an older release counts unreadable blocks */
     bool has_more_losses; /* are stored than `damage` lists */
-    bool has_old_losses;  /* are stored that this coordinator has not verified yet */
+    bool has_old_losses;  /* that this coordinator and release have not verified yet */
 };
 
 /* --- layout and target --- */
@@ -92,6 +93,11 @@ static enum err add_stored_losses(struct io *io, struct audit *audit)
     audit->has_old_losses = !add_losses(audit, losses);
     TRY(losses_load_overflow(io, audit->storage, 0, losses, &audit->has_more_losses));
     audit->has_old_losses |= !add_losses(audit, losses) && has_room;
+    /* A host of an earlier release may have misjudged its shards (bad_marks.h). */
+    uint32_t level = FEATURE_LEVEL_LATEST;
+    if (audit->damage.count > 0)
+        TRY(meta_feature_level(io, audit->storage->meta, &level));
+    audit->has_old_losses |= level < FEATURE_LEVEL_LATEST;
     return OK;
 }
 

@@ -252,6 +252,20 @@ static enum err update_overflow(struct io *io, struct storage *storage, const st
     return OK;
 }
 
+/* What hosts of an earlier release have reported is verified again, from the stored list. */
+static enum err forget_after_upgrade(struct io *io, struct storage *storage,
+                                     const struct losses *stored)
+{
+    struct repair *repair = storage->repair;
+    uint32_t level = 0;
+    TRY(meta_feature_level(io, storage->meta, &level));
+    bool has_risen = repair->losses_level != 0 && level > repair->losses_level;
+    for (uint32_t i = 0; has_risen && i < stored->count; i++)
+        repair_note_unreadable(storage, stored->blocks[i], false);
+    repair->losses_level = level;
+    return OK;
+}
+
 bool audit_may_miss_losses(const struct storage *storage)
 {
     return storage->repair->unreadable_count == REPAIR_UNREADABLE_MAX;
@@ -270,5 +284,5 @@ enum err audit_record_losses(struct io *io, struct storage *storage)
     AUTO_FREE struct losses *page = mem_new(struct losses);
     if (err == OK)
         err = update_overflow(io, storage, losses, page);
-    return err;
+    return err == OK ? forget_after_upgrade(io, storage, losses) : err;
 }

@@ -60,6 +60,7 @@ struct repair {
     struct block_id overflow[REPAIR_UNREADABLE_MAX]; /* further ones, until losses.c stores them */
     uint32_t overflow_count;
     uint64_t overflow_cursor; /* the next stored row to examine */
+    uint32_t losses_level;    /* the feature level when the list was last stored; 0: never */
     /* Of the blocks that this host wrote with shards missing: how many `degraded_listed` accounts
      * for, and how many it will after the next pass over the list. */
     uint64_t written_listed, written_listed_next;

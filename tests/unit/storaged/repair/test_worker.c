@@ -583,6 +583,11 @@ static void deletion_is_advised_only_after_a_stored_loss_is_verified(void **stat
     act(0, depend_on_the_stopped_host, 0);
     peers_pass(peers, 60000);
     act(0, record_losses, 0);
+    act(0, require_deletion_advice, false);
+    act(0, raise_level, FEATURE_LEVEL_LATEST);
+    act(0, record_losses, 0);
+    act(0, require_deletion_advice, false);
+    act(0, record_losses, 0);
     act(0, require_deletion_advice, true);
     storage_of(0)->repair->unreadable_count = 0; /* as when another host takes over */
     act(0, require_deletion_advice, false);

@@ -301,12 +301,13 @@ static void the_token_endpoint_follows_rfc_6749(struct world *world)
         CHECK(world, perform(world, &call) == S3_OK);
         CHECK(world, call.status == cases[i].status && strstr(call.text, cases[i].word) != NULL);
     }
-    /* Wrong secrets are counted like wrong signatures. */
-    struct login_limiter *limiter = gateway_login_limiter(node_gateway(world->hosts[0].node));
-    for (unsigned i = 0; i < 2 * LOGIN_BURST; i++)
-        CHECK(world, CALL(world, .form = FORM_ANN "x") == S3_OK);
-    uint64_t now_ms = io_now_ns(sim_machine_io(world->hosts[0].machine, 0)) / IO_NS_PER_MS;
-    CHECK(world, login_limiter_count(limiter, SLICE_LITERAL("127.0.0.1:1"), now_ms) > 0);
+    /* Wrong secrets are failed sign-ins, which lock the key out. */
+    const char *guess = "grant_type=client_credentials&client_id=ann-key&client_secret=x";
+    for (unsigned i = 0; i < LOGIN_KEY_FAILURES_MAX; i++)
+        CHECK(world, CALL(world, .form = guess) == S3_OK);
+    struct call locked_out = {.form = FORM_ANN};
+    CHECK(world, perform(world, &locked_out) == S3_OK);
+    CHECK(world, locked_out.status >= 400 && strstr(locked_out.text, "access_token") == NULL);
 }
 
 static void every_credential_has_the_limits_of_its_key(struct world *world)
@@ -371,7 +372,9 @@ static void altered_credentials_are_refused(struct world *world)
         snprintf(altered, sizeof altered, "%s", text);
         altered[at] = (char)(i % 4 == 0 ? 0 : '!' + sim_draw(world->sim, '~' - '!' + 1));
         bool is_equivalent = strcasecmp(altered, text) == 0 || strchr("+/", altered[at]) != NULL;
-        struct call call = {GET("small")};
+        /* From a new address, or a lockout would refuse it whatever it is. */
+        AUTO_STRING peer = mem_format("10.0.%u.%u:1", i / 256, i % 256);
+        struct call call = {GET("small"), .peer = peer, .tls = true};
         *(text == ticket ? &call.ticket : &call.authorization) = altered;
         if (!is_equivalent || altered[at] == 0)
             CHECK(world, perform(world, &call) != S3_OK && call.status != 500);
@@ -441,6 +444,7 @@ static enum s3_error make_many(struct io *io, struct context *context, struct ca
     assert(inner_request_run(io, context, &request, store, call) == S3_INVALID_BUCKET_NAME);
     request.bucket = SLICE_LITERAL("bucket");
     request.key = slice_of(NULL, 0);
+    request.conditions.kind = CONDITION_NONE; /* or CreateBucket would refuse that instead */
     assert(inner_request_run(io, context, &request, store, call) == S3_INVALID_REQUEST);
     request.key = SLICE_LITERAL("last");
     TRY(inner_request_run(io, context, &request, store_after_others, call));

@@ -27,7 +27,7 @@ static enum err edit_once(struct access_editor *editor, const struct bucket *buc
     if (slice_of_text(text).bytes > MAX(stored.bytes, (size_t)S3_POLICY_BYTES_MAX))
         return access_refuse(editor, ERR_LIMIT,
                              "cannot update the policy of bucket '%s': it would be too long; take "
-                             "the user out of it, and try again",
+                             "the grant out of it by hand, and try again",
                              bucket->name);
     enum err err =
         meta_bucket_config_replace(editor->io, editor->meta, bucket->id, BUCKET_CONFIG_POLICY,

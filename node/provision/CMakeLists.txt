@@ -4,6 +4,6 @@ shale_module(node_provision
             plan_replication.c plan_secret.c plan_services.c yaml_tree.c
             provision_apply.c provision_history.c provision_postponed.c provision_replication.c
             provision_step.c plan_grants.c provision_ledger.c provision_version.c
-            provision_withdraw.c
+            provision_withdraw.c policy_terms.c
     USES kms notify PkgConfig::CRYPTO PkgConfig::YAML
     EXPORTS node meta PkgConfig::JANSSON)

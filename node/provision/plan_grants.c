@@ -4,8 +4,8 @@
 #include "base/mem.h"
 #include "base/sha256.h"
 #include "base/text.h"
+#include "policy_terms.h"
 #include "s3/json_fields.h"
-#include "s3/statement.h"
 
 const char *const GRANT_LISTS[] = {"policies",   "groups",     "subjects",
                                    "identities", "statements", NULL};
@@ -25,29 +25,6 @@ struct short_digest short_digest_of(struct slice data)
     sha256_init(&sha256);
     sha256_update(&sha256, data);
     return finish(&sha256);
-}
-
-/* --- statements --- */
-
-struct short_digest statement_id(const json_t *statement)
-{
-    static const char removed[] = "\"" STATEMENT_REMOVED_PREFIX;
-    AUTO_STRING text = json_dumps(statement, JSON_COMPACT | JSON_SORT_KEYS | JSON_ENCODE_ANY);
-    for (char *at = text; (at = strstr(at, removed)) != NULL;)
-        memmove(at + 1, at + strlen(removed), strlen(at + strlen(removed)) + 1);
-    return short_digest_of(slice_of_text(text));
-}
-
-json_t *allowing_statement_ids(struct slice policy)
-{
-    json_auto_t *document = statement_document(policy);
-    const json_t *statements = json_object_get(document, "Statement");
-    json_t *ids = json_array();
-    for (size_t i = 0; i < json_array_size(statements); i++) {
-        if (!statement_denies(json_array_get(statements, i)))
-            statement_add(ids, statement_id(json_array_get(statements, i)).text);
-    }
-    return ids;
 }
 
 /* --- grants --- */
@@ -90,7 +67,7 @@ json_t *plan_grants(const struct provision_plan *plan)
                 json_true());
         if (step->kind == STEP_BUCKET_CONFIG && step->config == BUCKET_CONFIG_POLICY)
             (void)json_object_set_new(provide_grant(grants, "bucket", step->name, ""), "statements",
-                                      allowing_statement_ids(bytes_slice(&step->value)));
+                                      policy_terms_of(bytes_slice(&step->value)));
     }
     return grants;
 }

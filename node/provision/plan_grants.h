@@ -3,7 +3,7 @@
  *
  *     {"kind": KIND, "name": NAME, "item": the provision_step.item that stores it,
  *      "policies", "groups", "subjects", "identities": those that are declared,
- *      "statements": the statement_id of each Allow, if a bucket policy is declared,
+ *      "statements": the entries of policy_terms.h, if a bucket policy is declared,
  *      "user": of a key, "has_keys", "disabled": of a user, if declared} */
 #pragma once
 #include "plan.h"
@@ -26,8 +26,3 @@ bool grant_is(const json_t *grant, const char *kind);
 bool step_decides_access(const struct provision_step *step);
 /* Of those steps. A new secret does not change it. */
 struct short_digest plan_access_digest(const struct provision_plan *plan);
-
-/* The same for any formatting of the statement, and after the removal of a user that it names. */
-struct short_digest statement_id(const json_t *statement);
-/* The ids of the Allow statements of a stored policy, which can be empty. */
-json_t *allowing_statement_ids(struct slice policy);

@@ -13,6 +13,7 @@
 #include "base/mem.h"
 #include "meta/features.h"
 #include "meta/iterators.h"
+#include "policy_terms.h"
 #include "provision_withdraw.h"
 #include "runtime/deadline.h"
 #include "s3/json_fields.h"
@@ -143,9 +144,9 @@ static enum err adopt_preset(struct ledger_run *run, json_t *record)
     if (err != OK)
         return err == ERR_NOT_FOUND ? OK : err;
     s3_policy_unmark(&stored);
-    json_auto_t *ids = allowing_statement_ids(bytes_slice(&stored));
+    json_auto_t *entries = policy_terms_of(bytes_slice(&stored));
     if (plan_is_anonymous_policy(bytes_slice(&stored), bucket.name))
-        add_entries(record, "statements", ids);
+        add_entries(record, "statements", entries);
     return OK;
 }
 
@@ -299,6 +300,19 @@ static enum err enable(struct ledger_run *run, json_t *record, const json_t *gra
     return OK;
 }
 
+/* The entries of a list for what `others` does not grant too. */
+static json_t *subtract_entries(const char *list, const json_t *entries, const json_t *others)
+{
+    if (strcmp(list, "statements") == 0)
+        return policy_terms_subtract(entries, others);
+    json_t *left = json_array();
+    for (size_t i = 0; i < json_array_size(entries); i++) {
+        if (!statement_contains(others, statement_text(entries, i)))
+            statement_add(left, statement_text(entries, i));
+    }
+    return left;
+}
+
 static enum err trim_list(struct ledger_run *run, json_t *record, const char *list,
                           const json_t *declared)
 {
@@ -309,9 +323,10 @@ static enum err trim_list(struct ledger_run *run, json_t *record, const char *li
         const char *entry = statement_text(recorded, i);
         statement_add(statement_contains(declared, entry) ? kept : dropped, entry);
     }
+    json_auto_t *undeclared = subtract_entries(list, dropped, declared);
     /* A step replaces a declared list, which a preview has reported but not done. */
     if (declared == NULL || !run->withdrawal.is_preview)
-        TRY(withdrawal_remove(&run->withdrawal, record, list, dropped));
+        TRY(withdrawal_remove(&run->withdrawal, record, list, undeclared));
     (void)json_object_set(record, list, kept);
     return OK;
 }

@@ -6,6 +6,7 @@
 #include "gateway/permissions.h"
 #include "node/audit.h"
 #include "plan_grants.h"
+#include "policy_terms.h"
 #include "s3/json_fields.h"
 #include "s3/statement.h"
 #include "s3/uri.h"
@@ -110,7 +111,7 @@ static enum err policy_only_denies(struct withdrawal *run, const char *name, boo
     AUTO_VALUE(bytes) text = {.max = META_ACCESS_VALUE_BYTES_MAX};
     enum err err =
         permissions_find_policy(run->editor.io, run->editor.meta, slice_of_text(name), &text);
-    json_auto_t *allowing = allowing_statement_ids(bytes_slice(&text));
+    json_auto_t *allowing = policy_terms_of(bytes_slice(&text));
     *out_denies = err == OK && json_array_size(allowing) == 0;
     return err == ERR_NOT_FOUND ? OK : err;
 }
@@ -174,16 +175,8 @@ static enum err remove_entries(struct withdrawal *run, const json_t *grant, cons
 
 /* --- bucket policies --- */
 
-static void drop_statements(json_t *document, const void *ids)
-{
-    json_t *statements = json_object_get(document, "Statement");
-    for (size_t i = json_array_size(statements); i > 0; i--) {
-        if (statement_contains(ids, statement_id(json_array_get(statements, i - 1)).text))
-            (void)json_array_remove(statements, i - 1);
-    }
-}
-
-static enum err remove_statements(struct withdrawal *run, const json_t *grant, const json_t *ids)
+static enum err remove_statements(struct withdrawal *run, const json_t *grant,
+                                  const json_t *entries)
 {
     struct access_editor *editor = &run->editor;
     AUTO_VALUE(bytes) stored = {.max = META_BUCKET_CONFIG_BYTES_MAX};
@@ -197,11 +190,11 @@ static enum err remove_statements(struct withdrawal *run, const json_t *grant, c
         return err == ERR_NOT_FOUND ? OK : err;
     json_auto_t *before = statement_document(bytes_slice(&stored));
     json_auto_t *after = json_deep_copy(before);
-    drop_statements(after, ids);
+    policy_terms_withdraw(after, entries);
     if (before == NULL || json_equal(before, after))
         return OK;
     if (!run->is_preview)
-        err = access_bucket_policy_edit(editor, &bucket, drop_statements, ids);
+        err = access_bucket_policy_edit(editor, &bucket, policy_terms_withdraw, entries);
     return finish(run, grant, "withdraw=policy",
                   mem_format("withdraw bucket %s: policy", bucket.name), err);
 }

@@ -1,9 +1,12 @@
 """Access that leaves a provisioning file, against "Taking access away" in docs/use/provisioning.md."""
 
+import itertools
 import json
 
 import pytest
 from helpers.access_site import Caller, Site, allow, deny, document
+from helpers.clients import Mc
+from helpers.console_client import send
 from helpers.provisioning import admin, apply, start_with
 from helpers.releases import release, start_previous, switch
 from helpers.server import NotStarted, Server
@@ -129,6 +132,47 @@ def test_only_the_files_own_allows_leave_a_bucket_policy(host, tmp_path):
     admin(host, "user", "remove", "leaver")
     apply(host, tmp_path, "buckets: [shared]")
     assert json.loads(s3.get_bucket_policy(Bucket="shared")["Policy"])["Statement"] == [foreign, denied]
+
+
+@pytest.mark.parametrize("level", ["read", "download", "public"])
+def test_a_policy_that_mc_has_rewritten_keeps_only_what_mc_has_granted(host, tmp_path, level):
+    apply(host, tmp_path, f"buckets: {{mc-{level}: {{anonymous: {level}}}}}")
+    Mc(Site([host]), tmp_path).text(f"anonymous set download s/mc-{level}/open/")
+    host.client().put_object(Bucket=f"mc-{level}", Key="open/a")
+    assert reads(host, bucket=f"mc-{level}")
+    apply(host, tmp_path, "{}")
+    assert not reads(host, bucket=f"mc-{level}")
+    requests = [("GET", "/open/a"), ("GET", ""), ("PUT", "/open/b")]
+    assert [send(host.port, method, f"/mc-{level}{key}").status for method, key in requests] == [200, 403, 403]
+
+
+def test_a_merged_statement_loses_exactly_the_files_combinations(host, tmp_path):
+    def statement(users, actions, keys, condition):
+        resources = [f"arn:aws:s3:::merged/{key}" for key in keys]
+        more = {"Resource": resources, "Condition": {"Bool": {"aws:SecureTransport": condition}}}
+        return {"Effect": "Allow", "Principal": {"AWS": users}, "Action": actions} | more
+
+    def combinations(statements):
+        lists = [(one["Principal"]["AWS"], one["Action"], one["Resource"]) for one in statements]
+        return sorted(combination for each in lists for combination in itertools.product(*each))
+
+    s3, get, put = host.client(), "s3:GetObject", "s3:PutObject"
+    own = statement("ann", "s3:getobject", ["a", "b"], True)
+    merged = statement(["bob", "ann"], [put, get], ["c", "b", "a"], ["true"]) | {"Sid": "all"}
+    other = statement(["ann"], [get], ["a"], "false")
+    apply(host, tmp_path, f"buckets: {{merged: {{policy: {document(own)}}}}}")
+    s3.put_bucket_policy(Bucket="merged", Policy=document(merged, other))
+    apply(host, tmp_path, "{}")
+    *left, last = json.loads(s3.get_bucket_policy(Bucket="merged")["Policy"])["Statement"]
+    gone = combinations([statement(["ann"], [get], ["a", "b"], None)])
+    assert combinations(left) == [one for one in combinations([merged]) if one not in gone]
+    assert last == other and all(one["Condition"] == merged["Condition"] for one in left)
+
+
+def test_a_smaller_policy_keeps_what_both_grant(host, tmp_path):
+    apply(host, tmp_path, "buckets: {assets: {anonymous: public}}")
+    assert "withdraw" not in apply(host, tmp_path, PUBLIC)
+    assert reads(host)
 
 
 def test_a_file_of_another_name_withdraws_nothing_of_this_one(host, tmp_path):

@@ -3,7 +3,8 @@
  * The record of a grant has its kind, name, lists and user, and also:
  * "file"   the digest of the file's name; empty for the hosts' file
  * "id"     of the user, once it exists
- * "owns"   the user or key works only while the file declares it
+ * "owns"   the user or key works only while a file declares it
+ * "listed" the file declares the user or key
  * "state"  "disabling", and then "disabled", once it has left the file. Without a state, only
  *          somebody else can have disabled it, and it is never enabled here. */
 #include "provision_ledger.h"
@@ -20,6 +21,8 @@
 #include "s3/policy_dialect.h"
 #include "s3/statement.h"
 
+#include <inttypes.h>
+
 #define GRANT_PREFIX "provision/grant/"
 #define GRANT_TIMEOUT_NS (10 * IO_NS_PER_S)
 
@@ -29,7 +32,8 @@ struct ledger_run {
     struct provision_ledger *ledger;
     struct withdrawal withdrawal;
     const json_t *skipped;
-    json_t *subjects; /* for note_subject */
+    json_t *subjects; /* these two are filled by note_grant */
+    json_t *others;   /* maps a holder_key to what other files have recorded */
     const char *kind; /* for settle_grant */
     bool is_current;  /* false: another version of the file is in force */
 };
@@ -71,7 +75,7 @@ static enum err save(struct ledger_run *run, struct provision_record *record)
 /* Also forgets a grant that has nothing left to withdraw. */
 static enum err save_grant(struct ledger_run *run, struct provision_record *record)
 {
-    bool is_needed = flag_of(record->value, "owns");
+    bool is_needed = flag_of(record->value, "owns") || flag_of(record->value, "listed");
     for (const char *const *list = GRANT_LISTS; *list != NULL; list++) {
         if (json_array_size(json_object_get(record->value, *list)) == 0)
             (void)json_object_del(record->value, *list);
@@ -124,10 +128,42 @@ static void add_entries(json_t *record, const char *list, const json_t *entries)
         statement_add(json_object_get(record, list), statement_text(entries, i));
 }
 
-static enum err note_subject(struct ledger_run *run, struct provision_record *record)
+static bool is_own_record(const struct provision_ledger *ledger, const json_t *record)
 {
-    AUTO_STRING subject = grant_subject(record->value);
-    (void)json_object_set_new(run->subjects, subject, json_true());
+    const char *file = text_of(record, "file");
+    return strcmp(file, ledger->file.text) == 0 || (ledger->is_of_hosts && file[0] == '\0');
+}
+
+/* Unlike the subject, it differs between namesakes. */
+static char *holder_key(const json_t *record)
+{
+    AUTO_STRING subject = grant_subject(record);
+    return mem_format("%s %s %" PRIu64, subject, text_of(record, "user"), number_of(record, "id"));
+}
+
+/* The union of other files' lists, "owns" and "listed" for the same holder, or NULL. */
+static json_t *find_others(const struct ledger_run *run, const json_t *record)
+{
+    AUTO_STRING key = holder_key(record);
+    return json_object_get(run->others, key);
+}
+
+static enum err note_grant(struct ledger_run *run, struct provision_record *record)
+{
+    const json_t *value = record->value;
+    AUTO_STRING subject = grant_subject(value);
+    AUTO_STRING key = holder_key(value);
+    (void)json_object_set_new(run->subjects, subject, json_true()); /* it can be NULL */
+    if (is_own_record(run->ledger, value))
+        return OK;
+    (void)json_object_update_missing_new(run->others, json_pack("{s:{}}", key));
+    json_t *others = find_others(run, value);
+    for (const char *const *list = GRANT_LISTS; *list != NULL; list++)
+        add_entries(others, *list, json_object_get(value, *list));
+    if (flag_of(value, "owns"))
+        (void)json_object_set_new(others, "owns", json_true());
+    if (flag_of(value, "listed"))
+        (void)json_object_set_new(others, "listed", json_true());
     return OK;
 }
 
@@ -182,7 +218,10 @@ static enum err record_grant(struct ledger_run *run, const char *subject, const 
     (void)json_object_update_new(
         value, json_pack("{s:s, s:s, s:s, s:s*}", "file", file, "kind", text_of(grant, "kind"),
                          "name", text_of(grant, "name"), "user", text_or(grant, "user", NULL)));
-    if (grant_is(grant, "key") || (adopts && flag_of(grant, "has_keys")))
+    if (grant_is(grant, "key") || grant_is(grant, "user"))
+        (void)json_object_set_new(value, "listed", json_true());
+    if (grant_is(grant, "key") || (adopts && flag_of(grant, "has_keys")) ||
+        flag_of(find_others(run, value), "owns"))
         (void)json_object_set_new(value, "owns", json_true());
     if (adopts && grant_is(grant, "bucket") && !run->ledger->spares_presets)
         TRY(adopt_preset(run, value));
@@ -194,11 +233,12 @@ static enum err record_grant(struct ledger_run *run, const char *subject, const 
 static enum err record_grants(struct ledger_run *run, bool adopts)
 {
     json_auto_t *recorded = json_object();
+    json_auto_t *others = json_object();
     const char *subject;
     json_t *grant;
     run->subjects = recorded;
-    if (adopts)
-        TRY(visit_grants(run, note_subject));
+    run->others = others;
+    TRY(visit_grants(run, note_grant));
     json_object_foreach(run->ledger->declared, subject, grant) TRY(
         record_grant(run, subject, grant, adopts && json_object_get(recorded, subject) == NULL));
     return OK;
@@ -267,14 +307,26 @@ static const json_t *find_declared(const struct ledger_run *run, const json_t *r
     return strcmp(text_of(grant, "user"), text_of(record, "user")) == 0 ? grant : NULL;
 }
 
+/* The operator expects the access to end, and must learn why it does not. */
+static void report_kept(struct ledger_run *run, const json_t *record, const char *what)
+{
+    AUTO_STRING subject = grant_subject(record);
+    (void)json_array_append_new(run->withdrawal.changes,
+                                json_sprintf("keep %s: another file declares %s", subject, what));
+}
+
 static enum err disable(struct ledger_run *run, struct provision_record *record)
 {
+    const json_t *others = find_others(run, record->value);
     const char *state = text_of(record->value, "state");
     bool was_disabled = strcmp(state, "disabled") == 0;
     struct holder holder;
     TRY(withdrawal_find_holder(&run->withdrawal, record->value, &holder));
-    /* Somebody has removed, disabled or enabled it, and has thereby taken it over. */
-    if (!holder.exists || (holder.is_disabled ? state[0] == '\0' : was_disabled)) {
+    bool is_shared = holder.exists && !holder.is_disabled && flag_of(others, "listed");
+    if (is_shared && state[0] == '\0')
+        report_kept(run, record->value, "it");
+    /* Whoever has declared, removed, disabled or enabled it has thereby taken it over. */
+    if (is_shared || !holder.exists || (holder.is_disabled ? state[0] == '\0' : was_disabled)) {
         (void)json_object_del(record->value, "owns");
         (void)json_object_del(record->value, "state");
         return OK;
@@ -324,9 +376,13 @@ static enum err trim_list(struct ledger_run *run, json_t *record, const char *li
         statement_add(statement_contains(declared, entry) ? kept : dropped, entry);
     }
     json_auto_t *undeclared = subtract_entries(list, dropped, declared);
+    json_auto_t *unshared =
+        subtract_entries(list, undeclared, json_object_get(find_others(run, record), list));
     /* A step replaces a declared list, which a preview has reported but not done. */
     if (declared == NULL || !run->withdrawal.is_preview)
-        TRY(withdrawal_remove(&run->withdrawal, record, list, undeclared));
+        TRY(withdrawal_remove(&run->withdrawal, record, list, unshared));
+    if (declared == NULL && !json_equal(undeclared, unshared))
+        report_kept(run, record, list);
     (void)json_object_set(record, list, kept);
     return OK;
 }
@@ -337,8 +393,7 @@ static enum err trim_list(struct ledger_run *run, json_t *record, const char *li
 static enum err may_withdraw(struct ledger_run *run, const json_t *record, bool *out_may)
 {
     const struct provision_ledger *ledger = run->ledger;
-    const char *file = text_of(record, "file");
-    *out_may = strcmp(file, ledger->file.text) == 0 || (ledger->is_of_hosts && file[0] == '\0');
+    *out_may = is_own_record(ledger, record);
     if (ledger->is_of_hosts && !run->withdrawal.is_preview && run->is_current)
         TRY(provision_version_is_current(run->io, run->node, ledger->version.text,
                                          &run->is_current));
@@ -357,6 +412,8 @@ static enum err settle_grant(struct ledger_run *run, struct provision_record *re
     TRY(may_withdraw(run, value, &is_own));
     if (grant != NULL && json_object_get(value, "state") != NULL)
         TRY(enable(run, value, grant));
+    if (is_own && grant == NULL)
+        (void)json_object_del(value, "listed");
     if (is_own && grant == NULL && flag_of(value, "owns"))
         TRY(disable(run, record));
     for (const char *const *list = GRANT_LISTS; is_own && *list != NULL; list++)
@@ -372,9 +429,13 @@ enum err provision_ledger_settle(struct io *io, struct node *node, struct provis
     /* Users come before groups, whose policies tell whether a membership only denies. */
     static const char *const kinds[] = {"bucket", "key", "user", "group"};
     struct ledger_run run = run_of(io, node, ledger, is_preview);
+    json_auto_t *others = json_object();
     enum err result = OK;
     run.skipped = skipped;
+    run.others = others;
     run.withdrawal.changes = changes;
+    if (ledger->is_open)
+        TRY(visit_grants(&run, note_grant));
     for (size_t i = 0; ledger->is_open && i < COUNT_OF(kinds); i++) {
         run.kind = kinds[i];
         enum err err = visit_grants(&run, settle_grant);

@@ -3,7 +3,8 @@
  *
  * A grant (plan_grants.h) is recorded before it is made, and forgotten after it is withdrawn, so
  * the next attempt completes one that was interrupted. The file with which hosts start is one file,
- * whatever its name. Any other is known by its name.
+ * whatever its name. Any other is known by its name. What several files grant ends when it has left
+ * them all.
  *
  * Errors: meta/client.h; ERR_PRECONDITION after a concurrent change. */
 #pragma once

@@ -183,6 +183,30 @@ def test_a_file_of_another_name_withdraws_nothing_of_this_one(host, tmp_path):
         assert [reads(host, key) for key in (None, "first", "second")] == [True, True, has_access]
 
 
+@pytest.mark.parametrize("order", [("one", "two"), ("two", "one")])
+def test_what_two_files_declare_stays_until_it_has_left_both(host, tmp_path, order):
+    def apply_as(name, text):
+        (tmp_path / name).write_text(text)
+        return admin(host, "provision", "apply", tmp_path / name)
+
+    def access():
+        return [reads(host, key) for key in (None, user, f"own-{user}")]
+
+    user = "both-" + order[0]
+    apply_as("one", PUBLIC + user_file(user))
+    apply_as("two", "buckets: {assets: {anonymous: download}}\n" + user_file(user))
+    add_key(host, user, f"own-{user}")
+    assert f"keep user {user}: another file declares it" in apply_as(order[0], "{}")
+    assert access() == [True] * 3
+    assert send(host.port, "GET", "/assets").status == (200 if order[0] == "one" else 403)
+    apply_as(order[1], "{}")
+    assert access() == [False] * 3 and records(host, "users")[user]["disabled"]
+    apply_as(order[0], PUBLIC + user_file(user))
+    assert access() == [True] * 3
+    apply_as(order[0], "{}")
+    assert access() == [False] * 3 and records(host, "users")[user]["disabled"]
+
+
 def test_what_an_administrator_has_decided_stands(host, tmp_path):
     for name, before, after in ("blocked", ["disable"], []), ("revived", [], ["enable"]):
         apply(host, tmp_path, user_file(name))

@@ -100,18 +100,8 @@ static enum err apply_until_done(struct io *io, struct admin *admin,
 static enum err record(struct io *io, struct task *task)
 {
     struct startup_provision *startup = task->owner;
-    struct provision_report *report = &startup->report;
-    if (report->history.pending_count > 0) {
-        TRY(provision_history_flush(io, node_meta_client(startup->node), &report->history));
-        log_info("provision: recorded the fingerprints of the provisioned secrets");
-    }
-    if (report->ledger.declared == NULL)
-        return task_done(task);
-    enum err err = provision_catch_up(io, startup->node, report);
-    AUTO_STRING error = TAKE(report->error);
-    if (err != OK)
-        return error != NULL ? FAIL(err, "%s", error) : err;
-    log_info("provision: recorded the access that the file grants");
+    TRY(provision_history_flush(io, node_meta_client(startup->node), &startup->report.history));
+    log_info("provision: recorded the fingerprints of the provisioned secrets");
     return task_done(task);
 }
 
@@ -142,8 +132,7 @@ enum err startup_provision_apply(struct io *io, struct startup_provision *startu
     else
         log_info("provision: applied changes=%u skipped=%u", report.change_count,
                  admin->provision_skipped);
-    if (report.history.pending_count == 0 &&
-        (report.ledger.declared == NULL || report.ledger.is_open))
+    if (report.history.pending_count == 0)
         return OK;
     startup->node = admin->node;
     startup->report = report;

@@ -234,14 +234,6 @@ static enum err withdraw(struct io *io, struct node *node, enum provision_mode m
     return result_of_ledger(report, mode, err);
 }
 
-enum err provision_catch_up(struct io *io, struct node *node, struct provision_report *report)
-{
-    TRY(meta_feature_require(io, node_meta_client(node), FEATURE_GRANT_RECORDS));
-    report->ledger.occasion = VERSION_FOUND;
-    TRY(open_ledger(io, node, PROVISION_ALL, report));
-    return withdraw(io, node, PROVISION_ALL, report);
-}
-
 /* --- the plan --- */
 
 /* The plan's values are validated and encoded for the current format only. */

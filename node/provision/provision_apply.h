@@ -43,6 +43,3 @@ enum provision_mode {
  * ERR_BUSY         the metadata is unavailable or was changed concurrently; try again. */
 enum err provision_apply(struct io *io, struct node *node, const struct provision_plan *plan,
                          enum provision_mode mode, struct provision_report *report);
-/* Record and withdraw what a plan with this report could not, because an upgrade was incomplete.
- * ERR_UNSUPPORTED: it still is. */
-enum err provision_catch_up(struct io *io, struct node *node, struct provision_report *report);

@@ -262,7 +262,7 @@ enum err provision_ledger_open(struct io *io, struct node *node, struct provisio
     ledger->is_open = false;
     if (ledger->declared != NULL)
         TRY(meta_feature_level(io, node_meta_client(node), &level));
-    if (!level_has(level, FEATURE_GRANT_RECORDS))
+    if (!level_has(level, FEATURE_TENANCY))
         return OK;
     struct ledger_run run = run_of(io, node, ledger, is_preview);
     TRY(provision_record_load(io, node, PROVISION_FILE_RECORD, &state));
@@ -274,7 +274,7 @@ enum err provision_ledger_open(struct io *io, struct node *node, struct provisio
         TRY(provision_version_is_current(io, node, ledger->version.text, &run.is_current));
     }
     bool adopts = is_start && run.is_current && !flag_of(state.value, "adopted");
-    if (!is_preview && (run.is_current || ledger->occasion == VERSION_FOUND))
+    if (!is_preview && run.is_current)
         TRY(record_grants(&run, adopts));
     if (adopts)
         TRY(finish_adoption(&run));

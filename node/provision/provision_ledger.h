@@ -26,7 +26,7 @@ struct provision_ledger {
 void provision_ledger_init(struct provision_ledger *ledger, const struct provision_plan *plan);
 void provision_ledger_deinit(struct provision_ledger *ledger);
 
-/* Record the declared grants, unless it is a preview. Below FEATURE_GRANT_RECORDS the ledger stays
+/* Record the declared grants, unless it is a preview. Below FEATURE_TENANCY the ledger stays
  * closed, and the next two do nothing. */
 enum err provision_ledger_open(struct io *io, struct node *node, struct provision_ledger *ledger,
                                bool is_preview);

@@ -29,7 +29,6 @@ enum err provision_record_save(struct io *io, struct node *node, struct provisio
 enum version_occasion {
     VERSION_APPLIED, /* by an administrator, so it is put in force */
     VERSION_STARTED, /* likewise, unless this host has missed its replacement */
-    VERSION_FOUND,   /* on this host when an upgrade ends; it replaces no other */
 };
 /* `file` is the digest of the file's name. */
 enum err provision_version_offer(struct io *io, struct node *node, const char *file,

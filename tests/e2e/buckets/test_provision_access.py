@@ -8,9 +8,8 @@ from helpers.access_site import Caller, Site, allow, deny, document
 from helpers.clients import Mc
 from helpers.console_client import send
 from helpers.provisioning import admin, apply, start_with
-from helpers.releases import release, start_previous, switch
+from helpers.releases import level, release, start_previous, switch
 from helpers.server import NotStarted, Server
-from helpers.wire import eventually
 
 SECRET = "long-enough"
 PUBLIC, PRIVATE = "buckets: {assets: {anonymous: read}}\n", "buckets: [assets]\n"
@@ -134,16 +133,16 @@ def test_only_the_files_own_allows_leave_a_bucket_policy(host, tmp_path):
     assert json.loads(s3.get_bucket_policy(Bucket="shared")["Policy"])["Statement"] == [foreign, denied]
 
 
-@pytest.mark.parametrize("level", ["read", "download", "public"])
-def test_a_policy_that_mc_has_rewritten_keeps_only_what_mc_has_granted(host, tmp_path, level):
-    apply(host, tmp_path, f"buckets: {{mc-{level}: {{anonymous: {level}}}}}")
-    Mc(Site([host]), tmp_path).text(f"anonymous set download s/mc-{level}/open/")
-    host.client().put_object(Bucket=f"mc-{level}", Key="open/a")
-    assert reads(host, bucket=f"mc-{level}")
+@pytest.mark.parametrize("preset", ["read", "download", "public"])
+def test_a_policy_that_mc_has_rewritten_keeps_only_what_mc_has_granted(host, tmp_path, preset):
+    apply(host, tmp_path, f"buckets: {{mc-{preset}: {{anonymous: {preset}}}}}")
+    Mc(Site([host]), tmp_path).text(f"anonymous set download s/mc-{preset}/open/")
+    host.client().put_object(Bucket=f"mc-{preset}", Key="open/a")
+    assert reads(host, bucket=f"mc-{preset}")
     apply(host, tmp_path, "{}")
-    assert not reads(host, bucket=f"mc-{level}")
+    assert not reads(host, bucket=f"mc-{preset}")
     requests = [("GET", "/open/a"), ("GET", ""), ("PUT", "/open/b")]
-    assert [send(host.port, method, f"/mc-{level}{key}").status for method, key in requests] == [200, 403, 403]
+    assert [send(host.port, method, f"/mc-{preset}{key}").status for method, key in requests] == [200, 403, 403]
 
 
 def test_a_merged_statement_loses_exactly_the_files_combinations(host, tmp_path):
@@ -263,11 +262,18 @@ def test_an_upgrade_adopts_what_the_previous_release_has_provisioned(new_cluster
     first.client().put_bucket_policy(Bucket="manual", Policy=document(allow("GetObject", "manual/*", Principal="*")))
     first.wrapper = []
     assert start_with(first, tmp_path, buckets % "{}" + user_file("app")) == []
-    for host in others:
-        switch(host, [])
-    assert eventually(lambda: "recorded the access that the file grants" in first.log(), 60)
     assert [reads(first, bucket=name) for name in ("assets", "kept", "manual")] == [False, True, True]
     assert reads(first, "app")
     assert start_with(first, tmp_path, "{}") == []
     assert [reads(first, bucket=name) for name in ("kept", "manual")] == [False, True]
     assert records(first, "users")["app"]["disabled"]
+    assert level(first) == 14 and not reads(others[0], "app")
+
+    # The records outlast a return to the previous release.
+    assert start_with(first, tmp_path, PUBLIC + user_file("late")) == []
+    first.wrapper = others[0].wrapper
+    assert start_with(first, tmp_path, PRIVATE) == []
+    assert reads(first) and reads(first, "late")
+    for host in (*others, first):
+        switch(host, [])
+    assert not reads(first) and not reads(first, "late")

@@ -86,6 +86,17 @@ static void put_in_force(json_t *state, const char *file, const char *version)
         state, json_pack("{s:s, s:s, s:o}", "file", file, "current", version, "former", former));
 }
 
+/* 0 for the version in force, 1 for the one before it, and so on; SIZE_MAX if it is unknown. */
+static size_t age_of(const json_t *state, const char *version)
+{
+    const json_t *former = json_object_get(state, "former");
+    for (size_t i = 0; i < json_array_size(former); i++) {
+        if (strcmp(statement_text(former, i), version) == 0)
+            return i + 1;
+    }
+    return strcmp(text_of(state, "current"), version) == 0 ? 0 : SIZE_MAX;
+}
+
 enum err provision_version_offer(struct io *io, struct node *node, const char *file,
                                  const char *version, enum version_occasion occasion)
 {
@@ -94,10 +105,9 @@ enum err provision_version_offer(struct io *io, struct node *node, const char *f
     AUTO_STRING host_name = mem_format("provision/host/%016" PRIx64, own_id(node));
     TRY(provision_record_load(io, node, PROVISION_FILE_RECORD, &state));
     TRY(provision_record_load(io, node, host_name, &host));
-    bool has_changed = strcmp(text_or(host.value, "version", version), version) != 0;
-    bool is_new = !statement_contains(json_object_get(state.value, "former"), version);
-    if (occasion == VERSION_APPLIED || (occasion == VERSION_STARTED && (has_changed || is_new)) ||
-        json_object_get(state.value, "current") == NULL)
+    size_t age = age_of(state.value, version);
+    bool is_rollback = age_of(state.value, text_or(host.value, "version", version)) < age;
+    if (occasion == VERSION_APPLIED || age == SIZE_MAX || is_rollback)
         put_in_force(state.value, file, version);
     TRY(provision_record_save(io, node, &state));
     if (occasion == VERSION_APPLIED || provision_version_is_forgotten(node))

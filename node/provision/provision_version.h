@@ -2,8 +2,8 @@
  * earlier one neither restores access nor withdraws it (I692).
  *
  * Files have no order of their own, and a rollback brings back the very same text. What tells a
- * rollback from a host that has missed a change is whether that host's file has changed since its
- * last start. Versions are values of plan_access_digest. Errors: meta/client.h; ERR_PRECONDITION
+ * rollback from a host that has missed a change is whether that host has last started with a later
+ * version. Versions are values of plan_access_digest. Errors: meta/client.h; ERR_PRECONDITION
  * after a concurrent change. */
 #pragma once
 #include "node/node.h"

@@ -233,6 +233,18 @@ def test_a_conflict_in_an_item_does_not_keep_its_access(new_server, tmp_path):
     assert not reads(server)
 
 
+def test_a_host_that_catches_up_only_in_part_restores_no_access(new_server, tmp_path):
+    server, first, second = new_server(), PRIVATE, PUBLIC
+    assert start_with(server, tmp_path, first) == []
+    for text in (second, PRIVATE + user_file("third")):
+        (tmp_path / "start.yaml").write_text(text)
+        admin(server, "provision", "apply", tmp_path / "start.yaml")
+    assert start_with(server, tmp_path, second) == ["bucket assets"]
+    assert (reads(server), reads(server, "third")) == (False, True)
+    assert start_with(server, tmp_path, first) == []
+    assert not reads(server, "third")
+
+
 @pytest.mark.full
 def test_a_host_with_the_old_file_changes_no_access_until_a_rollback(new_role_cluster, tmp_path):
     first, second, _, gateway = new_role_cluster("***g").start().hosts

@@ -2,11 +2,14 @@
 #include "access_edit_private.h"
 
 #include "access.h"
+#include "base/mem.h"
 #include "gateway/external_identity.h"
 #include "gateway/permissions.h"
 #include "gateway/policy_submit.h"
 #include "meta/iterators.h"
+#include "s3/statement.h"
 
+#include <openssl/crypto.h>
 #include <stdio.h>
 
 /* Marks a user whose removal has begun. Hosts of format version 4 see a disabled user. */
@@ -175,16 +178,73 @@ static enum err check_unused(struct access_editor *editor, enum access_kind hold
     return holders.err;
 }
 
-enum err editor_remove_keys(struct access_editor *editor, struct slice user)
+static enum err list_keys(struct access_editor *editor, struct slice user, json_t *keys)
 {
-    AUTO_VALUE(access_iterator) keys = {.client = editor->meta, .kind = ACCESS_KEY};
-    while (access_iterator_next(editor->io, &keys)) {
-        enum err err = slice_equal(keys.value, user)
-                           ? put(editor, ACCESS_KEY, keys.name, slice_of(NULL, 0))
-                           : OK;
+    AUTO_VALUE(access_iterator) all = {.client = editor->meta, .kind = ACCESS_KEY};
+    while (access_iterator_next(editor->io, &all)) {
+        if (slice_equal(all.value, user)) /* only memory can fail */
+            (void)json_array_append_new(
+                keys, json_stringn_nocheck((const char *)all.name.data, all.name.bytes));
+    }
+    return all.err;
+}
+
+/* A principal that is also the name of a user keeps meaning that user. */
+static enum err add_key_principal(struct access_editor *editor, const char *key, json_t *principals)
+{
+    json_auto_t *user = NULL;
+    struct slice name = slice_of_text(key);
+    if (permissions_name_is_valid(name) || is_external_user_name(name))
+        TRY(access_record_find(editor, ACCESS_USER, name, &user));
+    if (user == NULL)
+        statement_add(principals, key);
+    return OK;
+}
+
+enum err editor_remove_remains(struct access_editor *editor, struct slice user, bool has_grants)
+{
+    json_auto_t *keys = json_array();
+    json_auto_t *principals =
+        json_pack("[o]", json_stringn_nocheck((const char *)user.data, user.bytes));
+    TRY(list_keys(editor, user, keys));
+    for (size_t i = 0; has_grants && i < json_array_size(keys); i++)
+        TRY(add_key_principal(editor, statement_text(keys, i), principals));
+    if (has_grants) /* first, because a repetition could not find the keys again */
+        TRY(editor_remove_grants(editor, principals));
+    for (size_t i = 0; i < json_array_size(keys); i++) {
+        enum err err =
+            put(editor, ACCESS_KEY, slice_of_text(statement_text(keys, i)), slice_of(NULL, 0));
         TRY(err == ERR_NOT_FOUND ? OK : err);
     }
-    return keys.err;
+    return OK;
+}
+
+static enum err is_root_key(struct access_editor *editor, const char *key, bool *out_is_root)
+{
+    struct identity *root = OPENSSL_secure_zalloc(sizeof *root);
+    if (root == NULL)
+        return FAIL(ERR_BUSY, "the secure heap is full");
+    enum err err = meta_identity_root(editor->io, editor->meta, root);
+    if (err == OK)
+        *out_is_root = strcmp(root->access_key, key) == 0;
+    OPENSSL_secure_clear_free(root, sizeof *root);
+    return err;
+}
+
+/* The key goes first, so that no bucket can delay its revocation. A repetition does not find it,
+ * and must still end its grants. */
+static enum err remove_key(struct access_editor *editor, struct slice name)
+{
+    AUTO_STRING key = slice_to_text(name);
+    json_auto_t *principals = json_array();
+    bool is_root = false;
+    enum err err = put(editor, ACCESS_KEY, name, slice_of(NULL, 0));
+    TRY(err == ERR_NOT_FOUND ? is_root_key(editor, key, &is_root) : err);
+    if (!is_root)
+        TRY(add_key_principal(editor, key, principals));
+    if (json_array_size(principals) > 0)
+        TRY(editor_remove_grants(editor, principals));
+    return err;
 }
 
 /* One write revokes all credentials of the user, so an interrupted removal leaves none valid. The
@@ -197,8 +257,7 @@ static enum err revoke_user(struct access_editor *editor, struct slice name)
         TRY(editor_read(editor, ACCESS_USER, name, &stored, &record));
     if (record != NULL)
         TRY(put(editor, ACCESS_USER, name, SLICE_LITERAL(REMOVED_USER)));
-    TRY(editor_remove_keys(editor, name));
-    return stored.bytes > 0 ? editor_remove_grants(editor, name) : OK;
+    return editor_remove_remains(editor, name, stored.bytes > 0);
 }
 
 enum err access_remove(struct access_editor *editor, enum access_kind kind, struct slice name)
@@ -214,7 +273,8 @@ enum err access_remove(struct access_editor *editor, enum access_kind kind, stru
     }
     if (kind == ACCESS_USER)
         TRY(revoke_user(editor, name));
-    enum err err = put(editor, kind, name, slice_of(NULL, 0));
+    enum err err =
+        kind == ACCESS_KEY ? remove_key(editor, name) : put(editor, kind, name, slice_of(NULL, 0));
     if (err != ERR_NOT_FOUND)
         return err;
     if (kind == ACCESS_POLICY && permissions_template(name).data != NULL)

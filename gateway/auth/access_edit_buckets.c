@@ -49,25 +49,28 @@ enum err access_bucket_policy_edit(struct access_editor *editor, const struct bu
                          bucket->name);
 }
 
-static void remove_user(json_t *document, const void *user)
+static void remove_names(json_t *document, const void *names)
 {
     const json_t *statements = json_object_get(document, "Statement");
     /* A policy of MinIO's dialect grants nothing to users. */
     if (strcmp(text_of(document, S3_POLICY_DIALECT), "minio") == 0)
         return;
-    for (size_t i = 0; i < json_array_size(statements); i++)
-        statement_remove_user(json_array_get(statements, i), *(const struct slice *)user);
+    for (size_t i = 0; i < json_array_size(statements); i++) {
+        for (size_t k = 0; k < json_array_size(names); k++)
+            statement_remove_user(json_array_get(statements, i),
+                                  slice_of_text(statement_text(names, k)));
+    }
 }
 
-enum err editor_remove_grants(struct access_editor *editor, struct slice user)
+enum err editor_remove_grants(struct access_editor *editor, const json_t *names)
 {
     AUTO_VALUE(bucket_iterator) buckets = {.client = editor->meta};
     while (bucket_iterator_next(editor->io, &buckets)) {
         uint32_t write_count = editor->write_count;
-        TRY(access_bucket_policy_edit(editor, buckets.bucket, remove_user, &user));
+        TRY(access_bucket_policy_edit(editor, buckets.bucket, remove_names, names));
         if (editor->write_count > write_count)
-            log_info("gateway: ended the grants of a removed user user=%.*s bucket=%s",
-                     SLICE_PRINT(user), buckets.bucket->name);
+            log_info("gateway: ended the grants of a removed user or key name=%s bucket=%s",
+                     statement_text(names, 0), buckets.bucket->name);
     }
     return buckets.err;
 }

@@ -20,9 +20,9 @@ enum err editor_check_name(struct access_editor *editor, struct slice name);
 /* An id for a new user or key (struct identity). 0 below feature level 5, where hosts issue session
  * tokens that cannot carry it. */
 enum err editor_new_id(struct access_editor *editor, uint64_t *out_id);
-/* Remove all keys that name this user. */
-enum err editor_remove_keys(struct access_editor *editor, struct slice user);
-/* End what bucket policies grant to this name, and keep what they deny it. */
-enum err editor_remove_grants(struct access_editor *editor, struct slice user);
+/* Remove all keys that name this user. With `has_grants`, also end its grants and theirs. */
+enum err editor_remove_remains(struct access_editor *editor, struct slice user, bool has_grants);
+/* End what bucket policies grant to an array of names, and keep what they deny them. */
+enum err editor_remove_grants(struct access_editor *editor, const json_t *names);
 /* The position of `name` in an array of strings, or the size of the array. */
 size_t name_index(const json_t *names, struct slice name);

@@ -175,9 +175,7 @@ static enum err create_user(struct access_editor *editor, const struct record_ch
                              SLICE_PRINT(change->name));
     TRY(editor_new_id(editor, &id));
     if (has_predecessor || id == 0) /* without an id, a leftover key would be valid again */
-        TRY(editor_remove_keys(editor, change->name));
-    if (has_predecessor)
-        TRY(editor_remove_grants(editor, change->name));
+        TRY(editor_remove_remains(editor, change->name, has_predecessor));
     if (id != 0)
         (void)json_object_set_new(record, "id", json_integer((json_int_t)id));
     return permissions_begin_incarnation(editor->io, editor->meta, record);

@@ -60,8 +60,8 @@ enum err access_record_change(struct access_editor *editor, enum access_kind kin
                               const struct record_change *change);
 /* Validate the document, and store it in the cluster's dialect. */
 enum err access_policy_put(struct access_editor *editor, struct slice name, struct slice document);
-/* Remove a key, a user with its keys and its grants in bucket policies, or a group or policy that
- * is not in use. */
+/* Remove a key, or a user with its keys, and their grants in bucket policies; or a group or policy
+ * that is not in use. */
 enum err access_remove(struct access_editor *editor, enum access_kind kind, struct slice name);
 
 /* Changes a result of statement_document (s3/statement.h). It can be called several times. */

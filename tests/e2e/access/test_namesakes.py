@@ -5,6 +5,7 @@ import json
 import pytest
 from helpers.access_site import ACCOUNT, Caller, allow, deny, running_site
 from helpers.admin_api import admin
+from helpers.server import ACCESS_KEY
 from helpers.sessions import exchange
 from helpers.web_identity import ISSUER_FLAGS
 
@@ -47,6 +48,31 @@ def test_an_allow_ends_with_its_user(site, form, kind):
     assert not lists(session, bucket)
     site.set_policy(bucket, grant)
     assert lists(session, bucket)
+
+
+def give_key(site, user, key, secret="long-enough"):
+    assert site.admin(f"/access/key?user={user.name}", json.dumps({"access_key": key, "secret_key": secret}))[0] == 200
+    return Caller(site, key, secret)
+
+
+@pytest.mark.parametrize("removed", ["user", "key"])
+def test_an_allow_of_an_access_key_ends_with_the_key(site, removed):
+    user, heir, bucket, key = site.user(), site.user(), site.bucket(), f"key-of-{removed}"
+    give_key(site, user, key)
+    site.set_policy(bucket, allow("ListBucket", bucket, Principal={"AWS": key}))
+    assert lists(give_key(site, user, key, "another-secret"), bucket)
+    admin(site.hosts[0], removed, "remove", key if removed == "key" else user.name)
+    assert not lists(give_key(site, heir, key), bucket)
+
+
+def test_the_removal_of_a_key_spares_the_grants_of_a_user_of_that_name_and_of_root(site):
+    user, bucket = site.user(), site.bucket()
+    give_key(site, user, user.name)
+    everybody_else = deny("ListBucket", bucket, NotPrincipal={"AWS": [user.name, ACCESS_KEY]})
+    site.set_policy(bucket, allow("ListBucket", bucket, Principal={"AWS": user.name}), everybody_else)
+    admin(site.hosts[0], "key", "remove", user.name)
+    admin(site.hosts[0], "key", "remove", ACCESS_KEY, status=1)
+    assert lists(user, bucket) and lists(site.root, bucket)
 
 
 def test_a_namesake_escapes_no_restriction(site):

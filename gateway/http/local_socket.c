@@ -10,6 +10,7 @@
 #include <arpa/inet.h>
 #include <assert.h>
 #include <errno.h>
+#include <ifaddrs.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
@@ -154,17 +155,24 @@ static bool is_loopback(const struct endpoint *endpoint)
     return (words[0] | words[1] | words[2]) == 0 && ntohl(words[3]) <= 1;
 }
 
-/* Spares clients of other hosts the tables. It proves nothing, because of ip_nonlocal_bind. */
-static bool may_be_local(struct endpoint endpoint)
+/* That an address can be bound would prove nothing, because of ip_nonlocal_bind. */
+static bool is_local(const struct endpoint *endpoint)
 {
-    endpoint.port = 0;
-    struct http_address address = address_of(&endpoint);
-    int fd = socket(endpoint.family, SOCK_DGRAM | SOCK_CLOEXEC, 0);
-    if (fd < 0)
-        return false;
-    bool is_bound = bind(fd, (const struct sockaddr *)&address.storage, address.bytes) == 0;
-    (void)close(fd); /* nothing was written */
-    return is_bound;
+    struct ifaddrs *all = NULL;
+    bool found = is_loopback(endpoint);
+    if (found || getifaddrs(&all) != 0)
+        return found;
+    for (const struct ifaddrs *one = all; one != NULL && !found; one = one->ifa_next) {
+        if (one->ifa_addr == NULL || one->ifa_addr->sa_family != endpoint->family)
+            continue;
+        const struct sockaddr_in *v4 = (const void *)one->ifa_addr;
+        const struct sockaddr_in6 *v6 = (const void *)one->ifa_addr;
+        found = endpoint->family == AF_INET
+                    ? v4->sin_addr.s_addr == endpoint->words[0]
+                    : memcmp(&v6->sin6_addr, endpoint->words, sizeof v6->sin6_addr) == 0;
+    }
+    freeifaddrs(all);
+    return found;
 }
 
 static char *format_as_table(const struct endpoint *endpoint)
@@ -175,13 +183,12 @@ static char *format_as_table(const struct endpoint *endpoint)
                                                     words[2], words[3], endpoint->port);
 }
 
-/* The listener on `wanted` or, for a loopback address, on the wildcard address of its family. The
- * kernel does not allow both. */
+/* The listener on `wanted` or on the wildcard address of its family; there cannot be both. */
 static bool search_table(const struct endpoint *wanted, struct listener *out_listener)
 {
     struct endpoint any = {.family = wanted->family, .port = wanted->port};
     AUTO_STRING wanted_text = format_as_table(wanted);
-    AUTO_STRING any_text = format_as_table(is_loopback(wanted) ? &any : wanted);
+    AUTO_STRING any_text = format_as_table(&any);
     FILE *table = fopen(any.family == AF_INET ? "/proc/self/net/tcp" : "/proc/self/net/tcp6", "re");
     if (table == NULL)
         return false;
@@ -205,10 +212,10 @@ static bool find_listener(const char *host, uint16_t port, struct listener *out_
 {
     struct endpoint wanted = {.family = strchr(host, ':') != NULL ? AF_INET6 : AF_INET,
                               .port = port};
-    if (inet_pton(wanted.family, host, wanted.words) != 1 || !may_be_local(wanted))
+    if (inet_pton(wanted.family, host, wanted.words) != 1 || !is_local(&wanted))
         return false;
     return search_table(&wanted, out_listener) ||
-           (wanted.family == AF_INET && is_loopback(&wanted) &&
+           (wanted.family == AF_INET &&
             search_table(&(struct endpoint){.family = AF_INET6, .port = port}, out_listener));
 }
 

@@ -174,6 +174,23 @@ def test_shale_admin_finds_the_socket_of_a_listener(tmp_path, bound, spellings):
 
 
 @needs_root
+@pytest.mark.parametrize("bound", ["0.0.0.0", ""])
+def test_shale_admin_finds_the_socket_by_each_address_of_its_host_and_by_no_other(tmp_path, bound):
+    """The namespace has no route, and can bind addresses that it does not have, as for a floating IP."""
+    script = "ip link set lo up; ip address add 192.0.2.1/32 dev lo; echo 1 >/proc/sys/net/ipv4/ip_nonlocal_bind"
+    command = ["unshare", "--net", "sh", "-ec", f'{script}; exec "$@"', "sh", BINARY, "server", tmp_path]
+    command += ["--admin-address", f"{bound}:9001"]
+    with subprocess.Popen(command, env=os.environ | SMALL_SEGMENTS, stdout=subprocess.PIPE, text=True) as server:
+        try:
+            next(line for line in server.stdout if line.startswith("admin: "))
+            inside = ["nsenter", f"--net=/proc/{server.pid}/ns/net"]
+            for address, status in ("192.0.2.1:9001", 0), ("192.0.2.2:9001", 3):
+                assert shale_admin("--address", address, "user", wrapper=inside).returncode == status
+        finally:
+            server.terminate()
+
+
+@needs_root
 def test_a_user_who_takes_the_name_of_the_socket_gains_nothing(open_folder, new_server):
     server = new_server(open_folder / "drive")
     server.wrapper = as_user(SERVICE)

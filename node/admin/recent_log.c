@@ -39,7 +39,10 @@ static size_t safe_bytes(const char *line)
         "refused a host ", "request:",
     };
     static const char words[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ ,;-";
+    static const char skipped[] = "provision: skipped"; /* the item that follows looks like words */
     size_t bytes = strspn(line, words);
+    if (strncmp(line, skipped, strlen(skipped)) == 0)
+        return strlen(skipped);
     for (size_t i = 0; i < sizeof whole / sizeof *whole; i++)
         if (strncmp(line, whole[i], strlen(whole[i])) == 0)
             return strlen(line);

@@ -2,6 +2,7 @@
 #include "abandoned_key.h"
 
 #include "backup_config.h"
+#include "base/log.h"
 #include "base/mem.h"
 #include "meta/events.h"
 #include "meta/features.h"
@@ -17,14 +18,21 @@ enum { TEXT_BYTES_MAX = 16 << 10 };
 
 enum err abandoned_key_record(struct io *io, struct meta_client *meta)
 {
+    AUTO_VALUE(access_iterator) keys = {.client = meta, .kind = ACCESS_KEY};
     uint32_t level = 0;
+    while (access_iterator_next(io, &keys)) {
+        if (keys.value.bytes > 0) /* root's has no user */
+            log_warn("credentials: an access key is lost with the seal key access_key=%.*s",
+                     SLICE_PRINT(keys.name));
+    }
+    TRY(keys.err);
     TRY(meta_feature_level(io, meta, &level));
     if (!level_has(level, FEATURE_ABANDONED_KEY))
         return OK;
     return meta_setting_put(io, meta, SETTING_ABANDONED_KEY, 0, NULL, SLICE_LITERAL("\1"));
 }
 
-/* --- each of these appends the first secret of its kind that cannot be decrypted --- */
+/* --- each of these appends a remedy if a secret of its kind cannot be decrypted --- */
 
 static enum err survey_access_keys(struct io *io, struct meta_client *meta, struct bytes *out)
 {
@@ -34,9 +42,9 @@ static enum err survey_access_keys(struct io *io, struct meta_client *meta, stru
         enum err err = meta_identity_find(io, meta, keys.name, &identity);
         OPENSSL_cleanse(&identity, sizeof identity);
         if (err == ERR_MISMATCH) {
-            bytes_append_format(
-                out, "; earlier access keys, such as %.*s, do not work: replace or delete them",
-                SLICE_PRINT(keys.name));
+            /* Problems need no credentials, and a key is often the name of its user. */
+            bytes_append_text(out, "; earlier access keys, which were logged then, do not work: "
+                                   "replace or delete them");
             return OK;
         }
         if (err != ERR_NOT_FOUND)

@@ -162,6 +162,21 @@ def test_only_status_is_public_and_it_names_nothing(site, unchanged):
     )
 
 
+def test_a_problem_with_an_access_key_does_not_name_it(new_server):
+    server = new_server().start()
+    pair = json.dumps({"access_key": NAME, "secret_key": f"{NAME}-secret"})
+    for target, body in (f"/access/user?name={NAME}", "{}"), (f"/access/key?user={NAME}", pair):
+        assert send_locally(server, "POST", target, body).status == 200
+    server.stop()
+    (server.directories[0] / "seal-key").unlink()
+    server.flags.append("--abandon-seal-key")
+    server.start()
+    assert eventually(lambda: b"earlier access keys" in send(server.admin_port, "GET", "/problems").body)
+    for route in ROUTES:
+        assert NAME.encode() not in send(server.admin_port, "GET", route["path"]).body, route["path"]
+    assert eventually(lambda: f"lost with the seal key access_key={NAME}" in server.log())
+
+
 def test_misspelled_repeated_and_invalid_parameters_are_refused(site, unchanged):
     for route in ROUTES:
         if route["ignores_query"]:

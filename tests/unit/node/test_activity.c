@@ -147,6 +147,7 @@ static void the_recent_log_quotes_nobody(void **state)
     recent_log_add(log, LOG_WARN, "events: cannot deliver cause=planted");
     recent_log_add(log, LOG_WARN, "kms: cannot log in: planted");
     recent_log_add(log, LOG_WARN, "new: cannot fetch https://a:planted@b");
+    recent_log_add(log, LOG_ERROR, "provision: skipped user planted: a.yaml:1: it conflicts");
     recent_log_add(log, LOG_ERROR, "drive: failed path=/mnt/d1");
     recent_log_read(log, &kept);
     recent_log_free(log);

@@ -201,16 +201,20 @@ static bool is_checksum(struct slice name)
            checksum_by_header(name) != CHECKSUM_NONE;
 }
 
-/* A query parameter x-amz-* of a presigned URL stands for the header of that name. */
+/* A query parameter x-amz-* or if-* of a presigned URL stands for the header of that name. In any
+ * other request it has no effect, so a write refuses it unless the header is there too. */
 static enum s3_error hoist(struct s3_request *request, struct s3_failure *failure)
 {
+    enum s3_auth_kind kind = request->credential.kind;
+    bool is_presigned = kind == S3_AUTH_V4_QUERY || kind == S3_AUTH_V2_QUERY;
     static const char *const own[] = {
         "x-amz-algorithm",     "x-amz-credential", "x-amz-date",           "x-amz-expires",
         "x-amz-signedheaders", "x-amz-signature",  "x-amz-content-sha256",
     };
-    for (uint32_t i = 0; i < request->query_count; i++) {
+    for (uint32_t i = 0; i < request->query_count && (is_presigned || is_write(request)); i++) {
         const struct s3_pair *pair = &request->query[i];
-        if (!slice_equal_nocase(slice_first(pair->name, 6), SLICE_LITERAL("x-amz-")))
+        if (!slice_equal_nocase(slice_first(pair->name, 6), SLICE_LITERAL("x-amz-")) &&
+            !slice_equal_nocase(slice_first(pair->name, 3), SLICE_LITERAL("if-")))
             continue;
         struct slice name = append_lower(&request->arena, pair->name);
         bool is_own = false;
@@ -232,6 +236,10 @@ static enum s3_error hoist(struct s3_request *request, struct s3_failure *failur
             return s3_fail_client_argument(
                 failure, name, pair->value,
                 "A header and a query parameter have conflicting values.");
+        if (header == NULL && !is_presigned)
+            return s3_fail_client_argument(
+                failure, name, SLICE_LITERAL(""), /* the value may be a key */
+                "Only in a presigned URL can a query parameter represent a header.");
         if (header == NULL)
             request->headers[request->header_count++] = (struct view_header){.name = name,
                                                                              .value = pair->value,
@@ -433,8 +441,7 @@ static enum s3_error parse_v4_query(struct s3_request *request, struct slice alg
                            "X-Amz-Date: \"%.*s\".",
                            SLICE_PRINT(request->credential.date),
                            SLICE_PRINT(slice_first(claim->date, 8)));
-    TRY(mark_signed(request, &query_wording, failure));
-    return hoist(request, failure);
+    return mark_signed(request, &query_wording, failure);
 }
 
 static enum s3_error parse_v2_query(struct s3_request *request, struct s3_failure *failure)
@@ -456,7 +463,6 @@ static enum s3_error parse_v2_query(struct s3_request *request, struct s3_failur
     request->credential.access_key = key->value;
     request->claim.signature = signature->value;
     request->claim.date = expires->value;
-    TRY(hoist(request, failure));
     mark_signed_v2(request);
     return S3_OK;
 }
@@ -476,6 +482,7 @@ enum s3_error credential_parse(struct s3_request *request, struct s3_failure *fa
         TRY(parse_v4_query(request, algorithm->value, failure));
     if (v2)
         TRY(parse_v2_query(request, failure));
+    TRY(hoist(request, failure));
     const struct view_header *token = view_find(request, "x-amz-security-token");
     request->credential.session_token = token == NULL ? (struct slice){0} : token->value;
     return S3_OK;

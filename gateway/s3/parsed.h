@@ -18,7 +18,7 @@ struct view_header {
     struct slice value; /* of repeated headers: joined by commas in wire order */
     bool is_repeated;
     bool is_signed;  /* named by SignedHeaders; V2: part of its string to sign */
-    bool is_hoisted; /* an x-amz-* parameter of a presigned URL that stands for a header */
+    bool is_hoisted; /* a parameter of a presigned URL that stands for a header */
     bool is_ignored; /* takes part in the signature and means nothing */
 };
 
@@ -45,6 +45,7 @@ struct s3_request {
     struct slice bucket;
     bool bucket_from_host; /* virtual-host style */
     struct slice key;
+    bool has_bad_escape; /* in the query */
     uint32_t query_count;
     uint32_t header_count;
     struct s3_credential credential;
@@ -83,6 +84,11 @@ struct slice host_subdomain(struct slice host, const char *domain_text);
  * without a header that says so. */
 bool is_token_request(const struct s3_request *request);
 
+static inline bool is_write(const struct s3_request *request)
+{
+    return request->method == S3_PUT || request->method == S3_POST || request->method == S3_DELETE;
+}
+
 /* request.c: "GET". */
 extern const char *const method_names[S3_OPTIONS + 1];
 
@@ -91,7 +97,7 @@ extern const char *const method_names[S3_OPTIONS + 1];
 bool ignores_unknown_parameters(const struct s3_request *request);
 /* route.c: set request->operation. */
 enum s3_error route_request(struct s3_request *request, struct s3_failure *failure);
-/* refused_headers.c: S3_NOT_IMPLEMENTED if request->operation cannot honour a header. */
+/* refused_headers.c: fails if request->operation cannot honour a header. */
 enum s3_error refuse_headers(const struct s3_request *request, struct s3_failure *failure);
 /* credential.c: set credential, claim, payload; mark the signed headers. */
 enum s3_error credential_parse(struct s3_request *request, struct s3_failure *failure);

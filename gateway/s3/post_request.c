@@ -1,4 +1,5 @@
 /* A browser's upload as a request: handlers read its fields as the headers of a PutObject. */
+#include "base/array.h"
 #include "base/mem.h"
 #include "parsed.h"
 #include "s3/name.h"
@@ -81,6 +82,30 @@ static void view_form(struct s3_request *request, const struct s3_form *form)
         add_header(request, SLICE_LITERAL("x-amz-acl"), acl);
 }
 
+/* Only fields have an effect, so a header that no field repeats would be ignored. */
+static enum s3_error refuse_dropped_headers(const struct s3_request *request,
+                                            const struct s3_form *form, struct s3_failure *failure)
+{
+    /* SDKs and CloudFront add these. */
+    static const char *const harmless[] = {"x-amz-cf-id", "x-amz-request-payer",
+                                           "x-amz-user-agent"};
+    for (uint32_t i = 0; i < request->header_count; i++) {
+        const struct view_header *header = &request->headers[i];
+        if (!slice_starts_with(header->name, SLICE_LITERAL("x-amz-")) || !is_header(header->name) ||
+            is_one_of(header->name, harmless, COUNT_OF(harmless)))
+            continue;
+        AUTO_STRING name = slice_to_text(header->name);
+        struct slice field = s3_form_field(form, name);
+        if (field.data == NULL && strcmp(name, "x-amz-acl") == 0)
+            field = s3_form_field(form, "acl");
+        if (!slice_equal(field, header->value))
+            return s3_fail_client_argument(failure, header->name,
+                                           SLICE_LITERAL(""), /* the value may be a key */
+                                           "A form upload takes this as a field, not as a header.");
+    }
+    return S3_OK;
+}
+
 static enum s3_error take_key(struct s3_request *request, const struct s3_form *form,
                               struct s3_failure *failure)
 {
@@ -102,6 +127,7 @@ enum s3_error s3_request_take_form(struct s3_request *request, struct s3_form *f
     TRY(check_repeated(request, failure));
     TRY(take_key(request, form, failure));
     TRY(credential_parse_form(request, form, failure));
+    TRY(refuse_dropped_headers(request, form, failure));
     view_form(request, form);
     /* The signature does not cover the file. */
     request->payload = (struct s3_payload){.mode = S3_PAYLOAD_UNSIGNED};

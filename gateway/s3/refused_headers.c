@@ -2,7 +2,11 @@
  * operation refuses them, because its success would say that they were honoured.
  * tests/e2e/s3/test_request_inputs.py compares this table with the model of the API. */
 #include "base/array.h"
+#include "base/mem.h"
+#include "base/text.h"
 #include "parsed.h"
+
+#include <inttypes.h>
 
 enum { OPERATIONS_MAX = 11, SHOWN_BYTES_MAX = 64 };
 
@@ -72,6 +76,33 @@ static bool is_accepted(const struct s3_request *request, const struct rule *rul
     return value.bytes == 0;
 }
 
+/* A fragment must not replace the object (RFC 9110 §14.5). Uploaders that send the header with
+ * every request also name the range of a whole file, or of a part of a multipart upload. */
+static enum s3_error refuse_fragment(const struct s3_request *request, struct s3_failure *failure)
+{
+    const struct view_header *range = request->operation == S3_OP_PUT_OBJECT ||
+                                              request->operation == S3_OP_POST_OBJECT ||
+                                              request->operation == S3_OP_COPY_OBJECT
+                                          ? view_find(request, "content-range")
+                                          : NULL;
+    if (range == NULL)
+        return S3_OK;
+    struct slice total = slice_skip(range->value, slice_find(range->value, '/') + 1);
+    const struct view_header *length = view_find(request, "x-amz-decoded-content-length");
+    length = length != NULL ? length : view_find(request, "content-length");
+    bool is_sent = request->operation == S3_OP_POST_OBJECT || /* its length includes the fields */
+                   (length != NULL && slice_equal(length->value, total));
+    uint64_t bytes = 0;
+    if (is_sent && text_parse_u64(total, INT64_MAX, &bytes) == OK && bytes > 0) {
+        AUTO_STRING whole = mem_format("bytes 0-%" PRIu64 "/%" PRIu64, bytes - 1, bytes);
+        if (slice_equal_nocase(range->value, slice_of_text(whole)))
+            return S3_OK;
+    }
+    return S3_FAIL_SAY(failure, S3_INVALID_REQUEST,
+                       "Content-Range cannot write a range of an object; send the whole object "
+                       "without it, or use a multipart upload.");
+}
+
 enum s3_error refuse_headers(const struct s3_request *request, struct s3_failure *failure)
 {
     assert(request->operation != S3_OP_NONE);
@@ -89,5 +120,5 @@ enum s3_error refuse_headers(const struct s3_request *request, struct s3_failure
         s3_failure_add(failure, "Header", name);
         return error;
     }
-    return S3_OK;
+    return refuse_fragment(request, failure);
 }

@@ -123,6 +123,8 @@ static bool affects_object_read(struct slice name)
 static enum s3_error check_query(const struct s3_request *request, struct s3_failure *failure)
 {
     bool ignores_unknown = ignores_unknown_parameters(request);
+    if (request->has_bad_escape && !ignores_unknown)
+        return S3_FAIL(S3_INVALID_URI, "bad percent escape in the query");
     for (uint32_t i = 0; i < request->query_count; i++) {
         struct slice name = request->query[i].name;
         if (ignores_unknown && !affects_object_read(name))
@@ -141,6 +143,39 @@ static enum s3_error check_query(const struct s3_request *request, struct s3_fai
     return S3_OK;
 }
 
+/* A text with a bad escape stays as it was sent, because a read may yet ignore its parameter. */
+static struct slice decode_query_text(struct s3_request *request, struct slice text, bool *is_bad)
+{
+    size_t start = request->arena.bytes;
+    if (s3_uri_decode(&request->arena, text, true) == S3_OK)
+        return slice_of(request->arena.data + start, request->arena.bytes - start);
+    *is_bad = true;
+    return text;
+}
+
+static enum s3_error parse_query(struct s3_request *request, struct slice query,
+                                 struct s3_failure *failure)
+{
+    while (query.bytes > 0) {
+        struct slice text = slice_take_field(&query, '&');
+        if (text.bytes == 0)
+            continue;
+        if (request->query_count == S3_QUERY_PAIRS_MAX)
+            return s3_fail_limit(failure, S3_INVALID_ARGUMENT, "query", S3_QUERY_PAIRS_MAX,
+                                 "parameters");
+        struct s3_pair *pair = &request->query[request->query_count++];
+        size_t equals = slice_find(text, '=');
+        bool is_bad = false;
+        pair->name = decode_query_text(request, slice_first(text, equals), &is_bad);
+        pair->value = decode_query_text(request, slice_skip(text, equals + 1), &is_bad);
+        pair->has_equals = equals < text.bytes;
+        if (is_bad && affects_object_read(pair->name))
+            return S3_FAIL(S3_INVALID_URI, "bad percent escape in the query");
+        request->has_bad_escape |= is_bad;
+    }
+    return S3_OK;
+}
+
 static enum s3_error parse_target(struct s3_request *request, struct s3_failure *failure)
 {
     struct slice target = {0};
@@ -150,11 +185,7 @@ static enum s3_error parse_target(struct s3_request *request, struct s3_failure 
     request->raw_path = raw_path;
     TRY(s3_uri_decode(&request->arena, raw_path, false));
     request->path = bytes_slice(&request->arena);
-    enum s3_error error = s3_uri_split_query(raw_query, &request->arena, request->query,
-                                             S3_QUERY_PAIRS_MAX, &request->query_count);
-    if (error == S3_INVALID_ARGUMENT)
-        return s3_fail_limit(failure, error, "query", S3_QUERY_PAIRS_MAX, "parameters");
-    return error;
+    return parse_query(request, raw_query, failure);
 }
 
 /* The target, every byte of the headers once, and a comma for each repetition. In addition, a
@@ -314,6 +345,8 @@ enum s3_error s3_request_new_admin(const struct s3_head *head, struct s3_failure
     request->operation = S3_OP_LIST_BUCKETS;
     TRY(parse_method(request, failure));
     TRY(parse_target(request, failure));
+    if (request->has_bad_escape)
+        return S3_FAIL(S3_INVALID_URI, "bad percent escape in the query");
     build_view(request);
     TRY(credential_parse(request, failure));
     TRY(payload_parse(request, failure));

@@ -3,6 +3,9 @@
 #include "parsed.h"
 #include "s3/import_origin.h"
 #include <assert.h>
+#include <ctype.h>
+
+enum { SHOWN_BYTES_MAX = 64 };
 
 struct route {
     const char *text;
@@ -221,6 +224,76 @@ static enum s3_error refuse_extensions(const struct s3_request *request,
     return S3_OK;
 }
 
+/* Equal but for letter case, hyphens and underscores. */
+static bool resembles(struct slice name, const char *known)
+{
+    for (size_t i = 0; i < name.bytes; i++) {
+        known += strspn(known, "-");
+        if (name.data[i] == '-' || name.data[i] == '_')
+            continue;
+        if (*known == '\0' || tolower(name.data[i]) != tolower((uint8_t)*known++))
+            return false;
+    }
+    return *known == '\0';
+}
+
+static bool may_select_operation(const struct route *chosen, struct slice name)
+{
+    for (const struct route *route = routes + 1; route < routes + S3_OP_END; route++) {
+        if (route->scope == chosen->scope && route->method == chosen->method &&
+            route->subresource[0] != '\0' && resembles(name, route->subresource))
+            return true;
+    }
+    return false;
+}
+
+static bool changes_a_version(enum s3_operation operation)
+{
+    return operation == S3_OP_DELETE_OBJECT || operation == S3_OP_DELETE_OBJECT_TAGGING ||
+           operation == S3_OP_PUT_OBJECT_TAGGING || operation == S3_OP_PUT_OBJECT_ACL ||
+           operation == S3_OP_PUT_OBJECT_RETENTION || operation == S3_OP_PUT_OBJECT_LEGAL_HOLD ||
+           operation == S3_OP_RESTORE_OBJECT;
+}
+
+/* What SDKs and presigners add to any request. */
+static bool is_incidental(struct slice name)
+{
+    static const char *const names[] = {"AWSAccessKeyId", "Expires", "Signature"};
+    static const char *const prefixes[] = {"x-", "if-", "content-", "response-"};
+    for (size_t i = 0; i < COUNT_OF(names); i++) {
+        if (slice_equal_text(name, names[i]))
+            return true;
+    }
+    for (size_t i = 0; i < COUNT_OF(prefixes); i++) {
+        if (slice_equal_nocase(slice_first(name, strlen(prefixes[i])), slice_of_text(prefixes[i])))
+            return true;
+    }
+    return false;
+}
+
+/* A parameter narrows a write to a version, an upload or a setting, so to ignore a misspelled one
+ * would delete or replace the object. Only where applications sign parameters of their own into
+ * URLs, as for uploads, must it resemble a known one to be refused. */
+static enum s3_error refuse_parameters(const struct s3_request *request,
+                                       enum s3_operation operation, struct s3_failure *failure)
+{
+    const struct route *route = &routes[operation];
+    bool has_version = changes_a_version(operation);
+    for (uint32_t i = 0; i < request->query_count && is_write(request); i++) {
+        struct slice name = request->query[i].name;
+        if (slice_equal_text(name, route->subresource) || is_incidental(name) ||
+            (has_version && slice_equal_text(name, "versionId")) ||
+            (route->scope == S3_SCOPE_BUCKET && route->subresource[0] != '\0'))
+            continue;
+        if (has_version || request->method == S3_DELETE || may_select_operation(route, name))
+            return S3_FAIL_SAY(failure, S3_INVALID_ARGUMENT,
+                               "%s does not take the query parameter %.*s; check its spelling and "
+                               "letter case.",
+                               route->text, SLICE_PRINT(slice_first(name, SHOWN_BYTES_MAX)));
+    }
+    return S3_OK;
+}
+
 enum s3_error route_request(struct s3_request *request, struct s3_failure *failure)
 {
     struct slice subresource = {0};
@@ -238,6 +311,7 @@ enum s3_error route_request(struct s3_request *request, struct s3_failure *failu
         query_find(request, "partNumber") != NULL)
         return s3_fail_argument(failure, "partNumber", SLICE_LITERAL("partNumber"),
                                 "This operation does not accept partNumber without uploadId");
+    TRY(refuse_parameters(request, operation, failure));
     TRY(refuse_extensions(request, operation, failure));
     request->operation = operation;
     return refuse_headers(request, failure);

@@ -106,7 +106,7 @@ def test_unsigned_parts_of_a_v2_request_have_no_authority(server, s3, bucket):
         assert send_unsigned(server, method, target, headers).code == code, (target, headers)
     assert s3.get_object(Bucket=bucket, Key="k")["Body"].read() == b"original"
     # Only a presigned URL has parameters that stand for headers.
-    assert send_unsigned(server, "PUT", f"{path}?x-amz-meta-a=b", put, b"new").status == 200
+    assert send_unsigned(server, "PUT", f"{path}?x-amz-meta-a=b", put, b"new").code == "InvalidArgument"
     assert s3.head_object(Bucket=bucket, Key="k")["Metadata"] == {}
     # The action of an STS request is in its body, which version 2 does not sign.
     form = sign_v2("POST", "/", {"content-type": "application/x-www-form-urlencoded"})

@@ -15,6 +15,7 @@ pytestmark = pytest.mark.basic
 
 UNKNOWN = ["e348", "1736370000", "v4.7.0", "download", "w=1&h=", "v=1&v=2", "id=1&id=2", "a&a", "=1", "&", ""]
 UNKNOWN += ["session=abc", "versions=3&location=us", "policy=a&policy=b", "part=2", "select=all&prefix"]
+UNKNOWN += ["a=100%", "%zz=1", "w=50%&h=%2", "if-match=1"]
 ORIGIN = {"Origin": "https://site.example", "Access-Control-Request-Method": "GET"}
 
 
@@ -79,3 +80,10 @@ def test_a_write_still_refuses_what_may_be_a_subresource(server, font, method):
     assert request(server, method, bucket, key, [("e348", "")]).status == 501
     assert request(server, method, bucket, key, [("v", "1"), ("v", "2")]).status == 400
     assert send_unsigned(server, "GET", font).body == b"font"
+
+
+def test_a_bad_escape_is_refused_where_its_parameter_may_count(server, font):
+    _, bucket, _ = font.split("/")
+    targets = [f"{font}?versionId=1%", f"{font}?version%49d=%", f"{font}?uploadId=%", f"/{bucket}?prefix=100%"]
+    for method, target in [*(("GET", target) for target in targets), ("DELETE", f"{font}?a=100%")]:
+        assert send_unsigned(server, method, target).code == "InvalidURI", target

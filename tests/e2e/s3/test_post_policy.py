@@ -120,10 +120,11 @@ def test_a_form_becomes_an_object_with_its_headers(server, s3, bucket):
     assert got["ChecksumSHA256"] == checksum("SHA256", b"hello")
 
 
-def test_headers_and_query_of_the_request_mean_nothing(server, s3, bucket):
-    headers = {"x-amz-meta-sneaked": "1", "x-amz-acl": "public-read", "cache-control": "no-store"}
+def test_headers_and_query_of_the_request_have_no_authority(server, s3, bucket):
     fields = signed(bucket, [{"key": "k"}], {"key": "k"})
-    answer = send(server, bucket, form(fields), headers, target=f"/{bucket}?versionId=abc")
+    for headers in {"x-amz-meta-sneaked": "1"}, {"x-amz-acl": "public-read"}:
+        assert send(server, bucket, form(fields), headers).code == "InvalidArgument"
+    answer = send(server, bucket, form(fields), {"cache-control": "no-store"}, target=f"/{bucket}?versionId=abc")
     assert answer.status == 204, answer
     got = s3.head_object(Bucket=bucket, Key="k")
     assert got["Metadata"] == {}

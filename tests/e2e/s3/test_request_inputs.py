@@ -17,9 +17,10 @@ import pytest
 from helpers import forms
 from helpers.errors import error_of
 from helpers.policies import put_policy, statement
+from helpers.server import ACCESS_KEY, SECRET_KEY
 from helpers.service_model import MODEL, SUPPORTED
 from helpers.sessions import ROLE, assume, sts, sts_of
-from helpers.wire import checksum, composite, md5_text, post_delete, request
+from helpers.wire import Signer, checksum, composite, md5_text, post_delete, request, send_unsigned
 
 pytestmark = pytest.mark.basic
 
@@ -299,6 +300,104 @@ def test_an_empty_version_id_deletes_nothing_unless_the_sdk_sends_it_for_none(se
     headers = {"content-md5": md5_text(body), "user-agent": "MinIO (linux; x64) minio-js/8.0.7"}
     assert post_delete(server, bucket, body, headers).all("Deleted/Key") == ["k"]
     assert s3.list_objects_v2(Bucket=bucket)["KeyCount"] == 0
+
+
+# --- inputs in the wrong place ---
+
+
+def test_a_misspelled_parameter_selects_no_other_write(server, s3, bucket):
+    upload = prepare(s3, bucket, None)["upload"]
+    before = contents(s3, bucket)
+    for method, key, query in [
+        *(("DELETE", "k", f"{name}=null") for name in ("versionid", "VersionId", "version_id", "version")),
+        ("DELETE", "k", f"uploadid={upload}"),
+        ("DELETE", "k", "partNumber=1"),
+        ("DELETE", "k", f"uploadId={upload}&partNumber=1"),
+        ("DELETE", "k", "Tagging=1"),
+        ("DELETE", "k", "tagging&versionid=null"),
+        ("DELETE", None, "Lifecycle=1"),
+        ("DELETE", None, "prefix=k"),
+        *(("PUT", "k", f"{name}&version=null") for name in ("acl", "tagging", "retention", "legal-hold")),
+        ("PUT", "k", f"PartNumber=1&UploadId={upload}"),
+        ("PUT", "k", f"part_number=1&upload-id={upload}"),
+        ("PUT", "k", "LegalHold=ON"),
+        ("PUT", None, "Versioning=Enabled"),
+    ]:
+        response = request(server, method, bucket, key, urllib.parse.parse_qsl(query, keep_blank_values=True))
+        assert response.status == 400 and "does not take the query parameter" in response.text("Message"), query
+    assert contents(s3, bucket) == before
+    own = [("x-id", "PutObject"), ("user", "ann"), ("Content-Type", "text/plain")]
+    assert request(server, "PUT", bucket, "k", own, body=b"new").status == 200
+    assert s3.get_object(Bucket=bucket, Key="k")["Body"].read() == b"new"
+    for version, key in ("s3", "k"), ("s3v4", "source"):
+        at = {"Bucket": bucket, "Key": key, "VersionId": "null"}
+        url = server.client(signature_version=version).generate_presigned_url("delete_object", at)
+        assert send_unsigned(server, "DELETE", url.removeprefix(server.url)).status == 204
+    assert s3.list_objects_v2(Bucket=bucket)["KeyCount"] == 0
+
+
+def test_a_fragment_does_not_replace_the_object(server, s3, bucket):
+    more = prepare(s3, bucket, None) | {"body": b"ab"}
+    before = contents(s3, bucket)
+    for text in "bytes 2-3/4", "bytes 0-1/4", "bytes 0-1/*", "bytes 0-3/4", "bytes */2", "":
+        assert send(server, "PutObject", bucket, {"content-range": text}, **more).code == "InvalidRequest", text
+    assert send(server, "CopyObject", bucket, {"content-range": "bytes 0-1/2"}).code == "InvalidRequest"
+    put_policy(s3, bucket, statement(bucket, "s3:PutObject"))
+    assert forms.send(server, bucket, forms.form({"key": "k"}), {"content-range": "bytes 5-9/10"}).status == 400
+    assert contents(s3, bucket) == before
+    assert send(server, "UploadPart", bucket, {"content-range": "bytes 2-3/4"}, **more).status == 200
+    assert send(server, "PutObject", bucket, {"content-range": "bytes 0-1/2"}, **more).status == 200
+    whole_file = {"content-range": "bytes 0-4/5"}
+    assert forms.send(server, bucket, forms.form({"key": "form"}), whole_file).status == 204
+    assert s3.get_object(Bucket=bucket, Key="k")["Body"].read() == b"ab"
+
+
+def test_a_presigned_url_has_the_conditions_and_protections_of_its_query(server, s3):
+    bucket = "presigned-protections"
+    s3.create_bucket(Bucket=bucket, ObjectLockEnabledForBucket=True)
+
+    def send_presigned(method, *query):
+        target = Signer(ACCESS_KEY, SECRET_KEY).presign(method, f"127.0.0.1:{server.port}", f"/{bucket}/k", query)
+        return send_unsigned(server, method, target, body=b"")
+
+    hold, encrypt = ("x-amz-object-lock-legal-hold", "ON"), ("X-Amz-Server-Side-Encryption", "AES256")
+    assert send_presigned("PUT", ("If-None-Match", "*"), hold, encrypt).status == 200
+    found = s3.head_object(Bucket=bucket, Key="k")
+    assert (found["ObjectLockLegalHoldStatus"], found["ServerSideEncryption"]) == ("ON", "AES256")
+    assert send_presigned("PUT", ("if-none-match", "*")).status == 412
+    assert [send_presigned(method, ("If-Match", OTHER_ETAG)).status for method in ("GET", "PUT", "DELETE")] == [412] * 3
+    assert send_presigned("PUT", ("If-Unmodified-Since", PAST)).status == 501
+    assert s3.head_object(Bucket=bucket, Key="k")["VersionId"] == found["VersionId"]
+
+
+@pytest.mark.parametrize(
+    "name, value",
+    [("If-None-Match", "*"), ("x-amz-server-side-encryption", "AES256"), ("x-amz-object-lock-legal-hold", "ON")],
+)
+def test_other_writes_refuse_them_in_the_query(server, s3, bucket, name, value):
+    put_policy(s3, bucket, statement(bucket, "s3:PutObject"))
+    query = urllib.parse.urlencode({name: value})
+    for response in [
+        request(server, "PUT", bucket, "k", [(name, value)]),
+        request(server, "POST", bucket, "k", [("uploads", ""), (name, value)]),
+        send_unsigned(server, "PUT", f"/{bucket}/k?{query}", body=b""),
+        forms.send(server, bucket, forms.form({"key": "k"}), target=f"/{bucket}?{query}"),
+    ]:
+        assert (response.status, response.text("ArgumentName")) == (400, name.lower())
+    assert s3.list_objects_v2(Bucket=bucket)["KeyCount"] == 0
+
+
+def test_a_form_refuses_a_header_that_no_field_repeats(server, s3, bucket):
+    put_policy(s3, bucket, statement(bucket, "s3:PutObject"))
+    asked = {"x-amz-server-side-encryption": "AES256", "x-amz-object-lock-legal-hold": "ON", "x-amz-acl": "private"}
+    for name, value in asked.items():
+        response = forms.send(server, bucket, forms.form({"key": "k"}), {name.title(): value})
+        assert (response.status, response.text("ArgumentName")) == (400, name)
+    assert s3.list_objects_v2(Bucket=bucket)["KeyCount"] == 0
+    del asked["x-amz-object-lock-legal-hold"]
+    fields = {"key": "k", "acl": "private", "x-amz-server-side-encryption": "AES256"}
+    assert forms.send(server, bucket, forms.form(fields), asked | {"X-Amz-Cf-Id": "abc"}).status == 204
+    assert s3.head_object(Bucket=bucket, Key="k")["ServerSideEncryption"] == "AES256"
 
 
 # --- checksums of a completion ---

@@ -159,9 +159,9 @@ static const struct {
     /* A part that lost its upload must not become the object. */
     {"PUT /abc/k?partNumber=1 HTTP/1.0\n", 0, S3_INVALID_ARGUMENT},
     {"PUT /abc/k?partNumber HTTP/1.0\nx-amz-copy-source: a/b\n", 0, S3_INVALID_ARGUMENT},
-    {"PUT /abc/k?acl&partNumber=1 HTTP/1.0\n", S3_OP_PUT_OBJECT_ACL, 0},
+    {"PUT /abc/k?acl&partNumber=1 HTTP/1.0\n", 0, S3_INVALID_ARGUMENT},
     /* Only a presigned query stands for headers. */
-    {"PUT /abc/k?x-amz-copy-source=a%2Fb HTTP/1.0\n", S3_OP_PUT_OBJECT, 0},
+    {"PUT /abc/k?x-amz-copy-source=a%2Fb HTTP/1.0\n", 0, S3_INVALID_ARGUMENT},
 };
 
 static void method_query_and_copy_source_select_the_operation(void **state)

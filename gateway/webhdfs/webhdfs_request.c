@@ -223,6 +223,7 @@ static enum s3_error refuse_headers(const struct s3_head *head, struct s3_failur
     } refused[] = {{"if-match", true},
                    {"if-unmodified-since", true},
                    {"if-", false},
+                   {"content-range", false},
                    {"x-amz-if-", false},
                    {"x-amz-object-lock-", false},
                    {"x-amz-server-side-encryption", false}};

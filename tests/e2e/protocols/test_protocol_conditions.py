@@ -163,7 +163,7 @@ def test_webhdfs_refuses_conditions_and_protections(host, google, s3, bucket, op
 
     before = contents(google, s3, bucket)
     protections = {"x-amz-server-side-encryption": "AES256", "x-amz-object-lock-legal-hold": "ON"}
-    for name, value in (HTTP_CONDITIONS | protections).items():
+    for name, value in (HTTP_CONDITIONS | protections | {"Content-Range": "bytes 3-5/6"}).items():
         is_harmless = operation == "OPEN" and name not in ("If-Match", "If-Unmodified-Since")
         assert send({name: value}).outcome == (200 if is_harmless else "UnsupportedOperationException"), name
     assert contents(google, s3, bucket) == before

@@ -5,7 +5,7 @@ shale_library(base
     HEADERS base/err.h base/own.h base/mem.h base/slice.h base/bytes.h base/list.h base/buf.h
             base/codec.h base/encode.h base/crc.h base/hash.h base/hmac.h base/log.h base/md5.h
             base/sha256.h base/secret_file.h base/size.h base/text.h base/host_role.h
-            base/report.h base/text_list.h base/aead.h base/compare.h base/duration.h
+            base/report.h base/text_list.h base/aead.h base/compare.h base/duration.h base/utf16.h
             base/housekeeping.h base/cause.h base/request_notes.h base/evidence.h
             base/thread.h base/log_queue.h base/log_redirect.h base/array.h base/choice.h
     USES PkgConfig::ISAL PkgConfig::XXHASH Threads::Threads

@@ -2,6 +2,7 @@
 #include "base/secret_file.h"
 
 #include "base/mem.h"
+#include "base/utf16.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -88,7 +89,9 @@ static enum err read_secret(const char *path, bool trims, char **out_secret, con
     else if (cause == NULL && secret.bytes == 0)
         cause = "the file is empty";
     else if (cause == NULL && memchr(text, '\0', bytes) != NULL)
-        cause = "the file contains a NUL byte; save it as UTF-8 text";
+        cause = text_is_utf16(slice_of(text, bytes))
+                    ? "the file " UTF16_CAUSE
+                    : "the file contains a NUL byte; save it as UTF-8 text";
     if (cause == NULL)
         *out_secret = slice_to_text(secret);
     else

@@ -5,6 +5,7 @@
 #include "base/duration.h"
 #include "base/mem.h"
 #include "base/secret_file.h"
+#include "base/utf16.h"
 #include "s3/date.h"
 #include "s3/json_fields.h"
 #include "s3/policy.h"
@@ -276,8 +277,11 @@ static int read_key_options(struct admin_run *run, json_t *fields)
     json_t *policy = json_loadb((const char *)json.data, json.bytes, JSON_REJECT_DUPLICATES, NULL);
     if (json_object_set_new(fields, "policy", policy) == 0)
         return 0;
-    run->usage_error = "cannot add the key: --policy needs a UTF-8 file with a JSON policy of at "
-                       "most 20 KiB, without duplicate fields";
+    run->usage_error =
+        text_is_utf16(json)
+            ? "cannot add the key: the file of --policy " UTF16_CAUSE
+            : "cannot add the key: --policy needs a UTF-8 file with a JSON policy of at "
+              "most 20 KiB, without duplicate fields";
     return ADMIN_USAGE;
 }
 

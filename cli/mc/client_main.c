@@ -5,6 +5,7 @@
 #include "base/choice.h"
 #include "base/log.h"
 #include "base/secret_file.h"
+#include "base/utf16.h"
 #include "runtime/runtime.h"
 
 #include <ctype.h>
@@ -144,6 +145,8 @@ enum err client_read_json(const char *path, json_t **out_object)
 {
     AUTO_VALUE(bytes) text = {.max = CLIENT_DOCUMENT_BYTES_MAX};
     TRY(client_read_file(path, &text));
+    if (text_is_utf16(bytes_slice(&text)))
+        return client_fail("cannot use '%s': it " UTF16_CAUSE, path);
     struct slice json = secret_trim(bytes_slice(&text));
     json_auto_t *object =
         json_loadb((const char *)json.data, json.bytes, JSON_REJECT_DUPLICATES, NULL);

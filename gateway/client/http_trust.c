@@ -3,6 +3,7 @@
 
 #include "base/mem.h"
 #include "base/text.h"
+#include "base/utf16.h"
 
 #include <assert.h>
 #include <curl/curl.h>
@@ -53,6 +54,8 @@ static enum err load(const char *path, struct bytes *out_pem, X509 **out_first,
                      const char **out_cause)
 {
     const char *cause = read_pem(path, out_pem);
+    if (cause == NULL && text_is_utf16(bytes_slice(out_pem)))
+        cause = "it " UTF16_CAUSE;
     if (cause == NULL)
         *out_first = first_certificate(bytes_slice(out_pem));
     if (cause == NULL && *out_first != NULL)

@@ -3,6 +3,7 @@
 
 #include "base/hash.h"
 #include "base/mem.h"
+#include "base/utf16.h"
 #include "private_key.h"
 
 #include <assert.h>
@@ -34,6 +35,8 @@ static gnutls_datum_t datum_of(struct slice bytes)
 
 static const char *parse_chain(struct slice pem, struct certificate *certificate)
 {
+    if (text_is_utf16(pem))
+        return "the certificate file " UTF16_CAUSE;
     gnutls_datum_t datum = datum_of(pem);
     unsigned count = CERTIFICATE_CHAIN_COUNT_MAX;
     int code = gnutls_pcert_list_import_x509_raw(certificate->chain, &count, &datum,
@@ -58,6 +61,8 @@ static bool is_encrypted(struct slice pem)
 
 static const char *parse_key(struct slice pem, struct certificate *certificate)
 {
+    if (text_is_utf16(pem))
+        return "the key file " UTF16_CAUSE;
     if (is_encrypted(pem))
         return "the key file is encrypted; store it without a passphrase, readable only by the "
                "server (openssl pkey -in OLD -out NEW)";

@@ -1,5 +1,6 @@
 /* Validation of policy documents; see s3/policy.h. Messages begin with Amazon's wording. */
 #include "base/mem.h"
+#include "base/utf16.h"
 #include "policy_private.h"
 #include "s3/minio_policy.h"
 #include "s3/policy_dialect.h"
@@ -367,20 +368,14 @@ static bool is_json_space(uint8_t c)
     return c == ' ' || c == '\t' || c == '\r' || c == '\n';
 }
 
-static bool is_utf16(struct slice text)
-{
-    return text.bytes >= 2 && (text.data[0] >= 0xfe || text.data[0] == 0 || text.data[1] == 0);
-}
-
 enum s3_error policy_read_json(struct slice *given, struct s3_failure *failure, json_t **out_json)
 {
     struct slice text = *given;
     if (text.bytes > S3_POLICY_BYTES_MAX + (policy_is_marked(text) ? S3_POLICY_MARK_BYTES : 0))
         return S3_FAIL_SAY(failure, S3_MALFORMED_POLICY,
                            "Policy exceeds the maximum allowed document size.");
-    if (is_utf16(text))
-        return S3_FAIL_SAY(failure, S3_MALFORMED_POLICY,
-                           "cannot read the policy: it is encoded in UTF-16; save it as UTF-8");
+    if (text_is_utf16(text))
+        return S3_FAIL_SAY(failure, S3_MALFORMED_POLICY, "cannot read the policy: it " UTF16_CAUSE);
     if (slice_starts_with(text, SLICE_LITERAL("\xef\xbb\xbf")))
         text = slice_skip(text, 3);
     size_t start = 0;

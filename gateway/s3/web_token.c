@@ -6,6 +6,7 @@
 #include "base/bytes.h"
 #include "base/mem.h"
 #include "base/text.h"
+#include "base/utf16.h"
 #include "json_text.h"
 
 #include <cjose/cjose.h>
@@ -204,6 +205,8 @@ static void explain_no_keys(struct slice document, const json_t *root, const jso
         "signatures";
     if (document.bytes == 0)
         why = "it is empty";
+    else if (text_is_utf16(document))
+        why = "it " UTF16_CAUSE;
     else if (slice_find(document, 0) < document.bytes)
         why = "it is not UTF-8 text";
     else if (slice_starts_with(document, SLICE_LITERAL("-----BEGIN")))

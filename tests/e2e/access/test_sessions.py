@@ -286,13 +286,14 @@ def test_keys_that_are_too_long(new_server, provider, tmp_path):
         ("keys", None, "No such file"),
         ("keys", b"\n", "it is empty"),
         ("keys", b'{"keys": [\n{]}', "line 2"),
-        ("keys", '{"keys": []}'.encode("utf-16"), "not UTF-8"),
+        ("keys", '{"keys": []}'.encode("utf-16"), "UTF-16; save it as UTF-8"),
         ("keys", b"-----BEGIN PUBLIC KEY-----\n", "PEM"),
         ("keys", b'{"jwks_uri": "https://provider/keys"}', "jwks_uri"),
         ("keys", b'{"kty": "RSA"}', 'no array "keys"'),
         ("keys", b'{"keys": [{"kty": "oct", "k": "AQAB"}]}', "no RSA key"),
         ("ca", None, "No such file"),
         ("ca", b"text", "no valid certificate"),
+        ("ca", "text".encode("utf-16"), "UTF-16; save it as UTF-8"),
     ],
 )
 def test_an_unusable_file_stops_the_start(new_server, provider, tmp_path, flag, content, cause):

@@ -13,7 +13,7 @@ add_executable(shale
     console_listener.c doctor.c main.c meta.c offline_main.c options.c options_complete.c
     failed_start.c minio_flags.c preflight.c server.c server_output.c
     bucket_directories.c minio_options.c minio_targets.c minio_variables.c startup_plans.c
-    directory_watch.c minio_cluster.c waiting_listener.c
+    directory_watch.c minio_cluster.c minio_spelling.c waiting_listener.c
     server_command.c kms_flags.c spare_memory.c stopped_drives.c vacant.c
     import_record.c server_settings.c startup_import.c startup_provision.c
     recover_command.c webhdfs_listener.c website_listener.c extra_listeners.c sign_in_flags.c

@@ -10,6 +10,7 @@
 
 #include <dirent.h>
 #include <errno.h>
+#include <fnmatch.h>
 #include <stdlib.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -120,6 +121,19 @@ static const char *find_certificates(struct server_options *options, bool (*is_u
     return NULL;
 }
 
+/* MinIO's charts name the directory even without TLS, so only a key shows that HTTPS is meant. */
+static bool has_misnamed_key(const char *directory)
+{
+    DIR *files = opendir(directory);
+    if (files == NULL)
+        return false;
+    bool found = false;
+    for (const struct dirent *file; !found && (file = readdir(files)) != NULL;)
+        found = fnmatch("@(*.key*|*key*.pem)", file->d_name, FNM_EXTMATCH | FNM_CASEFOLD) == 0;
+    (void)closedir(files); /* it was only read */
+    return found;
+}
+
 static enum err use_certificates(struct server_options *options, struct command_line *line)
 {
     const char *directory = find_certificates(options, has_certificate);
@@ -129,6 +143,11 @@ static enum err use_certificates(struct server_options *options, struct command_
         return command_refuse(line->command, "cannot look for certificates in %s: %s", directory,
                               strerrordesc_np(errno));
     if (!has_certificate(directory)) {
+        if (options->tls_cert == NULL && has_misnamed_key(directory))
+            return command_refuse(line->command,
+                                  "cannot use the key in %s: the files must be named public.crt "
+                                  "and private.key; rename them, or use --tls-cert and --tls-key",
+                                  directory);
         command_warn("%s has no public.crt, so it does not turn HTTPS on", directory);
         return OK;
     }

@@ -193,6 +193,14 @@ static enum err check(const struct draft *draft, const char *name)
     return refuse(draft, "ENABLE", text);
 }
 
+/* A server that started without the target would lose its events or records. */
+static enum err report(const struct draft *draft, enum err err)
+{
+    if (draft->error->bytes == 0)
+        return err;
+    return command_refuse(draft->source->command, "%.*s", SLICE_PRINT(bytes_slice(draft->error)));
+}
+
 enum err minio_target_add(const struct minio_target_source *source, json_t *targets)
 {
     /* MinIO's names are unique only within a type; see find_target in notification_rules.c. */
@@ -222,13 +230,7 @@ enum err minio_target_add(const struct minio_target_source *source, json_t *targ
     enum err err = types[type].read(&draft);
     if (err == OK && (err = check(&draft, name)) == OK)
         (void)json_object_set(targets, name, target); /* only memory can fail */
-    if (error.bytes == 0)
-        return err;
-    if (types[type].read == read_webhook)
-        return command_refuse(source->command, "%.*s", SLICE_PRINT(bytes_slice(&error)));
-    /* Release 0.11.0 started with any values of these variables. */
-    command_warn("%.*s; the target is left out", SLICE_PRINT(bytes_slice(&error)));
-    return OK;
+    return report(&draft, err);
 }
 
 /* --- audit targets --- */
@@ -238,26 +240,23 @@ static enum err read_count(const struct draft *draft, const char *setting, uint6
     json_auto_t *value = NULL;
     TRY(read_setting(draft, setting, &value));
     if (value != NULL && text_parse_u64(trimmed(value), UINT64_MAX, out_count) != OK)
-        command_warn("%.*s%s%s has no effect: expected a number", SLICE_PRINT(draft->family),
-                     setting, draft->suffix);
+        return refuse(draft, setting, "expected a number");
     return OK;
 }
 
-static enum err warn_of(const struct draft *draft, const char *setting, const char *instead)
+static enum err refuse_if_set(const struct draft *draft, const char *setting, const char *why)
 {
     json_auto_t *value = NULL;
     TRY(read_setting(draft, setting, &value));
-    if (value != NULL)
-        command_warn("%.*s%s%s has no effect: %s", SLICE_PRINT(draft->family), setting,
-                     draft->suffix, instead);
-    return OK;
+    return value != NULL ? refuse(draft, setting, why) : OK;
 }
 
 static enum err read_audit(struct draft *draft, bool is_webhook, struct audit_target *target)
 {
-    TRY(warn_of(draft, "QUEUE_DIR", "records wait in memory, and a restart loses them"));
-    TRY(warn_of(draft, is_webhook ? "CLIENT_CERT" : "CLIENT_TLS_CERT",
-                "Shale presents no client certificate"));
+    TRY(refuse_if_set(draft, "QUEUE_DIR",
+                      "records wait in memory, and a restart loses them; unset it to accept that"));
+    TRY(refuse_if_set(draft, is_webhook ? "CLIENT_CERT" : "CLIENT_TLS_CERT",
+                      "Shale presents no client certificate; unset it"));
     TRY(read_count(draft, "QUEUE_SIZE", &target->records_max));
     if (is_webhook)
         TRY(read_count(draft, "BATCH_SIZE", &target->batch_max));
@@ -265,7 +264,6 @@ static enum err read_audit(struct draft *draft, bool is_webhook, struct audit_ta
     return check(draft, target->name);
 }
 
-/* Earlier releases started with any values, so an invalid target is kept and fails visibly. */
 enum err minio_audit_target_read(const struct minio_target_source *source,
                                  struct audit_target *out_target)
 {
@@ -285,13 +283,7 @@ enum err minio_audit_target_read(const struct minio_target_source *source,
                               "made of letters and digits",
                               source->enable);
     struct audit_target target = {.name = name};
-    enum err err = read_audit(&draft, is_webhook, &target);
-    if (err != OK && error.bytes == 0)
-        return err;
-    if (err != OK) {
-        command_warn("%.*s; the target gets no records", SLICE_PRINT(bytes_slice(&error)));
-        (void)json_object_clear(fields); /* it is an object */
-    }
+    TRY(report(&draft, read_audit(&draft, is_webhook, &target)));
     target.name = TAKE(name);
     target.minio_config = json_dumps(fields, JSON_COMPACT);
     *out_target = target;

@@ -11,6 +11,7 @@
 #include "expand.h"
 #include "kms/envelope.h"
 #include "minio_cluster.h"
+#include "minio_spelling.h"
 #include "minio_targets.h"
 
 #include <ctype.h>
@@ -524,7 +525,9 @@ static const struct row ROWS[] = {
     {"MINIO_VOLUMES MINIO_DATA_DIR", NULL,
      .help = "The directories of `minio server`. The first variable replaces its operands, and the "
              "second applies if there are none."},
-    {ENV_FILE, NULL, .help = "A file of lines `NAME=VALUE`, which override the environment."},
+    {ENV_FILE, NULL,
+     .help = "A file of lines `NAME=VALUE`, which override the environment. It must exist, unless "
+             "it is `config.env`, which MinIO's image always names."},
     {"MINIO_ADDRESS", set_text, .flag = "address"},
     {"MINIO_API_PORT_NUMBER", set_port, .flag = "address"},
     {"MINIO_DOMAIN", set_text, .flag = "domain"},
@@ -619,7 +622,9 @@ static json_t *list_variables(void)
     json_t *names = json_object();
     for (size_t i = 0; environ != NULL && environ[i] != NULL; i++) {
         size_t bytes = strcspn(environ[i], "=");
-        if (strncmp(environ[i], "MINIO_", strlen("MINIO_")) != 0 ||
+        struct slice start =
+            slice_first(secret_trim(slice_of(environ[i], bytes)), strlen("MINIO_"));
+        if (!slice_equal_nocase(start, SLICE_LITERAL("MINIO_")) ||
             command_variable_is_empty(environ[i]))
             continue;
         AUTO_STRING name = slice_to_text(slice_of(environ[i], bytes));
@@ -658,7 +663,8 @@ static void warn_of_unused(json_t *unused)
 
 enum err minio_variables_apply(struct server_options *options, struct command_line *line)
 {
-    json_auto_t *unused = list_variables();
+    json_auto_t *given = list_variables(); /* before secrets are wiped */
+    json_auto_t *unused = json_copy(given);
     struct translation run = {.options = options, .line = line, .unused = unused};
     for (size_t i = 0; i < ROW_COUNT; i++) {
         /* The URLs need the port, which earlier rows set, and the parity needs the drives. */
@@ -667,6 +673,7 @@ enum err minio_variables_apply(struct server_options *options, struct command_li
         if (ROWS[i].translate != NULL)
             TRY(apply_row(&run, &ROWS[i]));
     }
+    TRY(minio_spelling_check(line->command, given));
     warn_of_unused(unused);
     return OK;
 }
@@ -705,7 +712,8 @@ static const char *load_line(struct slice line)
     line = secret_trim(line);
     if (line.bytes == 0 || line.data[0] == '#')
         return NULL;
-    if (slice_starts_with(line, SLICE_LITERAL("export ")))
+    if (slice_starts_with(line, SLICE_LITERAL("export ")) ||
+        slice_starts_with(line, SLICE_LITERAL("export\t")))
         line = slice_skip(line, strlen("export "));
     size_t equals = slice_find(line, '=');
     struct slice value = slice_trim(slice_skip(line, equals + 1));
@@ -714,22 +722,25 @@ static const char *load_line(struct slice line)
         value = slice_of(value.data + 1, value.bytes - 2);
     else if (has_comment(slice_skip(line, equals + 1)))
         return "may end in a comment; move that to a line of its own, or quote the whole value";
-    AUTO_STRING name = slice_to_text(slice_trim(slice_first(line, equals)));
+    AUTO_STRING name = slice_to_text(secret_trim(slice_first(line, equals)));
     char *text = slice_to_text(value);
-    bool loaded = equals < line.bytes && setenv(name, text, 1) == 0;
+    bool loaded = equals < line.bytes && fnmatch("*[![:alnum:]_.-]*", name, 0) == FNM_NOMATCH &&
+                  setenv(name, text, 1) == 0;
     secret_free(text);
     return loaded ? NULL : "is not NAME=VALUE";
 }
 
 enum err minio_variables_load_file(const struct command *command)
 {
-    const char *path = getenv(ENV_FILE);
+    AUTO_STRING path = slice_to_text(secret_trim(slice_of_text(getenv(ENV_FILE))));
     struct stat status;
     char *text = NULL;
     const char *cause = NULL;
-    /* MinIO's image always sets the variable, so a missing file only draws the usual warning. */
-    if (path == NULL || (stat(path, &status) == 0 ? S_ISREG(status.st_mode) && status.st_size == 0
-                                                  : errno == ENOENT))
+    (void)unsetenv(ENV_FILE); /* the name is valid */
+    /* MinIO's image names config.env whether it exists or not. */
+    if (path[0] == '\0' ||
+        (strcmp(path, "config.env") == 0 && lstat(path, &status) != 0 && errno == ENOENT) ||
+        (stat(path, &status) == 0 && S_ISREG(status.st_mode) && status.st_size == 0))
         return OK;
     if (secret_file_read_verbatim(path, &text, &cause) != OK)
         return command_refuse(command, "cannot read the file named by " ENV_FILE ": %s", cause);
@@ -745,6 +756,6 @@ enum err minio_variables_load_file(const struct command *command)
     if (fault != NULL)
         return command_refuse(command, "cannot read the file named by " ENV_FILE ": line %u %s",
                               number, fault);
-    (void)unsetenv(ENV_FILE); /* the name is valid */
+    (void)unsetenv(ENV_FILE); /* the file may have set it again */
     return OK;
 }

@@ -31,7 +31,8 @@ the same flags as this page.
 - Every secret variable `NAME` has a form `NAME_FILE`, which names a file that holds the value. A final line break is
   ignored. A relative path that does not exist is also tried in `/run/secrets`. Setting both forms is an error.
 - A range such as `'/mnt/d{1...6}'` stands for several directories. Leading zeros set the width: `{01...12}`.
-  Shale expands no other pattern, and creates no drive with one or with a control character in its name.
+  Shale expands no other pattern, and creates no drive whose name has one, a control character or a comma, or looks
+  like a comment, a quoted text or a range without braces.
 
 ## Values
 
@@ -68,7 +69,9 @@ MINIO = """\
 
 `shale server` and [`minio server`](../start/moving-from-minio.md) translate these variables, or their `_FILE`
 forms. A flag or a `SHALE_` variable overrides its counterpart here, unless it is empty or off. Of two variables for one
-setting, the first in this table applies. Every other `MINIO_` variable is named in a warning.
+setting, the first in this table applies. Every other `MINIO_` variable is named in a warning. But an unknown
+`MINIO_KMS_`, `MINIO_SSE_` or `MINIO_IDENTITY_` variable stops the start, and so does a misspelling of those for keys,
+root, authorization or the file of variables.
 """
 
 ROUTES = """\

@@ -3,6 +3,7 @@
 
 #include "base/bytes.h"
 #include "base/mem.h"
+#include "spelling.h"
 
 #include <ctype.h>
 #include <stdarg.h>
@@ -34,33 +35,6 @@ char *command_quote(struct slice text)
 }
 
 /* --- suggestions --- */
-
-static bool same_letter(uint8_t a, uint8_t b)
-{
-    return (a == '_' ? '-' : tolower(a)) == (b == '_' ? '-' : tolower(b));
-}
-
-/* Optimal string alignment distance: insertions, deletions, substitutions and adjacent swaps. */
-static size_t edit_distance(struct slice a, struct slice b)
-{
-    uint8_t cost[COMMAND_NAME_BYTES][COMMAND_NAME_BYTES];
-    for (size_t i = 0; i <= a.bytes; i++) {
-        for (size_t j = 0; j <= b.bytes; j++) {
-            if (i == 0 || j == 0) {
-                cost[i][j] = (uint8_t)(i + j);
-                continue;
-            }
-            int best = cost[i - 1][j - 1] + !same_letter(a.data[i - 1], b.data[j - 1]);
-            int gap = 1 + (cost[i - 1][j] < cost[i][j - 1] ? cost[i - 1][j] : cost[i][j - 1]);
-            best = gap < best ? gap : best;
-            if (i > 1 && j > 1 && same_letter(a.data[i - 1], b.data[j - 2]) &&
-                same_letter(a.data[i - 2], b.data[j - 1]) && cost[i - 2][j - 2] + 1 < best)
-                best = cost[i - 2][j - 2] + 1;
-            cost[i][j] = (uint8_t)best;
-        }
-    }
-    return cost[a.bytes][b.bytes];
-}
 
 void suggestion_consider(struct suggestion *suggestion, struct slice candidate)
 {

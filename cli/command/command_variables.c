@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "base/secret_file.h"
 #include "base/text_list.h"
+#include "spelling.h"
 
 #include <fnmatch.h>
 #include <unistd.h>
@@ -58,10 +59,6 @@ static bool is_read(const struct command *command, const char *name)
 
 static enum err refuse(const struct command *command, const char *prefix, struct slice name)
 {
-    AUTO_STRING quoted = command_quote(secret_trim(name));
-    if (secret_padding(name) != NULL)
-        return command_refuse(command, "cannot use the variable %s: its name %s; remove that",
-                              quoted, secret_padding(name));
     struct suggestion suggestion = {.typed = slice_skip(name, strlen(prefix)), .is_variable = true};
     for (const struct flag *flag = command_flags(command); !flag_is_end(flag); flag++) {
         char buffer[COMMAND_NAME_BYTES];
@@ -73,10 +70,8 @@ static enum err refuse(const struct command *command, const char *prefix, struct
         if (flag_has_file(flag))
             suggestion_consider(&suggestion, slice_of_text(file_form));
     }
-    if (suggestion.best[0] == '\0')
-        return command_refuse(command, "unknown variable %s; correct or unset it", quoted);
-    return command_refuse(command, "unknown variable %s; did you mean %s%s?", quoted, prefix,
-                          suggestion.best);
+    AUTO_STRING meant = mem_format("%s%s", prefix, suggestion.best);
+    return command_refuse_variable(command, name, suggestion.best[0] != '\0' ? meant : NULL);
 }
 
 enum err command_check_variables(const struct command *command, const struct command *program,
@@ -87,7 +82,8 @@ enum err command_check_variables(const struct command *command, const struct com
     AUTO_VALUE(bytes) unread = {.max = NAMES_BYTES_MAX}; /* has_use may change the environment */
     for (size_t i = 0; environ != NULL && environ[i] != NULL; i++) {
         AUTO_STRING name = mem_copy(environ[i], strcspn(environ[i], "="));
-        if (slice_starts_with(secret_trim(slice_of_text(name)), slice_of_text(prefix)) &&
+        struct slice start = slice_first(secret_trim(slice_of_text(name)), strlen(prefix));
+        if (edit_distance(start, slice_of_text(prefix)) == 0 &&
             !command_variable_is_empty(environ[i]) && !is_read(program, name) &&
             !command_variable_is_service_link(environ[i]))
             text_list_append(&unread, name);

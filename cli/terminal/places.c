@@ -8,6 +8,7 @@
 #include <ctype.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <fnmatch.h>
 #include <mntent.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -235,10 +236,11 @@ bool places_name_is_accidental(const char *path)
 {
     const char *name = basename(path);
     for (const char *c = name; *c != '\0'; c++) {
-        if (iscntrl((unsigned char)*c) || strchr("*?[]{}", *c) != NULL)
+        if (iscntrl((unsigned char)*c) || strchr("*?[]{},;", *c) != NULL)
             return true;
     }
-    return name[0] == '$' || name[0] == '~';
+    /* A variable, a comment, quotes, a continued line, or a range that lost its braces. */
+    return fnmatch("@([$~#\"'\\\\ ]*|*[\"'\\\\ ]|*...*|*[0-9]..[0-9]*)", name, FNM_EXTMATCH) == 0;
 }
 
 /* The parent directories must exist, so somebody has chosen their names. */
@@ -248,8 +250,10 @@ static char *examine_new(const char *drive)
     if (has_superblock(drive, ""))
         return NULL;
     if (places_name_is_accidental(directory))
-        return mem_format("its name has a control character, or a pattern or variable that was not "
-                          "expanded; list the directories, or write a range such as d{1...4}");
+        return mem_format(
+            "its name has a control character, or a pattern, variable, list, quote or "
+            "comment that no shell read; separate the directories with spaces, or "
+            "write a range such as d{1...4}");
     char *unfit = examine_mounts(drive);
     return unfit != NULL ? unfit : examine_neighbours(drive);
 }

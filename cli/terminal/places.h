@@ -7,8 +7,8 @@
 /* Why no drive can be made or used in each directory, and what to do; NULL: nothing is in the way.
  * The caller frees them. Paths are absolute. */
 void places_examine(const char *const *directories, uint32_t count, char **out_unfit);
-/* Whether the last part of `path` looks like what a shell was meant to expand, or like the end of a
- * line. No new drive gets such a name. */
+/* Whether the last part of `path` looks like what a shell was meant to read, like a list, or like
+ * the end of a line. No new drive gets such a name. */
 bool places_name_is_accidental(const char *path);
 /* Whether /etc/fstab lists a file system for the drive that is not mounted. */
 bool places_lacks_mount(const char *drive);

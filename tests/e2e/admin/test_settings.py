@@ -4,6 +4,7 @@ import re
 
 import pytest
 from helpers.admin_api import get_json
+from helpers.certificates import Authority
 from helpers.commands import admin, refused, run_shale
 from helpers.server import NAMED_MINIO, ROOT, NotStarted
 from helpers.users import s3_status
@@ -47,6 +48,59 @@ def test_a_comment_in_minios_file_of_variables_becomes_no_part_of_a_value(tmp_pa
         assert says == "accepted" if is_clear else "line 3 may end in a comment" in says and "hunter2" not in says
 
 
+def test_minios_file_of_variables_takes_effect_or_stops_the_start(tmp_path):
+    """The file sets a variable that is refused, which shows that it was read."""
+    file = tmp_path / "variables"
+    for line in "export\tMINIO_WORM=on", "export  MINIO_WORM = on", "\ufeffMINIO_WORM=on\r\n\r\n":
+        file.write_bytes(line.encode())
+        assert "no global write protection" in verdict(MINIO_CONFIG_ENV_FILE=f"{file}\r"), line
+    for line in "set MINIO_WORM=on", "$env:MINIO_WORM='on'", "- MINIO_WORM=on":
+        file.write_text(line)
+        assert "line 1 is not NAME=VALUE" in verdict(MINIO_CONFIG_ENV_FILE=str(file))
+    file.write_text("MINIO_WORM=on\r\n", encoding="utf-16")
+    assert "UTF-16; save it as UTF-8" in verdict(MINIO_CONFIG_ENV_FILE=str(file))
+    for missing in str(tmp_path / "config.env"), f'"{file}"':
+        assert "MINIO_CONFIG_ENV_FILE: No such file" in verdict(MINIO_CONFIG_ENV_FILE=missing)
+    assert [verdict(MINIO_CONFIG_ENV_FILE=name) for name in ("config.env", "config.env\r", "")] == ["accepted"] * 3
+
+
+def test_a_target_that_would_lose_events_or_records_stops_the_start():
+    audit = {"AUDIT_WEBHOOK_ENABLE": "on", "AUDIT_WEBHOOK_ENDPOINT": "http://127.0.0.1:1"}
+    for variables, message in [
+        ({"NOTIFY_KAFKA_ENABLE": "on", "NOTIFY_KAFKA_BROKERS": "127.0.0.1:1"}, "without MINIO_NOTIFY_KAFKA_TOPIC"),
+        ({"NOTIFY_AMQP_ENABLE": "on", "NOTIFY_AMQP_URL": "amqp://ann:hunter2@127.0.0.1:1"}, "needs an exchange"),
+        ({"AUDIT_WEBHOOK_ENABLE_B": "on"}, "without MINIO_AUDIT_WEBHOOK_ENDPOINT_B"),
+        (audit | {"AUDIT_WEBHOOK_QUEUE_DIR": "hunter2"}, "QUEUE_DIR: records wait in memory"),
+        (audit | {"AUDIT_WEBHOOK_CLIENT_CERT": "hunter2"}, "CLIENT_CERT: Shale presents no client certificate"),
+        (audit | {"AUDIT_WEBHOOK_QUEUE_SIZE": "1,000"}, "QUEUE_SIZE: expected a number"),
+    ]:
+        says = verdict(**{f"MINIO_{name}": value for name, value in variables.items()})
+        assert message in says and "hunter2" not in says
+
+
+def test_a_key_under_another_name_does_not_leave_https_off(tmp_path):
+    (tmp_path / "ca.crt").touch()
+    assert verdict("server", "--certs-dir", tmp_path) == verdict("server", "-S", tmp_path / "none") == "accepted"
+    for name in "tls.key", "privkey.pem", "private.key.txt":
+        (tmp_path / name).touch()
+        assert "must be named public.crt and private.key" in verdict("server", "--certs-dir", tmp_path)
+        (tmp_path / name).unlink()
+
+
+def test_pem_files_are_read_as_windows_saves_them(new_server, tmp_path):
+    authority = Authority(tmp_path)
+    chain, key = authority.give("server", 1)
+    flags = ["--tls-cert", str(chain), "--tls-key", str(key)]
+    for path, noun in (chain, "certificate"), (key, "key"):
+        text = path.read_text().replace("\n", "\r\n")
+        path.write_bytes(text.encode("utf-16"))
+        assert f"the {noun} file is encoded in UTF-16" in refused(tmp_path, tmp_path / "drive", *flags)
+        path.write_bytes(text.encode("utf-8-sig"))
+    server = new_server(flags=flags)
+    server.ca = authority.certificate
+    assert server.start(ready=False).client().list_buckets()["Buckets"] == []
+
+
 def test_the_usual_spellings_take_effect(new_server, tmp_path):
     """As a shell passes on the lines of a Windows file."""
     (tmp_path / "token").write_text("t" * 32)
@@ -76,6 +130,18 @@ def test_the_usual_spellings_take_effect(new_server, tmp_path):
         ("SHALE_BINARY", "unknown variable 'SHALE_BINARY'; correct or unset it"),
         ("\ufeffSHALE_TLS_CERT", "its name starts with a byte order mark"),
         ("SHALE_TLS_CERT ", "its name ends with a space"),
+        ("shale_tls_cert", "did you mean SHALE_TLS_CERT?"),
+        ("Shale-Encrypt-By-Default", "did you mean SHALE_ENCRYPT_BY_DEFAULT?"),
+        ("minio_kms_secret_key", "did you mean MINIO_KMS_SECRET_KEY?"),
+        ("\ufeffMINIO_KMS_SECRET_KEY", "its name starts with a byte order mark"),
+        ("MINO_KMS_SECRET_KEY_FILE", "did you mean MINIO_KMS_SECRET_KEY_FILE?"),
+        ("MINIO_KMS_AUTOENCRYPTION", "did you mean MINIO_KMS_AUTO_ENCRYPTION?"),
+        ("MINIO_KMS_KEY", "unknown variable 'MINIO_KMS_KEY'; correct or unset it"),
+        ("MINIO_KMS_KES_KEY_NAME", "correct or unset it"),
+        ("MINIO_IDENTITY_OPENID_ROLE_POLICIES", "correct or unset it"),
+        ("minio_identity_ldap_server_starttls", "did you mean MINIO_IDENTITY_LDAP_SERVER_STARTTLS?"),
+        ("MINIO_ROOT_PASWORD", "did you mean MINIO_ROOT_PASSWORD?"),
+        ("minio_config_env_file", "did you mean MINIO_CONFIG_ENV_FILE?"),
     ],
 )
 def test_an_unknown_variable_stops_the_start(name, message):
@@ -105,6 +171,14 @@ def test_variables_of_services_and_of_other_commands_are_left_alone(new_server):
     assert "SHALE_" not in server.start().log()
 
 
+def test_variables_of_minios_applications_are_only_named():
+    variables = dict.fromkeys(("MINIO_ROOT_PATH", "minio_access_key", "MINIO_IDENTITY_OPENID_VENDOR_A"), "x")
+    variables |= dict.fromkeys(("minio_root_password", "MINIO_ROOT_PASSWORD"), "a-password")
+    done = run_shale("server", "-", environment=variables | service_variables("minio-kms"))
+    assert "cannot use '-'" in done.stderr
+    assert [name for name in variables if name not in done.stderr] == ["MINIO_ROOT_PASSWORD"]
+
+
 def test_every_variable_of_the_deployments_and_the_manual_is_known():
     paths = [ROOT / "README.md", ROOT / "packaging/default", ROOT / "packaging/shale.service.in"]
     paths += [path for path in (ROOT / "deploy").rglob("*") if path.is_file() and path.suffix != ".pyc"]
@@ -128,9 +202,17 @@ def test_the_provisioning_file_can_read_variables_of_its_own(new_server, tmp_pat
     assert s3_status(server.start(), "app-key", "a-secret-key") == 200
 
 
-@pytest.mark.parametrize("name", ["d*", "d?", "d[1-4]", "d1\r", "d1\nd2", "$DRIVES"])
+@pytest.mark.parametrize(
+    "name", ["d*", "d?", "d[1-4]", "d1\r", "d1\nd2", "$DRIVES", "m1,m2", "x1...4", "x1..4", "#", '"d"', "d ", "\\"]
+)
 def test_no_drive_is_created_from_a_pattern(tmp_path, name):
     assert "its name has a control character, or a pattern" in refused(tmp_path, name, cwd=tmp_path)
+
+
+def test_a_comment_behind_the_drives_of_a_store_creates_no_drive(new_server, tmp_path):
+    server = new_server(tmp_path / "disk 1.5").start()
+    server.stop()
+    assert "comment" in refused(tmp_path, "disk 1.5", "#", "the", "old", "one", cwd=tmp_path)
 
 
 def test_no_way_to_create_a_drive_takes_a_pattern(new_server, tmp_path):

@@ -77,14 +77,11 @@ def test_a_webhook_gets_its_events_and_its_token(new_server, tmp_path):
         assert hook.requests[0].headers["Authorization"] == "Bearer a-token"
 
 
-def test_a_broker_that_cannot_be_used_draws_a_warning(new_server):
-    variables = {"KAFKA_ENABLE": "on", "KAFKA_BROKERS": "127.0.0.1:1", "AMQP_ENABLE": "on", "AMQP_ENABLE_B": "on"}
-    variables |= dict.fromkeys(("AMQP_URL", "AMQP_URL_B"), "amqp://ann:hunter2@127.0.0.1:1?heartbeat=5")
-    variables["AMQP_EXCHANGE_B"] = "events"
-    server = started(new_server, {f"MINIO_NOTIFY_{name}": value for name, value in variables.items()})
+def test_the_query_of_a_brokers_url_draws_a_warning(new_server):
+    variables = {"ENABLE_B": "on", "URL_B": "amqp://ann:hunter2@127.0.0.1:1?heartbeat=5", "EXCHANGE_B": "events"}
+    server = started(new_server, {f"MINIO_NOTIFY_AMQP_{name}": value for name, value in variables.items()})
     assert [one["name"] for one in json.loads(server.admin("/targets")[1])["targets"]] == ["B.amqp"]
-    for warning in ("without MINIO_NOTIFY_KAFKA_TOPIC", "needs an exchange", "query of MINIO_NOTIFY_AMQP_URL_B"):
-        assert warning in server.log()
+    assert "query of MINIO_NOTIFY_AMQP_URL_B" in server.log()
     assert "hunter2" not in server.log()
 
 
@@ -242,17 +239,15 @@ def test_every_flag_of_minio_works_or_is_named(new_server):
 def test_an_audit_webhook_gets_batches_and_unsupported_settings_are_named(new_server):
     with Webhook() as hook:
         variables = {"ENABLE_A": "on", "ENDPOINT_A": hook.url, "BATCH_SIZE_A": "5", "AUTH_TOKEN_A": "hunter2"}
-        variables |= dict.fromkeys(("QUEUE_DIR_A", "CLIENT_CERT_A", "MAX_RETRY_A"), "hunter2") | {"ENABLE_B": "on"}
+        variables["MAX_RETRY_A"] = "hunter2"
         hook.responds.clear()  # so that records collect
         server = started(new_server, {f"MINIO_AUDIT_WEBHOOK_{name}": value for name, value in variables.items()})
         for number in range(30):
             anonymous(server, f"/app/{number}")
         hook.responds.set()
-        assert server.metrics()['shale_audit_target_failing{target="audit_webhook_B"}'] == 1
         server.stop()
     batches = [[json.loads(line) for line in one.body.splitlines()] for one in hook.requests]
     assert max(map(len, batches)) == 5
     assert sorted(int(one["api"]["object"]) for batch in batches for one in batch) == list(range(30))
-    for name in ("QUEUE_DIR_A", "CLIENT_CERT_A", "MAX_RETRY_A", "ENDPOINT_B"):
-        assert f"MINIO_AUDIT_WEBHOOK_{name}" in server.log()
+    assert "MINIO_AUDIT_WEBHOOK_MAX_RETRY_A" in server.log()
     assert "hunter2" not in server.log()

@@ -7,6 +7,7 @@
 #include "meta/bucket_lookup.h"
 #include "meta/features.h"
 #include "provision_step.h"
+#include "s3/json_fields.h"
 
 #define STEP_TIMEOUT_NS (10 * IO_NS_PER_S)
 
@@ -23,6 +24,7 @@ struct job {
     uint32_t step_count;
     struct provision_report *report;
     bool differs;           /* a step was found not to be current */
+    bool only_protects;     /* of an item that was skipped; see protect */
     uint32_t initial_kinds; /* of the latest STEP_BUCKET */
 };
 
@@ -80,6 +82,9 @@ static enum err run_step(struct step_run *run, enum pass pass, struct job *job)
     struct provision_history *history = &job->report->history;
     enum step_state state = STEP_CURRENT;
     TRY(provision_step_examine(run, &state));
+    /* Create no user or key, and replace no encryption that works. */
+    if (job->only_protects && (state == STEP_MISSING) != (run->step->kind == STEP_BUCKET_CONFIG))
+        return OK;
     if (state == STEP_CURRENT && run->step->kind == STEP_BUCKET)
         TRY(check_unclaimed(run));
     if (state == STEP_CURRENT && pass == PASS_APPLY && run->step->kind == STEP_BUCKET_CONFIG &&
@@ -163,6 +168,31 @@ static void skip(struct provision_report *report, const char *item)
     (void)json_object_set_new_nocheck(report->skipped, item, json_true()); /* only memory */
 }
 
+/* A slip in one line must not cancel a protection in another. So a skipped item still disables its
+ * user, replaces the secret of its key, and turns on the encryption of its bucket. */
+static enum err protect(struct io *io, const struct job *skipped)
+{
+    json_auto_t *disabling = json_pack("{s:b}", "disabled", true);
+    for (uint32_t i = 0; i < skipped->step_count; i++) {
+        struct provision_step step = skipped->steps[i];
+        bool disables = step.kind == STEP_USER && flag_of(step.fields, "disabled");
+        bool encrypts = step.kind == STEP_BUCKET_CONFIG && step.config == BUCKET_CONFIG_ENCRYPTION;
+        if (!disables && !encrypts && step.kind != STEP_KEY)
+            continue;
+        step.fields = disables ? disabling : step.fields;
+        struct job job = {.node = skipped->node,
+                          .steps = &step,
+                          .step_count = 1,
+                          .report = skipped->report,
+                          .only_protects = true};
+        enum err err = run_pass(io, &job, PASS_APPLY);
+        if (err == ERR_BUSY || err == ERR_PRECONDITION)
+            return err;
+        mem_free(TAKE(job.report->error)); /* the item's conflict is reported */
+    }
+    return OK;
+}
+
 static enum err apply_or_skip(struct io *io, struct job *job, json_t *uses)
 {
     struct provision_report *report = job->report;
@@ -176,6 +206,9 @@ static enum err apply_or_skip(struct io *io, struct job *job, json_t *uses)
     }
     if (err == OK || err == ERR_BUSY)
         return err;
+    AUTO_STRING error = TAKE(report->error);
+    TRY(protect(io, job));
+    report->error = TAKE(error);
     skip(report, item);
     return OK;
 }

@@ -120,6 +120,24 @@ def test_an_established_server_skips_conflicting_items_and_alerts(new_server, tm
     assert start_with(server, tmp_path, "buckets: [assets]") == []
 
 
+def test_a_slip_in_an_item_cancels_none_of_its_protections(new_server, tmp_path):
+    server = new_server()
+    text = """
+        users:
+          app: {policies: [readwrite%s], keys: {access_key: app, secret_key: %s}}
+          ann: {policies: [readwrite%s], keys: {access_key: ann, secret_key: long-enough}, disabled: %s}
+        buckets: {plain: {encryption: %s}, sealed: {encryption: %s}}
+    """
+    assert start_with(server, tmp_path, text % ("", "old-secret", "", "false", "none", "sse-s3")) == []
+    typo = "{kms_key: absent}"
+    assert "user app" in start_with(server, tmp_path, text % (", nope", "new-secret", ", nope", "true", typo, typo))
+    assert (signs(server, "old-secret"), signs(server, "new-secret")) == (False, True)
+    assert status_as(server, "ann", "long-enough", "GET", "/absent/key") == 403
+    s3 = server.client()
+    assert error_code(s3.put_object, Bucket="plain", Key="key", Body=b"secret") == "KMS.NotFoundException"
+    assert s3.put_object(Bucket="sealed", Key="key", Body=b"secret")["ServerSideEncryption"] == "AES256"
+
+
 @pytest.mark.full
 def test_no_host_revives_a_rotated_secret(new_role_cluster, tmp_path):
     first, second, _, third = new_role_cluster("***g").start().hosts

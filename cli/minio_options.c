@@ -148,6 +148,12 @@ static enum err use_certificates(struct server_options *options, struct command_
                                   "cannot use the key in %s: the files must be named public.crt "
                                   "and private.key; rename them, or use --tls-cert and --tls-key",
                                   directory);
+        if (options->tls_cert == NULL && options->certs_directory != NULL &&
+            !options->acts_as_minio && !has_authorities(directory))
+            return command_refuse(line->command,
+                                  "cannot use --certs-dir: %s has neither public.crt nor CAs; "
+                                  "correct the path, or leave it out to serve plain HTTP",
+                                  directory);
         command_warn("%s has no public.crt, so it does not turn HTTPS on", directory);
         return OK;
     }

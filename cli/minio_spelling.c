@@ -17,12 +17,12 @@ enum { EDITS_MAX = 2 };
 static const char *const PROTECTIONS[] = {
     "MINIO_KMS_SECRET_KEY",    "MINIO_KMS_AUTO_ENCRYPTION", "MINIO_KMS_KES_ENDPOINT",
     "MINIO_ROOT_USER",         "MINIO_ROOT_PASSWORD",       "MINIO_API_ROOT_ACCESS",
-    "MINIO_POLICY_PLUGIN_URL", "MINIO_CONFIG_ENV_FILE",
+    "MINIO_POLICY_PLUGIN_URL", "MINIO_CONFIG_ENV_FILE",     "MINIO_STORAGE_CLASS_STANDARD",
 };
 
 /* In these families, every name but the next ones is refused. That includes the other settings of
  * an external key server, which have no effect and say that encryption is expected. */
-#define FAMILIES "MINIO_@(KMS|SSE|IDENTITY)_*"
+#define FAMILIES "MINIO_@(KMS_|SSE_|IDENTITY_|AUDIT_@(WEBHOOK|KAFKA)_ENABLED)*"
 static const char *const KNOWN[] = {
     "MINIO_KMS_@(SECRET_KEY|AUTO_ENCRYPTION|REPLICATE_KEYID)",
     "MINIO_SSE_AUTO_ENCRYPTION",

@@ -23,7 +23,8 @@ Shale is configured with flags and environment variables, and buckets and users 
 [provisioning file](../use/provisioning.md). `shale COMMAND --help` and the manual pages (`man shale-server`) describe
 the same flags as this page.
 
-- Write a value as `--flag VALUE` or `--flag=VALUE`. A value can start with a dash.
+- Write a value as `--flag VALUE` or `--flag=VALUE`. A value can start with a dash, unless it is a flag itself. A switch
+  takes no value.
 - Flags and operands can be mixed. After `--`, every argument is an operand.
 - Flags cannot be abbreviated. If a flag is repeated, the last value applies, unless its description says otherwise.
 - A flag overrides its variable, and the variable overrides the default.
@@ -32,7 +33,7 @@ the same flags as this page.
   ignored. A relative path that does not exist is also tried in `/run/secrets`. Setting both forms is an error.
 - A range such as `'/mnt/d{1...6}'` stands for several directories. Leading zeros set the width: `{01...12}`.
   Shale expands no other pattern, and creates no drive whose name has one, a control character or a comma, or looks
-  like a comment, a quoted text or a range without braces.
+  like a comment, an assignment, a quoted text or a range without braces.
 
 ## Values
 
@@ -71,7 +72,7 @@ MINIO = """\
 forms. A flag or a `SHALE_` variable overrides its counterpart here, unless it is empty or off. Of two variables for one
 setting, the first in this table applies. Every other `MINIO_` variable is named in a warning. But an unknown
 `MINIO_KMS_`, `MINIO_SSE_` or `MINIO_IDENTITY_` variable stops the start, and so does a misspelling of those for keys,
-root, authorization or the file of variables.
+root, authorization, parity or the file of variables.
 """
 
 ROUTES = """\

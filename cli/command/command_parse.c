@@ -295,7 +295,11 @@ static enum err read_flag(struct parser *parser, const char *argument, int resul
     if (!command_takes(command, flag))
         return command_refuse(command, "cannot use %s: %s has no use for it", source,
                               command->name);
-    if (result == ':')
+    /* An unset variable in a script leaves the next flag in the place of the value. */
+    bool took_flag = flag->value != NULL && result != ':' && strchr(argument, '=') == NULL &&
+                     strncmp(optarg, "--", 2) == 0 &&
+                     command_find_argument(command, optarg) != NULL;
+    if (result == ':' || took_flag)
         return command_refuse(command, "%s requires a value: %s %s", source, source, flag->value);
     if (result == '?')
         return command_refuse(command, "%s does not take a value", source);
@@ -309,6 +313,22 @@ static enum err read_flag(struct parser *parser, const char *argument, int resul
     return store(parser, &value);
 }
 
+/* `--accept-loss false` would turn the switch on, and name a new drive. The operands of actions are
+ * counted, and can be such words. */
+static enum err check_after_switch(const struct command *command, const char *previous,
+                                   const char *operand)
+{
+    bool on = false;
+    const struct flag *flag = previous[0] == '-' ? command_find_argument(command, previous) : NULL;
+    if (command->actions != NULL || flag == NULL || flag->value != NULL ||
+        switch_parse(operand, &on) != OK)
+        return OK;
+    return command_refuse(command,
+                          "%s does not take a value; give it alone or leave it out, and write a "
+                          "directory of that name with ./ in front",
+                          previous);
+}
+
 /* argv[0] is unused, as getopt_long expects. */
 static enum err scan_arguments(struct parser *parser, int argc, char **argv)
 {
@@ -319,6 +339,8 @@ static enum err scan_arguments(struct parser *parser, int argc, char **argv)
         int result = getopt_long(argc, argv, tables.letters, tables.options, NULL);
         if (result == -1)
             break;
+        if (result == GETOPT_OPERAND)
+            TRY(check_after_switch(parser->command, argv[at - 1], optarg));
         TRY(result == GETOPT_OPERAND ? add_operand(parser, optarg)
                                      : read_flag(parser, argv[at], result));
     }

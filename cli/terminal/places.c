@@ -239,6 +239,9 @@ bool places_name_is_accidental(const char *path)
         if (iscntrl((unsigned char)*c) || strchr("*?[]{},;", *c) != NULL)
             return true;
     }
+    /* An assignment, or a flag whose hyphens a word processor has turned into a dash. */
+    if (fnmatch("@(+([A-Z0-9_])=*|\u2013*|\u2014*)", name, FNM_EXTMATCH) == 0)
+        return true;
     /* A variable, a comment, quotes, a continued line, or a range that lost its braces. */
     return fnmatch("@([$~#\"'\\\\ ]*|*[\"'\\\\ ]|*...*|*[0-9]..[0-9]*)", name, FNM_EXTMATCH) == 0;
 }
@@ -251,7 +254,7 @@ static char *examine_new(const char *drive)
         return NULL;
     if (places_name_is_accidental(directory))
         return mem_format(
-            "its name has a control character, or a pattern, variable, list, quote or "
+            "its name has a control character, or a pattern, variable, flag, list, quote or "
             "comment that no shell read; separate the directories with spaces, or "
             "write a range such as d{1...4}");
     char *unfit = examine_mounts(drive);

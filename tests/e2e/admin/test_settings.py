@@ -80,11 +80,30 @@ def test_a_target_that_would_lose_events_or_records_stops_the_start():
 
 def test_a_key_under_another_name_does_not_leave_https_off(tmp_path):
     (tmp_path / "ca.crt").touch()
-    assert verdict("server", "--certs-dir", tmp_path) == verdict("server", "-S", tmp_path / "none") == "accepted"
+    for directory in tmp_path, tmp_path / "none":
+        assert "has neither public.crt nor CAs" in verdict("server", "--certs-dir", directory)
     for name in "tls.key", "privkey.pem", "private.key.txt":
         (tmp_path / name).touch()
         assert "must be named public.crt and private.key" in verdict("server", "--certs-dir", tmp_path)
         (tmp_path / name).unlink()
+
+
+def test_minios_charts_name_a_directory_of_certificates_without_using_it(new_server, tmp_path):
+    server = new_server(flags=["-S", str(tmp_path / "none")])
+    server.wrapper = NAMED_MINIO
+    assert "does not turn HTTPS on" in server.start().log()
+
+
+def test_a_switch_takes_no_value_and_a_flag_is_none():
+    for word in "false", "OFF", "0", "true":
+        assert "--accept-loss does not take a value" in verdict("server", "--accept-loss", word)
+    assert "--request-log requires a value" in verdict("server", "--request-log", "--encrypt-by-default")
+    assert verdict("server", "--request-log=--encrypt-by-default") == "accepted"
+
+
+def test_misspelled_parity_and_audit_are_refused():
+    assert "did you mean MINIO_STORAGE_CLASS_STANDARD?" in verdict(MINIO_STORAGECLASS_STANDARD="EC:3")
+    assert "unknown variable" in verdict(MINIO_AUDIT_WEBHOOK_ENABLED="on")
 
 
 def test_pem_files_are_read_as_windows_saves_them(new_server, tmp_path):
@@ -203,7 +222,24 @@ def test_the_provisioning_file_can_read_variables_of_its_own(new_server, tmp_pat
 
 
 @pytest.mark.parametrize(
-    "name", ["d*", "d?", "d[1-4]", "d1\r", "d1\nd2", "$DRIVES", "m1,m2", "x1...4", "x1..4", "#", '"d"', "d ", "\\"]
+    "name",
+    [
+        "d*",
+        "d?",
+        "d[1-4]",
+        "d1\r",
+        "d1\nd2",
+        "$DRIVES",
+        "m1,m2",
+        "x1...4",
+        "x1..4",
+        "#",
+        '"d"',
+        "d ",
+        "\\",
+        "\u2013quiet",
+        "SHALE_QUIET=on",
+    ],
 )
 def test_no_drive_is_created_from_a_pattern(tmp_path, name):
     assert "its name has a control character, or a pattern" in refused(tmp_path, name, cwd=tmp_path)

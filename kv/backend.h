@@ -31,6 +31,9 @@ struct kv_operations {
     enum err (*compact_step)(struct kv *kv, uint64_t spare_bytes, bool *out_more);
     void (*resume_compactions)(struct kv *kv);
     bool (*has_garbage)(struct kv *kv);
+    /* NULL, both: it keeps no deleted values. */
+    void (*set_purging)(struct kv *kv, bool on);
+    enum err (*purge_step)(struct kv *kv, uint64_t spare_bytes, bool *out_more);
     struct kv_snapshot *(*snapshot_new)(struct kv *kv);
     void (*snapshot_free)(struct kv_snapshot *snapshot);
     /* `from` and `to` live as long as the cursor. It steps over at most about `marks_max` marks of

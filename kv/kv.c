@@ -4,6 +4,7 @@
 #include "base/hash.h"
 #include "base/mem.h"
 #include "front.h"
+#include "kv/purge.h"
 
 enum { LOOK_ONE_IN = 64, WRITE_BUFFER_BYTES_MIN = 512 << 10 };
 
@@ -276,4 +277,33 @@ enum err kv_reclaim(struct lane *lane, struct kv *kv, struct slice from, struct 
     if (kv->operations->reclaim == NULL)
         return OK;
     return front_note(kv, kv->operations->reclaim(kv, from, to, spare_bytes, out_more));
+}
+
+/* --- purging --- */
+
+static void set_purging(struct lane *lane, struct kv *kv, bool on)
+{
+    assert(lane_is_current(lane));
+    if (kv->operations->set_purging != NULL)
+        kv->operations->set_purging(kv, on);
+}
+
+void kv_purge_begin(struct lane *lane, struct kv *kv)
+{
+    set_purging(lane, kv, true);
+}
+
+enum err kv_purge_step(struct lane *lane, struct kv *kv, uint64_t spare_bytes, bool *out_more)
+{
+    assert(lane_is_current(lane));
+    TRY(refuse_failed(kv));
+    *out_more = false;
+    if (kv->operations->purge_step == NULL)
+        return OK;
+    return front_note(kv, kv->operations->purge_step(kv, spare_bytes, out_more));
+}
+
+void kv_purge_end(struct lane *lane, struct kv *kv)
+{
+    set_purging(lane, kv, false);
 }

@@ -7,6 +7,7 @@
 #pragma once
 #include "backend.h"
 #include "rocks_files.h"
+#include "rocks_purge.h"
 #include "rocks_tombstones.h"
 #include <pthread.h>
 #include <rocksdb/c.h>
@@ -25,8 +26,10 @@ struct rocks_kv {
     rocksdb_flushoptions_t *flush;
     _Atomic bool never_stalls;
     _Atomic bool compacts_in_steps;
-    uint64_t step_odds_min;  /* for rocks_steps_take */
-    _Atomic bool recovering; /* from a flush that found no space */
+    uint64_t step_odds_min;    /* for rocks_steps_take */
+    struct rocks_purge *purge; /* NULL: none runs */
+    _Atomic bool is_paused;    /* its own compactions are, for a step of that */
+    _Atomic bool recovering;   /* from a flush that found no space */
 
     bool is_read_only;
     bool resumes;
@@ -75,6 +78,8 @@ bool rocks_compaction_failed(struct kv *kv);
 void rocks_reclaim_set_steps(struct rocks_kv *rocks, bool on);
 enum err rocks_compact_step(struct kv *kv, uint64_t spare_bytes, bool *out_more);
 void rocks_resume_compactions(struct kv *kv);
+void rocks_set_purging(struct kv *kv, bool on);
+enum err rocks_purge_step(struct kv *kv, uint64_t spare_bytes, bool *out_more);
 bool rocks_has_garbage(struct kv *kv);
 bool rocks_is_compacting(struct kv *kv);
 enum err rocks_reclaim(struct kv *kv, struct slice from, struct slice to, uint64_t spare_bytes,

@@ -324,6 +324,7 @@ void rocks_close(struct kv *kv)
 {
     struct rocks_kv *rocks = CONTAINER_OF(kv, struct rocks_kv, kv);
     rocks_files_wait_for_space(rocks->files, false);
+    rocks_purge_free(rocks->purge);
     if (rocks->db != NULL)
         rocksdb_close(rocks->db);
     rocks_files_free(rocks->files);

@@ -195,7 +195,7 @@ static enum err reclaim(struct rocks_kv *rocks, struct slice from, struct slice 
                        READAHEAD_MEMORY_BYTES / (rocks->emptied + count)));
     compact(rocks, from, to);
     *out_more = is_more(rocks, files, before_bytes, count);
-    return set_collection(rocks, usual_cutoff(rocks->compacts_in_steps), 0);
+    return set_collection(rocks, usual_cutoff(rocks->compacts_in_steps || rocks->is_paused), 0);
 }
 
 enum err rocks_reclaim(struct kv *kv, struct slice from, struct slice to, uint64_t spare_bytes,
@@ -221,6 +221,7 @@ void rocks_reclaim_set_steps(struct rocks_kv *rocks, bool on)
     assert(!rocks->resumes);
     if (atomic_exchange(&rocks->compacts_in_steps, on) == on)
         return;
+    rocks->is_paused = false;
     char cutoff[32];
     (void)snprintf(cutoff, sizeof cutoff, "%.6f", usual_cutoff(on));
     const char *const keys[] = {"disable_auto_compactions", "blob_garbage_collection_age_cutoff",
@@ -230,6 +231,21 @@ void rocks_reclaim_set_steps(struct rocks_kv *rocks, bool on)
     char *message = NULL;
     rocksdb_set_options(rocks->db, 3, keys, values, &message);
     rocksdb_free(message); /* they apply even if there is no space to record them */
+}
+
+static enum err end_step(struct rocks_kv *rocks, char *message)
+{
+    /* RocksDB refuses a step whose tables another compaction has taken meanwhile. */
+    if (message != NULL && strstr(message, "IO error") == NULL &&
+        strstr(message, "Corruption") == NULL) {
+        enum err err = FAIL(ERR_BUSY, "kv path=%s message=%s", rocks->path, message);
+        rocksdb_free(message);
+        return err;
+    }
+    TRY(rocks_error(rocks->path, "compact", message));
+    /* ext4 returns the space of the inputs only at its next commit. */
+    AUTO_STRING inside = mem_format("%s/CURRENT", rocks->path);
+    return rocks_sync_parent(inside);
 }
 
 enum err rocks_compact_step(struct kv *kv, uint64_t spare_bytes, bool *out_more)
@@ -243,18 +259,10 @@ enum err rocks_compact_step(struct kv *kv, uint64_t spare_bytes, bool *out_more)
         rocks_steps_take(rocks->db, rocks->files, spare_bytes, &rocks->step_odds_min, &message);
     if (step == ROCKS_STEP_TOO_LARGE)
         return FAIL(ERR_NO_SPACE, "no step of a compaction fits path=%s", rocks->path);
-    /* RocksDB refuses a step whose tables another compaction has taken meanwhile. */
-    if (message != NULL && strstr(message, "IO error") == NULL &&
-        strstr(message, "Corruption") == NULL) {
-        enum err err = FAIL(ERR_BUSY, "kv path=%s message=%s", rocks->path, message);
-        rocksdb_free(message);
-        return err;
-    }
-    TRY(rocks_error(rocks->path, "compact", message));
+    if (step == ROCKS_STEP_TAKEN)
+        TRY(end_step(rocks, message));
     *out_more = step == ROCKS_STEP_TAKEN;
-    /* ext4 returns the space of the inputs only at its next commit. */
-    AUTO_STRING inside = mem_format("%s/CURRENT", rocks->path);
-    return *out_more ? rocks_sync_parent(inside) : OK;
+    return OK;
 }
 
 void rocks_resume_compactions(struct kv *kv)
@@ -275,4 +283,59 @@ bool rocks_has_garbage(struct kv *kv)
 bool rocks_is_compacting(struct kv *kv)
 {
     return rocks_files_is_compacting(CONTAINER_OF(kv, struct rocks_kv, kv)->files);
+}
+
+/* --- purging --- */
+
+/* As rocks_reclaim_set_steps, but tables keep their small blocks. */
+static void pause_compactions(struct rocks_kv *rocks, bool on)
+{
+    if (rocks->is_paused == on)
+        return;
+    rocks->is_paused = on;
+    if (rocks->compacts_in_steps)
+        return;
+    char cutoff[32];
+    (void)snprintf(cutoff, sizeof cutoff, "%.6f", usual_cutoff(on));
+    const char *const keys[] = {"disable_auto_compactions", "blob_garbage_collection_age_cutoff"};
+    const char *const values[] = {on ? "true" : "false", cutoff};
+    char *message = NULL;
+    rocksdb_set_options(rocks->db, 2, keys, values, &message);
+    rocksdb_free(message); /* they apply even if there is no space to record them */
+}
+
+void rocks_set_purging(struct kv *kv, bool on)
+{
+    struct rocks_kv *rocks = CONTAINER_OF(kv, struct rocks_kv, kv);
+    assert(!rocks->resumes);
+    assert(rocks->options.blob_bytes_min > 0);
+    pause_compactions(rocks, false);
+    rocks_purge_free(rocks->purge);
+    rocks->purge = on ? rocks_purge_new(rocks->db) : NULL;
+}
+
+/* The store's own compactions take turns with the steps, so that level 0 does not pile up. */
+enum err rocks_purge_step(struct kv *kv, uint64_t spare_bytes, bool *out_more)
+{
+    struct rocks_kv *rocks = CONTAINER_OF(kv, struct rocks_kv, kv);
+    assert(rocks->purge != NULL);
+    *out_more = true;
+    enum rocks_search search =
+        rocks->is_paused ? ROCKS_SEARCH_FOUND : rocks_purge_search(rocks->purge, spare_bytes);
+    if (search == ROCKS_SEARCH_FOUND) {
+        pause_compactions(rocks, true);
+        if (property(rocks, "rocksdb.num-running-compactions") > 0)
+            return OK;
+        search = rocks_purge_search(rocks->purge, spare_bytes); /* in tables that now stay */
+    }
+    char *message = NULL;
+    bool fits = search != ROCKS_SEARCH_FOUND ||
+                rocks_purge_take_step(rocks->purge, rocks->files, spare_bytes, &message);
+    if (!fits) /* it stays paused for an attempt with more space */
+        return FAIL(ERR_NO_SPACE, "no step of a purge fits path=%s", rocks->path);
+    pause_compactions(rocks, false);
+    if (search == ROCKS_SEARCH_BLOCKED)
+        return FAIL(ERR_BUSY, "deleted values are still in use path=%s", rocks->path);
+    *out_more = search != ROCKS_SEARCH_DONE;
+    return search == ROCKS_SEARCH_FOUND ? end_step(rocks, message) : OK;
 }

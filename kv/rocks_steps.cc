@@ -1,4 +1,5 @@
 /* See rocks_steps.h. The C interface can neither compact chosen tables nor cut them. */
+#include "rocks_steps_rows.h"
 #include <algorithm>
 #include <cassert>
 #include <chrono>
@@ -6,6 +7,7 @@
 #include <map>
 #include <memory>
 #include <rocksdb/c.h>
+#include <rocksdb/compaction_filter.h>
 #include <rocksdb/db.h>
 #include <rocksdb/sst_partitioner.h>
 #include <rocksdb/version.h>
@@ -48,6 +50,7 @@ constexpr unsigned READER_PAUSES_MAX = 250;
 struct table {
     std::string name, first_key, last_key;
     uint64_t bytes, rows, tombstones;
+    uint64_t sequence_min, sequence_max;
 };
 using table_list = std::vector<table>;
 using key_list = std::vector<std::string>;
@@ -104,10 +107,62 @@ struct cutter_factory final : rocksdb::SstPartitionerFactory {
     }
 };
 
+/* --- relocating values --- */
+
+static thread_local const std::set<std::string, std::less<>> *relocated_of_thread;
+
+/* RocksDB's own collection empties only the oldest blob files. A value that a filter changes, here
+ * to itself, is written to a new one too. */
+struct relocator final : rocksdb::CompactionFilter {
+    explicit relocator(const std::set<std::string, std::less<>> &of) : keys(of)
+    {
+    }
+
+    const char *Name() const override
+    {
+        return "steps";
+    }
+
+    Decision FilterBlobByKey(int /*level*/, const rocksdb::Slice &key, std::string * /*value*/,
+                             std::string * /*skip_until*/) const override
+    {
+        return keys.contains(key.ToStringView()) ? Decision::kUndetermined : Decision::kKeep;
+    }
+
+    Decision FilterV2(int /*level*/, const rocksdb::Slice &key, ValueType type,
+                      const rocksdb::Slice &value, std::string *out_value,
+                      std::string * /*skip_until*/) const override
+    {
+        if (type != kValue || !keys.contains(key.ToStringView()))
+            return Decision::kKeep;
+        out_value->assign(value.data(), value.size());
+        return Decision::kChangeValue;
+    }
+
+  private:
+    const std::set<std::string, std::less<>> &keys;
+};
+
+struct relocator_factory final : rocksdb::CompactionFilterFactory {
+    const char *Name() const override
+    {
+        return "steps";
+    }
+
+    std::unique_ptr<rocksdb::CompactionFilter>
+    CreateCompactionFilter(const rocksdb::CompactionFilter::Context & /*context*/) override
+    {
+        return relocated_of_thread != nullptr ? std::make_unique<relocator>(*relocated_of_thread)
+                                              : nullptr;
+    }
+};
+
 void rocks_steps_attach(rocksdb_options_t *options)
 {
     options->rep.sst_partitioner_factory = std::make_shared<cutter_factory>();
-    options->rep.allow_fallocate = false; /* it reserves more than a step writes */
+    options->rep.compaction_filter_factory = std::make_shared<relocator_factory>();
+    options->rep.periodic_compaction_seconds = 0; /* with a filter, the default is 30 days */
+    options->rep.allow_fallocate = false;         /* it reserves more than a step writes */
 }
 
 /* --- planning --- */
@@ -128,7 +183,8 @@ static std::vector<table_list> list_levels(rocksdb::DB &db)
             bool is_known = found != properties.end();
             levels.back().push_back({file.name, file.smallestkey, file.largestkey, file.size,
                                      is_known ? found->second->num_entries : file.num_entries,
-                                     is_known ? found->second->num_deletions : file.num_deletions});
+                                     is_known ? found->second->num_deletions : file.num_deletions,
+                                     file.smallest_seqno, file.largest_seqno});
         }
     }
     std::reverse(levels[0].begin(), levels[0].end());
@@ -287,10 +343,50 @@ struct planner {
         }
         return false;
     }
+
+    /* Several tables may seem to hold the version. Moving the highest one down is progress in any
+     * case, and where nothing is left to merge with, a table is rewritten in place. */
+    bool choose_for_row(const row_step &row)
+    {
+        const table *highest = nullptr;
+        size_t level = 0;
+        bool has_lower = false;
+        for (size_t at = 0; at < levels.size(); at++) {
+            for (const table &one : levels[at]) {
+                if (row.key < one.first_key || row.key > one.last_key)
+                    continue;
+                bool may_hold =
+                    one.sequence_min <= row.sequence && row.sequence <= one.sequence_max;
+                if (highest != nullptr) {
+                    has_lower |= may_hold || row.relocated == nullptr;
+                } else if (may_hold) {
+                    highest = &one;
+                    level = at;
+                }
+            }
+        }
+        if (highest == nullptr)
+            return false;
+        if (level == 0)
+            return drain_level_0();
+        return has_lower ? move_down(level, *highest) : offer({{*highest}, level, {}});
+    }
 };
+
+/* --- taking steps --- */
 
 /* If a lookup is under way when a step ends, RocksDB keeps the inputs until the next flush or
  * compaction has ended, which may need their space. Enabling deletions makes it look again. */
+void rocks_steps_delete_obsolete(rocksdb::DB &db)
+{
+    db.DisableFileDeletions().PermitUncheckedError(); /* neither can fail */
+#if ROCKSDB_MAJOR < 9
+    db.EnableFileDeletions(/*force=*/false).PermitUncheckedError(); /* a checkpoint may run */
+#else
+    db.EnableFileDeletions().PermitUncheckedError();
+#endif
+}
+
 static void delete_inputs(rocksdb::DB &db, const key_list &names)
 {
     auto exists = [&](const std::string &name) {
@@ -299,23 +395,57 @@ static void delete_inputs(rocksdb::DB &db, const key_list &names)
     for (unsigned i = 0; i < READER_PAUSES_MAX && std::any_of(names.begin(), names.end(), exists);
          i++) {
         std::this_thread::sleep_for(READER_PAUSE);
-        db.DisableFileDeletions().PermitUncheckedError(); /* neither can fail */
-#if ROCKSDB_MAJOR < 9
-        db.EnableFileDeletions(/*force=*/false).PermitUncheckedError(); /* a checkpoint may run */
-#else
-        db.EnableFileDeletions().PermitUncheckedError();
-#endif
+        rocks_steps_delete_obsolete(db);
     }
+}
+
+/* Recording a step may begin a new manifest, before the inputs are deleted. */
+static uint64_t less_manifest(rocksdb::DB &db, uint64_t spare_bytes)
+{
+    key_list files_in_use;
+    uint64_t manifest_bytes = 0;
+    db.GetLiveFiles(files_in_use, &manifest_bytes, false).PermitUncheckedError();
+    return spare_bytes - std::min(spare_bytes, manifest_bytes);
+}
+
+static rocksdb::Status take(rocksdb::DB &db, rocks_files *files, const step &planned,
+                            uint64_t bytes_max)
+{
+    key_list names;
+    for (const table &one : planned.inputs)
+        names.push_back(one.name);
+    rocksdb::CompactionOptions options;
+    options.compression = rocksdb::kDisableCompressionOption; /* that of the store */
+    options.output_file_size_limit =
+        std::min(planned.table_bytes_max, db.GetOptions().target_file_size_base);
+    cuts_of_thread = &planned.cuts;
+    rocks_files_begin_step(files, bytes_max);
+    rocksdb::Status status =
+        db.CompactFiles(options, names, static_cast<int>(planned.output_level));
+    rocks_files_end_step();
+    cuts_of_thread = nullptr;
+    if (status.ok())
+        delete_inputs(db, names);
+    return status;
+}
+
+bool rocks_steps_take_for_row(rocksdb::DB &db, rocks_files *files, const row_step &row,
+                              uint64_t spare_bytes, char **out_message)
+{
+    planner plan{list_levels(db), less_manifest(db, spare_bytes), true};
+    if (!plan.choose_for_row(row))
+        return false;
+    relocated_of_thread = row.relocated;
+    rocksdb::Status status = take(db, files, plan.planned, UINT64_MAX);
+    relocated_of_thread = nullptr;
+    *out_message = status.ok() ? nullptr : strdup(status.ToString().c_str());
+    return true;
 }
 
 rocks_step rocks_steps_take(rocksdb_t *db, rocks_files *files, uint64_t spare_bytes,
                             uint64_t *odds_min, char **out_message)
 {
-    /* Recording the step may begin a new manifest, before the inputs are deleted. */
-    key_list files_in_use;
-    uint64_t manifest_bytes = 0;
-    db->rep->GetLiveFiles(files_in_use, &manifest_bytes, false).PermitUncheckedError();
-    spare_bytes -= std::min(spare_bytes, manifest_bytes);
+    spare_bytes = less_manifest(*db->rep, spare_bytes);
     uint64_t snapshots = 0;
     (void)db->rep->GetIntProperty("rocksdb.num-snapshots", &snapshots); /* always known */
     planner plan{list_levels(*db->rep), spare_bytes, snapshots > 0};
@@ -328,21 +458,7 @@ rocks_step rocks_steps_take(rocksdb_t *db, rocks_files *files, uint64_t spare_by
         return ROCKS_STEP_TOO_LARGE;
     const step &planned = is_sure ? plan.planned : plan.trial;
     assert(!is_sure || sum(planned.inputs, &table::bytes) <= spare_bytes);
-    key_list names;
-    for (const table &one : planned.inputs)
-        names.push_back(one.name);
-    rocksdb::CompactionOptions options;
-    options.compression = rocksdb::kDisableCompressionOption; /* that of the store */
-    options.output_file_size_limit =
-        std::min(planned.table_bytes_max, db->rep->GetOptions().target_file_size_base);
-    cuts_of_thread = &planned.cuts;
-    rocks_files_begin_step(files, is_sure ? UINT64_MAX : spare_bytes);
-    rocksdb::Status status =
-        db->rep->CompactFiles(options, names, static_cast<int>(planned.output_level));
-    rocks_files_end_step();
-    cuts_of_thread = nullptr;
-    if (status.ok())
-        delete_inputs(*db->rep, names);
+    rocksdb::Status status = take(*db->rep, files, planned, is_sure ? UINT64_MAX : spare_bytes);
     if (!is_sure && status.ok())
         *odds_min = 0;
     else if (!is_sure && status.IsNoSpace())

@@ -67,6 +67,7 @@ struct meta_log {
     uint64_t sequence_durable;
     bool failed;
     bool closing;
+    bool rolls;       /* the next batch begins a segment */
     bool preparing;   /* a spare is being made, and has its space already */
     bool no_space;    /* no further segment could be made */
     uint32_t starved; /* writes that wait for space */
@@ -261,6 +262,7 @@ static bool next_segment(struct meta_log *log)
         now_ns - log->current_since_ns < QUICK_FILL_S * IO_NS_PER_S)
         grow_segments(log, GROWTH_FACTOR * log->current->bytes);
     log->current_since_ns = now_ns;
+    log->rolls = false;
     log_file_unref(log->current);
     log->current = log->spares[0];
     assert(log->current->offset == LOG_HEADER_BYTES);
@@ -275,7 +277,8 @@ static bool launch_one(struct meta_log *log)
 {
     AUTO_VALUE(bytes) stream = {.max = STREAM_BYTES_MAX};
     uint32_t count = 0;
-    bool goes_on = log->current != NULL && !(log->current->unfilled && log->spare_count > 0);
+    bool goes_on =
+        log->current != NULL && !((log->current->unfilled || log->rolls) && log->spare_count > 0);
     if (goes_on)
         count = collect(log, false, &stream);
     if (!goes_on || !fits(log->current, stream.bytes)) {
@@ -948,6 +951,19 @@ enum err meta_log_cut(struct io *io, struct meta_log *log, uint64_t group, uint6
     if (any && log->no_space)
         signal_wake_all(io, &log->to_fill);
     return OK;
+}
+
+void meta_log_roll(struct meta_log *log, uint64_t group)
+{
+    if (log->failed || log->no_space || log->starved > 0 || log->spare_count == 0)
+        return;
+    log->rolls = true;
+    /* A record that waits can have a later hard state, which this one would undo. */
+    if (!list_empty(&log->pending))
+        return;
+    struct raft_hard_state same = log_state_group(&log->state, group)->hard_state;
+    struct meta_log_write write = {.group = group, .hard_state = &same};
+    (void)meta_log_append(log, &write, &(uint64_t){0}); /* the log has not failed */
 }
 
 bool meta_log_can_cut(const struct meta_log *log, uint64_t group, uint64_t index,

@@ -110,6 +110,9 @@ enum err meta_log_read(struct io *io, struct meta_log *log, uint64_t group, uint
  * the log. Deletes whole segments. */
 enum err meta_log_cut(struct io *io, struct meta_log *log, uint64_t group, uint64_t index,
                       uint64_t retain_bytes);
+/* Go on in a fresh segment, so that the present one can be cut. Does nothing unless there is space
+ * for the spares. */
+void meta_log_roll(struct meta_log *log, uint64_t group);
 /* meta_log_cut with these arguments would delete a segment. */
 bool meta_log_can_cut(const struct meta_log *log, uint64_t group, uint64_t index,
                       uint64_t retain_bytes);

@@ -102,6 +102,8 @@ static enum err check_contents(struct io *io, struct model *model)
     uint64_t first = group == NULL ? 1 : group->compacted_index + 1;
     CHECK(last >= model->acknowledged);
     CHECK(last <= model->last_max);
+    if (last > first) /* a roll repeats the hard state, and must not take it back */
+        CHECK(group->hard_state.term >= group->runs[group->run_count - 1].term);
     while (first <= last) {
         struct meta_log_entries read = {0};
         enum err err = meta_log_read(io, model->log, GROUP, first, last, 20000, &read);
@@ -182,6 +184,8 @@ static enum err live(struct io *io, struct model *model)
         for (uint64_t burst = 1 + draw(model, 5); burst > 0; burst--) {
             TRY(append_some(model, &ticket));
             last = model->last;
+            if (draw(model, 25) == 0)
+                meta_log_roll(model->log, GROUP);
             if (draw(model, 3) == 0)
                 TRY(io_sleep_ms(io, draw(model, 3)));
         }

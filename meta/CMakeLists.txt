@@ -6,7 +6,8 @@ shale_headers(meta_headers
             meta/reencode.h meta/relocate.h meta/removal.h meta/server.h meta/settings.h
             meta/bucket_config.h meta/bucket_create.h meta/secrets.h meta/site_fence.h
             meta/storage_class.h meta/types.h meta/usage.h meta/volumes.h meta/rewrap.h
-            meta/voters.h meta/bucket_lookup.h meta/pack.h meta/query_mode.h meta/range_recovery.h
+            meta/voters.h meta/bucket_lookup.h meta/pack.h meta/purge.h meta/query_mode.h
+            meta/range_recovery.h
             meta/collection.h meta/best_effort_list.h meta/catalog.h meta/replica_holds.h
             meta/lost_found_bucket.h meta/witness.h meta/open_files.h meta/paths.h
             meta/event_streams.h meta/install.h meta/key_copies.h

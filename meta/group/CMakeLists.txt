@@ -4,7 +4,7 @@ shale_module(meta_group
             bucket_lease_grant.c bucket_lease_hold.c
             group_fence.c group_foreign.c group_forward.c group_hosts.c group_lead.c group_leaving.c
             group_lend.c group_make.c group_owner.c group_plan.c group_plan_choose.c
-            group_query.c group_query_serve.c group_holds.c group_aside.c
+            group_query.c group_query_serve.c group_holds.c group_aside.c group_purge.c
             group_reconcile.c group_recover.c group_remote.c group_restore.c group_settle.c
             group_remake.c group_snapshot.c group_space.c group_survey.c group_voters.c group_led.c
             group_heartbeat.c group_level.c group_preference.c group_view.c group_clone.c

@@ -16,6 +16,7 @@
 #include "runtime/sync.h"
 #include "server_group.h"
 #include "server_owner.h"
+#include "server_purge.h"
 #include "state.h"
 
 enum {
@@ -130,6 +131,7 @@ struct meta_server {
     bool pressed;               /* a nearly full drive waits for the space that a flush frees */
     bool reclaiming;            /* the space of deleted objects is being freed */
     struct signal stops;        /* woken when the replica stops */
+    struct server_purge purge;
 
     /* server_split.h */
     uint64_t split_proposed; /* index of the last Split that it proposed in this term */
@@ -204,6 +206,8 @@ size_t server_apply_bytes_max(const struct meta_server *server);
 enum err server_throttle_apply(struct io *io, struct meta_server *server);
 /* There is no space to flush, and the store holds so much in memory. */
 bool server_is_crammed(const struct meta_server *server, uint64_t bytes_max);
+/* Up to which the log may be cut once the store is flushed up to `flushed`. */
+uint64_t server_cut_index(const struct meta_server *server, uint64_t flushed);
 /* A flush now would free a segment of the log. */
 bool server_flush_would_cut_log(const struct meta_server *server);
 /* Flush now and cut the log. */
@@ -211,6 +215,8 @@ enum err server_flush(struct io *io, struct meta_server *server);
 
 /* --- server_reclaim.c --- */
 void server_reclaim_fiber(struct io *io, void *argument);
+/* On that fiber: have what is applied flushed, and the log cut. False: not within seconds. */
+bool server_await_flush(struct io *io, struct meta_server *server);
 /* On the flush fiber: while the drive lacks a cycle, compact in steps until that is done or a flush
  * is due and can be afforded. Otherwise leave compactions to the store. */
 enum err server_compact(struct io *io, struct meta_server *server);

@@ -41,7 +41,7 @@ static void flush_on_lane(struct lane *lane, void *argument)
 /* Entries stay for a copy that is made, and within a bound for members that lack them: whoever
  * falls behind the cut has to be made anew, which needs a quorum without it. Deletions do not
  * wait for such a member. */
-static uint64_t cut_index(const struct meta_server *server, uint64_t flushed)
+uint64_t server_cut_index(const struct meta_server *server, uint64_t flushed)
 {
     uint64_t index = flushed, log_bytes = meta_log_bytes(server->log);
     uint64_t retained = server->owner->retained(server);
@@ -59,8 +59,8 @@ static uint64_t cut_index(const struct meta_server *server, uint64_t flushed)
 /* Whether the log can free a segment once the store is flushed up to `flushed`. */
 static bool can_cut_log(const struct meta_server *server, uint64_t flushed)
 {
-    return meta_log_can_cut(server->log, server->options.group_id, cut_index(server, flushed),
-                            server->seams.retain_log_bytes);
+    return meta_log_can_cut(server->log, server->options.group_id,
+                            server_cut_index(server, flushed), server->seams.retain_log_bytes);
 }
 
 /* --- space --- */
@@ -306,8 +306,8 @@ enum err server_throttle_apply(struct io *io, struct meta_server *server)
 static enum err cut_log(struct io *io, struct meta_server *server)
 {
     uint32_t segments = meta_log_segment_count(server->log);
-    TRY(meta_log_cut(io, server->log, server->options.group_id, cut_index(server, server->flushed),
-                     server->seams.retain_log_bytes));
+    TRY(meta_log_cut(io, server->log, server->options.group_id,
+                     server_cut_index(server, server->flushed), server->seams.retain_log_bytes));
     if (meta_log_segment_count(server->log) < segments)
         server->freed_ns = io_now_ns(io);
     server->compact_to = meta_log_group(server->log, server->options.group_id)->compacted_index;

@@ -25,7 +25,7 @@ static uint64_t count_deletes(const struct meta_server *server)
 }
 
 /* The store compacts only what is in its files, and the log is cut only behind that. */
-static bool await_flush(struct io *io, struct meta_server *server)
+bool server_await_flush(struct io *io, struct meta_server *server)
 {
     uint64_t index = server->applied;
     server->pressed = true;
@@ -43,7 +43,7 @@ static bool await_flush(struct io *io, struct meta_server *server)
 static void release_log_segment(struct io *io, struct meta_server *server)
 {
     if (server_flush_would_cut_log(server) && budget_is_scarce(meta_log_budget(server->log)))
-        (void)await_flush(io, server); /* the next tick tries again */
+        (void)server_await_flush(io, server); /* the next tick tries again */
 }
 
 struct reclaim_job {
@@ -214,7 +214,7 @@ static void release_deleted_objects(struct io *io, struct reclaimer *reclaimer)
     if (!due || !is_short)
         return;
     server->reclaiming = true;
-    if (!await_flush(io, server))
+    if (!server_await_flush(io, server))
         return;
     /* New deletes start the back-off again: space for copies is often short for a moment only. */
     unsigned retry_ticks = deletes > reclaimer->deletes_seen ? 1 : 2 * reclaimer->retry_ticks;
@@ -268,6 +268,7 @@ void server_reclaim_fiber(struct io *io, void *argument)
             break;
         release_deleted_objects(io, &reclaimer);
         server->reclaiming = false;
+        server_purge_tick(io, server);
         if (!server->has_steps_left && needs_steps(server) != server->compacts_in_steps)
             signal_wake_all(io, &server->to_flush);
     }

@@ -123,7 +123,9 @@ enum err server_split_prepare(struct io *io, struct meta_server *server, uint64_
     options.group_id = child;
     options.metrics = metrics;
     options.log_segment_bytes = range_log_segment_bytes(options.log_segment_bytes);
-    return server_create_files(io, &options, &seed.seed);
+    TRY(server_create_files(io, &options, &seed.seed));
+    server_purge_bequeath(io, server, path);
+    return OK;
 }
 
 /* --- steps d and e --- */

@@ -46,3 +46,22 @@ enum err meta_pack_commit(struct io *io, struct meta_client *client,
     return client_command(io, client,
                           &(struct command){.type = COMMAND_PACK_COMMIT, .pack = *commit});
 }
+
+enum err meta_stale_packs_list(struct io *io, struct meta_client *client, uint64_t group,
+                               struct block_id after, struct stale_packs *out_page)
+{
+    TRY(client_require_level(io, client, FEATURE_PACK_PURGE));
+    struct stale_packs_query query = {.after = after};
+    TRY(client_query_at(io, client, group, &stale_packs_query, &query));
+    *out_page = query.page;
+    return OK;
+}
+
+enum err meta_pack_retire(struct io *io, struct meta_client *client, uint64_t group,
+                          struct block_id id)
+{
+    struct result result;
+    return client_propose_to(io, client, group,
+                             &(struct command){.type = COMMAND_PACK_RETIRE, .pack = {.block = id}},
+                             &result);
+}

@@ -160,6 +160,7 @@ enum err entry_decode(struct slice entry, struct entry_header *out_header,
     X(PACK_QUEUE_BUILD, 117, nothing, GROUP, 9, METADATA)                                          \
     X(PACK_COMMIT, 118, pack, KEY(pack), 9, METADATA)                                              \
     X(SCHEDULE, 170, schedule, GROUP, 11, DELETE) /* of lifecycle passes */                        \
+    X(PACK_RETIRE, 125, pack_id, GROUP, 15, METADATA)                                              \
     X(BLOCK_STAGE_KEYED, 119, stage, KEY(stage), 10, DATA)                                         \
     X(INTENT_DROP_KEYED, 120, keyed_intent, KEY(intent), 10, RECLAIM)                              \
     X(INTENT_RENEW_KEYED, 121, keyed_intent, KEY(intent), 10, METADATA)                            \

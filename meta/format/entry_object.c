@@ -284,6 +284,12 @@ void walk_relocate(struct codec *codec, struct command *command)
     }
 }
 
+void walk_pack_id(struct codec *codec, struct command *command)
+{
+    codec_number(codec, &command->pack.block.volume, UINT64_MAX);
+    codec_number(codec, &command->pack.block.sequence, UINT64_MAX);
+}
+
 void walk_pack(struct codec *codec, struct command *command)
 {
     struct pack_commit *pack = &command->pack;

@@ -25,7 +25,7 @@ walk_fn walk_part_encrypted, walk_put_encrypted, walk_upload_encrypted, walk_cop
 walk_fn walk_version_delete, walk_version_tag, walk_upload_lock, walk_put_protected;
 walk_fn walk_upload_renew, walk_upload_conditional;
 walk_fn walk_copy_protected, walk_upload_protected, walk_stage, walk_intent, walk_file_open;
-walk_fn walk_keyed_intent, walk_crc;
+walk_fn walk_keyed_intent, walk_crc, walk_pack_id;
 
 /* --- entry_storage.c --- */
 

@@ -457,10 +457,13 @@ static void walk_pack_row(struct codec *codec, struct pack_row *row)
     codec_number(codec, &row->live_bytes, UINT64_MAX);
     if (row->state == 0 || row->live_bytes == 0)
         codec_fail(codec);
-    if (codec_reading(codec) ? codec->in.rest.bytes == 0 : row->small_in == 0)
+    if (!codec_continues(codec, row->small_in != 0 || row->has_lost_member))
         return;
     codec_number(codec, &row->small_in, UINT64_MAX);
-    if (row->small_in == 0)
+    bool has_flag = codec_continues(codec, row->has_lost_member);
+    if (has_flag)
+        CODEC_NUMBER(codec, row->has_lost_member, 1);
+    if (has_flag ? !row->has_lost_member : row->small_in == 0)
         codec_fail(codec);
 }
 

@@ -368,12 +368,14 @@ struct pack_queue_row {
 enum pack_state {
     PACK_FILLING = 1, /* its intent is open, so it may gain members */
     PACK_DENSE = 2,
-    PACK_SPARSE = 3, /* less than half was live, or it is being merged; its members are queued */
+    PACK_SPARSE =
+        3, /* less than half was live, or it is merged or purged; its members are queued */
 };
 struct pack_row {
     enum pack_state state;
-    uint64_t live_bytes; /* the sum over its members, copies included; never 0 */
-    uint64_t small_in;   /* the bucket under which TABLE_SMALL_PACK lists it; 0: none */
+    uint64_t live_bytes;  /* the sum over its members, copies included; never 0 */
+    uint64_t small_in;    /* the bucket under which TABLE_SMALL_PACK lists it; 0: none */
+    bool has_lost_member; /* from FEATURE_PACK_PURGE; copies can hide that in `live_bytes` */
 };
 
 /* One pair per row type. Encoders append; the caller's `out` is large enough

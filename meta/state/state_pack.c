@@ -16,7 +16,9 @@
 
 enum {
     BUILD_ROWS_PER_ENTRY = 1024,
-    SMALL_PACKS_MAX = 64, /* of one bucket; merging keeps them below 30 */
+    STALE_ROWS_PER_PAGE = 1024,
+    RETIRED_BYTES_MAX = 8 * PACK_BYTES_MAX, /* bounds the members that one entry queues */
+    SMALL_PACKS_MAX = 64,                   /* of one bucket; merging keeps them below 30 */
 };
 
 /* --- the queues --- */
@@ -179,7 +181,8 @@ static struct row_key members_prefix(struct block_id id)
     return prefix;
 }
 
-/* Less than 4 MiB of the pack is live and copies count, so there are fewer than 4,096 members. */
+/* Copies count in the live bytes, so there are fewer than 4,096 members if less than half of the
+ * pack is live, and 65,536 if it is retired. */
 static enum err enqueue_members(struct change *change, struct block_id id)
 {
     struct row_key prefix = members_prefix(id);
@@ -222,6 +225,12 @@ static enum err mark_sparse(struct change *change, struct block_id id, struct pa
     return enqueue_members(change, id);
 }
 
+static bool is_stale(const struct pack_row *pack, uint32_t block_bytes)
+{
+    return pack->state != PACK_FILLING &&
+           (pack->state == PACK_SPARSE || pack->has_lost_member || pack->live_bytes < block_bytes);
+}
+
 static enum err pack_write(struct change *change, const struct block_ref *block,
                            struct pack_row *pack)
 {
@@ -229,6 +238,8 @@ static enum err pack_write(struct change *change, const struct block_ref *block,
         TRY(mark_sparse(change, block->id, pack));
     if (pack->live_bytes >= PACK_SMALL_BYTES) /* copies have made it grow */
         unlist_small(change, block->id, pack);
+    if (pack->state == PACK_DENSE && is_stale(pack, block->bytes))
+        range_work_note(change, RANGE_WORK_PACKING);
     pack_put(change, block->id, pack);
     return OK;
 }
@@ -268,6 +279,7 @@ enum err pack_remove_member(struct change *change, uint64_t bucket_id, struct sl
         unlist_small(change, block.id, &pack);
         return blocks_unlink(change, row->blocks, version_row_referrer(row));
     }
+    pack.has_lost_member = pack.has_lost_member || change_has_feature(change, FEATURE_PACK_PURGE);
     /* Other members remain. Searching for one would step over the tombstones of all former ones. */
     struct row_key referrer = row_key_referrer(block.id, version_row_referrer(row));
     change_delete(change, &referrer);
@@ -545,5 +557,65 @@ enum err state_pack_queue_list(struct lane *lane, struct state *state,
     return OK;
 }
 
+/* --- purging --- */
+
+static enum err read_block_bytes(struct lane *lane, struct state *state, struct block_id id,
+                                 uint32_t *out_bytes)
+{
+    struct row_key prefix = members_prefix(id);
+    AUTO(kv_iterator) members = read_prefix(lane, state, NULL, &prefix);
+    kv_iterator_seek(members, row_key_slice(&prefix));
+    TRY(kv_iterator_error(members));
+    struct referrer_row member = {.bytes = 0}; /* the last one may just have been deleted */
+    if (kv_iterator_valid(members))
+        TRY(referrer_row_decode(kv_iterator_value(members), &member));
+    *out_bytes = member.bytes;
+    return OK;
+}
+
+enum err state_stale_packs_list(struct lane *lane, struct state *state, struct block_id after,
+                                struct stale_packs *out_page)
+{
+    struct stale_packs page = {.last = after};
+    struct row_key from = pack_key(after);
+    struct row_key prefix = row_key_table(TABLE_PACK);
+    row_key_next_prefix(&from);
+    AUTO(kv_iterator) packs = read_prefix(lane, state, NULL, &prefix);
+    kv_iterator_seek(packs, row_key_slice(&from));
+    for (uint32_t rows = 0; kv_iterator_valid(packs) && rows < STALE_ROWS_PER_PAGE &&
+                            page.count < STALE_PACKS_PAGE_MAX;
+         rows++) {
+        uint64_t numbers[2];
+        struct pack_row pack;
+        uint32_t block_bytes = 0;
+        TRY(row_key_read_numbers(kv_iterator_key(packs), TABLE_PACK, 2, numbers));
+        TRY(pack_row_decode(kv_iterator_value(packs), &pack));
+        page.last = (struct block_id){.volume = numbers[0], .sequence = numbers[1]};
+        TRY(read_block_bytes(lane, state, page.last, &block_bytes));
+        if (is_stale(&pack, block_bytes))
+            page.ids[page.count++] = page.last;
+        kv_iterator_next(packs);
+    }
+    TRY(kv_iterator_error(packs));
+    page.truncated = kv_iterator_valid(packs);
+    *out_page = page;
+    return OK;
+}
+
+/* See meta_pack_retire. */
+static enum err apply_pack_retire(struct change *change, struct block_id id)
+{
+    struct pack_row pack;
+    enum err err = pack_read(change, id, &pack);
+    if (err != OK || pack.state != PACK_DENSE)
+        return err == ERR_NOT_FOUND ? OK : err;
+    if (pack.live_bytes > RETIRED_BYTES_MAX)
+        return FAIL(ERR_LIMIT, "pack has too many members live_bytes=%" PRIu64, pack.live_bytes);
+    TRY(mark_sparse(change, id, &pack));
+    pack_put(change, id, &pack);
+    return OK;
+}
+
+DEFINE_APPLY(PACK_RETIRE, apply_pack_retire(change, command->pack.block))
 DEFINE_APPLY(PACK_QUEUE_BUILD, apply_pack_queue_build(change))
 DEFINE_APPLY(PACK_COMMIT, apply_pack_commit(change, &command->pack))

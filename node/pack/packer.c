@@ -1,6 +1,7 @@
 /* See packer.h. */
 #include "packer.h"
 
+#include "base/compare.h"
 #include "base/host_role.h"
 #include "base/log.h"
 #include "base/mem.h"
@@ -8,10 +9,12 @@
 #include "meta/chunks.h"
 #include "meta/features.h"
 #include "meta/range_tasks.h"
+#include "meta/ranges.h"
 #include "meta/voters.h"
 #include "pack_agreement.h"
 #include "pack_draft.h"
 #include "pack_policy.h"
+#include "runtime/deadline.h"
 #include "storaged/audit.h"
 #include "storaged/rebalance.h"
 #include "storaged/topology.h"
@@ -26,6 +29,7 @@ enum {
     FACTS_AGE_MS_MAX = 5000, /* at the start of a pass */
     LOADERS = 8, /* fibers that read candidates, so that their reads share round trips */
     POOL_BYTES = 32 << 20,
+    PROBE_MS = 2000,
 };
 
 struct packer {
@@ -39,6 +43,7 @@ struct packer {
     uint32_t built_level; /* at which the queues were found complete */
     uint64_t since_ns;    /* the coordinator decides again an interval later */
     bool has_settled;     /* the other hosts have had time to publish their flags */
+    uint64_t purge_requests;
     struct bucket_names *names;
     struct fiber_mutex turn; /* one pack at a time bounds the memory and the load */
     struct gauge *state_gauge;
@@ -50,6 +55,10 @@ struct pack_task {
     /* When the oldest version that still waits was queued. 0: the next step tries again. */
     uint64_t queued_ms;
     uint64_t passed_ns; /* the end of the last pass; the next is an interval later */
+    uint64_t purged_ms; /* when the last complete purge began; 0: there was none */
+    uint64_t tried_request, served_request; /* of packer.purge_requests */
+    bool may_have_stale;                    /* the range has changed since that purge */
+    bool is_purging;                        /* rewrites do not wait for the delay */
 };
 
 /* --- the policy --- */
@@ -265,7 +274,8 @@ static uint64_t keep_due(struct io *io, struct pack_task *task, struct pack_queu
     uint32_t count = 0;
     for (uint32_t i = 0; i < page->count; i++) {
         struct pack_candidate candidate = page->candidates[i];
-        if (is_due(io, task->range.owner, candidate.queued_ms)) {
+        if ((task->is_purging && candidate.inline_bytes == 0) ||
+            is_due(io, task->range.owner, candidate.queued_ms)) {
             bytes += candidate.inline_bytes;
             page->candidates[count++] = candidate;
         } else if (candidate.queued_ms < task->queued_ms) {
@@ -387,6 +397,77 @@ static enum err run_pass(struct io *io, struct pack_task *task)
     return err;
 }
 
+/* --- purging --- */
+
+/* One page at a time, so that the queue stays short. ERR_BUSY: some packs must wait. */
+static enum err rewrite_stale(struct io *io, struct pack_task *task, const struct stale_packs *page)
+{
+    struct packer *packer = task->range.owner;
+    TRY(decide(io, packer));
+    if (!pack_policy_repacks(packer->state) ||
+        packer->options.defers_rewrites(packer->options.context))
+        return ERR_BUSY;
+    for (uint32_t i = 0; i < page->count; i++) {
+        enum err err = meta_pack_retire(io, packer->meta, task->range.group, page->ids[i]);
+        if (err != ERR_LIMIT)
+            TRY(err);
+        else
+            log_warn("pack: cannot purge deleted objects from a pack: its other objects have too "
+                     "many copies volume=%" PRIu64 " sequence=%" PRIu64,
+                     page->ids[i].volume, page->ids[i].sequence);
+    }
+    task->is_purging = true;
+    enum err err = run_pass(io, task);
+    task->is_purging = false;
+    return err;
+}
+
+/* *out_complete: none of those that it found is left. */
+static enum err purge_packs(struct io *io, struct pack_task *task, bool *out_complete)
+{
+    struct packer *packer = task->range.owner;
+    struct stale_packs page = {.truncated = true};
+    bool is_complete = true;
+    while (page.truncated) {
+        struct block_id after = page.last;
+        struct stale_packs left;
+        TRY(meta_stale_packs_list(io, packer->meta, task->range.group, after, &page));
+        if (page.count == 0)
+            continue;
+        TRY(rewrite_stale(io, task, &page));
+        TRY(meta_stale_packs_list(io, packer->meta, task->range.group, after, &left));
+        for (uint32_t i = 0; i < page.count * left.count; i++)
+            is_complete &= !block_id_equal(page.ids[i % page.count], left.ids[i / page.count]);
+    }
+    *out_complete = is_complete;
+    return OK;
+}
+
+/* After a failure it is due again with the next pass. */
+static void purge_if_due(struct io *io, struct pack_task *task)
+{
+    const struct packer *packer = task->range.owner;
+    uint64_t request = packer->purge_requests;
+    uint64_t begun_ms = io_wall_ms(io);
+    bool is_recent = begun_ms >= task->purged_ms &&
+                     begun_ms - task->purged_ms < PURGE_INTERVAL_S * UINT64_C(1000);
+    if (task->served_request == request && (is_recent || !task->may_have_stale))
+        return;
+    bool is_complete = false;
+    enum err err = purge_packs(io, task, &is_complete);
+    task->tried_request = request;
+    if (err != OK || !is_complete) {
+        log_debug("pack: purge postponed range=%" PRIu64 " cause=%s", task->range.group,
+                  err_text(err));
+        return;
+    }
+    task->served_request = request;
+    task->purged_ms = begun_ms;
+    task->may_have_stale = false;
+}
+
+/* --- the task of a range --- */
+
 /* While nothing is due and nothing is queued, a step reads and sends nothing. */
 static enum err range_step(struct io *io, struct task *task)
 {
@@ -395,10 +476,13 @@ static enum err range_step(struct io *io, struct task *task)
     /* The agreed delay can fall at any time, but not below this host's. */
     task->pause_ms = half_delay_ms(packer->agreement.own, REFRESH_MS_MAX);
     uint64_t interval_ms = half_delay_ms(packer->agreement.agreed, PASS_INTERVAL_MS_MAX);
-    if (own->passed_ns != 0 && io_now_ns(io) - own->passed_ns < interval_ms * IO_NS_PER_MS)
+    if (own->passed_ns != 0 && io_now_ns(io) - own->passed_ns < interval_ms * IO_NS_PER_MS &&
+        own->tried_request == packer->purge_requests)
         return task_skip(task);
-    if (!range_task_take_change(&own->range) && own->queued_ms != 0 &&
-        !is_due(io, packer, own->queued_ms))
+    bool has_changed = range_task_take_change(&own->range);
+    own->may_have_stale |= has_changed;
+    purge_if_due(io, own);
+    if (!has_changed && own->queued_ms != 0 && !is_due(io, packer, own->queued_ms))
         return OK;
     own->queued_ms = UINT64_MAX;
     enum err err = run_pass(io, own);
@@ -421,6 +505,56 @@ static bool may_pack(void *owner)
 {
     const struct packer *packer = owner;
     return packer->has_settled && packer->options.may_run(packer->options.context);
+}
+
+void packer_request_purge(struct io *io, struct packer *packer)
+{
+    packer->purge_requests++;
+    LIST_EACH(struct task, task, task_all(io), node)
+    {
+        if (task->type == &PACK_TASK)
+            task_wake(io, &PACK_TASK, task->owner);
+    }
+}
+
+/* Whether a range that this host leads may have stale packs. */
+static bool may_lead_stale(struct io *io, const struct packer *packer)
+{
+    SCOPED_TIMEOUT(io, PROBE_MS * IO_NS_PER_MS);
+    AUTO(range_directory) directory = NULL;
+    if (meta_ranges_list(io, packer->meta, &directory) != OK)
+        return true;
+    for (uint32_t i = 0; i < directory->count; i++) {
+        uint64_t group = directory->entries[i].range.group;
+        struct stale_packs page = {0};
+        if (range_tasks_serve(packer->options.tasks, group) &&
+            (meta_stale_packs_list(io, packer->meta, group, page.last, &page) != OK ||
+             page.count > 0 || page.truncated))
+            return true;
+    }
+    return false;
+}
+
+enum purge_state packer_purge_state(struct io *io, struct packer *packer)
+{
+    enum purge_state state = PURGE_DONE;
+    bool has_tasks = false;
+    if (packer->purge_requests == 0 ||
+        !host_roles_include(storage_host_roles(packer->options.storage, 0), HOST_ROLE_META))
+        return PURGE_DONE;
+    LIST_EACH(struct task, task, task_all(io), node)
+    {
+        const struct pack_task *own = task->type == &PACK_TASK ? task->state : NULL;
+        has_tasks |= own != NULL;
+        if (own != NULL && own->tried_request != packer->purge_requests)
+            return PURGE_RUNNING;
+        if (own != NULL && own->served_request != packer->purge_requests)
+            state = PURGE_POSTPONED;
+    }
+    /* The tasks begin up to a minute after the start. */
+    if (has_tasks || !may_lead_stale(io, packer))
+        return state;
+    return packer->options.may_run(packer->options.context) ? PURGE_RUNNING : PURGE_POSTPONED;
 }
 
 /* --- the host's task --- */

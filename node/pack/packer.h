@@ -3,9 +3,11 @@
  * The leader of each key range packs the objects of that range. It keeps no state of its own: each
  * pass reads the range's queues, and the metadata checks each move when it commits. Two packers
  * that overlap during a change of leader only waste work. The coordinator builds the queues and
- * reports the policy's decision. All from reactor 0. */
+ * reports the policy's decision. A leader also purges the stale packs of its range when it takes
+ * office, and then every PURGE_INTERVAL_S. All from reactor 0. */
 #pragma once
 #include "meta/group.h"
+#include "meta/purge.h"
 #include "pack_options.h"
 #include "storaged/server.h"
 
@@ -33,5 +35,9 @@ struct packer_options {
  * `tasks`. Stopping those abandons a pack that is in progress. */
 enum err packer_start(struct io *io, const struct packer_options *options,
                       struct packer **out_packer);
+/* Purge the ranges that this host leads now. Does not wait. */
+void packer_request_purge(struct io *io, struct packer *packer);
+/* Of the last such request. The drives free the former packs some seconds after it is done. */
+enum purge_state packer_purge_state(struct io *io, struct packer *packer);
 /* After the storage has stopped, because abandoned reads hold its buffers. Accepts NULL. */
 void packer_free(struct packer *packer);

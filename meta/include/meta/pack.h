@@ -5,6 +5,7 @@
  * the versions to it in batches and drops the intent. Each version is then a referrer of the block.
  * When less than half of a pack is live, its versions enter a second queue, to be repacked. From
  * FEATURE_RANGE_TASKS, small packs of one bucket are merged by treating them as sparse together.
+ * A purge does the same to every stale pack: one that holds bytes of a version that has left it.
  *
  *     inline, queued --> packed --(pack is sparse)--> packed, queued --> packed elsewhere
  *
@@ -20,6 +21,7 @@ enum {
     PACK_MERGE_FACTOR = 4,        /* once that yields one of so many times its size */
     PACK_COMMIT_MEMBERS_MAX = 64, /* bounds the time for which one entry delays the next */
     PACK_QUEUE_PAGE_MAX = 256,
+    STALE_PACKS_PAGE_MAX = 64,
 };
 
 /* One bounded step towards a complete queue of inline versions. From the first on, every write
@@ -76,3 +78,20 @@ struct pack_commit {
  *                  in length or checksum */
 enum err meta_pack_commit(struct io *io, struct meta_client *client,
                           const struct pack_commit *commit);
+
+/* --- purging --- */
+
+struct stale_packs {
+    struct block_id ids[STALE_PACKS_PAGE_MAX];
+    uint32_t count;
+    bool truncated; /* continue after `last`, even if none was found */
+    struct block_id last;
+};
+/* Of the packs of a group that follow `after`, which is zero at first, those that are stale. That
+ * includes the sparse ones. ERR_UNSUPPORTED below FEATURE_PACK_PURGE, as for the next. */
+enum err meta_stale_packs_list(struct io *io, struct meta_client *client, uint64_t group,
+                               struct block_id after, struct stale_packs *out_page);
+/* Treat a pack as sparse, unless it is gone or its intent is open. ERR_LIMIT: it has too many
+ * members, which only copies of them can cause. */
+enum err meta_pack_retire(struct io *io, struct meta_client *client, uint64_t group,
+                          struct block_id id);

@@ -523,6 +523,17 @@ static void create_with_slash_rule(struct history *history)
     history->server = NULL;
 }
 
+static void retire_pack(struct history *history)
+{
+    AUTO(meta_group) server = server_new();
+    history->server = server;
+    uint8_t level = history->level;
+    history->level = FEATURE_LEVEL_15;
+    assert_int_equal(PIN(PACK_RETIRE, .pack = {.block = {2, 300}}).err, OK);
+    history->level = level;
+    history->server = NULL;
+}
+
 static void make_cuts(struct history *history)
 {
     AUTO(meta_group) server = server_new();
@@ -642,6 +653,7 @@ static void commands_keep_their_bytes_and_effects(void **unused)
     guard_paths(&history);
     extend_crc(&history);
     create_with_slash_rule(&history);
+    retire_pack(&history);
     make_cuts(&history);
     copy_part(&history);
     abort_idle_upload(&history);

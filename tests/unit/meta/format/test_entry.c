@@ -192,6 +192,7 @@ static const struct {
      {.type = COMMAND_EVENT_ACK, .ack = {.positions = (uint64_t[]){7, 300}, .count = 2}}},
     {"event discard", {.type = COMMAND_EVENT_DISCARD, .discard = {3, 300}}},
     {"event access", {.type = COMMAND_EVENT_ACCESS, .event = {.type = EVENT_ACCESSED_GET}}},
+    {"pack retire", {.type = COMMAND_PACK_RETIRE, .pack = {.block = {2, UINT64_MAX}}}},
     {"pack queue build", {.type = COMMAND_PACK_QUEUE_BUILD}},
     {"pack commit",
      {.type = COMMAND_PACK_COMMIT,

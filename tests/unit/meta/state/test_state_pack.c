@@ -279,6 +279,50 @@ static void a_pack_lives_as_long_as_any_member_or_copy(void **state)
     assert_int_equal(rows_of(world, TABLE_PACK) + rows_of(world, TABLE_REFERRER), 0);
 }
 
+static struct stale_packs stale_packs(struct world *world)
+{
+    struct stale_packs page = {0};
+    EXPECT_OK(meta_stale_packs_list(NULL, world->client, META_ROOT_GROUP, page.last, &page));
+    assert_false(page.truncated);
+    return page;
+}
+
+static void a_pack_that_lost_a_member_is_stale_until_it_is_rewritten(void **state)
+{
+    struct world *world = *state;
+    EXPECT_OK(meta_feature_level_raise(NULL, world->client, FEATURE_LEVEL_15));
+    put_three(world);
+    pack_all(world, false);
+    copy(world, A, SLICE_LITERAL("copy"), STORAGE_CLASS_GLACIER);
+    assert_int_equal(stale_packs(world).count, 0);
+    erase(world, B, LATEST); /* as many bytes are live as at first */
+    struct stale_packs page = stale_packs(world);
+    assert_int_equal(page.count, 1);
+    assert_int_equal(rows_of(world, TABLE_REPACK_QUEUE), 0);
+    EXPECT_OK(meta_pack_retire(NULL, world->client, META_ROOT_GROUP, page.ids[0]));
+    assert_int_equal(rows_of(world, TABLE_REPACK_QUEUE), 3);
+    assert_int_equal(stale_packs(world).count, 1);
+    pack_all(world, true);
+    assert_int_equal(stale_packs(world).count, 0);
+    assert_int_equal(rows_of(world, TABLE_PACK), 1);
+    EXPECT_OK(meta_pack_retire(NULL, world->client, META_ROOT_GROUP, page.ids[0]));
+}
+
+static void a_version_that_is_deleted_before_the_commit_makes_its_pack_stale(void **state)
+{
+    struct world *world = *state;
+    EXPECT_OK(meta_feature_level_raise(NULL, world->client, FEATURE_LEVEL_15));
+    AUTO_VALUE(draft) draft = {0};
+    put_three(world);
+    assert_true(prepare(world, false, 0, &draft));
+    erase(world, B, LATEST);
+    EXPECT_OK(meta_pack_commit(NULL, world->client, &draft.commit));
+    EXPECT_OK(meta_pack_retire(NULL, world->client, META_ROOT_GROUP, draft.commit.block));
+    assert_int_equal(stale_packs(world).count + rows_of(world, TABLE_REPACK_QUEUE), 0);
+    drop_intent(world, &draft);
+    assert_int_equal(stale_packs(world).count, 1);
+}
+
 static void a_backup_holds_a_pack_that_was_rewritten(void **state)
 {
     struct world *world = *state;
@@ -552,6 +596,8 @@ int main(void)
         TEST(a_commit_undoes_no_overwrite_or_delete),
         TEST(a_doubtful_pack_takes_no_member),
         TEST(a_pack_lives_as_long_as_any_member_or_copy),
+        TEST(a_pack_that_lost_a_member_is_stale_until_it_is_rewritten),
+        TEST(a_version_that_is_deleted_before_the_commit_makes_its_pack_stale),
         TEST(a_backup_holds_a_pack_that_was_rewritten),
         TEST(a_transition_renames_the_class_of_a_packed_version),
         TEST(the_queue_finds_versions_that_move_while_it_is_built),

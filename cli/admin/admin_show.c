@@ -754,6 +754,13 @@ int admin_show_scrub_state(const json_t *answer, FILE *out)
         {0},
     };
     columns_print(columns, json_object_get(answer, "drives"), out);
+    const char *purge = text_of(answer, "purge");
+    if (strcmp(purge, "running") == 0)
+        fprintf(out, "deleted objects are being purged from the files\n");
+    else if (strcmp(purge, "postponed") == 0)
+        fprintf(out, "deleted objects are still in the files: their purge waits for free space, a "
+                     "replica that is offline or lags, a backup, packing or an upgrade, and then "
+                     "continues by itself\n");
     return is_set(answer, "running") ? 1 : 0;
 }
 

@@ -4,6 +4,7 @@
 #include "admin_json.h"
 #include "base/mem.h"
 #include "base/text.h"
+#include "node/purge.h"
 #include "rpc/gateway_id.h"
 #include "storaged/add_drive.h"
 #include "storaged/drive_errors.h"
@@ -274,11 +275,14 @@ struct admin_result admin_acknowledge_drive(struct io *io, const struct admin_ca
 
 struct admin_result admin_show_scrub(struct io *io, const struct admin_call *call)
 {
+    static const char *const purge_names[] = {
+        [PURGE_DONE] = "idle", [PURGE_POSTPONED] = "postponed", [PURGE_RUNNING] = "running"};
+    enum purge_state purge = node_purge_state(io, call->node);
     struct storage *storage = node_storage(call->node);
     struct scrub_status drives[STORAGE_DRIVES_MAX];
     uint32_t count = storage_scrub_state(io, storage, drives, STORAGE_DRIVES_MAX);
     json_t *list = json_array();
-    bool running = false;
+    bool running = purge == PURGE_RUNNING;
     for (uint32_t i = 0; i < count; i++) {
         running = running || drives[i].running;
         (void)json_array_append_new(
@@ -289,7 +293,8 @@ struct admin_result admin_show_scrub(struct io *io, const struct admin_call *cal
                             admin_json_number(drives[i].bytes), "errors",
                             admin_json_number(drives[i].errors)));
     }
-    return admin_ok(json_pack("{s:b, s:o}", "running", (int)running, "drives", list));
+    return admin_ok(json_pack("{s:b, s:s, s:o}", "running", (int)running, "purge",
+                              purge_names[purge], "drives", list));
 }
 
 struct admin_result admin_begin_scrub(struct io *io, const struct admin_call *call)
@@ -300,5 +305,7 @@ struct admin_result admin_begin_scrub(struct io *io, const struct admin_call *ca
                            "that stores shards");
     if (storage_scrub(io, node_storage(call->node)) != OK)
         return admin_error(503, READS_ONLY);
+    if (node_purge_request(io, call->node) != OK)
+        return admin_error(503, "cannot purge deleted objects: this host is busy; try again");
     return (struct admin_result){202, json_pack("{s:b}", "running", 1)};
 }

@@ -24,6 +24,7 @@
 #include "meta/ranges.h"
 #include "meta/recovery.h"
 #include "node/lost_found.h"
+#include "node/purge.h"
 #include "node/recovery_check.h"
 #include "runtime/sim_hardware.h"
 #include "runtime/sync.h"
@@ -31,6 +32,7 @@
 #include "sim_encryption.h"
 #include "sim_filling.h"
 #include "sim_marks.h"
+#include "sim_segment.h"
 #include "sim_tiers.h"
 #include "storaged/server.h"
 
@@ -578,6 +580,39 @@ static void lift_hold(struct io *io, struct world *world)
         die(world, "cannot discard lost-and-found", "");
 }
 
+static bool drives_contain(const struct host *host, const char *text)
+{
+    bool contain = false;
+    for (unsigned i = 0; i < host->drive_count; i++)
+        contain |= files_contain(host->machine, host->drives[i].directory, text);
+    return contain;
+}
+
+/* The stores are in memory, so this judges the logs. A key is found even with encryption. */
+static void audit_purge(struct io *io, struct world *world)
+{
+    static const struct request requests[] = {
+        {.method = "PUT", .target = "/bucket/to-be-purged"},
+        {.method = "DELETE", .target = "/bucket/to-be-purged"}};
+    for (unsigned i = 0; i < 2; i++) {
+        struct memory_exchange memory;
+        unsigned status;
+        perform(io, world, &requests[i], &memory, &status);
+        memory_exchange_deinit(&memory);
+        if (status / 100 != 2)
+            die(world, "an object cannot be written and deleted", requests[i].target);
+    }
+    if (!drives_contain(&world->host, "to-be-purged") ||
+        node_purge_request(io, world->host.node) != OK)
+        die(world, "cannot begin a purge, or it has nothing to do", "");
+    for (unsigned i = 0; node_purge_state(io, world->host.node) != PURGE_DONE; i++) {
+        if (i == READY_SECONDS || io_sleep_ms(io, 1000) != OK)
+            die(world, "the purge does not end", "");
+    }
+    if (drives_contain(&world->host, "to-be-purged"))
+        die(world, "a deleted object outlasts a purge", "");
+}
+
 /* Nothing is left on the drives but what objects need. */
 static void audit(struct io *io, struct world *world)
 {
@@ -589,6 +624,8 @@ static void audit(struct io *io, struct world *world)
         die(world, "collection fails", "");
     (void)io_sleep_ms(io, 1000); /* rows on their way to the index */
     drives_audit(io, &world->host, blocks_wanted(world));
+    if (world->disk_bytes == 0) /* a small disk may lack the space */
+        audit_purge(io, world);
 }
 
 /* What is there can be read, after a short while at most. */
@@ -656,6 +693,8 @@ static void serve(struct io *io, struct world *world)
     case PURPOSE_SERVE:
         if (world->host.fast_count > 0)
             (void)set_tier(io, &world->host, draw(world, 3) > 0); /* either tier will do */
+        if (draw(world, 2) == 0)
+            (void)node_purge_request(io, world->host.node); /* the life may be ending */
         verify_all(io, world);
         serve_clients_and_split(io, world);
         break;

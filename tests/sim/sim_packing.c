@@ -5,6 +5,7 @@
 #include "meta/pack.h"
 #include "meta/ranges.h"
 #include "meta/voters.h"
+#include "node/purge.h"
 #include "storaged/topology.h"
 
 #include <stdio.h>
@@ -80,6 +81,22 @@ static void act(struct io *io, struct client *client)
         (void)key_read(io, some_host(world), key);
 }
 
+static void request_purge(struct io *io, void *argument)
+{
+    struct host *host = argument;
+    struct node *node = host_acquire_node(io, host);
+    if (node == NULL)
+        return;
+    (void)node_purge_request(io, node); /* the host may be stopping */
+    host_release_node(io, host);
+}
+
+static void purge(struct io *io, struct host *host)
+{
+    if (host->node != NULL)
+        io_call(io, sim_machine_io(host->machine, 0), request_purge, host);
+}
+
 struct queue_check {
     struct host *host;
     bool is_empty;
@@ -117,6 +134,12 @@ static void check_queues(struct io *io, void *argument)
             start.key = from.key;
         check->is_empty = meta_pack_queue_list(io, meta, &start, &page) == OK && page->count == 0;
     }
+    for (unsigned i = 0; check->is_empty && i < directory->count; i++) {
+        struct stale_packs stale = {0};
+        uint64_t group = directory->entries[i].range.group;
+        check->is_empty =
+            meta_stale_packs_list(io, meta, group, stale.last, &stale) == OK && stale.count == 0;
+    }
     host_release_node(io, check->host);
 }
 
@@ -127,9 +150,10 @@ static void finish(struct io *io, struct client *client)
     struct queue_check check = {0};
     while (!check.is_empty) {
         if (io_now_ns(io) > until_ns)
-            die(world, "the pack queues do not become empty", "");
+            die(world, "the pack queues do not become empty, or stale packs remain", "");
         (void)io_sleep_ms(io, 500); /* never canceled here */
         check.host = some_host(world);
+        purge(io, check.host);
         io_call(io, sim_machine_io(check.host->machine, 0), check_queues, &check);
     }
     if (packing_count(world) == 0)
@@ -156,6 +180,8 @@ void packing_client_fiber(struct io *io, void *argument)
     while (!world->clients_end) {
         for (uint64_t left = draw(world, BURST_MAX); left > 0; left--)
             act(io, client);
+        if (draw(world, 3) == 0)
+            purge(io, some_host(world));
         (void)io_sleep_ms(io, draw(world, REST_MS_MAX)); /* never canceled here */
         client_await_work(io, world);
     }

@@ -2,7 +2,7 @@
  *
  * One client puts, copies, deletes and reads small objects, in bursts that leave the packer time to
  * fill packs and to find them sparse. Each key must have the content that was last acknowledged,
- * and in the end both queues must become empty. */
+ * also during purges. In the end both queues must become empty, and no stale pack may remain. */
 #pragma once
 #include "sim_cluster.h"
 

@@ -76,3 +76,27 @@ struct segment_space segment_space_of(struct sim_machine *machine, const char *d
     }
     return space;
 }
+
+bool files_contain(struct sim_machine *machine, const char *path, const char *text)
+{
+    AUTO_VALUE(bytes) names = {.max = 1 << 20};
+    if (sim_disk_list(machine->disk, path, &names) == OK) {
+        TEXT_LIST_EACH (name, &names) {
+            AUTO_STRING child = mem_format("%s/%s", path, name);
+            if (files_contain(machine, child, text))
+                return true;
+        }
+        return false;
+    }
+    AUTO(sim_node) node = NULL;
+    if (sim_disk_open(machine->disk, path, 0, &node) != OK)
+        return false;
+    const struct sim_file *file = sim_node_file(node);
+    uint8_t pages[2 * SIM_PAGE_BYTES];
+    for (uint64_t offset = sim_file_next_data(file, 0); offset < sim_file_bytes(file);
+         offset = sim_file_next_data(file, offset + SIM_PAGE_BYTES)) {
+        if (memmem(pages, sim_file_read(file, offset, pages, sizeof pages), text, strlen(text)))
+            return true;
+    }
+    return false;
+}

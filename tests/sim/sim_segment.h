@@ -24,3 +24,6 @@ struct segment_space {
     uint64_t written_bytes, allocated_bytes;
 };
 struct segment_space segment_space_of(struct sim_machine *machine, const char *drive);
+
+/* Whether a file at or below `path` contains the text. */
+bool files_contain(struct sim_machine *machine, const char *path, const char *text);

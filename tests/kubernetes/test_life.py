@@ -326,14 +326,15 @@ def test_a_degraded_cluster_serves_and_gives_up_no_needed_pod(volumes):
 def test_the_released_chart_is_upgraded_under_a_client(volumes, tmp_path):
     """RELEASED_IMAGE_TAG names the image of that release, if the node has it."""
     volumes("shale", "shale-test")
-    call("git", "-C", ROOT, "archive", "-o", tmp_path / "chart.tgz", "44423d2:deploy/helm")
+    call("git", "-C", ROOT, "archive", "-o", tmp_path / "chart.tgz", "d715903:deploy/helm")
     released = {"image.tag": os.environ.get("RELEASED_IMAGE_TAG", "latest")}
     call(HELM, "install", "shale", tmp_path / "chart.tgz", *values_of(3, **released))
     assert eventually(lambda: is_whole(3), 300)
     with default_client():
         call(HELM, "upgrade", "shale", CHART, "--reuse-values", *settings(IMAGE))
         assert eventually(lambda: is_whole(3), 300)
-    assert all("pre-stop" in pod_field(pod, ".spec.containers[0].lifecycle") for pod in range(3))
+    version = yaml.safe_load((CHART / "Chart.yaml").read_text())["version"]
+    assert all(f"shale-{version}" in pod_field(pod, ".metadata.labels") for pod in range(3))
 
 
 def test_one_and_two_pods_are_rolled_without_waiting(volumes):
@@ -892,6 +893,90 @@ def test_a_users_key_is_not_affected_by_a_change_of_the_root_password(volumes):
         call(HELM, "upgrade", "shale", CHART, "--reuse-values", "--set", "root.password=another-password")
         assert eventually(lambda: is_whole(3), 300, 2)
     assert accepts(service, "another-password") and not accepts(service, PASSWORD)
+
+
+def status_of(url, keys=None):
+    headers = {"Authorization": "Basic " + base64.b64encode(":".join(keys).encode()).decode()} if keys else {}
+    try:
+        with urllib.request.urlopen(urllib.request.Request(url, None, headers), timeout=60) as response:
+            return response.status
+    except urllib.error.HTTPError as error:
+        return error.code
+
+
+@contextlib.contextmanager
+def forwarded(pod, port):
+    """Yields the local address of `kubectl port-forward`."""
+    command = [KUBECTL, "port-forward", "--address=127.0.0.1", pod, f":{port}"]
+    with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as tunnel:
+        try:
+            yield re.search(r"127\.0\.0\.1:\d+", tunnel.stdout.readline())[0]
+        finally:
+            tunnel.kill()
+
+
+def test_a_forwarded_port_lends_no_rights(volumes):
+    volumes("shale", "shale-test")
+    deploy(1)
+    assert eventually(lambda: is_whole(1), 300, 2)
+    admin(0, "user", "set", "app", "readonly")
+    with forwarded("shale-0", 9001) as address:
+        assert status_of(f"http://{address}/access") == 401
+        assert status_of(f"http://{address}/access", (USER, PASSWORD)) == 200
+        assert status_of(f"http://{address}/console/") == 200
+
+
+def test_the_variables_of_services_neither_stop_nor_configure_a_pod(volumes):
+    """The chart turns these variables off, but a pod that a user writes has them."""
+    for release in ("shale", "shale-admin", "shale-tls"):
+        volumes(release, release)
+        call(HELM, "install", release, CHART, *values_of(1, **{"drives.storageClass": release}))
+    # The drive's name shows that the pod has them.
+    drive = "/data/$(SHALE_SERVICE_PORT)-$(SHALE_ADMIN_SERVICE_PORT)-$(SHALE_TLS_PORT_9000_TCP_PROTO)"
+    container = {"name": "shale", "image": "docker.io/library/shale:latest", "imagePullPolicy": "Never"}
+    container |= {"args": ["server", drive], "readinessProbe": {"exec": {"command": ["shale", "admin", "ready"]}}}
+    container["readinessProbe"] |= {"periodSeconds": 2, "timeoutSeconds": 30}
+    create({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "plain"}, "spec": {"containers": [container]}})
+    try:
+        pods = ("plain", "shale-0", "shale-admin-0", "shale-tls-0")
+        call(KUBECTL, "wait", "--for=condition=Ready", "--timeout=200s", "pod", *pods, seconds=240)
+        # This pod has no credentials in its variables, so only the admin socket can admit the command.
+        plain = functools.partial(call, KUBECTL, "exec", "plain", "--", "shale", "admin")
+        assert "/data/9000-9000-tcp" in plain("drives")
+        plain("user", "set", "app", "readwrite")
+        key = json.loads(plain("key", "add", "app", "--json"))
+        address = get("pod", "plain")["status"]["podIP"]
+        assert Service(f"http://{address}:9000").client((key["access_key"], key["secret_key"])).list_buckets()["Owner"]
+        assert status_of(f"http://{address}:9001/access") == 401
+    finally:
+        call(KUBECTL, "delete", "pod", "plain")
+
+
+def test_a_service_account_signs_in_only_under_its_issuer(volumes):
+    def sign_in():
+        sts = boto3.client("sts", "us-east-1", endpoint_url=routed_service().url, config=unsigned)
+        role = {"RoleArn": "arn:aws:iam::000000000000:role/backup", "RoleSessionName": "test"}
+        return sts.assume_role_with_web_identity(WebIdentityToken=token, **role)
+
+    volumes("shale", "shale-test")
+    unsigned = botocore.config.Config(signature_version=botocore.UNSIGNED)
+    keys = call(KUBECTL, "get", "--raw", "/openid/v1/jwks")
+    issuer = json.loads(call(KUBECTL, "get", "--raw", "/.well-known/openid-configuration"))["issuer"]
+    token = call(KUBECTL, "create", "token", "default", "--audience=sts.amazonaws.com").strip()
+    call(KUBECTL, "create", "configmap", "identity", f"--from-literal=keys.json={keys}")
+    try:
+        deploy(1, **{"webIdentity.configMap": "identity", "webIdentity.issuer": "https://other.invalid"})
+        assert eventually(lambda: is_whole(1), 300, 2)
+        admin(0, "user", "set", "backup", "readwrite")
+        admin(0, "user", "subjects", "backup", "system:serviceaccount:default:default")
+        with pytest.raises(botocore.exceptions.ClientError, match="InvalidIdentityToken"):
+            sign_in()
+        assert any(issuer in line and "other.invalid" in line for line in call(KUBECTL, "logs", "shale-0").split("\n"))
+        deploy(1, **{"webIdentity.configMap": "identity", "webIdentity.issuer": issuer})
+        assert eventually(lambda: is_whole(1), 300, 2)
+        assert sign_in()["SubjectFromWebIdentityToken"] == "system:serviceaccount:default:default"
+    finally:
+        call(KUBECTL, "delete", "configmap", "identity")
 
 
 @pytest.fixture

@@ -46,6 +46,7 @@ head -c 3000000 /dev/urandom > "$SCRATCH/sample"
 aws s3 mb s3://photos
 aws s3 cp --quiet "$SCRATCH/sample" s3://photos/sample
 inside shale admin status
+inside shale admin user set app readonly # needs the admin socket, because the shell has no root credentials
 stop
 
 inside dpkg -i --force-confold "/$(basename "$NEWER")"

@@ -107,7 +107,7 @@ check_stages=(
     "e2e-more         the other end-to-end tests that are not marked full, also in a browser"
     "limits           the end-to-end tests that measure time or memory"
     "unit-more        the long unit tests, and the fuzz targets with seeded inputs"
-    "chart            the Helm chart, if helm is installed"
+    "chart            the Helm chart (needs Helm 4, or micromamba to install it)"
     "lint             ./dev lint"
     "build-asan       the tests built with ASan and UBSan"
     "sim-more         further simulations, and those that count costs"
@@ -143,7 +143,11 @@ stage_lint() { lint; }
 stage_sim_more() { run_ctest release/tests/sim -L '^sim_check$'; }
 
 stage_chart() {
-    has "${HELM:-helm}" || { echo "SKIPPED [1] stage: helm is not installed" && return; }
+    if [[ -z ${HELM-} && $(helm version --short 2>/dev/null) != v4.* ]]; then
+        has micromamba || die "cannot test the chart: Helm 4 is missing; install it or micromamba"
+        install_programs helm
+        export HELM=$PWD/build/helm/bin/helm
+    fi
     tests/kubernetes/run.sh
 }
 

@@ -1,4 +1,4 @@
-# Gets Debian packages for ./dev, which sources this file. Without apt nothing is installed, and
+# Gets packages for ./dev, which sources this file. Without apt nothing is installed, and
 # CMake lists the libraries that are missing. Once everything is there, no network is needed.
 
 has_apt() { has apt-get && has dpkg-query; }
@@ -92,6 +92,16 @@ unpack_from_debian_12() { # FOLDER PACKAGE...
         apt-get -qq -o APT::Sandbox::User="$(id -un)" "${apt_source[@]}" update
     fi
     unpack "$@"
+}
+
+# Debian does not package these programs, so they come from conda-forge.
+install_programs() { # [LIST in tests/e2e]
+    local name=${1:-programs}
+    local stamp=build/$name/.requirements
+    cmp -s "tests/e2e/$name.txt" "$stamp" && return
+    has micromamba || { echo "dev: this stage needs micromamba" >&2 && return 1; }
+    micromamba create -y -q -p "$PWD/build/$name" -c conda-forge -f "tests/e2e/$name.txt"
+    cp "tests/e2e/$name.txt" "$stamp"
 }
 
 # Put clang-format and clang-tidy 14 on the PATH. Each release of them formats and warns

@@ -81,7 +81,7 @@ totals_of() { # LOG RESULT
             }
         }
         /^[0-9]+% tests passed/ { lost = /failed/ ? $4 : 0; failed += lost; passed += $NF - lost }
-        /^SKIPPED .1. (cmocka|stage): / { skipped++ }
+        /^SKIPPED .1. cmocka: / { skipped++ }
         /^[a-z_]+: [0-9]+ mutants, [0-9]+ unchanged, / { failed += $6; passed += $2 - $6 }
         /^[0-9]+ seeds from/ { failed += $5; passed += $1 - $5 }
         END {

@@ -268,16 +268,6 @@ stage_e2e_reactors() {
     SHALE_E2E_REACTORS=32 e2e_parallel "not full"
 }
 
-# Debian does not package these programs, so they come from conda-forge.
-install_programs() { # [LIST in tests/e2e]
-    local name=${1:-programs}
-    local stamp=build/$name/.requirements
-    cmp -s "tests/e2e/$name.txt" "$stamp" && return
-    has micromamba || { echo "dev: this stage needs micromamba" >&2 && return 1; }
-    micromamba create -y -q -p "$PWD/build/$name" -c conda-forge -f "tests/e2e/$name.txt"
-    cp "tests/e2e/$name.txt" "$stamp"
-}
-
 # Debian 12 has promtool in the package prometheus, which would start a server if it were installed.
 unpack_promtool() (
     if has promtool || [ -x build/promtool/usr/bin/promtool ]; then return; fi

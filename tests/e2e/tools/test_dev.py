@@ -19,7 +19,8 @@ PROGRAMS = {
     "bin/df": 'echo; [ "$1" = -Pm ] && echo "disk 0 0 $FREE_MIB" || echo 0',
     "bin/dpkg-deb": "",
     "bin/dpkg-query": 'echo "$LIBC"',
-    "bin/helm": "",
+    "bin/helm": "echo v4.2.0",
+    "bin/micromamba": "mkdir -p build/helm",
     "bin/mkfs.ext4": "exit 1",
     "bin/ninja": "",
     "bin/python3": "",
@@ -30,7 +31,7 @@ PROGRAMS = {
         echo '20 passed, 5 skipped in 1.50s'""",
     "console/tools/check.sh": "",
     "packaging/build_site.sh": "",
-    "tests/kubernetes/run.sh": "",
+    "tests/kubernetes/run.sh": 'echo "chart tested with ${HELM:-helm}"',
 }
 
 
@@ -90,6 +91,16 @@ def test_ci_runs_the_plain_test_command_first():
 def test_the_tests_run_without_the_optional_packages(dev):
     status, output, calls = dev("test", failing="apt-get*rclone*")
     assert status == 0 and "without the optional packages" in output and "pytest" in calls
+
+
+def test_the_chart_is_never_skipped(dev, tmp_path):
+    status, output, calls = dev("check", "chart")
+    assert status == 0 and "chart tested with helm\n" in output and "micromamba" not in calls
+    (tmp_path / "bin/helm").write_text(RECORD + "echo v3.19.0")
+    status, output, _ = dev("check", "chart", failing="micromamba*")
+    assert status == 1 and "chart tested" not in output
+    status, output, _ = dev("check", "chart")
+    assert status == 0 and f"chart tested with {tmp_path}/build/helm/bin/helm\n" in output
 
 
 def test_a_locked_package_manager_is_awaited(dev, tmp_path):

@@ -20,6 +20,8 @@ folder=$PWD/build/newest-$1
 micromamba create -y -p "$folder/compiler" --override-channels -c conda-forge $package >/dev/null
 version=$("$folder/compiler/bin/$1" -dumpversion)
 echo "$1 $version"
+# `./dev check` has already looked for the warnings of the system's GCC.
+[[ $1 != gcc || $version != "$(gcc -dumpfullversion)" ]] || exit 0
 export CCACHE_COMPILERCHECK="string:$1 $version" # the default, its mtime, changes on installation
 cmake --preset release -B "$folder/$version" -DSHALE_WERROR=ON \
     -DCMAKE_C_COMPILER="$folder/compiler/bin/$1" -DCMAKE_CXX_COMPILER="$folder/compiler/bin/$cxx" \

@@ -161,7 +161,6 @@ run_suite() { # SUITE [--list | --resume | STAGE...]
     for stage in "${due[@]}"; do rm -f "$logs/$stage.result"; done
     for stage in "${due[@]}"; do
         case $stage in
-        test) run_stage test ;; # first and alone: its own background stages use the idle time
         sim-* | lint | build-asan) background+=("$stage") ;;
         unit-asan) last+=("$stage") ;; # it needs build-asan, and the wall clock
         *) others+=("$stage") ;;

@@ -16,61 +16,57 @@ simulation_stages=(
     "sim-sites        replication between two simulated clusters"
 )
 
-# In the order in which they run: cheap stages first.
+# The product's behaviour, beyond what every commit must pass. Cheap stages come first.
 full_stages=(
-    "test             everything in ./dev test --all"
-    "request-counts   instructions, allocations and system calls per request, against 0.12.0"
+    "request-counts   instructions, allocations and system calls per request, against 0.14.0"
     "thread-shares    no thread has more than 15 % of a workload; needs an idle machine"
-    "foreign          the third-party S3 conformance suite (needs Go)"
-    "google           Google's clients and others through its APIs (Go, Maven, Node, micromamba)"
     "seeds            the seeded tests with fresh seeds; the long simulated scenarios"
     "tsan             the multithreaded modules and a loaded cluster under ThreadSanitizer"
-    "clang            everything compiled with clang, each public header alone; the unit tests"
-    "compilers        no warnings from the newest GCC and Clang (needs micromamba)"
-    "analyzer         the static analyzers of gcc and clang on the code without I/O"
-    "mutants-raft     deliberate bugs in the Raft core; a test must catch each"
-    "mutants-disk     simulated disks that ignore syncs; the simulator must catch each"
-    "mutants-sync     each sync removed in turn, unless its file and its test are unchanged"
-    "mutants-cluster  deliberate bugs in the cluster code, unless file and test are unchanged"
     "e2e-full         the end-to-end tests that are marked full"
     "e2e-asan         end-to-end tests of the server under ASan and UBSan"
     "e2e-roles        the S3 tests with gateway, storaged and meta apart, and splitting key ranges"
-    "e2e-reactors     the quick end-to-end tests with 32 reactors, as on a large host"
+    "e2e-reactors     the tests of I/O, HTTP, durability and a cluster with 32 reactors"
+    "no-io-uring      the same tests, and the unit tests of I/O, with io_uring blocked"
     "stalls           each drive, host and log stalls in turn, on ext4 and XFS (needs root)"
-    "guide-histories  ten minutes of random steps of the guides on small drives (needs root)"
+    "guide-histories  three minutes of random steps of the guides on small drives (needs root)"
+    "${simulation_stages[@]}"
+)
+
+# What precedes a release: compilers, other projects' programs, containers, distributions, mutants,
+# and longer runs of the product.
+soak_stages=(
+    "clang            everything compiled with clang, each public header alone; the tests in C"
+    "compilers        no warnings from the newest GCC and Clang (needs micromamba)"
+    "analyzer         the static analyzers of gcc and clang on the code without I/O"
+    "arm64            the program and the unit tests, built for arm64 and run under qemu-user"
+    "foreign          the third-party S3 conformance suite (needs Go)"
+    "google           Google's clients and others through its APIs (Go, Maven, Node, micromamba)"
     "apps             mc, MinIO, Vault, OpenTofu and other large programs (needs micromamba, Go)"
-    "minio-histories  Shale replaces MinIO after 20 random histories (needs micromamba)"
+    "minio-histories  Shale replaces MinIO after 200 random histories (needs micromamba)"
     "minio-sdks       MinIO's SDKs on MinIO and on Shale (needs Maven, Node, micromamba)"
     "hadoop           Hadoop's contract tests, Spark and fsspec through WebHDFS (needs Maven)"
     "databases        Delta Lake, DuckDB, Medusa, restic, CockroachDB (Maven, Go, micromamba)"
     "brokers          events to Kafka and RabbitMQ, each killed under load (Maven, micromamba)"
-    "no-io-uring      the tests of I/O, HTTP, durability and a cluster with io_uring blocked"
-    "fuzz             libFuzzer, 5 s per target"
     "containers       the Dockerfile, and publishing to a registry (needs root and micromamba)"
     "docker           the README's container and the compose files (needs root and micromamba)"
     "debian-12        ./dev run, test and package as a new user of a fresh Debian 12 (needs root)"
     "debian-13        the same on Debian 13"
-    "${simulation_stages[@]}"
-)
-
-soak_stages=(
+    "mutants-raft     deliberate bugs in the Raft core; a test must catch each"
+    "mutants-disk     simulated disks that ignore syncs; the simulator must catch each"
+    "mutants-sync     every sync removed in turn"
+    "mutants-cluster  deliberate bugs in the cluster code"
+    "fuzz             libFuzzer, 60 s per target"
     "scenarios-asan   all simulated scenarios under ASan and UBSan"
     "scenarios-fresh  the simulated scenarios of ./dev check with fresh seeds"
     "large-cluster    128 simulated hosts serve, report their status and remove a dead host"
-    "clang            the unit tests and the simulated scenarios built with clang"
-    "arm64            the program and the unit tests, built for arm64 and run under qemu-user"
-    "mutants-sync     every sync removed in turn"
-    "mutants-cluster  every deliberate bug in the cluster code"
-    "e2e-soak         the end-to-end tests that are marked soak, such as upgrades from each release"
-    "minio-histories  Shale replaces MinIO after 200 random histories (needs micromamba)"
+    "e2e-soak         the end-to-end tests that are marked soak, such as those of a release's files"
+    "e2e-reactors     all quick end-to-end tests with 32 reactors, as on a large host"
     "no-io-uring      all quick end-to-end tests with io_uring blocked"
-    "fuzz             libFuzzer, 60 s per target"
+    "guide-histories  ten minutes of random steps of the guides on small drives (needs root)"
     "${simulation_stages[@]}"
 )
 
 is_soak() { [ "$suite" = soak ]; }
-
-stage_test() { ./dev test --all; }
 
 fresh_system() { # SUITE
     need debootstrap
@@ -139,10 +135,8 @@ stage_tsan() {
 }
 
 stage_clang() {
-    local labels=^unit_
-    ! is_soak || labels='^(unit|sim)_'
     configure_and_build clang all all_verify_interface_header_sets
-    run_ctest clang -L "$labels"
+    run_ctest clang -L '^(unit|sim)_'
 }
 
 stage_compilers() {
@@ -183,7 +177,7 @@ stage_request_counts() {
     need valgrind
     build shale slow_clock
     venv e2e
-    released=$(tests/tools/build_revision.sh 9dc5d49)
+    released=$(tests/tools/build_revision.sh d715903)
     build/venv/bin/python -B tests/bench/request_counts.py "$released"
 }
 
@@ -210,15 +204,13 @@ stage_mutants_disk() {
     tests/tools/disk_mutants.sh build/release/tests/sim/sim_node
 }
 
-mutants() { if is_soak; then "$1"; else "$1" --changed; fi; } # SCRIPT
-stage_mutants_sync() { mutants tests/tools/sync_mutants.py; }
-stage_mutants_cluster() { mutants tests/tools/cluster_mutants.py; }
+stage_mutants_sync() { tests/tools/sync_mutants.py; }
+stage_mutants_cluster() { tests/tools/cluster_mutants.py; }
 
 stage_e2e_full() {
     need zsh fish procps
     local status=0 markers="full and not apps and not hadoop and not databases and not soak"
     markers+=" and not containers and not brokers and not sdks and not stalls"
-    need debootstrap
     build
     e2e_parallel "$markers" || status=1
     e2e_alone "$markers" || status=1
@@ -235,6 +227,7 @@ stage_stalls() {
 }
 
 stage_e2e_soak() {
+    need debootstrap
     build
     e2e_parallel soak
 }
@@ -263,9 +256,16 @@ stage_e2e_roles() {
         build/venv/bin/python -m pytest -q -n 2 --dist loadfile "${files[@]}"
 }
 
+# The quick tests once more: all in a soak, and otherwise those that depend most on the runtime.
+e2e_repeated() {
+    local areas=()
+    is_soak || areas=(cluster crash drives durability hostile https operations start)
+    e2e_parallel "not full" "${areas[@]}"
+}
+
 stage_e2e_reactors() {
     build
-    SHALE_E2E_REACTORS=32 e2e_parallel "not full"
+    SHALE_E2E_REACTORS=32 e2e_repeated
 }
 
 # Debian 12 has promtool in the package prometheus, which would start a server if it were installed.
@@ -304,23 +304,23 @@ stage_minio_histories() (
     trap 'umount -l "$folder" 2>/dev/null || true; rm -rf "$folder"' EXIT
     e2e_mount "$folder" 2>/dev/null || true
     histories() { TMPDIR=$folder build/venv/bin/python tests/e2e/minio_histories.py "$@"; }
-    status=0 seeds=20
-    ! is_soak || seeds=200
+    status=0
     SHALE_BINARY=$released SHALE_SEED_BASE=1 SHALE_SEEDS=20 histories --expect "wrong bytes" \
         --expect "gained right after the swap" \
         --expect "gained right after the repeated set-up" || status=1
-    SHALE_SEED_BASE=$seed_base SHALE_SEEDS=${SHALE_SEEDS:-$seeds} histories || status=1
+    SHALE_SEED_BASE=$seed_base SHALE_SEEDS=${SHALE_SEEDS:-200} histories || status=1
     return $status
 )
 
-# Release 0.13.0 cannot start after every drive was swapped, so it shows that the ending can fail.
 stage_guide_histories() (
     build shale
     venv e2e
-    released=$(tests/tools/build_revision.sh ba57838)
     folder=$(e2e_folder)
     trap 'rm -rf "$folder"' EXIT
     histories() { TMPDIR=$folder build/venv/bin/python tests/e2e/guide_histories.py "$@"; }
+    is_soak || { SHALE_SEED_BASE=$seed_base histories --seconds 180; return; }
+    # Release 0.13.0 cannot start after every drive was swapped, so it shows that a run can fail.
+    released=$(tests/tools/build_revision.sh ba57838)
     status=0
     control=$(SHALE_BINARY=$released SHALE_SEED_BASE=3 histories --seconds 0 --layout cluster \
         --steps swap_every_drive) || true
@@ -396,22 +396,20 @@ stage_docker() {
 
 # A unit test that does not link the kernel's engine runs in the simulator only, and cannot notice.
 stage_no_io_uring() {
-    local status=0 program names=https areas=()
+    local status=0 program names=https
     e2e_wrapper=(build/venv/bin/python tests/tools/without_io_uring.py)
-    build
-    configure_and_build clang
-    for program in $(find build/clang/tests/unit -type f -name 'test_*' -executable); do
+    build shale unit_{test,check}_programs
+    for program in $(find build/release/tests/unit -type f -name 'test_*' -executable); do
         if grep -q io_uring_queue_init "$program"; then names+="|${program##*/test_}"; fi
     done
-    "${e2e_wrapper[@]}" ctest --test-dir build/clang --output-on-failure --no-tests=error \
+    "${e2e_wrapper[@]}" ctest --test-dir build/release --output-on-failure --no-tests=error \
         -j $(($(nproc) + 1)) -R "^unit\.($names)(_threads)?\$" || status=1
-    is_soak || areas=(cluster crash drives durability hostile https operations start)
-    e2e_parallel "not full" "${areas[@]}" || status=1
+    e2e_repeated || status=1
     e2e_alone "not full" || status=1
     return $status
 }
 
-stage_fuzz() { if is_soak; then fuzz 60; else fuzz 5; fi; }
+stage_fuzz() { fuzz 60; }
 
 # The simulations run copies of the programs, because other stages rebuild build/release meanwhile.
 prepare_simulations() {

@@ -73,6 +73,7 @@ def make_later_version(package, folder):
 
 
 @pytest.mark.full
+@pytest.mark.soak
 @pytest.mark.skipif(os.geteuid() != 0 or not shutil.which("dpkg-deb"), reason="installs into a copy of this Debian")
 def test_the_life_of_the_debian_package(tmp_path):
     package = make_artifact("package")

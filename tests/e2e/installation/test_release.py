@@ -107,6 +107,7 @@ def dist():
 
 
 @pytest.mark.full
+@pytest.mark.soak
 def test_every_file_has_the_version_and_a_checksum(dist):
     architecture = run("dpkg", "--print-architecture")
     (package,) = dist.glob(f"shale_{VERSION}-*_{architecture}.deb")
@@ -124,6 +125,7 @@ def test_every_file_has_the_version_and_a_checksum(dist):
 
 
 @pytest.mark.full
+@pytest.mark.soak
 def test_the_package_upgrades_with_the_system_and_with_each_commit(dist):
     (package,) = dist.glob("*.deb")
     assert re.fullmatch(r"[\w.-]+", package.name)  # GitHub would rename it, and SHA256SUMS would not match
@@ -150,6 +152,7 @@ def store_an_object(server):
 
 
 @pytest.mark.full
+@pytest.mark.soak
 def test_the_tarball_runs_anywhere_with_only_its_own_libraries(dist, new_server, tmp_path):
     top = tmp_path / "a directory/shale"
     unpack_tarball(dist, top)
@@ -208,6 +211,7 @@ def own_network(dist):
 
 
 @pytest.mark.full
+@pytest.mark.soak
 @needs_root
 def test_the_tarball_runs_on_another_system(dist, own_network, new_server, tmp_path):
     root = tmp_path / "root"

@@ -1,6 +1,7 @@
 """The logic of ./dev, in a copy whose package manager and build tools only record how they are called."""
 
 import os
+import re
 import shutil
 import subprocess
 
@@ -101,6 +102,13 @@ def test_the_chart_is_never_skipped(dev, tmp_path):
     assert status == 1 and "chart tested" not in output
     status, output, _ = dev("check", "chart")
     assert status == 0 and f"chart tested with {tmp_path}/build/helm/bin/helm\n" in output
+
+
+def test_every_stage_belongs_to_a_suite_and_exists(dev):
+    listed = {line.split()[0] for suite in ("check", "full", "soak") for line in dev(suite, "--list")[1].splitlines()}
+    scripts = "".join((ROOT / "tests/tools" / name).read_text() for name in ("commit_stages.sh", "stages.sh"))
+    defined = {name.replace("_", "-") for name in re.findall(r"^stage_(\w+)\(\)", scripts, re.M)}
+    assert defined == listed | {"build", "unit", "sim", "e2e"}
 
 
 def test_a_locked_package_manager_is_awaited(dev, tmp_path):

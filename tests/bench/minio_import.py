@@ -2,7 +2,7 @@
 """`shale import --minio-drives` against the import over the network, from the same MinIO into a new server.
 
 Fails if reading the drives is slower, or if its memory grows with the number of objects. All keys are in one
-directory. Needs the programs of `./dev full apps`; run it with the Python of build/venv.
+directory. Needs the programs of `./dev soak apps`; run it with the Python of build/venv.
 """
 
 import argparse

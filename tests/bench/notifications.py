@@ -3,7 +3,7 @@
 
 `shale bench` writes objects of 4 KiB to a bucket with a rule for a broker on the same machine. The script prints the
 rate of PUTs and the longest queue, and fails if that ever holds the events of more than a second. Run it with the
-Python of build/venv after `./dev full brokers`, on a machine that does nothing else.
+Python of build/venv after `./dev soak brokers`, on a machine that does nothing else.
 """
 
 import argparse

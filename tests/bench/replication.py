@@ -5,7 +5,7 @@ Each run fills a bucket on new servers, then adds the target and waits until it 
 the script prints the medians, with the processor time of both servers. It fails unless Shale has three times MinIO's
 rate for 4 KiB and at least its rate for 16 MiB, or if the source needs more memory for a long backlog than for a short
 one. For that, both buckets have the same number of objects, so that the metadata's cache is equally full.
-Needs the programs of `./dev full apps`; run it with the Python of build/venv, on a machine that does nothing else.
+Needs the programs of `./dev soak apps`; run it with the Python of build/venv, on a machine that does nothing else.
 """
 
 import argparse

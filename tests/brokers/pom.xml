@@ -1,4 +1,4 @@
-<!-- The Kafka broker, for the stage `brokers` of ./dev full. Maven only downloads it.
+<!-- The Kafka broker, for the stage `brokers` of ./dev soak. Maven only downloads it.
      Kafka 4 refuses the SCRAM of Debian 12's librdkafka. -->
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>

@@ -1,4 +1,4 @@
-<!-- Cassandra, for the stage `databases` of ./dev full. Maven only downloads it. -->
+<!-- Cassandra, for the stage `databases` of ./dev soak. Maven only downloads it. -->
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
   <groupId>shale</groupId>

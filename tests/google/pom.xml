@@ -1,4 +1,4 @@
-<!-- Google's Java client and Hadoop connector, for the stage `google` of ./dev full. -->
+<!-- Google's Java client and Hadoop connector, for the stage `google` of ./dev soak. -->
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
   <groupId>shale</groupId>

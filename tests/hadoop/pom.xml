@@ -1,4 +1,4 @@
-<!-- The Hadoop client and its FileSystem contract tests, for the stage `hadoop` of ./dev full.
+<!-- The Hadoop client and its FileSystem contract tests, for the stage `hadoop` of ./dev soak.
      Maven only downloads these; tests/hadoop/setup.sh compiles the sources beside this file. -->
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>

@@ -1,4 +1,4 @@
-<!-- MinIO's SDK for Java, for the stage `minio-sdks` of ./dev full. Maven only downloads it. -->
+<!-- MinIO's SDK for Java, for the stage `minio-sdks` of ./dev soak. Maven only downloads it. -->
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
   <groupId>shale</groupId>

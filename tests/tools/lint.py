@@ -6,7 +6,7 @@ usage: lint.py ROOT [--accept]
 Prints one line per finding and exits 1 when there is a new one. Findings in lines that are older than
 a check stand in tests/data/known_findings.txt, by file, check and text of the line: a line that is changed must be
 clean. --accept writes known_findings.txt anew, for the day on which a check is added. The static analyzer
-of clang-tidy takes minutes and is left to ./dev full.
+of clang-tidy takes minutes and is left to ./dev soak.
 
 Needs build/clang/compile_commands.json, and the packages of tests/tools/requirements.txt beside the
 Python that runs this.

@@ -33,7 +33,7 @@ from helpers.wire import eventually
 pytestmark = [
     pytest.mark.full,
     pytest.mark.apps,
-    pytest.mark.skipif(not slapd.FILES.exists(), reason="./dev full apps unpacks slapd"),
+    pytest.mark.skipif(not slapd.FILES.exists(), reason="./dev soak apps unpacks slapd"),
 ]
 
 PASSWORD = "pass word&+%é"

@@ -1,6 +1,6 @@
 """Delta Lake, DuckDB, Medusa and CockroachDB's requests, with the settings of docs/use/databases.md.
 
-`./dev full databases` installs the clients, and runs this file in a network namespace that has only loopback.
+`./dev soak databases` installs the clients, and runs this file in a network namespace that has only loopback.
 """
 
 import contextlib

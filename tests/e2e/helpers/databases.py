@@ -1,4 +1,4 @@
-"""Running the clients that `./dev full databases` installs into build/databases."""
+"""Running the clients that `./dev soak databases` installs into build/databases."""
 
 import json
 import os
@@ -29,7 +29,7 @@ PACKAGES_USED_BY_CASSANDRA = [
 
 def run(folder, *command, stdin=None, **variables):
     """The output of a client that must succeed. It inherits no settings or credentials."""
-    assert [name for _, name in socket.if_nameindex()] == ["lo"], "not isolated; run ./dev full databases"
+    assert [name for _, name in socket.if_nameindex()] == ["lo"], "not isolated; run ./dev soak databases"
     environment = {"PATH": f"{folder}:{os.environ['PATH']}", "HOME": str(folder), "TMPDIR": str(folder)}
     done = subprocess.run(
         list(map(str, command)),

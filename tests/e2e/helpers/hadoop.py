@@ -43,7 +43,7 @@ def settings_for(server, host=None):
 
 def jars():
     """A missing installation fails the test, because a skip would look like a pass."""
-    assert (HOME / "classes").exists(), "Hadoop is not installed; run ./dev full hadoop"
+    assert (HOME / "classes").exists(), "Hadoop is not installed; run ./dev soak hadoop"
     return (HOME / "classpath").read_text().split(":")
 
 

@@ -1,4 +1,4 @@
-"""OpenLDAP's server on loopback, from Debian's package, which `./dev full apps` unpacks below build/slapd."""
+"""OpenLDAP's server on loopback, from Debian's package, which `./dev soak apps` unpacks below build/slapd."""
 
 import contextlib
 import os

@@ -1,4 +1,4 @@
-"""The README's container and the compose files on Docker Engine, which `./dev full docker` starts."""
+"""The README's container and the compose files on Docker Engine, which `./dev soak docker` starts."""
 
 import contextlib
 import os
@@ -23,7 +23,7 @@ SECONDS = 300
 
 
 def call(*command):
-    assert "SHALE_DOCKER" in os.environ, "run ./dev full docker; these tests must not use this machine's engine"
+    assert "SHALE_DOCKER" in os.environ, "run ./dev soak docker; these tests must not use this machine's engine"
     done = subprocess.run(command, env=os.environ | VARIABLES, capture_output=True, text=True, timeout=SECONDS)
     assert done.returncode == 0, done.stderr[-3000:]
     return done.stdout.strip()

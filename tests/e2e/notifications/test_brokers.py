@@ -1,4 +1,4 @@
-"""Event notifications to real Kafka and RabbitMQ brokers, which `./dev full brokers` installs."""
+"""Event notifications to real Kafka and RabbitMQ brokers, which `./dev soak brokers` installs."""
 
 import concurrent.futures
 import json

@@ -1,4 +1,4 @@
-"""Hadoop, Spark, fsspec and the hdfs package (docs/use/hadoop.md). `./dev full hadoop` installs and runs them."""
+"""Hadoop, Spark, fsspec and the hdfs package (docs/use/hadoop.md). `./dev soak hadoop` installs and runs them."""
 
 import json
 import re

@@ -1,6 +1,6 @@
 """restic and Delta Lake can use what a promoted site has: docs/reference/sites.md.
 
-`./dev full databases` installs the clients, and runs this file in a network namespace that has only loopback.
+`./dev soak databases` installs the clients, and runs this file in a network namespace that has only loopback.
 """
 
 import concurrent.futures

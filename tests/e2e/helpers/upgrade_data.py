@@ -1,16 +1,13 @@
-"""Drives as a release leaves them, for test_upgrade.py.
+"""Drives of a single host as a release leaves them, for test_upgrade.py. upgrade_archives.py has the command.
 
-    SHALE_BINARY=/path/to/that/release/shale PYTHONPATH=tests/e2e python -m helpers.upgrade_data NAME
-
-makes tests/data/upgrade/NAME-one-drive.tar.xz (the server was stopped) and NAME-three-drives.tar.xz (it was
-killed). Beside the drives each has answers.json: what that release itself answered about all it held. NAME-kept.tar.xz
-has what releases from format version 3 on keep: versions, locks, policies, people.
+The server of version-N-one-drive.tar.xz was stopped, and that of version-N-three-drives.tar.xz was killed. Beside the
+drives each has answers.json: what that release itself answered about all it held. version-N-kept.tar.xz has what
+releases from format version 3 on keep: versions, locks, policies, people.
 """
 
 import hashlib
 import json
 import pathlib
-import sys
 import tempfile
 
 import boto3
@@ -135,7 +132,7 @@ def survey_kept(s3):
         "markers": [[one["Key"], one["VersionId"], one["IsLatest"]] for one in listed["DeleteMarkers"]],
         "policy": s3.get_bucket_policy(Bucket=KEPT)["Policy"],
         "rules": s3.get_bucket_lifecycle_configuration(Bucket=KEPT)["Rules"],
-        "uploads": [one["UploadId"] for one in s3.list_multipart_uploads(Bucket=KEPT)["Uploads"]],
+        "uploads": [one["UploadId"] for one in s3.list_multipart_uploads(Bucket=KEPT).get("Uploads", [])],
     }
 
 
@@ -208,6 +205,14 @@ def credentials_in(drive):
     return [line.split("=", 1)[1] for line in lines]
 
 
+def pack(name, paths):
+    with tempfile.TemporaryDirectory(prefix="shale-") as sparse:
+        # What was preallocated has no holes yet, and tar looks for no others.
+        run("cp", "--archive", "--sparse=always", *paths, sparse)
+        options = ["--sparse", "--owner=0", "--group=0", "--use-compress-program=xz -9"]
+        run("tar", "--create", *options, "--directory", sparse, "--file", FOLDER / f"{name}.tar.xz", ".")
+
+
 def unpack(name, folder):
     """The drives of an archive, and what was answered about them."""
     run("tar", "--extract", "--no-same-owner", "--directory", folder, "--file", FOLDER / f"{name}.tar.xz")
@@ -224,8 +229,6 @@ def fill_plain(s3):
 def make(name, count, end, fill_all=fill_plain, answers=survey):
     with tempfile.TemporaryDirectory(prefix="shale-") as made:
         folder = pathlib.Path(made)
-        sparse = folder / "sparse"
-        sparse.mkdir()
         drives = [folder / f"drive-{index}" for index in range(count)]
         for drive in drives:
             drive.mkdir()
@@ -240,14 +243,10 @@ def make(name, count, end, fill_all=fill_plain, answers=survey):
             end(server)
         finally:
             server.kill9()
-        # What was preallocated has no holes yet, and tar looks for no others.
-        run("cp", "--archive", "--sparse=always", *drives, folder / "answers.json", sparse)
-        FOLDER.mkdir(exist_ok=True)
-        options = ["--sparse", "--owner=0", "--group=0", "--use-compress-program=xz -9e"]
-        run("tar", "--create", *options, "--directory", sparse, "--file", FOLDER / f"{name}.tar.xz", ".")
+        pack(name, [*drives, folder / "answers.json"])
 
 
-if __name__ == "__main__":
-    make(f"{sys.argv[1]}-one-drive", 1, Server.stop)
-    make(f"{sys.argv[1]}-three-drives", 3, Server.kill9)
-    make(f"{sys.argv[1]}-kept", 1, Server.kill9, fill_kept, survey_kept)
+def make_single_hosts(version):
+    make(f"version-{version}-one-drive", 1, Server.stop)
+    make(f"version-{version}-three-drives", 3, Server.kill9)
+    make(f"version-{version}-kept", 1, Server.kill9, fill_kept, survey_kept)

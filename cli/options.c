@@ -645,8 +645,8 @@ const struct flag server_flags[] = {
     {.name = "hold-upgrade",
      .scope = STORAGE | META,
      FIELD(hold_upgrade),
-     .help = "If the drives have an earlier format, keep it until `shale admin upgrade finalize`, "
-             "so that the previous release can still be started."},
+     .help = "Keep the previous release's format until `shale admin upgrade finalize`, so that "
+             "that release can still be started. This also applies to new drives."},
     {.name = "wait-if-removed",
      .scope = STORAGE | META,
      FIELD(waits_if_removed),

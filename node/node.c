@@ -505,8 +505,7 @@ static struct upgrade *new_upgrade(struct io *io, const struct node_options *opt
                                           options->cluster != NULL ? options->cluster->hosts : NULL,
                                       .version = options->version,
                                       .commit = options->commit,
-                                      .holds_upgrade = options->holds_upgrade,
-                                      .had_drives = node->fence.stored_format_version > 0};
+                                      .holds_upgrade = options->holds_upgrade};
     return upgrade_new(io, &upgrade);
 }
 
@@ -535,6 +534,7 @@ static enum err start(struct io *io, const struct node_options *options, struct 
         .rebalance_delay_s = options->rebalance_delay_s,
         .out_no_spare_s = options->out_no_spare_s,
         .accepts_loss = options->accepts_loss,
+        .holds_upgrade = options->holds_upgrade,
         .drives_changed = drives_changed,
         .context = node,
     };

@@ -153,7 +153,7 @@ enum err storage_open(struct io *io, const struct storage_options *options,
     enum err err = OK;
     if (is_gateway(storage)) {
         storage->identity = options->identity;
-        storage->format_version = FEATURE_GATEWAYS; /* that it requires of the hosts */
+        storage->format_version = FEATURE_LEVEL_FLOOR; /* that it requires of the hosts */
     } else {
         err = open_drives(io, storage);
     }

@@ -246,8 +246,8 @@ static enum err check_hold(struct io *io, struct upgrade *upgrade, uint32_t leve
     return ERR_PRECONDITION;
 }
 
-/* An upgrade does not change how objects are stored (I631). A new store begins at level 4 too, but
- * without buckets. */
+/* An upgrade does not change how objects are stored (I631). A store that is being founded has no
+ * level row, like one of level 4, but no buckets either. */
 static enum err keep_uncompressed(struct io *io, struct upgrade *upgrade, uint32_t level)
 {
     if (level_has(level, FEATURE_COMPRESSION))
@@ -264,11 +264,23 @@ static enum err keep_uncompressed(struct io *io, struct upgrade *upgrade, uint32
     return storage_keep_uncompressed(io, upgrade->meta);
 }
 
+static bool is_alone(const struct upgrade *upgrade)
+{
+    return upgrade->cluster == NULL || cluster_founds(upgrade->cluster);
+}
+
 /* OK: the level is the latest. */
 static enum err raise_level(struct io *io, struct upgrade *upgrade, enum initiator initiator)
 {
     uint32_t level = 0;
     TRY(meta_feature_level(io, upgrade->meta, &level));
+    /* The drives of a new store have this version before its metadata has a level. */
+    if (level < FEATURE_LEVEL_FLOOR &&
+        storage_format_version(upgrade->storage) >= FEATURE_LEVEL_FLOOR && is_alone(upgrade)) {
+        TRY(keep_uncompressed(io, upgrade, level));
+        TRY(meta_feature_level_raise(io, upgrade->meta, FEATURE_LEVEL_FLOOR));
+        level = FEATURE_LEVEL_FLOOR;
+    }
     note_level(upgrade, level);
     /* This host may have joined or returned since the level rose. */
     TRY(storage_raise_format_version(io, upgrade->storage, level));
@@ -366,9 +378,7 @@ struct upgrade *upgrade_new(struct io *io, const struct upgrade_options *options
                                              .format_version = FEATURE_LEVEL_LATEST};
     copy_release_text(upgrade->release.version, options->version);
     copy_release_text(upgrade->release.commit, options->commit);
-    /* A new cluster begins at level 4, but has no earlier release to return to. */
-    bool is_new = cluster != NULL && cluster_founds(cluster) && !options->had_drives;
-    atomic_init(&upgrade->wants_hold, options->holds_upgrade && !is_new);
+    atomic_init(&upgrade->wants_hold, options->holds_upgrade);
     fiber_group_init(&upgrade->users);
     if (cluster != NULL) {
         upgrade->hosts = *options->hosts;
@@ -382,8 +392,7 @@ enum err upgrade_start(struct io *io, struct upgrade *upgrade, struct meta_group
 {
     upgrade->root = root;
     upgrade->meta = meta;
-    bool is_alone = upgrade->cluster == NULL || cluster_founds(upgrade->cluster);
-    if (is_alone && attempt(io, upgrade) == OK)
+    if (is_alone(upgrade) && attempt(io, upgrade) == OK)
         return OK;
     return task_start(io, &UPGRADE_TASK, upgrade, NULL);
 }

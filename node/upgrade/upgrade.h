@@ -23,7 +23,6 @@ struct upgrade_options {
     const struct host_list *hosts; /* of --cluster; copied */
     const char *version, *commit;  /* of the program; may be NULL */
     bool holds_upgrade;
-    bool had_drives; /* the drives of a cluster's host were formatted before this start */
 };
 
 /* Respond to other hosts from now on. */

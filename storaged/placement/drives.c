@@ -413,13 +413,11 @@ static void take_roster(struct io *io, struct storage *storage, const struct ros
     storage->table_version = roster->table_version + 1;
     storage->parity_floor = roster->parity_floor;
     /* Existing drives keep their version (publish) until the node finalizes the upgrade. */
-    bool is_new_host = roster->is_new && storage->peers.find == NULL;
-    storage->format_version = is_new_host ? FEATURE_LEVEL_LATEST : FEATURE_LEVEL_4;
-    /* Its next start checks this version, perhaps before it has ever read the metadata. */
-    if (roster->is_new && !is_new_host && !host_roles_are_all(storage->options.roles))
-        storage->format_version = FEATURE_ROLES;
-    if (roster->is_new && !is_new_host && storage->options.fast_drives != 0)
-        storage->format_version = FEATURE_FAST_DRIVES; /* I650 */
+    storage->format_version = FEATURE_LEVEL_4;
+    if (roster->is_new)
+        storage->format_version = storage->peers.find != NULL || storage->options.holds_upgrade
+                                      ? FEATURE_LEVEL_FLOOR
+                                      : FEATURE_LEVEL_LATEST;
     storage->incarnation = roster->is_new ? 1 : roster->incarnation;
     storage->identity = roster->node;
     if (roster->is_new)

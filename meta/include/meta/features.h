@@ -2,7 +2,11 @@
  *
  * A command, row or file that a format version introduces is written only once the cluster has
  * reached that level (I30). Until then hosts of the previous release keep working, and an upgraded
- * host can be rolled back. The level never falls. node/upgrade.h decides when it rises. */
+ * host can be rolled back. Only a recovery can lower the level. node/upgrade.h decides when it
+ * rises.
+ *
+ * A process serves only at the floor or above it, and talks only to programs that support the
+ * floor. Lower levels occur in stored data, in replayed entries, and during a start. */
 #pragma once
 #include "meta/client.h"
 
@@ -19,6 +23,7 @@ enum {
     FEATURE_LEVEL_13 = 13,
     FEATURE_LEVEL_14 = 14,
     FEATURE_LEVEL_15 = 15,
+    FEATURE_LEVEL_FLOOR = FEATURE_LEVEL_14, /* of the previous release */
     FEATURE_LEVEL_LATEST = FEATURE_LEVEL_15,
 };
 

@@ -1,7 +1,7 @@
 /* The format version in the superblocks of this host's drives. A release refuses drives of a
- * version that it does not know, so raising it is what rules out a rollback. A host without peers
- * writes the latest version when it opens its drives; a cluster host keeps the version that it
- * found until the cluster's feature level is about to rise (meta/features.h). */
+ * version that it does not know, so raising it is what rules out a rollback. A host keeps the
+ * version that it found until the feature level is about to rise (meta/features.h). A new host gets
+ * the latest, or the floor if it has peers or holds the upgrade. */
 #pragma once
 #include "storaged/server.h"
 

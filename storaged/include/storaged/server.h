@@ -89,6 +89,7 @@ struct storage_options {
                           with less parity than was promised before */
     /* The cluster has enough hosts to tolerate the failure of this one with all its drives. */
     bool has_host_redundancy;
+    bool holds_upgrade;                /* new drives get a format that the previous release reads */
     const struct storage_peers *peers; /* copied; NULL: there are no other hosts */
     /* A drive joined, was fenced or came to be missing: storage_drives tells. On reactor 0; does
      * not wait. May be NULL. */

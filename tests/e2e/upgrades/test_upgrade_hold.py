@@ -44,13 +44,12 @@ def use(host, bucket):
 
 
 def test_a_new_store_has_nothing_to_hold_but_can_hold_the_next_upgrade(new_server):
-    server = new_server(flags=["--hold-upgrade"]).start()
+    server = new_server().start()
     assert upgrade_state(server) == COMPLETE
     assert "upgrade" not in admin(server, "status")
     assert run(BINARY, "--version").split()[1] in admin(server, "hosts").split()
 
     admin(server, "upgrade", "hold")
-    server.flags = []
     assert upgrade_state(server.restart()) == held_at(LATEST)
     assert re.search(r"^upgrade held .* finalize", admin(server, "status"), re.M)
     admin(server, "upgrade", "finalize")
@@ -175,10 +174,19 @@ def test_a_release_that_sends_no_version_is_shown_by_its_format(new_cluster):
     assert output(first, "hosts").count("format 10") == 2
 
 
-@pytest.mark.full
-def test_the_flag_does_not_hold_a_new_cluster(new_cluster):
-    cluster = new_cluster(3, drives=1, flags=["--hold-upgrade", "--reactors", "1"]).start()
-    assert [upgrade_state(host) for host in cluster.hosts] == [COMPLETE] * 3
+@pytest.mark.parametrize("is_held", [False, True])
+def test_a_new_cluster_begins_at_the_latest_level_unless_the_flag_holds_it(new_cluster, is_held):
+    cluster = new_cluster(3, drives=1, flags=["--hold-upgrade"] * is_held + ["--reactors", "1"]).start()
+    assert [upgrade_state(host) for host in cluster.hosts] == [held_at(LATEST - 1) if is_held else COMPLETE] * 3
+
+
+def test_the_flag_founds_a_store_at_the_previous_level(new_server):
+    server = new_server(flags=["--hold-upgrade"]).start()
+    assert upgrade_state(server) == held_at(LATEST - 1)
+    server.flags = []
+    assert upgrade_state(server.restart()) == held_at(LATEST - 1)
+    admin(server, "upgrade", "finalize")
+    assert upgrade_state(server) == COMPLETE
 
 
 @pytest.mark.full

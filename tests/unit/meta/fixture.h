@@ -11,6 +11,7 @@
 #include "kv/kv.h"
 #include "kv/memory.h"
 #include "meta/client.h"
+#include "meta/features.h"
 #include "server_calls.h"
 #include "state.h"
 #include <setjmp.h>
@@ -219,10 +220,11 @@ static inline struct drive_id drive_of(uint8_t number)
 }
 
 /* A service with one bucket, one volume and an open lease. */
-static inline void world_init(struct world *world)
+static inline void world_init_at(struct world *world, uint32_t level)
 {
     *world = (struct world){.server = server_new()};
     world->client = meta_client_new(world->server);
+    assert_int_equal(meta_feature_level_raise(NULL, world->client, level), OK);
     struct bucket bucket;
     assert_int_equal(meta_bucket_create(NULL, world->client, SLICE_LITERAL("bucket"),
                                         SLICE_LITERAL("owner"), SLICE_LITERAL(""), &bucket),
@@ -237,6 +239,11 @@ static inline void world_init(struct world *world)
     assert_int_equal(meta_lease_open(NULL, world->client, world->volume.id, 1, 1, &world->lease),
                      OK);
     world->sequence = world->lease.from;
+}
+
+static inline void world_init(struct world *world)
+{
+    world_init_at(world, FEATURE_LEVEL_LATEST);
 }
 
 static inline void world_deinit(struct world *world)

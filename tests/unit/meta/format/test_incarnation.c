@@ -154,7 +154,7 @@ static void no_id_is_issued_in_two_histories(void **state)
         struct world world;
         struct meta_incarnation incarnation = recover(&never_recovered, history);
         uint32_t level = 0;
-        world_init(&world);
+        world_init_at(&world, FEATURE_LEVEL_4);
         if (history > 0)
             enter(&world, &incarnation, false);
         for (unsigned round = 0; round < ROUNDS; round++) {

@@ -676,7 +676,7 @@ static const char *run(uint64_t seed, enum bug bug, unsigned *jobs_done, unsigne
     struct model *model = mem_new(struct model);
     model->bug = bug;
     model->random = seed;
-    world_init(&model->world);
+    world_init_at(&model->world, FEATURE_LEVEL_4);
     assert_int_equal(meta_feature_level_raise(NULL, model->world.client, FEATURE_LEVEL_7), OK);
     for (unsigned i = 3; i <= DRIVES; i++) {
         struct drive_record drive = {

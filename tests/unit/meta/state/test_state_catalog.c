@@ -27,7 +27,7 @@ static void fill_and_seal(struct world *world)
 
 static void begin(struct world *world)
 {
-    world_init(world);
+    world_init_at(world, FEATURE_LEVEL_4);
     MUST(meta_feature_level_raise, world, FEATURE_LEVEL_11);
     fill_and_seal(world);
 }
@@ -280,8 +280,8 @@ static void a_merge_never_takes_a_slot_from_under_new_blocks(void **unused)
     for (uint32_t level = FEATURE_LEVEL_10; level <= FEATURE_LEVEL_11; level++) {
         AUTO_VALUE(world) lost;
         AUTO_VALUE(world) own;
-        world_init(&lost);
-        world_init(&own);
+        world_init_at(&lost, FEATURE_LEVEL_4);
+        world_init_at(&own, FEATURE_LEVEL_4);
         MUST(meta_feature_level_raise, &lost, FEATURE_LEVEL_10);
         MUST(meta_feature_level_raise, &own, level);
         fill_and_seal(&lost);

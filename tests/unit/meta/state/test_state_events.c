@@ -58,7 +58,7 @@ static void enable_versioning(struct world *world)
 static int set_up(void **state)
 {
     struct world *world = mem_new(struct world);
-    world_init(world);
+    world_init_at(world, FEATURE_LEVEL_4);
     assert_int_equal(meta_feature_level_raise(NULL, world->client, FEATURE_LEVEL_8), OK);
     assert_int_equal(put_target(world, (struct event_target){.name = "hook", .backlog_max = 5000}),
                      OK);
@@ -511,7 +511,7 @@ static void nothing_new_is_written_while_an_older_host_is_a_member(void **state)
 {
     (void)state;
     struct world world;
-    world_init(&world);
+    world_init_at(&world, FEATURE_LEVEL_4);
     assert_int_equal(meta_feature_level_raise(NULL, world.client, FEATURE_LEVEL_7), OK);
     assert_int_equal(put_target(&world, (struct event_target){.name = "hook", .backlog_max = 1}),
                      ERR_UNSUPPORTED);

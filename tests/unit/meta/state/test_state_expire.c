@@ -20,7 +20,7 @@ static int set_up(void **state)
 {
     struct world *world = mem_new(struct world);
     uint8_t enabled = VERSIONING_ENABLED;
-    world_init(world);
+    world_init_at(world, FEATURE_LEVEL_4);
     count_all_buckets(world);
     configure(world, BUCKET_CONFIG_VERSIONING, slice_of(&enabled, 1));
     configure(world, BUCKET_CONFIG_LIFECYCLE, RULES);
@@ -302,7 +302,7 @@ static void nothing_is_proposed_while_an_older_host_is_a_member(void **state)
 {
     (void)state;
     struct world world;
-    world_init(&world);
+    world_init_at(&world, FEATURE_LEVEL_4);
     configure(&world, BUCKET_CONFIG_LIFECYCLE, RULES);
     struct expire_request request = {.kind = EXPIRE_CURRENT, .stamp = put(&world)};
     uint32_t entries = world.server->log_count;

@@ -12,7 +12,7 @@ FIXTURE_SERVER
 static void begin(struct world *world, enum bucket_versioning versioning)
 {
     uint8_t value = (uint8_t)versioning;
-    world_init(world);
+    world_init_at(world, FEATURE_LEVEL_4);
     assert_int_equal(meta_feature_level_raise(NULL, world->client, FEATURE_LEVEL_8), OK);
     if (versioning != VERSIONING_NEVER)
         assert_int_equal(meta_bucket_config_put(NULL, world->client, world->bucket_id,

@@ -878,7 +878,7 @@ static void run_seed(uint64_t seed)
 {
     struct model *model = mem_new(struct model);
     model->random = seed * 0x9e3779b97f4a7c15 + 1;
-    world_init(&model->world);
+    world_init_at(&model->world, FEATURE_LEVEL_4);
     make_keys(model);
     lease_renew(model);
     for (uint32_t b = 0; b < BUCKETS; b++)

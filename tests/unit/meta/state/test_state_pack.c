@@ -24,7 +24,7 @@ enum { BYTES = 4096 };
 static int set_up(void **state)
 {
     struct world *world = mem_new(struct world);
-    world_init(world);
+    world_init_at(world, FEATURE_LEVEL_4);
     count_all_buckets(world);
     EXPECT_OK(meta_feature_level_raise(NULL, world->client, FEATURE_LEVEL_9));
     *state = world;
@@ -578,7 +578,7 @@ static void nothing_is_packed_below_level_9(void **unused)
 {
     (void)unused;
     struct world world;
-    world_init(&world);
+    world_init_at(&world, FEATURE_LEVEL_4);
     EXPECT_OK(meta_feature_level_raise(NULL, world.client, FEATURE_LEVEL_8));
     (void)put(&world, A, BYTES);
     assert_int_equal(meta_pack_queue_build(NULL, world.client), ERR_UNSUPPORTED);

@@ -121,7 +121,7 @@ static void tiny_objects_take_one_read_once_all_hosts_are_upgraded(void **unused
         bytes[i] = (uint8_t)(i * 7);
     struct slice tiny = slice_of(bytes, 256);
     struct world world;
-    world_init(&world);
+    world_init_at(&world, FEATURE_LEVEL_4);
     assert_int_equal(meta_feature_level_raise(NULL, world.client, FEATURE_LEVEL_10), OK);
     uint64_t old = put_tiny(&world, "old", tiny);
     assert_int_equal(count_rows(&world, row_key_table(TABLE_INLINE)), 1);

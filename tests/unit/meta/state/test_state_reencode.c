@@ -46,7 +46,7 @@ static void set_standing(struct world *world, uint8_t number, enum drive_standin
 /* A sealed volume with one live block, whose sequence is returned. */
 static uint64_t prepare(struct world *world)
 {
-    world_init(world);
+    world_init_at(world, FEATURE_LEVEL_4);
     struct block_ref ref = block_next(world, 100);
     uint64_t intent = 0;
     assert_int_equal(meta_block_stage(NULL, world->client, world->bucket_id, SLICE_LITERAL("key"),
@@ -63,7 +63,7 @@ static void a_job_needs_the_level_and_a_sealed_source_without_leases(void **unus
     (void)unused;
     struct world world;
     struct volume job;
-    world_init(&world);
+    world_init_at(&world, FEATURE_LEVEL_4);
     assert_int_equal(start(&world, request_for(&world), &job), ERR_UNSUPPORTED);
     assert_int_equal(meta_feature_level_raise(NULL, world.client, FEATURE_LEVEL_7), OK);
     assert_int_equal(start(&world, request_for(&world), &job), ERR_STALE);

@@ -24,7 +24,7 @@ static void set_rules(struct world *world, struct slice rules)
 static int set_up(void **state)
 {
     struct world *world = mem_new(struct world);
-    world_init(world);
+    world_init_at(world, FEATURE_LEVEL_4);
     count_all_buckets(world);
     EXPECT_OK(meta_feature_level_raise(NULL, world->client, FEATURE_LEVEL_7));
     set_rules(world, RULES);
@@ -359,7 +359,7 @@ static void classes_need_level_7_and_are_stored_with_any_protection(void **unuse
 {
     (void)unused;
     struct world world;
-    world_init(&world);
+    world_init_at(&world, FEATURE_LEVEL_4);
     uint64_t id = 0;
     struct object_put put = {.bucket_id = world.bucket_id, .key = KEY, .storage_class = COLD};
     struct upload_create create = {.bucket_id = world.bucket_id, .key = KEY, .storage_class = COLD};

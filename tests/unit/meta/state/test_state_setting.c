@@ -37,7 +37,7 @@ static void nothing_new_enters_the_log_below_level_5(void **state)
 {
     (void)state;
     struct world world;
-    world_init(&world);
+    world_init_at(&world, FEATURE_LEVEL_4);
     uint32_t entries = world.server->log_count;
     assert_int_equal(level_of(world.client), FEATURE_LEVEL_4);
     assert_int_equal(put(&world, 1, NULL, "a"), ERR_UNSUPPORTED);
@@ -62,7 +62,7 @@ static void a_command_enters_the_log_only_from_its_level(void **state)
         [11] = {.type = COMMAND_USAGE_RECOUNT},
     };
     struct world world;
-    world_init(&world);
+    world_init_at(&world, FEATURE_LEVEL_4);
     for (uint32_t level = FEATURE_LEVEL_5; level <= FEATURE_LEVEL_11; level++) {
         uint32_t entries = world.server->log_count;
         assert_int_equal(client_command(NULL, world.client, &commands[level]), ERR_UNSUPPORTED);
@@ -78,7 +78,7 @@ static void the_level_rises_for_every_client_and_never_falls(void **state)
 {
     (void)state;
     struct world world;
-    world_init(&world);
+    world_init_at(&world, FEATURE_LEVEL_4);
     AUTO(meta_client) other = meta_client_new(world.server);
     assert_int_equal(level_of(other), FEATURE_LEVEL_4);
     assert_int_equal(meta_feature_level_raise(NULL, world.client, FEATURE_LEVEL_5), OK);
@@ -91,7 +91,7 @@ static void a_conditional_put_applies_only_to_the_expected_value(void **state)
 {
     (void)state;
     struct world world;
-    world_init(&world);
+    world_init_at(&world, FEATURE_LEVEL_4);
     assert_int_equal(meta_feature_level_raise(NULL, world.client, FEATURE_LEVEL_5), OK);
     assert_int_equal(put(&world, 1, "x", "a"), ERR_PRECONDITION);
     assert_int_equal(put(&world, 1, "", "a"), OK);
@@ -114,7 +114,7 @@ static void a_list_pages_through_one_kind_in_order(void **state)
 {
     (void)state;
     struct world world;
-    world_init(&world);
+    world_init_at(&world, FEATURE_LEVEL_4);
     assert_int_equal(meta_feature_level_raise(NULL, world.client, FEATURE_LEVEL_5), OK);
     assert_int_equal(meta_setting_put(NULL, world.client, OTHER_KIND, 0, NULL, SLICE_LITERAL("o")),
                      OK);

@@ -308,7 +308,7 @@ static void an_encrypted_upload_counts_plaintext_and_takes_only_encrypted_parts(
 {
     (void)unused;
     struct world world;
-    world_init(&world);
+    world_init_at(&world, FEATURE_LEVEL_4);
     uint64_t upload = 0;
     struct upload_create create = {
         .bucket_id = world.bucket_id, .key = KEY, .encryption = SLICE_LITERAL("envelope")};

@@ -10,7 +10,7 @@ static const struct write_conditions UNCONDITIONAL = {0};
 static int set_up(void **state)
 {
     *state = mem_new(struct world);
-    world_init(*state);
+    world_init_at(*state, FEATURE_LEVEL_4);
     return 0;
 }
 
@@ -263,7 +263,7 @@ static unsigned count_under_load(uint64_t seed)
     struct world world;
     uint64_t random = seed;
     unsigned tables = 0;
-    world_init(&world);
+    world_init_at(&world, FEATURE_LEVEL_4);
     change_keys(&world, &random, KEYS, KEYS);
     set_versioning(&world, VERSIONING_ENABLED);
     change_keys(&world, &random, KEYS, 3 * KEYS);

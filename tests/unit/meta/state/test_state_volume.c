@@ -15,7 +15,7 @@ FIXTURE_SERVER
 static int set_up(void **state)
 {
     struct world *world = mem_new(struct world);
-    world_init(world);
+    world_init_at(world, FEATURE_LEVEL_4);
     MUST(meta_feature_level_raise, FEATURE_LEVEL_7);
     *state = world;
     return 0;
@@ -87,7 +87,7 @@ static void nothing_is_written_below_level_7(void **unused)
     (void)unused;
     struct world old;
     struct world *world = &old;
-    world_init(world);
+    world_init_at(world, FEATURE_LEVEL_4);
     MUST(meta_feature_level_raise, FEATURE_LEVEL_6);
     uint32_t entries = world->server->log_count;
     struct volume volume;

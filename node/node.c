@@ -46,7 +46,7 @@
 
 #include <openssl/crypto.h>
 
-enum { LEADER_MS = 100 };
+enum { LEADER_MS = 100, OLD_MEMBERS_MS = 1000 };
 
 bool node_must_restart(const struct node *node)
 {
@@ -509,6 +509,20 @@ static struct upgrade *new_upgrade(struct io *io, const struct node_options *opt
     return upgrade_new(io, &upgrade);
 }
 
+/* Opening the drives must wait, so that the old release can be started here again. */
+static enum err await_stop_of_old_members(struct io *io, struct node *node)
+{
+    static const char step[] = "waiting for the hosts that run a release before the previous one "
+                               "to stop; upgrade all hosts at once, or start the old release here";
+    for (bool is_first = true; node_cluster_has_old_member(io, &node->cluster); is_first = false) {
+        if (is_first)
+            log_error("node: cannot upgrade host by host: %s", step);
+        readiness_begin_step(node->readiness, READINESS_WAITING, step);
+        TRY(io_sleep_ms(io, OLD_MEMBERS_MS));
+    }
+    return io_canceled(io) ? ERR_CANCELED : OK;
+}
+
 static enum err start(struct io *io, const struct node_options *options, struct node *node)
 {
     struct storage_options storage = {
@@ -562,6 +576,7 @@ static enum err start(struct io *io, const struct node_options *options, struct 
         if (options->roles != HOST_ROLE_GATEWAY)
             node->agent = recover_agent_new(node, &node->cluster);
         TRY(node_cluster_meet(io, options, &node->cluster, &storage.identity));
+        TRY(await_stop_of_old_members(io, node));
         peers = node_cluster_storage_peers(&node->cluster);
         storage.peers = &peers;
         storage.has_host_redundancy = cluster_hosts_listed(node->cluster.cluster) >= 3;

@@ -4,13 +4,16 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "host_traces.h"
+#include "meta/features.h"
 #include "meta/voters.h"
 #include "node/health.h"
 #include "node_roles.h"
 #include "outdated_host.h"
 #include "removal_files.h"
 #include "rpc/gateway_id.h"
+#include "rpc/quiet.h"
 #include "runtime/deadline.h"
+#include "runtime/fan_out.h"
 #include "runtime/task.h"
 #include "seal_key.h"
 #include "storaged/drive_file.h"
@@ -20,8 +23,9 @@
 #include <openssl/crypto.h>
 #include <stdio.h>
 
-enum { KIND_SEAL_KEY = 0x010 };
+enum { KIND_SEAL_KEY = 0x010, KIND_FORMAT_VERSION = 0x028 };
 #define ASK_NS (2 * IO_NS_PER_S)
+#define GREETING_NS (5 * IO_NS_PER_S)
 #define FILE_NAME "host"
 #define REPLACED_FILE_NAME "replaced-hosts"
 #define STARTS_FILE_NAME "host-starts"
@@ -403,6 +407,7 @@ enum err node_cluster_open_anonymous(struct io *io, const struct node_options *o
                                    .secret = options->cluster->secret,
                                    .plain = options->cluster->plain,
                                    .settled = true, /* or an empty host could found a new cluster */
+                                   .admit = node_fence_admit_release,
                                    .metrics = options->metrics};
     memcpy(with.cluster_id, cluster_id, sizeof with.cluster_id);
     TRY(open_from_drives(io, options, cluster, with));
@@ -453,6 +458,31 @@ enum err node_cluster_meet(struct io *io, const struct node_options *options,
     memcpy(out_identity->cluster_id, cluster_id_of(cluster->cluster),
            sizeof out_identity->cluster_id);
     return OK;
+}
+
+/* The call only serves to make a new handshake, which the fence judges. */
+static void greet_host(struct io *io, uint32_t index, void *context)
+{
+    const struct node_cluster *cluster = context;
+    const struct host_list *list = cluster->options->cluster->hosts;
+    if (index == list->own)
+        return;
+    struct rpc_peer *peer = rpc_peer_new(io, cluster_rpc(cluster->cluster), list->hosts[index]);
+    struct rpc_request request = {.kind = KIND_FORMAT_VERSION};
+    rpc_peer_set_quiet(peer);
+    (void)WITH_DETACHED_TIMEOUT(io, GREETING_NS, rpc_call(io, peer, &request, NULL));
+    rpc_peer_free(io, peer);
+}
+
+bool node_cluster_has_old_member(struct io *io, struct node_cluster *cluster)
+{
+    struct node_fence *fence = cluster->fence;
+    if (fence->stored_format_version == 0 || fence->stored_format_version >= FEATURE_LEVEL_FLOOR)
+        return false;
+    fence->has_met_old_member = false;
+    enum err err = fan_out(io, cluster->options->cluster->hosts->count, CLUSTER_HOSTS_MAX,
+                           greet_host, cluster);
+    return fence->has_met_old_member || err == ERR_BUSY;
 }
 
 enum err node_cluster_join(struct io *io, struct node_cluster *cluster, struct storage *storage)

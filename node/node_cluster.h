@@ -54,6 +54,9 @@ enum err node_cluster_open(struct io *io, const struct node_options *options,
  * for the other hosts. Errors as cluster_meet, each with a log line. */
 enum err node_cluster_meet(struct io *io, const struct node_options *options,
                            struct node_cluster *cluster, struct storage_identity *out_identity);
+/* After that: whether the drives are below the floor, and a listed member runs a release that is
+ * too. Takes up to five seconds. */
+bool node_cluster_has_old_member(struct io *io, struct node_cluster *cluster);
 /* How the storage reaches the others. */
 struct storage_peers node_cluster_storage_peers(struct node_cluster *cluster);
 /* The drives are open. */

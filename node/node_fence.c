@@ -78,13 +78,40 @@ void node_fence_leave(struct io *io, struct node_fence *fence)
 
 /* --- handshakes --- */
 
-/* The format version that another host must support. Recoveries were introduced with version 5. */
-static uint32_t required_format_version(const struct node_fence *fence)
+enum err node_fence_admit_release(struct io *io, void *context,
+                                  const struct cluster_visitor *visitor, struct bytes *out_reason)
 {
-    uint32_t version = fence->storage != NULL ? storage_format_version(fence->storage)
-                                              : fence->stored_format_version;
-    return fence->newest.number > 0 && !level_has(version, FEATURE_RECOVERY) ? FEATURE_RECOVERY
-                                                                             : version;
+    (void)io, (void)context;
+    if (visitor->format_version >= FEATURE_LEVEL_FLOOR)
+        return OK;
+    bytes_append_format(out_reason,
+                        "a release of format version %u cannot run beside 0.%d: stop all hosts and "
+                        "start 0.%d on each, or upgrade them to 0.%d.0 first",
+                        visitor->format_version, FEATURE_LEVEL_LATEST, FEATURE_LEVEL_LATEST,
+                        FEATURE_LEVEL_FLOOR);
+    return ERR_UNSUPPORTED;
+}
+
+/* A release that cannot read its own drives shows no cluster id. If it were told this one, it would
+ * take its drives for those of a different cluster. */
+static enum err judge_release(struct io *io, struct node_fence *fence,
+                              const struct cluster_visitor *visitor, struct bytes *out_reason)
+{
+    uint32_t own = fence->storage != NULL ? storage_format_version(fence->storage)
+                                          : fence->stored_format_version;
+    /* A gateway or a new host knows nothing of the cluster until it has reached the metadata. */
+    if (own < FEATURE_LEVEL_FLOOR || (fence->stored_format_version == 0 && fence->group == NULL)) {
+        enum err err = node_fence_admit_release(io, NULL, visitor, out_reason);
+        fence->has_met_old_member |= err != OK && visitor->member != 0;
+        return err;
+    }
+    if (visitor->format_version >= own)
+        return OK;
+    bytes_append_format(out_reason,
+                        "the cluster uses format version %u: upgrade the host that runs a release "
+                        "of format version %u",
+                        own, visitor->format_version);
+    return ERR_UNSUPPORTED;
 }
 
 static enum err refuse_conflict(struct io *io, struct node_fence *fence, const char *address,
@@ -118,16 +145,7 @@ enum err node_fence_admit(struct io *io, void *context, const struct cluster_vis
 {
     struct node_fence *fence = context;
     struct meta_incarnation other;
-    uint32_t required = required_format_version(fence);
-    /* A release that cannot read its own drives shows no cluster id. If it were told this one, it
-     * would take its drives for those of a different cluster. */
-    if (visitor->format_version < required) {
-        bytes_append_format(out_reason,
-                            "the cluster uses format version %u: upgrade the host that "
-                            "runs a release of format version %u",
-                            required, visitor->format_version);
-        return ERR_UNSUPPORTED;
-    }
+    TRY(judge_release(io, fence, visitor, out_reason));
     if (!visitor->is_of_cluster)
         return OK;
     if (meta_incarnation_decode(visitor->incarnation, &other) != OK) {

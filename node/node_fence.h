@@ -19,6 +19,7 @@ struct node_fence {
     uint64_t conflict_until_ns;      /* a host of an independent recovery was met a moment ago */
     uint64_t met[CLUSTER_HOSTS_MAX]; /* see node_fence_has_met */
     uint32_t met_count;
+    bool has_met_old_member; /* it was refused, and these drives are below the floor too */
     /* Each is set only while it may be used. */
     struct fiber *starter; /* is canceled: it may wait for hosts that it will never meet */
     struct storage *storage;
@@ -34,6 +35,8 @@ enum err node_fence_load(struct io *io, struct node_fence *fence,
                          const struct node_options *options, const uint8_t cluster_id[16]);
 /* For cluster_options.admit; the context is the fence. */
 cluster_admit_fn node_fence_admit;
+/* Likewise, for a process without a fence: refuses only releases below the floor. No context. */
+cluster_admit_fn node_fence_admit_release;
 /* Whether a member of this incarnation or an earlier one has made a handshake in this run. The
  * context is the fence. */
 bool node_fence_has_met(const void *context, uint64_t host);

@@ -4,6 +4,7 @@
 #include "base/mem.h"
 #include "meta/features.h"
 #include "meta/replacement.h"
+#include "node_fence.h"
 #include "recover_drives.h"
 #include "recover_session.h"
 #include "storaged/format.h"
@@ -71,6 +72,7 @@ enum err recover_run(struct io *io, const struct recover_options *options,
                                    .plain = options->plain,
                                    .joins_only = true,
                                    .gateway = true,
+                                   .admit = node_fence_admit_release,
                                    .metrics = metrics};
     enum err err = cluster_open(io, &with, &remote->cluster);
     err = err == OK ? recover_session_run(io, &remote->session)

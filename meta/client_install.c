@@ -201,6 +201,14 @@ void client_install_available(struct io *io, struct meta_client *client, uint64_
         (void)install_available(io, client, &pass); /* the mark stays */
 }
 
+enum err meta_install_cluster_available(struct io *io, struct meta_client *client)
+{
+    AUTO_VALUE(pass) pass = {.is_complete = true};
+    TRY(scope_copy_read(io, client, CLUSTER_SCOPE, &pass.copy));
+    TRY(install_available(io, client, &pass));
+    return pass.is_complete ? OK : ERR_BUSY;
+}
+
 enum err client_command_installed(struct io *io, struct meta_client *client,
                                   const struct command *command, uint64_t scope)
 {

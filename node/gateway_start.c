@@ -20,9 +20,7 @@ enum err gateway_start_register(struct io *io, struct readiness *readiness,
         if (err == OK || err == ERR_CANCELED || err == ERR_CORRUPT || err == ERR_MISMATCH)
             return err;
         const char *step = usual;
-        if (err == ERR_UNSUPPORTED)
-            step = "waiting for the cluster's upgrade to finish: gateways need format version 9";
-        else if (err == ERR_LIMIT)
+        if (err == ERR_LIMIT)
             step = "waiting for another gateway to stop: the cluster has the maximum of 256";
         static_assert(META_GATEWAYS_MAX == 256, "the message names it");
         readiness_begin_step(readiness, step == usual ? READINESS_STARTING : READINESS_WAITING,

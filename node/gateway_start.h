@@ -5,7 +5,7 @@
 #include "node_cluster.h"
 #include "readiness.h"
 
-/* Acquire the lease, once the cluster is at FEATURE_LEVEL_9 and has room for another gateway. */
+/* Acquire the lease, once the cluster has room for another gateway. */
 enum err gateway_start_register(struct io *io, struct readiness *readiness,
                                 struct gateway_lease *lease);
 /* Wait, for 30 seconds at most, until the hosts of a new cluster have joined, and fetch the member

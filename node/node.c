@@ -355,11 +355,14 @@ static enum err join_as_gateway(struct io *io, const struct node_options *option
                           cluster_own_address(node->cluster.cluster));
     readiness_require_lease(node->readiness, node->lease);
     TRY(rpc_relay_listen(io, node->cluster.relay));
+    readiness_begin_step(node->readiness, READINESS_STARTING,
+                         "waiting for a format version that this release can serve");
+    TRY(upgrade_start(io, node->upgrade, node->metadata.group, node->meta_client));
     TRY(gateway_start_register(io, node->readiness, node->lease));
     readiness_begin_step(node->readiness, READINESS_STARTING, "loading the placement groups");
-    TRY(upgrade_start(io, node->upgrade, node->metadata.group, node->meta_client));
     TRY(node_recovery_start(io, &node->fence, node->meta_client, options->metrics,
                             &node->recovery));
+    TRY(upgrade_await_ranges(io, node->upgrade));
     TRY(storage_start(io, node->storage, node->meta_client));
     readiness_begin_step(node->readiness, READINESS_WAITING,
                          "waiting for the hosts to join the cluster");
@@ -391,6 +394,7 @@ static enum err join_as_member(struct io *io, const struct node_options *options
             TRY(backup_release_restored_holds(io, node->meta_client));
         if ((options->auto_recover || metadata->commits != NULL) && node->cluster.cluster == NULL)
             node_ranges_auto_recover(io, node, metadata->commits);
+        TRY(upgrade_await_ranges(io, node->upgrade));
         TRY(catalog_merger_prepare(io, node));
         TRY(storage_start(io, node->storage, node->meta_client));
         node_recovery_allow_collection(node->recovery);
@@ -564,6 +568,8 @@ static enum err start(struct io *io, const struct node_options *options, struct 
             options->readiness_report->knew_removal = true;
         return ERR_FENCED;
     }
+    if (options->holds_upgrade)
+        TRY(upgrade_check_flag(io, options->directories, options->directory_count));
     struct storage_peers peers;
     if (options->cluster != NULL) {
         TRY(node_register_take_over(io, &node->reg, options, &node->cluster, node->readiness));

@@ -49,10 +49,6 @@ struct admin_result admin_hold_upgrade(struct io *io, const struct admin_call *c
     if (err == ERR_STALE)
         return admin_failure(409, action,
                              "it is already being finalized, and no host can be rolled back");
-    if (err == ERR_UNSUPPORTED)
-        return admin_failure(
-            409, action,
-            "format version 4 cannot store a hold; start the hosts with --hold-upgrade");
     return admin_failure_of(action, err);
 }
 
@@ -68,11 +64,6 @@ struct admin_result admin_finalize_upgrade(struct io *io, const struct admin_cal
         return admin_failure(409, action,
                              "a host is offline, or a host or gateway runs an earlier release; see "
                              "`shale admin hosts`");
-    if (err == ERR_UNSUPPORTED)
-        return admin_failure(
-            409, action,
-            "at format version 4 only --hold-upgrade holds it; restart the hosts without "
-            "that flag");
     return admin_failure(
         503, action, "%s; it may have begun, and `shale admin upgrade` shows whether it is held",
         err_text(err));

@@ -132,8 +132,7 @@ static enum err survey(struct io *io, struct call *call)
     response->has_meta_role = host_roles_include(cluster->options->roles, HOST_ROLE_META);
     response->has_seal_key =
         agent->is_serving || (response->has_seal_key && !cluster->awaits_seal_key);
-    response->has_old_format =
-        !level_has(storage_format_version(cluster->storage), FEATURE_CATALOG_MERGE);
+    response->has_old_format = storage_format_version(cluster->storage) < FEATURE_LEVEL_FLOOR;
     response->is_new = !cluster->had_metadata && !agent->is_serving;
     memcpy(response->claim, agent->claim, sizeof response->claim);
     return refuse(call, OK, report != NULL ? report->install_failure : "");
@@ -199,7 +198,7 @@ static enum err claim(struct io *io, struct call *call)
     TRY(take_token(io, call));
     memcpy(call->agent->claim, call->request.claim, sizeof call->agent->claim);
     /* The recovery raises the feature level, so earlier releases must be refused first (I30). */
-    return storage_raise_format_version(io, call->agent->cluster->storage, FEATURE_CATALOG_MERGE);
+    return storage_raise_format_version(io, call->agent->cluster->storage, FEATURE_LEVEL_FLOOR);
 }
 
 static enum err order_installation(struct io *io, struct call *call)

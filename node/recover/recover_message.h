@@ -86,7 +86,7 @@ struct recover_response {
     uint8_t cluster_id[16];
     uint64_t recovery_id; /* of its incarnation; 0: never recovered */
     bool has_root_leader, has_meta_role, has_seal_key;
-    bool has_old_format; /* below version 11 */
+    bool has_old_format; /* the recovery raises it, despite a hold */
     bool is_new;         /* it began with empty drives, and has not served yet */
     uint32_t unusable_count;
     char (*unusable)[RECOVER_PROBLEM_BYTES]; /* directories of replicas that cannot be read */

@@ -11,7 +11,6 @@
 #include "runtime/deadline.h"
 #include "runtime/task.h"
 #include "storaged/format.h"
-#include "storaged/profiles.h"
 #include "upgrade_core.h"
 
 #include <stdatomic.h>
@@ -21,43 +20,42 @@
 enum {
     /* Request: the level to prepare for u8, or 0. Response: struct member_report. */
     KIND_FEATURE_LEVEL = 0x011,
+    REPORT_BYTES_MIN = 2 + 2 * RELEASE_TEXT_BYTES,
     RETRY_MS = 500,
-    COUNT_PAUSE_MS = 5, /* between steps of the count, on average over all hosts */
+    START_RETRY_MS = 100,
+    START_TRIES_MAX = 3, /* on a single host, where no other leader can come */
+    COUNT_PAUSE_MS = 5,  /* between steps of the count, on average over all hosts */
 };
-#define CALL_NS (5 * IO_NS_PER_S)
 #define REMINDER_NS (UINT64_C(3600) * IO_NS_PER_S)
 
 /* --- requests of other hosts --- */
 
-/* Before format version 11, a report is only its first byte, and no other is accepted. */
-static void encode_report(struct upgrade *upgrade, const struct rpc_identity *peer,
-                          struct bytes *out)
+static void encode_report(struct upgrade *upgrade, uint32_t drives_version, struct bytes *out)
 {
     bytes_append_byte(out, FEATURE_LEVEL_LATEST);
-    if (!level_has(peer->version_max + RPC_FORMAT_VERSION_OFFSET, FEATURE_RELEASE_REPORTS))
-        return;
     bytes_append_byte(out, atomic_load(&upgrade->wants_hold));
     bytes_append(out, slice_of(upgrade->release.version, RELEASE_TEXT_BYTES));
     bytes_append(out, slice_of(upgrade->release.commit, RELEASE_TEXT_BYTES));
+    bytes_append_byte(out, (uint8_t)drives_version);
 }
 
 /* A later release may append fields. */
 static enum err decode_report(struct slice bytes, struct member_report *out)
 {
-    if (bytes.bytes != 1 && bytes.bytes < 2 + 2 * RELEASE_TEXT_BYTES)
+    if (bytes.bytes < REPORT_BYTES_MIN)
         return FAIL(ERR_INVALID, "invalid feature level response bytes=%zu", bytes.bytes);
-    *out = (struct member_report){.release.format_version = bytes.data[0]};
-    if (bytes.bytes > 1) {
-        out->wants_hold = bytes.data[1] != 0;
-        memcpy(out->release.version, bytes.data + 2, RELEASE_TEXT_BYTES - 1);
-        memcpy(out->release.commit, bytes.data + 2 + RELEASE_TEXT_BYTES, RELEASE_TEXT_BYTES - 1);
-    }
+    *out = (struct member_report){
+        .release.format_version = bytes.data[0],
+        .wants_hold = bytes.data[1] != 0,
+        .drives_version = bytes.bytes > REPORT_BYTES_MIN ? bytes.data[REPORT_BYTES_MIN] : 0};
+    memcpy(out->release.version, bytes.data + 2, RELEASE_TEXT_BYTES - 1);
+    memcpy(out->release.commit, bytes.data + 2 + RELEASE_TEXT_BYTES, RELEASE_TEXT_BYTES - 1);
     return OK;
 }
 
 struct preparation {
     struct upgrade *upgrade;
-    uint32_t level;
+    uint32_t level, drives_version;
     enum err result;
 };
 
@@ -70,7 +68,10 @@ static void prepare_at_home(struct io *io, void *argument)
         return;
     }
     fiber_group_enter(&upgrade->users);
-    preparation->result = storage_raise_format_version(io, upgrade->storage, preparation->level);
+    if (preparation->level > 0)
+        preparation->result =
+            storage_raise_format_version(io, upgrade->storage, preparation->level);
+    preparation->drives_version = storage_format_version(upgrade->storage);
     fiber_group_leave(io, &upgrade->users);
 }
 
@@ -83,9 +84,8 @@ static enum err handle_level(struct io *io, void *context, const struct rpc_arri
     struct preparation preparation = {.upgrade = context, .level = arrival->head.data[0]};
     if (preparation.level > FEATURE_LEVEL_LATEST)
         return FAIL(ERR_UNSUPPORTED, "unsupported feature level=%u", preparation.level);
-    if (preparation.level > 0)
-        io_call(io, preparation.upgrade->home, prepare_at_home, &preparation);
-    encode_report(context, arrival->peer, &answer->head);
+    io_call(io, preparation.upgrade->home, prepare_at_home, &preparation);
+    encode_report(context, preparation.drives_version, &answer->head);
     return preparation.result;
 }
 
@@ -108,7 +108,7 @@ static enum err ask_member(struct io *io, struct upgrade *upgrade, uint64_t node
                            uint8_t prepare, enum initiator initiator)
 {
     struct member_report report;
-    TRY(upgrade_call_member(io, upgrade, node_id, prepare, CALL_NS, &report));
+    TRY(upgrade_call_member(io, upgrade, node_id, prepare, UPGRADE_CALL_NS, &report));
     if (report.release.format_version < FEATURE_LEVEL_LATEST)
         return ERR_UNSUPPORTED;
     return report.wants_hold && prepare == 0 && initiator == BY_ITSELF ? ERR_PRECONDITION : OK;
@@ -181,10 +181,31 @@ static void note_level(struct upgrade *upgrade, uint32_t level)
 {
     gauge_set(upgrade->level_gauge, level);
     meta_group_note_feature_level(upgrade->root, level);
-    if (upgrade->cluster != NULL && level_has(level, FEATURE_LARGE_CLUSTERS))
+    if (upgrade->cluster != NULL) {
         cluster_allow_growth(upgrade->cluster);
-    if (upgrade->cluster != NULL && level_has(level, FEATURE_ADVANCING_STARTS))
         cluster_advance_starts(upgrade->cluster);
+    }
+}
+
+static bool is_gateway(const struct upgrade *upgrade)
+{
+    return node_id_is_gateway(upgrade->release.node_id);
+}
+
+/* OK: *out_level is at least the floor. */
+static enum err reach_floor(struct io *io, struct upgrade *upgrade, uint32_t *out_level)
+{
+    uint32_t level = 0;
+    TRY(meta_feature_level(io, upgrade->meta, &level));
+    if (level < FEATURE_LEVEL_FLOOR) {
+        upgrade->had_old_level = true;
+        TRY(is_gateway(upgrade) ? ERR_BUSY : upgrade_raise_to_floor(io, upgrade, level));
+        TRY(meta_feature_level(io, upgrade->meta, &level));
+    }
+    note_level(upgrade, level);
+    upgrade->has_floor = true;
+    *out_level = level;
+    return OK;
 }
 
 /* ERR_UNSUPPORTED: a gateway runs an older release. */
@@ -216,10 +237,8 @@ static void remind_of_hold(struct io *io, struct upgrade *upgrade, uint32_t leve
     if (io_now_ns(io) < upgrade->reminder_ns)
         return;
     upgrade->reminder_ns = io_now_ns(io) + REMINDER_NS;
-    log_warn("upgrade: held, so the features of the new format are off; to complete it, %s "
-             "feature_level=%u latest=%d",
-             level_has(level, FEATURE_UPGRADE_HOLD) ? "run `shale admin upgrade finalize`"
-                                                    : "restart the hosts without --hold-upgrade",
+    log_warn("upgrade: held, so the features of the new format are off; to complete it, run `shale "
+             "admin upgrade finalize` feature_level=%u latest=%d",
              level, FEATURE_LEVEL_LATEST);
 }
 
@@ -236,52 +255,18 @@ static enum err check_hold(struct io *io, struct upgrade *upgrade, uint32_t leve
     }
     if (!decision.is_held && !atomic_load(&upgrade->wants_hold))
         return OK;
-    /* Level 4 has no settings, so only the flag holds it. */
-    if (level_has(level, FEATURE_UPGRADE_HOLD)) {
-        if (!decision.is_held)
-            TRY(upgrade_decision_replace(io, upgrade->meta, decision, UPGRADE_HELD));
-        atomic_store(&upgrade->wants_hold, false);
-    }
+    if (!decision.is_held)
+        TRY(upgrade_decision_replace(io, upgrade->meta, decision, UPGRADE_HELD));
+    atomic_store(&upgrade->wants_hold, false);
     remind_of_hold(io, upgrade, level);
     return ERR_PRECONDITION;
-}
-
-/* An upgrade does not change how objects are stored (I631). A store that is being founded has no
- * level row, like one of level 4, but no buckets either. */
-static enum err keep_uncompressed(struct io *io, struct upgrade *upgrade, uint32_t level)
-{
-    if (level_has(level, FEATURE_COMPRESSION))
-        return OK;
-    if (level == FEATURE_LEVEL_4) {
-        AUTO(bucket_page) page = NULL;
-        TRY(meta_bucket_list(io, upgrade->meta, SLICE_LITERAL(""), SLICE_LITERAL(""), 1, &page));
-        /* The buckets may be younger than a raise by another host. */
-        TRY(meta_feature_level(io, upgrade->meta, &level));
-        if (page->count == 0 || level_has(level, FEATURE_COMPRESSION))
-            return OK;
-        TRY(meta_feature_level_raise(io, upgrade->meta, FEATURE_LEVEL_5)); /* for settings */
-    }
-    return storage_keep_uncompressed(io, upgrade->meta);
-}
-
-static bool is_alone(const struct upgrade *upgrade)
-{
-    return upgrade->cluster == NULL || cluster_founds(upgrade->cluster);
 }
 
 /* OK: the level is the latest. */
 static enum err raise_level(struct io *io, struct upgrade *upgrade, enum initiator initiator)
 {
     uint32_t level = 0;
-    TRY(meta_feature_level(io, upgrade->meta, &level));
-    /* The drives of a new store have this version before its metadata has a level. */
-    if (level < FEATURE_LEVEL_FLOOR &&
-        storage_format_version(upgrade->storage) >= FEATURE_LEVEL_FLOOR && is_alone(upgrade)) {
-        TRY(keep_uncompressed(io, upgrade, level));
-        TRY(meta_feature_level_raise(io, upgrade->meta, FEATURE_LEVEL_FLOOR));
-        level = FEATURE_LEVEL_FLOOR;
-    }
-    note_level(upgrade, level);
+    TRY(reach_floor(io, upgrade, &level));
     /* This host may have joined or returned since the level rose. */
     TRY(storage_raise_format_version(io, upgrade->storage, level));
     if (level >= FEATURE_LEVEL_LATEST) {
@@ -289,18 +274,16 @@ static enum err raise_level(struct io *io, struct upgrade *upgrade, enum initiat
         return OK;
     }
 
-    struct upgrade_decision decision = {0};
-    if (level_has(level, FEATURE_UPGRADE_HOLD))
-        TRY(upgrade_decision_find(io, upgrade->meta, &decision));
+    struct upgrade_decision decision;
+    TRY(upgrade_decision_find(io, upgrade->meta, &decision));
     if (initiator == BY_ITSELF)
         TRY(check_hold(io, upgrade, level, decision));
     TRY(upgrade_check_support(io, upgrade, initiator));
-    if (level_has(level, FEATURE_UPGRADE_HOLD) && decision.finalized_level < FEATURE_LEVEL_LATEST)
+    if (decision.finalized_level < FEATURE_LEVEL_LATEST)
         TRY(upgrade_decision_replace(io, upgrade->meta, decision, UPGRADE_FINALIZED));
 
     TRY(ask_members(io, upgrade, FEATURE_LEVEL_LATEST, initiator));
     TRY(storage_raise_format_version(io, upgrade->storage, FEATURE_LEVEL_LATEST));
-    TRY(keep_uncompressed(io, upgrade, level));
     TRY(meta_feature_level_raise(io, upgrade->meta, FEATURE_LEVEL_LATEST));
     note_level(upgrade, FEATURE_LEVEL_LATEST);
     log_info("upgrade: all hosts support the new format feature_level=%d", FEATURE_LEVEL_LATEST);
@@ -325,21 +308,30 @@ enum err upgrade_follow_level(struct io *io, struct upgrade *upgrade)
     return level >= FEATURE_LEVEL_LATEST ? OK : ERR_UNSUPPORTED;
 }
 
-/* OK: the upgrade is complete. ERR_WOULD_BLOCK: the count has advanced and needs further steps. */
-static enum err attempt(struct io *io, struct upgrade *upgrade)
+/* ERR_WOULD_BLOCK: the count has advanced and needs further steps. */
+static enum err count_buckets(struct io *io, struct upgrade *upgrade)
 {
     bool done = false;
-    if (node_id_is_gateway(storage_identity_of(upgrade->storage)->node_id))
-        return upgrade_follow_level(io, upgrade);
-    if (!upgrade->is_counting)
-        TRY(raise_level(io, upgrade, BY_ITSELF));
     TRY(meta_bucket_usage_count(io, upgrade->meta, &done));
     if (!done && !upgrade->is_counting)
         log_info("upgrade: counting the objects of the existing buckets");
     if (done && upgrade->is_counting)
         log_info("upgrade: all buckets are counted");
     upgrade->is_counting = !done;
+    upgrade->is_counted = done;
     return done ? OK : ERR_WOULD_BLOCK;
+}
+
+/* OK: the upgrade is complete. ERR_WOULD_BLOCK: the next attempt is due at once. */
+static enum err attempt(struct io *io, struct upgrade *upgrade)
+{
+    if (is_gateway(upgrade))
+        return upgrade_follow_level(io, upgrade);
+    enum err raised = upgrade->is_counting ? ERR_WOULD_BLOCK : raise_level(io, upgrade, BY_ITSELF);
+    /* The count waits neither for a hold nor for an offline host. */
+    if (upgrade->has_floor && !upgrade->is_counted)
+        TRY(count_buckets(io, upgrade));
+    return raised;
 }
 
 static enum err step(struct io *io, struct task *task)
@@ -379,6 +371,7 @@ struct upgrade *upgrade_new(struct io *io, const struct upgrade_options *options
     copy_release_text(upgrade->release.version, options->version);
     copy_release_text(upgrade->release.commit, options->commit);
     atomic_init(&upgrade->wants_hold, options->holds_upgrade);
+    upgrade->had_old_drives = storage_format_version(storage) < FEATURE_LEVEL_FLOOR;
     fiber_group_init(&upgrade->users);
     if (cluster != NULL) {
         upgrade->hosts = *options->hosts;
@@ -392,7 +385,21 @@ enum err upgrade_start(struct io *io, struct upgrade *upgrade, struct meta_group
 {
     upgrade->root = root;
     upgrade->meta = meta;
-    if (is_alone(upgrade) && attempt(io, upgrade) == OK)
+    uint32_t level = 0;
+    enum err err = reach_floor(io, upgrade, &level);
+    for (unsigned tries = 1;
+         meta_err_passes(err) && (upgrade->cluster != NULL || tries < START_TRIES_MAX); tries++) {
+        TRY(io_sleep_ms(io, START_RETRY_MS));
+        err = reach_floor(io, upgrade, &level);
+    }
+    /* On a full drive the host must serve reads, and deletions as soon as they fit. The floor takes
+     * no more space than they do, and the task tries again. */
+    if (err != ERR_NO_SPACE)
+        TRY(err);
+    if (!is_gateway(upgrade)) /* after a failure the task tries again, too */
+        (void)storage_raise_format_version(io, upgrade->storage, level);
+    bool is_alone = upgrade->cluster == NULL || cluster_founds(upgrade->cluster);
+    if (is_alone && attempt(io, upgrade) == OK)
         return OK;
     return task_start(io, &UPGRADE_TASK, upgrade, NULL);
 }

@@ -1,15 +1,15 @@
-/* Completes a rolling upgrade: raises the cluster's feature level (meta/features.h) once every
- * member runs a release that supports it.
+/* Raises the cluster's feature level (meta/features.h).
  *
- * Any host may do so, in four steps. It asks every member for its latest level. If all support the
- * new one and no operator holds the upgrade, it commits that decision (upgrade_decision.h). It has
- * each member raise the format version of its drives, after which no member can be rolled back.
- * Only then does it commit the level (I30).
+ * A start raises it to the floor before the host serves. That needs only a quorum, because the
+ * handshake keeps out the releases below the floor.
  *
- * A cluster can skip levels. Once it is at level 6, every host helps to count the existing buckets
- * (meta/quota.h).
+ * The step from the floor to the latest level completes a rolling upgrade. Any host may take it.
+ * It asks every member for its latest level. If all support the new one and no operator holds the
+ * upgrade, it commits that decision (upgrade_decision.h). It has each member raise the format
+ * version of its drives, after which no member can be rolled back. Only then does it commit the
+ * level (I30). An offline member blocks this, unless it has been removed from the --cluster list.
  *
- * An offline member blocks the upgrade, unless it has been removed from the --cluster list.
+ * Every host also helps to count the buckets of a store from before level 6 (meta/quota.h).
  * All functions are called on reactor 0. */
 #pragma once
 #include "meta/group.h"
@@ -25,14 +25,23 @@ struct upgrade_options {
     bool holds_upgrade;
 };
 
+/* For --hold-upgrade, before anything is written to these drives. ERR_PRECONDITION, with a log
+ * line: they are below the floor. */
+enum err upgrade_check_flag(struct io *io, const char *const *directories, uint32_t count);
+
 /* Respond to other hosts from now on. */
 struct upgrade *upgrade_new(struct io *io, const struct upgrade_options *options);
 
-/* Work in the background until the level is the latest and the buckets are counted. A single host
- * and the host that bootstraps a cluster need nobody's consent and make the first attempt, with one
- * step of the count, before this returns. */
+/* Wait until the root has the floor, unless it has no space to commit that. Then work in the
+ * background until the level is the latest and the buckets are counted. A single host and the
+ * founder of a cluster need nobody's consent and make the first attempt, with one step of the
+ * count, before this returns. ERR_PRECONDITION, with a log line: a lower level is held. */
 enum err upgrade_start(struct io *io, struct upgrade *upgrade, struct meta_group *root,
                        struct meta_client *meta);
+
+/* Once a recovered root has adopted the key ranges: wait until they have the root's level. One that
+ * stays unavailable gets it from the coordinator when it returns. Fails only with ERR_CANCELED. */
+enum err upgrade_await_ranges(struct io *io, struct upgrade *upgrade);
 
 /* Raise the level now, for a recovery, even if it is held. The offline members must be upgraded
  * before they return. ERR_UNSUPPORTED: an online host or gateway runs an older release. */

@@ -23,10 +23,7 @@ enum err upgrade_find_status(struct io *io, struct upgrade *upgrade,
     uint32_t level = 0;
     struct upgrade_decision decision;
     TRY(read_state(io, upgrade, &level, &decision));
-    *out_status = (struct upgrade_status){.feature_level = level,
-                                          .is_held = level_has(level, FEATURE_UPGRADE_HOLD)
-                                                         ? decision.is_held
-                                                         : atomic_load(&upgrade->wants_hold)};
+    *out_status = (struct upgrade_status){.feature_level = level, .is_held = decision.is_held};
     return OK;
 }
 
@@ -35,8 +32,6 @@ static enum err decide(struct io *io, struct upgrade *upgrade, bool holds)
     uint32_t level = 0;
     struct upgrade_decision decision;
     TRY(read_state(io, upgrade, &level, &decision));
-    if (!level_has(level, FEATURE_UPGRADE_HOLD))
-        return ERR_UNSUPPORTED;
     if (holds && decision.finalized_level > level)
         return ERR_STALE;
     if (holds ? decision.is_held : decision.finalized_level >= FEATURE_LEVEL_LATEST)

@@ -13,18 +13,18 @@ enum err upgrade_find_status(struct io *io, struct upgrade *upgrade,
                              struct upgrade_status *out_status);
 
 /* Keep the feature level where it is until upgrade_finalize, across restarts and releases.
- * ERR_STALE: an upgrade is being finalized. ERR_UNSUPPORTED: the level is 4. */
+ * ERR_STALE: an upgrade is being finalized. */
 enum err upgrade_hold(struct io *io, struct upgrade *upgrade);
 
-/* End the hold, and wait until the level is the latest. ERR_UNSUPPORTED: the level is 4.
+/* End the hold, and wait until the level is the latest.
  * ERR_MISMATCH: a host is offline, or a host or gateway runs an older release; nothing changed. */
 enum err upgrade_finalize(struct io *io, struct upgrade *upgrade);
 
 enum { RELEASE_TEXT_BYTES = 48, UPGRADE_HOSTS_MAX = 129 };
 struct host_release {
     uint64_t node_id;
-    uint32_t format_version;          /* the latest that it supports; 0: it did not respond */
-    char version[RELEASE_TEXT_BYTES]; /* both are empty before format version 11 */
+    uint32_t format_version; /* the latest that it supports; 0: it did not respond */
+    char version[RELEASE_TEXT_BYTES];
     char commit[RELEASE_TEXT_BYTES];
 };
 /* Ask the members which release they run, for at most two seconds. Returns their number. */

@@ -420,7 +420,7 @@ static void disturb(struct world *world)
         sim_reset_connections(from, world->hosts[(first + 1) % world->host_count].machine);
 }
 
-/* From the first moment of a new cluster, which then still raises its feature level. */
+/* From the first moment of a new cluster. */
 static void no_request_conflicts_with_itself(struct world *world)
 {
     enum { CLIENTS_MAX = 3, ROUNDS = 10, STEP_MS = 10, STEPS_MAX_TOTAL = 100000 };

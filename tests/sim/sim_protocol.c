@@ -197,7 +197,6 @@ static void set_key(struct world *world, const char *options)
 
 static void prepare(struct world *world)
 {
-    pass_time(world, 20 * SECOND_NS); /* the feature level rises */
     set_key(world, "");
 }
 

@@ -104,10 +104,6 @@ void request_perform(struct io *io, const struct requester *requester,
     *out_status = memory->exchange.responded ? memory->exchange.status : 0;
     if (requester->encrypts)
         sim_encryption_check_response(memory, request->method, request->target);
-    /* Encryption is refused until a new cluster has raised its feature level. */
-    if (requester->encrypts && *out_status == 501 &&
-        memmem(memory->answer.data, memory->answer.bytes, "upgrade", strlen("upgrade")) != NULL)
-        *out_status = 503;
     if (requester->verbose) {
         struct slice said = slice_first(bytes_slice(&memory->answer), *out_status >= 400 ? 300 : 0);
         fprintf(stderr, "%llu %s %s %zu -> %u %.*s\n",

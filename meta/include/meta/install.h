@@ -14,8 +14,10 @@
 
 /* Complete all earlier changes of the cluster's scope. Fails while any range is unavailable. */
 enum err meta_install_cluster(struct io *io, struct meta_client *client);
-/* The same for a bucket. Call it after reading a setting from the root and before telling anyone,
- * who may rely on it for every key although its writer has not been acknowledged. */
+/* Likewise, but goes on past unavailable ranges. ERR_BUSY: there was one. */
+enum err meta_install_cluster_available(struct io *io, struct meta_client *client);
+/* As meta_install_cluster, for a bucket. Call it after reading a setting from the root and before
+ * telling anyone, who may rely on it for every key although its writer is not acknowledged. */
 enum err meta_install_bucket(struct io *io, struct meta_client *client, uint64_t bucket_id);
 /* Mark every scope pending, in bounded steps, because a recovery or a restore may have left ranges
  * behind the root or ahead of it. Repeat it after a failure. */

@@ -24,7 +24,6 @@ static void link_sites(struct io *io, struct run *run)
         site_start_hosts(&run->sites[i]);
     for (unsigned i = 0; i < SITES; i++)
         site_wait_until_united(io, &run->sites[i]);
-    run_sleep(io, 3000); /* a new cluster raises its feature level */
     clients_prepare(io, run);
     renames_prepare(io, run);
     if (run->plan.is_pair)

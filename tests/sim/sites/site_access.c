@@ -161,7 +161,6 @@ static void script_fiber(struct io *io, void *argument)
     (void)io_set_deadline(io, UINT64_MAX);
     for (unsigned i = 0; i < SITES; i++)
         drill_restart(io, &run->sites[i]);
-    run_sleep(io, 3000); /* a new cluster raises its feature level */
     secrets_begin(io, drill.primary, &drill.readers.secrets);
     put(io, drill.primary, "/stuck");
     pair_add(io, run);

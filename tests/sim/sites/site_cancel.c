@@ -426,7 +426,6 @@ static void begin_pair(struct io *io, struct trial *trial)
     struct run *run = trial->drill.run;
     for (unsigned i = 0; i < SITES; i++)
         drill_restart(io, &run->sites[i]);
-    run_sleep(io, 3000); /* a new cluster raises its feature level */
     writers_create_buckets(io, trial->drill.primary);
     readers_begin(io, trial->drill.primary, &trial->drill.readers);
     (void)status_of(io, trial->drill.primary,

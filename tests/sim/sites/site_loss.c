@@ -199,7 +199,6 @@ static void script_fiber(struct io *io, void *argument)
     (void)io_set_deadline(io, UINT64_MAX);
     for (unsigned i = 0; i < SITES; i++)
         drill_restart(io, &run->sites[i]);
-    run_sleep(io, 3000); /* a new cluster raises its feature level */
     contents_change(io, drill.primary, &contents, STEPS);
     readers_begin(io, drill.primary, &drill.readers);
     pair_add(io, run);

@@ -7,7 +7,6 @@
 #include "meta/features.h"
 #include "meta/voters.h"
 #include "node/health.h"
-#include "node_roles.h"
 #include "outdated_host.h"
 #include "removal_files.h"
 #include "rpc/gateway_id.h"
@@ -322,6 +321,15 @@ static enum clock_quorum find_members_quorum(void *context)
 
 /* --- life --- */
 
+/* A new host of release 0.14.0 asks whether the cluster can have its roles and its drives. */
+static enum err handle_version(struct io *io, void *context, const struct rpc_arrival *arrival,
+                               struct rpc_answer *answer)
+{
+    (void)io, (void)context, (void)arrival;
+    bytes_append_byte(&answer->head, FEATURE_LEVEL_FLOOR);
+    return OK;
+}
+
 /* Completes `with` from the drives. The fence is loaded. */
 static enum err open_from_drives(struct io *io, const struct node_options *options,
                                  struct node_cluster *cluster, struct cluster_options with)
@@ -344,6 +352,8 @@ static enum err open_from_drives(struct io *io, const struct node_options *optio
     with.starts_min = cluster->fence->own.number << 32;
     enum err err = cluster_open(io, &with, &cluster->cluster);
     OPENSSL_cleanse(kept.data, kept.bytes);
+    if (err == OK)
+        cluster_allow_growth(cluster->cluster);
     return err;
 }
 
@@ -392,7 +402,6 @@ static enum err open_cluster(struct io *io, const struct node_options *options,
         .has_quorum = has_quorum,
         .discard_votes = options->accepts_loss ? discard_votes : NULL,
         .keep_replaced = keep_replaced,
-        .check_growth = node_roles_check_growth,
         .context = cluster,
     };
     memcpy(with.cluster_id, identity->cluster_id, sizeof with.cluster_id);
@@ -411,8 +420,7 @@ enum err node_cluster_open_anonymous(struct io *io, const struct node_options *o
                                    .metrics = options->metrics};
     memcpy(with.cluster_id, cluster_id, sizeof with.cluster_id);
     TRY(open_from_drives(io, options, cluster, with));
-    cluster->home = io;
-    node_roles_serve(cluster);
+    rpc_handle(cluster_rpc(cluster->cluster), KIND_FORMAT_VERSION, handle_version, NULL);
     *out_cluster = TAKE(cluster->cluster);
     return OK;
 }
@@ -436,7 +444,7 @@ enum err node_cluster_open(struct io *io, const struct node_options *options,
                 .rpc = cluster_rpc(cluster->cluster), .find_hub = find_hub, .context = cluster});
     rpc_handle(cluster_rpc(cluster->cluster), KIND_SEAL_KEY, handle_key, cluster);
     host_traces_serve(cluster_rpc(cluster->cluster), options);
-    node_roles_serve(cluster);
+    rpc_handle(cluster_rpc(cluster->cluster), KIND_FORMAT_VERSION, handle_version, NULL);
     cluster->clock = cluster_clock_new(io, cluster_rpc(cluster->cluster),
                                        cluster_connections(cluster->cluster), options->metrics);
     connections_announce_skipped(cluster_connections(cluster->cluster),
@@ -454,7 +462,6 @@ enum err node_cluster_meet(struct io *io, const struct node_options *options,
         removal_marker_write(io, options);
     }
     TRY(err);
-    TRY(node_roles_check_level(io, cluster));
     memcpy(out_identity->cluster_id, cluster_id_of(cluster->cluster),
            sizeof out_identity->cluster_id);
     return OK;

@@ -181,10 +181,8 @@ static void note_level(struct upgrade *upgrade, uint32_t level)
 {
     gauge_set(upgrade->level_gauge, level);
     meta_group_note_feature_level(upgrade->root, level);
-    if (upgrade->cluster != NULL) {
-        cluster_allow_growth(upgrade->cluster);
+    if (upgrade->cluster != NULL)
         cluster_advance_starts(upgrade->cluster);
-    }
 }
 
 static bool is_gateway(const struct upgrade *upgrade)

@@ -1,12 +1,8 @@
 /* See activity.h. */
 #include "activity.h"
 
-#include "meta/features.h"
 #include "node_core.h"
-#include "runtime/deadline.h"
 #include "trace_queues.h"
-
-#define LEVEL_NS (100 * IO_NS_PER_MS) /* a trace must work while the metadata is down */
 
 static_assert((int)LOAD_TICK_S == (int)HISTORY_SAMPLE_S, "one task serves both");
 static_assert((int)LOAD_NAME_BYTES_MAX >= (int)META_ACCESS_NAME_BYTES_MAX, "every user is ranked");
@@ -33,13 +29,6 @@ void activity_free(struct activity *activity)
     mem_free(activity);
 }
 
-static void trace(struct io *io, struct activity *activity, struct gateway_request request)
-{
-    if (!activity->traces_causes)
-        request.cause = request.waited_for = NULL;
-    trace_queues_add(activity->traces, &request, io_wall_ms(io));
-}
-
 void activity_record(struct io *io, void *context, const struct gateway_request *request)
 {
     struct activity *activity = context;
@@ -55,7 +44,7 @@ void activity_record(struct io *io, void *context, const struct gateway_request 
     load_table_add(activity->loads[LOAD_OF_BUCKETS], reactor, request->bucket,
                    request->bucket_exists, &load);
     if (trace_queues_are_open(activity->traces))
-        trace(io, activity, *request);
+        trace_queues_add(activity->traces, request, io_wall_ms(io));
     if (activity->log != NULL)
         activity->log(activity->log_context, request);
 }
@@ -77,10 +66,6 @@ const struct task_type ACTIVITY_TASK = TASK("traffic", tick, LOAD_TICK_S * 1000)
 static enum err handle_trace(struct io *io, void *context, struct codec *in, struct codec *out)
 {
     const struct node *node = context;
-    uint32_t level = 0;
-    if (!node->activity->traces_causes &&
-        WITH_TIMEOUT(io, LEVEL_NS, meta_feature_level(io, node->meta_client, &level)) == OK)
-        node->activity->traces_causes = level_has(level, FEATURE_TRACE_CAUSES);
     struct trace_poll poll = {0};
     struct trace_page page;
     trace_poll_code(in, &poll);

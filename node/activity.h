@@ -8,7 +8,6 @@ struct activity {
     struct trace_queues *traces;
     void (*log)(void *context, const struct gateway_request *request); /* or NULL */
     void *log_context;
-    _Atomic bool traces_causes; /* every host can decode them */
     struct traffic_history history;
 };
 

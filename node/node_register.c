@@ -288,7 +288,7 @@ static const char *why_unfenced(struct io *io, const struct node_register *reg)
                "besides the meta hosts (seven with three or more parity shards), and if there are "
                "zones, an even spread over them";
     if (status->info.id == 0)
-        return "the register is created once all hosts run this release and are online";
+        return "the register is created once all hosts are online";
     if (!status->is_known_to_all)
         return "a host has not learned of the register yet";
     return NULL;

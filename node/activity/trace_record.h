@@ -36,7 +36,7 @@ enum trace_text {
     TRACE_ACCESS_KEY,
     TRACE_SOURCE,
     TRACE_AGENT,
-    TRACE_CAUSE, /* earlier releases cannot decode a record that has this or the next */
+    TRACE_CAUSE,
     TRACE_WAITED_FOR,
     TRACE_TEXTS,
 };

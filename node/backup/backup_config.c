@@ -2,7 +2,6 @@
 #include "backup_config.h"
 
 #include "meta/catalog.h"
-#include "meta/features.h"
 #include "meta/settings.h"
 
 #include <assert.h>
@@ -108,12 +107,10 @@ enum err backup_config_find(struct io *io, struct meta_client *meta,
 enum err backup_config_publish(struct io *io, struct meta_client *meta, const char *location)
 {
     AUTO_VALUE(bytes) stored = {.max = META_SETTING_BYTES_MAX};
-    uint32_t level = 0;
-    TRY(meta_feature_level(io, meta, &level));
     enum err err = meta_setting_find(io, meta, SETTING_BACKUP_PLACE, 0, &stored);
     if (err != ERR_NOT_FOUND)
         TRY(err);
-    if (!level_has(level, FEATURE_BACKUP_PLACE) || slice_equal_text(bytes_slice(&stored), location))
+    if (slice_equal_text(bytes_slice(&stored), location))
         return OK;
     TRY(meta_setting_put(io, meta, SETTING_BACKUP_PLACE, 0, NULL, slice_of_text(location)));
     (void)meta_catalog_flush(io, meta); /* or the hosts catch up by themselves */

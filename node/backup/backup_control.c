@@ -3,7 +3,6 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/secret_file.h"
-#include "meta/features.h"
 #include "runtime/task.h"
 
 #include <stdio.h>
@@ -106,19 +105,6 @@ static void wrap_on_lane(struct lane *lane, void *argument)
     job->err = backup_key_wrap(job->passphrase, job->keys, job->key);
 }
 
-/* Fit the destination to what the cluster's format version can store. */
-static enum err apply_level(struct io *io, struct meta_client *meta,
-                            struct backup_destination *destination)
-{
-    uint32_t level = 0;
-    TRY(meta_feature_level(io, meta, &level));
-    destination->is_direct = !level_has(level, FEATURE_BACKUP_TOKENS);
-    if (!level_has(level, FEATURE_BACKUPS) ||
-        (destination->is_direct && destination->session_token[0] != '\0'))
-        return FAIL(ERR_UNSUPPORTED, "feature level=%u", level);
-    return OK;
-}
-
 static void backup_destination_deinit(struct backup_destination *destination)
 {
     explicit_bzero(destination, sizeof *destination);
@@ -140,7 +126,7 @@ enum err backup_runner_configure(struct io *io, struct backup_runner *runner,
     if (plan->interval_s > BACKUP_INTERVAL_S_MAX)
         return refuse(out_cause, "the interval must be at most 366 days");
     AUTO_VALUE(backup_destination) destination = plan->destination;
-    TRY(apply_level(io, runner->options.meta, &destination));
+    destination.is_direct = false;
     TRY(check_destination(io, runner, &destination, out_cause));
 
     struct backup_config config = {

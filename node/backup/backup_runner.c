@@ -260,11 +260,8 @@ static enum err write_backup(struct io *io, struct run *run, struct backup_entry
     backup_entry_set_name(out_entry, header.snapshot.cluster_id);
     uint64_t last_bytes = run->view.status.last.bytes, tried_bytes = run->runner->written_bytes;
     run->store->expected_bytes = last_bytes > tried_bytes ? last_bytes : tried_bytes;
-    /* The previous release cannot read continuation files. */
     AUTO(backup_store) continuation = NULL;
-    if (level_has(header.format_version, FEATURE_BACKUP_CONTINUATION))
-        err = backup_runner_open(io, run->runner, &run->view.config, &continuation,
-                                 run->store->cause);
+    err = backup_runner_open(io, run->runner, &run->view.config, &continuation, run->store->cause);
     source.continuation = continuation;
     if (err == OK)
         err = backup_write(io, run->store, out_entry->name, &source);
@@ -463,9 +460,7 @@ static void publish_once(struct io *io, struct backup_runner *runner,
                          const struct backup_view *view)
 {
     struct meta_client *meta = runner->options.meta;
-    uint32_t level = 0;
-    if (runner->has_published || meta_feature_level(io, meta, &level) != OK ||
-        !level_has(level, FEATURE_BACKUP_PLACE))
+    if (runner->has_published)
         return;
     runner->has_published = view->status.last.name[0] == '\0' ||
                             backup_config_publish(io, meta, view->config.location) == OK;

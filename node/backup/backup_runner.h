@@ -50,8 +50,8 @@ struct backup_plan {
     uint8_t cost_log2; /* of the passphrase; 0: BACKUP_COST_LOG2 */
 };
 /* Check the destination and store the configuration. The first backup follows at once. ERR_INVALID:
- * the plan or the destination is unusable, and `out_cause` says why. ERR_UNSUPPORTED: the cluster
- * is below FEATURE_LEVEL_7. Others: meta/client.h. */
+ * the plan or the destination is unusable, and `out_cause` says why.
+ * Others: meta/client.h. */
 enum err backup_runner_configure(struct io *io, struct backup_runner *runner,
                                  const struct backup_plan *plan,
                                  char out_cause[BACKUP_CAUSE_BYTES]);

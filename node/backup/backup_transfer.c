@@ -48,11 +48,6 @@ static enum err end_continuation(struct io *io, struct writer *writer)
 static enum err begin_continuation(struct io *io, struct writer *writer)
 {
     struct backup_store *store = writer->continuation;
-    if (store == NULL)
-        return backup_store_fail(writer->first, ERR_LIMIT,
-                                 "the backup exceeds %" PRIu64 " MiB, and needs format version 11 "
-                                 "to continue in another file; finish the upgrade",
-                                 writer->bytes >> 20);
     TRY(end_continuation(io, writer));
     AUTO_STRING name = backup_file_name(writer->name, writer->bytes);
     writer->file_offset = writer->bytes;

@@ -14,7 +14,7 @@ struct backup_source {
     backup_progress_fn *progress;
     void *context;
     /* A second store of the same destination, which writes the continuation files while the first
-     * file is open. NULL: the backup fails unless it fits in one file. */
+     * file is open. */
     struct backup_store *continuation;
 };
 /* Write the snapshot as the backup `name`. After an error it is absent or complete. */

@@ -1,6 +1,5 @@
 /* Announces stops and ends them. See node/maintenance.h. */
 #include "base/log.h"
-#include "meta/features.h"
 #include "node_core.h"
 #include "readiness.h"
 #include "runtime/deadline.h"
@@ -77,20 +76,11 @@ enum err node_announce_stop(struct io *io, struct node *node, const struct stop_
                             uint32_t seconds, bool force, struct stop_verdict *out_verdict)
 {
     assert(seconds > 0 && seconds <= PLANNED_STOP_S_MAX);
-    uint32_t level = 0;
-    TRY(meta_feature_level(io, node->meta_client, &level));
     enum err err = ERR_PRECONDITION;
     for (unsigned i = 0; err == ERR_PRECONDITION && i < TRIES_MAX; i++) {
         AUTO(stop_check) check = NULL;
         TRY(stop_check_begin(io, node, &check));
         TRY(stop_check_add(check, hosts));
-        for (uint32_t j = 0; j < hosts->count; j++) {
-            /* An older coordinator would not defer the rebuild. Releasing a host that waits in
-             * node_prepare_stop must be possible nevertheless, or the upgrade could not end. */
-            if (!level_has(level, FEATURE_PLANNED_STOPS) &&
-                !(force && planned_stops_find(&check->stops, hosts->ids[j]).is_terminating))
-                return FAIL(ERR_UNSUPPORTED, "announced stops need feature level 12");
-        }
         if (!force)
             (void)stop_check_run(io, node, check); /* the verdict has the error */
         *out_verdict = check->verdict;

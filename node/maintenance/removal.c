@@ -5,7 +5,6 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "cluster/cluster.h"
-#include "meta/features.h"
 #include "meta/recovery.h"
 #include "node/health.h"
 #include "node/maintenance.h"
@@ -19,7 +18,6 @@
 enum {
     TRIES_MAX = 8,
     NAME_SHOWN_BYTES = 300,
-    LEARNERS_MAX = 9, /* of a Raft membership */
 };
 
 #define STOPS_REMEDY "wait until they have restarted, or see `shale admin hosts stops`"
@@ -77,7 +75,6 @@ struct roll {
     struct departing_host hosts[CLUSTER_HOSTS_MAX];
     bool online[CLUSTER_HOSTS_MAX];
     struct planned_stops stops;
-    bool all_have_replicas; /* below feature level 9, until they stop */
 };
 
 static void list_members(struct node *node, struct roll *out)
@@ -199,10 +196,6 @@ static enum err check_voters(struct node *node, const struct roll *roll,
                       "%u of %u %s would remain, and the metadata needs 3 to tolerate a host "
                       "failure; add a host first, or pass --allow-lower-parity",
                       remaining, eligible, hosts);
-    if (roll->all_have_replicas && roll->count > voters + LEARNERS_MAX)
-        return refuse(ERR_INVALID, out_text,
-                      "%u of %u hosts cannot leave at once; shrink to 5 hosts first", leaving,
-                      eligible);
     return OK;
 }
 
@@ -360,17 +353,10 @@ static enum err try_removal(struct io *io, struct node *node, const struct remov
 enum err node_remove_hosts(struct io *io, struct node *node, const struct removal_request *request,
                            struct removal_outcome *out_outcome)
 {
-    uint32_t level = 0;
     memset(out_outcome, 0, sizeof *out_outcome);
     if (node_cluster(node) == NULL)
         return refuse(ERR_INVALID, out_outcome->refusal, "this server is not part of a cluster");
-    TRY(meta_feature_level(io, node_meta_client(node), &level));
-    if (!level_has(level, FEATURE_HOST_REMOVAL))
-        return refuse(ERR_INVALID, out_outcome->refusal,
-                      "not all hosts are known to run this release; finish the upgrade first. If "
-                      "a host is gone for good, restart the others without it in --cluster");
     AUTO_FREE struct attempt *attempt = mem_new(struct attempt);
-    attempt->roll.all_have_replicas = !level_has(level, FEATURE_REPLICA_CAP);
     enum err err = ERR_PRECONDITION;
     for (unsigned i = 0; i < TRIES_MAX && err == ERR_PRECONDITION; i++)
         err = try_removal(io, node, request, attempt, out_outcome);

@@ -3,7 +3,6 @@
 
 #include "base/log.h"
 #include "base/mem.h"
-#include "meta/features.h"
 #include "meta/install.h"
 #include "range_survey.h"
 #include "runtime/task.h"
@@ -252,7 +251,6 @@ static enum err act(struct io *io, struct range_coordinator *coordinator,
 static enum err run_round(struct io *io, struct range_coordinator *coordinator)
 {
     AUTO(range_survey) survey = NULL;
-    TRY(meta_feature_require(io, coordinator->options.meta, FEATURE_RANGES));
     TRY(range_survey_take(io, coordinator->options.meta, &survey));
     (void)io_set_deadline(io, io_now_ns(io) + CALL_NS);
     struct range_layout layout = {.range_count = survey->directory->count};

@@ -16,10 +16,9 @@ struct range_settings {
 
 uint64_t range_threshold_min(enum range_threshold threshold);
 
-/* Linearizable, and available at every feature level. The defaults depend on this host. */
+/* Linearizable. The defaults depend on this host. */
 enum err range_settings_read(struct io *io, struct meta_client *meta, bool is_single_host,
                              struct range_settings *out_settings);
-/* Works before FEATURE_LEVEL_10, because the first split can follow the upgrade at once and is
- * final. Older hosts store a setting without reading it. Errors: meta_setting_put. */
+/* Errors: meta_setting_put. */
 enum err range_threshold_put(struct io *io, struct meta_client *meta,
                              enum range_threshold threshold, uint64_t value);

@@ -5,7 +5,6 @@
 #include "base/host_role.h"
 #include "base/log.h"
 #include "base/mem.h"
-#include "meta/features.h"
 #include "meta/removal.h"
 #include "meta/voters.h"
 #include "runtime/deadline.h"
@@ -232,12 +231,8 @@ static enum err create(struct io *io, struct acceptor_maintenance *m,
 {
     struct root_lease *lease = m->with.lease;
     struct acceptor_set acceptors = newcomers_of(m, wanted);
-    uint32_t level = 0;
     if (wanted->count == 0 || acceptors.count < acceptors_count(&m->layout) ||
         !storage_is_bootstrapped(m->with.storage))
-        return OK;
-    TRY(meta_feature_level(io, lease->meta, &level));
-    if (!level_has(level, FEATURE_REGISTER))
         return OK;
     TRY(root_lease_drop(io, lease, 0));
     struct register_record record = {

@@ -1,4 +1,4 @@
-/* The coordinator's care for the register: it creates one at feature level 10, keeps its acceptors
+/* The coordinator's care for the register: it creates one, keeps its acceptors
  * where acceptor_placement.h wants them, replaces lost ones, and retires the register when the
  * layout no longer allows one. It runs on the fiber of the root lease, after each renewal. */
 #pragma once

@@ -131,7 +131,7 @@ static bool leads(const struct host_lease *lease)
 static bool is_newer(const struct register_info *info, const struct register_info *own)
 {
     if (info->id == 0 && own->id == 0)
-        return false; /* so no file is written below feature level 10 */
+        return false; /* a cluster that never had a register needs no file */
     if (info->value.incarnation != own->value.incarnation)
         return true;
     return info->generation != own->generation
@@ -362,18 +362,6 @@ static enum err ask_leader(struct io *io, struct host_lease *lease,
     return codec_finish(&codec, "lease response");
 }
 
-/* The leader runs a release without leases, so the record can be read, and should not exist. */
-static bool follow_older_release(struct io *io, struct host_lease *lease)
-{
-    uint64_t end_ns = 0;
-    if (root_lease_load(io, &lease->root, &end_ns) != OK || end_ns == 0)
-        return false;
-    extend(lease, end_ns);
-    lease->status.obstacle = LEASE_OBSTACLE_NONE;
-    update_waiver(lease);
-    return true;
-}
-
 static bool follow(struct io *io, struct host_lease *lease)
 {
     struct sublease_response response = {0};
@@ -383,7 +371,7 @@ static bool follow(struct io *io, struct host_lease *lease)
     enum err err = ask_leader(io, lease, &response);
     if (err != OK) {
         lease->status.obstacle = LEASE_OBSTACLE_NO_LEADER;
-        return err == ERR_UNSUPPORTED && follow_older_release(io, lease);
+        return false;
     }
     extend(lease, asked_ns + response.remainder_ns);
     lease->status = response.status;

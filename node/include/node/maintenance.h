@@ -38,7 +38,7 @@ void node_note_shutdown(struct node *node);
 /* The stops that are announced or awaited now. */
 enum err node_list_stops(struct io *io, struct node *node, struct planned_stops *out_stops);
 /* If the hosts can stop, or `force` is set, defer the rebuild of their data until they have
- * restarted, for 1..PLANNED_STOP_S_MAX seconds at most. ERR_UNSUPPORTED during an upgrade. */
+ * restarted, for 1..PLANNED_STOP_S_MAX seconds at most. */
 enum err node_announce_stop(struct io *io, struct node *node, const struct stop_hosts *hosts,
                             uint32_t seconds, bool force, struct stop_verdict *out_verdict);
 /* A host without a planned stop is no error. */

@@ -13,8 +13,8 @@ struct host_traffic {
     struct traffic traffic;
 };
 
-/* The traffic of this host, then of each other host or gateway that responds within a second;
- * hosts of format version 4 never do. Returns the number of hosts, at least 1. */
+/* The traffic of this host, then of each other host or gateway that responds within a second.
+ * Returns the number of hosts, at least 1. */
 uint32_t node_traffic_collect(struct io *io, struct node *node,
                               struct host_traffic out_hosts[NODE_TRAFFIC_HOSTS_MAX]);
 
@@ -22,7 +22,7 @@ uint32_t node_traffic_collect(struct io *io, struct node *node,
  * counted by operation, and are all in `other`. Must not wait. */
 typedef void operations_fn(void *context, const struct callee *callee,
                            const struct load_list *list);
-/* Call `visit` for each callee that responds; those before format version 12 never do. */
+/* Call `visit` for each callee that responds. */
 void node_traffic_operations(struct io *io, struct node *node, struct callees *callees,
                              operations_fn *visit, void *context);
 

@@ -9,7 +9,6 @@
 #include "digest_add.h"
 #include "gateway/permissions.h"
 #include "kms/merge.h"
-#include "meta/features.h"
 #include "meta/iterators.h"
 #include "meta/ranges.h"
 #include "meta/recovery.h"
@@ -56,11 +55,7 @@ static enum err find_due_mark(struct io *io, struct node *node, uint8_t out_mark
     AUTO(range_directory) directory = NULL;
     uint64_t recovery_id = 0;
     uint64_t ranges = 0;
-    uint32_t level = 0;
     TRY(find_hold(io, node, &recovery_id));
-    TRY(meta_feature_level(io, node_meta_client(node), &level));
-    if (!level_has(level, FEATURE_CATALOG_MERGE))
-        return ERR_NOT_FOUND;
     TRY(meta_ranges_list(io, node_meta_client(node), &directory));
     for (uint32_t i = 0; i < directory->count; i++)
         ranges = digest_add(ranges, directory->entries[i].range.group);
@@ -97,9 +92,6 @@ static enum err merge_catalog(struct io *io, struct pass *pass, const struct met
 {
     struct meta_client *meta = node_meta_client(pass->node);
     bool conflict = false;
-    /* The root may have missed the upgrade. */
-    if (level_has(meta_catalog_level(catalog), FEATURE_CATALOG_MERGE))
-        TRY(meta_feature_level_raise(io, meta, FEATURE_CATALOG_MERGE));
     TRY(meta_catalog_merge_layout(io, meta, catalog, &conflict));
     TRY(meta_catalog_merge_access(io, meta, catalog, permissions_check_user));
     if (pass->needs_only_root)

@@ -4,7 +4,7 @@
 #include "node/version_audit.h"
 
 /* The ids of SETTING_CHECK. */
-enum check_row { CHECK_RESULT, CHECK_PROGRESS, CHECK_ROWS };
+enum check_row { CHECK_RESULT, CHECK_PROGRESS };
 
 /* Reasons for a check other than a recovery; a bit each. */
 enum { CHECK_FOR_KEYS = 1, CHECK_FOR_LOSSES = 2 };

@@ -31,14 +31,12 @@ enum {
 
 struct checker {
     struct node *node;
-    struct check_record unshared[CHECK_ROWS];
     uint64_t repeat_ns;
 };
 
 /* The cluster and the last result at one moment. */
 struct situation {
     struct checker *checker;
-    bool is_shared; /* the rows are in the metadata */
     struct check_basis basis;
     struct check_record result;
     bool lacks_catalog; /* that of an offline host has yet to be merged; set by `open_audit` */
@@ -65,10 +63,9 @@ static enum err load(struct io *io, const struct situation *now, enum check_row 
                      struct check_record *out_record)
 {
     AUTO_VALUE(bytes) value = {.max = META_SETTING_BYTES_MAX};
-    *out_record = now->is_shared ? (struct check_record){0} : now->checker->unshared[row];
-    enum err err = now->is_shared ? meta_setting_find(io, node_meta_client(now->checker->node),
-                                                      SETTING_CHECK, row, &value)
-                                  : ERR_NOT_FOUND;
+    *out_record = (struct check_record){0};
+    enum err err =
+        meta_setting_find(io, node_meta_client(now->checker->node), SETTING_CHECK, row, &value);
     if (err != OK)
         return err == ERR_NOT_FOUND ? OK : err;
     struct codec codec = codec_reader(bytes_slice(&value));
@@ -83,9 +80,7 @@ static enum err replace(struct io *io, const struct situation *now, enum check_r
     AUTO_VALUE(bytes) old_value = encode(*before);
     AUTO_VALUE(bytes) new_value = encode(*after);
     struct slice expected = bytes_slice(&old_value);
-    if (!now->is_shared)
-        now->checker->unshared[row] = *after;
-    if (!now->is_shared || slice_equal(expected, bytes_slice(&new_value)))
+    if (slice_equal(expected, bytes_slice(&new_value)))
         return OK;
     return meta_setting_put(io, node_meta_client(now->checker->node), SETTING_CHECK, row, &expected,
                             bytes_slice(&new_value));
@@ -125,22 +120,19 @@ static enum err look(struct io *io, struct node *node, struct situation *out_now
     struct storage *storage = node_storage(node);
     struct meta_recovery recovery;
     struct kms_host own;
-    uint32_t level = 0;
     if (node_checker(node) == NULL)
         return FAIL(ERR_BUSY, "the host is starting");
-    TRY(meta_feature_level(io, node_meta_client(node), &level));
     TRY(meta_recovery_find(io, node_meta_client(node), &recovery));
     TRY(kms_report_read(io, node_kms(node), storage_identity_of(storage)->node_id, &own));
     *out_now = (struct situation){
         .checker = node_checker(node),
-        .is_shared = level_has(level, FEATURE_VERSION_CHECK),
         .basis = {.recovery = recovery.id,
                   .reasons = (own.report.problem[0] != '\0' ? CHECK_FOR_KEYS : 0u) |
                              (audit_may_miss_losses(storage) ? CHECK_FOR_LOSSES : 0u)}};
     if (recovery.holds)
         TRY(digest_hold(io, node, &recovery, &out_now->basis.hold));
-    /* A pass of an earlier release has overlooked held originals, so it is repeated. */
-    if (recovery.holds && level_has(level, FEATURE_HELD_ORIGINALS))
+    /* A stored pass from before this level has overlooked held originals, so it is repeated. */
+    if (recovery.holds)
         out_now->basis.hold = digest_add(out_now->basis.hold, FEATURE_HELD_ORIGINALS);
     return load(io, out_now, CHECK_RESULT, &out_now->result);
 }
@@ -281,10 +273,9 @@ static bool count_version(const struct version_audit *walk, const struct list_en
     return true;
 }
 
-static bool runs_here(const struct situation *now)
+static bool runs_here(struct node *node)
 {
-    struct node *node = now->checker->node;
-    return !now->is_shared || (node_is_coordinator(node) && !node_reads_only(node));
+    return node_is_coordinator(node) && !node_reads_only(node);
 }
 
 /* A change of the drives does not restart a pass, or one unstable drive would prevent any
@@ -349,7 +340,7 @@ static enum err run_pass(struct io *io, struct situation *now)
         TRY(replace(io, now, CHECK_PROGRESS, &pass->stored, &pass->record));
         pass->stored = pass->record;
         TRY(look(io, now->checker->node, now));
-        if (!runs_here(now) || io_canceled(io))
+        if (!runs_here(now->checker->node) || io_canceled(io))
             return ERR_CANCELED;
         TRY(step(io, now, pass));
     }
@@ -363,11 +354,7 @@ static enum err tick(struct io *io, struct task *task)
 {
     struct checker *checker = task->owner;
     struct situation now;
-    uint32_t level = 0;
-    TRY(meta_feature_level(io, node_meta_client(checker->node), &level));
-    now.checker = checker;
-    now.is_shared = level_has(level, FEATURE_VERSION_CHECK);
-    if (!runs_here(&now))
+    if (!runs_here(checker->node))
         return task_idle(task);
     TRY(look(io, checker->node, &now));
     uint64_t begun_ns = io_now_ns(io);

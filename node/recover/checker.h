@@ -1,5 +1,4 @@
-/* The background work behind node/recovery_check.h. Below format version 11 the metadata cannot
- * store a result, so each host makes its own pass and keeps the result in memory. On reactor 0. */
+/* The background work behind node/recovery_check.h. On reactor 0. */
 #pragma once
 #include "check_record.h"
 #include "node/health.h"

@@ -7,7 +7,6 @@
 #include "cluster/cluster.h"
 #include "digest_add.h"
 #include "lost_found_task.h"
-#include "meta/features.h"
 #include "meta/iterators.h"
 #include "meta/lost_found_bucket.h"
 #include "meta/offline.h"
@@ -45,7 +44,7 @@ void search_report_walk(struct codec *codec, struct search_report *report)
 }
 
 struct progress {
-    bool holds;                  /* and the feature level allows a search */
+    bool holds;
     bool is_merging;             /* catalogs */
     struct search_report wanted; /* of the records, without its counts */
     struct search_report own, records;
@@ -59,10 +58,8 @@ static enum err read_recovery(struct io *io, struct node *node, struct progress 
     struct meta_client *meta = node_meta_client(node);
     struct meta_recovery record;
     struct catalog_merge_status merge;
-    uint32_t level = 0;
-    TRY(meta_feature_level(io, meta, &level));
     TRY(meta_recovery_find(io, meta, &record));
-    progress->holds = record.holds && level_has(level, FEATURE_LOST_FOUND);
+    progress->holds = record.holds;
     if (!progress->holds)
         return OK;
     TRY(catalog_merge_find(io, node, &merge));

@@ -3,11 +3,9 @@
 
 #include "base/log.h"
 #include "base/mem.h"
-#include "meta/features.h"
 #include "meta/range_recovery.h"
 #include "meta/recovery.h"
 #include "runtime/task.h"
-#include "storaged/catalog.h"
 
 #include <inttypes.h>
 
@@ -25,45 +23,6 @@ struct node_recovery {
     struct gauge *hold, *diverged, *conflict;
 };
 
-/* A catalog from the history that a forced recovery left behind can show that data has moved to
- * places which the recovered map does not know. The storage makes the comparison for a restore.
- * From FEATURE_LEVEL_11 the catalog is merged instead (catalog_merger.h). */
-static enum err report_catalog(struct io *io, const struct node_recovery *recovery,
-                               const struct drive_status *drives, uint32_t count)
-{
-    const struct meta_fork *fork = &meta_group_incarnation(recovery->group)->lineage[0];
-    const struct storage_identity *identity = storage_identity_of(recovery->storage);
-    const char *directories[STORAGE_DRIVES_MAX];
-    AUTO_VALUE(meta_catalog) own = {0};
-    struct meta_recovery record;
-    struct meta_restored restored;
-    uint32_t level = 0;
-    TRY(meta_feature_level(io, recovery->meta, &level));
-    if (level_has(level, FEATURE_CATALOG_MERGE))
-        return OK;
-    for (uint32_t i = 0; i < count; i++)
-        directories[i] = drives[i].directory;
-    struct meta_position kept = {.term = fork->last_term, .index = fork->last_index};
-    if (catalog_load(io, directories, count, identity->cluster_id, &own) != OK ||
-        !meta_position_before(kept, own.position) || own.position.term >= fork->term)
-        return OK;
-    TRY(meta_recovery_find(io, recovery->meta, &record));
-    enum err err = record.holds ? meta_restored_find(io, recovery->meta, &restored) : OK;
-    if (err != ERR_NOT_FOUND)
-        return err;
-    AUTO_VALUE(meta_catalog) current = {0};
-    err = meta_catalog_read(io, recovery->meta, 0, true, &current);
-    if (err != ERR_NOT_FOUND) /* then the recovered metadata predates all catalogs */
-        TRY(err);
-    if (!meta_catalog_has_other_moves(&own, &current))
-        return OK;
-    TRY(catalog_report(io, recovery->meta, identity->node_id, own.position));
-    log_error("node: data may have been moved by changes that the recovery lost; see "
-              "docs/operate/recovery.md before you accept it term=%" PRIu64 " index=%" PRIu64,
-              own.position.term, own.position.index);
-    return OK;
-}
-
 static enum err report(struct io *io, struct node_recovery *recovery)
 {
     uint64_t superseded_count = meta_group_superseded_count(recovery->group);
@@ -78,8 +37,6 @@ static enum err report(struct io *io, struct node_recovery *recovery)
         if (storage_drive_is_here(io, recovery->storage, &drives[i].id))
             err = meta_recovery_report(io, recovery->meta, path, host);
     }
-    if (err == OK && !recovery->has_reported)
-        err = report_catalog(io, recovery, drives, count);
     TRY(err);
     recovery->has_reported = true;
     recovery->reported_count = superseded_count;

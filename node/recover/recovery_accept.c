@@ -4,7 +4,6 @@
 #include "base/host_role.h"
 #include "base/mem.h"
 #include "checker.h"
-#include "meta/features.h"
 #include "meta/recovery.h"
 #include "meta/settings.h"
 #include "node/catalog_merge.h"
@@ -41,8 +40,7 @@ static enum err find_objection(struct io *io, struct node *node, char **out_obje
     struct check_record check;
     struct catalog_merge_status merge;
     struct lost_found_status rescue;
-    uint32_t down_count = 0, level = 0;
-    TRY(meta_feature_level(io, node_meta_client(node), &level));
+    uint32_t down_count = 0;
     TRY(checker_count_down_ranges(io, node, &down_count));
     if (down_count > 0)
         return object(
@@ -67,12 +65,6 @@ static enum err find_objection(struct io *io, struct node *node, char **out_obje
                        "them and delete the snapshots that keep them; if a lock prevents that, "
                        "give them up with `shale admin recovery accept force`",
                        check.restorable, check.restorable == 1 ? "" : "s", check.names));
-    if (check.unreadable + check.unknown > 0 && !level_has(level, FEATURE_HELD_ORIGINALS))
-        return object(ERR_STALE, out_objection,
-                      mem_format("earlier releases can overlook held data that would restore an "
-                                 "unreadable object version; complete the upgrade first, or save "
-                                 "the objects that `shale admin unreadable` lists with `shale "
-                                 "extract`, and then delete them"));
     if (rescue.is_pending)
         return await_work(out_objection, "the search for lost objects");
     if (rescue.no_space > 0) /* if space was freed since, the next retry may succeed */

@@ -4,7 +4,7 @@
 
 struct catalog_merge_status {
     /* An online host whose catalogs have yet to be merged for the current recovery and the current
-     * key ranges. 0: there is none, as always without a hold and below FEATURE_LEVEL_11. */
+     * key ranges. 0: there is none, as always without a hold. */
     uint64_t pending_host;
     uint64_t generation; /* changes with each merge; compare it only for equality */
 };

@@ -9,8 +9,7 @@
 struct node;
 
 struct lost_found_status {
-    /* The search for the current recovery state has not finished. Never true without a hold, or
-     * below format version 11. */
+    /* The search for the current recovery state has not finished. Never true without a hold. */
     bool is_pending;
     char bucket[64];      /* "": there is none */
     uint64_t rescued;     /* objects in the bucket */

@@ -4,7 +4,7 @@ import subprocess
 
 import pytest
 from helpers.commands import PASSPHRASE, admin, shale
-from helpers.releases import release, switch
+from helpers.releases import FLOOR, release, switch
 from helpers.server import ACCESS_KEY, BINARY, SECRET_KEY, NotStarted
 from helpers.users import WITHOUT_VARIABLES, s3_status
 
@@ -81,7 +81,7 @@ def test_a_padded_cluster_secret_still_matches_that_of_the_previous_release(new_
     (tmp_path / "secret").write_text("\ufeff" + "s" * 32 + " \n\n")
     cluster = new_cluster(3, drives=1)
     for host in cluster.hosts:
-        host.wrapper, host.environment = release(10), {"SHALE_CLUSTER_SECRET_FILE": str(tmp_path / "secret")}
+        host.wrapper, host.environment = release(FLOOR), {"SHALE_CLUSTER_SECRET_FILE": str(tmp_path / "secret")}
     upgraded, other, _ = cluster.start().hosts
     switch(upgraded, [])
     upgraded.client().create_bucket(Bucket="shared")

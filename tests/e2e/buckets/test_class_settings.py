@@ -15,6 +15,7 @@ from helpers.objects import read
 from helpers.problems import assert_problems, gauges
 from helpers.recovery import recover
 from helpers.releases import release, switch
+from helpers.upgrade_data import unpack
 from helpers.wire import eventually
 
 
@@ -110,12 +111,7 @@ def test_an_upgraded_store_stays_uncompressed_until_it_is_switched_on(new_server
     server.wrapper = release(13)
     with_bucket(server)
     admin(server, "classes", "set", "GLACIER", "1+0")
-    server.flags += ["--hold-upgrade"]
     switch(server, [])
-    assert "finish the upgrade" in admin(server, "classes", "set", "STANDARD", "--compression", "on", status=1)
-    assert compressed_bytes(server, "held") is None
-    admin(server, "upgrade", "finalize")
-    server.restart()
     assert compressed_bytes(server, "upgraded") is None
     assert classes(server)["GLACIER"]["setting"] == "1+0"
 
@@ -130,9 +126,8 @@ def test_an_upgraded_store_stays_uncompressed_until_it_is_switched_on(new_server
 @pytest.mark.full
 @pytest.mark.parametrize("version", [4, 13])
 def test_an_upgraded_store_stays_uncompressed_after_losing_its_metadata(new_server, tmp_path, version):
-    server = new_server()
-    server.wrapper = release(version)
-    switch(with_bucket(server), [])
+    server = new_server(unpack(f"version-{version}-one-drive", tmp_path)[0])
+    with_bucket(server)
     assert compressed_bytes(server, "upgraded") is None
     admin(server, "classes", "set", "GLACIER", "--compression", "on")
     saved = len(LOG) - compressed_bytes(server, "own", StorageClass="GLACIER")

@@ -201,7 +201,7 @@ def inventory(host):
 def test_one_drive_of_the_release_grows_to_six_hosts_loses_two_and_shrinks_to_four(elastic):
     cluster = elastic(6)
     first, *others = cluster.hosts
-    first.wrapper, first.flags = release(4), []
+    first.wrapper, first.flags = release(13), []
     cluster.members = [first]
     s3 = first.start().client()
     fill_released(s3)

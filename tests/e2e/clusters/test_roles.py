@@ -7,7 +7,6 @@ from helpers.cluster import Client, address_of
 from helpers.commands import exit_status
 from helpers.problems import assert_problems
 from helpers.redundancy import tolerates
-from helpers.releases import release, switch
 from helpers.server import NotStarted
 from helpers.wire import eventually
 
@@ -185,28 +184,3 @@ def test_a_host_gives_up_the_storage_role_only_when_it_is_drained(new_role_clust
     wait_until_healthy(cluster.hosts)
     last.kill9()
     read(first, bodies)
-
-
-@pytest.mark.full
-@pytest.mark.soak
-def test_roles_wait_for_the_upgrade(new_role_cluster, noise):
-    cluster = new_role_cluster("**s")
-    *servers, storaged = cluster.hosts
-    for host in servers:
-        host.flags[host.flags.index("--cluster") + 1] = ",".join(map(address_of, servers))
-        host.wrapper = release(8)
-    bodies = write(cluster.start(order=[0, 1]).hosts[0], noise)
-    switch(servers[1], [])
-    with pytest.raises(NotStarted, match="separate roles need format version 9"):
-        storaged.start()
-    assert not storaged.directories[0].exists() and len(members(servers[0])) == 2
-    with pytest.raises(NotStarted, match="separate roles need format version 9"):
-        restart_as(servers[1], "storaged")
-
-    servers[1].role = "server"
-    servers[1].start()
-    switch(servers[0], [])
-    assert eventually(lambda: servers[0].metrics()["shale_feature_level"] == 15, SECONDS)
-    storaged.start()
-    assert eventually(lambda: slots(storaged) > 0, SECONDS)
-    read(servers[0], bodies)

@@ -24,6 +24,7 @@ REVISIONS = {
     14: "d715903",
 }
 LATEST = 15
+FLOOR = LATEST - 1
 SECONDS_MAX = 60
 
 

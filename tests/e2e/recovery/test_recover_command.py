@@ -10,7 +10,7 @@ from helpers.commands import admin, try_admin
 from helpers.key_ranges import BODIES, check, fill, put, ranges, settle
 from helpers.lifecycle import PAST
 from helpers.recovery import destroy, launch, recover, starting
-from helpers.releases import LATEST, level, release, switch
+from helpers.releases import LATEST, level, release
 from helpers.server import Server
 from helpers.wire import eventually
 
@@ -212,10 +212,10 @@ def test_accept_does_not_trust_a_check_by_0_13_which_overlooks_held_originals(ne
         recover("--cluster", cluster.list, "--accept-loss", "--no-backup", status=3)
     assert eventually(lambda: "1 unreadable" in try_admin(first, "recovery")[1], 90)
 
-    switch(second, [])
-    assert "complete the upgrade" in admin(second, "recovery", "accept", status=1)
-    for host in third, first:
-        switch(host, [])
+    for host in cluster.hosts:
+        host.stop()
+        host.wrapper = []
+    cluster.start()
     assert eventually(lambda: level(second) == LATEST, 90)
     assert "such as data/moved" in admin(second, "recovery", "accept", status=1)
     second.client().delete_object(Bucket="data", Key="moved")

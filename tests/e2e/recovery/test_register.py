@@ -2,7 +2,6 @@
 
 import concurrent.futures
 import json
-import time
 
 import pytest
 from helpers import commands
@@ -10,7 +9,6 @@ from helpers.backups import destroy_replicas, folder, restore
 from helpers.cluster import address_of
 from helpers.commands import admin_stdout, shale_bytes
 from helpers.recovery import BUCKET, force_recovery, get, put, serves, wait_until_fenced
-from helpers.releases import release, switch
 from helpers.server import NotStarted
 from helpers.voters import ONE_REACTOR, wait_for_voters
 from helpers.wire import eventually
@@ -148,26 +146,3 @@ def test_the_register_is_retired_when_the_parity_outgrows_it(new_role_cluster):
     assert status == 0, text
     assert eventually(lambda: not any(fencing(one)["acceptors"] for one in cluster.hosts), 120)
     assert "five storage hosts" in fencing(host)["reason"]
-
-
-@pytest.mark.soak
-def test_the_register_waits_for_the_last_host_of_an_upgrade(new_cluster):
-    cluster = new_cluster(7, 1, ONE_REACTOR)
-    previous = release(9)
-    for host in cluster.hosts:
-        host.wrapper = previous
-    *upgraded, last = cluster.start().hosts
-    last.client().create_bucket(Bucket=BUCKET)
-    for host in upgraded:
-        switch(host, [])
-    until = time.monotonic() + 12  # longer than a lease
-    while time.monotonic() < until:
-        for host in cluster.hosts:
-            put(host, "object", b"mixed")
-        time.sleep(1)
-    for host in upgraded:
-        assert not fencing(host)["fenced"] and not fencing(host)["acceptors"]
-        assert not {"register", "acceptor"} & {path.name for path in host.directories[0].iterdir()}
-    switch(last, [])
-    wait_until_fenced(cluster)
-    assert get(last, "object") == b"mixed"

@@ -6,7 +6,8 @@ import subprocess
 
 import pytest
 from helpers.ledger import content
-from helpers.server import ROOT, NotStarted
+from helpers.releases import release
+from helpers.server import NotStarted
 from helpers.wire import eventually
 
 pytestmark = pytest.mark.full  # it builds the earlier release
@@ -17,10 +18,9 @@ BODIES = {f"key-{size}": content(size, size) for size in (100, 40_000, 2_000_000
 @pytest.fixture
 def cluster(new_cluster):
     """Three hosts with one drive each, which run release 0.13.0."""
-    binary = subprocess.check_output([ROOT / "tests/tools/build_revision.sh", "ba57838"], text=True).strip()
     cluster = new_cluster(3, 1, flags=["--reactors", "1"])
     for host in cluster.hosts:
-        host.wrapper = ["sh", "-c", 'shift; exec "$0" "$@"', binary]
+        host.wrapper = release(13)
     cluster.start().wait_until_whole()
     client = cluster.hosts[0].client()
     client.create_bucket(Bucket="kept")
@@ -63,7 +63,7 @@ def check_twice(cluster):
     check(cluster.start())
 
 
-@pytest.mark.parametrize("founder", ["not started", "upgraded first", "upgraded last"])
+@pytest.mark.parametrize("founder", ["not started", "started"])
 def test_two_hosts_with_replaced_drives_outlive_the_third(cluster, founder):
     first, *others = cluster.hosts
     for host in others:
@@ -80,13 +80,10 @@ def test_two_hosts_with_replaced_drives_outlive_the_third(cluster, founder):
         starts = [pool.submit(host.start) for host in cluster.hosts]
         for start in starts[1:]:
             assert "initialized for a different cluster" in str(start.exception())
-        if founder == "upgraded last":
-            upgrade(*others)
-            cluster.start(order=[1, 2], pause=3)
         first.process.kill()
         assert isinstance(starts[0].exception(), NotStarted)
     upgrade(*cluster.hosts)
-    cluster.start(order=[0] if founder == "upgraded last" else [0, 1, 2], pause=3)
+    cluster.start(order=[0, 1, 2], pause=3)
     check_twice(cluster)
     assert len(list(drive_of(first).glob("set-aside-*/meta/identity"))) == 1
 
@@ -106,25 +103,15 @@ def test_hosts_whose_drives_were_all_replaced_stop_waiting(cluster, is_clean):
     check_twice(cluster.start())
 
 
-def test_a_host_that_crashed_after_a_replacement_rejoins_hosts_of_that_release(cluster):
+def test_a_host_that_crashed_after_a_replacement_rejoins(cluster):
     host = cluster.hosts[1]
     replace_drive(cluster, host)
     host.kill9()
     with pytest.raises(NotStarted, match="outdated copies"):
         host.start()
-    upgrade(host)
-    host.start()
-    check_twice(cluster)
-
-
-def test_a_running_cluster_with_replaced_drives_is_upgraded_host_by_host(cluster):
-    for host in cluster.hosts:
-        replace_drive(cluster, host)
-    for host in cluster.hosts:
-        upgrade(host)
-        host.restart()
-        check(cluster)
-    check_twice(cluster)
+    cluster.kill9()
+    upgrade(*cluster.hosts)
+    check_twice(cluster.start())
 
 
 def test_an_outdated_copy_of_a_replaced_drive_is_still_refused(cluster):

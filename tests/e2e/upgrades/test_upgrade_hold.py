@@ -6,8 +6,10 @@ import shutil
 import subprocess
 
 import pytest
+from helpers.cluster import Client
 from helpers.commands import admin
-from helpers.releases import LATEST, held_at, level, release, switch, upgrade_state
+from helpers.objects import keys
+from helpers.releases import FLOOR, LATEST, held_at, level, release, switch, upgrade_state
 from helpers.server import BINARY, NotStarted, run
 from helpers.upgrade_data import fill, server_on, survey, unpack
 from helpers.wire import eventually
@@ -56,21 +58,16 @@ def test_a_new_store_has_nothing_to_hold_but_can_hold_the_next_upgrade(new_serve
     assert upgrade_state(server) == COMPLETE
 
 
-@pytest.mark.parametrize("version", [10, pytest.param(4, marks=pytest.mark.full)])
-def test_the_flag_holds_the_drives_of_an_earlier_release(tmp_path, version):
-    drives, _ = unpack(f"version-{version}-one-drive", tmp_path)
+def test_the_flag_holds_the_drives_of_the_previous_release(tmp_path):
+    drives, _ = unpack(f"version-{FLOOR}-one-drive", tmp_path)
     server = server_on(drives, tmp_path / "log")
     server.small_segments, server.flags = True, ["--hold-upgrade"]
     try:
-        assert upgrade_state(server.start()) == held_at(version)
+        assert upgrade_state(server.start()) == held_at(FLOOR)
         assert "upgrade: held" in server.log()
         server.flags = []
-        if version == 4:  # which cannot store the hold
-            assert "without that flag" in admin(server, "upgrade", "finalize", status=1)
-            server.restart()
-        else:
-            assert upgrade_state(server.restart()) == held_at(version)
-            admin(server, "upgrade", "finalize")
+        assert upgrade_state(server.restart()) == held_at(FLOOR)
+        admin(server, "upgrade", "finalize")
         assert upgrade_state(server) == COMPLETE
     finally:
         server.kill9()
@@ -87,14 +84,14 @@ def test_the_plan_of_a_recovery_says_that_it_ends_a_hold(tmp_path):
 
 @pytest.mark.full
 def test_a_single_host_returns_to_the_previous_release(new_server, tmp_path):
-    previous = release(LATEST - 1)
+    previous = release(FLOOR)
     server = new_server([tmp_path / f"drive-{number}" for number in range(3)])
     server.wrapper = previous
     use(server.start(), "before")
 
     server.environment = HOLD
     switch(server, [])
-    assert upgrade_state(server) == held_at(LATEST - 1)
+    assert upgrade_state(server) == held_at(FLOOR)
     server.directories.append(tmp_path / "added")  # formatted by this release
     stored = use(server.restart(), "held")
     server.kill9()
@@ -107,7 +104,7 @@ def test_a_single_host_returns_to_the_previous_release(new_server, tmp_path):
     run(previous[-1], "fsck", *server.directories)
 
     server.wrapper, server.environment = [], {}
-    assert upgrade_state(server.start()) == held_at(LATEST - 1)
+    assert upgrade_state(server.start()) == held_at(FLOOR)
     admin(server, "upgrade", "finalize")
     assert upgrade_state(server) == COMPLETE
     assert survey(server.client()) == stored
@@ -118,7 +115,7 @@ def test_a_single_host_returns_to_the_previous_release(new_server, tmp_path):
 @pytest.mark.full
 @pytest.mark.parametrize("held_by", ["command", "last host"])
 def test_a_cluster_returns_to_the_previous_release(new_cluster, held_by):
-    previous, version = release(LATEST - 1), run(BINARY, "--version").split()[1]
+    previous, version = release(FLOOR), run(BINARY, "--version").split()[1]
     cluster = new_cluster(3, drives=1, flags=["--reactors", "1"])
     first, second, last = cluster.hosts
     for host in cluster.hosts:
@@ -127,8 +124,8 @@ def test_a_cluster_returns_to_the_previous_release(new_cluster, held_by):
     fill(first.client(), "before")
 
     switch(first, [])
-    earlier = f"0.{LATEST - 1}.0"
-    assert eventually(lambda: versions(first) == [(LATEST - 1, earlier)] * 2 + [(LATEST, version)], SECONDS_MAX)
+    earlier = f"0.{FLOOR}.0"
+    assert eventually(lambda: versions(first) == [(FLOOR, earlier)] * 2 + [(LATEST, version)], SECONDS_MAX)
     assert output(first, "hosts").count(earlier) == 2
     if held_by == "command":
         admin(first, "upgrade", "hold")
@@ -138,12 +135,21 @@ def test_a_cluster_returns_to_the_previous_release(new_cluster, held_by):
     switch(second, [])
     switch(last, [])
     assert eventually(lambda: all("upgrade: held, " in host.log() for host in cluster.hosts), SECONDS_MAX)
-    assert [upgrade_state(host) for host in cluster.hosts] == [held_at(LATEST - 1)] * 3
+    assert [upgrade_state(host) for host in cluster.hosts] == [held_at(FLOOR)] * 3
     assert eventually(lambda: versions(second) == [(LATEST, version)] * 3, SECONDS_MAX)
     stored = use(second, "held")
+    first.client().create_bucket(Bucket="load")
+    client = Client(cluster, "load", 0)
 
     for host in cluster.hosts:
         switch(host, previous)
+        done = client.requests
+        assert eventually(lambda done=done: client.requests > done + 10, SECONDS_MAX)
+    client.end()
+    client.check(last)
+    for key in keys(last.client(), "load"):
+        last.client().delete_object(Bucket="load", Key=key)
+    last.client().delete_bucket(Bucket="load")
     assert survey(last.client()) == stored
     cluster.wait_until_whole()
     stored = use(first, "after")
@@ -155,7 +161,7 @@ def test_a_cluster_returns_to_the_previous_release(new_cluster, held_by):
     assert versions(first) == [(0, ""), (LATEST, version), (LATEST, version)]
     last.start()
     assert eventually(lambda: versions(first) == [(LATEST, version)] * 3, SECONDS_MAX)
-    assert upgrade_state(first) == held_at(LATEST - 1)
+    assert upgrade_state(first) == held_at(FLOOR)
     admin(first, "upgrade", "finalize")
     assert eventually(lambda: [level(host) for host in cluster.hosts] == [LATEST] * 3, SECONDS_MAX)
     assert survey(last.client()) == stored
@@ -164,27 +170,29 @@ def test_a_cluster_returns_to_the_previous_release(new_cluster, held_by):
 
 
 @pytest.mark.full
-def test_a_release_that_sends_no_version_is_shown_by_its_format(new_cluster):
-    cluster = new_cluster(3, drives=1, flags=["--reactors", "1"])
-    for host in cluster.hosts:
-        host.wrapper = release(10)
-    first = cluster.start().hosts[0]
-    switch(first, [])
-    assert eventually(lambda: versions(first)[:2] == [(10, "")] * 2, SECONDS_MAX)
-    assert output(first, "hosts").count("format 10") == 2
+def test_the_previous_release_joins_a_held_new_cluster_and_takes_its_drives(new_role_cluster):
+    cluster = new_role_cluster("**s", flags=["--hold-upgrade", "--reactors", "1"])
+    first, _, joining = cluster.hosts
+    joining.wrapper = release(FLOOR)
+    cluster.start()
+    stored = use(first, "held")
+    for host in cluster.hosts[:2]:
+        switch(host, release(FLOOR))
+    assert eventually(first.is_ready, SECONDS_MAX)
+    assert survey(first.client(retries={"total_max_attempts": 10})) == stored
 
 
 @pytest.mark.parametrize("is_held", [False, True])
 def test_a_new_cluster_begins_at_the_latest_level_unless_the_flag_holds_it(new_cluster, is_held):
     cluster = new_cluster(3, drives=1, flags=["--hold-upgrade"] * is_held + ["--reactors", "1"]).start()
-    assert [upgrade_state(host) for host in cluster.hosts] == [held_at(LATEST - 1) if is_held else COMPLETE] * 3
+    assert [upgrade_state(host) for host in cluster.hosts] == [held_at(FLOOR) if is_held else COMPLETE] * 3
 
 
 def test_the_flag_founds_a_store_at_the_previous_level(new_server):
     server = new_server(flags=["--hold-upgrade"]).start()
-    assert upgrade_state(server) == held_at(LATEST - 1)
+    assert upgrade_state(server) == held_at(FLOOR)
     server.flags = []
-    assert upgrade_state(server.restart()) == held_at(LATEST - 1)
+    assert upgrade_state(server.restart()) == held_at(FLOOR)
     admin(server, "upgrade", "finalize")
     assert upgrade_state(server) == COMPLETE
 
@@ -193,13 +201,13 @@ def test_the_flag_founds_a_store_at_the_previous_level(new_server):
 def test_a_gateway_holds_and_finalizes_and_an_older_one_prevents_that(new_role_cluster):
     cluster = new_role_cluster("*gg")
     member, upgraded, older = cluster.hosts
-    member.wrapper = older.wrapper = release(LATEST - 1)
+    member.wrapper = older.wrapper = release(FLOOR)
     cluster.start()
     admin(upgraded, "upgrade", "hold")
     switch(member, [])
     assert eventually(lambda: upgraded.is_ready() and older.is_ready(), SECONDS_MAX)
     assert "earlier release" in admin(upgraded, "upgrade", "finalize", status=1)
     older.stop()
-    assert upgrade_state(member) == held_at(LATEST - 1)
+    assert upgrade_state(member) == held_at(FLOOR)
     assert eventually(lambda: output(upgraded, "upgrade", "finalize").startswith("complete"), SECONDS_MAX)
     assert upgrade_state(member) == COMPLETE

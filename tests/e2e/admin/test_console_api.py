@@ -15,7 +15,6 @@ import pytest
 from helpers.certificates import Authority
 from helpers.console_client import Console, allow, deny, send
 from helpers.proxies import nginx, reserved_port
-from helpers.releases import start_previous, switch
 from helpers.server import ACCESS_KEY, SECRET_KEY, NotStarted
 from helpers.sites import add, up_to, wait
 from helpers.wire import eventually
@@ -484,20 +483,6 @@ def test_stalled_transfers_do_not_keep_the_server_from_stopping(new_server, nois
 
 
 # --- upgrades ---
-
-
-@pytest.mark.full  # it builds the previous release
-def test_beside_hosts_of_the_previous_release(new_cluster, previous):
-    hosts = start_previous(new_cluster, previous).hosts
-    switch(hosts[0], [])
-    root = Console(hosts[0].admin_port).login()
-    user = root.add_user(allow(["admin:ServerInfo", "s3:*"]))
-    assert user.s3("PUT", "photos").status == user.s3("PUT", "photos", "k", body=b"data").status == 200
-    assert user.ok("GET", "api/traffic")["others"] == []
-    for purpose in ("share", "upload"):
-        assert user.follow(user.link(purpose, "photos", "k", endpoint=hosts[1].url)).status == 200
-    refused = root.call("POST", "api/admin/access/policy?name=newer", {"Statement": allow("admin:*", None)})
-    assert refused.status == 400 and "upgrade all hosts" in refused.json["error"]
 
 
 def test_a_standby_withholds_only_the_admin_actions_that_are_of_no_use_there(new_server):

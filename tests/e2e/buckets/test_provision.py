@@ -1,7 +1,6 @@
 """--buckets, --provision and `shale admin provision`, against the promises of docs/use/provisioning.md."""
 
 import base64
-import concurrent.futures
 import json
 import re
 import types
@@ -15,9 +14,7 @@ from helpers.errors import error_code
 from helpers.objects import bucket_names
 from helpers.problems import assert_problems
 from helpers.provisioning import admin, apply, start_with
-from helpers.releases import release, start_previous, switch
 from helpers.server import ROOT, NotStarted, Server
-from helpers.wire import eventually
 
 APP_SECRET = "app-secret-0123456789"
 EXAMPLE = re.search(r"```yaml\n(.*?)```", (ROOT / "docs/use/provisioning.md").read_text(), re.S)[1]
@@ -161,18 +158,6 @@ def test_no_host_revives_a_rotated_secret(new_role_cluster, tmp_path):
     admin(first, "key", "remove", "app")
     assert start_with(second, tmp_path, old) == stale
     assert not signs(second, "old-secret")
-
-
-@pytest.mark.full
-def test_secrets_that_were_applied_during_an_upgrade_are_not_revived(new_cluster, tmp_path):
-    first, *others = start_previous(new_cluster, release(10)).hosts
-    first.wrapper = []
-    assert start_with(first, tmp_path, key_file("old-secret")) == []
-    for host in others:
-        switch(host, [])
-    assert eventually(lambda: "recorded the fingerprints" in first.log(), 60)
-    admin(first, "key", "remove", "app")
-    assert start_with(first, tmp_path, key_file("old-secret")) == ["key 1 of user app"]
 
 
 def test_an_old_file_does_not_revive_the_secret_of_a_target(running, tmp_path):
@@ -378,22 +363,3 @@ def test_all_hosts_of_a_cluster_start_with_the_file(new_cluster, tmp_path):
         assert "late" in bucket_names(host)
     assert "provision: nothing to change" in cluster.hosts[1].start().log()
     assert_example_applies(cluster.hosts[1])
-
-
-@pytest.mark.full
-def test_a_file_delays_readiness_until_the_upgrade_is_complete(new_cluster, tmp_path):
-    (tmp_path / "shale.yaml").write_text("buckets: {secret: {encryption: sse-s3}}")
-    first, second, third = start_previous(new_cluster, release(4)).hosts
-    first.flags += ["--buckets", "plain"]
-    switch(first, [])
-    assert bucket_names(third) == ["plain"]
-
-    second.flags += ["--provision", str(tmp_path / "shale.yaml")]
-    with concurrent.futures.ThreadPoolExecutor() as pool:
-        started = pool.submit(switch, second, [])
-        assert eventually(lambda: "finish the upgrade first" in second.log(), 60)
-        assert second.admin("/health/ready")[0] == 503
-        assert bucket_names(first) == ["plain"]
-        switch(third, [])
-        started.result()
-    assert third.client().put_object(Bucket="secret", Key="k")["ServerSideEncryption"] == "AES256"

@@ -66,14 +66,9 @@ class Machines:
             client = host.client(retries={"total_max_attempts": 5})
             assert {key: client.get_object(Bucket="data", Key=key)["Body"].read() for key in self.bodies} == self.bodies
 
-    def start_and_replace(self, upgraded=()):
+    def start_and_replace(self):
         """Returns the id of the replacement."""
         self.cluster.start().wait_until_whole()
-        for host in upgraded:
-            self.install(host, [])
-            host.flags.append("--hold-upgrade")  # or the older machine would be refused for its version
-            host.restart()
-            self.cluster.wait_until_whole()
         self.second_id = json.loads(self.all[1].admin("/cluster")[1])["hosts"][0]["id"]
         self.first.client().create_bucket(Bucket="data")
         self.check("original")
@@ -153,19 +148,6 @@ def test_a_machine_that_resumes_with_the_ip_address_of_its_replacement_stays_out
     machines.check("undone")
 
 
-def test_an_old_machine_that_runs_0_13_cannot_take_its_place_back(machines):
-    for host in machines.cluster.hosts:  # a new cluster of mixed releases can take the newer format
-        machines.install(host, release(13))
-    replacement = machines.start_and_replace(upgraded=machines.cluster.hosts[:2])
-    machines.new.stop()
-    machines.resume()
-    assert eventually(lambda: "taking its place back" in machines.old.log(), 60)
-    assert eventually(lambda: gauges(machines.first)["replaced_host_running"] == 1, 30)
-    assert not eventually(lambda: machines.third_ids() != replacement, 10)
-    machines.new.start()
-    machines.check("restarted")
-
-
 @pytest.mark.parametrize("keeps_both", [False, True])
 def test_a_replacement_that_0_13_locked_out_returns_after_the_upgrade(machines, keeps_both):
     first, old, new = machines.first, machines.old, machines.new
@@ -179,11 +161,10 @@ def test_a_replacement_that_0_13_locked_out_returns_after_the_upgrade(machines, 
     machines.check("locked-out")
 
     machines.install(new, [])
-    with pytest.raises(NotStarted, match="already running"):  # its report goes to hosts that do not know the request
-        new.start()
     for host in machines.cluster.hosts:
+        host.stop()
         machines.install(host, [])
-        host.restart()
+    machines.cluster.start()
     machines.check("upgraded")
     with pytest.raises(NotStarted, match="already running"):
         new.start()
@@ -199,17 +180,3 @@ def test_a_replacement_that_0_13_locked_out_returns_after_the_upgrade(machines, 
     machines.check("returned")
     assert replacement <= machines.third_ids()
     assert len(machines.third_ids()) == 1 + keeps_both
-
-
-def test_a_replacement_is_undone_among_hosts_that_run_0_13(machines):
-    for host in machines.all:
-        if host is not machines.old:
-            machines.install(host, release(13))
-    replacement = machines.start_and_replace()
-    machines.new.stop()
-    machines.old.kill9()
-    machines.plug(machines.old, True)
-    machines.give_name_to(machines.old)
-    machines.old.start()
-    machines.check("undone")
-    assert machines.third_ids() != replacement

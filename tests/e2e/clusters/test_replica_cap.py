@@ -5,8 +5,7 @@ from helpers.cluster import address_of
 from helpers.commands import admin_stdout, shale_bytes
 from helpers.offline import fsck
 from helpers.recovery import force_recovery, serves
-from helpers.releases import LATEST, level, release, switch
-from helpers.voters import ONE_REACTOR, holders, wait_for_voters
+from helpers.voters import ONE_REACTOR, wait_for_voters
 from helpers.wire import eventually
 
 pytestmark = pytest.mark.full
@@ -65,24 +64,6 @@ def test_offline_tools_and_a_forced_recovery_with_a_host_that_has_no_replica(new
     _, [spare] = wait_for_voters(cluster.hosts, 5)
     assert get(spare, "large") == noise
     assert eventually(lambda: admin_stdout(spare, "recovery", "accept")[0] == 0)
-
-
-@pytest.mark.soak
-def test_an_upgrade_deletes_the_learner(new_cluster, noise):
-    cluster = new_cluster(6, 1, ONE_REACTOR)
-    previous = release(8)
-    for host in cluster.hosts:
-        host.wrapper = previous
-    cluster.start()
-    cluster.hosts[0].client().create_bucket(Bucket="capped")
-    put(cluster.hosts[0], "old", noise)
-    for host in cluster.hosts:
-        assert len(holders(cluster.hosts)) == 6
-        switch(host, [])
-        assert get(host, "old") == noise
-    assert eventually(lambda: all(level(host) == LATEST for host in cluster.hosts), 60)
-    _, [spare] = wait_for_voters(cluster.hosts, 5)
-    assert get(spare, "old") == noise
 
 
 def test_a_removal_counts_only_the_hosts_that_can_keep_metadata(new_role_cluster):

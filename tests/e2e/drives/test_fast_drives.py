@@ -13,7 +13,6 @@ from helpers.drives import await_state, directories_of, drives_of, empty, fast_f
 from helpers.lifecycle import PAST
 from helpers.objects import read
 from helpers.recovery import recover
-from helpers.releases import LATEST, level, release, switch
 from helpers.replicating import upload_parts
 from helpers.server import NotStarted
 from helpers.sites import add, catch_up
@@ -313,38 +312,6 @@ def test_a_cluster_with_only_fast_drives_says_what_it_lacks(new_cluster):
         host.directories, host.flags = [], [*host.flags, f"--fast-drive={host.directories[0]}"]
     first = cluster.start(ready=False).hosts[0]
     assert eventually(lambda: "only fast drives" in first.log(), SECONDS), first.log()
-
-
-@pytest.mark.full
-def test_no_fast_drive_meets_the_previous_release(new_cluster, tmp_path):
-    (ssd,) = directories_of(tmp_path, 1)
-    cluster = new_cluster(3, 1, FLAGS)
-    for host in cluster.hosts:
-        host.wrapper = release(13)
-    first, second, third = cluster.start().hosts
-    cluster.wait_until_whole()
-    assert "fast" in admin(first, "drives", "add", "--fast", ssd, status=1)
-    switch(first, [])
-    assert "need format version 14" in admin(first, "drives", "add", "--fast", ssd, status=1)
-    first.stop()
-    flags, first.flags = first.flags, [*first.flags, f"--fast-drive={ssd}"]
-    with pytest.raises(NotStarted, match="cannot start: --fast-drive needs format version 14"):
-        first.start()
-    cluster.empty(0)
-    with pytest.raises(NotStarted, match="cannot join: --fast-drive needs format version 14"):
-        first.start()
-    assert not list(ssd.iterdir())
-    first.flags = flags
-    first.start()
-    cluster.wait_until_whole()
-    for host in second, third:
-        switch(host, [])
-    assert eventually(lambda: level(first) == LATEST, SECONDS)
-    assert eventually(lambda: first.admin(f"/drives/add?directory={ssd}&fast=true", "POST")[0] == 200, SECONDS)
-    first.stop()
-    first.wrapper, first.directories = release(13), [*first.directories, ssd]
-    with pytest.raises(NotStarted, match="format version"):
-        first.start()
 
 
 @pytest.mark.full

@@ -331,8 +331,7 @@ def test_a_record_of_the_previous_release_is_upgraded(drives, new_server):
         start(unknown, "on")
     start(unknown, "skip").stop()
     start(unknown, "on").stop()
-    start(new_server(drives, ["--hold-upgrade"]), "on").stop()
-    start(old, "on").stop()
+    start(new_server(drives), "on").stop()
     assert contents(start(new_server(copy_of(drives[0].parent, "known")), "on").client(), "plain") == OBJECTS
     shutil.rmtree(drives[0] / ".minio.sys/tmp")
     (drives[0] / ".minio.sys/tmp").mkdir()

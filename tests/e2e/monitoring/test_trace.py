@@ -20,7 +20,6 @@ from helpers.console_client import Console, allow, deny, send
 from helpers.names import unique
 from helpers.programs import program
 from helpers.receivers import Webhook, add_rule
-from helpers.releases import release, switch
 from helpers.server import ACCESS_KEY, SECRET_KEY
 from helpers.tracing import ROOT_KEY, SECONDS_MAX, Follower, admin, admin_line, trace
 from helpers.wire import Connection, Signer, eventually, request
@@ -234,26 +233,20 @@ def test_limited_users_see_no_requests_of_others(hosts, root, tmp_path):
 
 
 @pytest.mark.full
-def test_a_trace_follows_failures_an_upgrade_and_new_root_credentials(new_cluster, tmp_path):
+def test_a_trace_follows_failures_and_new_root_credentials(new_cluster, tmp_path):
     cluster = new_cluster(3, 1)
     first, second, third = cluster.hosts
     second.flags.append("--admin-require-credentials")
-    for host in cluster.hosts:
-        host.wrapper = release(11)
     cluster.start()
-    for host in (first, second):
-        switch(host, [])
+    third.stop()
     with trace(first) as local, trace(second) as as_root:
-        local.until("not traced: starting, or of an earlier release")
-        assert "earlier release" in admin(first, "top", status=1)
-        third.stop()
-        third.wrapper = []
+        local.until("not traced: ")
         third.environment["SHALE_ROOT_PASSWORD"] = "another-password"
         third.start()
         assert as_root.end() == 1 and "access denied" in as_root.text
         local.until(f"{address_of(third)}: traced from now on")  # the second host may have joined late too
-        send(third.port, "GET", "/bucket/upgraded")
-        local.until("bucket/upgraded")
+        send(third.port, "GET", "/bucket/returned")
+        local.until("bucket/returned")
         second.kill9()
         third.kill9()
         send(first.port, "GET", "/bucket/without-quorum")

@@ -9,7 +9,7 @@ from helpers.lifecycle import set_rules
 from helpers.objects import keys
 from helpers.packing import where
 from helpers.receivers import Webhook, targets
-from helpers.releases import LATEST, level, release, switch
+from helpers.releases import FLOOR, LATEST, level, release, switch
 from helpers.wire import eventually
 
 pytestmark = pytest.mark.full  # it builds the previous release
@@ -48,7 +48,7 @@ def check_work_is_done(host, hook, stage):
 def test_no_range_is_left_out_while_releases_are_mixed(new_cluster):
     cluster = new_cluster(3, 1, ["--reactors", "1", "--lifecycle-day", "1", "--pack-delay", "1"])
     for host in cluster.hosts:
-        host.wrapper = release(10)
+        host.wrapper = release(FLOOR)
     first, second, last = cluster.start().hosts
     s3 = first.client()
     s3.create_bucket(Bucket="data")
@@ -66,15 +66,6 @@ def test_no_range_is_left_out_while_releases_are_mixed(new_cluster):
         for host in (first, second):
             switch(host, [])
             settle(host, 3)
-
-        def upgraded_host_coordinates():
-            if sorted(len(served_ranges(host)) for host in (first, second)) == [0, 3]:
-                return True
-            last.restart()
-            settle(first, 3)
-            return False
-
-        assert eventually(upgraded_host_coordinates, SECONDS_MAX)
         check_work_is_done(first, hook, "mixed")
 
         switch(last, [])

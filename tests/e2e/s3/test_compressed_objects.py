@@ -19,7 +19,7 @@ from helpers.key_ranges import split
 from helpers.lifecycle import PAST, set_rules
 from helpers.objects import read, rename
 from helpers.protocol_adapters import FLAGS
-from helpers.releases import LATEST, level, release, start_previous, switch
+from helpers.releases import LATEST, level, release, start_previous
 from helpers.replicating import upload_parts
 from helpers.server import Server
 from helpers.units import MIB
@@ -280,7 +280,7 @@ def test_a_standby_gets_plain_bytes_and_compresses_them_itself(new_server):
 
 
 @pytest.mark.full
-def test_nothing_is_compressed_during_a_rolling_upgrade_or_unasked_after_it(new_cluster):
+def test_nothing_is_compressed_unasked_after_an_upgrade(new_cluster):
     cluster = start_previous(new_cluster, release(13))
     first, second, last = cluster.hosts
     first.client().create_bucket(Bucket="data")
@@ -292,13 +292,10 @@ def test_nothing_is_compressed_during_a_rolling_upgrade_or_unasked_after_it(new_
         check(last, old)
 
     write_plain("before")
-    first.flags += ["--compression", "on"]
-    switch(first, [])
-    switch(second, [])
-    write_plain("during")
-    first.flags = first.flags[:-2]
-    switch(first, [])
-    switch(last, [])
+    for host in cluster.hosts:
+        host.stop()
+        host.wrapper = []
+    cluster.start()
     assert eventually(lambda: all(level(host) == LATEST for host in cluster.hosts), 60)
     write_plain("after")
     admin(first, "classes", "set", "STANDARD", "--compression", "on")

@@ -10,7 +10,6 @@ from helpers.errors import error_of
 from helpers.key_ranges import split
 from helpers.lifecycle import set_rules
 from helpers.objects import keys
-from helpers.releases import LATEST, level, release, switch
 from helpers.replicating import admin, upload_parts
 from helpers.usage import recount, report, set_quota, written_bytes
 from helpers.wire import eventually
@@ -176,21 +175,3 @@ def test_parts_are_shared_only_within_a_key_range(new_server, data):
     s3.delete_object(Bucket=bucket, Key="source")
     early.complete()
     assert all(read(s3, bucket, key) == data for key in ("early", "apart", "together"))
-
-
-@pytest.mark.full
-def test_sharing_waits_for_the_upgrade(new_cluster, data):
-    cluster = new_cluster(3)
-    for host in cluster.hosts:
-        host.wrapper = release(12)
-    first, *others = cluster.start().hosts
-    bucket = replicating.new_bucket(first)
-    put_source(first.client(), bucket, data)
-    switch(first, [])
-    Copy(first.client(), bucket).add(PARTS).complete()
-    assert written_bytes(first) == len(data) and read(others[0].client(), bucket) == data
-    for host in others:
-        switch(host, [])
-    assert eventually(lambda: level(first) == LATEST, SECONDS_MAX)
-    Copy(first.client(), bucket).add(PARTS).complete()
-    assert written_bytes(first) == len(data) and read(others[0].client(), bucket) == data

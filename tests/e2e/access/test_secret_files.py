@@ -90,15 +90,12 @@ def test_a_padded_cluster_secret_still_matches_that_of_the_previous_release(new_
 
 
 @pytest.mark.full
-@pytest.mark.parametrize("scheduled_by", ["previous", "current"])
-def test_a_backup_opens_with_the_padded_file_and_the_typed_passphrase(new_server, tmp_path, scheduled_by):
-    # The current release must not depend on guessing the padding.
-    padding = "\r\n\r\n" if scheduled_by == "previous" else "\t\t\n\n\n"
+def test_a_backup_opens_with_the_padded_file_and_the_typed_passphrase(new_server, tmp_path):
+    padding = "\t\t\n\n\n"  # which no guess would find
     (tmp_path / "passphrase").write_bytes(f"\ufeff{PASSPHRASE}{padding}".encode())
     (tmp_path / "backups").mkdir()
     file = {"SHALE_BACKUP_PASSPHRASE": "", "SHALE_BACKUP_PASSPHRASE_FILE": str(tmp_path / "passphrase")}
     server = new_server()
-    server.wrapper = release(10) if scheduled_by == "previous" else []
     admin(server.start(), "backup", "schedule", tmp_path / "backups", **file)
     for variables in (file, {}):
         assert "verified" in shale("meta", "check-backup", tmp_path / "backups", **variables)

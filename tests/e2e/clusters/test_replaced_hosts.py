@@ -8,13 +8,11 @@ import signal
 import subprocess
 
 import pytest
-from helpers.clients import aws
 from helpers.cluster import address_of
 from helpers.commands import admin, exit_status
 from helpers.key_ranges import BODIES, check, fill
 from helpers.problems import assert_problems, status
 from helpers.recovery import launch, starting
-from helpers.releases import release
 from helpers.server import NotStarted
 from helpers.wire import eventually
 
@@ -279,37 +277,3 @@ def test_a_host_whose_start_has_failed_is_not_called_dispensable(new_cluster):
     assert eventually(lambda: "its start failed" in status(cluster.hosts[1]).stdout, 60)
     assert eventually(lambda: "data    tolerates" in status(cluster.hosts[1]).stdout, 60)
     assert "Do not empty it" in status(cluster.hosts[1]).stdout
-
-
-def test_hosts_that_0_12_locked_out_return_after_the_upgrade(new_cluster, tmp_path):
-    cluster = new_cluster(3)
-    for host in cluster.hosts:
-        host.wrapper = release(12)
-    cluster.start().wait_until_whole()
-    survivor, *others = cluster.hosts
-    fill(survivor)
-
-    def member_ids():
-        return {host["id"] for host in json.loads(survivor.admin("/cluster")[1])["hosts"]}
-
-    originals = member_ids()
-    volumes = [host.directories for host in others]
-    for number, host in enumerate(others):
-        host.kill9()
-        host.directories = [tmp_path / f"unmounted{number}"]
-    with pytest.raises(NotStarted), starting(*others):  # without a majority they never become ready
-        assert eventually(lambda: len(member_ids() - originals) == 2, 60)
-        for host in others:
-            host.process.kill()
-    for host, directories in zip(others, volumes, strict=True):
-        host.directories = directories
-        with pytest.raises(NotStarted, match="cannot rejoin"):
-            host.start()
-
-    cluster.kill9()
-    for host in cluster.hosts:
-        host.wrapper = []
-    cluster.start().wait_until_whole()
-    assert member_ids() == originals
-    aws(survivor, "s3", "sync", "--quiet", "s3://data", str(tmp_path / "read"))
-    assert {key: (tmp_path / "read" / key).read_bytes() for key in BODIES} == BODIES

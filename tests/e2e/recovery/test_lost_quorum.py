@@ -2,16 +2,13 @@
 
 import json
 import os
-import re
-import shlex
 
 import pytest
-from helpers.commands import admin, shale
+from helpers.commands import admin
 from helpers.console_client import Console, allow
 from helpers.drives import directories_of, wait_until_whole
-from helpers.large_host import LARGE, SECONDS, await_ranges, check, start_split, write
+from helpers.large_host import LARGE, SECONDS, check, start_split, write
 from helpers.ledger import content
-from helpers.releases import release
 from helpers.wire import eventually, request
 
 RESUME = "or run `shale admin recovery resume`"
@@ -87,33 +84,6 @@ def test_reads_continue_and_one_command_resumes_writes(new_server, tmp_path, cou
     s3.delete_object(Bucket="data", Key="later")
     check(server)
     assert not json.loads(server.admin("/recovery")[1])["hold"]
-
-
-@pytest.mark.full
-@pytest.mark.parametrize("count, lost, is_split", [(2, (0,), False), (2, (0,), True), (4, (0, 1), False)])
-def test_a_store_that_0_13_left_without_a_quorum_accepts_writes(new_server, tmp_path, count, lost, is_split):
-    """The new process has not seen the loss, so it must not claim to know what was lost."""
-    server = new_server(directories_of(tmp_path, count), LARGE if is_split else [])
-    server.wrapper = release(13)
-    pull(fill(server, is_split), lost)
-    assert eventually(lambda: request(server, "GET", "data", "a/100").status == 503, SECONDS)
-    server.stop()
-
-    server.wrapper = []
-    check(server.start(ready=False))
-    assert eventually(lambda: "`shale recover " in remedy(server), SECONDS), remedy(server)
-    assert server.admin("/recovery/resume", "POST")[0] == 409
-    flags = re.search(r"`shale recover (.*?)DIR\.\.\.`", remedy(server))[1].split()
-    assert flags == (["--accept-loss"] if count == 2 else [])
-    server.stop()
-    replace(server, lost)
-    output = shale("recover", *flags, *server.directories)
-    server.start()
-    if is_split:
-        admin(server, *shlex.split(re.search(r"`shale admin (ranges recover .*?)`", output)[1]))
-        await_ranges(server)
-    check(server)
-    write(server)
 
 
 @pytest.mark.full

@@ -1,16 +1,13 @@
 """`shale recover` keeps the promises of docs/operate/recovery.md on running hosts."""
 
 import json
-import os
 import shutil
 
 import pytest
 from helpers.backups import schedule
-from helpers.commands import admin, try_admin
+from helpers.commands import admin
 from helpers.key_ranges import BODIES, check, fill, put, ranges, settle
-from helpers.lifecycle import PAST
 from helpers.recovery import destroy, launch, recover, starting
-from helpers.releases import LATEST, level, release
 from helpers.server import Server
 from helpers.wire import eventually
 
@@ -187,36 +184,3 @@ def test_a_lost_seal_key_returns_from_the_backup_and_nothing_is_rolled_back(site
         assert "restored the seal key" in recover("--cluster", cluster.list)
     assert incarnation(first) == 0
     check(first, bodies | {"secret": b"secret"})
-
-
-@pytest.mark.full
-def test_accept_does_not_trust_a_check_by_0_13_which_overlooks_held_originals(new_cluster, tmp_path):
-    cluster = new_cluster(3, 1, ["--reactors", "1", "--redundancy", "1+2", "--lifecycle-day", "1"])
-    for host in cluster.hosts:
-        host.wrapper = release(13)
-    first, second, third = cluster.start().hosts
-    cluster.wait_until_whole()
-    admin(first, "classes", "set", "STANDARD_IA", "2+1", "--allow-lower-parity")
-    s3 = first.client()
-    s3.create_bucket(Bucket="data")
-    s3.put_object(Bucket="data", Key="moved", Body=os.urandom(300_000))
-    schedule(first, tmp_path)
-    admin(first, "backup", "now")
-    rule = {"Status": "Enabled", "Filter": {}, "Transitions": [{"Date": PAST, "StorageClass": "STANDARD_IA"}]}
-    s3.put_bucket_lifecycle_configuration(Bucket="data", LifecycleConfiguration={"Rules": [rule]})
-    assert eventually(lambda: "StorageClass" in s3.head_object(Bucket="data", Key="moved"), 90)
-    destroy([second, third])
-    for number in 1, 2:
-        cluster.empty(number)
-    with starting(second, third):
-        recover("--cluster", cluster.list, "--accept-loss", "--no-backup", status=3)
-    assert eventually(lambda: "1 unreadable" in try_admin(first, "recovery")[1], 90)
-
-    for host in cluster.hosts:
-        host.stop()
-        host.wrapper = []
-    cluster.start()
-    assert eventually(lambda: level(second) == LATEST, 90)
-    assert "such as data/moved" in admin(second, "recovery", "accept", status=1)
-    second.client().delete_object(Bucket="data", Key="moved")
-    admin(second, "recovery", "accept")

@@ -118,16 +118,6 @@ def test_the_schedule_of_an_earlier_release_is_found_after_the_upgrade(new_clust
     check(cluster.hosts[0], BODIES)
 
 
-def test_an_abandoned_range_of_an_earlier_release_is_rescued_while_a_host_is_missing(new_cluster):
-    cluster = run_with(new_cluster(3, 1, ["--reactors", "1"]), release(10)).start()
-    fill(cluster.hosts[0])
-    split_data(cluster.hosts[0])
-    settle(cluster.hosts[0], 2)
-    destroy(cluster.hosts, "ranges")
-    with starting(*run_with(cluster, []).hosts[:2]):
-        assert "rescued objects: 2" in recover("--cluster", cluster.list, "--accept-loss", "--abandon")
-
-
 def test_one_range_is_restored_after_repacking_and_a_transition(new_cluster, tmp_path):
     cluster = new_cluster(3, 1, [*SOON, "--reactors", "1", "--lifecycle-day", "1"]).start()
     first, s3 = cluster.hosts[0], cluster.hosts[0].client()

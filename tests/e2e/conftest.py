@@ -13,7 +13,6 @@ from helpers import skips
 from helpers.certificates import Authority
 from helpers.cluster import Cluster, RoleCluster
 from helpers.names import DOMAIN, unique
-from helpers.releases import release
 from helpers.server import ROOT, LoopDisk, Server, loop_disks_missing
 from helpers.web_identity import Provider
 from helpers.wire import eventually
@@ -212,11 +211,6 @@ def new_role_cluster(tmp_path):
     yield make
     for cluster in made:
         cluster.kill9()
-
-
-@pytest.fixture(scope="module")
-def previous():
-    return release(4)
 
 
 @pytest.fixture

@@ -4,19 +4,12 @@ import json
 import re
 import subprocess
 
-import pytest
-
 from helpers.commands import admin
 from helpers.server import ROOT
 
 VERSION = re.search(r"project\(shale VERSION (\S+)", (ROOT / "CMakeLists.txt").read_text())[1]
-# By format version.
+# By format version. Those before the previous release only write data, or are refused.
 REVISIONS = {
-    4: "e58dd16",
-    5: "035c804",
-    7: "921546f",
-    8: "8032248",
-    9: "9b10d92",
     10: "b790c13",
     11: "44423d2",
     12: "9dc5d49",
@@ -32,12 +25,6 @@ def release(version):
     """A wrapper that runs the release with this format version in place of the program."""
     binary = subprocess.check_output([ROOT / "tests/tools/build_revision.sh", REVISIONS[version]], text=True).strip()
     return ["sh", "-c", 'shift; exec "$0" "$@"', binary]
-
-
-def each_release(versions):
-    """Parameters for a test. Building a release takes minutes, so only a soak uses more than the oldest and newest."""
-    always = (min(REVISIONS), max(REVISIONS))
-    return [pytest.param(version, marks=() if version in always else pytest.mark.soak) for version in versions]
 
 
 def start_previous(new_cluster, previous):

@@ -201,57 +201,6 @@ enum err catalog_set_hashes(struct meta_catalog *catalog)
     return OK;
 }
 
-/* Take rows up to the next volume's; false at the end. */
-static bool next_volume(struct slice *rows, struct volume *out_volume)
-{
-    struct slice key;
-    struct slice value;
-    struct volume_row row;
-    while (rows->bytes > 0 && meta_rows_next(rows, &key, &value) == OK) {
-        if (key.data[0] == TABLE_VOLUME && volume_row_decode(value, &row) == OK) {
-            *out_volume = row.volume;
-            return true;
-        }
-    }
-    return false;
-}
-
-static bool stores_blocks(const struct volume *volume)
-{
-    return volume->state != VOLUME_FILLING && volume->state != VOLUME_RETIRED;
-}
-
-/* `known` NULL: the other map has no such volume, or none that stores blocks. */
-static bool has_moved(const struct volume *volume, const struct volume *known)
-{
-    if (known == NULL)
-        return volume_range(volume).origin != volume->id;
-    for (unsigned slot = 0; slot < (unsigned)volume->data_shards + volume->parity_shards; slot++) {
-        if (volume->slot_epochs[slot] > 1 &&
-            (volume->slot_epochs[slot] != known->slot_epochs[slot] ||
-             !drive_id_equal(&volume->slots[slot], &known->slots[slot])))
-            return true;
-    }
-    return false;
-}
-
-bool meta_catalog_has_other_moves(const struct meta_catalog *catalog,
-                                  const struct meta_catalog *other)
-{
-    struct slice rows = bytes_slice(&catalog->rows);
-    struct slice other_rows = bytes_slice(&other->rows);
-    struct volume volume;
-    struct volume known = {.id = 0};
-    while (next_volume(&rows, &volume)) {
-        while (known.id < volume.id && next_volume(&other_rows, &known))
-            ;
-        bool is_known = known.id == volume.id && stores_blocks(&known);
-        if (stores_blocks(&volume) && has_moved(&volume, is_known ? &known : NULL))
-            return true;
-    }
-    return false;
-}
-
 void meta_catalog_deinit(struct meta_catalog *catalog)
 {
     bytes_deinit(&catalog->rows);

@@ -132,10 +132,6 @@ void meta_catalog_deinit(struct meta_catalog *catalog);
  * FEATURE_LEVEL_7. ERR_EXISTS: nothing has changed since the entry `known_index`. */
 enum err meta_catalog_read(struct io *io, struct meta_client *client, uint64_t known_index,
                            bool always, struct meta_catalog *catalog);
-/* Whether `catalog` has a completed move or re-encoding that `other` lacks. Both were read or
- * decoded successfully. */
-bool meta_catalog_has_other_moves(const struct meta_catalog *catalog,
-                                  const struct meta_catalog *other);
 /* Append the contents of a catalog file. */
 void meta_catalog_encode(const struct meta_catalog *catalog, struct bytes *out);
 /* Safe on any bytes. ERR_CORRUPT, ERR_UNSUPPORTED. */

@@ -361,7 +361,7 @@ const struct action admin_data_actions[] = {
      .operands = "[BUCKET]",
      RUN(admin_site_discard),
      .scope = JSON | ACCEPT_LOSS | SITE_DISCARD,
-     .help = "On the standby: delete a bucket, or its versions, that the primary lacks. With "
+     .help = "On the standby: delete a bucket that the primary lacks. With "
              "--point, on either site: release a state that was set aside. Needs --accept-loss.",
      .example = "site discard photos --accept-loss"},
 

@@ -1,5 +1,4 @@
-/* Advances the deletion barriers of a range's queues; see worker.h. Its site links share a
- * sweep. */
+/* Advances the deletion barriers of a range's queues; see worker.h. */
 #include "base/compare.h"
 #include "worker.h"
 
@@ -11,9 +10,10 @@ enum {
     COST_MS_MAX = 1000,
 };
 
+/* Between sites, the cuts order the deletions. */
 static bool awaits_release(const struct link_queue *queue)
 {
-    return queue != NULL && queue->state.backlog.deletions > 0 &&
+    return queue != NULL && !queue->link->is_site && queue->state.backlog.deletions > 0 &&
            queue->barrier.released < queue->state.counter && queue->link->is_usable &&
            !queue->link->target.is_paused;
 }
@@ -23,8 +23,7 @@ uint64_t queue_barrier_due_ns(const struct link_queue *queue)
     return awaits_release(queue) ? queue->bucket->worker->barriers.due_ns : NEVER_NS;
 }
 
-void queue_barrier_advance(struct io *io, struct link_queue *queue,
-                           const struct pending_writes *writes)
+static void advance(struct io *io, struct link_queue *queue, const struct pending_writes *writes)
 {
     if (!barrier_advance(&queue->barrier, writes, io_wall_ms(io)))
         return;
@@ -32,23 +31,19 @@ void queue_barrier_advance(struct io *io, struct link_queue *queue,
     queue->bucket->worker->barriers.backoff_ms = 0;
 }
 
-/* Returns whether a site link waits. */
-static bool sweep_bucket(struct io *io, struct meta_client *meta, struct linked_bucket *bucket,
+static void sweep_bucket(struct io *io, struct meta_client *meta, struct linked_bucket *bucket,
                          uint64_t until_ns)
 {
-    bool has_site = false;
     for (unsigned i = 0; i < REPLICATION_LINKS_MAX; i++) {
         struct link_queue *queue = bucket->queues[i];
         struct pending_writes writes;
         if (!awaits_release(queue))
             continue;
         barrier_prepare(&queue->barrier, queue->state.counter);
-        has_site |= queue->link->is_site;
-        if (!queue->link->is_site && io_now_ns(io) < until_ns &&
+        if (io_now_ns(io) < until_ns &&
             pending_writes_of_link(io, meta, bucket->id, queue->link->id, &writes) == OK)
-            queue_barrier_advance(io, queue, &writes);
+            advance(io, queue, &writes);
     }
-    return has_site;
 }
 
 uint64_t range_barriers_due_ns(const struct range_worker *worker)
@@ -67,19 +62,14 @@ void range_barriers_step(struct io *io, struct meta_client *meta, struct range_w
 {
     struct range_barriers *barriers = &worker->barriers;
     uint64_t begun_ns = io_now_ns(io), until_ns = begun_ns + TIMEOUT_MS * IO_NS_PER_MS;
-    bool continues = barriers->writes.after[0] != '\0', has_site = continues;
     if (begun_ns < range_barriers_due_ns(worker))
         return;
     (void)io_set_deadline(io, until_ns);
     LIST_EACH(struct linked_bucket, bucket, &worker->buckets, node)
     {
-        has_site |= !continues && sweep_bucket(io, meta, bucket, until_ns);
+        sweep_bucket(io, meta, bucket, until_ns);
     }
-    if (has_site)
-        (void)site_barriers_sweep(io, meta, worker); /* the deletions wait for the next sweep */
     uint64_t cost_ns = MIN(io_now_ns(io) - begun_ns, COST_MS_MAX * IO_NS_PER_MS);
     barriers->due_ns = COST_FACTOR * cost_ns +
-                       (barriers->writes.after[0] != '\0'
-                            ? io_now_ns(io)
-                            : backoff_next_ns(io, &barriers->backoff_ms, REST_MS_MIN, REST_MS_MAX));
+                       backoff_next_ns(io, &barriers->backoff_ms, REST_MS_MIN, REST_MS_MAX);
 }

@@ -267,13 +267,10 @@ static enum err compare_cuts(struct io *io, struct arrival *arrival)
     struct site_cuts cuts;
     TRY(meta_site_cuts_find(io, gateway->options.meta, &cuts));
     if (sent == CUT_NONE || cuts.pair_id == 0) {
-        arrival->must_wait |= sent != CUT_NONE || cuts.pair_id != 0;
+        arrival->must_wait = true; /* one of the sites has yet to begin cuts */
     } else if (!arrival->is_from_standby) {
-        uint32_t level = 0;
-        if (sent == cuts.cut.generation + 1 && cuts.cut.generation >= CUT_FIRST)
-            TRY(meta_feature_level(io, gateway->options.meta, &level));
-        arrival->is_early =
-            level_has(level, FEATURE_EARLY_CHANGES) && (cuts.records || cuts.cut.time_ms == 0);
+        arrival->is_early = sent == cuts.cut.generation + 1 && cuts.cut.generation >= CUT_FIRST &&
+                            (cuts.records || cuts.cut.time_ms == 0);
         arrival->cut = sent - arrival->is_early;
         arrival->has_other_cut = arrival->cut != cuts.cut.generation;
         arrival->contents.early_generation = cuts.cut.swept_from + 1;

@@ -269,8 +269,6 @@ struct linked_bucket {
 };
 
 struct range_barriers {
-    struct pending_writes writes; /* of the site */
-    uint64_t first_contacts;      /* a hash of SITE_ROW_CONTACTS; 0: not read yet */
     uint64_t due_ns, backoff_ms;
 };
 
@@ -289,10 +287,6 @@ void range_barriers_step(struct io *io, struct meta_client *meta, struct range_w
 /* When that is due, and when it is for this queue. */
 uint64_t range_barriers_due_ns(const struct range_worker *worker);
 uint64_t queue_barrier_due_ns(const struct link_queue *queue);
-void queue_barrier_advance(struct io *io, struct link_queue *queue,
-                           const struct pending_writes *writes);
-/* site_barriers.c: one page of the sweep that the site links share. */
-enum err site_barriers_sweep(struct io *io, struct meta_client *meta, struct range_worker *worker);
 
 static inline void range_worker_wake_by(struct io *io, struct range_worker *worker, uint64_t due_ns)
 {

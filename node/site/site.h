@@ -39,8 +39,8 @@ bool site_serve(struct io *io, struct site *site, struct exchange *exchange);
 
 /* The response of GET /site (docs/reference/admin-api.json). Errors: meta/client.h. */
 enum err site_status(struct io *io, struct site *site, json_t **out_status);
-/* The latest "replicated up to" of a site link that has a backlog; UINT64_MAX without cuts. With
- * them its queue is not ordered by time, so only the time of the pair is certain. Accepts NULL. */
+/* The latest "replicated up to" of a site link that has a backlog; UINT64_MAX outside a pair.
+ * Its queue is not ordered by time, so only the time of the pair is certain. Accepts NULL. */
 enum err site_link_time_max(struct io *io, struct site *site, uint64_t *out_ms);
 
 /* --- unreadable versions (I268), on the coordinator --- */
@@ -102,7 +102,7 @@ enum err site_accept(struct io *io, struct site *site, struct site_acceptance re
                      char **out_cause);
 /* End the pair on this side, without contact. */
 enum err site_remove(struct io *io, struct site *site, char **out_cause);
-/* Give up a bucket of the standby, or those of its versions, that the primary does not have. */
+/* Give up a bucket of the standby that the primary does not have. */
 enum err site_discard(struct io *io, struct site *site, struct slice bucket, char **out_cause);
 
 /* Let a point that is set aside expire. */

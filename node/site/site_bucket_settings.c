@@ -184,8 +184,7 @@ static enum err apply_kind(struct site_run *run, const struct site_names *names,
 {
     AUTO_VALUE(bytes) shared = {.max = META_BUCKET_CONFIG_BYTES_MAX};
     AUTO_VALUE(bytes) value = {.max = META_BUCKET_CONFIG_BYTES_MAX};
-    /* The other site may have been upgraded first. */
-    if (!kind_differs(row, own, wanted) || run->level < row->level)
+    if (!kind_differs(row, own, wanted))
         return OK;
     TRY(site_bytes(wanted, row->site_name, &shared));
     TRY(translate(names, row->kind, false, bytes_slice(&shared), &value));

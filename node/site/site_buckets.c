@@ -148,10 +148,9 @@ static enum err vacate(struct site_copy *copy, const struct bucket *bucket, stru
         TRY(site_find_unsent(run, bucket, &is_kept));
     if (!is_kept && link.state == LINK_ACTIVE) {
         bool is_removed = false;
-        enum err err = site_ask_removal(copy, link.id, item->wanted != NULL, &is_removed);
+        TRY(site_ask_removal(run, link.id, &is_removed));
         if (is_removed)
             TRY(site_note_replaced(copy, &SITE_BUCKETS, item));
-        TRY(err);
         is_kept = !is_removed;
     }
     if (is_kept)
@@ -337,7 +336,7 @@ static enum err apply_bucket(struct site_copy *copy, const struct site_section *
     if (is_same && json_is_object(wanted) &&
         site_flag(json_object_get(item->wanted, "fixed"), "deleted"))
         site_set(wanted, rules, json_string(site_text(own, rules))); /* the deletion removed them */
-    bool differs = is_same && site_uses_cuts(run) && report_permanent(run, item);
+    bool differs = is_same && report_permanent(run, item);
     if (is_same)
         TRY(hold_if_access_differs(copy, &bucket, link, own, wanted));
     if (own == NULL || site_settings_differ(own, wanted))

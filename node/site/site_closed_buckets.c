@@ -1,7 +1,6 @@
 /* See site_closed_buckets.h. */
 #include "site_closed_buckets.h"
 
-#include "base/log.h"
 #include "base/mem.h"
 #include "meta/settings.h"
 #include "snapshot_status.h"
@@ -73,21 +72,6 @@ static enum err store(struct io *io, struct site_run *run, const struct bucket *
         return FAIL(ERR_LIMIT, "the policy is too long bucket=%s", bucket->name);
     return meta_bucket_config_replace(io, run->meta, bucket->id, BUCKET_CONFIG_POLICY,
                                       bytes_slice(&policy->stored), bytes_slice(&value));
-}
-
-enum err site_close_by_policy(struct io *io, struct site_run *run, const struct bucket *bucket)
-{
-    AUTO_VALUE(stored_policy) policy;
-    TRY(load(io, run, bucket, &policy));
-    if (policy.own != SIZE_MAX)
-        return OK;
-    json_t *statement = json_pack("{s:s, s:s, s:{s:s}, s:s, s:s}", "Sid", STATEMENT_ID, "Effect",
-                                  "Deny", "NotPrincipal", "AWS", "arn:aws:iam::000000000000:root",
-                                  "Action", "s3:*", "Resource", "arn:aws:s3:::*");
-    (void)json_array_append_new(policy.statements, statement); /* only memory can fail */
-    log_warn("site: a bucket admits only root until `shale admin site review` bucket=%s",
-             bucket->name);
-    return store(io, run, bucket, &policy);
 }
 
 static enum err find(struct io *io, struct site_run *run, const struct bucket *bucket,

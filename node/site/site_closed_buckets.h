@@ -1,10 +1,8 @@
-/* Below FEATURE_ACCESS_HISTORY, a return closes a bucket by adding a statement to its policy that
+/* In format 13, a return closed a bucket by adding a statement to its policy that
  * admits only root. Such buckets remain after the upgrade, until an operator opens them. */
 #pragma once
 #include "site_waiting.h"
 
-/* Hosts of format version 13 enforce nothing else. */
-enum err site_close_by_policy(struct io *io, struct site_run *run, const struct bucket *bucket);
 /* Whether any bucket has that statement. */
 enum err site_find_closed(struct site_run *run, bool *out_has_any);
 enum err site_list_closed(struct site_run *run, struct waiting_list list);

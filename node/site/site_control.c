@@ -1,10 +1,8 @@
 /* The commands that change the role; see site.h. */
 #include "site_control.h"
 
-#include "meta/features.h"
 #include "meta/lost_found_bucket.h"
 #include "site_closed_buckets.h"
-#include "site_extras.h"
 #include "site_generations.h"
 #include "site_links.h"
 #include "site_points.h"
@@ -21,7 +19,9 @@ enum err site_command(struct io *io, struct site *site, site_command_fn *command
     for (unsigned attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
         AUTO(site_run) run = NULL;
         TRY(site_run_new(io, site, &run));
-        enum err err = command(run, argument);
+        enum err err = site_adopt_cuts(run);
+        if (err == OK)
+            err = command(run, argument);
         if (err == ERR_INVALID)
             *out_cause = site_take_cause(run, err);
         if (err != ERR_PRECONDITION && err != ERR_FENCED)
@@ -64,6 +64,7 @@ static enum err ask_standby(struct site_run *run)
         peer.role != SITE_STANDBY || peer.epoch != record->epoch)
         return site_refuse(run, "the other site is not this site's standby; see `shale admin site "
                                 "status`");
+    TRY(site_check_peer(run, &peer));
     struct site_report report;
     site_report_parse(json_object_get(response, "progress"), &report);
     if (report.obstacle[0] != '\0')
@@ -96,7 +97,7 @@ enum err site_check_switch(struct site_run *run, uint64_t wait_ms)
         return site_refuse(run, "this site's metadata was recovered or restored; run `shale admin "
                                 "site promote` on the site that is to be the primary");
     TRY(await_standby(run, wait_ms));
-    return site_require_restored(run, STAGE_NONE);
+    return site_require_restored(run);
 }
 
 /* Writes stop only if the standby has just responded, and nothing is known to hold the switch. */
@@ -146,9 +147,6 @@ static enum err cancel(struct site_run *run, const void *argument)
     if (site_role(record) == SITE_STANDBY)
         return site_refuse(run, "this site is the standby, and the other may already accept "
                                 "writes; switch back there, or see `shale admin site status`");
-    if (!is_promoted(record) && !level_has(run->level, FEATURE_DRILLS))
-        return site_refuse(run, "no switch is in progress, and a site below format version 14 "
-                                "cannot cancel a promotion");
     if (!is_promoted(record))
         return site_refuse(run, "this site is the primary, and no switch is in progress; to end a "
                                 "drill, run the command on the promoted site");
@@ -188,8 +186,6 @@ static enum err request_return(struct site_run *run, struct site_promotion promo
 {
     if (promotion.keeps_everything && promotion.point_ms != 0)
         return site_refuse(run, "--everything and --to exclude each other");
-    if (!site_uses_cuts(run))
-        return promotion.is_dry_run ? OK : site_restore_request(run, promotion.point_ms, since_ms);
     TRY(require_point(run, promotion));
     return site_return_request(run, promotion, since_ms);
 }
@@ -200,6 +196,8 @@ static enum err promote(struct site_run *run, const void *argument)
     struct site_record *record = &run->record;
     struct site_report report;
     TRY(require_pair(run));
+    if (run->cuts.role_ms == 0) /* the task has yet to make a point of the state before cuts */
+        TRY(apply_and_settle(run, ON_RENEW, NULL));
     if (site_role(record) == SITE_SWITCHING && !run->own.is_recovered)
         return site_refuse(run, "a switch is in progress; run `shale admin site cancel`");
     bool is_primary = site_role(record) == SITE_PRIMARY && !run->own.is_recovered;
@@ -312,9 +310,9 @@ static enum err leave(struct site_run *run, const void *argument)
         TRY(site_visit_all(run, find_remains, &has_remains));
     if (!has_remains || site_role(&run->record) == SITE_LEAVING)
         return OK;
-    TRY(site_require_restored(run, STAGE_WAITING));
+    TRY(site_require_restored(run));
     /* Clients can write afterwards, so the mixed state of a standby must not stay. */
-    if (site_role(&run->record) == SITE_STANDBY && site_uses_cuts(run))
+    if (site_role(&run->record) == SITE_STANDBY)
         TRY(site_return_request(run, (struct site_promotion){0},
                                 site_next_since_ms(&run->record, &run->own)));
     return apply_and_settle(run, ON_REMOVE, NULL);
@@ -338,7 +336,7 @@ static enum err discard(struct site_run *run, const void *argument)
     TRY(err);
     TRY(site_link_read(run->io, run, &bucket, &link, NULL));
     if (link.state == LINK_ACTIVE)
-        return site_extras_discard(run, &bucket);
+        return site_refuse(run, "it is a copy of the primary's bucket; delete it there");
     TRY(site_discard_bucket(run, &bucket, link.id));
     return site_run_store(run);
 }

@@ -4,7 +4,6 @@
 #include "base/log.h"
 #include "base/sha256.h"
 #include "meta/bucket_create.h"
-#include "site_horizon.h"
 
 #include <stdio.h>
 
@@ -103,26 +102,25 @@ static enum err read_page(struct site_run *run, const struct site_section *secti
     return OK;
 }
 
-static const struct site_section *find_section(const struct site_run *run, const char *name)
+static const struct site_section *find_section(const char *name)
 {
     for (size_t i = 0; i < SECTION_COUNT; i++) {
         if (strcmp(SECTIONS[i]->name, name) == 0)
             return SECTIONS[i];
     }
-    return site_has_history(run) && strcmp(SITE_HISTORIES.name, name) == 0 ? &SITE_HISTORIES : NULL;
+    return strcmp(SITE_HISTORIES.name, name) == 0 ? &SITE_HISTORIES : NULL;
 }
 
 enum err site_serve_page(struct site_run *run, const json_t *request, json_t *response)
 {
-    const struct site_section *section = find_section(run, site_text(request, "section"));
+    const struct site_section *section = find_section(site_text(request, "section"));
     if (section == NULL)
         return site_refuse(run, "the primary does not know this kind of setting; upgrade it");
     uint64_t cut = site_number(request, "cut"), changed = 0;
     AUTO_VALUE(site_page) page = {.cut = cut == run->cuts.generation ? cut : 0};
     TRY(read_page(run, section, site_text(request, "after"), &page));
     TRY(meta_site_number(run->io, run->meta, SITE_ROW_BUCKETS, &changed)); /* after the page */
-    if (site_has_history(run))
-        site_set(response, "history", site_id_json(changed + 1));
+    site_set(response, "history", site_id_json(changed + 1));
     json_auto_t *digest = digest_of(&page);
     bool is_same = json_equal(digest, json_object_get(request, "digest"));
     site_set(response, "same", json_boolean(is_same));
@@ -249,7 +247,9 @@ static enum err copy_section(struct site_copy *copy, const struct site_section *
  * reading a page and applying it, unless they have not changed. */
 static enum err copy_histories(struct site_copy *copy, uint64_t id)
 {
-    if (id == 0 || id == copy->history_id || copy->wider != NULL || !site_has_history(copy->run))
+    if (id == 0)
+        return site_refuse_old_peer(copy->run);
+    if (id == copy->history_id || copy->wider != NULL)
         return OK;
     copy->history_id = id;
     return copy_section(copy, &SITE_HISTORIES);

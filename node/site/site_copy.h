@@ -21,9 +21,8 @@ struct site_copy {
     /* The primary has been recovered since the last copy, so it may have lost buckets, versions
      * and changes of settings that this site has. */
     bool follows_recovery;
-    uint64_t cut;         /* as in struct site_page */
-    bool sets_aside;      /* the buckets that only this former primary has */
-    bool has_removal_log; /* false if the primary is below FEATURE_SITE_HISTORY */
+    uint64_t cut;    /* as in struct site_page */
+    bool sets_aside; /* the buckets that only this former primary has */
     /* Not NULL: change nothing, and list here, as far as status can show them, the items by which
      * the primary may grant more than this site. */
     json_t *wider;
@@ -97,11 +96,8 @@ site_operation_fn site_serve_resend;
 
 /* --- site_removal_log.c: the buckets that the primary has deleted --- */
 
-/* At the standby. *out_is_removed: the primary has recorded the deletion of the bucket with this
- * link. ERR_WOULD_BLOCK: it has, but earlier writes have yet to arrive.
- * is_replaced  the primary has another bucket of its name. */
-enum err site_ask_removal(struct site_copy *copy, uint64_t link_id, bool is_replaced,
-                          bool *out_is_removed);
+/* At the standby: whether the primary has recorded the deletion of the bucket with this link. */
+enum err site_ask_removal(struct site_run *run, uint64_t link_id, bool *out_is_removed);
 site_operation_fn site_serve_removal;
 /* For a bucket that the primary gives up without deleting it. */
 enum err site_record_removal(struct site_run *run, uint64_t link_id);

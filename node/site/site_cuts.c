@@ -1,7 +1,6 @@
 /* The standby's side of a cut; see site_cuts.h. */
 #include "site_cuts.h"
 
-#include "meta/features.h"
 #include "site_generations.h"
 #include "site_horizon.h"
 
@@ -23,8 +22,8 @@ static uint64_t history_of(const struct site_run *run, const struct site_view *p
 struct bucket_set site_cuts_buckets(const struct site_run *run, const struct site_view *peer)
 {
     const struct site_cuts *cuts = &run->cuts;
-    if (!site_uses_cuts(run) || cuts->cut.time_ms == 0 ||
-        cuts->peer_history != history_of(run, peer) || peer->generation != cuts->cut.generation)
+    if (cuts->cut.time_ms == 0 || cuts->peer_history != history_of(run, peer) ||
+        peer->generation != cuts->cut.generation)
         return (struct bucket_set){0};
     return (struct bucket_set){cuts->cut.generation, cuts->peer_buckets + 1};
 }
@@ -50,7 +49,7 @@ static enum err call(struct site_run *run, const char *operation, const struct s
     site_set_number(request, "cut", run->cuts.cut.generation);
     site_set(request, "completes", json_boolean(run->cuts.cut.time_ms != 0));
     site_set(request, "slow", json_boolean(is_slow));
-    site_set(request, "history", json_boolean(site_has_history(run)));
+    site_set(request, "history", json_true());
     return site_call(run, operation, request, out_response);
 }
 
@@ -80,8 +79,7 @@ static enum err open_cut(struct site_run *run, struct cut_follower *follower,
         cuts.peer_buckets = BUCKETS_CHANGING | cuts.generation;
     round->is_urgent = has_news; /* new buckets send nothing until they are copied */
     cuts.cut.time_ms = io_wall_ms(run->io);
-    cuts.cut.horizon =
-        site_has_history(run) && site_flag(response, "history") ? cuts.generation : 0;
+    cuts.cut.horizon = cuts.generation;
     return site_cuts_store(run, &cuts);
 }
 
@@ -134,8 +132,7 @@ static enum err read_cut(struct site_run *run, const struct cut_follower *follow
                          const struct site_view *peer, json_t **out_left)
 {
     struct site_cuts cuts = run->cuts;
-    bool is_slow = level_has(run->level, FEATURE_EARLY_CHANGES) &&
-                   io_now_ns(run->io) - follower->requested.own_ns >= SLOW_CUT_S * IO_NS_PER_S;
+    bool is_slow = io_now_ns(run->io) - follower->requested.own_ns >= SLOW_CUT_S * IO_NS_PER_S;
     cuts.records |= is_slow && cuts.cut.time_ms != 0;
     if (cuts.records != run->cuts.records)
         TRY(site_cuts_store(run, &cuts));
@@ -170,7 +167,7 @@ static enum err pass_grants(struct site_run *run, struct cut_follower *follower,
                             const struct recovery_point *point)
 {
     uint64_t id = run->cuts.peer_history + 2 * run->cuts.peer_buckets;
-    if (!point->is_exact || !site_has_history(run) || follower->passed == id)
+    if (!point->is_exact || follower->passed == id)
         return OK;
     TRY(site_horizon_set(run, point->generation));
     follower->passed = id;

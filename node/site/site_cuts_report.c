@@ -24,7 +24,7 @@ static enum err summarize(struct site_run *run, struct point_list *points, json_
 {
     struct site_report report;
     TRY(site_report_load(run, &report));
-    bool needs_point = site_uses_cuts(run) && run->own.role == SITE_STANDBY;
+    bool needs_point = run->own.role == SITE_STANDBY;
     site_set(summary, "needs_everything",
              json_boolean(needs_point && site_preferred_point(run, points) == NULL));
     note_damage(run, points->of, points->count);

@@ -3,12 +3,10 @@
 
 #include "base/log.h"
 #include "gateway/replication_identity.h"
-#include "meta/features.h"
 #include "meta/range_work.h"
 #include "runtime/deadline.h"
 #include "site_cut_buckets.h"
 #include "site_generations.h"
-#include "site_horizon.h"
 #include "site_links.h"
 
 #include <inttypes.h>
@@ -23,7 +21,7 @@ enum {
 
 static bool is_ready(const struct site_run *run, const json_t *request)
 {
-    return site_uses_cuts(run) && !site_must_enter(run) && !run->own.is_forced &&
+    return !site_must_enter(run) && !run->own.is_forced &&
            site_id(request, "incarnation") == run->own.incarnation;
 }
 
@@ -34,10 +32,11 @@ enum err site_serve_open(struct site_run *run, const json_t *request, json_t *re
     uint64_t buckets = 0, unlinked = 0;
     bool is_whole = false;
     cuts.generation = site_number(request, "cut");
+    if (!site_flag(request, "history"))
+        return site_refuse_old_peer(run);
     if (!is_ready(run, request) || cuts.generation <= run->cuts.generation)
         return OK;
     TRY(site_next_generation(run, cuts.generation, &(uint64_t){0})); /* checks it */
-    TRY(site_horizon_check_standby(run, request));
     TRY(site_cuts_store(run, &cuts));
     enum err err = meta_cut_open(run->io, run->site->options.meta, cuts.generation, &is_whole);
     TRY(err == ERR_STALE ? OK : err);
@@ -45,7 +44,7 @@ enum err site_serve_open(struct site_run *run, const json_t *request, json_t *re
     TRY(meta_site_number(run->io, run->meta, SITE_ROW_UNLINKED, &unlinked));
     site_set(response, "unlinked", site_id_json(unlinked));
     site_set(response, "whole", json_boolean(is_whole));
-    site_set(response, "history", json_boolean(site_has_history(run)));
+    site_set(response, "history", json_true());
     site_set(response, "buckets", site_id_json(buckets));
     return OK;
 }
@@ -121,6 +120,8 @@ enum err site_serve_cut(struct site_run *run, const json_t *request, json_t *res
     uint64_t cut = site_number(request, "cut");
     struct cut_survey survey;
     struct backlogs backlogs = {0};
+    if (!site_flag(request, "history"))
+        return site_refuse_old_peer(run);
     if (!is_ready(run, request) || cut > SITE_GENERATION_MAX)
         return OK;
     if (cut == run->cuts.generation) {
@@ -128,7 +129,7 @@ enum err site_serve_cut(struct site_run *run, const json_t *request, json_t *res
         (void)site_release_deleted(
             run, cut + !site_flag(request, "completes")); /* or the next request does */
     }
-    bool is_slow = site_flag(request, "slow") && level_has(run->level, FEATURE_EARLY_CHANGES);
+    bool is_slow = site_flag(request, "slow");
     TRY((is_slow ? meta_cut_weigh : meta_cut_survey)(run->io, run->site->options.meta, cut,
                                                      &survey));
     TRY(meta_site_cuts_find(run->io, run->meta, &run->cuts)); /* it may have been abandoned */
@@ -193,7 +194,7 @@ enum err site_cuts_watch(struct site_run *run, uint64_t *suspect)
     struct cut_survey survey;
     bool holds_space = false, is_old = *suspect == run->cuts.generation;
     *suspect = run->cuts.generation;
-    if (!site_uses_cuts(run) || site_must_enter(run) || !is_old)
+    if (site_must_enter(run) || !is_old)
         return OK;
     TRY(meta_cut_survey(run->io, options->meta, 0, &survey));
     if (options->lacks_space(run->io, options->context))

@@ -1,7 +1,6 @@
 /* See site_generations.h. */
 #include "site_generations.h"
 
-#include "base/log.h"
 #include "site_closed_buckets.h"
 #include "site_links.h"
 #include "site_points.h"
@@ -25,8 +24,7 @@ static struct cut_entry entry_of(const struct site_run *run, uint64_t generation
 {
     enum site_role role = site_role(&run->record);
     enum cut_stage stage = role == SITE_STANDBY ? CUT_RECEIVING : CUT_CLOSED;
-    return (struct cut_entry){generation,
-                              role == SITE_LEAVING || !site_uses_cuts(run) ? CUT_OFF : stage,
+    return (struct cut_entry){generation, role == SITE_LEAVING ? CUT_OFF : stage,
                               run->cuts.records};
 }
 
@@ -44,23 +42,18 @@ enum err site_end_cut(struct site_run *run, struct site_cuts cuts)
 }
 
 /* A retained copy has the time of its host, which may be ahead. */
-enum err site_adopt_cuts(struct site_run *run, const struct site_view *peer)
+enum err site_adopt_cuts(struct site_run *run)
 {
-    bool is_ready = peer->knows_cuts && run->record.phase == PHASE_STANDBY &&
-                    peer->role == SITE_PRIMARY && peer->is_complete &&
-                    peer->epoch == run->record.epoch;
-    if (site_uses_cuts(run) || !run->own.knows_cuts || (peer->generation == 0 && !is_ready))
+    enum site_role role = site_role(&run->record);
+    if (site_uses_cuts(run) || role == SITE_NONE || role == SITE_LEAVING)
         return OK;
     struct site_cuts cuts = {.pair_id = run->record.pair_id,
                              .records = run->cuts.records,
                              .swept_from = run->cuts.swept_from};
-    TRY(site_next_generation(run, peer->generation, &cuts.generation));
+    TRY(site_next_generation(run, 0, &cuts.generation));
     cuts.generation += REPLICATION_TOLERANCE_MS;
     cuts.copies_end_ms = cuts.records ? run->cuts.copies_end_ms : cuts.generation;
-    TRY(site_cuts_store(run, &cuts));
-    log_info("site: the pair replicates by consistent cuts from now on");
-    task_wake(run->io, &SITE_TASK, run->site);
-    return OK;
+    return site_cuts_store(run, &cuts);
 }
 
 bool site_must_enter(const struct site_run *run)
@@ -72,8 +65,7 @@ bool site_must_enter(const struct site_run *run)
 
 enum err site_reenter(struct site_run *run)
 {
-    if (!site_uses_cuts(run) || site_must_enter(run) ||
-        run->cuts.incarnation == run->own.incarnation)
+    if (site_must_enter(run) || run->cuts.incarnation == run->own.incarnation)
         return OK;
     TRY(site_end_cut(run, run->cuts));
     struct site_cuts cuts = run->cuts;
@@ -84,7 +76,8 @@ enum err site_reenter(struct site_run *run)
 
 /* --- a change of role --- */
 
-/* The state at the upgrade is as good as the protocol before it, if the first copy had ended. */
+/* The state at the upgrade is as good as the protocol before it, if the first copy had ended. That
+ * protocol merged all that a primary lacked. After a return, this would bring back the mistake. */
 static enum err describe_upgrade(struct site_run *run, struct site_cuts *cuts)
 {
     struct point_settings settings;
@@ -94,9 +87,13 @@ static enum err describe_upgrade(struct site_run *run, struct site_cuts *cuts)
     cuts->former.ends_copies = !cuts->records && cuts->former.last_bucket_id > 0 &&
                                settings.oldest_ms != 0 &&
                                (cuts->is_standby || settings.held_bytes > 0);
-    cuts->keeps_former = cuts->former.ends_copies || cuts->former.is_pinned;
+    cuts->keeps_former = cuts->former.ends_copies || cuts->former.is_pinned ||
+                         (cuts->is_standby && report.lag.up_to_ms != 0);
     if (report.lag.up_to_ms == 0 && !cuts->former.is_pinned)
         cuts->former.incarnation = 0;
+    if (!cuts->is_standby && !run->own.is_complete &&
+        site_restore_stage(run, &settings) == STAGE_NONE)
+        cuts->merges = cuts->has_lost = true;
     return OK;
 }
 
@@ -128,18 +125,19 @@ static enum err issue_role(struct site_run *run)
         .promoted_ms = cuts.is_standby && !cancels ? old->superseded_ms : now_ms,
         .primary_ms = was_primary ? old->former.time_ms : 0,
         .is_exact = was_primary && !old->is_entering && old->incarnation == run->own.incarnation,
-        .is_pinned = run->record.phase == PHASE_STEPPING_DOWN,
+        .is_pinned = run->record.phase == PHASE_STEPPING_DOWN ||
+                     (old->role_ms == 0 && site_flags(&run->record).has_unsent),
         .begins_role = true,
         .is_cancelled = cancels};
     TRY(site_next_generation(run, survey.generation, &cuts.former.generation));
     TRY(site_horizon_note_role(run, &cuts));
     cuts.keeps_former = cuts.is_standby;
-    if (old->role_ms == 0)
-        TRY(describe_upgrade(run, &cuts));
     if (!is_same_role) {
         cuts.merges = old->wanted.role_ms == run->record.since_ms && old->wanted.merges;
         cuts.has_lost = cuts.merges && old->wanted.has_lost;
     }
+    if (old->role_ms == 0)
+        TRY(describe_upgrade(run, &cuts));
     cuts.records |= cuts.keeps_former || site_is_returning(run);
     cuts.generation = cuts.former.generation + 2;
     cuts.role_ms = run->record.since_ms;
@@ -182,7 +180,7 @@ enum err site_enter_bucket(struct io *io, struct site_run *run, const struct buc
         return OK;
     TRY(site_undo_unfinished_discard(io, run, bucket));
     TRY(meta_cut_enter(io, meta, bucket->id, entry_of(run, cuts->generation)));
-    if (run->record.phase != PHASE_STEPPING_DOWN || site_is_returning(run))
+    if (!cuts->former.is_pinned || site_is_returning(run))
         return OK; /* a return makes the same records */
     struct undo_request request = {
         .action = UNDO_SET_ASIDE, .bucket_id = bucket->id, .to = cuts->former.generation};

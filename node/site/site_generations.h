@@ -12,8 +12,9 @@ enum err site_next_generation(struct site_run *run, uint64_t seen, uint64_t *out
  * meta_cut_enter. */
 enum err site_end_cut(struct site_run *run, struct site_cuts cuts);
 
-/* At a contact: begin to use cuts if the peer does, or if this is a standby and both are ready. */
-enum err site_adopt_cuts(struct site_run *run, const struct site_view *peer);
+/* Give a new pair, or one that an earlier release has stored without cuts, its first generation.
+ * It needs no contact, and precedes every round, command and request of the peer. */
+enum err site_adopt_cuts(struct site_run *run);
 /* Whether site_settle has work for the functions below. */
 bool site_must_enter(const struct site_run *run);
 /* At a settled site that has been recovered: its ranges may have gone back to another role. */

@@ -4,7 +4,6 @@
 #include "base/codec.h"
 #include "base/encode.h"
 #include "base/log.h"
-#include "meta/features.h"
 #include "site_links.h"
 
 enum { CONTACTS_VERSION = 1 };
@@ -59,8 +58,6 @@ enum err site_history_check(struct site_run *run, struct site_view *peer)
     /* It may not have noticed yet. With another root, it has, and says itself what follows. */
     peer->is_recovered |= site_role_leads(peer->role) && peer->contacts < own->seen_contacts &&
                           peer->root == run->record.peer_root;
-    if (!level_has(run->level, FEATURE_SITE_HISTORY))
-        return OK;
     bool is_behind = own->contacts < peer->seen_contacts;
     if (is_behind && run->contacts_root == own->root)
         return take_new_incarnation(run);

@@ -1,14 +1,8 @@
 /* See site_horizon.h. */
 #include "site_horizon.h"
 
-#include "meta/features.h"
 #include "site_return.h"
 #include "site_waiting.h"
-
-bool site_has_history(const struct site_run *run)
-{
-    return level_has(run->level, FEATURE_ACCESS_HISTORY);
-}
 
 uint64_t site_horizon_of(const struct recovery_point *point)
 {
@@ -37,7 +31,6 @@ static enum err move(struct site_run *run, struct access_horizon *stored, uint64
 enum err site_horizon_set(struct site_run *run, uint64_t generation)
 {
     struct access_horizon stored;
-    assert(site_has_history(run));
     TRY(meta_horizon_find(run->io, run->meta, &stored));
     return move(run, &stored, generation);
 }
@@ -68,8 +61,6 @@ static enum err find_own(struct site_run *run, uint64_t *out_generation)
 enum err site_horizon_note_role(struct site_run *run, struct site_cuts *cuts)
 {
     const struct site_cuts *old = &run->cuts;
-    if (!site_has_history(run))
-        return OK;
     if (old->role_ms == 0 || old->is_standby)
         return find_own(run, &cuts->former.horizon);
     bool is_superseded = cuts->former.is_pinned && old->superseded_ms > old->role_ms;
@@ -97,8 +88,6 @@ enum err site_horizon_enter(struct site_run *run)
 {
     struct access_horizon stored;
     struct recovery_point point = {0};
-    if (!site_has_history(run))
-        return OK;
     TRY(meta_horizon_find(run->io, run->meta, &stored));
     bool is_standby = site_role(&run->record) == SITE_STANDBY;
     bool returns = site_is_returning(run) && stored.entered != run->cuts.former.generation;
@@ -110,12 +99,11 @@ enum err site_horizon_enter(struct site_run *run)
         TRY(meta_point_find(run->io, run->meta, run->cuts.wanted.point, &point));
         since = site_horizon_of(&point);
     } else if (is_standby) {
-        bool is_known = site_uses_cuts(run) && run->cuts.former.horizon != 0;
-        since = is_known ? run->cuts.former.horizon : HORIZON_PAIRING;
+        since = run->cuts.former.horizon != 0 ? run->cuts.former.horizon : HORIZON_PAIRING;
     }
     if (since < stored.generation)
         TRY(move(run, &stored, since));
-    if (is_standby) { /* the primary decides what is held, and may be too old to say so */
+    if (is_standby) { /* the primary decides what is held */
         /* A host with the former horizon would ignore released values, and those of a drill. */
         if (returns || was_held)
             TRY(site_horizon_await(run));
@@ -136,7 +124,7 @@ enum err site_horizon_follow(struct site_run *run, const struct site_view *peer)
     struct access_horizon stored;
     TRY(site_horizon_enter(run));
     TRY(meta_horizon_find(run->io, run->meta, &stored));
-    return site_has_history(run) && peer->generation != 0 && peer->generation < stored.generation
+    return peer->generation != 0 && peer->generation < stored.generation
                ? move(run, &stored, peer->generation)
                : OK;
 }
@@ -162,15 +150,4 @@ enum err site_horizon_accept(struct site_run *run, bool accepts_buckets, bool is
                            "a standby can accept only everything at once, and buckets are "
                            "waiting too; check what `shale admin site resume --dry-run` lists");
     return is_dry_run ? OK : move(run, &stored, newest->generation);
-}
-
-enum err site_horizon_check_standby(struct site_run *run, const json_t *request)
-{
-    struct access_horizon stored = {0};
-    if (!site_flag(request, "history"))
-        TRY(meta_horizon_find(run->io, run->meta, &stored));
-    if (stored.generation != HORIZON_HELD)
-        return OK;
-    return site_refuse(run, "the standby is below format version 14, and would ignore what waits "
-                            "for a review at the primary; end that review, or upgrade the standby");
 }

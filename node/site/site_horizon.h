@@ -1,13 +1,11 @@
 /* Moving a site's horizon (meta/access_history.h), so that a grant takes effect only when the
- * objects that were deleted before it are gone (I471). Nothing here has an effect below
- * FEATURE_ACCESS_HISTORY. */
+ * objects that were deleted before it are gone (I471). */
 #pragma once
 #include "meta/access_history.h"
 #include "site_run.h"
 
 enum { ACCESS_CACHE_S = 5 }; /* other hosts can use a removed key for so long (I144) */
 
-bool site_has_history(const struct site_run *run);
 /* The horizon under which the objects of the point are safe. */
 uint64_t site_horizon_of(const struct recovery_point *point);
 /* Set that of cuts->former, which begins a new role. */
@@ -27,5 +25,3 @@ enum err site_horizon_await(struct site_run *run);
 /* An operator lets a standby's horizon pass its newest point, although that is inexact. That
  * accepts the settings of buckets too, so it is refused for them without `accepts_buckets`. */
 enum err site_horizon_accept(struct site_run *run, bool accepts_buckets, bool is_dry_run);
-/* At the primary. ERR_INVALID: the standby that has sent `request` would ignore held values. */
-enum err site_horizon_check_standby(struct site_run *run, const json_t *request);

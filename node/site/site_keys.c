@@ -3,12 +3,10 @@
 
 #include "base/log.h"
 #include "gateway/site_key.h"
-#include "meta/features.h"
 
 enum err site_keys_offer(struct site_run *run, uint64_t id, json_t *document)
 {
     AUTO_VALUE(site_key) key = {0};
-    assert(level_has(run->level, FEATURE_SITE_HISTORY));
     TRY(site_key_derive(run->site->options.gateway, id, &key));
     site_set(document, "access_key", json_string(key.access_key));
     site_set(document, "secret_key", json_string(key.secret_key));
@@ -69,7 +67,7 @@ static enum err adopt(struct site_run *run, const json_t *document)
 /* Both keys travel, because a site that is restored from before the exchange has lost its own. */
 enum err site_keys_upgrade(struct site_run *run, const struct site_view *peer)
 {
-    if (peer->contacts == 0 || !level_has(run->level, FEATURE_SITE_HISTORY))
+    if (peer->role == SITE_NONE)
         return OK;
     TRY(issue(run));
     if (held_id(run) != 0)
@@ -84,8 +82,6 @@ enum err site_keys_upgrade(struct site_run *run, const struct site_view *peer)
 
 enum err site_serve_keys(struct site_run *run, const json_t *request, json_t *response)
 {
-    if (!level_has(run->level, FEATURE_SITE_HISTORY))
-        return site_refuse(run, "the other site is below format version 12; finish its upgrade");
     TRY(issue(run));
     TRY(site_keys_offer(run, run->record.key_id, response));
     return adopt(run, request);

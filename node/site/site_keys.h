@@ -10,7 +10,7 @@ enum err site_keys_read(struct site_run *run, const json_t *document,
 /* Seal them into run->record, which has the peer's address. The caller stores it. */
 void site_keys_seal(struct site_run *run, const struct replication_credentials *credentials);
 
-/* If this site still has the root credentials of a peer that can issue a key, exchange keys.
+/* If this site still has the root credentials of a peer that has responded, exchange keys.
  * ERR_PRECONDITION: it has done so, and the run is outdated. */
 enum err site_keys_upgrade(struct site_run *run, const struct site_view *peer);
 site_operation_fn site_serve_keys;

@@ -50,7 +50,6 @@ enum err site_link_read(struct io *io, struct site_run *run, const struct bucket
                                     : replication_accepts_site(&draft->config, id) ? LINK_ACTIVE
                                                                                    : LINK_DISCARDED,
                            .id = id,
-                           .is_origin = id == own_id(run, bucket),
                            .is_awaited = link != NULL && replication_link_is_awaited(link),
                            .is_paused = target.is_paused,
                            .is_held = target.is_held};

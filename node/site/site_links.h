@@ -16,7 +16,6 @@ enum site_link_state {
 struct site_link {
     enum site_link_state state;
     uint64_t id;             /* without a link: the id that it gets if it is this site's own */
-    bool is_origin;          /* the bucket was first created here */
     bool is_awaited;         /* active, but the standby has yet to ask for it */
     bool is_paused, is_held; /* held but not paused: an operator has resumed it */
 };

@@ -5,7 +5,6 @@
 #include "gateway/site_key.h"
 #include "gateway/url.h"
 #include "meta/events.h"
-#include "meta/features.h"
 #include "site_keys.h"
 
 #include <ctype.h>
@@ -17,7 +16,7 @@ struct reached {
     struct replication_credentials credentials;
     struct site_peer *peer;
     json_t *identity;
-    uint64_t key_id; /* that it gets from this site; 0: it gets the root credentials */
+    uint64_t key_id; /* that it gets from this site */
 };
 
 static void reached_deinit(struct reached *reached)
@@ -25,13 +24,6 @@ static void reached_deinit(struct reached *reached)
     replication_credentials_deinit(&reached->credentials);
     site_peer_free(reached->peer);
     json_decref(reached->identity);
-}
-
-static enum err require_level(struct site_run *run, const char *who)
-{
-    if (!level_has(run->level, FEATURE_REPLICATION))
-        return site_refuse(run, "%s is below format version 11; finish its upgrade first", who);
-    return OK;
 }
 
 /* The messages never quote the URL, which can contain a secret. */
@@ -67,7 +59,7 @@ static const char *remedy_for(const struct reached *other, const char *access_ke
                "standby or --own-ca for the primary";
     if (other->peer->remote.status == 403 && site_key_id(slice_of_text(access_key)) != 0)
         return "check whether it leads to another cluster";
-    return "it must be the S3 listener of a Shale with format version 11, and the credentials must "
+    return "it must be the S3 listener of a Shale with format version 14, and the credentials must "
            "be its root's";
 }
 
@@ -145,7 +137,6 @@ static enum err check_request(struct site_run *run, const json_t *request)
 {
     const struct site_record *record = &run->record;
     bool is_known = strcmp(record->peer_cluster, site_text(request, "cluster")) == 0;
-    TRY(require_level(run, "the standby"));
     if (site_id(request, "pair") == 0)
         return site_refuse(run, "the request is malformed");
     if (site_flag(request, "renews"))
@@ -171,29 +162,16 @@ enum err site_serve_pair(struct site_run *run, const json_t *request, json_t *re
     if (strcmp(site_text(other.identity, "cluster"), site_text(request, "cluster")) != 0)
         return site_refuse(run, "this site's own URL leads to another cluster; correct it");
     /* With the id of the other site's key, a repeated request yields the same key. */
-    if (level_has(run->level, FEATURE_SITE_HISTORY))
-        other.key_id = site_key_id(slice_of_text(other.credentials.access_key));
-    if (other.key_id != 0)
-        TRY(site_keys_offer(run, other.key_id, response));
+    other.key_id = site_key_id(slice_of_text(other.credentials.access_key));
+    if (other.key_id == 0)
+        return site_refuse(run, "this site is below format version 14; upgrade it first");
+    TRY(site_keys_offer(run, other.key_id, response));
     return store_peer(run, site_flag(request, "renews") ? ON_RENEW : ON_ADD_BY_PEER,
                       site_id(request, "pair"), &other);
 }
 
 /* --- the site that asks --- */
 
-static enum err offer_root(struct site_run *run, json_t *request)
-{
-    struct identity root;
-    TRY(meta_identity_root(run->io, run->meta, &root));
-    json_auto_t *fields =
-        json_pack("{s:s, s:s}", "access_key", root.access_key, "secret_key", root.secret_key);
-    explicit_bzero(&root, sizeof root);
-    if (json_object_update(request, fields) != 0)
-        return site_refuse(run, "the root credentials of this site are not UTF-8; change them");
-    return OK;
-}
-
-/* A site of format 11 can use a key, but issues none. */
 static enum err ask_to_pair(struct site_run *run, const struct site_pairing *pairing,
                             uint64_t pair_id, struct reached *other)
 {
@@ -204,17 +182,15 @@ static enum err ask_to_pair(struct site_run *run, const struct site_pairing *pai
                   pairing->own_url, "ca", pairing->own_ca, "allows_http", pairing->allows_http);
     if (request == NULL)
         return site_refuse(run, "the URL or the CA of this site is not UTF-8");
-    if (level_has(run->level, FEATURE_SITE_HISTORY))
-        other->key_id = site_key_new_id(run->io);
-    TRY(other->key_id != 0 ? site_keys_offer(run, other->key_id, request)
-                           : offer_root(run, request));
+    other->key_id = site_key_new_id(run->io);
+    TRY(site_keys_offer(run, other->key_id, request));
     enum err err = site_peer_call(run->io, other->peer, "pair", request, &response);
     if (err != OK)
         return site_refuse(run, "%s%s", other->peer->remote.cause,
                            err == ERR_INVALID ? "" : "; repeat the command");
-    return json_object_get(response, "access_key") != NULL
-               ? site_keys_read(run, response, &other->credentials)
-               : OK;
+    if (json_object_get(response, "access_key") == NULL)
+        return site_refuse(run, "the other site is below format version 14; upgrade it first");
+    return site_keys_read(run, response, &other->credentials);
 }
 
 static enum err add(struct site_run *run, const void *argument)
@@ -223,7 +199,6 @@ static enum err add(struct site_run *run, const void *argument)
     struct site_record *record = &run->record;
     AUTO_VALUE(reached) other = {0};
     struct replication_target own = {0};
-    TRY(require_level(run, "this site"));
     if (site_role(record) == SITE_LEAVING)
         return site_refuse(run, "the former pair is still being removed; try again later");
     TRY(parse_url(run, pairing->peer_url, pairing->peer_ca, pairing->allows_http, &other.target));

@@ -12,8 +12,8 @@ static inline uint64_t points_keep_ms(const struct point_settings *settings)
     return (settings->keep_s != 0 ? settings->keep_s : POINTS_KEEP_S) * 1000;
 }
 
-/* The former primary may not have sent all of the mistake. It sends nothing during the first pass,
- * and a second one undoes what it has replaced since the end of that. The numbers are stored. */
+/* The last two are stored only by earlier releases, which merged the former primary's unsent writes
+ * after the first pass. A second pass undoes what those have replaced. The numbers are stored. */
 enum restore_stage {
     STAGE_NONE = 0,
     STAGE_FIRST_PASS = 1,
@@ -63,8 +63,8 @@ enum err site_points_status(struct site_run *run, json_t *status);
 
 /* Ask for the return to a point, unless that is 0, before the role of `since_ms` is stored. */
 enum err site_restore_request(struct site_run *run, uint64_t time_ms, uint64_t since_ms);
-/* ERR_INVALID while a return is in a stage other than `tolerated`. */
-enum err site_require_restored(struct site_run *run, enum restore_stage tolerated);
+/* ERR_INVALID during a return. */
+enum err site_require_restored(struct site_run *run);
 /* Whether the former primary must not begin to send yet. */
 enum err site_restore_holds_peer(struct site_run *run, bool *out_holds);
 /* Disable the lifecycle rules that delete objects. */

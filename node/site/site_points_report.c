@@ -4,7 +4,6 @@
 #include "base/duration.h"
 #include "base/mem.h"
 #include "meta/bucket_snapshots.h"
-#include "meta/features.h"
 #include "meta/quota.h"
 #include "s3/date.h"
 #include "site_control.h"
@@ -34,18 +33,10 @@ enum err site_held_by_bucket(struct io *io, struct site_run *run, const struct b
     return OK;
 }
 
-static enum err require_points(struct site_run *run)
-{
-    if (!level_has(run->level, FEATURE_SITE_HISTORY))
-        return site_refuse(run, "recovery points need format version 12; finish the upgrade");
-    return OK;
-}
-
 enum err site_check_point(struct site_run *run, const struct point_settings *settings,
                           uint64_t time_ms)
 {
     char text[S3_DATE_EXTENDED_CHARS + 1];
-    TRY(require_points(run));
     if (settings->oldest_ms == 0 && run->own.role != SITE_STANDBY)
         return site_refuse(run, "this site has no recovery points; run the command on the standby");
     s3_date_format_extended(time_ms > run->own.now_ms ? run->own.now_ms : settings->oldest_ms,
@@ -73,15 +64,12 @@ enum err site_points_status(struct site_run *run, json_t *status)
 {
     struct point_settings settings;
     TRY(meta_point_settings_find(run->io, run->meta, &settings));
-    bool has_cuts = site_uses_cuts(run) || run->cuts.records;
+    bool has_cuts = run->own.role != SITE_NONE || run->cuts.records;
     if (settings.oldest_ms != 0 || has_cuts)
         site_set(status, "recovery_points", describe_settings(run, &settings));
     if (has_cuts)
         TRY(site_cuts_status(run, json_object_get(status, "recovery_points")));
-    if (site_restore_stage(run, &settings) == STAGE_WAITING)
-        site_problem(run, "the return to a recovery point ends once the former primary has sent "
-                          "its remaining writes, which can replace objects until then");
-    else if (site_restore_stage(run, &settings) != STAGE_NONE)
+    if (site_restore_stage(run, &settings) != STAGE_NONE)
         site_problem(run, "the return to a recovery point is not complete; if that lasts, see "
                           "`shale admin tasks` on the leader");
     const struct site_options *options = &run->site->options;
@@ -172,7 +160,7 @@ static enum err list_points(struct site_run *run, const void *argument)
     struct retained_usage all = {0};
     uint64_t now_ms = run->own.now_ms;
     TRY(meta_point_settings_find(run->io, run->meta, &settings));
-    bool has_cuts = run->cuts.records || (site_uses_cuts(run) && run->own.role == SITE_STANDBY);
+    bool has_cuts = run->cuts.records || run->own.role == SITE_STANDBY;
     if (!has_cuts)
         TRY(site_check_point(run, &settings, query->since_ms != 0 ? query->since_ms : now_ms));
     TRY(site_visit_all(run, count_bucket, &all));
@@ -273,7 +261,6 @@ static enum err list_changes(struct site_run *run, const void *argument)
     const struct site_query *query = argument;
     AUTO(list_page) page = NULL;
     struct bucket bucket;
-    TRY(require_points(run));
     enum err err = meta_bucket_find(run->io, run->meta, query->bucket, &bucket);
     TRY(err == ERR_NOT_FOUND
             ? site_refuse(run, "no such bucket; `shale admin site points` lists the removed ones")
@@ -334,7 +321,6 @@ static enum err keep_points(struct site_run *run, const void *argument)
 {
     const struct site_keep *keep = argument;
     struct point_settings before;
-    TRY(require_points(run));
     TRY(meta_point_settings_find(run->io, run->meta, &before));
     if (!keep->is_root && keep->seconds * 1000 < points_keep_ms(&before))
         return site_refuse(run, "only the root credentials can shorten it");

@@ -3,7 +3,6 @@
 #include "site_points.h"
 
 #include "base/mem.h"
-#include "meta/features.h"
 #include "site_cuts.h"
 #include "site_removal.h"
 
@@ -126,13 +125,7 @@ static enum err work(struct io *io, struct task *task, const struct point_settin
     if (!is_due && settings->restore_ms == 0 && settings->oldest_ms != 0)
         return task_skip(task);
     TRY(site_run_new(io, task->owner, &run));
-    enum restore_stage stage = site_restore_stage(run, settings);
-    if (stage == STAGE_WAITING && run->site->rejoined_epoch == run->own.epoch) {
-        struct point_settings after = *settings;
-        after.restore_stage = STAGE_SECOND_PASS;
-        return meta_point_settings_replace(io, run->meta, *settings, after);
-    }
-    if (stage == STAGE_NONE || stage == STAGE_WAITING) {
+    if (site_restore_stage(run, settings) == STAGE_NONE) {
         keeper->cursor = (struct restore_cursor){0};
         is_due |= settings->oldest_ms == 0 && run->own.role == SITE_STANDBY;
         return is_due ? run_pass(run, keeper, *settings) : task_skip(task);
@@ -147,7 +140,6 @@ static enum err step(struct io *io, struct task *task)
     struct site *site = task->owner;
     struct keeper *keeper = task->state;
     struct point_settings settings;
-    uint32_t level = 0;
     if (!site->options.is_coordinator(site->options.context)) {
         *keeper = (struct keeper){0};
         return task_idle(task);
@@ -157,9 +149,7 @@ static enum err step(struct io *io, struct task *task)
         return task_skip(task);
     keeper->read_ns = io_now_ns(io);
     TRY(meta_point_settings_find(io, site->options.meta, &settings));
-    if (!task->is_idle || settings.clock_ms != 0)
-        TRY(meta_feature_level(io, site->options.meta, &level));
-    if (!level_has(level, FEATURE_SITE_HISTORY))
+    if (task->is_idle && settings.clock_ms == 0)
         return task_idle(task);
     enum err err = work(io, task, &settings);
     return err == ERR_FENCED || err == ERR_PRECONDITION ? task_skip(task) : err;

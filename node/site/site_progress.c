@@ -1,7 +1,6 @@
 /* See site_progress.h. */
 #include "site_progress.h"
 
-#include "site_extras.h"
 #include "site_links.h"
 #include "site_schedules.h"
 
@@ -17,8 +16,6 @@ static enum err describe_link(struct io *io, struct site_run *run, const struct 
     if (link.is_paused && !is_explained && status.sum.backlog.versions > 0 &&
         run->record.is_settled && !site_pauses_links(run))
         site_set(item, "paused", json_true());
-    site_set_number(item, "up_to_ms", status.up_to_ms);
-    site_set(item, "ahead", json_boolean(status.sum.is_ahead || status.has_skipped));
     site_set(item, "drained", json_boolean(status.is_drained));
     site_set(item, "marked", json_boolean(status.is_complete));
     if (link.is_awaited)
@@ -26,13 +23,7 @@ static enum err describe_link(struct io *io, struct site_run *run, const struct 
     site_set(item, "incarnation", site_id_json(status.sum.peer.incarnation));
     site_set_number(item, "versions", status.sum.backlog.versions);
     site_set_number(item, "bytes", status.sum.backlog.bytes);
-    site_set_number(item, "unsent_deleted", status.sum.unsent_deleted);
     site_set_number(item, "failed", status.sum.backlog.failed);
-    bool has_extras = false;
-    if (status.sum.backlog.failed > 0 && site_role(&run->record) == SITE_STANDBY)
-        TRY(site_extras_find(io, run, bucket, link.id, &has_extras));
-    if (has_extras)
-        site_set(item, "extras", json_true());
     /* A link that the site has paused keeps its last error, whose cause may be gone. */
     const char *error = site_pauses_links(run) ? "" : status.sum.error;
     if (status.has_skipped)
@@ -42,7 +33,6 @@ static enum err describe_link(struct io *io, struct site_run *run, const struct 
     return OK;
 }
 
-/* A bucket has no change from before its creation, which bounds the time while it has no other. */
 static enum err describe_bucket(struct io *io, struct site_run *run, const struct bucket *bucket,
                                 void *items)
 {
@@ -52,17 +42,10 @@ static enum err describe_bucket(struct io *io, struct site_run *run, const struc
     if (link.state == LINK_DISCARDED)
         return OK;
     json_auto_t *item = json_pack("{s:s}", "name", bucket->name);
-    if (link.is_origin && bucket->created_ms > run->record.paired_ms)
-        site_set_number(item, "floor_ms", bucket->created_ms - REPLICATION_TOLERANCE_MS);
     if (link.state == LINK_ACTIVE)
         TRY(describe_link(io, run, bucket, draft, link, item));
     if (site_role(&run->record) == SITE_SWITCHING && site_flag(item, "drained"))
         TRY(site_schedules_describe(io, run, bucket, item));
-    if (site_number(item, "floor_ms") > io_wall_ms(io)) {
-        site_set_number(item, "floor_ms", 0);
-        if (site_number(item, "up_to_ms") == 0)
-            site_set(item, "ahead", json_true());
-    }
     return json_array_append(items, item) == 0 ? OK : FAIL(ERR_INVALID, "invalid bucket name");
 }
 
@@ -96,18 +79,11 @@ static enum err names_own_bucket(struct site_run *run, const json_t *item, bool 
 static void add_bucket(struct site_run *run, const json_t *item, bool is_valid, const char *from,
                        struct site_progress *progress)
 {
-    uint64_t up_to_ms = is_valid ? site_number(item, "up_to_ms") : 0;
     uint64_t failed = site_number(item, "failed");
     const char *name = site_text(item, "name");
-    if (up_to_ms < site_number(item, "floor_ms"))
-        up_to_ms = site_number(item, "floor_ms");
-    if (up_to_ms < progress->up_to_ms)
-        progress->up_to_ms = up_to_ms;
     progress->is_drained &= is_valid && site_flag(item, "drained");
-    progress->is_ahead |= site_flag(item, "ahead");
     progress->is_marked &= (is_valid || site_flag(item, "awaited")) && site_flag(item, "marked");
     progress->buckets++;
-    progress->unsent_deleted += site_number(item, "unsent_deleted");
     progress->backlog.versions += site_number(item, "versions");
     progress->backlog.bytes += site_number(item, "bytes");
     progress->backlog.failed += failed;
@@ -118,19 +94,11 @@ static void add_bucket(struct site_run *run, const json_t *item, bool is_valid, 
                      from, name, name, from);
     else if (site_text(item, "error")[0] != '\0')
         site_problem(run, "the %s cannot send bucket %s: %s", from, name, site_text(item, "error"));
-    else if (site_flag(item, "extras"))
-        site_problem(run,
-                     "bucket %s of the standby has versions that the primary has deleted, or never "
-                     "had; if this remains, see `shale admin replication status` at the standby, "
-                     "and run `shale admin site discard %s` there",
-                     name, name);
     else if (failed > 0)
         site_problem(run,
-                     "the %s cannot send some versions of bucket %s, which can delay %s; see "
-                     "`shale admin replication status %s` there",
-                     from, name,
-                     site_uses_cuts(run) ? "every recovery point" : "deletions in all buckets",
-                     name);
+                     "the %s cannot send some versions of bucket %s, which can delay every "
+                     "recovery point; see `shale admin replication status %s` there",
+                     from, name, name);
 }
 
 typedef enum err add_fn(struct site_run *run, const json_t *item, struct site_progress *progress);
@@ -165,7 +133,7 @@ static enum err add_of_standby(struct site_run *run, const json_t *item,
 static enum err add_pages(struct site_run *run, const char *operation, add_fn *add,
                           struct site_progress *out_progress)
 {
-    struct site_progress progress = {.up_to_ms = UINT64_MAX, .is_drained = true, .is_marked = true};
+    struct site_progress progress = {.is_drained = true, .is_marked = true};
     AUTO_STRING after = mem_format("%s", "");
     do {
         json_auto_t *request = json_pack("{s:s}", "after", after);

@@ -134,7 +134,7 @@ json_t *site_view_json(const struct site_view *view)
     site_set(json, "complete", json_boolean(view->is_complete));
     site_set(json, "forced", json_boolean(view->is_forced));
     site_set(json, "reviewed_root", site_id_json(view->reviewed_root));
-    site_set(json, "cuts", json_boolean(view->knows_cuts));
+    site_set(json, "cuts", json_boolean(!view->lacks_cuts));
     site_set(json, "merges", json_boolean(view->merges));
     site_set(json, "buckets", site_id_json(view->buckets));
     site_set(json, "unlinked", site_id_json(view->unlinked));
@@ -174,7 +174,7 @@ enum err site_view_parse(const json_t *json, struct site_view *out_view)
                              .incarnation = site_id(json, "incarnation"),
                              .now_ms = site_number(json, "now_ms"),
                              .version = site_id(json, "version"),
-                             .knows_cuts = site_flag(json, "cuts"),
+                             .lacks_cuts = !site_flag(json, "cuts"),
                              .merges = site_flag(json, "merges"),
                              .buckets = site_id(json, "buckets"),
                              .unlinked = site_id(json, "unlinked"),

@@ -91,7 +91,7 @@ struct site_view {
     uint64_t epoch, since_ms, switch_id, offer;
     bool is_settled, is_forced, needs_review;
     uint64_t reviewed_root;
-    bool is_complete;         /* site_extras.h */
+    bool is_complete;         /* a primary that has had all that its standby has (I288) */
     bool is_recovered;        /* a primary whose root has been recovered or restored in this role */
     uint64_t root;            /* changes with each recovery or restore of the root */
     uint64_t incarnation;     /* the same for the root and every key range */
@@ -99,13 +99,13 @@ struct site_view {
     uint64_t version;         /* of the shared settings */
     uint64_t uncopied_access; /* SITE_ROW_ACCESS_CHANGES, or 0 if the standby has confirmed them */
     uint64_t drained;         /* of a standby: the switch of which it has everything, or 0 */
-    uint64_t contacts, seen_contacts; /* site_history.h; 0 below FEATURE_SITE_HISTORY */
-    bool knows_cuts;
-    uint64_t generation; /* 0: it does not use cuts */
-    uint64_t buckets;    /* SITE_ROW_BUCKETS, read before `version` */
-    uint64_t unlinked;   /* SITE_ROW_UNLINKED, likewise */
-    bool merges;         /* as in struct site_cuts */
-    bool lacks_point;    /* for a promotion to return to. Not sent; see site_find_lack_of_point */
+    uint64_t contacts, seen_contacts; /* site_history.h */
+    bool lacks_cuts;                  /* it is below format 13 */
+    uint64_t generation;              /* 0 in a standby's request, and before site_adopt_cuts */
+    uint64_t buckets;                 /* SITE_ROW_BUCKETS, read before `version` */
+    uint64_t unlinked;                /* SITE_ROW_UNLINKED, likewise */
+    bool merges;                      /* as in struct site_cuts */
+    bool lacks_point; /* for a promotion to return to. Not sent; see site_find_lack_of_point */
 };
 /* Fill in what follows from the record and from its root and incarnation. */
 void site_view_update(struct site_view *view, const struct site_record *record);

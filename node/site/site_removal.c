@@ -4,7 +4,6 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "meta/bucket_snapshots.h"
-#include "meta/features.h"
 #include "meta/replication_receive.h"
 #include "meta/retained.h"
 #include "meta/settings.h"
@@ -72,43 +71,26 @@ enum err site_undo_unfinished_discard(struct io *io, struct site_run *run,
 
 /* --- discarding --- */
 
-struct prospects {
-    bool has_points, has_snapshots;
-};
-
-static enum err find_prospects(struct io *io, struct site_run *run, const struct bucket *bucket,
-                               struct prospects *out_prospects)
+static enum err find_snapshots(struct io *io, struct site_run *run, const struct bucket *bucket,
+                               bool *out_has_any)
 {
     AUTO(snapshot_list) snapshots = NULL;
     TRY(meta_snapshot_list(io, run->meta, bucket->id, &snapshots));
-    *out_prospects =
-        (struct prospects){level_has(run->level, FEATURE_SITE_HISTORY), snapshots->count > 0};
+    *out_has_any = snapshots->count > 0;
     return OK;
-}
-
-/* The versions come first, because removing one retains it. */
-static enum err find_data(struct io *io, struct site_run *run, const struct bucket *bucket,
-                          bool *out_has_any)
-{
-    struct retained_usage usage = {0};
-    TRY(site_find_contents(run, bucket, out_has_any));
-    enum err err = meta_retained_usage(io, run->site->options.meta, bucket->id, &usage);
-    *out_has_any |= usage.total.objects > 0 || usage.has_skipped;
-    return err == ERR_UNSUPPORTED ? OK : err;
 }
 
 enum err site_discard_bucket(struct site_run *run, const struct bucket *bucket, uint64_t link_id)
 {
-    struct prospects prospects;
-    TRY(find_prospects(run->io, run, bucket, &prospects));
+    bool has_snapshots = false;
+    TRY(find_snapshots(run->io, run, bucket, &has_snapshots));
     if (bucket_is_hidden(bucket))
         return OK;
     /* One with snapshots is emptied, which must not be part of the open cut. */
-    if (prospects.has_snapshots && site_uses_cuts(run) && !site_is_returning(run))
+    if (has_snapshots && !site_is_returning(run))
         TRY(site_end_cut(run, run->cuts));
-    if (prospects.has_points)
-        TRY(record_discard(run->io, run, bucket, &(struct discarded_bucket){0}));
-    if (!prospects.has_points || prospects.has_snapshots) /* a hidden one keeps its policy */
+    TRY(record_discard(run->io, run, bucket, &(struct discarded_bucket){0}));
+    if (has_snapshots) /* a hidden one keeps its policy */
         TRY(site_restrict_bucket(run->io, run, bucket));
     /* Its schedules would replace the snapshots that have its objects by empty ones. */
     TRY(meta_bucket_config_put(run->io, run->meta, bucket->id, BUCKET_CONFIG_SNAPSHOT_SCHEDULE,
@@ -133,8 +115,10 @@ static bool is_retained(const struct object_lock *lock, uint64_t now_ms)
     return lock->mode == LOCK_COMPLIANCE && lock->until_ms > now_ms;
 }
 
-enum err site_delete_version(struct io *io, const struct site_run *run, const struct object *object,
-                             uint64_t sender, uint64_t read_ms)
+/* As if `sender` had deleted it, despite a legal hold or GOVERNANCE retention, which nobody could
+ * lift here. ERR_LOCKED: it is under COMPLIANCE retention. */
+static enum err erase_version(struct io *io, const struct site_run *run,
+                              const struct object *object, uint64_t sender, uint64_t read_ms)
 {
     const struct site_options *options = &run->site->options;
     if (is_retained(&object->lock, io_wall_ms(io) - REPLICATION_TOLERANCE_MS))
@@ -167,7 +151,7 @@ static enum err delete_version(struct io *io, struct emptying *emptying,
     TRY(meta_version_find(io, options->meta, emptying->bucket_id, entry->key, &ref, false,
                           &object));
     return object->stamp == entry->stamp
-               ? site_delete_version(io, emptying->run, object, sender, emptying->read_ms)
+               ? erase_version(io, emptying->run, object, sender, emptying->read_ms)
                : OK;
 }
 
@@ -263,15 +247,11 @@ enum err site_expire_bucket(struct io *io, struct site_run *run, const struct bu
 enum err site_remove_bucket(struct io *io, struct site_run *run, const struct bucket *bucket,
                             bool needs_name)
 {
-    struct prospects prospects;
-    bool has_data = false;
+    bool has_snapshots = false;
     if (bucket_is_hidden(bucket))
         return ERR_LOCKED;
-    TRY(find_prospects(io, run, bucket, &prospects));
-    TRY(find_data(io, run, bucket, &has_data));
-    if (!prospects.has_points || (!has_data && !site_uses_cuts(run)))
-        return delete_bucket(io, run, bucket);
-    if (prospects.has_snapshots && !needs_name) {
+    TRY(find_snapshots(io, run, bucket, &has_snapshots));
+    if (has_snapshots && !needs_name) {
         TRY(empty_bucket(io, bucket, &(struct emptying){.run = run, .bucket_id = bucket->id}));
         return ERR_LOCKED;
     }

@@ -3,7 +3,7 @@
  *     linked -> discarded -> hidden -> deleted, once no recovery point has it
  *
  * Hiding frees the name (meta/retained.h). A bucket with snapshots keeps its name, and with it
- * their aliases, until another bucket needs it. Below FEATURE_SITE_HISTORY, none is hidden. */
+ * their aliases, until another bucket needs it. */
 #pragma once
 #include "site_links.h"
 
@@ -13,11 +13,6 @@ enum err site_discarded_find(struct io *io, struct site_run *run, const struct b
  * then stays, but its record would hide it from all later points. For the worker only. */
 enum err site_undo_unfinished_discard(struct io *io, struct site_run *run,
                                       const struct bucket *bucket);
-
-/* Delete a version of a read-only bucket as if `sender` had, despite a legal hold or GOVERNANCE
- * retention, which nobody could lift here. ERR_LOCKED: it is under COMPLIANCE retention. */
-enum err site_delete_version(struct io *io, const struct site_run *run, const struct object *object,
-                             uint64_t sender, uint64_t read_ms);
 
 enum err site_discard_bucket(struct site_run *run, const struct bucket *bucket, uint64_t link_id);
 /* A bounded step towards freeing the name of a discarded bucket. ERR_NOT_EMPTY: it needs further

@@ -2,7 +2,6 @@
 #include "site_copy.h"
 
 #include "base/codec.h"
-#include "site_without_cuts.h"
 
 static enum err decode_removal(const struct bytes *value, struct site_removal *out_removal)
 {
@@ -21,35 +20,22 @@ enum err site_record_removal(struct site_run *run, uint64_t link_id)
                             bytes_slice(&value));
 }
 
-enum err site_ask_removal(struct site_copy *copy, uint64_t link_id, bool is_replaced,
-                          bool *out_is_removed)
+enum err site_ask_removal(struct site_run *run, uint64_t link_id, bool *out_is_removed)
 {
     json_auto_t *response = NULL;
-    *out_is_removed = !copy->has_removal_log;
-    if (*out_is_removed)
-        return OK;
-    TRY(site_call(copy->run, "removal",
-                  json_pack("{s:o, s:b}", "id", site_id_json(link_id), "is_replaced", is_replaced),
-                  &response));
+    TRY(site_call(run, "removal", json_pack("{s:o}", "id", site_id_json(link_id)), &response));
     *out_is_removed = site_flag(response, "recorded");
-    return *out_is_removed && !site_flag(response, "due") ? ERR_WOULD_BLOCK : OK;
+    return OK;
 }
 
 enum err site_serve_removal(struct site_run *run, const json_t *request, json_t *response)
 {
     AUTO_VALUE(bytes) value = {.max = META_SETTING_BYTES_MAX};
-    struct site_removal removal = {0};
     enum err err =
         meta_setting_find(run->io, run->meta, SETTING_SITE_REMOVAL, site_id(request, "id"), &value);
     site_set(response, "recorded", json_boolean(err == OK));
-    if (err != OK)
-        return err == ERR_NOT_FOUND ? OK : err;
-    TRY(decode_removal(&value, &removal));
-    bool is_due = true; /* with cuts, the points that need the bucket keep it */
-    if (!site_uses_cuts(run))
-        TRY(site_removal_is_due(run, &removal, site_flag(request, "is_replaced"), &is_due));
-    site_set(response, "due", json_boolean(is_due));
-    return OK;
+    site_set(response, "due", json_true()); /* a standby of 0.14.0 waits for it */
+    return err == ERR_NOT_FOUND ? OK : err;
 }
 
 enum err site_forget_removals(struct site_run *run, uint64_t version, uint64_t before_ms)

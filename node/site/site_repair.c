@@ -42,7 +42,7 @@ static enum err revive(struct site_run *run, const struct object *object)
                                      .read_ms = io_wall_ms(run->io),
                                      .sender = run->record.pair_id,
                                      .site = replication_site(options->gateway),
-                                     .cut = site_uses_cuts(run) ? CUT_RESEND : CUT_NONE,
+                                     .cut = CUT_RESEND,
                                      .is_from_site = true};
     bool is_stored = false;
     change.version.clocks.revivals++;

@@ -21,7 +21,7 @@ enum err site_restore_request(struct site_run *run, uint64_t time_ms, uint64_t s
     TRY(meta_point_settings_find(run->io, run->meta, &before));
     TRY(site_check_point(run, &before, time_ms));
     if (before.restore_ms != time_ms && site_is_restoring(run, &before))
-        TRY(site_require_restored(run, STAGE_NONE));
+        TRY(site_require_restored(run));
     struct point_settings after = before;
     after.oldest_ms += after.oldest_ms == 0;
     after.restore_ms = time_ms;
@@ -30,26 +30,20 @@ enum err site_restore_request(struct site_run *run, uint64_t time_ms, uint64_t s
     return meta_point_settings_replace(run->io, run->meta, before, after);
 }
 
-enum err site_require_restored(struct site_run *run, enum restore_stage tolerated)
+enum err site_require_restored(struct site_run *run)
 {
     struct point_settings settings;
     TRY(meta_point_settings_find(run->io, run->meta, &settings));
-    enum restore_stage stage = site_restore_stage(run, &settings);
-    if ((stage != STAGE_NONE && stage != tolerated) || site_is_returning(run))
+    if (site_restore_stage(run, &settings) != STAGE_NONE || site_is_returning(run))
         return site_refuse(run, "this site is returning to a recovery point; wait for that to end");
     return OK;
 }
 
-/* Other hosts date the copies, so a margin lies on both sides of the time of the second pass. */
 enum err site_restore_holds_peer(struct site_run *run, bool *out_holds)
 {
     struct point_settings settings;
     TRY(meta_point_settings_find(run->io, run->meta, &settings));
-    uint64_t now_ms = io_wall_ms(run->io);
-    *out_holds = site_is_returning(run) || site_is_restoring(run, &settings) ||
-                 (site_restore_stage(run, &settings) == STAGE_WAITING &&
-                  now_ms < settings.restore_ms + REPLICATION_TOLERANCE_MS &&
-                  settings.restore_ms < now_ms + 2 * (uint64_t)REPLICATION_TOLERANCE_MS);
+    *out_holds = site_is_returning(run) || site_restore_stage(run, &settings) != STAGE_NONE;
     return OK;
 }
 
@@ -192,7 +186,7 @@ static enum err restore_page(struct site_run *run, struct restore_cursor *cursor
     TRY(snapshot_config_find(io, batch.meta, query.bucket_id, BUCKET_CONFIG_PUBLIC_ACCESS, &block));
     TRY(meta_preserved_list(io, batch.meta, &query, &page));
     batch.page = page;
-    batch.end_ms = site_uses_cuts(run) ? run->cuts.copies_end_ms : UINT64_MAX;
+    batch.end_ms = run->cuts.copies_end_ms;
     batch.blocks_public_acls = bucket_setting_blocks_public_acls(bytes_slice(&block));
     TRY(fan_out(io, page->count, KEYS_AT_ONCE, restore_key, &batch));
     TRY(batch.err);
@@ -247,9 +241,8 @@ static enum err end_pass(struct site_run *run, const struct point_settings *sett
     struct point_settings after = *settings;
     *cursor = (struct restore_cursor){0};
     TRY(err);
-    bool is_first = site_is_restoring(run, settings) && !site_uses_cuts(run);
-    after.restore_ms = is_first ? io_wall_ms(run->io) + REPLICATION_TOLERANCE_MS : 0;
-    after.restore_stage = is_first ? STAGE_WAITING : STAGE_NONE;
+    after.restore_ms = 0;
+    after.restore_stage = STAGE_NONE;
     log_info("site: returned to a recovery point name=%s",
              point_name_of(settings->restore_ms).text);
     return meta_point_settings_replace(run->io, run->meta, *settings, after);
@@ -260,7 +253,7 @@ enum err site_restore_step(struct site_run *run, const struct point_settings *se
                            struct restore_cursor *cursor)
 {
     enum err err = OK;
-    if (site_is_returning(run))
+    if (!site_uses_cuts(run) || site_is_returning(run))
         return ERR_FENCED;
     if (cursor->time_ms != settings->restore_ms) {
         *cursor = (struct restore_cursor){.time_ms = settings->restore_ms};

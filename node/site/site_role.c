@@ -1,8 +1,6 @@
 /* See site_role.h. */
 #include "site_role.h"
 
-#include "meta/features.h"
-
 /* --- the meaning of a contact --- */
 
 /* Two promotions without contact can choose the same epoch. The later one holds. */
@@ -113,8 +111,7 @@ static void take_effect(struct site_record *record, enum site_event event,
         record->peer_root = peer->root;
         break;
     case ON_RENEW:
-        record->is_renewing |=
-            record->is_settled && level_has(contact->level, FEATURE_SITE_HISTORY);
+        record->is_renewing |= record->is_settled;
         record->is_settled = false;
         break;
     case ON_SWITCH:
@@ -180,15 +177,10 @@ static void take_effect(struct site_record *record, enum site_event event,
 /* Without a point to return to, the writes of a cancelled promotion could reach the primary. A
  * former primary that is still rejoining has changes of its own, which a cancellation would give up
  * unreviewed. */
-const char *site_role_cancel_obstacle(const struct site_record *record, const struct site_view *own,
-                                      uint32_t level)
+const char *site_role_cancel_obstacle(const struct site_record *record, const struct site_view *own)
 {
     if (site_role(record) != SITE_STANDBY)
         return "this site is not the standby";
-    if (!level_has(level, FEATURE_DRILLS))
-        return "this site has not completed the upgrade to format version 14";
-    if (own->generation == 0)
-        return "the pair does not use the recovery points of format version 13 yet";
     if (site_flags(record).has_unsent && !site_has_cancelled(record))
         return "this site is a former primary that has not finished rejoining";
     return own->lacks_point ? "this site has no recovery point to return to" : NULL;
@@ -198,7 +190,7 @@ static enum role_origin origin_after(const struct site_record *record, enum site
                                      const struct site_contact *contact)
 {
     if (event == ON_PROMOTE)
-        return site_role_cancel_obstacle(record, &contact->own, contact->level) == NULL
+        return site_role_cancel_obstacle(record, &contact->own) == NULL
                    ? ORIGIN_UNANNOUNCED_PROMOTION
                    : ORIGIN_FINAL_PROMOTION;
     if (event == ON_ANNOUNCE)
@@ -216,9 +208,7 @@ void site_role_apply(struct site_record *record, enum site_event event,
     enum site_role former_role = site_role(record);
     bool has_sent = site_phase_may_send(record->phase, false);
     assert(event != ON_CANCEL_PROMOTION || site_is_unannounced(record)); /* I479 */
-    /* A host of 0.13.0 would tell the peer of a promotion without storing that it has. */
-    if (level_has(contact->level, FEATURE_DRILLS))
-        record->origin = origin_after(record, event, contact);
+    record->origin = origin_after(record, event, contact);
     record->phase = site_phase_next(record->phase, event);
     assert(record->phase != PHASE_COUNT);
     take_effect(record, event, contact);
@@ -226,8 +216,7 @@ void site_role_apply(struct site_record *record, enum site_event event,
         unsettle(record);
     if (site_role(record) != former_role)
         record->switch_id = site_role(record) == SITE_SWITCHING ? record->token : 0;
-    if ((event == ON_ADD || event == ON_OFFER || event == ON_ALL_RECEIVED) &&
-        level_has(contact->level, FEATURE_SITE_HISTORY))
+    if (event == ON_ADD || event == ON_OFFER || event == ON_ALL_RECEIVED)
         record->complete_in = contact->own.incarnation;
     if (record->phase != PHASE_HANDING_OVER)
         record->offer = 0;

@@ -14,7 +14,6 @@ struct site_contact {
     bool is_response;        /* `peer` was read after `own`. A request may have been delayed */
     uint64_t copied_version; /* of a primary's settings, as the peer last reported */
     bool wins_ties;          /* true at exactly one of the two sites */
-    uint32_t level;          /* this site's feature level */
 };
 /* What the contact means: ON_NOTHING, or an event that the phase permits. */
 enum site_event site_role_event(const struct site_record *record,
@@ -29,8 +28,8 @@ void site_role_apply(struct site_record *record, enum site_event event,
 /* The `since_ms` of the role that the site would take now. */
 uint64_t site_next_since_ms(const struct site_record *record, const struct site_view *own);
 /* Why a promotion of this site could not be cancelled, or NULL if it could. */
-const char *site_role_cancel_obstacle(const struct site_record *record, const struct site_view *own,
-                                      uint32_t level);
+const char *site_role_cancel_obstacle(const struct site_record *record,
+                                      const struct site_view *own);
 /* False while a standby has the users and settings of a cancelled promotion, which an offer from
  * before it does not cover. */
 bool site_role_may_take_over(const struct site_record *record);

@@ -2,10 +2,8 @@
 #include "site_run.h"
 
 #include "base/log.h"
-#include "meta/features.h"
 #include "meta/lost_found_bucket.h"
 #include "runtime/fan_out.h"
-#include "site_generations.h"
 #include "site_history.h"
 #include "site_points.h"
 #include "site_role.h"
@@ -40,7 +38,6 @@ static enum err read_row(struct site_run *run, enum site_row row, struct bytes *
 
 static void adopt_cuts(struct site_run *run)
 {
-    run->own.knows_cuts = level_has(run->level, FEATURE_SITE_CUTS);
     run->own.generation = site_uses_cuts(run) ? run->cuts.generation : 0;
     run->own.merges = run->cuts.merges;
 }
@@ -89,7 +86,6 @@ enum err site_run_new(struct io *io, struct site *site, struct site_run **out_ru
     AUTO(site_run) run = mem_new(struct site_run);
     run->io = io;
     run->site = site;
-    TRY(meta_feature_level(io, site->options.meta, &run->level));
     TRY(read_row(run, SITE_ROW_FENCE, &run->stored));
     if (run->stored.bytes > 0) {
         TRY(site_record_decode(bytes_slice(&run->stored), &run->record));
@@ -144,26 +140,47 @@ static enum err apply(struct site_run *run, enum site_event event,
 
 enum err site_run_apply(struct site_run *run, enum site_event event, const struct site_view *peer)
 {
-    struct site_contact contact = {.own = run->own, .level = run->level};
+    struct site_contact contact = {.own = run->own};
     if (peer != NULL)
         contact.peer = *peer;
     return apply(run, event, &contact);
+}
+
+enum err site_refuse_old_peer(struct site_run *run)
+{
+    run->has_old_peer = true;
+    return site_refuse(run,
+                       "the site at %s is below format version 14; upgrade all its hosts, and "
+                       "finalize the upgrade",
+                       run->record.address);
+}
+
+/* A primary of 0.14.0 begins cuts when it sees that the standby has. If it is not complete by
+ * then, they overwrite what only the standby has. */
+enum err site_check_peer(struct site_run *run, const struct site_view *peer)
+{
+    if (peer->lacks_cuts)
+        return site_refuse_old_peer(run);
+    if (peer->generation == 0 && site_role_leads(peer->role) && !peer->is_complete)
+        return site_refuse(run,
+                           "the site at %s still replicates as in format version 12; upgrade all "
+                           "its hosts",
+                           run->record.address);
+    return OK;
 }
 
 enum err site_run_react(struct site_run *run, const struct site_view *peer, bool is_response)
 {
     struct site_report report;
     TRY(site_report_load(run, &report));
-    TRY(site_adopt_cuts(run, peer));
     struct site_contact contact = {.own = run->own,
                                    .peer = *peer,
                                    .copied_version = report.lag.copied_version,
                                    .is_response = is_response,
                                    .wins_ties =
-                                       strcmp(run->site->cluster, run->record.peer_cluster) > 0,
-                                   .level = run->level};
+                                       strcmp(run->site->cluster, run->record.peer_cluster) > 0};
     enum site_event event = site_role_event(&run->record, &contact);
-    if (event == ON_SUPERSEDED && site_uses_cuts(run)) {
+    if (event == ON_SUPERSEDED) {
         struct site_cuts cuts = run->cuts;
         cuts.superseded_ms = peer->since_ms;
         TRY(site_cuts_store(run, &cuts));
@@ -171,7 +188,9 @@ enum err site_run_react(struct site_run *run, const struct site_view *peer, bool
     bool is_held = false;
     if (event == ON_PROMOTION_CONFIRMED)
         TRY(site_restore_holds_peer(run, &is_held));
-    return event != ON_NOTHING && !is_held ? apply(run, event, &contact) : OK;
+    if (event != ON_NOTHING && !is_held)
+        TRY(apply(run, event, &contact));
+    return site_check_peer(run, peer); /* last, because any promotion must stop the writes here */
 }
 
 /* --- messages --- */
@@ -247,6 +266,8 @@ enum err site_greet(struct site_run *run, uint64_t drained, json_t **out_respons
     TRY(site_announce(run));
     struct site_view own = run->own;
     own.drained = drained;
+    if (own.role == SITE_STANDBY) /* the peer learns it from a response, after site_check_peer */
+        own.generation = 0;
     return site_call(run, "hello", json_pack("{s:o}", "site", site_view_json(&own)), out_response);
 }
 

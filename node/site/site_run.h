@@ -1,7 +1,6 @@
 /* What the files of this folder share: the site, and one piece of work on its record. */
 #pragma once
 #include "base/mem.h"
-#include "gateway/pending_writes.h"
 #include "gateway/replication_identity.h"
 #include "meta/recovery_points.h"
 #include "meta/settings.h"
@@ -18,12 +17,7 @@ struct site {
     char cluster[SITE_CLUSTER_CHARS + 1];
     struct site_worker *worker; /* site_task.c */
     struct site_data data;
-    uint64_t rejoined_epoch; /* in which the peer was last seen as a standby with nothing unsent */
     uint64_t thinned_from, thinned_to; /* after the newest point (site_thinning.c) */
-    /* Of site_serve_removal. The barrier counts versions of the settings. */
-    struct deletion_barrier barrier;
-    struct pending_writes writes; /* of the last sweep */
-    uint64_t next_sweep_ns;
 };
 extern const struct task_type SITE_TASK;
 
@@ -36,18 +30,18 @@ struct site_run {
     struct meta_client *meta; /* with the record's token, so it fails once that has changed */
     struct site_view own;
     struct site_cuts cuts;
-    uint32_t level;         /* of features */
     uint64_t recoveries;    /* for replication_peer_of */
     uint64_t contacts_root; /* own.root when own.contacts was stored */
     struct bytes peer_ca;
     struct replication_credentials credentials; /* empty: the key that sealed them is lost */
     struct site_peer *peer;                     /* from the first call on */
+    bool has_old_peer;                          /* site_refuse_old_peer has been called */
     struct site_problems problems;
     char *cause; /* of ERR_INVALID or ERR_IO, or NULL */
 };
 void site_run_free(struct site_run *run);
 DEFINE_AUTO(site_run, site_run_free)
-/* Otherwise the pair has the protocol of format 12. */
+/* False outside a pair, and before site_adopt_cuts. */
 static inline bool site_uses_cuts(const struct site_run *run)
 {
     return run->cuts.pair_id != 0 && run->cuts.pair_id == run->record.pair_id;
@@ -63,8 +57,12 @@ enum err site_run_new(struct io *io, struct site *site, struct site_run **out_ru
 enum err site_run_store(struct site_run *run);
 /* site_role_apply, and then site_run_store. `peer` is NULL if the event needs none. */
 enum err site_run_apply(struct site_run *run, enum site_event event, const struct site_view *peer);
-/* The same for the event that a contact means, if any. */
+/* The same for the event that a contact means, if any, and then site_check_peer. */
 enum err site_run_react(struct site_run *run, const struct site_view *peer, bool is_response);
+/* ERR_INVALID: the peer must be upgraded first. Format 13 has the same view as 14, and shows only
+ * in the requests for settings and cuts, which then call the second function. */
+enum err site_check_peer(struct site_run *run, const struct site_view *peer);
+enum err site_refuse_old_peer(struct site_run *run);
 
 /* Set run->cause. Returns ERR_INVALID. */
 enum err site_refuse(struct site_run *run, const char *format, ...)

@@ -10,7 +10,6 @@
 #include "site_points.h"
 #include "site_return.h"
 #include "site_waiting.h"
-#include "site_without_cuts.h"
 
 /* An earlier attempt may have reached the root without reaching every range. */
 static enum err set_read_only(struct io *io, struct site_run *run, const struct bucket *bucket,
@@ -44,8 +43,6 @@ static enum err settle_bucket(struct io *io, struct site_run *run, const struct 
     TRY(site_enter_bucket(io, run, bucket));
     if (site_is_returning(run))
         TRY(site_return_objects(io, run, bucket));
-    if (phase == PHASE_STEPPING_DOWN && !site_uses_cuts(run) && link.state != LINK_DISCARDED)
-        TRY(site_save_bucket(io, run, bucket));
     bool keeps_link =
         link.state == LINK_ACTIVE && link.is_awaited && site_role_leads(run->own.role);
     if (link.state == LINK_DISCARDED)

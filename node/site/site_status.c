@@ -78,7 +78,7 @@ static enum err describe_pair(struct site_run *run, json_t *status)
     site_set(status, "since", site_time_json(run->record.since_ms));
     site_set(status, "handing_over", json_boolean(run->record.phase == PHASE_HANDING_OVER));
     site_set(status, "can_cancel_promotion", json_boolean(site_is_unannounced(&run->record)));
-    const char *obstacle = site_role_cancel_obstacle(&run->record, &run->own, run->level);
+    const char *obstacle = site_role_cancel_obstacle(&run->record, &run->own);
     site_set(status, "cancel_obstacle", obstacle != NULL ? json_string(obstacle) : json_null());
     site_set(status, "has_cancelled_settings",
              json_boolean(site_has_cancelled_settings(&run->record)));
@@ -126,17 +126,13 @@ enum err site_link_time_max(struct io *io, struct site *site, uint64_t *out_ms)
     AUTO(site_run) run = NULL;
     struct site_report report;
     bool is_paired = false;
-    if (site == NULL) {
-        *out_ms = 0;
+    if (site != NULL)
+        TRY(site_is_paired(io, site, &is_paired));
+    if (!is_paired) {
+        *out_ms = site != NULL ? UINT64_MAX : 0;
         return OK;
     }
-    TRY(site_is_paired(io, site, &is_paired));
-    if (is_paired)
-        TRY(site_run_new(io, site, &run));
-    if (!is_paired || !site_uses_cuts(run)) {
-        *out_ms = UINT64_MAX;
-        return OK;
-    }
+    TRY(site_run_new(io, site, &run));
     TRY(site_report_load(run, &report));
     *out_ms = site_role_leads(run->own.role) ? report.lag.up_to_ms : 0;
     return OK;

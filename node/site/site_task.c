@@ -2,7 +2,6 @@
 #include "site_run.h"
 
 #include "base/text.h"
-#include "meta/features.h"
 #include "site_copy.h"
 #include "site_cuts.h"
 #include "site_generations.h"
@@ -15,7 +14,6 @@
 #include "site_review.h"
 #include "site_role.h"
 #include "site_waiting.h"
-#include "site_without_cuts.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -54,13 +52,12 @@ struct tenure {
     struct site_peer *peer;
     uint64_t greeted_ns;     /* just before the last greeting */
     int64_t clock_offset_ms; /* of the wall clock from the monotonic one */
-    struct site_rounds rounds;
     struct cut_follower follower;
     uint32_t stuck_rounds;
     bool is_urgent, was_urgent; /* as in struct cut_round; never twice in a row */
 
     uint64_t watch_ns, watched, watched_incarnation; /* for tend_ranges */
-    /* With cuts, not every round reads the links of all buckets. */
+    /* Not every round reads the links of all buckets. */
     uint64_t links_due_ns;
     struct site_problems link_problems;
     uint64_t forget_ns; /* for site_forget_removals */
@@ -68,7 +65,6 @@ struct tenure {
     bool has_copy, has_buckets;
     uint64_t copied_buckets; /* the id of their set */
     struct site_view copied_own, copied_peer;
-    uint32_t copied_level; /* it has left out the settings that need a higher one */
     /* The primary's changes of access that are copied but not confirmed, if `changes` is set. */
     struct copied_access {
         uint64_t changes, root, due_ns;
@@ -145,7 +141,7 @@ static enum err copy_settings(struct site_run *run, struct tenure *tenure,
     struct bucket_set buckets = site_cuts_buckets(run, peer);
     if (tenure->has_copy && tenure->copied_buckets == buckets.id &&
         (peer->uncopied_access == 0 || tenure->access.changes != 0) &&
-        tenure->copied_level == run->level && tenure->copied_peer.version == peer->version &&
+        tenure->copied_peer.version == peer->version &&
         tenure->copied_peer.incarnation == peer->incarnation &&
         tenure->copied_own.version == run->own.version &&
         tenure->copied_own.incarnation == run->own.incarnation)
@@ -154,10 +150,9 @@ static enum err copy_settings(struct site_run *run, struct tenure *tenure,
     struct site_copy copy = {.run = run,
                              .cut = buckets.cut,
                              .follows_recovery = record->peer_root != peer->root,
-                             .sets_aside = site_uses_cuts(run) && site_flags(record).has_unsent &&
+                             .sets_aside = site_flags(record).has_unsent &&
                                            run->cuts.former.is_pinned &&
-                                           (!peer->merges || peer->is_complete),
-                             .has_removal_log = peer->contacts != 0};
+                                           (!peer->merges || peer->is_complete)};
     tenure->has_copy = tenure->has_no_discarded = tenure->has_no_unsent = false;
     enum err err = site_copy_all(&copy);
     tenure->has_buckets = copy.has_buckets;
@@ -166,7 +161,6 @@ static enum err copy_settings(struct site_run *run, struct tenure *tenure,
         note_access(run, tenure, peer);
     TRY(err);
     tenure->has_copy = !copy.is_incomplete;
-    tenure->copied_level = run->level;
     tenure->copied_own = run->own;
     tenure->copied_peer = *peer;
     if (!copy.has_failed && site_copy_may_lose(&copy))
@@ -261,35 +255,6 @@ static enum err follow_cuts(struct site_run *run, struct tenure *tenure,
     return err;
 }
 
-static enum err follow_without_cuts(struct site_run *run, struct tenure *tenure,
-                                    const struct site_view *peer)
-{
-    struct site_progress progress;
-    TRY(site_progress_of_primary(run, &progress));
-    set_backlog(&tenure->report.lag, &progress);
-    if (!progress.is_ahead)
-        site_rounds_add(&tenure->rounds,
-                        (struct site_round){.begun_ns = tenure->greeted_ns,
-                                            .peer_ms = peer->now_ms - REPLICATION_TOLERANCE_MS});
-    if (!tenure->has_copy)
-        return OK;
-    tenure->report.lag.copied_version = peer->version;
-    if (!run->site->data.is_checked || run->site->data.unreadable > 0) {
-        tenure->drained = 0;
-        return OK;
-    }
-    /* A restored standby may have versions that were deleted since (site_extras.h). */
-    bool has_sent_all = tenure->sent_incarnation == run->own.incarnation;
-    if (has_sent_all || tenure->report.lag.up_to_ms != 0 || !peer->is_complete)
-        set_time(tenure,
-                 site_advance_rounds(run, &tenure->rounds, tenure->greeted_ns, peer, &progress));
-    if (has_sent_all && progress.is_drained && peer->role == SITE_SWITCHING && peer->is_settled) {
-        tenure->drained = peer->switch_id;
-        tenure->drained_incarnation = run->own.incarnation;
-    }
-    return OK;
-}
-
 /* Settings and buckets are both read after `peer`, so each has what was acknowledged before it. */
 static enum err follow_primary(struct site_run *run, struct tenure *tenure,
                                const struct site_view *peer)
@@ -299,12 +264,12 @@ static enum err follow_primary(struct site_run *run, struct tenure *tenure,
         TRY(note(run, "compare the users", site_review(run, peer, &tenure->report)));
     if (!site_flags(&run->record).needs_review && run->record.is_settled)
         TRY(note(run, "copy the settings", copy_settings(run, tenure, peer)));
+    if (run->has_old_peer)
+        return OK;
     TRY(note(run, "confirm the copy of the users", confirm_access(run, tenure)));
     if (peer->is_complete)
         TRY(search_extras(run, tenure));
-    if (site_uses_cuts(run))
-        return follow_cuts(run, tenure, peer);
-    return follow_without_cuts(run, tenure, peer);
+    return follow_cuts(run, tenure, peer);
 }
 
 static enum err count_unsent(struct site_run *run, struct tenure *tenure)
@@ -345,8 +310,7 @@ static enum err work_as_standby(struct site_run *run, struct tenure *tenure,
 static enum err check_completeness(struct site_run *run, const struct site_view *peer)
 {
     bool is_drained = false;
-    if (!run->own.is_forced && !run->own.is_complete && !run->own.is_recovered &&
-        peer->is_settled && peer->contacts != 0 && level_has(run->level, FEATURE_SITE_HISTORY))
+    if (!run->own.is_forced && !run->own.is_complete && !run->own.is_recovered && peer->is_settled)
         TRY(site_progress_of_standby(run, &is_drained));
     return is_drained ? site_run_apply(run, ON_ALL_RECEIVED, NULL) : OK;
 }
@@ -415,14 +379,17 @@ static enum err greet(struct site_run *run, struct tenure *tenure, struct site_v
     watch_clock(run, tenure);
     tenure->greeted_ns = io_now_ns(run->io);
     TRY(site_greet(run, drained, out_response));
-    if (site_view_parse(json_object_get(*out_response, "site"), out_peer) != OK)
+    struct site_view peer;
+    if (site_view_parse(json_object_get(*out_response, "site"), &peer) != OK)
         return site_refuse(run, "its response is malformed");
-    TRY(site_history_check(run, out_peer));
+    TRY(site_history_check(run, &peer));
     tenure->report.contact_ms = io_wall_ms(run->io);
-    tenure->report.peer_role = out_peer->role;
-    tenure->report.peer_epoch = out_peer->epoch;
-    tenure->report.is_peer_settled = out_peer->is_settled;
-    return site_run_react(run, out_peer, true);
+    tenure->report.peer_role = peer.role;
+    tenure->report.peer_epoch = peer.epoch;
+    tenure->report.is_peer_settled = peer.is_settled;
+    TRY(site_run_react(run, &peer, true));
+    *out_peer = peer;
+    return OK;
 }
 
 static enum err remove_discarded(struct site_run *run, struct tenure *tenure)
@@ -455,8 +422,6 @@ static enum err work(struct site_run *run, struct tenure *tenure, struct site_vi
     TRY(note(run, "reach the other site", greet(run, tenure, peer, &response)));
     if (run->record.since_ms != since_ms)
         return OK;
-    if (site_must_enter(run) && run->record.is_settled)
-        return site_run_apply(run, ON_RENEW, NULL);
     TRY(tend_ranges(run, tenure));
     TRY(note(run, "exchange keys", site_keys_upgrade(run, peer)));
     if (site_role(&run->record) == SITE_STANDBY)
@@ -464,8 +429,6 @@ static enum err work(struct site_run *run, struct tenure *tenure, struct site_vi
     else
         TRY(note(run, "read the backlog",
                  work_as_primary(run, tenure, peer, json_object_get(response, "progress"))));
-    if (peer->role == SITE_STANDBY && !run->own.is_forced && !site_flag(response, "has_unsent"))
-        run->site->rejoined_epoch = peer->epoch;
     report_unreadable(run, tenure);
     /* Every problem so far would hold a switch. */
     memcpy(tenure->report.obstacle, run->problems.listed[0], sizeof tenure->report.obstacle);
@@ -525,6 +488,9 @@ static enum err run_round(struct site_run *run, struct tenure *tenure, struct si
 {
     if (tenure->token != run->record.token)
         TRY(begin_tenure(run, tenure));
+    TRY(site_adopt_cuts(run));
+    if (site_must_enter(run) && run->record.is_settled)
+        TRY(site_run_apply(run, ON_RENEW, NULL));
     uint64_t since_ms = run->record.since_ms;
     if (tenure->report.incarnation != run->own.incarnation)
         tenure->report.lag.up_to_ms = 0;
@@ -579,7 +545,7 @@ static enum err step(struct io *io, struct task *task)
     struct site_view peer = {0};
     enum err err = run_round(run, tenure, &peer);
     set_gauges(worker, site_role(&run->record) != SITE_NONE ? run : NULL);
-    bool paces_itself = site_uses_cuts(run) && tenure->has_copy && tenure->has_no_unsent;
+    bool paces_itself = tenure->has_copy && tenure->has_no_unsent;
     uint64_t pause_ms = paces_itself ? 0 : pause_after_ms(io, tenure, begun_ns);
     if (err != OK)
         tenure->token = 0;

@@ -19,7 +19,7 @@ typedef enum err history_fn(struct site_run *run, const struct access_record *re
 static enum err visit_histories(struct site_run *run, history_fn *visit, void *context)
 {
     AUTO_VALUE(bytes) after = {.max = META_ACCESS_NAME_BYTES_MAX};
-    for (bool has_more = site_has_history(run); has_more;) {
+    for (bool has_more = true; has_more;) {
         AUTO(access_page) page = NULL;
         TRY(meta_access_list(run->io, run->meta, ACCESS_HISTORY, bytes_slice(&after), &page));
         for (uint32_t i = 0; i < page->count; i++) {
@@ -161,8 +161,6 @@ enum err site_hold_unknown(struct io *io, struct site_run *run, const struct buc
 {
     AUTO_VALUE(access_history) history = {.kind = ACCESS_OF_BUCKET};
     struct discarded_bucket discarded;
-    if (!site_has_history(run))
-        return site_close_by_policy(io, run, bucket);
     TRY(site_discarded_find(io, run, bucket, &discarded));
     const char *name = discarded.time_ms != 0 ? discarded.name : bucket->name;
     memcpy(history.name, name, strlen(name));
@@ -244,9 +242,7 @@ enum err site_preview_bucket(struct io *io, struct site_run *run, const char *na
 {
     AUTO_VALUE(access_history) history = {.kind = ACCESS_OF_BUCKET};
     memcpy(history.name, name, strlen(name));
-    if (site_has_history(run))
-        TRY(meta_history_find(io, run->meta, ACCESS_OF_BUCKET, slice_of_text(name), horizon,
-                              &history));
+    TRY(meta_history_find(io, run->meta, ACCESS_OF_BUCKET, slice_of_text(name), horizon, &history));
     if (is_unknown)
         history.of[history.count++] = (struct former_value){.until = horizon, .is_unknown = true};
     if (history.count > 0)
@@ -321,7 +317,7 @@ enum err site_release(struct site_run *run, struct waiting_choice choice, bool *
     TRY(visit_histories(run, release, &releasing));
     if (has_any != NULL)
         *has_any |= releasing.has_chosen;
-    if (choice.is_dry_run || !site_has_history(run) || site_role(&run->record) == SITE_STANDBY)
+    if (choice.is_dry_run || site_role(&run->record) == SITE_STANDBY)
         return OK;
     gateway_forget_access(run->site->options.gateway);
     return site_horizon_set(run, releasing.has_others ? HORIZON_HELD : HORIZON_NONE);

@@ -8,20 +8,12 @@ from botocore.exceptions import ClientError
 
 from helpers.backups import destroy_replicas, folder, restore
 from helpers.commands import PASSPHRASE, shale_admin
-from helpers.releases import release
 from helpers.replicating import CREDENTIALS, admin
 from helpers.wire import eventually
 
 SECONDS = 90
 TOMORROW = datetime.datetime.now(datetime.UTC) + datetime.timedelta(days=1)
 LOCKED = {"ObjectLockMode": "COMPLIANCE", "ObjectLockRetainUntilDate": TOMORROW}
-
-
-def mixed_pair(new_server, old):
-    """Two servers of which this one has format 12, so that they replicate without cuts."""
-    hosts = [new_server(flags=["--reactors", "2"]) for _ in range(2)]
-    hosts[old].wrapper = release(12)
-    return [host.start() for host in hosts]
 
 
 def add(primary, standby, *flags, status=0, **variables):

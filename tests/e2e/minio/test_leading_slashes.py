@@ -308,10 +308,8 @@ def test_imports_and_replicas_need_a_bucket_that_keeps_slashes(site, new_server)
     assert contents(target, replicas) == {"a": b"a"}
 
 
-@pytest.mark.parametrize("is_older", [False, pytest.param(True, marks=pytest.mark.full)])
-def test_the_standby_gets_the_setting(new_server, is_older):
+def test_the_standby_gets_the_setting(new_server):
     primary, standby = new_server().start(), new_server()
-    standby.wrapper = release(12) if is_older else []
     admin(primary, "policy", "dialect", "minio")
     add(primary, standby.start())
 
@@ -321,15 +319,9 @@ def test_the_standby_gets_the_setting(new_server, is_older):
         wait(lambda: stored in (contents(standby, bucket) or ()), primary, standby)
 
     for name in ("strip", "keep", "mixed"):
-        if is_older and name == "mixed":
-            standby.flags.append("--hold-upgrade")
-            switch(standby, [])
         primary.client().create_bucket(Bucket=name)
         rule(primary, name, name)
         write(name, "a")
-    if is_older:
-        standby.flags.remove("--hold-upgrade")
-        admin(standby.restart(), "upgrade", "finalize")
     wait(lambda: all(rule(standby, name) == name for name in ("strip", "keep", "mixed")), primary, standby)
     assert "standby" in admin(standby, "buckets", "slashes", "strip", "keep", status=1)
     admin(primary, "site", "switch")

@@ -22,7 +22,6 @@ from helpers.sites import (
     catch_up,
     contents,
     fill,
-    mixed_pair,
     problems,
     promote_without,
     restore_without_catalog,
@@ -142,67 +141,6 @@ def test_a_standby_gets_versions_that_the_present_settings_would_refuse(two):
     add(a, b)
     wait(lambda: contents(b, "strict") == {"public": b"old"}, a, b)
     assert send(b.port, "GET", "/strict/public").status == 403
-
-
-@pytest.mark.full
-def test_without_cuts_a_failback_keeps_what_the_former_primary_had_not_sent(new_server):
-    a, b = mixed_pair(new_server, 1)
-    fill(a, "data", both=b"old")
-    fill(a, "dropped", key=b"old")
-    add(a, b)
-    wait(lambda: contents(b, "data") == {"both": b"old"} and contents(b, "dropped"), a, b)
-    b.stop()
-    new_key(a, "late")
-    fill(a, "data", unsent=b"a", both=b"from a")
-    fill(a, "only-here", key=b"a")
-    fill(a, "twice", key=b"a")
-    assert "unreachable" in admin(a, "site", "switch", status=1)
-    a.kill9()
-
-    b.start()
-    warning = admin(b, "site", "promote", status=1)
-    assert "cannot stop" in warning and "--accept-loss" in warning and status_of(b)["role"] == "standby"
-    admin(b, "site", "promote", "--accept-loss")
-    key = new_key(b, "ann")
-    fill(b, "data", both=b"from b")
-    fill(b, "twice", key=b"b")
-    b.client().delete_object(Bucket="dropped", Key="key")
-    b.client().delete_bucket(Bucket="dropped")
-
-    a.start()
-    wait(lambda: "user ann: added" in problems(a), a)  # it cannot tell whether it has removed ann
-    admin(a, "site", "resume")
-    merged = {"unsent": b"a", "both": b"from b"}
-    wait(lambda: contents(a, "data") == contents(b, "data") == merged, a, b)
-    wait(lambda: contents(b, "only-here") == {"key": b"a"}, a, b)
-    assert contents(a, "data-before-epoch-2-s3alias") == {"unsent": b"a", "both": b"from a"}
-    refusal(client_of(b, key).get_object, Bucket="only-here", Key="key")
-    assert "user late: removed" in status_of(a)["replaced_settings"]
-    assert users(a) == users(b) == ["ann"]
-    wait(lambda: "discard twice" in problems(a), a)
-    assert (contents(a, "twice"), contents(b, "twice"), contents(b, "dropped")) == ({"key": b"a"}, {"key": b"b"}, None)
-
-    fill(b, "data", later=b"b")
-    assert contents(a, "dropped") == {"key": b"old"}  # it could have moved to the bucket that is not copied
-    admin(a, "snapshot", "delete", "twice", "before-epoch-2")
-    admin(a, "site", "discard", "twice", "--accept-loss")
-    wait(lambda: contents(a, "twice") == {"key": b"b"} and "bucket dropped" in problems(a), a, b)
-    admin(a, "snapshot", "delete", "dropped", "before-epoch-2")
-    wait(lambda: contents(a, "dropped") is None, a, b)
-    admin(b, "site", "switch")
-    assert (status_of(a)["role"], status_of(a)["epoch"]) == ("primary", 3)
-    assert contents(a, "data") == merged | {"later": b"b"}
-    assert (contents(a, "twice"), contents(a, "dropped")) == ({"key": b"b"}, None)
-
-    s3 = a.client()
-    assert request(a, "DELETE", "data").code == "BucketNotEmpty"
-    admin(a, "snapshot", "lock", "only-here", "before-epoch-2", "1d")
-    for bucket in ("data", "only-here"):
-        for name in contents(a, bucket):
-            s3.delete_object(Bucket=bucket, Key=name)
-    assert contents(a, "data-before-epoch-2-s3alias")
-    s3.delete_bucket(Bucket="data")
-    assert request(a, "DELETE", "only-here").code == "InvalidBucketState"
 
 
 def test_a_switch_that_takes_too_long_can_be_cancelled(two):

@@ -14,7 +14,6 @@ import pytest
 from helpers.console_client import send
 from helpers.objects import bucket_names, rename
 from helpers.recovery_points import merge, points, summary
-from helpers.releases import LATEST, level, release, switch
 from helpers.replicating import CREDENTIALS, admin
 from helpers.site_access import make_public
 from helpers.sites import add, catch_up, contents, fill, history, problems, put_unsendable, status_of, up_to, wait
@@ -334,38 +333,6 @@ def test_renames_beside_a_large_object_send_no_data_again(two, line):
     catch_up(a, b)
     assert contents(b, "orders")["moved"] == contents(b, "dumps")["nightly"] == DUMP
     assert line.carried < 2.5 * len(DUMP)
-
-
-@pytest.mark.full
-@pytest.mark.parametrize("first", [0, 1], ids=["primary", "standby"])
-def test_changes_travel_early_once_both_sites_of_a_pair_have_left_format_13(new_server, first):
-    two = a, b = [new_server(flags=["--reactors", "1"]) for _ in range(2)]
-    for host in two:
-        host.wrapper = release(13)
-        host.start()
-    with contextlib.closing(SlowLine(b)) as line:
-        pair_over(line, a, b)
-        earlier, count = contents(a, "orders"), len(points(b)["points"])
-        begin_dump(line, a, b)
-        later = change_orders(a)
-        switch(two[first], [])
-        wait(lambda: level(two[first]) == LATEST, a, b)
-        before = line.carried
-        wait(lambda: line.carried > before + 10 * NARROW, a, b)
-        assert contents(b, "orders") == earlier
-        line.bytes_per_second = 0
-        catch_up(a, b)
-        assert contents(b, f"orders-{points(b)['points'][count]['name']}-s3alias") == earlier
-        assert contents(b, "orders") == later
-
-        begin_dump(line, a, b, "second")
-        fill(a, "orders", last=b"last")
-        switch(two[1 - first], [])
-        wait(lambda: "last" in contents(b, "orders"), a, b)
-        assert "second" not in contents(b, "dumps")
-        line.bytes_per_second = 0
-        catch_up(a, b)
-        assert contents(b, "dumps") == contents(a, "dumps")
 
 
 @pytest.mark.full

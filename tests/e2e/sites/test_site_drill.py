@@ -55,7 +55,7 @@ def set_aside(host):
     return [point["name"] for point in status_of(host)["recovery_points"]["set_aside"]]
 
 
-@pytest.mark.parametrize("primary", [None, pytest.param(13, marks=pytest.mark.full)])
+@pytest.mark.parametrize("primary", [None, pytest.param(14, marks=pytest.mark.full)])
 def test_a_cancelled_drill_leaves_the_primary_alone(two, primary):
     a, b = two
     a.wrapper = release(primary) if primary else []
@@ -367,18 +367,3 @@ def test_the_dry_run_warns_that_a_site_without_a_point_cannot_cancel(two, tmp_pa
     a.stop()
     restore_without_catalog(b, back_up(b, tmp_path))
     assert_cannot_cancel(b, "no recovery point", "--everything")
-
-
-@pytest.mark.full
-def test_the_dry_run_warns_that_a_held_upgrade_cannot_cancel(two):
-    a, b = two
-    b.wrapper = release(13)
-    fill(a.start(), "photos", **BEFORE)
-    add(a, b.start())
-    catch_up(a, b)
-    a.stop()
-    assert "cannot be cancelled" in admin(b, "site", "promote", "--dry-run")
-    b.stop()
-    b.wrapper = []
-    b.flags.append("--hold-upgrade")
-    assert_cannot_cancel(b.start(), "format version 14")

@@ -333,15 +333,14 @@ def test_a_pair_of_format_13_upgrades_with_a_backlog_and_a_closed_bucket(new_ser
     fill(a, "backlog", first=b"data")
     wait(lambda: contents(b, "backlog"), a, b)  # no point forms while b keeps its own policy
 
+    admin(a, "replication", "set", "backlog", "--pause")
+    fill(a, "backlog", second=b"data")
     for host in (a, b) if first == "primary" else (b, a):
-        admin(a, "replication", "set", "backlog", "--pause")
-        name = f"before-{host.port}"
-        fill(a, "backlog", **{name: b"data"})
         upgrade(host)
-        assert name not in contents(b, "backlog")
-        admin(a, "replication", "set", "backlog", "--resume")
-        wait(lambda: contents(a, "backlog") == contents(b, "backlog"), a, b)
-        assert not any(reads(one, None, "secret") for one in (a, b))
+        assert "second" not in contents(b, "backlog")
+    admin(a, "replication", "set", "backlog", "--resume")
+    wait(lambda: contents(a, "backlog") == contents(b, "backlog"), a, b)
+    assert not any(reads(one, None, "secret") for one in (a, b))
 
     assert "site review photos" in problems(a)
     a.client().delete_object(Bucket="photos", Key="secret")
@@ -362,13 +361,13 @@ def test_a_pair_of_format_13_upgrades_with_a_backlog_and_a_closed_bucket(new_ser
 def test_without_a_history_a_changed_bucket_admits_only_root(new_server):
     a, b = old_pair(new_server)
     key = new_key(a, "ann")
-    upgrade(b)
     catch_up(a, b)
     pause(a)
     make_public(a)
     await_settings(a, b)
     written = a.client().get_bucket_policy(Bucket="photos")["Policy"]
     a.kill9()
+    upgrade(b)
     assert points(b)["promotion"]["restricted"] == [{"name": "photos"}]
     assert "photos admits only root" in admin(b, "site", "promote", "--accept-loss")
     assert b.client().get_bucket_policy(Bucket="photos")["Policy"] == written
@@ -376,24 +375,10 @@ def test_without_a_history_a_changed_bucket_admits_only_root(new_server):
 
     # The former primary would serve the restored object under the later policy.
     a.start()
-    wait(lambda: "upgrade the standby" in problems(a), a, b)
+    wait(lambda: "below format version 14" in problems(a), a, b)
     assert not reads(a, None, "secret")
+    upgrade(a)
     b.client().delete_object(Bucket="photos", Key="secret")
     admin(b, "site", "resume")
     wait_until_healthy(a, b)
     assert all(reads(host, None, "kept") for host in (a, b))
-
-
-@pytest.mark.full
-def test_a_promotion_before_the_upgrade_is_complete_closes_the_bucket_as_before(new_server):
-    a, b = old_pair(new_server)
-    b.flags.append("--hold-upgrade")
-    switch(b, [])
-    pause(a)
-    make_public(a)
-    await_settings(a, b)
-    a.kill9()
-    assert "photos admits only root" in admin(b, "site", "promote", "--accept-loss")
-    assert level(b) == 13 and not reads(b, None, "secret")
-    admin(b, "site", "review", "photos")
-    assert reads(b, None, "secret")

@@ -8,7 +8,6 @@ from helpers.admin_api import ask
 from helpers.console_client import Console
 from helpers.drives import restore_image, take_image
 from helpers.errors import refusal
-from helpers.releases import LATEST, level, release
 from helpers.replicating import admin, descriptor, heartbeat, send_change
 from helpers.server import ACCESS_KEY, SECRET_KEY
 from helpers.site_access import client_of
@@ -108,31 +107,3 @@ def test_an_image_from_before_a_renewal_needs_another_one(two, tmp_path):
     wait(lambda: all("repeat `shale admin site add`" in problems(host) for host in two), a, b)
     add(a, b)
     replicates(a, b, "data")
-
-
-@pytest.mark.full
-@pytest.mark.parametrize("old", [(0,), (1,), (0, 1)], ids=["primary", "standby", "both"])
-def test_a_pair_with_format_11_moves_to_keys(two, tmp_path, old):
-    a, b = two
-    for index in old:
-        two[index].wrapper = release(11)
-    add(a.start(), b.start())
-    replicates(a, b, "before")
-    take_image(b, tmp_path / "image")
-    a.stop()
-    for host in two:
-        host.wrapper = []
-        host.start()
-    wait(lambda: all(level(host) == LATEST and key_name(host) for host in two), a, b)
-    replicates(a, b, "upgraded")
-    restore_image(b, tmp_path / "image")
-    replicates(a, b, "restored")
-    wait(lambda: key_name(b), a, b)
-
-    for host in two:
-        host.environment |= {"SHALE_ROOT_PASSWORD": "another root password"}
-        host.restart()
-    root = {"access_key": ACCESS_KEY, "secret_key": "another root password"}
-    client_of(a, root).put_object(Bucket="before", Key="later", Body=b"")
-    admin(a, "site", "switch")
-    client_of(b, root).head_object(Bucket="before", Key="later")

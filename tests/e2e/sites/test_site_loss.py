@@ -7,10 +7,9 @@ import subprocess
 import pytest
 from helpers import replicating
 from helpers.errors import refusal
-from helpers.releases import LATEST, level, release
 from helpers.replicating import admin, links
 from helpers.site_access import client_of, new_key
-from helpers.sites import add, catch_up, contents, fill, mixed_pair, problems, promote_without, status_of, up_to, wait
+from helpers.sites import add, catch_up, contents, fill, problems, promote_without, status_of, up_to, wait
 
 BODY = os.urandom(300_000)
 
@@ -21,47 +20,30 @@ def two(new_server):
 
 
 @pytest.mark.full
-def test_without_cuts_a_deletion_waits_for_a_failed_write_to_another_bucket_until_that_is_skipped(new_server):
-    a, b = mixed_pair(new_server, 1)
-    for bucket in ("old", "gone", "new"):
-        fill(a, bucket, key=b"data")
+def test_a_switch_names_what_stays_behind_and_a_renewal_keeps_a_pause(two):
+    a, b = (host.start() for host in two)
+    fill(a, "data", key=b"data")
     add(a, b)
-    wait(lambda: up_to(b), a, b)
+    catch_up(a, b)
     s3 = a.client()
-    s3.put_object(Bucket="new", Key="moved", Body=b"data", ServerSideEncryption="AES256")  # needs HTTPS
-    for bucket in ("old", "gone"):
-        s3.delete_object(Bucket=bucket, Key="key")
-    s3.delete_bucket(Bucket="gone")
-    wait(lambda: "can delay deletions" in problems(a), a)
-    fill(a, "later", key=b"later")
-    wait(lambda: contents(b, "later"), a, b)
-    assert "wait for earlier writes" in admin(a, "replication", "status", "old")
-    assert contents(b, "old") == contents(b, "gone") == {"key": b"data"}
-
-    admin(a, "replication", "skip", "new")
-    wait(lambda: (contents(b, "old"), contents(b, "gone")) == ({}, None), a, b)
-    assert "moved" in admin(a, "replication", "status", "new", status=1)
-
-    s3.create_multipart_upload(Bucket="later", Key="open")
-    admin(a, "snapshot", "create", "later", "own")
-    listed = "stays behind in later: 1 incomplete uploads, 1 snapshots, 0 replication targets\n"
+    s3.put_object(Bucket="data", Key="unsendable", Body=b"data", ServerSideEncryption="AES256")  # needs HTTPS
+    wait(lambda: "can delay every recovery point" in problems(a), a)
+    s3.create_multipart_upload(Bucket="data", Key="open")
+    admin(a, "snapshot", "create", "data", "own")
+    listed = "stays behind in data: 1 incomplete uploads, 1 snapshots, 0 replication targets\n"
     assert admin(a, "site", "switch", "--dry-run", status=1).startswith(listed + "shale: the switch cannot begin now: ")
 
-    admin(a, "replication", "set", "old", "--pause")
+    admin(a, "replication", "set", "data", "--pause")
     add(a, b)
-    assert links(a, "old")[0]["state"] == "paused"
+    assert links(a, "data")[0]["state"] == "paused"
 
 
-@pytest.mark.parametrize("is_pair", [False, pytest.param(True, marks=pytest.mark.full)])
-def test_a_delete_marker_waits_for_the_copy_of_a_move(new_server, two, is_pair):
-    a, b = mixed_pair(new_server, 1) if is_pair else (host.start() for host in two)
+def test_a_delete_marker_waits_for_the_copy_of_a_move(two):
+    a, b = (host.start() for host in two)
     s3 = a.client()
     s3.create_bucket(Bucket="data", ObjectLockEnabledForBucket=True)
     fill(a, "data", old=b"data")
-    if is_pair:
-        add(a, b)
-    else:
-        replicating.add(a, "data", b)
+    replicating.add(a, "data", b)
     wait(lambda: contents(b, "data"), a, b)
     replicating.await_drained(a, "data")
     s3.put_object(Bucket="data", Key="new", Body=b"data", ServerSideEncryption="AES256")  # needs HTTPS
@@ -113,9 +95,8 @@ def test_a_schedule_that_the_standby_cannot_take_over_holds_the_switch(two):
 
 
 @pytest.mark.full
-@pytest.mark.parametrize("has_cuts", [False, True])
-def test_a_former_primary_contributes_only_writes(new_server, two, has_cuts):
-    a, b = (host.start() for host in two) if has_cuts else mixed_pair(new_server, 0)
+def test_a_former_primary_contributes_only_writes(two):
+    a, b = (host.start() for host in two)
     fill(a, "data", **{"a\nb": BODY})
     add(a, b)
     catch_up(a, b)
@@ -125,7 +106,6 @@ def test_a_former_primary_contributes_only_writes(new_server, two, has_cuts):
     promote_without(a, b)
     a.start()
     wait(lambda: contents(a, "data") == contents(b, "data") == {"a\nb": BODY, "unsent": b"a"}, a, b)
-    assert has_cuts or "ignored a deletion by the former primary bucket=data version=null key=a%0Ab" in b.log()
     admin(b, "site", "switch")
 
 
@@ -167,34 +147,6 @@ def test_lost_data_returns_from_the_other_site_to_locked_versions_and_snapshots(
     wait(lambda: not status_of(host)["problems"], a, b)
     assert contents(host, "held") == contents(host, "held-before-s3alias") == {"key": BODY}
     assert host.client().head_object(Bucket="held", Key="key")["ObjectLockLegalHoldStatus"] == "ON"
-    admin(a, "site", "switch")
-
-
-@pytest.mark.full
-@pytest.mark.parametrize("first", [0, 1], ids=["primary", "standby"])
-def test_a_pair_of_format_11_upgrades_one_site_at_a_time_with_a_backlog(two, first):
-    a, b = two
-    for host in two:
-        host.wrapper = release(11)
-        host.start()
-    fill(a, "data", key0=BODY)
-    add(a, b)
-    for step, host in enumerate((two[first], two[1 - first])):
-        fill(a, "gone", key=b"")
-        catch_up(a, b)
-        b.stop()
-        fill(a, "data", **{f"key{step + 1}": BODY})
-        a.client().delete_object(Bucket="data", Key=f"key{step}")
-        a.stop()
-        host.wrapper = []
-        host.start()
-        wait(lambda host=host: level(host) == LATEST, host)
-        (a if host is b else b).start()
-        a.client().delete_object(Bucket="gone", Key="key")
-        a.client().delete_bucket(Bucket="gone")
-        catch_up(a, b)
-        assert (contents(b, "data"), contents(b, "gone")) == ({f"key{step + 1}": BODY}, None)
-    assert all(status_of(host)["peer"]["access_key"] for host in two)
     admin(a, "site", "switch")
 
 

@@ -3,7 +3,6 @@
 import concurrent.futures
 import json
 import os
-import shutil
 import time
 
 import pytest
@@ -13,7 +12,7 @@ from helpers.objects import bucket_names
 from helpers.recovery_points import mark_point, points
 from helpers.replicating import admin, upload_parts
 from helpers.site_access import PUBLIC, client_of, new_key
-from helpers.sites import add, contents, fill, history, mixed_pair, status_of, up_to, wait
+from helpers.sites import add, contents, fill, history, status_of, up_to, wait
 from helpers.wire import basic
 
 BODY = os.urandom(300_000)
@@ -24,9 +23,8 @@ def two(new_server):
     return [new_server(flags=["--reactors", "2"]).start() for _ in range(2)]
 
 
-@pytest.mark.parametrize("has_cuts", [True, pytest.param(False, marks=pytest.mark.full)])
-def test_a_promotion_to_a_point_undoes_every_kind_of_destruction(request, new_server, has_cuts):
-    a, b = request.getfixturevalue("two") if has_cuts else mixed_pair(new_server, 0)
+def test_a_promotion_to_a_point_undoes_every_kind_of_destruction(two):
+    a, b = two
     s3 = a.client()
     ann = client_of(b, new_key(a, "ann"))
     policy = {"Version": "2012-10-17", "Statement": [PUBLIC]}
@@ -56,7 +54,7 @@ def test_a_promotion_to_a_point_undoes_every_kind_of_destruction(request, new_se
     wait(lambda: contents(b, "reused") == {"key": b"second"} and not history(b, "purged"), a, b)
     wait(lambda: contents(b, "plain") == contents(a, "plain") and bucket_names(b) == bucket_names(a), a, b)
 
-    before = {"deleted": BODY, "replaced": b"good", "later": b"old"} | ({} if has_cuts else {"new": b"new"})
+    before = {"deleted": BODY, "replaced": b"good", "later": b"old"}
     assert contents(b, f"plain-{name}-s3alias") == before
     assert contents(b, f"purged-{name}-s3alias") == {"key": BODY}
     assert contents(a, f"plain-{name}-s3alias") is None
@@ -68,8 +66,8 @@ def test_a_promotion_to_a_point_undoes_every_kind_of_destruction(request, new_se
     for wrong, cause in (("yesterday", "must be like"), ("2200-01-01T00:00:00Z", "future")):
         assert cause in admin(b, "site", "promote", "--to", wrong, "--accept-loss", status=1)
     plan = admin(b, "site", "promote", "--to", point, status=1)
-    assert ("plain: 4 " if has_cuts else "plain: 3 keys; disables 1 lifecycle") in plan
-    assert not has_cuts or "Lifecycle rules that expire objects are disabled" in plan
+    assert "plain: 4 " in plan
+    assert "Lifecycle rules that expire objects are disabled" in plan
     assert status_of(b)["role"] == "standby"
 
     admin(b, "site", "promote", "--to", point, "--accept-loss")
@@ -78,12 +76,7 @@ def test_a_promotion_to_a_point_undoes_every_kind_of_destruction(request, new_se
     admin(b, "site", "promote", "--to", point, "--accept-loss")
     written = before | {"later": b"after the promotion"}
     expected = {"plain": before, "purged": {"key": BODY}, "photos": {"key": b"photo"}, "reused": {"key": b"first"}}
-    if has_cuts:
-        assert contents(b, f"plain-{points(b)['set_aside'][-1]['name']}-s3alias") == written
-    else:
-        renamed = next(bucket for bucket in bucket_names(b) if bucket.startswith("restored-"))
-        refusal(ann.get_object, Bucket=renamed, Key="key")
-        expected |= {"plain": written, "reused": {"key": b"second"}, renamed: {"key": b"first"}}
+    assert contents(b, f"plain-{points(b)['set_aside'][-1]['name']}-s3alias") == written
     for host in (b, a):
         wait(lambda host=host: {bucket: contents(host, bucket) for bucket in bucket_names(host)} == expected, a, b)
         wait(lambda host=host: history(host, "purged") == versions, a, b)
@@ -124,23 +117,6 @@ def test_points_expire_with_their_data(two, ends_pair):
     wait(lambda: "removed-" not in admin(b, "usage") and "key" not in admin(b, "site", "changes", "data"), b)
     assert contents(b, f"data-{name}-s3alias") is None
     assert "recovery point" in admin(b, "site", "promote", "--to", point, "--accept-loss", status=1)
-
-
-@pytest.mark.full
-def test_without_cuts_a_copy_without_data_replaces_no_readable_object(new_server):
-    a, b = mixed_pair(new_server, 0)
-    fill(a, "data", large=BODY, small=b"old")
-    add(a, b)
-    wait(lambda: up_to(b), a, b)
-    point, _ = mark_point()
-    fill(a, "data", large=b"new", small=b"new")
-    wait(lambda: contents(b, "data") == contents(a, "data"), a, b)
-    b.stop()
-    shutil.rmtree(b.directories[0] / "segments")
-    b.start()
-    wait(lambda: json.loads(b.admin("/affected?state=unavailable")[1])["objects"], b)
-    admin(b, "site", "promote", "--to", point, "--accept-loss")
-    assert contents(b, "data") == {"large": b"new", "small": b"old"}
 
 
 @pytest.mark.full

@@ -12,8 +12,6 @@ from helpers.sites import (
     catch_up,
     contents,
     fill,
-    mixed_pair,
-    problems,
     restore_without_catalog,
     status_of,
     up_to,
@@ -38,11 +36,10 @@ def let_days_pass(*hosts):
         host.start()
 
 
-@pytest.mark.parametrize(("role", "has_cuts"), [("standby", True), ("primary", True), ("standby", False)])
+@pytest.mark.parametrize("role", ["standby", "primary"])
 @pytest.mark.parametrize("source", ["image", "backup"])
-def test_deleted_objects_do_not_return(new_server, tmp_path, source, role, has_cuts):
-    two = [new_server(flags=["--reactors", "2"]).start() for _ in range(2)] if has_cuts else mixed_pair(new_server, 0)
-    a, b = two
+def test_deleted_objects_do_not_return(new_server, tmp_path, source, role):
+    a, b = [new_server(flags=["--reactors", "2"]).start() for _ in range(2)]
     first, second = (a, b) if role == "standby" else (b, a)
     fill(first, "data", kept=b"1", deleted=b"2", replaced=b"3")
     first.client().create_bucket(Bucket="held", ObjectLockEnabledForBucket=True)
@@ -71,13 +68,6 @@ def test_deleted_objects_do_not_return(new_server, tmp_path, source, role, has_c
         restore_image(b, tmp_path / "image")
     else:
         restore_without_catalog(b, backups)
-    if not has_cuts:
-        wait(lambda: all(f"site discard {bucket}" in problems(host) for bucket in expected for host in two), a, b)
-        assert "site discard" in admin(a, "site", "switch", status=1)
-        assert not up_to(b) and "deleted" in contents(b, "data")
-        for bucket, objects in expected.items():
-            assert contents(a, bucket) == objects
-            admin(b, "site", "discard", bucket, "--accept-loss")
     catch_up(a, b)
     wait(lambda: up_to(b) and not status_of(b)["problems"], a, b)
     assert "delete it there" in admin(b, "site", "discard", "data", "--accept-loss", status=1)

@@ -4,8 +4,6 @@ add_library(sim_two_sites STATIC EXCLUDE_FROM_ALL clients.c contents.c faults.c 
             drill.c readers.c s3_calls.c secrets.c sim_site.c site_ending.c snapshots.c)
 target_link_libraries(sim_two_sites PUBLIC sim_support node_admin s3_remote)
 add_executable(sim_sites main.c)
-target_link_options(sim_sites PRIVATE LINKER:--wrap=site_adopt_cuts)
-shale_see_private(sim_sites node_site)
 add_executable(sim_site_access site_access.c)
 add_executable(sim_site_loss site_loss.c)
 add_executable(sim_site_points ledger.c points.c site_points.c survey.c writers.c)

@@ -8,7 +8,6 @@
 #include "inventory.h"
 #include "operator.h"
 #include "run.h"
-#include "site_generations.h"
 #include "snapshots.h"
 
 enum {
@@ -146,22 +145,11 @@ static void script_fiber(struct io *io, void *argument)
 
 /* --- seeds --- */
 
-static bool lacks_cuts; /* the linker's wrapper has no context */
-
-__typeof__(site_adopt_cuts) __real_site_adopt_cuts, __wrap_site_adopt_cuts;
-
-/* A pair works without cuts until both of its sites have been upgraded. */
-enum err __wrap_site_adopt_cuts(struct site_run *run, const struct site_view *peer)
-{
-    return lacks_cuts ? OK : __real_site_adopt_cuts(run, peer);
-}
-
 static void choose_plan(struct run *run)
 {
     struct plan *plan = &run->plan;
     plan->is_pair = run->seed % 4 == 0;
     plan->waits_to_switch = run->seed % 8 == 0;
-    lacks_cuts = plan->is_pair && run->seed % 3 == 2;
     plan->is_two_way = run_choose(run, 2) == 0 || plan->is_pair;
     plan->has_deletions = run_choose(run, 3) > 0 || plan->is_pair;
     plan->has_object_lock = run_choose(run, 2) == 0;
@@ -183,7 +171,6 @@ static void choose_plan(struct run *run)
              plan->is_two_way, plan->has_deletions, plan->has_object_lock, plan->encrypts,
              plan->packs, plan->recovers, run->sites[0].host_count, run->sites[1].host_count);
     run->totals[TOTAL_PAIRS] += plan->is_pair;
-    run->totals[TOTAL_WITHOUT_CUTS] += lacks_cuts;
     run->totals[TOTAL_TWO_WAY] += plan->is_two_way && !plan->is_pair;
     run->totals[TOTAL_WITH_DELETIONS] += plan->has_deletions;
 }

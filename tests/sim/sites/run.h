@@ -13,7 +13,6 @@
 #define TOTAL_LIST(X)                                                                              \
     X(TWO_WAY, "two-way")                                                                          \
     X(PAIRS, "pairs")                                                                              \
-    X(WITHOUT_CUTS, "of them without cuts")                                                        \
     X(WITH_DELETIONS, "with deletions")                                                            \
     X(ACKNOWLEDGED, "changes acknowledged")                                                        \
     X(UNKNOWN, "changes without an outcome")                                                       \

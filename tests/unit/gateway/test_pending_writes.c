@@ -1,8 +1,6 @@
 /* The barrier at which deletions wait (I267). */
 #include "gateway/pending_writes.h"
 
-#include "meta/unsent_count.h"
-
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -11,52 +9,36 @@
 #include <cmocka.h>
 
 #define NONE UINT64_MAX
-#define OVERDUE ((uint64_t)UNSENT_OVERDUE_WEIGHT)
 enum { SWEEPS_MAX = 10 };
 
 struct sweep {
-    uint64_t now_s, oldest_s, unsent_deleted, unknown_bucket;
+    uint64_t now_s, oldest_s, unsent_deleted;
+    bool is_complete;
 };
 
-/* Each sweep finds one more bucket. Only the last one may release. */
+/* Only the last sweep may release. */
 static const struct {
     const char *name;
     struct sweep sweeps[SWEEPS_MAX];
 } CASES[] = {
-    {"idle", {{100, NONE, 0, NONE}, {100, NONE, 0, NONE}}},
+    {"idle", {{100, NONE, 0, true}, {100, NONE, 0, true}}},
     {"steady writes",
-     {{100, 90, 0, NONE}, {101, 91, 0, NONE}, {114, 104, 0, NONE}, {120, 110, 0, NONE}}},
-    {"a bucket without a link", {{100, NONE, 0, 1}, {101, NONE, 0, 1}, {102, NONE, 0, 3}}},
+     {{100, 90, 0, true}, {101, 91, 0, true}, {114, 104, 0, true}, {120, 110, 0, true}}},
+    {"a first copy", {{100, NONE, 0, false}, {101, NONE, 0, false}, {102, NONE, 0, true}}},
     {"a write moves on",
-     {{100, 90, 0, NONE},
-      {101, 90, 0, NONE},
-      {120, 115, 1, NONE},
-      {121, 115, 1, NONE},
-      {140, 130, 1, NONE}}},
-    {"temporary files",
-     {{100, NONE, 0, NONE},
-      {101, NONE, 1, NONE},
-      {102, NONE, 2, NONE},
-      {103, NONE, 3, NONE},
-      {104, NONE, 4, NONE}}},
-    {"data keeps moving on a link that is behind",
-     {{100, NONE, 0, NONE},
-      {200, NONE, OVERDUE, NONE},
-      {300, NONE, 2 * OVERDUE, NONE},
-      {400, NONE, 3 * OVERDUE, NONE},
-      {500, NONE, 4 * OVERDUE, NONE},
-      {600, NONE, 5 * OVERDUE, NONE},
-      {601, NONE, 5 * OVERDUE + 1, NONE},
-      {602, NONE, 5 * OVERDUE + 2, NONE},
-      {603, NONE, 5 * OVERDUE + 3, NONE}}},
+     {{100, 90, 0, true},
+      {101, 90, 0, true},
+      {120, 115, 1, true},
+      {121, 115, 1, true},
+      {140, 130, 1, true}}},
     {"a write from the future",
-     {{100, 0, 0, NONE}, {101, 0, 0, NONE}, {800, 700, 0, NONE}, {900, 890, 0, NONE}}},
+     {{100, 0, 0, true}, {101, 0, 0, true}, {800, 700, 0, true}, {900, 890, 0, true}}},
     {"a clock that goes back",
-     {{900, 899, 0, NONE},
-      {901, 899, 0, NONE},
-      {100, 0, 0, NONE},
-      {101, 100, 0, NONE},
-      {111, 110, 0, NONE}}},
+     {{900, 899, 0, true},
+      {901, 899, 0, true},
+      {100, 0, 0, true},
+      {101, 100, 0, true},
+      {111, 110, 0, true}}},
 };
 
 static void deletions_wait_exactly_for_earlier_writes(void **state)
@@ -67,11 +49,9 @@ static void deletions_wait_exactly_for_earlier_writes(void **state)
         for (unsigned at = 0; CASES[i].sweeps[at].now_s != 0; at++) {
             const struct sweep *sweep = &CASES[i].sweeps[at];
             struct pending_writes writes = {
-                .is_site = true,
                 .oldest_ms = sweep->oldest_s == NONE ? NONE : sweep->oldest_s * 1000,
                 .unsent_deleted = sweep->unsent_deleted,
-                .last_bucket_id = 1 + at,
-                .first_unknown_id = sweep->unknown_bucket};
+                .is_complete = sweep->is_complete};
             barrier_prepare(&barrier, 7 + at);
             if (barrier_advance(&barrier, &writes, sweep->now_s * 1000) != (sweep[1].now_s == 0))
                 fail_msg("%s: sweep %u", CASES[i].name, at);
@@ -84,7 +64,7 @@ static void a_bucket_link_deletes_nothing_while_data_keeps_moving(void **state)
 {
     (void)state;
     struct deletion_barrier barrier = {0};
-    struct pending_writes writes = {.oldest_ms = NONE, .first_unknown_id = NONE};
+    struct pending_writes writes = {.oldest_ms = NONE, .is_complete = true};
     barrier_prepare(&barrier, 7);
     while (writes.unsent_deleted < 100) {
         writes.unsent_deleted++;

@@ -15,7 +15,6 @@ shale_unit_test(log_chain USES base node_recover meta_log)
 shale_unit_test(range_plan USES base node_ranges)
 shale_unit_test(site_phase USES base node_site)
 shale_unit_test(site_points USES base node_site s3_remote)
-shale_unit_test(site_rounds USES base node_site)
 shale_unit_test(site_role USES base node_site)
 shale_unit_test(admin_ranges USES base node_admin node_ranges)
 foreach(function admin_describe_address meta_bucket_find

@@ -5,7 +5,6 @@
  * is written after that user's removal. */
 #include "base/hash.h"
 #include "base/mem.h"
-#include "meta/features.h"
 #include "meta/settings.h"
 #include "site_role.h"
 
@@ -42,7 +41,7 @@ struct world {
 static struct site_view view_of(const struct model_site *site)
 {
     struct site_view view = {
-        .root = site->root, .incarnation = site->root, .generation = 1, .drained = site->drained};
+        .root = site->root, .incarnation = site->root, .drained = site->drained};
     site_view_update(&view, &site->record);
     return view;
 }
@@ -51,7 +50,6 @@ static struct site_contact contact_of(const struct world *world, unsigned at)
 {
     return (struct site_contact){.own = view_of(&world->sites[at]),
                                  .peer = view_of(&world->sites[!at]),
-                                 .level = FEATURE_LEVEL_LATEST,
                                  .wins_ties = at == 0};
 }
 
@@ -210,8 +208,7 @@ static bool cancel_switch(struct world *world, unsigned at)
 
 static bool promote(struct world *world, unsigned at)
 {
-    struct site_contact contact = {.own = view_of(&world->sites[at]),
-                                   .level = FEATURE_LEVEL_LATEST};
+    struct site_contact contact = {.own = view_of(&world->sites[at])};
     world->was_forced = true;
     world->uncancelled++;
     return world->left.promotions-- > 0 &&

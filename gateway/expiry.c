@@ -6,7 +6,6 @@
 #include "base/mem.h"
 #include "expiry_scan.h"
 #include "meta/backup.h"
-#include "meta/features.h"
 #include "meta/range_tasks.h"
 #include "meta/recovery.h"
 #include "meta/settings.h"
@@ -279,8 +278,8 @@ static enum err visit_buckets(struct io *io, struct expiry_task *own, enum range
         enum err err = work == RANGE_WORK_UPLOADS
                            ? abort_idle_uploads(io, &pass, buckets.of[i].id, own->idle_since_ms)
                            : visit_bucket(io, &pass, buckets.of[i].id, &own->due_ms);
-        if (err == ERR_CANCELED || err == ERR_UNSUPPORTED || err == ERR_LOCKED ||
-            err == ERR_MOVED || !range_task_is_ours(&own->range))
+        if (err == ERR_CANCELED || err == ERR_LOCKED || err == ERR_MOVED ||
+            !range_task_is_ours(&own->range))
             return err != OK ? err : ERR_NOT_LEADER;
         if (err != OK && !is_outdated(err))
             log_warn("lifecycle: cannot finish a bucket; the next pass continues bucket_id=%" PRIu64
@@ -309,8 +308,6 @@ static enum err step(struct io *io, struct task *task, enum range_work work)
                      : passes  ? MIN(interval, RETRY_MS_MAX)
                                : interval;
     task->pause_ms = err == ERR_MOVED ? INTERVAL_MS_MIN : MAX(task->pause_ms, INTERVAL_MS_MIN);
-    if (err == ERR_UNSUPPORTED)
-        log_warn("lifecycle: expiration is paused until all hosts are upgraded");
     task->is_idle = err == ERR_LOCKED || !range_task_is_ours(&own->range);
     return is_outdated(err) ? OK : err;
 }
@@ -345,16 +342,13 @@ static const struct task_type TASKS[] = {
 enum err expiry_adopt_new_store(struct io *io, struct meta_client *meta)
 {
     AUTO(bucket_page) buckets = NULL;
-    enum err err = meta_feature_require(io, meta, FEATURE_IDLE_UPLOADS);
-    if (err != OK)
-        return err == ERR_UNSUPPORTED ? OK : err;
     TRY(meta_bucket_list(io, meta, slice_of(NULL, 0), slice_of(NULL, 0), 1, &buckets));
     return buckets->count > 0
                ? OK
                : meta_setting_put(io, meta, SETTING_IDLE_UPLOADS, 0, NULL, SLICE_LITERAL("\1"));
 }
 
-/* ERR_NOT_FOUND: nobody has asked for aborts. ERR_UNSUPPORTED, ERR_FENCED: clients cannot renew
+/* ERR_NOT_FOUND: nobody has asked for aborts. ERR_FENCED: clients cannot renew
  * their uploads. ERR_LOCKED: a recovery may have lost a rule or the latest parts. */
 static enum err check_may_abort(struct io *io, const struct expiry_options *options)
 {
@@ -362,7 +356,6 @@ static enum err check_may_abort(struct io *io, const struct expiry_options *opti
     AUTO_STRING cause = NULL;
     if (options->idle_upload_ms == 0 && options->idle_upload_interval_ms == 0)
         TRY(meta_setting_find(io, options->meta, SETTING_IDLE_UPLOADS, 0, &setting));
-    TRY(meta_feature_require(io, options->meta, FEATURE_IDLE_UPLOADS));
     TRY(meta_site_check_open(io, options->meta, &cause));
     return check_not_recovered(io, options->meta);
 }

@@ -224,9 +224,8 @@ static enum err commit_deletion(struct io *io, struct scan *scan, uint32_t index
     deletion->is_postponed = err == ERR_BUSY && meta_client_full_target(meta) != NULL;
     /* A marker that does not fit must not keep the pass from the deletions that free space. */
     bool is_full = err == ERR_NO_SPACE && deletion->request.kind != EXPIRE_CURRENT;
-    bool is_general = meta_err_passes(err) || err == ERR_STALE || is_full ||
-                      err == ERR_UNSUPPORTED || err == ERR_CANCELED || err == ERR_CLOSED ||
-                      err == ERR_FENCED;
+    bool is_general = meta_err_passes(err) || err == ERR_STALE || is_full || err == ERR_CANCELED ||
+                      err == ERR_CLOSED || err == ERR_FENCED;
     scan->expired += err == OK;
     return is_general && !deletion->is_postponed ? err : OK;
 }

@@ -36,16 +36,9 @@ enum err bucket_create(struct io *io, struct meta_client *meta, const struct new
     assert(configs[BUCKET_CONFIG_OBJECT_LOCK].bytes == 0 ||
            configs[BUCKET_CONFIG_VERSIONING].bytes > 0);
     assert(configs[BUCKET_CONFIG_ACL].bytes == 0 || configs[BUCKET_CONFIG_OWNERSHIP].bytes > 0);
-    uint32_t level = 0;
-    TRY(meta_feature_level(io, meta, &level));
-    for (unsigned kind = 1; kind <= INITIAL_CONFIG_KIND_MAX; kind++) {
-        if (configs[kind].bytes > 0 && level < bucket_setting_of(kind)->level)
-            return FAIL(ERR_UNSUPPORTED, "%s", SETTING_NEEDS_UPGRADE[kind].cause);
-    }
     struct new_bucket complete = *bucket;
     enum cluster_dialect dialect = DIALECT_UNSET;
-    if (level_has(level, FEATURE_SLASH_RULE))
-        TRY(cluster_dialect_find(io, meta, &dialect));
+    TRY(cluster_dialect_find(io, meta, &dialect));
     complete.slash_rule = dialect_is_minio(dialect) ? SLASHES_STRIP : 0;
     TRY(meta_bucket_create_with(io, meta, &complete, out_bucket));
     if (!bucket_is_hidden(out_bucket))
@@ -62,10 +55,6 @@ enum err bucket_configure(struct io *io, struct meta_client *meta, const struct 
     assert(bucket->id != 0);
     struct setting_change change = {.bucket = bucket, .kind = kind, .value = value};
     TRY(bucket_setting_check(io, meta, &change, out_conflict));
-    if (value.bytes == 0 && *out_conflict == &SETTING_NEEDS_UPGRADE[kind]) {
-        *out_conflict = NULL; /* no bucket has it yet, and older hosts would reject the command */
-        return OK;
-    }
     if (*out_conflict != NULL)
         return ERR_INVALID;
     enum err err = meta_bucket_config_put(io, meta, bucket->id, kind, value);
@@ -81,11 +70,7 @@ enum err bucket_has_tenant(struct io *io, struct meta_client *meta, const struct
 {
     AUTO_STRING name = mem_format("bucket/%s", bucket->name);
     AUTO_VALUE(bytes) value = {.max = META_ACCESS_VALUE_BYTES_MAX};
-    uint32_t level = 0;
-    TRY(meta_feature_level(io, meta, &level));
-    enum err err = level_has(level, FEATURE_TENANCY)
-                       ? meta_access_find(io, meta, ACCESS_TENANCY, slice_of_text(name), &value)
-                       : ERR_NOT_FOUND;
+    enum err err = meta_access_find(io, meta, ACCESS_TENANCY, slice_of_text(name), &value);
     TRY(err == ERR_NOT_FOUND ? OK : err);
     json_auto_t *record =
         err == OK ? json_loadb((const char *)value.data, value.bytes, 0, NULL) : NULL;
@@ -106,8 +91,6 @@ enum err bucket_check_deletion(struct io *io, struct meta_client *meta, const st
 {
     AUTO(snapshot_list) snapshots = NULL;
     bool has_tenant = false;
-    uint32_t level = 0;
-    TRY(meta_feature_level(io, meta, &level));
     TRY(bucket_has_tenant(io, meta, bucket, &has_tenant));
     TRY(meta_snapshot_list(io, meta, bucket->id, &snapshots));
     if (has_tenant)
@@ -118,8 +101,7 @@ enum err bucket_check_deletion(struct io *io, struct meta_client *meta, const st
         *out_cause = mem_format(
             "%s",
             "it is kept for recovery points, and ends with them; see `shale admin site points`");
-    else if (snapshots->count > 0 && !(snapshot_list_ends_with_bucket(snapshots) &&
-                                       level_has(level, FEATURE_REJOIN_SNAPSHOTS)))
+    else if (snapshots->count > 0 && !snapshot_list_ends_with_bucket(snapshots))
         *out_cause = mem_format("it has snapshots; an administrator must delete them first, see "
                                 "`shale admin snapshot list %s`",
                                 bucket->name);

@@ -113,18 +113,14 @@ enum s3_error bucket_request_create(struct io *io, struct context *context,
 
     struct slice *configs = draft.bucket.configs;
     uint8_t lock[LOCK_DEFAULT_BYTES];
-    uint32_t level = 0;
     lock_default_encode(&(struct lock_default){.mode = LOCK_NONE}, lock);
     configs[BUCKET_CONFIG_TAGS] = options->tags;
     if (object_lock_enables(context))
         configs[BUCKET_CONFIG_OBJECT_LOCK] = slice_of(lock, sizeof lock);
     if (object_lock_enables(context) || options->is_versioned)
         configs[BUCKET_CONFIG_VERSIONING] = slice_of(&enabled, 1);
-    if (options->is_renameable) {
-        TRY(s3_error_from(meta_feature_level(io, context->gateway->options.meta, &level),
-                          "feature level"));
-        configs[BUCKET_CONFIG_SPLITS] = slice_of(&forbidden, level_has(level, FEATURE_RENAME));
-    }
+    if (options->is_renameable)
+        configs[BUCKET_CONFIG_SPLITS] = slice_of(&forbidden, 1);
     return create(io, context, &draft.bucket);
 }
 

@@ -226,26 +226,15 @@ const struct setting_validator SETTING_VALIDATORS[BUCKET_CONFIG_KIND_MAX + 1] = 
     [BUCKET_CONFIG_WEBSITE] = {DOCUMENT(BODY_WEBSITE, encode_website)},
 };
 
-#define AS_CONFLICT(kind, number, level, subject, ...)                                             \
-    [kind] = {LEVEL_REFUSAL(subject, #level), S3_NOT_IMPLEMENTED,                                  \
-              LEVEL_REFUSAL(subject, #level) "."},
-const struct setting_conflict SETTING_NEEDS_UPGRADE[] = {BUCKET_CONFIGS(AS_CONFLICT)};
-
 enum err bucket_setting_check(struct io *io, struct meta_client *meta,
                               const struct setting_change *change,
                               const struct setting_conflict **out_conflict)
 {
     const struct setting_validator *validator = &SETTING_VALIDATORS[change->kind];
-    uint32_t level = FEATURE_LEVEL_4, required = bucket_setting_of(change->kind)->level;
-    assert(required != 0);
     *out_conflict = NULL;
-    if (level < required)
-        TRY(meta_feature_level(io, meta, &level));
-    if (level < required)
-        *out_conflict = &SETTING_NEEDS_UPGRADE[change->kind];
-    else if (validator->find_conflict != NULL)
-        TRY(validator->find_conflict(io, meta, change, out_conflict));
-    return OK;
+    return validator->find_conflict != NULL
+               ? validator->find_conflict(io, meta, change, out_conflict)
+               : OK;
 }
 
 static enum s3_error encode(enum bucket_config_kind kind, struct slice document,

@@ -14,11 +14,6 @@ static enum s3_error handle(struct io *io, struct context *context, void *state)
     TRY(gcs_call_parse(call));
     TRY(gcs_is_signed_url(call) ? gcs_signed_url_authenticate(io, call)
                                 : gcs_account_authenticate(io, context));
-    TRY(s3_error_from(meta_feature_level(io, context->gateway->options.meta, &call->feature_level),
-                      "feature level"));
-    if (!level_has(call->feature_level, FEATURE_MUTABLE_ATTRIBUTES))
-        TRY(context_require_feature(io, context, FEATURE_MUTABLE_ATTRIBUTES,
-                                    "serve the Google Cloud Storage API"));
     if (call->is_xml)
         return gcs_xml_run(io, call);
     TRY(gcs_json_run(io, call));

@@ -155,8 +155,8 @@ static void append_result(struct bytes *out, struct slice id, unsigned status, c
     bytes_append(out, bytes_slice(&text));
 }
 
-static void run_part(struct io *io, struct context *context, uint32_t feature_level,
-                     const struct batch_part *part, struct bytes *out)
+static void run_part(struct io *io, struct context *context, const struct batch_part *part,
+                     struct bytes *out)
 {
     struct gcs_batch_request request;
     bool is_valid = gcs_batch_request_parse(part->request, &request);
@@ -165,8 +165,7 @@ static void run_part(struct io *io, struct context *context, uint32_t feature_le
     call = {.context = context,
             .head = &request.head,
             .body = body_source_of_slice(&request.body),
-            .is_batched = true,
-            .feature_level = feature_level};
+            .is_batched = true};
     enum s3_error error = gcs_call_parse(&call);
     if (error == S3_OK && !caller_is_known(context))
         error = authenticate(io, context, part->token);
@@ -192,7 +191,7 @@ static void run_part_of_other_caller(struct io *io, const struct gcs_call *outer
                               .rates = outer->context->rates,
                               .documents = outer->context->documents}; /* borrowed, for I330 */
     fiber_group_init(&context.fibers);
-    run_part(io, &context, outer->feature_level, part, out);
+    run_part(io, &context, part, out);
     request_record_inner(io, &context);
     context_end_request(io, &context);
     fiber_group_wait(io, &context.fibers);
@@ -218,7 +217,7 @@ enum s3_error gcs_batch(struct io *io, struct gcs_call *call)
         bytes_append_format(&out, "--batch_%s\r\n", boundary);
         const struct batch_part *part = &batch.parts[i];
         if (slice_equal(part->token, batch.token))
-            run_part(io, context, call->feature_level, part, &out);
+            run_part(io, context, part, &out);
         else
             run_part_of_other_caller(io, call, part, &out);
         bytes_append_text(&out, "\r\n");

@@ -18,7 +18,6 @@ struct gcs_call {
     const struct s3_head *head;
     struct body_source body;
     bool is_xml, is_batched;
-    uint32_t feature_level;
 
     struct slice path; /* not decoded */
     struct s3_pair parameters[GCS_PARAMETERS_MAX];

@@ -171,18 +171,13 @@ static enum s3_error add_item(struct gcs_call *call, const char *name, struct sl
     AUTO_STRING attribute = mem_format(PREFIX "%s", name);
     for (char *c = attribute; *c != '\0'; c++)
         *c = (char)tolower((unsigned char)*c);
-    bool can_hide = level_has(call->feature_level, FEATURE_HIDDEN_METADATA);
     if (!s3_header_name_valid(slice_of_text(attribute)) || !s3_header_value_valid(value) ||
         items->shown_bytes + bytes > S3_METADATA_BYTES_MAX ||
-        (can_hide && items->shown_count == SHOWN_ITEMS_MAX) ||
+        items->shown_count == SHOWN_ITEMS_MAX ||
         attributes_find(bytes_slice(out), attribute).data != NULL) {
         encode_slice(&items->hidden, slice_of_text(name));
         encode_slice(&items->hidden, value);
-        return can_hide ? S3_OK
-                        : GCS_INVALID(call,
-                                      "cannot store the metadata '%.100s': S3's rules apply "
-                                      "until the upgrade of the cluster is complete",
-                                      name);
+        return S3_OK;
     }
     items->shown_bytes += bytes;
     items->shown_count++;

@@ -117,7 +117,7 @@ static enum s3_error create(struct io *io, struct context *context, void *argume
     enum err err =
         meta_upload_renew(io, context->gateway->options.meta, context->bucket.id,
                           s3_request_key(context->request), session.upload_id, expires_ms);
-    TRY(s3_error_from(err == ERR_UNSUPPORTED ? OK : err, "upload renewal"));
+    TRY(s3_error_from(err, "upload renewal"));
     AUTO_VALUE(bytes) payload = {.max = TICKET_PAYLOAD_BYTES_MAX};
     AUTO_VALUE(bytes) url = {.max = URL_BYTES_MAX};
     session_encode(&session, &payload);

@@ -6,7 +6,6 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "kms/master_keys.h"
-#include "meta/features.h"
 #include "meta/gateways.h"
 #include "meta/recovery.h"
 #include "meta/settings.h"
@@ -20,19 +19,12 @@ enum err agreement_publish(struct io *io, struct kms *kms)
 {
     AUTO_VALUE(bytes) value = {.max = META_SETTING_BYTES_MAX};
     AUTO_VALUE(bytes) stored = {.max = META_SETTING_BYTES_MAX};
-    struct kms_report report = kms->report;
-    uint32_t level = 0;
-    if (report.token_expiry_ms != 0)
-        TRY(meta_feature_level(io, kms->meta, &level));
-    if (!level_has(level, FEATURE_TOKEN_EXPIRY)) /* I30 */
-        report.token_expiry_ms = 0;
-    kms_report_encode(&value, &report);
+    kms_report_encode(&value, &kms->report);
     enum err err = meta_setting_find(io, kms->meta, SETTING_KMS_HOST, kms->host_id, &stored);
     if (err != ERR_NOT_FOUND)
         TRY(err);
     if (slice_equal(bytes_slice(&value), bytes_slice(&stored)))
         return OK;
-    TRY(kms_require_level(io, kms, &(struct kms_failure){0}));
     return meta_setting_put(io, kms->meta, SETTING_KMS_HOST, kms->host_id, NULL,
                             bytes_slice(&value));
 }

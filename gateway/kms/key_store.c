@@ -115,7 +115,6 @@ enum err key_store_create(struct io *io, struct kms *kms, struct slice name,
             "cannot create the key: its name is not valid; use up to %d letters, "
             "digits, '-', '_' and '.', without \"..\", and begin and end with a letter or digit",
             KMS_NAME_BYTES_MAX);
-    TRY(kms_require_level(io, kms, failure));
     struct kms_key key;
     enum err err = key_store_find(io, kms, name, &key, &(struct kms_failure){0});
     if (err != ERR_NOT_FOUND)

@@ -5,7 +5,6 @@
 #include "base/mem.h"
 #include "key_cache.h"
 #include "kms/master_keys.h"
-#include "meta/features.h"
 #include "service.h"
 
 #include <assert.h>
@@ -72,17 +71,6 @@ enum err kms_fail(struct kms_failure *failure, enum err err, const char *format,
     (void)FAIL(err, "%s", failure->message); /* for the debug log */
     cause_record(err, __FILE__, __LINE__, format);
     return err;
-}
-
-enum err kms_require_level(struct io *io, struct kms *kms, struct kms_failure *failure)
-{
-    uint32_t level = 0;
-    TRY(meta_feature_level(io, kms->meta, &level));
-    if (level_has(level, FEATURE_ENCRYPTION))
-        return OK;
-    return kms_fail(failure, ERR_UNSUPPORTED,
-                    "cannot use encryption: some hosts run an earlier release; finish the upgrade "
-                    "first");
 }
 
 enum err kms_require_enabled(const struct kms_key *key, struct kms_failure *failure)

@@ -43,7 +43,6 @@ static enum err rotate_unusable_keys(struct io *io, struct kms *kms,
 enum err kms_rewrap_all(struct io *io, struct kms *kms, bool force, struct kms_failure *failure)
 {
     AUTO_VALUE(kms_inventory) inventory = {0};
-    TRY(kms_require_level(io, kms, failure));
     TRY(kms_inventory_read(io, kms, &inventory));
     if (inventory.master.provider == KMS_PROVIDER_NONE)
         return OK;

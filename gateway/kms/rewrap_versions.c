@@ -3,7 +3,6 @@
 #include "base/encode.h"
 #include "base/log.h"
 #include "meta/catalog.h"
-#include "meta/features.h"
 #include "meta/key_copies.h"
 #include "service.h"
 
@@ -27,10 +26,6 @@ static enum err set_retiring(struct io *io, struct kms *kms, const struct kms_ma
                              bool is_retiring)
 {
     AUTO_VALUE(bytes) value = {.max = META_SETTING_BYTES_MAX};
-    uint32_t level = 0;
-    TRY(meta_feature_level(io, kms->meta, &level));
-    if (!level_has(level, FEATURE_KEY_COPIES))
-        return OK;
     if (is_retiring)
         kms_master_encode(&value, master);
     return meta_setting_put(io, kms->meta, SETTING_KMS_RETIRING, load_u64(master->fingerprint),

@@ -48,8 +48,6 @@ enum err kms_fail(struct kms_failure *failure, enum err err, const char *format,
 /* ERR_LOCKED if the key is disabled. From any reactor. */
 enum err kms_require_enabled(const struct kms_key *key, struct kms_failure *failure);
 
-/* ERR_UNSUPPORTED below FEATURE_LEVEL_8. */
-enum err kms_require_level(struct io *io, struct kms *kms, struct kms_failure *failure);
 /* False if the last pass found no envelope that uses this version or an earlier one. */
 bool kms_version_is_needed(const struct kms_inventory_version *version);
 

@@ -4,7 +4,6 @@
 #include "base/encode.h"
 #include "base/mem.h"
 #include "base/secret_file.h"
-#include "meta/features.h"
 #include "meta/settings.h"
 
 #include <openssl/sha.h>
@@ -132,7 +131,6 @@ static enum err update_once(struct io *io, struct meta_client *meta,
     AUTO_VALUE(bytes) before = {.max = META_SETTING_BYTES_MAX};
     AUTO_VALUE(bytes) after = {.max = META_SETTING_BYTES_MAX};
     struct vault_logins logins = {0};
-    TRY(meta_feature_require(io, meta, FEATURE_VAULT_LOGINS)); /* I30 */
     enum err err = meta_setting_find(io, meta, SETTING_KMS_HOST, SETTING_ID, &before);
     struct slice expected = bytes_slice(&before);
     if (err != ERR_NOT_FOUND) {

@@ -50,7 +50,7 @@ void vault_logins_settle(struct vault_logins *logins, const struct vault_attempt
 /* --- in the metadata; each call ends within a few seconds --- */
 
 /* Whether a login may be sent now. `secret_id` may be NULL. Also true if nothing can be recorded:
- * `meta` is NULL, the cluster is below FEATURE_LEVEL_11, or the metadata is unavailable. */
+ * `meta` is NULL or the metadata is unavailable. */
 bool vault_login_begin(struct io *io, struct meta_client *meta, const char *role_id,
                        const char *secret_id, struct vault_attempt *out_attempt);
 /* If the outcome cannot be recorded, the attempt remains a failure. */

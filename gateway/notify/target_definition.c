@@ -185,8 +185,6 @@ void target_append_cause(struct bytes *out, enum err err)
         bytes_append_text(out, "there is no target of this name");
     else if (err == ERR_LIMIT)
         bytes_append_format(out, "there are %d targets already; remove one", EVENT_TARGETS_MAX);
-    else if (err == ERR_UNSUPPORTED)
-        bytes_append_text(out, "some hosts run an earlier release; finish the upgrade first");
     else if (err == ERR_PRECONDITION)
         bytes_append_text(out, "the target was changed at the same time; try again");
     else

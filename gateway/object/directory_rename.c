@@ -125,7 +125,6 @@ enum s3_error directory_rename(struct io *io, struct context *context,
     TRY(check_prefix(renaming->source));
     TRY(check_prefix(renaming->destination));
     TRY(context_bucket(io, context));
-    TRY(context_require_feature(io, context, FEATURE_RENAME, "rename directories"));
     *out_outcome = DIRECTORY_INSIDE_SOURCE;
     if (slice_starts_with(renaming->destination, renaming->source))
         return S3_OK;
@@ -175,7 +174,7 @@ enum s3_error directory_keep_renameable(struct io *io, struct context *context)
     enum err err = meta_bucket_splits_find(io, meta, context->bucket.id, &splits);
     if (err == OK && splits == SPLITS_BY_DEFAULT)
         err = meta_bucket_splits_put(io, meta, context->bucket.id, SPLITS_FORBIDDEN);
-    if (err == ERR_UNSUPPORTED || err == ERR_NO_SPACE)
+    if (err == ERR_NO_SPACE)
         return S3_OK;
     return context_written(context, &(struct write_conditions){0},
                            err == ERR_OUTCOME_UNKNOWN ? ERR_TIMEOUT : err,

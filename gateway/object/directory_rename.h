@@ -37,7 +37,6 @@ enum directory_outcome {
  * S3_KEY_TOO_LONG     some key would exceed 1,024 bytes
  * S3_QUOTA_EXCEEDED   a bucket with versions keeps the sources, so its usage grows
  * S3_SLOW_DOWN        an event queue is full, or the directories stay busy
- * S3_NOT_IMPLEMENTED  the cluster is below FEATURE_RENAME
  * S3_NO_SUCH_BUCKET, S3_INSUFFICIENT_STORAGE, and the errors of s3_key_check for a prefix
  *
  * After any other error the rename may have been committed, and then completes by itself. */
@@ -51,5 +50,5 @@ enum s3_error directory_load_access_settings(struct io *io, struct context *cont
 /* Keep key ranges from splitting inside context->bucket from now on, so that its directories can be
  * renamed without moving data. Call it for each write that has been authorized, whatever its
  * operation: a repeated call costs one cached lookup. It does nothing if an administrator has
- * allowed splits in this bucket, or below FEATURE_RENAME. */
+ * allowed splits in this bucket. */
 enum s3_error directory_keep_renameable(struct io *io, struct context *context);

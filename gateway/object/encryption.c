@@ -89,11 +89,6 @@ static enum s3_error authorize_key(struct io *io, struct context *context, const
 
 /* --- new objects and uploads --- */
 
-static enum s3_error check_level(struct io *io, struct context *context)
-{
-    return context_require_feature(io, context, FEATURE_ENCRYPTION, "encrypt objects");
-}
-
 enum s3_error encryption_find_rule(struct io *io, struct context *context,
                                    const struct bucket *bucket, struct bytes *value,
                                    struct sse_bucket_rule *out_rule)
@@ -127,8 +122,7 @@ enum s3_error encryption_requested(struct io *io, struct context *context,
     };
     TRY(sse_settings_parse(&headers, &rule, is_secure(context), &context->failure,
                            &encryption->settings, &encryption->customer));
-    TRY(authorize_key(io, context, KMS_GENERATE_DATA_KEY, requested_object(context), encryption));
-    return encryption->settings.mode == SSE_NONE ? S3_OK : check_level(io, context);
+    return authorize_key(io, context, KMS_GENERATE_DATA_KEY, requested_object(context), encryption);
 }
 
 static void wrap_for_customer(struct io *io, const struct kms_envelope *fields,
@@ -183,7 +177,6 @@ enum s3_error encryption_check_rule(struct io *io, struct context *context,
 {
     struct slice name;
     struct kms_failure failure = {0};
-    TRY(check_level(io, context));
     if (rule->mode == SSE_NONE)
         return S3_OK;
     if (kms_name_of_key_id(rule->key_id, &name) != OK)

@@ -28,7 +28,7 @@ enum s3_error encryption_find_rule(struct io *io, struct context *context,
                                    const struct bucket *bucket, struct bytes *value,
                                    struct sse_bucket_rule *out_rule);
 /* The settings for what the request creates in context->bucket: those of its headers, otherwise the
- * bucket's default. S3_NOT_IMPLEMENTED: the cluster is below FEATURE_LEVEL_8. */
+ * bucket's default. */
 enum s3_error encryption_requested(struct io *io, struct context *context,
                                    struct encryption *encryption);
 /* Then draw and wrap a data key, unless none is needed or there is one. */

@@ -33,10 +33,7 @@ static enum s3_error replaces_minio(struct io *io, struct context *context, bool
 {
     struct meta_client *meta = context->gateway->options.meta;
     enum cluster_dialect dialect = DIALECT_UNSET;
-    uint32_t level = 0;
-    TRY(s3_error_from(meta_feature_level(io, meta, &level), "feature level"));
-    if (level_has(level, FEATURE_MINIO_NAMES))
-        TRY(s3_error_from(cluster_dialect_find(io, meta, &dialect), "dialect"));
+    TRY(s3_error_from(cluster_dialect_find(io, meta, &dialect), "dialect"));
     *out_replaces = dialect_is_minio(dialect);
     return S3_OK;
 }

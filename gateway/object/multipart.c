@@ -89,7 +89,7 @@ enum s3_error multipart_keep_active(struct io *io, struct context *context, uint
         enum err err = meta_upload_renew(io, options->meta, context->bucket.id, key, upload_id, 0);
         if (err == ERR_NOT_FOUND)
             return multipart_missing(context);
-        TRY(s3_error_from(err == ERR_UNSUPPORTED ? OK : err, "upload renewal"));
+        TRY(s3_error_from(err, "upload renewal"));
     }
     return s3_error_from(intent_keeper_start_upload(io, &context->fibers, options->meta,
                                                     context->bucket.id, key, upload_id, interval_ms,

@@ -46,7 +46,6 @@ static enum s3_error refuse_empty(struct context *context)
 enum s3_error object_append_check_bucket(struct io *io, struct context *context)
 {
     AUTO_VALUE(bytes) value = {.max = META_BUCKET_CONFIG_BYTES_MAX};
-    TRY(context_require_feature(io, context, FEATURE_APPEND, "append to objects"));
     enum err err =
         context_bucket_config(io, context, context->bucket.id, BUCKET_CONFIG_VERSIONING, &value);
     if (err == OK)

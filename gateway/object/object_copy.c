@@ -7,7 +7,6 @@
 #include "context_events.h"
 #include "copy_across.h"
 #include "copy_source.h"
-#include "meta/features.h"
 #include "meta/unchanged.h"
 #include "multipart.h"
 #include "object_rewrite.h"
@@ -336,16 +335,11 @@ static enum s3_error is_in_place(struct io *io, struct context *context, const s
 
 /* A copy in place must not undo a write, a patch or a change of tags that happens meanwhile. So it
  * commits only on the version as it was read, and the request's conditions are judged on that. */
-static enum s3_error require_unchanged(struct io *io, struct context *context, struct copy *copy)
+static enum s3_error require_unchanged(struct context *context, struct copy *copy)
 {
     if (!write_conditions_hold(&copy->draft->conditions, copy->found))
         return context_written(context, &copy->draft->conditions, ERR_PRECONDITION, "object copy");
-    uint32_t level = 0;
-    TRY(s3_error_from(meta_feature_level(io, context->gateway->options.meta, &level),
-                      "feature level"));
     copy->conditions = unchanged_condition(copy->found);
-    if (!level_has(level, FEATURE_MUTABLE_ATTRIBUTES))
-        copy->conditions.kind = CONDITION_STAMP;
     return S3_OK;
 }
 
@@ -360,7 +354,7 @@ static enum s3_error attempt(struct io *io, struct context *context, struct copy
     TRY(is_in_place(io, context, copy, &in_place));
     copy->conditions = copy->draft->conditions;
     if (in_place)
-        TRY(require_unchanged(io, context, copy));
+        TRY(require_unchanged(context, copy));
     enum s3_error error = write_copy(io, context, copy, &encryption, guard, out_stale);
     if (in_place && (error == S3_PRECONDITION_FAILED || error == S3_NO_SUCH_KEY)) {
         s3_failure_deinit(&context->failure);

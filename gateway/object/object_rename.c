@@ -249,7 +249,6 @@ enum s3_error object_rename(struct io *io, struct context *context,
     context->source_key.max = META_KEY_BYTES_MAX;
     bytes_clear(&context->source_key);
     bytes_append(&context->source_key, renaming->source_key);
-    TRY(context_require_feature(io, context, FEATURE_RENAME, "rename objects"));
     enum s3_error error = attempt(io, &rename);
     for (unsigned i = 1; rename.is_stale && i < ATTEMPTS_MAX; i++)
         error = attempt(io, &rename);

@@ -107,8 +107,6 @@ enum s3_error object_stream_continue(struct io *io, struct context *context,
                                      const struct digest_values *values,
                                      struct object_stored *out_stored)
 {
-    if (draft->encryption.settings.mode != SSE_NONE)
-        TRY(context_require_feature(io, context, FEATURE_APPEND, "encrypt a body above 5 GiB"));
     draft->checksum_type = checksum_type_allowed(draft->checksum, CHECKSUM_FULL_OBJECT)
                                ? CHECKSUM_FULL_OBJECT
                                : CHECKSUM_COMPOSITE;

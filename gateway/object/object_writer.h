@@ -32,8 +32,7 @@ struct prefix_crc object_writer_crc(const struct object_writer *writer);
  * digests of the plaintext. `md5` is not read if the ETag is random. */
 void object_writer_digests(struct io *io, const struct object_writer *writer, const uint8_t *md5,
                            const struct checksum *checksum, struct object_put *put);
-/* Have the finished blocks of an object committed as part 1 of this upload instead. Encrypted ones
- * need FEATURE_APPEND. */
+/* Have the finished blocks of an object committed as part 1 of this upload instead. */
 void object_writer_make_first_part(struct object_writer *writer, uint64_t upload_id);
 /* Commit `put` as the object, with its event, or as the part. Errors of meta_object_put and
  * meta_part_put. */

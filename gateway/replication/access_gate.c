@@ -68,7 +68,7 @@ static enum err pass(struct io *io, void *argument)
 enum err access_gate_pass(struct io *io, struct send_job *job)
 {
     assert(job->item_count == 1);
-    if (!job->is_site || job->peer_version < WIRE_VERSION) /* that standby confirms nothing */
+    if (!job->is_site)
         return OK;
     return io_visit(io, job->home, pass, job) == OK ? OK : ERR_BUSY;
 }

@@ -246,7 +246,6 @@ static struct explanation ask_target(struct io *io, struct active_link *link)
                        (heartbeat.peer.incarnation != 0 || !link->is_site);
     if (link->knows_peer) {
         link->peer = heartbeat.peer;
-        link->peer_version = heartbeat.version;
         if (link->peer.incarnation == 0) /* what it had confirmed is lost, so a pass begins */
             link->peer.incarnation = MISSING_INCARNATION;
     }

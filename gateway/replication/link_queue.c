@@ -3,7 +3,6 @@
 
 #include "base/compare.h"
 #include "gateway/replication_identity.h"
-#include "meta/features.h"
 
 enum {
     METADATA_TIMEOUT_MS = 5000,
@@ -132,7 +131,7 @@ static void gather_results(struct link_queue *queue, struct replication_report *
 }
 
 /* For the status of the site, which names what the next recovery point waits for. */
-static void gather_estimates(struct io *io, struct link_queue *queue, uint32_t level,
+static void gather_estimates(struct io *io, struct link_queue *queue,
                              struct replication_report *report)
 {
     queue->estimate_ns = 0;
@@ -142,8 +141,7 @@ static void gather_estimates(struct io *io, struct link_queue *queue, uint32_t l
             continue;
         queue->estimate_ns = io_now_ns(io) + ESTIMATE_MS * IO_NS_PER_MS;
         uint64_t arrival_ms = link_send_estimate(io, send);
-        if (arrival_ms != 0 && report->count < REPLICATION_PAGE_MAX &&
-            level_has(level, FEATURE_EARLY_CHANGES))
+        if (arrival_ms != 0 && report->count < REPLICATION_PAGE_MAX)
             report->results[report->count++] =
                 (struct replication_result){.key = send->item.key,
                                             .ref = send->item.ref,
@@ -157,9 +155,6 @@ static enum err send_report(struct io *io, struct link_queue *queue)
     struct range_worker *worker = queue->bucket->worker;
     struct meta_client *meta = link->endpoint->replicator->gateway->options.meta;
     bool estimates = queue->estimate_ns != 0 && queue->estimate_ns <= io_now_ns(io);
-    uint32_t level = 0;
-    if (estimates)
-        (void)meta_feature_level(io, meta, &level); /* or none is reported this time */
     struct explanation error = explanation_of("%.*s", SLICE_PRINT(error_of(queue)));
     struct replication_result results[REPLICATION_PAGE_MAX];
     struct replication_report report = {.bucket_id = link->bucket_id,
@@ -172,7 +167,7 @@ static enum err send_report(struct io *io, struct link_queue *queue)
     if (link->knows_peer || report.count > 0)
         report.peer = replication_peer_recorded(link->peer);
     if (estimates)
-        gather_estimates(io, queue, level, &report);
+        gather_estimates(io, queue, &report);
     enum err err = OK;
     if (changes_state || report.count > 0)
         err = meta_replication_report(io, meta, worker->task.group, &report);

@@ -283,7 +283,6 @@ static void run_send(struct io *io, void *argument)
                            .is_site = link->is_site,
                            .origin = send->terms.origin,
                            .peer = send->terms.peer,
-                           .peer_version = link->peer_version,
                            .read_ms = send->terms.read_ms,
                            .counter = queue->state.counter,
                            .gate = &queue->gate,

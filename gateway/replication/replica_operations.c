@@ -21,8 +21,6 @@
 #include "s3/uri.h"
 #include "version_id.h"
 
-#define FEATURE_TEXT "receive replicas"
-
 /* --- heartbeats --- */
 
 static enum s3_error read_setting(struct io *io, struct context *context, uint64_t bucket_id,
@@ -79,13 +77,9 @@ static enum s3_error find_class(struct io *io, struct context *context, bool *ou
 enum s3_error op_get_replication_peer(struct io *io, struct context *context)
 {
     struct slice name = s3_request_bucket(context->request);
-    struct heartbeat heartbeat = {.peer.id = replication_peer_id(context->gateway, name)};
+    struct heartbeat heartbeat = {.version = WIRE_VERSION,
+                                  .peer.id = replication_peer_id(context->gateway, name)};
     struct bucket bucket = {0};
-    TRY(context_require_feature(io, context, FEATURE_REPLICATION, FEATURE_TEXT));
-    uint32_t level = 0;
-    TRY(s3_error_from(meta_feature_level(io, context->gateway->options.meta, &level),
-                      "feature level"));
-    heartbeat.version = level_has(level, FEATURE_REPLICA_REPAIR) ? WIRE_VERSION : WIRE_VERSION_1;
     enum err err = meta_bucket_find(io, context->gateway->options.meta, name, &bucket);
     if (err == ERR_NOT_FOUND) {
         assert(name.bytes < sizeof bucket.name);
@@ -176,11 +170,9 @@ static enum s3_error read_descriptor(struct io *io, struct arrival *arrival)
         descriptor_decode(buf_slice(arrival->encoded, 0, arrival->encoded_bytes), descriptor);
     if (err == ERR_UNSUPPORTED)
         return refuse(context, S3_NOT_IMPLEMENTED,
-                      "this release does not know its format; upgrade the target");
+                      "its format is of another release; upgrade the older cluster");
     if (err != OK)
         return refuse(context, S3_INVALID_REQUEST, "its descriptor is malformed");
-    if (descriptor->is_version_2)
-        TRY(context_require_feature(io, context, FEATURE_REPLICA_REPAIR, FEATURE_TEXT));
     if (descriptor->part_count > 0)
         TRY(context_charge(io, context, descriptor->part_count * sizeof *descriptor->parts));
     TRY(descriptor_check(descriptor, io_wall_ms(io), &context->failure));
@@ -364,19 +356,15 @@ static enum err protect_data(struct io *io, struct arrival *arrival, struct rece
 {
     struct context *context = arrival->context;
     bool deletes = change->is_deletion || change->version.is_marker;
-    uint32_t level = 0;
-    TRY(meta_feature_level(io, context->gateway->options.meta, &level));
     change->is_void = deletes && arrival->is_from_standby &&
-                      level_has(level, FEATURE_SITE_HISTORY) &&
+
                       s3_request_header(context->request, WIRE_RECEIVED_HEADER).bytes == 0;
     if (arrival->complete_in != 0 && !change->is_deletion) { /* I288 */
         uint64_t incarnation = 0;
         TRY(replication_recoveries_find(io, context->gateway, &incarnation));
         change->is_void |= incarnation == arrival->complete_in;
     }
-    return !deletes && level_has(level, FEATURE_REPLICA_REPAIR) && may_have_lost_data(context)
-               ? find_lost_serial(io, context, change)
-               : OK;
+    return !deletes && may_have_lost_data(context) ? find_lost_serial(io, context, change) : OK;
 }
 
 static void log_protection(const struct context *context, const struct received_change *change)
@@ -530,7 +518,6 @@ static char *result_of(const struct arrival *arrival)
 enum s3_error op_replicate_object(struct io *io, struct context *context)
 {
     TRY(context_bucket(io, context));
-    TRY(context_require_feature(io, context, FEATURE_REPLICATION, FEATURE_TEXT));
     if (s3_request_query(context->request, WIRE_RESUME_PARAMETER).bytes > 0)
         return replica_body_continue(io, context);
     AUTO_VALUE(arrival)

@@ -68,7 +68,6 @@ static enum err read_source(struct io *io, struct addition *addition)
     const struct gateway_options *options = &addition->gateway->options;
     AUTO_VALUE(bytes) value = {.max = META_BUCKET_CONFIG_BYTES_MAX};
     struct sse_bucket_rule rule = {.mode = SSE_NONE};
-    TRY(meta_feature_require(io, options->meta, FEATURE_REPLICATION));
     TRY(meta_bucket_find(io, options->meta, addition->request->bucket, &addition->bucket));
     if (bucket_is_lost_found(&addition->bucket))
         return replication_refuse(

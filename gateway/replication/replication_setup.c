@@ -1,7 +1,6 @@
 /* The changes of an existing link; see gateway/replication_setup.h. */
 #include "gateway/replication_setup.h"
 
-#include "meta/features.h"
 #include "target_session.h"
 
 struct link_edit {
@@ -113,12 +112,7 @@ enum err replication_resync(struct io *io, struct gateway *gateway, struct slice
 static enum err apply_skip(struct io *io, const struct link_edit *edit,
                            struct replication_draft *draft, struct replication_link *link)
 {
-    (void)draft;
-    uint32_t level = 0;
-    TRY(meta_feature_level(io, edit->gateway->options.meta, &level));
-    if (!level_has(level, FEATURE_ORDERED_DELETIONS))
-        return replication_refuse(edit->error, ERR_UNSUPPORTED,
-                                  "deletions do not wait below format version 12");
+    (void)edit, (void)draft;
     link->skipped_ms = io_wall_ms(io);
     return OK;
 }

@@ -4,7 +4,6 @@
 #include "base/mem.h"
 #include "context.h"
 #include "gateway/replication_identity.h"
-#include "meta/features.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -204,8 +203,6 @@ void replication_append_cause(struct bytes *out, enum err err)
         bytes_append_format(out,
                             "a bucket can have %d targets and %d rules, in 64 KiB; remove some",
                             REPLICATION_LINKS_MAX, REPLICATION_RULES_MAX);
-    else if (err == ERR_UNSUPPORTED)
-        bytes_append_format(out, FEATURE_REFUSAL("replication needs", FEATURE_REPLICATION));
     else if (err == ERR_PRECONDITION)
         bytes_append_text(out, "the configuration was changed at the same time; try again");
     else

@@ -109,7 +109,6 @@ enum s3_error op_put_bucket_replication(struct io *io, struct context *context)
     AUTO(body_parser) parser = NULL;
     const struct body *body;
     TRY(xml_body_read(io, context, BODY_REPLICATION, &parser, &body));
-    TRY(context_require_feature(io, context, FEATURE_REPLICATION, "replicate a bucket"));
     TRY(replace_rules(io, context, &body->replication));
     return context_respond_empty(io, context, 200);
 }

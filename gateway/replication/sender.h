@@ -26,7 +26,6 @@ struct send_job {
     uint64_t bucket_created_ms;
     bool is_site;
     struct replication_peer origin, peer; /* of both buckets, from before the items were read */
-    uint32_t peer_version;                /* of its last heartbeat */
     uint64_t read_ms;
     uint64_t counter;         /* one that the range had reached before the job began */
     struct access_gate *gate; /* touched on `home` only */

@@ -46,10 +46,12 @@ static enum err probe(struct io *io, struct remote *remote, const struct replica
     enum err err = remote_call(
         io, remote,
         &(struct remote_request){.method = "GET", .bucket = target->bucket, .query = query});
-    if (err == OK && heartbeat_decode(remote_header(remote, WIRE_HEADER), out_heartbeat) == OK)
+    bool has_heartbeat =
+        err == OK && heartbeat_decode(remote_header(remote, WIRE_HEADER), out_heartbeat) == OK;
+    if (has_heartbeat && out_heartbeat->version >= WIRE_VERSION)
         return OK;
-    if (remote->status == 501 && is_from_shale(remote)) {
-        *out_error = explanation_of("the target is below format version 11; upgrade all its hosts, "
+    if (has_heartbeat || (remote->status == 501 && is_from_shale(remote))) {
+        *out_error = explanation_of("the target is below format version 14; upgrade all its hosts, "
                                     "and finalize the upgrade");
         return ERR_IO;
     }
@@ -578,8 +580,7 @@ static enum err ship(struct io *io, struct send_job *job, struct demand *demand)
     shipment = {.job = job,
                 .item = item,
                 .is_requested = demand->is_of_target,
-                .descriptor = {.is_version_2 = job->peer_version >= WIRE_VERSION,
-                               .sender = job->origin,
+                .descriptor = {.sender = job->origin,
                                .incarnation = job->peer.incarnation,
                                .read_ms = job->read_ms,
                                .is_from_site = job->is_site,
@@ -613,7 +614,7 @@ static enum err send_item(struct io *io, struct send_job *job)
     }
     struct demand demand = {.needs_data = !item->may_exist && item->cut != CUT_OFFER &&
                                           item->bytes <= UNASKED_BYTES_MAX};
-    if (item->bases.count > 0 && item->bytes > 0 && job->peer_version >= WIRE_VERSION)
+    if (item->bases.count > 0 && item->bytes > 0)
         demand = (struct demand){.needs_data = true, .known_runs = META_PARTS_MAX};
     TRY(ship(io, job, &demand));
     for (unsigned i = 0; i < BASE_OFFERS_MAX && demand.known_runs > 0; i++)

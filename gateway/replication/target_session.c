@@ -1,8 +1,6 @@
 /* See target_session.h. */
 #include "target_session.h"
 
-#include "meta/features.h"
-
 #define DEFAULT_REGION "us-east-1"
 
 enum { CALL_TIMEOUT_MS = 10000, LANE_IDLE_MS = 100 };
@@ -38,21 +36,15 @@ static enum err take_credentials(struct io *io, struct target_session *session,
     return OK;
 }
 
-static enum err annotate(struct io *io, struct meta_client *meta, struct replication_target *target,
-                         const struct link_settings *settings, struct bytes *out_error)
+static enum err annotate(struct replication_target *target, const struct link_settings *settings,
+                         struct bytes *out_error)
 {
-    uint32_t level = 0;
     if (settings->region != NULL && strcmp(settings->region, target->region) != 0)
         target->annotation[0] = '\0'; /* it would hide the change from its client */
     if (settings->annotation == NULL)
         return OK;
     if (strlen(settings->annotation) >= sizeof target->annotation)
         return replication_refuse(out_error, ERR_INVALID, "the annotation is too long");
-    TRY(meta_feature_level(io, meta, &level));
-    if (!level_has(level, FEATURE_TARGET_ANNOTATIONS))
-        return replication_refuse(
-            out_error, ERR_UNSUPPORTED,
-            FEATURE_REFUSAL("an annotation needs", FEATURE_TARGET_ANNOTATIONS));
     memcpy(target->annotation, settings->annotation, strlen(settings->annotation) + 1);
     return OK;
 }
@@ -67,7 +59,7 @@ enum err target_session_configure(struct io *io, struct target_session *session,
                                                      : NULL;
     if (region != NULL && strlen(region) >= sizeof target->region)
         return replication_refuse(out_error, ERR_INVALID, "the region is too long");
-    TRY(annotate(io, gateway->options.meta, target, settings, out_error));
+    TRY(annotate(target, settings, out_error));
     if (region != NULL)
         memcpy(target->region, region, strlen(region) + 1);
     if (settings->ca != NULL)

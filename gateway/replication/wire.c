@@ -103,15 +103,14 @@ static void walk_contents(struct codec *codec, struct descriptor *descriptor)
         CODEC_NUMBER(codec, part->etag.part_count, META_PARTS_MAX);
         walk_checksum(codec, &part->checksum);
     }
-    if (descriptor->is_version_2)
-        CODEC_NUMBER(codec, descriptor->omitted_runs, descriptor_run_count(descriptor));
+    CODEC_NUMBER(codec, descriptor->omitted_runs, descriptor_run_count(descriptor));
     if (descriptor->omitted_runs > 0)
         codec_version_bases(codec, &descriptor->bases);
 }
 
 static void walk_descriptor(struct codec *codec, struct descriptor *descriptor)
 {
-    codec_version(codec, descriptor->is_version_2 ? WIRE_VERSION : WIRE_VERSION_1);
+    codec_version(codec, WIRE_VERSION);
     codec_raw(codec, descriptor->nonce, sizeof descriptor->nonce);
     codec_u64(codec, &descriptor->sender.id);
     codec_u64(codec, &descriptor->sender.incarnation);
@@ -150,7 +149,6 @@ enum err descriptor_encode(struct bytes *out, const struct descriptor *descripto
 enum err descriptor_decode(struct slice encoded, struct descriptor *descriptor)
 {
     struct codec codec = codec_reader(encoded);
-    descriptor->is_version_2 = encoded.bytes > 0 && encoded.data[0] == WIRE_VERSION;
     walk_descriptor(&codec, descriptor);
     return codec_finish(&codec, "replication descriptor");
 }
@@ -180,8 +178,7 @@ uint64_t descriptor_data_bytes(const struct descriptor *descriptor)
 
 bool descriptor_is_resumable(const struct descriptor *descriptor)
 {
-    return descriptor->is_version_2 && descriptor->has_data &&
-           descriptor->version.bytes >= WIRE_RESUMABLE_BYTES_MIN;
+    return descriptor->has_data && descriptor->version.bytes >= WIRE_RESUMABLE_BYTES_MIN;
 }
 
 uint64_t descriptor_id(const struct descriptor *descriptor)

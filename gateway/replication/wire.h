@@ -33,8 +33,7 @@
 #define WIRE_DELETED_TEXT "this version has been deleted at the target"
 
 enum {
-    WIRE_VERSION_1 = 1,
-    WIRE_VERSION = 2, /* from FEATURE_REPLICA_REPAIR on */
+    WIRE_VERSION = 2,
     WIRE_LENGTH_BYTES = 4,
     WIRE_TAG_BYTES = AEAD_TAG_BYTES,
     WIRE_DESCRIPTOR_BYTES_MAX = (64 << 10) + 100 * META_PARTS_MAX,
@@ -47,7 +46,7 @@ enum {
 
 /* A bucket at the target, and what the link's credentials may do with it. */
 struct heartbeat {
-    uint32_t version; /* the latest that the target knows; it accepts all earlier ones */
+    uint32_t version;             /* the latest that the target knows */
     struct replication_peer peer; /* the incarnation is 0 if the bucket does not exist */
     bool has_versioning, has_object_lock, is_read_only;
     bool may_write, may_delete, may_unlock, may_enable_versioning;
@@ -61,7 +60,6 @@ enum err heartbeat_decode(struct slice text, struct heartbeat *out_heartbeat);
 /* --- changes --- */
 
 struct descriptor {
-    bool is_version_2;
     uint8_t nonce[16];
     struct replication_peer sender;
     uint64_t incarnation; /* that the sender expects of the target */
@@ -83,7 +81,7 @@ struct descriptor {
     bool has_unnumbered_part; /* part 1 was encrypted as an object without parts */
     uint32_t part_count;
     struct part *parts; /* owned; without `id` and `modified_ms` */
-    /* Only in version 2. The data lacks the first runs, which one of the bases is to supply. */
+    /* The data lacks the first runs, which one of the bases is to supply. */
     uint32_t omitted_runs;
     struct version_bases bases;
 };

@@ -104,7 +104,6 @@ struct active_link {
     uint64_t running_small_bytes;
 
     struct replication_peer origin, peer;
-    uint32_t peer_version;
     struct explanation error; /* of the last heartbeat */
     bool has_probed, is_probing;
     bool knows_peer; /* from the last heartbeat, even if the bucket is unusable */

@@ -46,9 +46,6 @@ static enum s3_error handle(struct io *io, struct context *context, void *state)
     TRY(credentials_check_header(io, context));
     TRY(webhdfs_redeem(io, call));
     context->rates->is_continuation = call->request.has_data;
-    /* Before the rename writes a marker for the parent of its source. */
-    if (call->request.operation == WEBHDFS_RENAME)
-        TRY(context_require_feature(io, context, FEATURE_RENAME, "rename"));
     webhdfs_operation_fn *run = functions[call->request.operation];
     return slice_equal_text(context->exchange->head.method, "GET") ? read_pending(io, call, run)
                                                                    : run(io, call);

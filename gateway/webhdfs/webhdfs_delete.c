@@ -1,6 +1,6 @@
-/* DELETE. A directory is deleted atomically, or below FEATURE_PATHS key by key.
+/* DELETE. A directory is deleted atomically.
  * All keys are authorized first, so a refusal deletes nothing. A locked version stays behind a
- * delete marker, so it refuses nothing. Memory holds two pages of keys at most. */
+ * delete marker, so it refuses nothing. */
 #include "webhdfs_tree.h"
 
 #include "authorize.h"
@@ -14,12 +14,9 @@
 #include "object_delete.h"
 #include "operations.h"
 #include "ownership.h"
-#include "rate_check.h"
 #include "webhdfs_open_file.h"
 
 #include <inttypes.h>
-
-enum { DELETERS = 16 }; /* fibers; the metadata commits together what they wait for */
 
 struct deletion {
     struct webhdfs_call *call;
@@ -41,96 +38,7 @@ static enum s3_error authorize_one(struct io *io, struct context *context, struc
                                &(struct request_details){.key = key, .version = &latest});
 }
 
-static enum s3_error delete_open(struct io *io, struct context *context, struct slice key)
-{
-    TRY(authorize_one(io, context, key));
-    return open_file_delete(io, context, key);
-}
-
 /* --- all keys of a directory --- */
-
-struct sweep {
-    struct context *context;
-    bool of_open_files; /* else of objects */
-    enum s3_error (*visit)(struct io *io, struct context *context, struct slice key);
-    uint64_t checked_stamp; /* the greatest that the first pass has seen; UINT64_MAX during it */
-    uint64_t greatest_stamp;
-    uint64_t count; /* of successful visits */
-    const struct list_page *page;
-    uint32_t next; /* for the next free fiber */
-    enum s3_error error;
-};
-
-/* A denied key that was written after the first pass stays, as if it had followed the deletion.
- * Any other denial means that the caller's rights have changed. */
-static void sweep_page(struct io *io, void *argument)
-{
-    struct sweep *sweep = argument;
-    while (sweep->next < sweep->page->count && sweep->error == S3_OK) {
-        const struct list_entry *entry = &sweep->page->entries[sweep->next++];
-        if (entry->stamp > sweep->greatest_stamp)
-            sweep->greatest_stamp = entry->stamp;
-        enum s3_error error = sweep->visit(io, sweep->context, entry->key);
-        sweep->count += error == S3_OK;
-        bool stays = error == S3_ACCESS_DENIED && entry->stamp > sweep->checked_stamp;
-        if (stays && sweep->error == S3_OK)
-            s3_failure_deinit(&sweep->context->failure);
-        else if (sweep->error == S3_OK)
-            sweep->error = error;
-    }
-}
-
-static enum s3_error sweep_prefix(struct io *io, struct slice prefix, struct sweep *sweep)
-{
-    AUTO(list_page) page = NULL;
-    do {
-        AUTO(list_page) former = TAKE(page);
-        struct slice after =
-            former != NULL ? former->entries[former->count - 1].key : slice_of(NULL, 0);
-        struct list_query query = {.prefix = prefix, .after = after, .max = META_LIST_MAX};
-        TRY(sweep->of_open_files
-                ? open_file_list(io, sweep->context, query, &page)
-                : tree_list_keys(io, sweep->context, prefix, after, query.max, &page));
-        struct fiber_group fibers;
-        fiber_group_init(&fibers);
-        sweep->page = page;
-        sweep->next = 0;
-        for (uint32_t i = 1;
-             i < DELETERS && i < page->count && !rate_check_may_wait(sweep->context); i++)
-            if (fiber_group_spawn(io, &fibers, sweep_page, sweep) != OK)
-                break; /* fewer fibers do it too */
-        sweep_page(io, sweep);
-        fiber_group_wait(io, &fibers);
-        TRY(sweep->error);
-    } while (page->truncated);
-    return S3_OK;
-}
-
-static enum s3_error delete_one_by_one(struct io *io, struct context *context, struct slice prefix,
-                                       struct deletion *deletion)
-{
-    struct sweep open = {context, true, authorize_one, .checked_stamp = UINT64_MAX};
-    struct sweep stored = {context, false, authorize_one, .checked_stamp = UINT64_MAX};
-    if (!decision_is_foregone(context, &context->bucket)) {
-        TRY(sweep_prefix(io, prefix, &open));
-        TRY(sweep_prefix(io, prefix, &stored));
-        open.checked_stamp = open.greatest_stamp;
-        stored.checked_stamp = stored.greatest_stamp;
-    }
-    open.visit = delete_open;
-    stored.visit = delete_one;
-    stored.count = 0;
-    TRY(sweep_prefix(io, prefix, &open));
-    enum s3_error error = sweep_prefix(io, prefix, &stored);
-    deletion->count = stored.count;
-    return error;
-}
-
-static enum s3_error delete_open_files(struct io *io, struct context *context, void *prefix)
-{
-    struct sweep open = {.context = context, .of_open_files = true, .visit = delete_open};
-    return sweep_prefix(io, *(struct slice *)prefix, &open);
-}
 
 static enum err examine(struct io *io, const struct object *object, bool is_open, uint64_t index,
                         void *argument)
@@ -168,12 +76,9 @@ static enum s3_error delete_keys(struct io *io, struct context *context, void *a
 {
     struct deletion *deletion = argument;
     struct slice prefix = webhdfs_path_prefix(&deletion->call->request.path);
-    bool is_atomic = false;
     context->source_key.max = META_KEY_BYTES_MAX;
     bytes_append(&context->source_key, prefix);
-    TRY(tree_is_atomic(io, context, &is_atomic));
-    enum s3_error error = is_atomic ? delete_at_once(io, context, prefix, deletion)
-                                    : delete_one_by_one(io, context, prefix, deletion);
+    enum s3_error error = delete_at_once(io, context, prefix, deletion);
     if (deletion->count > 0)
         log_info("webhdfs: deleted recursively objects=%" PRIu64 " user=%s bucket=%s prefix=%.*s",
                  deletion->count, webhdfs_user(context), context->bucket.name, SLICE_PRINT(prefix));
@@ -209,18 +114,6 @@ static enum s3_error delete_tree(struct io *io, struct deletion *deletion)
     TRY(inner_request_run(io, call->context, &request, NULL, NULL));
     request = batch_request(&call->request.path);
     return inner_request_run(io, call->context, &request, delete_directory, deletion);
-}
-
-enum s3_error tree_delete_open_files(struct io *io, struct context *context,
-                                     const struct webhdfs_path *path)
-{
-    struct slice prefix = webhdfs_path_prefix(path);
-    struct inner_request request = batch_request(path);
-    AUTO(list_page) first = NULL;
-    TRY(open_file_list(io, context, (struct list_query){.prefix = prefix, .max = 1}, &first));
-    if (first->count == 0)
-        return S3_OK;
-    return inner_request_run_aside(io, context, &request, delete_open_files, &prefix);
 }
 
 static enum s3_error refuse_not_empty(struct webhdfs_call *call)

@@ -70,7 +70,7 @@ void open_file_announce(struct io *io, struct context *context, const struct web
     note(context, path, STEP_ANNOUNCED, io_now_ns(io) + ANNOUNCED_NS);
 }
 
-/* If this fails, as it does below FEATURE_OPEN_FILES, the file appears when it is closed. */
+/* If this fails, the file appears when it is closed. */
 static void record(struct io *io, struct open_file *file)
 {
     struct meta_client *meta = file->context->gateway->options.meta;
@@ -132,18 +132,6 @@ void open_file_end(struct io *io, struct open_file *file)
     else
         (void)meta_intent_drop(io, file->context->gateway->options.meta, file->bucket_id,
                                webhdfs_path_key(file->path), file->intent); /* or it expires */
-}
-
-enum s3_error open_file_is_gone(struct io *io, const struct open_file *file, bool *out_is_gone)
-{
-    AUTO(list_page) page = NULL;
-    struct list_query query = {.prefix = webhdfs_path_key(file->path), .max = META_LIST_MAX};
-    *out_is_gone = file->intent != 0;
-    if (file->intent != 0)
-        TRY(open_file_list(io, file->context, query, &page));
-    for (uint32_t i = 0; page != NULL && i < page->count; i++)
-        *out_is_gone &= page->entries[i].stamp != file->intent;
-    return S3_OK;
 }
 
 /* --- the metadata --- */

@@ -33,8 +33,6 @@ void open_file_begin(struct io *io, struct context *context, const struct webhdf
 void open_file_settle(struct io *io, struct open_file *file);
 /* After the commit or the failure, and before the response. */
 void open_file_end(struct io *io, struct open_file *file);
-/* Whether the file was recorded, and has been deleted or has expired since. */
-enum s3_error open_file_is_gone(struct io *io, const struct open_file *file, bool *out_is_gone);
 
 /* --- other requests --- */
 

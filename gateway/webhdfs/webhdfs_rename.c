@@ -169,15 +169,8 @@ static enum s3_error move_directory(struct io *io, struct context *context, void
                                                webhdfs_path_prefix(&renaming->destination),
                                            .replaces_empty = renaming->call->request.overwrites};
     enum directory_outcome outcome = DIRECTORY_RENAMED;
-    bool is_atomic = false;
-    TRY(tree_is_atomic(io, context, &is_atomic));
     TRY(directory_rename(io, context, &directory, &outcome));
-    if (outcome != DIRECTORY_RENAMED)
-        return tree_stale(renaming->call);
-    /* They would bring the source back. The rename stands even if they have to expire. */
-    if (!is_atomic && tree_delete_open_files(io, context, renaming->source) != S3_OK)
-        s3_failure_deinit(&context->failure);
-    return S3_OK;
+    return outcome == DIRECTORY_RENAMED ? S3_OK : tree_stale(renaming->call);
 }
 
 static enum s3_error move(struct io *io, struct context *context, void *argument)

@@ -50,15 +50,6 @@ enum s3_error tree_write(struct io *io, struct webhdfs_call *call, struct contex
     return guard->unmet != 0 ? tree_stale(call) : error;
 }
 
-enum s3_error tree_is_atomic(struct io *io, struct context *context, bool *out_is_atomic)
-{
-    uint32_t level = 0;
-    TRY(s3_error_from(meta_feature_level(io, context->gateway->options.meta, &level),
-                      "feature level"));
-    *out_is_atomic = level_has(level, FEATURE_PATHS);
-    return S3_OK;
-}
-
 /* --- without authorization --- */
 
 enum s3_error tree_find_file(struct io *io, struct context *context,
@@ -72,21 +63,14 @@ enum s3_error tree_find_file(struct io *io, struct context *context,
     return err == ERR_NOT_FOUND ? S3_OK : s3_error_from(err, "file lookup");
 }
 
-enum s3_error tree_list_keys(struct io *io, struct context *context, struct slice prefix,
-                             struct slice after, uint32_t max, struct list_page **out_page)
-{
-    struct list_query query = {
-        .bucket_id = context->bucket.id, .prefix = prefix, .after = after, .max = max};
-    return s3_error_from(meta_object_list(io, context->gateway->options.meta, &query, out_page),
-                         "directory listing");
-}
-
 enum s3_error tree_has_keys(struct io *io, struct context *context, struct slice prefix,
                             bool *out_has_keys)
 {
     AUTO(list_page) page = NULL;
+    struct list_query query = {.bucket_id = context->bucket.id, .prefix = prefix, .max = 1};
     if (prefix.bytes <= S3_KEY_BYTES_MAX)
-        TRY(tree_list_keys(io, context, prefix, slice_of(NULL, 0), 1, &page));
+        TRY(s3_error_from(meta_object_list(io, context->gateway->options.meta, &query, &page),
+                          "directory listing"));
     *out_has_keys = page != NULL && page->count > 0;
     return S3_OK;
 }
@@ -236,19 +220,16 @@ enum s3_error tree_remove(struct io *io, struct webhdfs_call *call, uint32_t fou
                           struct path_guard *guard, inner_request_fn *write, void *argument)
 {
     struct context *context = call->context;
-    bool is_atomic = false;
     bool is_kept = (found & PATH_SIBLINGS) != 0;
-    TRY(tree_is_atomic(io, context, &is_atomic));
     if (!is_kept)
         TRY(mark_parent(io, call, mark_existing, &is_kept));
-    if (is_kept && is_atomic) {
+    if (is_kept) {
         guard->paths[0].required |= PATH_SIBLINGS;
         return tree_write(io, call, context, guard, write, argument);
     }
     /* The removal may make room for the marker, or the siblings may go at the same time. */
     struct path_status after;
-    TRY(is_atomic ? tree_write(io, call, context, guard, write, argument)
-                  : write(io, context, argument));
+    TRY(tree_write(io, call, context, guard, write, argument));
     TRY(tree_look(io, context, &call->request.path, PATH_SIBLINGS | PATH_BELOW_FILE, &after));
     return (after.found & (PATH_SIBLINGS | PATH_BELOW_FILE)) != 0
                ? S3_OK

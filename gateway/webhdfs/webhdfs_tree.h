@@ -32,17 +32,12 @@ enum s3_error tree_stale(struct webhdfs_call *call);
 /* Call `write` with a guard on the writes of the context's request. tree_stale if it is unmet. */
 enum s3_error tree_write(struct io *io, struct webhdfs_call *call, struct context *context,
                          struct path_guard *guard, inner_request_fn *write, void *argument);
-/* Whether the cluster has FEATURE_PATHS. */
-enum s3_error tree_is_atomic(struct io *io, struct context *context, bool *out_is_atomic);
 
 /* --- without authorization, in context->bucket --- */
 
 /* *out_object stays NULL if the path is no file. */
 enum s3_error tree_find_file(struct io *io, struct context *context,
                              const struct webhdfs_path *path, struct object **out_object);
-/* Up to `max` keys under `prefix` that follow `after`. */
-enum s3_error tree_list_keys(struct io *io, struct context *context, struct slice prefix,
-                             struct slice after, uint32_t max, struct list_page **out_page);
 enum s3_error tree_has_keys(struct io *io, struct context *context, struct slice prefix,
                             bool *out_has_keys);
 /* `path` has a key. `facts` are asked for besides PATH_KIND. */
@@ -93,10 +88,3 @@ typedef enum s3_error tree_visit_fn(struct io *io, void *argument,
  * S3_NO_SUCH_KEY: the directory is gone. */
 enum s3_error tree_list(struct io *io, struct context *context, const struct webhdfs_path *path,
                         struct slice after, tree_visit_fn *visit, void *argument);
-
-/* --- webhdfs_delete.c --- */
-
-/* Delete the open files below a directory one by one, except those that the caller may not
- * delete. */
-enum s3_error tree_delete_open_files(struct io *io, struct context *context,
-                                     const struct webhdfs_path *path);

@@ -70,18 +70,15 @@ static enum s3_error check_create(struct io *io, struct creation *creation)
     return unmet != 0 ? refuse_create(call, unmet) : S3_OK;
 }
 
-/* The end of the body precedes the commit. Below FEATURE_PATHS, that ignores the open file. */
+/* The end of the body precedes the commit. */
 static enum s3_error read_created(struct io *io, void *state, uint8_t *dst, size_t bytes,
                                   size_t *out_bytes)
 {
     struct creation *creation = state;
-    bool is_gone = false;
     TRY(creation->body.read(io, creation->body.state, dst, bytes, out_bytes));
-    if (*out_bytes > 0)
-        return S3_OK;
-    open_file_settle(io, &creation->file);
-    TRY(open_file_is_gone(io, &creation->file, &is_gone));
-    return is_gone ? refuse_create(creation->call, PATH_CLOSED) : S3_OK;
+    if (*out_bytes == 0)
+        open_file_settle(io, &creation->file);
+    return S3_OK;
 }
 
 static enum s3_error put_file(struct io *io, struct context *context, void *argument)
@@ -217,12 +214,8 @@ enum s3_error webhdfs_append(struct io *io, struct webhdfs_call *call)
     if (request.key.bytes == 0)
         return webhdfs_fail(call, EXCEPTION_NOT_FOUND, "Path is not a file", path);
     if (!call->request.has_data) {
-        bool is_atomic = false;
         TRY(inner_request_run(io, call->context, &request, NULL, NULL));
         TRY(open_appended(io, call));
-        TRY(tree_is_atomic(io, call->context, &is_atomic));
-        if (!is_atomic) /* fsspec reuses the location, and each append would look like a new file */
-            call->request.opened = 0;
         return webhdfs_redirect(io, call);
     }
     struct peeked_body body = {.source = body_source_of_exchange(call->context->exchange)};

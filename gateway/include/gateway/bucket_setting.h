@@ -31,8 +31,6 @@ struct setting_validator {
                               const struct setting_conflict **conflict);
 };
 extern const struct setting_validator SETTING_VALIDATORS[BUCKET_CONFIG_KIND_MAX + 1]; /* by kind */
-/* By kind: the conflict while the cluster is below its feature level. */
-extern const struct setting_conflict SETTING_NEEDS_UPGRADE[BUCKET_CONFIG_KIND_MAX + 1];
 
 /* Sets *out_conflict, to NULL if the change is possible now. */
 enum err bucket_setting_check(struct io *io, struct meta_client *meta,

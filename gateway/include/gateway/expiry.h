@@ -41,8 +41,7 @@ struct expiry *expiry_start(struct range_tasks *tasks, const struct expiry_optio
 /* After range_tasks_stop. Accepts NULL. */
 void expiry_free(struct expiry *expiry);
 
-/* Make the store abort idle uploads by default, unless it has a bucket already. Does nothing below
- * FEATURE_IDLE_UPLOADS. */
+/* Make the store abort idle uploads by default, unless it has a bucket already. */
 enum err expiry_adopt_new_store(struct io *io, struct meta_client *meta);
 
 /* One pass over a bucket that reports instead of deleting. */

@@ -14,7 +14,6 @@ struct replication_draft {
 };
 void replication_draft_free(struct replication_draft *draft);
 DEFINE_AUTO(replication_draft, replication_draft_free)
-/* Below FEATURE_REPLICATION, it has no links. */
 enum err replication_draft_load(struct io *io, struct meta_client *meta, uint64_t bucket_id,
                                 struct replication_draft **out_draft);
 
@@ -45,7 +44,7 @@ enum err replication_draft_encode(const struct replication_draft *draft, struct 
 typedef enum err replication_edit_fn(struct io *io, struct replication_draft *draft, void *context);
 /* Load the configuration, edit it, and store it unless it is the same. `out_changed` may be NULL.
  * ERR_NOT_FOUND: the bucket is gone. ERR_INVALID: a rule needs versioning. ERR_LIMIT.
- * ERR_UNSUPPORTED: below FEATURE_REPLICATION. ERR_PRECONDITION: others keep changing it. */
+ * ERR_PRECONDITION: others keep changing it. */
 enum err replication_change(struct io *io, struct gateway *gateway, uint64_t bucket_id,
                             replication_edit_fn *edit, void *context, bool *out_changed);
 /* Append the cause and the remedy of such an error. */

@@ -194,7 +194,7 @@ def descriptor(incarnation, data, **changed):
     """Of a plain version. `changed` replaces encoded fields."""
     now = number(int(time.time() * 1000))
     fields = {
-        "format": b"\1",
+        "format": b"\2",
         "nonce": os.urandom(16),
         "sender": struct.pack("<QQ", 7, 7),
         "incarnation": struct.pack("<Q", incarnation),
@@ -217,6 +217,7 @@ def descriptor(incarnation, data, **changed):
         "key": b"\0",
         "checksum": b"\0\0\0",
         "parts": b"\0\0",
+        "omitted_runs": b"\0",
     }
     assert changed.keys() <= fields.keys()
     return b"".join((fields | changed).values())

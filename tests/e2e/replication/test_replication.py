@@ -400,7 +400,7 @@ def test_the_receiver_refuses_what_no_client_could_store(target):
         {"parts": b"\0\0trailing"},
     ):
         assert send(**fields) == "InvalidRequest", fields
-    assert send(format=b"\3") == "NotImplemented"
+    assert send(format=b"\1") == send(format=b"\3") == "NotImplemented"
     assert send(expected=incarnation ^ 1) == "PreconditionFailed"
     assert send(is_from_site=b"\1" + bytes(16)) == send(signer=stranger) == "AccessDenied"
     assert send(alter=flip(10)) == "XAmzContentSHA256Mismatch"

@@ -5,6 +5,7 @@ import shutil
 import time
 
 import pytest
+from helpers import replicating
 from helpers.access_site import Site, allow, deny
 from helpers.certificates import Authority
 from helpers.encryption import MODES, key_of
@@ -28,6 +29,7 @@ from helpers.server import Server
 from helpers.site_traffic import Pair, sent_bytes
 from helpers.sites import contents, fill, status_of, up_to, wait
 from helpers.units import KIB, MIB
+from helpers.upgrade_data import unpack
 from helpers.webhdfs import LISTENER, WebHdfs
 from helpers.wire import Connection, Signer, request
 
@@ -149,20 +151,6 @@ def test_a_transfer_to_a_cluster_outlasts_an_outage(new_server, new_cluster, noi
         assert contents(pair.standby, bucket) == contents(pair.primary, bucket)
 
 
-@pytest.mark.full
-@pytest.mark.parametrize("old", [0, 1], ids=["primary", "standby"])
-def test_a_site_of_format_11_exchanges_whole_versions(new_server, noise, old):
-    hosts = [new_server() for _ in range(2)]
-    hosts[old].wrapper = release(11)
-    with contextlib.closing(Pair(*(host.start() for host in hosts))) as pair:
-        bucket = pair.new_bucket()
-        fill(pair.primary, bucket, log=noise[:MIB], old=noise[:MIB])
-        with pair.sending(bucket, 2 * MIB + 4):
-            pair.append(bucket, "log", b"more")
-            rename(pair.s3, bucket, "old", "new")
-        pair.assert_same(bucket)
-
-
 def test_a_continuation_needs_the_key_and_the_data_of_its_change(server, s3, bucket, noise):
     s3.put_bucket_versioning(Bucket=bucket, VersioningConfiguration={"Status": "Enabled"})
     data = noise[:MIB]
@@ -174,7 +162,7 @@ def test_a_continuation_needs_the_key_and_the_data_of_its_change(server, s3, buc
 
     def interrupt():
         """Returns the offset at which the change waits, and the rest of its body."""
-        encoded = descriptor(heartbeat(server, bucket)[2], data, format=b"\2", nonce=bytes(16), parts=bytes(3))
+        encoded = descriptor(heartbeat(server, bucket)[2], data, nonce=bytes(16))
         with Connection(server) as connection:
             head, body = signed_change(connection, bucket, "key", encoded, data, server.signer)
             connection.send(head + body[:100_000])
@@ -285,3 +273,12 @@ def test_only_a_key_that_may_read_the_base_saves_the_data(new_server, noise):
             await_drained(source, bucket)
             assert sent_bytes(source) - before == expected, key
         assert_same(source, bucket, target)
+
+
+@pytest.mark.full
+def test_a_target_with_the_first_protocol_is_refused(server, new_server, tmp_path):
+    target = new_server(unpack("version-11-one-drive", tmp_path)[0], ["--hold-upgrade"])
+    target.wrapper = release(14)
+    bucket = replicating.new_bucket(server)
+    assert "below format version 14; upgrade" in replicating.add(server, bucket, target.start(), status=1)
+    assert replicating.links(server, bucket) == []

@@ -54,8 +54,7 @@ void kms_free(struct kms *kms);
  * ERR_LOCKED       the key is disabled
  * ERR_MISMATCH     this host lacks the master key, or Vault refuses; an operator must act
  * ERR_CLOSED       Vault is unreachable or sealed; a retry may succeed
- * ERR_CORRUPT      the envelope is damaged
- * ERR_UNSUPPORTED  the cluster is below FEATURE_LEVEL_8 */
+ * ERR_CORRUPT      the envelope is damaged */
 
 /* Draw a data key and append its envelope to *out_envelope, as kms_wrap does. */
 enum err kms_new_data_key(struct io *io, struct kms *kms, const struct kms_envelope *fields,

@@ -49,8 +49,7 @@ struct kms_report {
     uint32_t held_count;
     struct kms_master held[KMS_REPORT_MASTERS_MAX];
     char problem[KMS_PROBLEM_BYTES]; /* "cannot X: cause; remedy", or empty */
-    /* When its Vault token expires, once an operator has to replace it; otherwise 0. Stored from
-     * FEATURE_LEVEL_11. */
+    /* When its Vault token expires, once an operator has to replace it; otherwise 0. */
     uint64_t token_expiry_ms;
 };
 

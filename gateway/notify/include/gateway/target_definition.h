@@ -29,7 +29,7 @@ enum target_store_mode {
  * written if nothing differs; `out_changed` tells, and may be NULL.
  *
  * ERR_INVALID: the definition is invalid, or changes the type of a target. ERR_LIMIT: too many
- * targets. ERR_UNSUPPORTED: the cluster does not have this type yet. ERR_PRECONDITION: a concurrent
+ * targets. ERR_PRECONDITION: a concurrent
  * change; try again. Others as in meta/client.h. */
 enum err target_definition_store(struct io *io, struct meta_client *meta, json_t *definition,
                                  enum target_store_mode mode, bool *out_changed,

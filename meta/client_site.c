@@ -4,6 +4,7 @@
 #include "base/codec.h"
 #include "base/mem.h"
 #include "client_core.h"
+#include "meta/features.h"
 #include "meta/recovery.h"
 #include "meta/settings.h"
 
@@ -34,6 +35,18 @@ enum err meta_site_number(struct io *io, struct meta_client *client, enum site_r
     enum err err = meta_setting_find(io, client, SETTING_SITE, row, &value);
     *out_number = value.bytes == sizeof(uint64_t) ? load_u64(value.data) : 0;
     return err == ERR_NOT_FOUND ? OK : err;
+}
+
+enum err meta_site_level(struct io *io, struct meta_client *client, uint32_t *out_level)
+{
+    struct site_fence fence;
+    uint64_t level = 0;
+    TRY(meta_site_fence(io, client, &fence));
+    if (fence.token == 0)
+        return meta_feature_level(io, client, out_level);
+    TRY(meta_site_number(io, client, SITE_ROW_LEVEL, &level));
+    *out_level = level != 0 ? (uint32_t)level : FEATURE_LEVEL_14;
+    return OK;
 }
 
 enum err meta_site_root(struct io *io, struct meta_client *client, uint64_t *out_root)

@@ -7,6 +7,7 @@
 #include "gateway/cluster_dialect.h"
 #include "gateway/directory_keys.h"
 #include "meta/features.h"
+#include "meta/site_fence.h"
 #include "s3/json_fields.h"
 #include "s3/minio_policy.h"
 #include "s3/policy_dialect.h"
@@ -105,7 +106,7 @@ uint64_t permissions_incarnation(const struct permissions *permissions)
 enum err permissions_begin_incarnation(struct io *io, struct meta_client *meta, json_t *record)
 {
     uint32_t level = 0;
-    TRY(meta_feature_level(io, meta, &level));
+    TRY(meta_site_level(io, meta, &level));
     if (level_has(level, FEATURE_GRANT_RECORDS)) /* only memory can fail */
         (void)json_object_set_new(record, "incarnation", json_integer(external_user_new_id(io)));
     return OK;

@@ -2,9 +2,11 @@
  * stored. The standby stores its record first, and accepts a repetition while it is still empty. */
 #include "site_control.h"
 
+#include "base/compare.h"
 #include "gateway/site_key.h"
 #include "gateway/url.h"
 #include "meta/events.h"
+#include "meta/features.h"
 #include "site_keys.h"
 
 #include <ctype.h>
@@ -97,6 +99,7 @@ static enum err store_peer(struct site_run *run, enum site_event event, uint64_t
     site_keys_seal(run, &other->credentials);
     TRY(meta_setting_put(run->io, run->meta, SETTING_SITE, SITE_ROW_PEER_CA, NULL,
                          other->target.ca));
+    TRY(site_level_store(run, site_number(other->identity, "level")));
     return site_run_apply(run, event,
                           &(struct site_view){.root = site_id(other->identity, "root")});
 }
@@ -108,6 +111,7 @@ enum err site_serve_identify(struct site_run *run, const json_t *request, json_t
     (void)request;
     site_set(response, "cluster", json_string(run->site->cluster));
     site_set(response, "region", json_string(gateway_region(run->site->options.gateway)));
+    site_set_number(response, "level", run->own.level);
     site_set(response, "root", site_id_json(run->own.root));
     return OK;
 }
@@ -210,6 +214,12 @@ static enum err add(struct site_run *run, const void *argument)
     if (site_role(record) != SITE_NONE && strcmp(cluster, record->peer_cluster) != 0)
         return site_refuse(run, "this site is already paired with another cluster; run `shale "
                                 "admin site remove` first");
+    uint64_t level = MAX(site_number(other.identity, "level"), (uint64_t)FEATURE_LEVEL_14);
+    if (site_role(record) == SITE_NONE && level < run->own.level)
+        return site_refuse(run,
+                           "the other site is below format version %u, and could not read all that "
+                           "this one stores; upgrade all its hosts, and finalize the upgrade",
+                           (unsigned)run->own.level);
     uint64_t pair_id = record->pair_id;
     while (pair_id == 0)
         io_random(run->io, &pair_id, sizeof pair_id);

@@ -138,6 +138,7 @@ json_t *site_view_json(const struct site_view *view)
     site_set(json, "merges", json_boolean(view->merges));
     site_set(json, "buckets", site_id_json(view->buckets));
     site_set(json, "unlinked", site_id_json(view->unlinked));
+    site_set_number(json, "level", view->level);
     site_set_number(json, "generation", view->generation);
     site_set_number(json, "epoch", view->epoch);
     site_set_number(json, "since_ms", view->since_ms);
@@ -174,6 +175,7 @@ enum err site_view_parse(const json_t *json, struct site_view *out_view)
                              .incarnation = site_id(json, "incarnation"),
                              .now_ms = site_number(json, "now_ms"),
                              .version = site_id(json, "version"),
+                             .level = site_number(json, "level"),
                              .lacks_cuts = !site_flag(json, "cuts"),
                              .merges = site_flag(json, "merges"),
                              .buckets = site_id(json, "buckets"),

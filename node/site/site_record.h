@@ -100,8 +100,9 @@ struct site_view {
     uint64_t uncopied_access; /* SITE_ROW_ACCESS_CHANGES, or 0 if the standby has confirmed them */
     uint64_t drained;         /* of a standby: the switch of which it has everything, or 0 */
     uint64_t contacts, seen_contacts; /* site_history.h */
+    uint64_t level;                   /* of features; 0: a host of 0.14.0 names none */
     bool lacks_cuts;                  /* it is below format 13 */
-    uint64_t generation;              /* 0 in a standby's request, and before site_adopt_cuts */
+    uint64_t generation;              /* 0 in a request, and before site_adopt_cuts */
     uint64_t buckets;                 /* SITE_ROW_BUCKETS, read before `version` */
     uint64_t unlinked;                /* SITE_ROW_UNLINKED, likewise */
     bool merges;                      /* as in struct site_cuts */

@@ -1,7 +1,10 @@
 /* See site_run.h. */
 #include "site_run.h"
 
+#include "base/compare.h"
+#include "base/encode.h"
 #include "base/log.h"
+#include "meta/features.h"
 #include "meta/lost_found_bucket.h"
 #include "runtime/fan_out.h"
 #include "site_history.h"
@@ -86,6 +89,9 @@ enum err site_run_new(struct io *io, struct site *site, struct site_run **out_ru
     AUTO(site_run) run = mem_new(struct site_run);
     run->io = io;
     run->site = site;
+    uint32_t level = 0;
+    TRY(meta_feature_level(io, site->options.meta, &level));
+    run->own.level = level;
     TRY(read_row(run, SITE_ROW_FENCE, &run->stored));
     if (run->stored.bytes > 0) {
         TRY(site_record_decode(bytes_slice(&run->stored), &run->record));
@@ -155,13 +161,14 @@ enum err site_refuse_old_peer(struct site_run *run)
                        run->record.address);
 }
 
-/* A primary of 0.14.0 begins cuts when it sees that the standby has. If it is not complete by
+/* A primary of 0.14.0 begins cuts when it sees that its peer has. If it is not complete by
  * then, they overwrite what only the standby has. */
 enum err site_check_peer(struct site_run *run, const struct site_view *peer)
 {
     if (peer->lacks_cuts)
         return site_refuse_old_peer(run);
-    if (peer->generation == 0 && site_role_leads(peer->role) && !peer->is_complete)
+    if (peer->level == 0 && peer->generation == 0 && site_role_leads(peer->role) &&
+        !peer->is_complete)
         return site_refuse(run,
                            "the site at %s still replicates as in format version 12; upgrade all "
                            "its hosts",
@@ -266,8 +273,7 @@ enum err site_greet(struct site_run *run, uint64_t drained, json_t **out_respons
     TRY(site_announce(run));
     struct site_view own = run->own;
     own.drained = drained;
-    if (own.role == SITE_STANDBY) /* the peer learns it from a response, after site_check_peer */
-        own.generation = 0;
+    own.generation = 0; /* the peer learns it from a response, after site_check_peer */
     return site_call(run, "hello", json_pack("{s:o}", "site", site_view_json(&own)), out_response);
 }
 
@@ -293,6 +299,15 @@ enum err site_row_store(struct site_run *run, enum site_row row, json_t *object,
         ;
     AUTO_STRING text = json_dumps(object, JSON_COMPACT);
     return meta_setting_put(run->io, run->meta, SETTING_SITE, row, NULL, slice_of_text(text));
+}
+
+enum err site_level_store(struct site_run *run, uint64_t peer_level)
+{
+    uint64_t level = MIN(run->own.level, peer_level);
+    uint8_t value[sizeof(uint64_t)];
+    store_u64(value, level);
+    return meta_setting_put(run->io, run->meta, SETTING_SITE, SITE_ROW_LEVEL, NULL,
+                            slice_of(value, level > FEATURE_LEVEL_14 ? sizeof value : 0));
 }
 
 enum err site_report_load(struct site_run *run, struct site_report *out_report)

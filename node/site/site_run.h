@@ -86,6 +86,8 @@ enum err site_greet(struct site_run *run, uint64_t drained, json_t **out_respons
 enum err site_row_load(struct site_run *run, enum site_row row, json_t **out_object);
 /* Drops elements of the array `list` from the end until the object fits. */
 enum err site_row_store(struct site_run *run, enum site_row row, json_t *object, const char *list);
+/* SITE_ROW_LEVEL */
+enum err site_level_store(struct site_run *run, uint64_t peer_level);
 /* SITE_ROW_PROGRESS, without a time that a recovery or a jump of the clock has withdrawn. */
 enum err site_report_load(struct site_run *run, struct site_report *out_report);
 

@@ -50,8 +50,9 @@ struct tenure {
     struct site_report report; /* up to STORE_MS ahead of the stored one */
     uint64_t stored_ns;
     struct site_peer *peer;
-    uint64_t greeted_ns;     /* just before the last greeting */
-    int64_t clock_offset_ms; /* of the wall clock from the monotonic one */
+    uint64_t own_level, peer_level; /* of the last site_level_store */
+    uint64_t greeted_ns;            /* just before the last greeting */
+    int64_t clock_offset_ms;        /* of the wall clock from the monotonic one */
     struct cut_follower follower;
     uint32_t stuck_rounds;
     bool is_urgent, was_urgent; /* as in struct cut_round; never twice in a row */
@@ -388,6 +389,10 @@ static enum err greet(struct site_run *run, struct tenure *tenure, struct site_v
     tenure->report.peer_epoch = peer.epoch;
     tenure->report.is_peer_settled = peer.is_settled;
     TRY(site_run_react(run, &peer, true));
+    if (tenure->own_level != run->own.level || tenure->peer_level != peer.level)
+        TRY(site_level_store(run, peer.level));
+    tenure->own_level = run->own.level;
+    tenure->peer_level = peer.level;
     *out_peer = peer;
     return OK;
 }

@@ -56,7 +56,7 @@ enum err permissions_provide_policy(struct io *io, struct meta_client *meta, str
 uint64_t permissions_user_id(const struct permissions *permissions);
 
 uint64_t permissions_incarnation(const struct permissions *permissions);
-/* Give the record of a new user its incarnation, if the feature level allows. */
+/* Give the record of a new user its incarnation, if the level of both sites allows. */
 enum err permissions_begin_incarnation(struct io *io, struct meta_client *meta,
                                        struct json_t *record);
 

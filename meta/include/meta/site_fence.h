@@ -28,6 +28,9 @@ enum site_row {
     SITE_ROW_UNLINKED = 13,   /* likewise, for buckets that appear without a site link */
     SITE_ROW_CUT_BUCKET = 14, /* u64: the last id of a bucket when the last cut was sealed */
     SITE_ROW_HORIZON = 15,    /* meta/access_history.h; outlasts the pair */
+    /* u64: the lower of the two sites' feature levels, if that is above 14. What one site writes
+     * in a later format, the other could not read. */
+    SITE_ROW_LEVEL = 16,
 };
 
 enum { SITE_URL_BYTES_MAX = 264 };
@@ -74,6 +77,9 @@ enum err meta_site_fence(struct io *io, struct meta_client *client, struct site_
 /* The value of a row that holds a u64, or 0. */
 enum err meta_site_number(struct io *io, struct meta_client *client, enum site_row row,
                           uint64_t *out_number);
+/* meta_feature_level, or that of the other site if it is lower. It decides the format of what the
+ * sites exchange. */
+enum err meta_site_level(struct io *io, struct meta_client *client, uint32_t *out_level);
 /* A number that changes with SITE_ROW_ROLLBACK, and with each recovery or restore of the root. */
 enum err meta_site_root(struct io *io, struct meta_client *client, uint64_t *out_root);
 

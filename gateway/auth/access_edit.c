@@ -56,34 +56,19 @@ enum err editor_refuse_unknown(struct access_editor *editor, enum access_kind ki
                          SLICE_PRINT(slice_first(name, META_ACCESS_NAME_BYTES_MAX)));
 }
 
-enum err editor_require(struct access_editor *editor, enum feature feature, const char *subject)
-{
-    uint32_t level = 0;
-    TRY(meta_feature_level(editor->io, editor->meta, &level));
-    if (level_has(level, feature))
-        return OK;
-    return access_refuse(editor, ERR_PRECONDITION, FEATURE_REFUSAL(subject, feature));
-}
-
 enum err editor_check_name(struct access_editor *editor, struct slice name)
 {
     if (!permissions_policy_name_is_valid(name))
         return access_refuse(editor, ERR_INVALID,
                              "invalid name: expected " PERMISSIONS_POLICY_NAME_RULE);
-    if (permissions_name_is_valid(name))
-        return OK;
-    /* Older hosts would skip such a name in a claim, and the policy's Deny with it. */
-    return editor_require(editor, FEATURE_MINIO_POLICIES, "cannot use this name: it needs");
+    return OK;
 }
 
-enum err editor_new_id(struct access_editor *editor, uint64_t *out_id)
+uint64_t editor_new_id(struct access_editor *editor)
 {
-    uint32_t level = 0;
     uint64_t random = 0;
-    TRY(meta_feature_level(editor->io, editor->meta, &level));
     io_random(editor->io, &random, sizeof random);
-    *out_id = level_has(level, FEATURE_ACCESS_IDS) ? random >> 1 | 1 : 0; /* positive in JSON */
-    return OK;
+    return random >> 1 | 1; /* positive in JSON */
 }
 
 enum err editor_wrote(struct access_editor *editor, enum err err)
@@ -142,9 +127,7 @@ enum err access_policy_put(struct access_editor *editor, struct slice name, stru
     TRY(editor_check_name(editor, name));
     TRY(policy_rules_find(editor->io, editor->meta, &rules));
     if (permissions_built_in(name).data != NULL && rules.form != S3_POLICY_MARKED)
-        return access_refuse(editor, ERR_PRECONDITION, "built-in policies cannot be changed%s",
-                             rules.form == S3_POLICY_TRANSLATED ? " until the upgrade is finished"
-                                                                : "");
+        return access_refuse(editor, ERR_PRECONDITION, "built-in policies cannot be changed");
     enum s3_error error = policy_accept(rules, document, slice_of(NULL, 0), &failure, &policy);
     if (error != S3_OK)
         return access_refuse(editor, error == S3_MALFORMED_POLICY ? ERR_INVALID : ERR_BUSY, "%.*s",

@@ -5,7 +5,6 @@
 #include "gateway/directory_keys.h"
 #include "gateway/external_identity.h"
 #include "gateway/key_options.h"
-#include "meta/features.h"
 #include "meta/key_options.h"
 
 #include <openssl/crypto.h>
@@ -101,11 +100,10 @@ enum err access_key_set_ldap_owner(struct access_editor *editor, struct identity
     set_text(key->user, sizeof key->user, slice_of_text(name));
     err = editor_wrote(editor, directory_keys_enroll(editor->io, editor->meta, &identity,
                                                      login_text, &key->user_id));
-    const char *cause =
-        err == ERR_LOCKED        ? "it is disabled; enable it"
-        : err == ERR_LIMIT       ? "it has too many groups or names; narrow --ldap-group-filter"
-        : err == ERR_UNSUPPORTED ? "this needs format version 12; finish the upgrade first"
-                                 : NULL;
+    const char *cause = err == ERR_LOCKED ? "it is disabled; enable it"
+                        : err == ERR_LIMIT
+                            ? "it has too many groups or names; narrow --ldap-group-filter"
+                            : NULL;
     return cause == NULL ? err
                          : access_refuse(editor, ERR_PRECONDITION, "cannot store a key of '%s': %s",
                                          name, cause);
@@ -158,7 +156,7 @@ static enum err store_once(struct access_editor *editor, struct key_request *req
     struct identity *key = &request->key;
     struct key_change change = {
         .user = key->user, .access_key = key->access_key, .sets_secret = true};
-    TRY(editor_new_id(editor, &key->id));
+    key->id = editor_new_id(editor);
     TRY(find_key(editor, key->access_key, &stored));
     if (stored.identity != NULL)
         TRY(inherit(editor, request, &stored, &change.sets_secret));
@@ -177,10 +175,6 @@ static enum err store_once(struct access_editor *editor, struct key_request *req
         json_object_size(stored.options) > 0 ? json_dumps(stored.options, JSON_COMPACT) : NULL;
     enum err err = meta_key_replace(editor->io, editor->meta, key, slice_of_text(text),
                                     bytes_slice(&stored.record));
-    if (err == ERR_UNSUPPORTED)
-        return access_refuse(
-            editor, ERR_PRECONDITION,
-            FEATURE_REFUSAL("cannot store the key: options need", FEATURE_KEY_OPTIONS));
     return err == ERR_PRECONDITION ? ERR_STALE : editor_wrote(editor, err);
 }
 

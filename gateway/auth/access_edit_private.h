@@ -1,7 +1,6 @@
 /* What the files that implement gateway/access_edit.h share. */
 #pragma once
 #include "gateway/access_edit.h"
-#include "meta/features.h"
 
 enum { UPDATE_ATTEMPTS_MAX = 16 };
 
@@ -13,13 +12,10 @@ enum err editor_wrote(struct access_editor *editor, enum err err);
 /* Refuse with ERR_NOT_FOUND. */
 enum err editor_refuse_unknown(struct access_editor *editor, enum access_kind kind,
                                struct slice name);
-/* Refuse with FEATURE_REFUSAL unless the cluster has the feature. */
-enum err editor_require(struct access_editor *editor, enum feature feature, const char *subject);
 /* Refuse a name that a policy or group cannot have. */
 enum err editor_check_name(struct access_editor *editor, struct slice name);
-/* An id for a new user or key (struct identity). 0 below feature level 5, where hosts issue session
- * tokens that cannot carry it. */
-enum err editor_new_id(struct access_editor *editor, uint64_t *out_id);
+/* An id for a new user or key (struct identity). */
+uint64_t editor_new_id(struct access_editor *editor);
 /* Remove all keys that name this user. With `has_grants`, also end its grants and theirs. */
 enum err editor_remove_remains(struct access_editor *editor, struct slice user, bool has_grants);
 /* End what bucket policies grant to an array of names, and keep what they deny them. */

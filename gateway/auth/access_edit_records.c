@@ -169,30 +169,25 @@ static enum err check_user(struct access_editor *editor, const struct record_cha
 static enum err create_user(struct access_editor *editor, const struct record_change *change,
                             bool has_predecessor, json_t *record)
 {
-    uint64_t id = 0;
     if (change->must_exist || is_external_user_name(change->name))
         return access_refuse(editor, ERR_NOT_FOUND, "cannot change user '%.*s': no such user",
                              SLICE_PRINT(change->name));
-    TRY(editor_new_id(editor, &id));
-    if (has_predecessor || id == 0) /* without an id, a leftover key would be valid again */
-        TRY(editor_remove_remains(editor, change->name, has_predecessor));
-    if (id != 0)
-        (void)json_object_set_new(record, "id", json_integer((json_int_t)id));
+    if (has_predecessor)
+        TRY(editor_remove_remains(editor, change->name, true));
+    (void)json_object_set_new(record, "id", json_integer((json_int_t)editor_new_id(editor)));
     return permissions_begin_incarnation(editor->io, editor->meta, record);
 }
 
-static enum err set_limits(struct access_editor *editor, struct rate_limits limits, json_t *record)
+static void set_limits(struct rate_limits limits, json_t *record)
 {
     (void)json_object_del(record, "limits"); /* it can be absent */
     if (!rate_limits_are_set(limits))
-        return OK;
-    TRY(editor_require(editor, FEATURE_RATE_LIMITS, "cannot set rate limits: they need"));
+        return;
     (void)json_object_set_new(
         record, "limits",
         json_pack("{s:o*, s:o*}", "requests",
                   limits.requests != 0 ? json_integer((json_int_t)limits.requests) : NULL, "bytes",
                   limits.bytes != 0 ? json_integer((json_int_t)limits.bytes) : NULL));
-    return OK;
 }
 
 static enum err edit_user(struct access_editor *editor, const struct record_change *change,
@@ -205,21 +200,19 @@ static enum err edit_user(struct access_editor *editor, const struct record_chan
                         &(struct list_change){.replacement = change->subjects}));
     if (change->sets_disabled)
         (void)json_object_set_new(record, "disabled", json_boolean(change->is_disabled));
-    return change->limits != NULL ? set_limits(editor, *change->limits, record) : OK;
+    if (change->limits != NULL)
+        set_limits(*change->limits, record);
+    return OK;
 }
 
 static enum err edit_group(struct access_editor *editor, const struct record_change *change,
                            json_t *record)
 {
     assert(!is_given(&change->groups));
-    if (change->sets_disabled && change->is_disabled) {
-        /* Older hosts would go on applying its policies. */
-        TRY(editor_require(editor, FEATURE_DISABLED_GROUPS,
-                           "cannot disable the group: this needs"));
+    if (change->sets_disabled && change->is_disabled)
         (void)json_object_set_new(record, "disabled", json_true());
-    } else if (change->sets_disabled) {
+    else if (change->sets_disabled)
         (void)json_object_del(record, "disabled"); /* it can be absent */
-    }
     TRY(change_list(editor, record, &POLICIES, &change->policies));
     TRY(change_list(editor, record, &IDENTITIES, &change->identities));
     if (json_array_size(json_object_get(record, IDENTITIES.field)) == 0)

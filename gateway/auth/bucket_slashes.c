@@ -5,7 +5,6 @@
 #include "base/mem.h"
 #include "gateway/cluster_dialect.h"
 #include "meta/bucket_snapshots.h"
-#include "meta/features.h"
 #include "meta/site_fence.h"
 
 /* Among the versions if `snapshot` is 0. */
@@ -89,20 +88,13 @@ enum err bucket_slashes_find(struct io *io, struct meta_client *meta, const stru
         *out_slashes = (struct bucket_slashes){SLASHES_KEEP, SLASHES_BY_DEFAULT};
         return OK;
     }
-    uint32_t level = 0;
-    TRY(meta_feature_level(io, meta, &level));
-    if (level_has(level, FEATURE_SLASH_RULE)) {
-        (void)store_first(io, meta, bucket); /* a site that cannot write must still serve reads */
-        err = read_stored(io, meta, bucket->id, out_slashes);
-        if (err != ERR_NOT_FOUND)
-            return err;
-    }
-    enum slash_rule rule = SLASHES_KEEP; /* format version 11 would not find a respelled key */
-    if (level_has(level, FEATURE_MINIO_NAMES)) {
-        bool found = false;
-        TRY(find_slash(io, meta, bucket->id, bucket->snapshot, &found));
-        rule = found ? SLASHES_MIXED : SLASHES_STRIP;
-    }
-    *out_slashes = (struct bucket_slashes){rule, SLASHES_PROVISIONAL};
+    (void)store_first(io, meta, bucket); /* a site that cannot write must still serve reads */
+    err = read_stored(io, meta, bucket->id, out_slashes);
+    if (err != ERR_NOT_FOUND)
+        return err;
+    bool found = false;
+    TRY(find_slash(io, meta, bucket->id, bucket->snapshot, &found));
+    *out_slashes =
+        (struct bucket_slashes){found ? SLASHES_MIXED : SLASHES_STRIP, SLASHES_PROVISIONAL};
     return OK;
 }

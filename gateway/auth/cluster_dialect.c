@@ -3,7 +3,6 @@
 
 #include "base/log.h"
 #include "former_access.h"
-#include "meta/features.h"
 
 /* Hosts of format version 11 ignore such a record, but back it up and copy it to a standby with the
  * users. It can therefore be written while an upgrade is held. */
@@ -19,11 +18,7 @@ static const char *const RECORDS[] = {
 enum err access_view_dialect(struct access_view *view, enum cluster_dialect *out_dialect)
 {
     AUTO_VALUE(bytes) record = {.max = META_ACCESS_VALUE_BYTES_MAX};
-    uint32_t level = 0;
-    TRY(meta_feature_level(view->io, view->meta, &level));
-    enum err err = level_has(level, FEATURE_TENANCY)
-                       ? access_view_find(view, RECORD_KIND, DIALECT_RECORD_NAME, &record)
-                       : ERR_NOT_FOUND;
+    enum err err = access_view_find(view, RECORD_KIND, DIALECT_RECORD_NAME, &record);
     TRY(err == ERR_NOT_FOUND ? OK : err);
     for (unsigned i = 0; i < sizeof RECORDS / sizeof RECORDS[0]; i++) {
         if (slice_equal_text(bytes_slice(&record), RECORDS[i])) {
@@ -43,10 +38,6 @@ enum err cluster_dialect_find(struct io *io, struct meta_client *meta,
 static enum err change(struct io *io, struct meta_client *meta, enum cluster_dialect before,
                        bool is_minio)
 {
-    uint32_t level = 0;
-    TRY(meta_feature_level(io, meta, &level));
-    if (!level_has(level, FEATURE_TENANCY))
-        return FAIL(ERR_UNSUPPORTED, "the policy dialect needs feature level 11");
     enum cluster_dialect after = is_minio ? DIALECT_MINIO : DIALECT_AWS;
     for (enum access_kind kind = ACCESS_USER; is_minio && kind <= ACCESS_GROUP; kind++) {
         AUTO(access_page) page = NULL;

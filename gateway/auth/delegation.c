@@ -4,7 +4,6 @@
 #include "base/mem.h"
 #include "gateway/external_identity.h"
 #include "key_lineage.h"
-#include "meta/features.h"
 #include "principal_private.h"
 #include "s3/policy_admin.h"
 
@@ -170,7 +169,6 @@ static enum s3_error check_other_user(struct io *io, const struct delegation *de
 static enum s3_error check_creation(struct io *io, const struct delegation *delegation,
                                     const char *user, struct s3_failure *failure)
 {
-    uint32_t level = 0;
     if (strcmp(user, delegation->principal->context.user) != 0)
         TRY(check_other_user(io, delegation, failure));
     if (json_array_size(delegation->lineage) >= KEY_LINEAGE_LINKS_MAX)
@@ -178,11 +176,6 @@ static enum s3_error check_creation(struct io *io, const struct delegation *dele
                       "cannot create the key: at most %d credentials can be derived from one "
                       "another; " REMEDY,
                       KEY_LINEAGE_LINKS_MAX);
-    TRY(s3_error_from(meta_feature_level(io, meta_of(delegation), &level), "feature level"));
-    if (!level_has(level, FEATURE_DELEGATION)) /* older hosts would let it outlive its maker */
-        return REFUSE(failure,
-                      "cannot create the key: a key that ends with these credentials needs "
-                      "format version 11; finish the upgrade, or " REMEDY);
     return S3_OK;
 }
 
@@ -231,18 +224,14 @@ static enum s3_error pass_on_limits(const struct delegation *delegation, json_t 
 }
 
 /* A public key is as good as the secret, so it comes only with a new secret and ends with it. */
-static enum s3_error check_public_key(uint32_t level, const struct key_change *change,
-                                      json_t *options, const json_t *changes,
-                                      struct s3_failure *failure)
+static enum s3_error check_public_key(const struct key_change *change, json_t *options,
+                                      const json_t *changes, struct s3_failure *failure)
 {
     const json_t *wanted = json_object_get(changes, "public_key");
     if (change->sets_secret)
         (void)json_object_del(options, "public_key"); /* it can be absent */
     if (!json_is_string(wanted) || json_equal(wanted, json_object_get(options, "public_key")))
         return S3_OK;
-    if (!level_has(level, FEATURE_PUBLIC_KEYS))
-        return S3_FAIL_SAY(failure, S3_INVALID_ARGUMENT,
-                           "public_key needs format version 11; finish the upgrade first");
     return change->sets_secret
                ? S3_OK
                : S3_FAIL_SAY(failure, S3_INVALID_ARGUMENT,
@@ -257,13 +246,9 @@ enum s3_error delegation_change_key(struct io *io, struct meta_client *meta,
     struct policy_rules rules = {0};
     TRY(delegation_check_key(io, delegation, change, failure));
     TRY(s3_error_from(policy_rules_find(io, meta, &rules), "policy dialect"));
-    if (!level_has(rules.level, FEATURE_DELEGATION) &&
-        json_is_true(json_object_get(changes, "service_account")))
-        return S3_FAIL_SAY(failure, S3_INVALID_ARGUMENT,
-                           "service_account needs format version 11; finish the upgrade first");
     if (json_object_get(changes, "maker") != NULL)
         TRY(delegation_check_lasting(delegation, "detach a key from its maker", failure));
-    TRY(check_public_key(rules.level, change, options, changes, failure));
+    TRY(check_public_key(change, options, changes, failure));
     TRY(key_options_change(options, changes, rules, failure));
     if (change->sets_secret)
         (void)json_object_del(options, "maker"); /* it can be absent */

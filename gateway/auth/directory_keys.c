@@ -5,7 +5,6 @@
 #include "base/log.h"
 #include "external_user.h"
 #include "identity_mapping.h"
-#include "meta/features.h"
 #include "meta/iterators.h"
 
 #include <stdlib.h>
@@ -113,10 +112,6 @@ enum err directory_keys_enroll(struct io *io, struct meta_client *meta,
                                const struct external_identity *identity, const char *typed_name,
                                uint64_t *out_user_id)
 {
-    uint32_t level = 0;
-    TRY(meta_feature_level(io, meta, &level));
-    if (!level_has(level, FEATURE_IDENTITY_CLAIMS))
-        return FAIL(ERR_UNSUPPORTED, "keys of LDAP accounts need feature level 12");
     enum err err = ERR_PRECONDITION;
     for (unsigned attempt = 0; attempt < ATTEMPTS_MAX && err == ERR_PRECONDITION; attempt++)
         err = try_enroll(io, meta, identity, typed_name, out_user_id);

@@ -7,7 +7,6 @@
 #include "gateway/delegation.h"
 #include "gateway/permissions.h"
 #include "gateway/sign_in_options.h"
-#include "meta/features.h"
 #include "meta/iterators.h"
 
 /* Bounds the lookups of one sign-in. */
@@ -157,7 +156,6 @@ static enum err add_claimed_policies(struct io *io, struct mapping *mapping)
 
 static enum err add_own_user(struct io *io, struct mapping *mapping)
 {
-    uint32_t level = 0;
     struct stored_grant stored;
     TRY(add_claimed_policies(io, mapping));
     TRY(visit_all(io, mapping, ACCESS_GROUP, consider_group));
@@ -168,10 +166,7 @@ static enum err add_own_user(struct io *io, struct mapping *mapping)
         return external_user_check(io, mapping->meta, mapping->identity);
     if (policy_count > PERMISSIONS_NAMES_MAX || group_count > PERMISSIONS_NAMES_MAX)
         return FAIL(ERR_LIMIT, "the identity has too many policies or groups");
-    TRY(meta_feature_level(io, mapping->meta, &level));
-    if (!level_has(level, FEATURE_ACCESS_IDS))
-        return FAIL(ERR_UNSUPPORTED, "external users need feature level 5");
-    if (!is_empty && level_has(level, FEATURE_IDENTITY_CLAIMS))
+    if (!is_empty)
         (void)json_object_set(mapping->grant, "claims", mapping->identity->claims);
     TRY(external_user_store(io, mapping->meta, mapping->identity, mapping->grant, &stored));
     if (stored.revokes)
@@ -197,8 +192,6 @@ static enum s3_error explain(const struct mapping *mapping, enum err err)
     if (err == ERR_LIMIT)
         return REFUSE(context, "The user %s would have more than %d policies or groups.", name,
                       PERMISSIONS_NAMES_MAX);
-    if (err == ERR_UNSUPPORTED)
-        return REFUSE(context, "External users need format version 5; finish the upgrade.");
     TRY(s3_error_from(err, "identity mapping"));
     if (mapping->users->count > 0)
         return S3_OK;

@@ -4,36 +4,15 @@
 #include "base/log.h"
 #include "context.h"
 #include "gateway/cluster_dialect.h"
-#include "meta/features.h"
 #include "s3/minio_policy.h"
 #include "s3/statement.h"
 
 enum err policy_rules_find(struct io *io, struct meta_client *meta, struct policy_rules *out_rules)
 {
-    struct policy_rules rules = {.form = S3_POLICY_PLAIN};
     enum cluster_dialect dialect = DIALECT_UNSET;
-    TRY(meta_feature_level(io, meta, &rules.level));
     TRY(cluster_dialect_find(io, meta, &dialect));
-    if (dialect_is_minio(dialect))
-        rules.form = level_has(rules.level, FEATURE_MINIO_POLICIES) ? S3_POLICY_MARKED
-                                                                    : S3_POLICY_TRANSLATED;
-    *out_rules = rules;
+    out_rules->form = dialect_is_minio(dialect) ? S3_POLICY_MARKED : S3_POLICY_PLAIN;
     return OK;
-}
-
-static enum s3_error check_level(const struct s3_policy *policy, uint32_t level,
-                                 struct s3_failure *failure)
-{
-    TRY(s3_policy_check_storable(policy, level_has(level, FEATURE_POLICY_SYNTAX), failure));
-    if (s3_policy_needs_snapshots(policy) && !level_has(level, FEATURE_SNAPSHOTS))
-        return S3_FAIL_SAY(failure, S3_MALFORMED_POLICY,
-                           "cannot use " S3_READ_SNAPSHOT
-                           ": some hosts run an earlier release; finish the upgrade first");
-    if (s3_policy_needs_claims(policy) && !level_has(level, FEATURE_IDENTITY_CLAIMS))
-        return S3_FAIL_SAY(failure, S3_MALFORMED_POLICY,
-                           "cannot use jwt:, ldap: or minio: keys: they need format version 12; "
-                           "finish the upgrade first");
-    return S3_OK;
 }
 
 enum s3_error policy_accept(struct policy_rules rules, struct slice text, struct slice bucket,
@@ -41,7 +20,7 @@ enum s3_error policy_accept(struct policy_rules rules, struct slice text, struct
 {
     AUTO(s3_policy) policy = NULL;
     TRY(s3_policy_new_as(rules.form, text, bucket, failure, &policy));
-    TRY(check_level(policy, rules.level, failure));
+    TRY(s3_policy_check_storable(policy, failure));
     *out_policy = TAKE(policy);
     return S3_OK;
 }

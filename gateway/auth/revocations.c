@@ -3,7 +3,6 @@
 
 #include "base/encode.h"
 #include "base/hash.h"
-#include "meta/features.h"
 #include "s3/session.h"
 
 enum { AT_SESSION = 0, AT_EXPIRY = 8, AT_USER = 16, ENTRY_BYTES = 24 };
@@ -27,10 +26,6 @@ unsigned revocation_record_of(struct slice session)
 enum err revocation_record_load(struct io *io, struct meta_client *meta, unsigned number,
                                 struct bytes *out_record)
 {
-    uint32_t level = 0;
-    TRY(meta_feature_level(io, meta, &level));
-    if (!level_has(level, FEATURE_REVOCATIONS)) /* older hosts cannot decode the query */
-        return OK;
     out_record->max = META_ACCESS_VALUE_BYTES_MAX;
     enum err err = meta_access_find(io, meta, ACCESS_REVOCATIONS, name_of(number), out_record);
     if (err == OK && out_record->bytes % ENTRY_BYTES != 0)
@@ -96,10 +91,6 @@ static enum err try_add(struct io *io, struct meta_client *meta,
 enum err revocation_add(struct io *io, struct meta_client *meta,
                         const struct revocation *revocation)
 {
-    uint32_t level = 0;
-    TRY(meta_feature_level(io, meta, &level));
-    if (!level_has(level, FEATURE_REVOCATIONS))
-        return FAIL(ERR_UNSUPPORTED, "revoking a session needs feature level 11");
     for (unsigned attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
         enum err err = try_add(io, meta, revocation);
         if (err != ERR_PRECONDITION)

@@ -6,21 +6,6 @@
 #include "gateway/permissions.h"
 #include "gateway/random_word.h"
 #include "gateway/sign_in_options.h"
-#include "meta/features.h"
-
-/* Hosts of format version 4 read only tokens without claims. No ids exist until they are gone. */
-static enum s3_error choose_token_version(struct io *io, struct context *context,
-                                          struct session *session)
-{
-    uint32_t level = 0;
-    if (session->user_id != 0 || session->parent_id != 0)
-        return S3_OK;
-    TRY(s3_error_from(meta_feature_level(io, context->gateway->options.meta, &level),
-                      "feature level"));
-    if (!level_has(level, FEATURE_ACCESS_IDS))
-        session->kind = SESSION_UNSPECIFIED;
-    return S3_OK;
-}
 
 /* MinIO lets a policy refuse an OpenID sign-in. */
 static enum s3_error check_web_identity(struct io *io, struct context *context,
@@ -54,7 +39,6 @@ enum s3_error session_issue(struct io *io, struct context *context, struct sessi
 {
     AUTO_VALUE(bytes) token = {.max = SESSION_TOKEN_BYTES_MAX};
     TRY(check_web_identity(io, context, session));
-    TRY(choose_token_version(io, context, session));
     if (session->parent.bytes > 0 && context->key_expires_ms != 0 &&
         context->key_expires_ms < session->expires_ms)
         session->expires_ms = context->key_expires_ms; /* it must not claim to outlive its key */

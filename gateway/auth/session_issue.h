@@ -3,7 +3,6 @@
 #include "context.h"
 #include "gateway/principal.h"
 
-/* Give `session` random credentials, which point into `out_issued`, and seal its token. Below
- * feature level 5 the session's kind becomes SESSION_UNSPECIFIED. */
+/* Give `session` random credentials, which point into `out_issued`, and seal its token. */
 enum s3_error session_issue(struct io *io, struct context *context, struct session *session,
                             struct issued_credentials *out_issued);

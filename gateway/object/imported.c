@@ -90,9 +90,8 @@ enum s3_error imported_probe(struct io *io, struct context *context)
     struct policy_rules rules = {0};
     TRY(s3_error_from(policy_rules_find(io, context->gateway->options.meta, &rules),
                       "policy dialect"));
-    if (rules.form != S3_POLICY_PLAIN || level_has(rules.level, FEATURE_MINIO_POLICIES))
-        exchange_header_text(context->exchange, S3_POLICY_DIALECT_HEADER,
-                             rules.form != S3_POLICY_PLAIN ? "minio" : "aws");
+    exchange_header_text(context->exchange, S3_POLICY_DIALECT_HEADER,
+                         rules.form != S3_POLICY_PLAIN ? "minio" : "aws");
     exchange_header(context->exchange, ORIGIN, s3_request_header(context->request, ORIGIN));
     return S3_OK;
 }

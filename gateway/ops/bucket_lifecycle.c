@@ -5,7 +5,6 @@
 #include "bucket_config.h"
 #include "bucket_request.h"
 #include "meta/class_names.h"
-#include "meta/features.h"
 #include "operations.h"
 #include "s3/date.h"
 #include "s3/uri.h"
@@ -103,12 +102,8 @@ static const char *minimum_name(bool varies)
 }
 
 static enum s3_error check_targets(struct io *io, struct context *context,
-                                   const struct lifecycle_transitions *list, uint32_t level)
+                                   const struct lifecycle_transitions *list)
 {
-    if (list->count > 0 && !level_has(level, FEATURE_STORAGE_CLASSES))
-        return S3_FAIL_SAY(&context->failure, S3_NOT_IMPLEMENTED,
-                           "Transition and NoncurrentVersionTransition need format version 7; "
-                           "finish upgrading all hosts first.");
     for (uint32_t i = 0; i < list->count; i++) {
         struct slice name = list->items[i].storage_class;
         uint8_t id = 0;
@@ -125,18 +120,6 @@ static enum s3_error check_targets(struct io *io, struct context *context,
     return S3_OK;
 }
 
-/* Older hosts cannot read such a rule. */
-static enum s3_error check_version_limit(struct context *context, const struct lifecycle_rule *rule,
-                                         uint32_t level)
-{
-    if (rule->newer_noncurrent != 0 && rule->noncurrent_days == 0 &&
-        !level_has(level, FEATURE_VERSION_LIMITS))
-        return S3_FAIL_SAY(&context->failure, S3_NOT_IMPLEMENTED,
-                           "NewerNoncurrentVersions without NoncurrentDays needs format version 8; "
-                           "finish the upgrade first.");
-    return S3_OK;
-}
-
 /* Check the rules against the cluster, and set their minimum object size from the request. */
 static enum s3_error prepare_rules(struct io *io, struct context *context,
                                    struct lifecycle *lifecycle)
@@ -147,16 +130,11 @@ static enum s3_error prepare_rules(struct io *io, struct context *context,
         return S3_FAIL_SAY(&context->failure, S3_INVALID_REQUEST,
                            "The " MINIMUM_HEADER " header must be %s or %s.", minimum_name(false),
                            minimum_name(true));
-    uint32_t level = 0;
-    TRY(s3_error_from(meta_feature_level(io, context->gateway->options.meta, &level),
-                      "feature level"));
     for (uint32_t i = 0; i < lifecycle->rule_count; i++) {
-        TRY(check_version_limit(context, &lifecycle->rules[i], level));
-        TRY(check_targets(io, context, &lifecycle->rules[i].transitions, level));
-        TRY(check_targets(io, context, &lifecycle->rules[i].noncurrent_transitions, level));
+        TRY(check_targets(io, context, &lifecycle->rules[i].transitions));
+        TRY(check_targets(io, context, &lifecycle->rules[i].noncurrent_transitions));
     }
-    /* Older hosts cannot read it, and there is no transition that it could affect. */
-    lifecycle->minimum_varies = varies && level_has(level, FEATURE_STORAGE_CLASSES);
+    lifecycle->minimum_varies = varies;
     return S3_OK;
 }
 

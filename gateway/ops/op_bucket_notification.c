@@ -2,7 +2,6 @@
 #include "bucket_request.h"
 #include "context_events.h"
 #include "gateway/event_sender.h"
-#include "meta/features.h"
 #include "notification_rules.h"
 #include "operations.h"
 #include "xml_body.h"
@@ -67,11 +66,6 @@ enum s3_error op_put_bucket_notification(struct io *io, struct context *context)
     AUTO(body_parser) parser = NULL;
     const struct body *body;
     TRY(xml_body_read(io, context, BODY_NOTIFICATION, &parser, &body));
-    uint32_t level = 0;
-    TRY(s3_error_from(meta_feature_level(io, meta, &level), "feature level"));
-    if (!level_has(level, FEATURE_EVENTS))
-        return S3_FAIL_SAY(&context->failure, S3_NOT_IMPLEMENTED,
-                           "Event notifications need format version 8; finish the upgrade first.");
 
     AUTO(event_target_list) targets = NULL;
     AUTO(notification_plan) plan = NULL;

@@ -216,13 +216,6 @@ static void use_ordinary_stripes(struct upload_memory *memory)
         (reserved_quarters(queue, 0) >= 1 || reserved_quarters(queue, upload_bytes(memory)) >= 2);
 }
 
-/* Hosts of earlier releases would keep a long buffer for each shard. */
-static bool allows_fine_stripes(struct io *io, const struct gateway *gateway)
-{
-    uint32_t level = 0;
-    return meta_feature_level(io, gateway->options.meta, &level) == OK && level >= FEATURE_LEVEL_13;
-}
-
 static enum s3_error await_stripe(struct io *io, struct upload_memory *memory)
 {
     struct context *context = memory->context;
@@ -232,10 +225,8 @@ static enum s3_error await_stripe(struct io *io, struct upload_memory *memory)
     if (ample_memory_reserve(io, held, upload_bytes(memory), begun_ns + wait_ns / 2,
                              &memory->ample) == OK)
         return S3_OK;
-    if (allows_fine_stripes(io, context->gateway)) {
-        use_fine_stripes(memory);
-        held->flow = flow_of(context, FLOW_FINE_UPLOADS);
-    }
+    use_fine_stripes(memory);
+    held->flow = flow_of(context, FLOW_FINE_UPLOADS);
     return await_turn(io, context, held, upload_bytes(memory), begun_ns + wait_ns);
 }
 

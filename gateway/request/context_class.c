@@ -3,7 +3,6 @@
 
 #include "base/mem.h"
 #include "meta/class_names.h"
-#include "meta/features.h"
 
 #define HEADER "x-amz-storage-class"
 
@@ -25,16 +24,7 @@ enum s3_error context_class_requested(struct io *io, struct context *context, ui
     enum err err = meta_class_find(io, meta, name, out_class);
     if (err == ERR_NOT_FOUND)
         return refuse(context, name);
-    TRY(s3_error_from(err, "storage class lookup"));
-    if (*out_class == STORAGE_CLASS_STANDARD)
-        return S3_OK;
-    uint32_t level = 0;
-    TRY(s3_error_from(meta_feature_level(io, meta, &level), "feature level"));
-    if (!level_has(level, FEATURE_STORAGE_CLASSES))
-        return S3_FAIL_SAY(&context->failure, S3_INVALID_STORAGE_CLASS,
-                           "Storage classes other than STANDARD need format version 7; finish "
-                           "upgrading all hosts first.");
-    return S3_OK;
+    return s3_error_from(err, "storage class lookup");
 }
 
 enum s3_error context_class_expect(struct io *io, struct context *context, uint8_t storage_class)

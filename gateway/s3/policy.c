@@ -15,7 +15,6 @@ void s3_policy_unref(struct s3_policy *policy)
         json_decref(policy->document);
         json_decref(policy->translation);
         mem_free(policy->statements);
-        mem_free(policy->needs_upgrade);
         mem_free(policy->ineffective);
         mem_free(policy);
         policy = boundary;

@@ -7,7 +7,6 @@ struct action {
     unsigned scope;
 };
 
-/* The actions that format version 4 accepts. Do not extend this list. */
 static const struct action actions[] = {
     {"s3:ListAllMyBuckets", POLICY_ON_SERVICE},
 #define ON_BUCKET(name)                                                                            \
@@ -99,14 +98,10 @@ static const struct action actions[] = {
     ON_OBJECT("ReplicateObject"),
     ON_OBJECT("ReplicateTags"),
     ON_OBJECT("RestoreObject"),
-};
-
 #define ON_SERVICE(name)                                                                           \
     {                                                                                              \
         "s3:" name, POLICY_ON_SERVICE                                                              \
     }
-/* Added with format version 5. */
-static const struct action newer_actions[] = {
     ON_BUCKET("CreateBucketMetadataTableConfiguration"),
     ON_BUCKET("DeleteBucketMetadataTableConfiguration"),
     ON_BUCKET("GetBucketAbac"),
@@ -201,32 +196,16 @@ static const struct action newer_actions[] = {
     ON_BUCKET("ResetBucketReplicationState"),
     ON_OBJECT("PutObjectFanOut"),
     ON_SERVICE("ListenNotification"),
+    {S3_READ_SNAPSHOT, POLICY_ON_BUCKET},
 };
-
-static unsigned scope_in(const struct action *list, size_t count, struct slice pattern)
-{
-    unsigned scope = 0;
-    for (size_t i = 0; i < count; i++)
-        if (policy_matches(pattern, slice_of_text(list[i].name), false))
-            scope |= list[i].scope;
-    return scope;
-}
-
-unsigned policy_action_scope_v4(struct slice pattern)
-{
-    return scope_in(actions, sizeof actions / sizeof actions[0], pattern);
-}
-
-unsigned policy_action_scope_v10(struct slice pattern)
-{
-    return policy_action_scope_v4(pattern) |
-           scope_in(newer_actions, sizeof newer_actions / sizeof newer_actions[0], pattern);
-}
 
 unsigned policy_action_scope(struct slice pattern)
 {
-    return policy_action_scope_v10(pattern) |
-           scope_in(&(struct action){S3_READ_SNAPSHOT, POLICY_ON_BUCKET}, 1, pattern);
+    unsigned scope = 0;
+    for (size_t i = 0; i < sizeof actions / sizeof actions[0]; i++)
+        if (policy_matches(pattern, slice_of_text(actions[i].name), false))
+            scope |= actions[i].scope;
+    return scope;
 }
 
 const char *policy_action_of_operation(struct slice name)

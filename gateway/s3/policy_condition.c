@@ -10,7 +10,6 @@
 
 enum {
     NUMBER_CHARS_MAX = 40,
-    KEY_BYTES_MAX_V4 = 299,
 };
 
 /* --- comparisons: of a value of the request and one of the policy --- */
@@ -238,10 +237,6 @@ static enum s3_error check_value(struct policy_parser *parser, enum value_kind k
                              "This policy contains invalid Json: expected a string, number or "
                              "boolean for condition key",
                              key);
-    uint64_t ms;
-    if (json_is_real(value) ||
-        (kind == TIME && !s3_date_parse_extended(text, &ms) && parse_date_variant(text, &ms)))
-        policy_note_needs_upgrade(parser, text);
     bool has_variable = slice_find(text, '$') < text.bytes;
     if (kind == ADDRESS && !parse_address(text, &address))
         return policy_reject(parser, "Invalid IP address in Conditions", text);
@@ -301,7 +296,6 @@ static enum s3_error check_key_applies(struct policy_parser *parser,
                        key->name); /* it fits */
         if (!policy_action_has_keys(action, key->group))
             return policy_reject(parser, problem, action);
-        policy_note_needs_upgrade(parser, action);
     }
     return S3_OK;
 }
@@ -336,8 +330,6 @@ static enum s3_error check_key(struct policy_parser *parser,
     if (key == NULL && policy_names_admin_action(statement))
         policy_note_ineffective(parser, "Policy has an invalid condition key", name);
     parser->policy->needs_claims |= key != NULL && key->source == S3_KEY_CLAIM;
-    if (key == NULL || key->format_version > 4 || name.bytes > KEY_BYTES_MAX_V4)
-        policy_note_needs_upgrade(parser, name);
     if (key == NULL || parser->bucket.data == NULL || statement->not_actions)
         return S3_OK;
     return check_key_applies(parser, key, statement->actions);

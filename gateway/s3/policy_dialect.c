@@ -3,7 +3,6 @@
 
 #include "base/mem.h"
 #include "policy_private.h"
-#include "s3/minio_policy.h"
 
 bool s3_policy_is_of_minio(struct slice stored)
 {
@@ -50,16 +49,6 @@ static enum s3_error new_of_json(const json_t *document, struct slice bucket,
     return new_plain(slice_of_text(text), bucket, failure, out_policy);
 }
 
-static enum s3_error new_translated(const json_t *document, struct slice bucket,
-                                    struct s3_failure *failure, struct s3_policy **out_policy)
-{
-    json_auto_t *notes = json_array();
-    json_auto_t *translation = minio_policy_translate_v11(
-        document, bucket.data != NULL ? MINIO_POLICY_OF_BUCKET : MINIO_POLICY_OF_IDENTITY, notes);
-    return translation != NULL ? new_of_json(translation, bucket, failure, out_policy)
-                               : policy_reject_translation(notes, failure);
-}
-
 enum s3_error s3_policy_new_as(enum s3_policy_form form, struct slice text, struct slice bucket,
                                struct s3_failure *failure, struct s3_policy **out_policy)
 {
@@ -74,7 +63,5 @@ enum s3_error s3_policy_new_as(enum s3_policy_form form, struct slice text, stru
     }
     if (dialect != NULL || form == S3_POLICY_PLAIN || json_object_size(document) == 0)
         return new_plain(text, bucket, failure, out_policy);
-    if (form == S3_POLICY_TRANSLATED)
-        return new_translated(document, bucket, failure, out_policy);
     return new_marked(S3_POLICY_MARK, text, bucket, failure, out_policy);
 }

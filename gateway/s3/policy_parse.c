@@ -86,12 +86,6 @@ enum s3_error policy_reject_translation(const json_t *notes, struct s3_failure *
     return refuse(failure, problem, message);
 }
 
-void policy_note_needs_upgrade(struct policy_parser *parser, struct slice item)
-{
-    if (parser->policy->needs_upgrade == NULL)
-        parser->policy->needs_upgrade = describe(parser, "cannot use", item);
-}
-
 void policy_note_ineffective(struct policy_parser *parser, const char *problem, struct slice item)
 {
     if (parser->policy->ineffective == NULL)
@@ -151,9 +145,6 @@ static enum s3_error check_actions(struct policy_parser *parser,
         if (is_of_s3 ? scope == 0
                      : parser->bucket.data != NULL || slice_find(action, ':') == action.bytes)
             return reject_action(parser, action);
-        if (is_of_s3 && policy_action_scope_v4(action) == 0)
-            policy_note_needs_upgrade(parser, action);
-        parser->policy->needs_snapshots |= is_of_s3 && policy_action_scope_v10(action) == 0;
         if (policy_action_is_unknown(action))
             policy_note_ineffective(parser, "Policy has invalid action", action);
         kinds.is_evaluated = kinds.is_evaluated || scope != 0 ||
@@ -178,9 +169,6 @@ static enum s3_error check_action_scopes(struct policy_parser *parser,
         if ((policy_action_scope(action) & resource_scope) == 0)
             return policy_reject(
                 parser, "Action does not apply to any resource(s) in statement: action", action);
-        if ((policy_action_scope_v4(action) & resource_scope) == 0)
-            policy_note_needs_upgrade(parser, action);
-        parser->policy->needs_snapshots |= (policy_action_scope_v10(action) & resource_scope) == 0;
     }
     return S3_OK;
 }
@@ -271,10 +259,8 @@ static enum s3_error read_statement(struct policy_parser *parser, json_t *object
     TRY(check_actions(parser, out, &kinds));
     if (out->resources != NULL)
         TRY(policy_resources_check(parser, out->resources, kinds.names_s3_action, &scope));
-    else if (kinds.is_evaluated)
+    else if (kinds.is_evaluated) /* MinIO's admin: and kms: statements have none */
         return policy_reject(parser, "Missing required field Resource", NO_ITEM);
-    else /* MinIO's admin: and kms: statements have none */
-        policy_note_needs_upgrade(parser, json_text_string(policy_list_at(out->actions, 0)));
     TRY(policy_conditions_check(parser, out, kinds.is_evaluated));
     return check_action_scopes(parser, out, scope);
 }
@@ -300,12 +286,11 @@ static enum s3_error read_version(struct policy_parser *parser, json_t *document
 static enum s3_error read_document(struct policy_parser *parser, json_t *document,
                                    const json_t *origins)
 {
+    /* MinIO exports "ID". */
     static const char *const names[] = {"Version",         "Id", "ID", "Statement",
                                         S3_POLICY_DIALECT, NULL};
     struct s3_policy *policy = parser->policy;
     TRY(check_names(parser, document, names));
-    if (json_object_get(document, "ID") != NULL) /* as MinIO exports it */
-        policy_note_needs_upgrade(parser, SLICE_LITERAL("ID"));
     TRY(read_version(parser, document));
     json_t *statements = json_object_get(document, "Statement");
     size_t count = policy_list_count(statements);
@@ -407,28 +392,12 @@ enum s3_error s3_policy_new(struct slice text, struct slice bucket, struct s3_fa
     return S3_OK;
 }
 
-enum s3_error s3_policy_check_storable(const struct s3_policy *policy, bool all_hosts_upgraded,
-                                       struct s3_failure *failure)
+enum s3_error s3_policy_check_storable(const struct s3_policy *policy, struct s3_failure *failure)
 {
     if (policy->ineffective != NULL) {
         enum s3_error error = S3_FAIL_SAY(failure, S3_MALFORMED_POLICY, "%s", policy->ineffective);
         s3_failure_add(failure, "Detail", slice_of_text(policy->ineffective));
         return error;
     }
-    if (policy->needs_upgrade != NULL && !all_hosts_upgraded)
-        return S3_FAIL_SAY(failure, S3_MALFORMED_POLICY,
-                           "%s: hosts of the previous release cannot parse it; upgrade all hosts "
-                           "first",
-                           policy->needs_upgrade);
     return S3_OK;
-}
-
-bool s3_policy_needs_snapshots(const struct s3_policy *policy)
-{
-    return policy->needs_snapshots;
-}
-
-bool s3_policy_needs_claims(const struct s3_policy *policy)
-{
-    return policy->needs_claims;
 }

@@ -96,8 +96,6 @@ enum s3_error policy_principals_check(struct policy_parser *parser, json_t *prin
         if (!is_local_type(type) && strcmp(type, "Service") != 0 && strcmp(type, "Federated") != 0)
             return policy_reject(parser, "Invalid principal in policy: unknown type",
                                  slice_of_text(type));
-        if (!is_local_type(type) || json_object_size(principals) > 1)
-            policy_note_needs_upgrade(parser, slice_of_text(type));
         TRY(check_list(parser, list, is_local_type(type)));
     }
     return S3_OK;

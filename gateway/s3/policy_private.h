@@ -20,9 +20,9 @@ struct s3_policy {
     bool has_variables; /* version 2012-10-17 */
     uint32_t statement_count;
     struct policy_statement *statements;
-    /* For s3_policy_check_storable: the first item of each kind, or NULL. */
-    char *needs_upgrade, *ineffective;
-    bool needs_snapshots, needs_claims;
+    /* For s3_policy_check_storable: the first item that has no effect, or NULL. */
+    char *ineffective;
+    bool needs_claims;
     bool predates_claims;       /* it names one, and was stored when they had no values */
     struct s3_policy *boundary; /* or NULL */
     struct slice text;          /* behind the struct */
@@ -50,8 +50,6 @@ enum s3_error policy_reject(struct policy_parser *parser, const char *problem, s
 /* The same where Amazon's message is `label` followed by the item. */
 enum s3_error policy_reject_word(struct policy_parser *parser, const char *problem,
                                  const char *label, struct slice word);
-/* Records an item that format version 4 rejects. */
-void policy_note_needs_upgrade(struct policy_parser *parser, struct slice item);
 /* Records an item that has no effect, and that format version 4 stored nevertheless. */
 void policy_note_ineffective(struct policy_parser *parser, const char *problem, struct slice item);
 /* S3_MALFORMED_POLICY unless `list` is a string or a non-empty array of strings. */
@@ -97,10 +95,6 @@ struct slice policy_key_normalize(struct slice name, char out[POLICY_KEY_BYTES_M
 enum { POLICY_ON_SERVICE = 1, POLICY_ON_BUCKET = 2, POLICY_ON_OBJECT = 4 };
 /* On what the actions that `pattern` means are done; 0: it means none of S3's. */
 unsigned policy_action_scope(struct slice pattern);
-/* The same among the actions that format version 4 knows. */
-unsigned policy_action_scope_v4(struct slice pattern);
-/* Likewise for format versions 5 to 10. */
-unsigned policy_action_scope_v10(struct slice pattern);
 /* The action that the operation called `name` requires, or NULL. */
 const char *policy_action_of_operation(struct slice name);
 /* Whether some operation that requires the action supplies keys of that group. */

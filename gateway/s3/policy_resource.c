@@ -69,7 +69,7 @@ static enum resource_kind classify(struct slice arn, struct slice *out_path)
     return RESOURCE_BUCKETS;
 }
 
-/* arn:aws...:s3:::PATH, the only ARN that format version 4 and bucket policies accept. */
+/* arn:aws...:s3:::PATH, the only ARN that bucket policies accept. */
 static bool is_plain_arn(struct slice arn)
 {
     return slice_starts_with(arn, SLICE_LITERAL("arn:aws")) &&
@@ -106,8 +106,6 @@ enum s3_error policy_resources_check(struct policy_parser *parser, json_t *resou
             (parser->bucket.data != NULL &&
              !(is_plain_arn(arn) && names_bucket(path, parser->bucket))))
             return policy_reject(parser, problem, arn);
-        if (!is_plain_arn(arn) && !slice_equal_text(arn, "*"))
-            policy_note_needs_upgrade(parser, arn);
         has_s3_resource = has_s3_resource || kind != RESOURCE_OTHER_SERVICE;
         if (kind == RESOURCE_BUCKETS) {
             policy_variables_check(parser, path);

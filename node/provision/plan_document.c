@@ -151,7 +151,7 @@ enum err reader_policy(struct plan_reader *reader, const struct tree_node *node,
         return reader_fail(reader, node, "the policy exceeds %d bytes", S3_POLICY_BYTES_MAX);
     TRY(reader_check(reader, node, s3_policy_new(bytes_slice(&text), bucket, &failure, &policy),
                      &failure));
-    enum s3_error error = s3_policy_check_storable(policy, true, &failure);
+    enum s3_error error = s3_policy_check_storable(policy, &failure);
     if (error != S3_OK) {
         AUTO_STRING cause = slice_to_text(s3_failure_message(&failure, error));
         TRY(reader_refuse(reader, node, cause));

@@ -13,7 +13,6 @@
 #include "kms/kms.h"
 #include "meta/bucket_lookup.h"
 #include "meta/class_names.h"
-#include "meta/features.h"
 #include "meta/install.h"
 #include "meta/quota.h"
 #include "node/audit.h"
@@ -141,10 +140,6 @@ static enum err prepare_policy(struct step_run *run, struct slice bucket,
         s3_policy_new_as(rules.form, bytes_slice(&run->step->value), bucket, &failure, &policy);
     if (error != S3_OK)
         return conflict(run, slice_to_text(s3_failure_message(&failure, error)));
-    if (s3_policy_needs_claims(policy) && !level_has(rules.level, FEATURE_IDENTITY_CLAIMS))
-        return conflict(run, mem_format(FEATURE_REFUSAL("its keys need", FEATURE_IDENTITY_CLAIMS)));
-    if (s3_policy_needs_snapshots(policy) && !level_has(rules.level, FEATURE_SNAPSHOTS))
-        return conflict(run, mem_format(FEATURE_REFUSAL("snapshots need", FEATURE_SNAPSHOTS)));
     *out_policy = TAKE(policy);
     return OK;
 }

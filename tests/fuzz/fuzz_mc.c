@@ -4,7 +4,6 @@
  * that is JSON is also taken as the options of a key. */
 #include "gateway/key_options.h"
 #include "mc_crypto.h"
-#include "meta/features.h"
 #include <assert.h>
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes);
@@ -26,7 +25,7 @@ static void check_options(struct slice input)
     json_auto_t *options = json_object();
     json_auto_t *again = json_object();
     AUTO_VALUE(s3_failure) failure = {0};
-    struct policy_rules rules = {.level = FEATURE_LEVEL_LATEST};
+    struct policy_rules rules = {.form = S3_POLICY_PLAIN};
     if (key_options_change(options, changes, rules, &failure) != S3_OK)
         return;
     assert(key_options_change(again, options, rules, NULL) == S3_OK);

@@ -9,8 +9,8 @@
 
 enum slashes_source {
     SLASHES_BY_DEFAULT, /* no setting, and Amazon's dialect */
-    /* The setting is due but cannot be stored, as during an upgrade or at a standby. The rule
-     * follows from the present keys, as it does on hosts of format version 12. */
+    /* The setting is due but cannot be stored, as at a standby. The rule
+     * follows from the present keys. */
     SLASHES_PROVISIONAL,
     SLASHES_STORED,
 };

@@ -23,8 +23,7 @@ static inline const char *dialect_name(enum cluster_dialect dialect)
 /* A linearizable read. */
 enum err cluster_dialect_find(struct io *io, struct meta_client *meta,
                               enum cluster_dialect *out_dialect);
-/* ERR_FENCED: this is a standby, which gets the dialect of its primary. ERR_UNSUPPORTED: the
- * feature level is below 11. */
+/* ERR_FENCED: this is a standby, which gets the dialect of its primary. */
 enum err cluster_dialect_set(struct io *io, struct meta_client *meta, bool is_minio);
 /* Choose MinIO's dialect, unless one was chosen before or this is a standby. */
 enum err cluster_dialect_default_to_minio(struct io *io, struct meta_client *meta);

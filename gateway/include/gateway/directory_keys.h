@@ -17,7 +17,7 @@
 enum { DIRECTORY_KEYS_LOGINS_MAX = 16, DIRECTORY_KEYS_ENTRY_BYTES_MAX = 24 << 10 };
 
 /* The user id for a key of `identity`, which is from directory_look_up. Creates the user.
- * ERR_UNSUPPORTED: the feature level is too low. ERR_LOCKED: the user is disabled. ERR_LIMIT: there
+ * ERR_LOCKED: the user is disabled. ERR_LIMIT: there
  * are too many groups or typed names. */
 enum err directory_keys_enroll(struct io *io, struct meta_client *meta,
                                const struct external_identity *identity, const char *typed_name,

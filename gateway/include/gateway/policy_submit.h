@@ -5,13 +5,12 @@
 
 /* What a cluster does with a policy, however it arrives (I300). */
 struct policy_rules {
-    uint32_t level; /* the feature level */
     enum s3_policy_form form;
 };
 /* A linearizable read. */
 enum err policy_rules_find(struct io *io, struct meta_client *meta, struct policy_rules *out_rules);
 
-/* Parses a policy (see s3_policy_new) and checks that every host can evaluate it. Store
+/* Parses a policy (see s3_policy_new) and checks that it may be stored. Store
  * s3_policy_text of the result. S3_MALFORMED_POLICY. */
 enum s3_error policy_accept(struct policy_rules rules, struct slice text, struct slice bucket,
                             struct s3_failure *failure, struct s3_policy **out_policy);

@@ -21,7 +21,7 @@ struct revocation {
 };
 
 /* Store the revocation durably; repeating it changes nothing.
- * ERR_LIMIT: there is no room for it. ERR_UNSUPPORTED: below feature level 11. */
+ * ERR_LIMIT: there is no room for it. */
 enum err revocation_add(struct io *io, struct meta_client *meta,
                         const struct revocation *revocation);
 

@@ -37,14 +37,8 @@ struct s3_policy *s3_policy_copy(const struct s3_policy *policy);
 void s3_policy_set_boundary(struct s3_policy *policy, struct s3_policy *boundary);
 
 /* Whether a policy that was just submitted may be stored. S3_MALFORMED_POLICY: it has an item that
- * could never take effect, or `all_hosts_upgraded` is false (the feature level is below 5) and a
- * host of format version 4 could not parse it. */
-enum s3_error s3_policy_check_storable(const struct s3_policy *policy, bool all_hosts_upgraded,
-                                       struct s3_failure *failure);
-/* Whether only the hosts that know S3_READ_SNAPSHOT can parse it. */
-bool s3_policy_needs_snapshots(const struct s3_policy *policy);
-/* Whether only the hosts that know S3_KEY_CLAIM can evaluate it. */
-bool s3_policy_needs_claims(const struct s3_policy *policy);
+ * could never take effect. */
+enum s3_error s3_policy_check_storable(const struct s3_policy *policy, struct s3_failure *failure);
 
 /* As it was given, without a byte order mark or leading whitespace. This is the text to store. */
 struct slice s3_policy_text(const struct s3_policy *policy);

@@ -19,7 +19,6 @@ enum { S3_POLICY_MARK_BYTES = sizeof S3_POLICY_MARK - 1 };
 enum s3_policy_form {
     S3_POLICY_PLAIN,
     S3_POLICY_MARKED,
-    S3_POLICY_TRANSLATED, /* MinIO's meaning, for hosts that do not know the mark */
 };
 
 /* s3_policy_new for a text that a client has submitted. Store s3_policy_text of the result. */

@@ -85,7 +85,6 @@ struct s3_policy_key {
     const char *name; /* as Amazon spells it; one that ends in a slash continues with a tag key */
     enum s3_key_source source;
     enum s3_key_group group;
-    uint8_t format_version; /* the first that accepts the key */
     bool identifies_caller; /* a fixed value makes a statement non-public */
 };
 

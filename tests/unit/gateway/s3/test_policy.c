@@ -654,10 +654,10 @@ static void policies_of_users_have_no_principal(void **state)
 #define AT(arn) ",\"Resource\":\"" arn "\""
 #define FOR(principal) DOCUMENT(LET "\"Principal\":" principal "," GET ON)
 
-enum storable { ALWAYS, AFTER_UPGRADE, NEVER };
+enum storable { ALWAYS, NEVER };
 
-/* All of these load, since format version 4 stored those of the first and the last kind. */
-static void new_syntax_waits_for_all_hosts(void **state)
+/* All of these load, since format version 4 stored those that are now refused. */
+static void a_policy_without_effect_loads_but_is_not_stored(void **state)
 {
     (void)state;
     static const struct {
@@ -669,21 +669,20 @@ static void new_syntax_waits_for_all_hosts(void **state)
         {OF_USER("kms:Decrypt", AT("*")), false, ALWAYS},
         {FOR("{\"AWS\":\"arn:aws:sts::000000000000:assumed-role/ann/job\"}"), true, ALWAYS},
         {WHEN("{\"NumericLessThan\":{\"s3:signatureAge\":\"1.5\"}}"), true, ALWAYS},
-        {"{\"ID\":\"\",\"Statement\":" STATEMENT("Allow", "s3:*", "*") "}", false, AFTER_UPGRADE},
-        {OF_USER("s3:HeadBucket", AT("*")), false, AFTER_UPGRADE},
-        {OF_USER("s3:Describe*", AT("*")), false, AFTER_UPGRADE},
-        {OF_USER("admin:*", ""), false, AFTER_UPGRADE},
-        {OF_USER("kms:Decrypt", AT("arn:aws:kms:a:1:key/1")), false, AFTER_UPGRADE},
-        {OF_USER("s3:*", AT("arn:*:s3:::a")), false, AFTER_UPGRADE},
-        {OF_USER("kms:*", AT("*") ",\"Condition\":{\"Null\":{\"kms:a\":true}}"), false,
-         AFTER_UPGRADE},
-        {FOR("{\"Service\":\"a.b\"}"), true, AFTER_UPGRADE},
-        {FOR("{\"AWS\":\"a\",\"CanonicalUser\":\"b\"}"), true, AFTER_UPGRADE},
-        {WHEN("{\"ArnLike\":{\"aws:PrincipalArn\":\"a\"}}"), true, AFTER_UPGRADE},
-        {WHEN("{\"NumericLessThan\":{\"s3:signatureAge\":1.5}}"), true, AFTER_UPGRADE},
-        {WHEN("{\"Null\":{\"s3:VersionId\":true}}"), true, AFTER_UPGRADE},
-        {WHEN("{\"DateEquals\":{\"aws:CurrentTime\":\"2026-01-02T03:04Z\"}}"), true, AFTER_UPGRADE},
-        {DOCUMENT(LET WHO "\"Action\":\"s3:Init*\"," ON), true, AFTER_UPGRADE},
+        {"{\"ID\":\"\",\"Statement\":" STATEMENT("Allow", "s3:*", "*") "}", false, ALWAYS},
+        {OF_USER("s3:HeadBucket", AT("*")), false, ALWAYS},
+        {OF_USER("s3:Describe*", AT("*")), false, ALWAYS},
+        {OF_USER("admin:*", ""), false, ALWAYS},
+        {OF_USER("kms:Decrypt", AT("arn:aws:kms:a:1:key/1")), false, ALWAYS},
+        {OF_USER("s3:*", AT("arn:*:s3:::a")), false, ALWAYS},
+        {OF_USER("kms:*", AT("*") ",\"Condition\":{\"Null\":{\"kms:a\":true}}"), false, ALWAYS},
+        {FOR("{\"Service\":\"a.b\"}"), true, ALWAYS},
+        {FOR("{\"AWS\":\"a\",\"CanonicalUser\":\"b\"}"), true, ALWAYS},
+        {WHEN("{\"ArnLike\":{\"aws:PrincipalArn\":\"a\"}}"), true, ALWAYS},
+        {WHEN("{\"NumericLessThan\":{\"s3:signatureAge\":1.5}}"), true, ALWAYS},
+        {WHEN("{\"Null\":{\"s3:VersionId\":true}}"), true, ALWAYS},
+        {WHEN("{\"DateEquals\":{\"aws:CurrentTime\":\"2026-01-02T03:04Z\"}}"), true, ALWAYS},
+        {DOCUMENT(LET WHO "\"Action\":\"s3:Init*\"," ON), true, ALWAYS},
         {OF_USER("S3:GetObjects", AT("*")), false, NEVER},
         {OF_USER("kms:Decrpyt", AT("*")), false, NEVER},
         {OF_USER("kms:Decrypts", AT("*")), false, NEVER},
@@ -701,9 +700,7 @@ static void new_syntax_waits_for_all_hosts(void **state)
         if (s3_policy_new(slice_of_text(cases[i].text), bucket, NULL, &policy) != S3_OK)
             fail_msg("does not load: %s", cases[i].text);
         assert_int_equal(s3_policy_text(policy).data[0], '{');
-        bool before = s3_policy_check_storable(policy, false, NULL) == S3_OK;
-        bool after = s3_policy_check_storable(policy, true, NULL) == S3_OK;
-        if (before != (cases[i].storable == ALWAYS) || after != (cases[i].storable != NEVER))
+        if ((s3_policy_check_storable(policy, NULL) == S3_OK) != (cases[i].storable == ALWAYS))
             fail_msg("%s", cases[i].text);
     }
 }
@@ -715,7 +712,7 @@ static enum s3_error submit_deny(const char *action, struct s3_failure *failure)
     (void)snprintf(text, sizeof text, "{\"Statement\":" STATEMENT("Deny", "%s", "*") "}", action);
     /* One that is stored must still load. */
     assert_int_equal(s3_policy_new(slice_of_text(text), slice_of(NULL, 0), NULL, &policy), S3_OK);
-    return s3_policy_check_storable(policy, true, failure);
+    return s3_policy_check_storable(policy, failure);
 }
 
 static void a_new_policy_names_only_actions_that_exist(void **state)
@@ -841,7 +838,7 @@ int main(void)
         cmocka_unit_test(variables_need_the_newer_version),
         cmocka_unit_test(malformed_policies_say_why),
         cmocka_unit_test(policies_of_users_have_no_principal),
-        cmocka_unit_test(new_syntax_waits_for_all_hosts),
+        cmocka_unit_test(a_policy_without_effect_loads_but_is_not_stored),
         cmocka_unit_test(a_new_policy_names_only_actions_that_exist),
         cmocka_unit_test(a_session_without_a_name_is_denied_but_not_allowed),
         cmocka_unit_test(aliases_only_restrict),

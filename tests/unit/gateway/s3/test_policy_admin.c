@@ -61,25 +61,23 @@ static void an_allow_must_name_the_service_and_a_deny_need_not(void **state)
     }
 }
 
-static void only_policies_that_every_host_can_apply_are_stored(void **state)
+static void only_policies_that_can_apply_are_stored(void **state)
 {
     (void)state;
     static const struct {
         const char *statement;
-        bool during_upgrade, afterwards;
+        bool is_storable;
     } cases[] = {
-        {"'Action':'admin:*','Resource':'*'", true, true},
-        {"'Action':'admin:*'", false, true},
-        {"'Action':'admin:*','Condition':{'Null':{'aws:SorceIp':true}}", false, false},
-        {"'Action':'admin:*','Condition':{'StringLike':{'aws:userid':'${x}'}}", false, false},
-        {"'Action':'admin:SetTier','Condition':{'Null':{'svc:x':true}}", false, true},
+        {"'Action':'admin:*','Resource':'*'", true},
+        {"'Action':'admin:*'", true},
+        {"'Action':'admin:*','Condition':{'Null':{'aws:SorceIp':true}}", false},
+        {"'Action':'admin:*','Condition':{'StringLike':{'aws:userid':'${x}'}}", false},
+        {"'Action':'admin:SetTier','Condition':{'Null':{'svc:x':true}}", true},
     };
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
         AUTO(s3_policy) policy = policy_of("Deny", cases[i].statement);
         AUTO_VALUE(s3_failure) failure = {0};
-        if ((s3_policy_check_storable(policy, false, &failure) == S3_OK) !=
-                cases[i].during_upgrade ||
-            (s3_policy_check_storable(policy, true, &failure) == S3_OK) != cases[i].afterwards)
+        if ((s3_policy_check_storable(policy, &failure) == S3_OK) != cases[i].is_storable)
             fail_msg("%s", cases[i].statement);
     }
 }
@@ -88,7 +86,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(an_allow_must_name_the_service_and_a_deny_need_not),
-        cmocka_unit_test(only_policies_that_every_host_can_apply_are_stored),
+        cmocka_unit_test(only_policies_that_can_apply_are_stored),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -3,6 +3,7 @@
 
 #include "base/array.h"
 #include "base/mem.h"
+#include "s3/minio_policy.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -136,10 +137,8 @@ static void a_mistake_is_refused(void **state)
         "{'Effect':'deny','Action':'s3:DeleteObjectVersion'" ON("*") "}",
         DENY(ANY, ON("*")) "],'Dialect':['minio'",
     };
-    for (size_t i = 0; i < COUNT_OF(cases); i++) {
+    for (size_t i = 0; i < COUNT_OF(cases); i++)
         assert_null(submit(S3_POLICY_MARKED, cases[i]));
-        assert_null(submit(S3_POLICY_TRANSLATED, cases[i]));
-    }
 }
 
 static void a_trace_names_the_statement_as_written(void **state)
@@ -156,10 +155,15 @@ static void a_trace_names_the_statement_as_written(void **state)
 static void a_translation_that_is_submitted_again_gains_no_tagging(void **state)
 {
     (void)state;
-    AUTO(s3_policy) first = submit(S3_POLICY_TRANSLATED, ALLOW("'s3:PutObject'", ON("*")));
+    json_auto_t *notes = json_array();
+    json_auto_t *document = json_pack("{s:{s:s, s:s, s:s}}", "Statement", "Effect", "Allow",
+                                      "Action", "s3:PutObject", "Resource", "arn:aws:s3:::*");
+    json_auto_t *translation =
+        minio_policy_translate_v11(document, MINIO_POLICY_OF_IDENTITY, notes);
+    AUTO_STRING text = json_dumps(translation, JSON_COMPACT);
     AUTO(s3_policy) again = NULL;
     assert_int_equal(
-        s3_policy_new_as(S3_POLICY_MARKED, s3_policy_text(first), NO_BUCKET, NULL, &again), S3_OK);
+        s3_policy_new_as(S3_POLICY_MARKED, slice_of_text(text), NO_BUCKET, NULL, &again), S3_OK);
     assert_int_equal(judge(again, "s3:PutObjectTagging", NULL), S3_VERDICT_NONE);
 }
 

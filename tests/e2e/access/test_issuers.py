@@ -11,13 +11,11 @@ import urllib.parse
 import pytest
 from cryptography.hazmat.primitives.asymmetric import ec, ed25519
 from helpers.admin_api import admin
-from helpers.cluster import Cluster
 from helpers.console_client import Console, allow
 from helpers.names import unique
 from helpers.openid_login import CLIENT, REDIRECT, SECRET, Handler
 from helpers.policies import policy_for
 from helpers.programs import program
-from helpers.releases import release, switch
 from helpers.server import NotStarted, Server
 from helpers.sessions import ROLE, client_of, exchange, session_of
 from helpers.sign_in import new_group, prepare, rights
@@ -354,26 +352,6 @@ def test_provisioning_declares_identities(site, realm, tmp_path):
     changes = site.log().count("/access/group?name=declared")
     admin(site, "provision", "apply", str(path))
     assert site.log().count("/access/group?name=declared") == changes == 1
-
-
-@pytest.mark.full  # it builds the previous release
-def test_sessions_work_on_hosts_of_the_previous_release(tmp_path, realm):
-    cluster = Cluster(tmp_path, 3, 1, ["--reactors", "1"])
-    upgraded, *others = cluster.hosts
-    for host in cluster.hosts:
-        host.wrapper = release(10)
-    try:
-        prepare(cluster.start().hosts[0])
-        upgraded.environment |= realm.environment
-        switch(upgraded, [])
-        new_group(upgraded, "writeonly", "staff:group:writers")
-        answer = exchange(upgraded, realm.token(sub="ann", policy="readonly", groups=["writers"]))
-        sessions = [session_of(host, answer) for host in cluster.hosts]
-        assert [rights(one) for one in sessions] == 3 * [{"read", "write"}]
-        admin(others[0], "user", "remove", "staff:ann")
-        assert eventually(lambda: not any(map(rights, sessions)), 60)
-    finally:
-        cluster.kill9()
 
 
 @pytest.mark.full

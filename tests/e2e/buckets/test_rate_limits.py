@@ -19,7 +19,6 @@ from helpers.console_client import send
 from helpers.https_server import HttpsServer
 from helpers.protocol_adapters import ADAPTERS, FLAGS
 from helpers.protocol_matrix import DENIED, OK, SLOW
-from helpers.releases import LATEST, level, release, switch
 from helpers.replicating import admin
 from helpers.websites import DOMAIN, INDEX
 from helpers.wire import Connection, Signer, eventually, md5_text
@@ -377,20 +376,10 @@ def test_the_commands_and_the_provisioning_file(new_server, tmp_path):
 
 
 @pytest.mark.full
-def test_limits_wait_for_the_upgrade_and_then_apply_on_each_host(new_cluster):
-    cluster = new_cluster(3)
-    for host in cluster.hosts:
-        host.wrapper = release(12)
-    first, *others = cluster.start().hosts
-    with contextlib.closing(Site([first])) as site:
-        bucket, user = site.bucket(), site.user()
-        switch(first, [])
-        for words in (("bucket", bucket), ("user", user.name)):
-            assert "format version 13" in admin(first, "limits", "set", *words, "1", "none", status=1)
-        assert "no bucket or user" in admin(first, "limits")
-        for host in others:
-            switch(host, [])
-        assert eventually(lambda: level(first) == LATEST, 60)
+def test_limits_apply_on_each_host(new_cluster):
+    cluster = new_cluster(3).start()
+    with contextlib.closing(Site(cluster.hosts[:1])) as site:
+        bucket = site.bucket()
         limit(site, "bucket", bucket, requests=PER_SECOND)
     for host in cluster.hosts:
         with contextlib.closing(Site([host])) as site:

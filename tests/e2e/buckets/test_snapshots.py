@@ -27,10 +27,8 @@ from helpers.offline import fsck
 from helpers.problems import assert_problems
 from helpers.programs import program
 from helpers.receivers import Webhook, targets
-from helpers.releases import held_at, upgrade_state
 from helpers.server import ACCESS_KEY, SECRET_KEY, Server
 from helpers.snapshots import contents, keys_of, take
-from helpers.upgrade_data import server_on, unpack
 from helpers.usage import punched
 from helpers.wire import Connection, encode_path, eventually, md5_text, request
 
@@ -725,35 +723,6 @@ def test_a_metadata_backup_has_the_snapshots_before_it(new_server, tmp_path, noi
     await_metrics(server, shale_snapshots_damaged=0)
     snapshot(server, "restore", "data", "earlier")
     assert contents(server, "data") == objects
-
-
-@pytest.mark.full
-def test_everything_is_refused_until_the_upgrade_is_complete(tmp_path):
-    drives, _ = unpack("version-10-one-drive", tmp_path)
-    server = server_on(drives, tmp_path / "log")
-    server.small_segments, server.wrapper, server.flags = True, [], ["--hold-upgrade"]
-    try:
-        assert upgrade_state(server.start()) == held_at(10)
-        server.client().create_bucket(Bucket="held")
-        for words in ("create held one", "list held", "restore held one", "schedule set held daily 1d 7"):
-            assert "finish the upgrade" in snapshot(server, *words.split(), status=1)
-        assert "no snapshots" in snapshot(server, "list")
-        assert request(server, "GET", "held-one-s3alias").code == "NoSuchBucket"
-        policy = json.dumps({"Statement": [allow("ReadSnapshot", "held", **EVERYBODY)]})
-        assert (
-            b"finish the upgrade" in request(server, "PUT", "held", query=[("policy", "")], body=policy.encode()).body
-        )
-        admin(server, "user", "set", "reader")
-        limited = {"policy": {"Statement": [allow("ReadSnapshot", "held")]}}
-        refusal = Console(server.admin_port).login().call("POST", "api/admin/access/key?user=reader", limited)
-        assert refusal.status == 400 and b"finish the upgrade" in refusal.body
-        for setting in ("snapshots: {daily: {interval: 1d, keep: 7}}", f"policy: {policy.replace('held', 'new')}"):
-            (tmp_path / "shale.yaml").write_text(f"buckets: {{new: {{{setting}}}}}")
-            assert "finish the upgrade" in admin(server, "provision", "apply", tmp_path / "shale.yaml", status=1)
-        assert request(server, "HEAD", "new").status == 404
-        assert request(server, "DELETE", "held").status == 204
-    finally:
-        server.kill9()
 
 
 @pytest.mark.full

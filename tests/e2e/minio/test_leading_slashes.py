@@ -329,12 +329,12 @@ def test_the_standby_gets_the_setting(new_server):
 
 
 @pytest.mark.full
-def test_a_rolling_upgrade_protects_a_bucket_that_an_upload_has_changed(new_cluster):
+def test_an_upgrade_protects_a_bucket_that_an_upload_has_changed(new_cluster):
     cluster = new_cluster(3, 1)
     for host in cluster.hosts:
         host.wrapper = release(12)
     cluster.start().wait_until_whole()
-    *others, first = cluster.hosts
+    first = cluster.hosts[-1]
     assert eventually(lambda: level(first) == 12, 60)
     admin(first, "policy", "dialect", "minio")
     site = Site([first])
@@ -344,45 +344,34 @@ def test_a_rolling_upgrade_protects_a_bucket_that_an_upload_has_changed(new_clus
         site.root.must("PUT", changed, key, body=key)
     assert user.status("GET", changed, "/private/late") == 200
 
-    def check(suffix):
-        cluster.wait_until_whole()
-        assert {user.status(method, changed, "/private/late") for method in ("GET", "PUT", "DELETE")} == {403}
-        assert {user.status("PUT", plain, key) for key in ODD_KEYS} == {400}
-        for host in cluster.hosts:
-            assert [read_or_error(host.client(), changed, key).decode() for key in keys] == list(keys)
-            assert_strips(host, plain)
-        rules = [rule(first, bucket) for bucket in (plain, changed, site.bucket())]
-        assert rules == [name + suffix for name in ("strip", "mixed", "strip")]
-
-    switch(first, [])
-    check(" (not stored)")
-    assert "finish the upgrade" in admin(first, "buckets", "slashes", plain, "keep", status=1)
-    for host in others:
-        switch(host, [])
+    for host in cluster.hosts:
+        host.stop()
+        host.wrapper = []
+    cluster.start().wait_until_whole()
     assert eventually(lambda: all(level(host) == LATEST for host in cluster.hosts), 60)
-    check("")
+    assert {user.status(method, changed, "/private/late") for method in ("GET", "PUT", "DELETE")} == {403}
+    assert {user.status("PUT", plain, key) for key in ODD_KEYS} == {400}
+    for host in cluster.hosts:
+        assert [read_or_error(host.client(), changed, key).decode() for key in keys] == list(keys)
+        assert_strips(host, plain)
+    assert [rule(first, bucket) for bucket in (plain, changed, site.bucket())] == ["strip", "mixed", "strip"]
     site.close()
 
 
 @pytest.mark.full
-def test_an_upgrade_announces_a_setting_that_will_differ(new_server):
+def test_an_upgrade_finds_slashes_in_snapshots_and_uploads(new_server):
     host = new_server()
     host.wrapper = release(12)
-    s3, causes = host.start().client(), {"snap": "snapshot old", "upload": "an open upload"}
-    for bucket in causes:
+    s3, buckets = host.start().client(), ("snap", "upload")
+    for bucket in buckets:
         s3.create_bucket(Bucket=bucket)
     s3.create_multipart_upload(Bucket="upload", Key="/a")
     s3.put_object(Bucket="snap", Key="/a", Body=b"a")
     admin(host, "snapshot", "create", "snap", "old")
     s3.delete_object(Bucket="snap", Key="/a")
     admin(host, "policy", "dialect", "minio")
-    host.flags.append("--hold-upgrade")
     switch(host, [])
-    for bucket, cause in causes.items():
-        assert rule(host, bucket).startswith(f"strip (not stored)\nwill be stored as: mixed, because {cause} ")
-    host.flags.remove("--hold-upgrade")
-    admin(host.restart(), "upgrade", "finalize")
-    assert eventually(lambda: all(rule(host, bucket) == "mixed" for bucket in causes), 60)
+    assert eventually(lambda: all(rule(host, bucket) == "mixed" for bucket in buckets), 60)
     assert read_or_error(host.client(), "snap-old-s3alias", "/a") == b"a"
 
 

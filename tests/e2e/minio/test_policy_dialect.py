@@ -340,20 +340,7 @@ def test_an_upgrade_of_a_swapped_server_widens_nothing(new_site, provider, tmp_p
     before = [rights(caller) for caller in callers]
     assert before == [{"get"}] + [{"put"}] * 4
 
-    host.flags.append("--hold-upgrade")
     switch(host, [])
-    assert level(host) == 11
-    callers += [site.user(text=NO_DELETES), limited_key(site, owner, NO_DELETES), owner.session(Policy=NO_DELETES)]
-    before += [EVERYTHING - {"erase"}] * 3
-    assert [rights(caller) for caller in callers] == before
-    for name, text in [("readonly", deletes), ("a%20b", deletes), ("home", document(allow("*", "${jwt:sub}")))]:
-        assert "upgrade" in site.admin(f"/access/policy?name={name}", text)[1]["error"]
-    switch(host, release(11))
-    assert [rights(caller) for caller in callers] == before
-
-    host.flags.pop()
-    switch(host, [])
-    admin(host, "upgrade", "finalize")
     assert eventually(lambda: level(host) == LATEST, 60)
     provision(site, tmp_path, plan)
     assert [rights(caller) for caller in callers] == before

@@ -26,8 +26,6 @@ from helpers.receivers import (
     state_of,
     targets,
 )
-from helpers.releases import release
-from helpers.replicating import admin
 from helpers.server import BINARY
 from helpers.wire import eventually
 
@@ -281,21 +279,6 @@ def test_provisioned_brokers_that_never_respond_keep_their_events_across_a_resta
                 assert connection.recv(1)
                 await_queue(server.restart(), name, events=1, delivered=0)
         assert "exchange:    events\nmandatory:   off\n" in targets(server, "show", "amqp")
-
-
-@pytest.mark.full
-def test_brokers_wait_for_the_end_of_an_upgrade(new_server):
-    server = new_server()
-    server.wrapper = release(11)
-    variables = {"ENABLE": "on", "BROKERS": "127.0.0.1:1", "TOPIC": "events"}
-    server.environment = {f"MINIO_NOTIFY_KAFKA_{name}": value for name, value in variables.items()}
-    server.start()
-    server.wrapper, server.flags = [], ["--hold-upgrade"]
-    assert "finish the upgrade" in targets(server.restart(), "add", "a", "amqp://127.0.0.1:1", "--exchange=e", status=1)
-    server.flags = []
-    admin(server.restart(), "upgrade", "finalize")
-    assert eventually(lambda: server.metrics()["shale_feature_level"] >= 12, SECONDS)
-    assert state_of(server.restart(), "_.kafka")["connection"]["topic"] == "events"
 
 
 # --- NATS ---

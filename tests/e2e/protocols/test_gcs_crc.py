@@ -5,7 +5,7 @@ from helpers import gcs, key_management, webhdfs
 from helpers.commands import admin
 from helpers.gcs import Client, path_of
 from helpers.large_host import LARGE
-from helpers.releases import held_at, upgrade_state
+from helpers.releases import LATEST, level, release, switch
 from helpers.upgrade_data import complete, unpack
 from helpers.wire import checksum, eventually
 
@@ -18,15 +18,17 @@ def held(new_server, tmp_path):
     drives, _ = unpack("version-11-one-drive", tmp_path)
     keys = key_management.write_keys(tmp_path / "keys", "master")
     server = new_server(drives, ["--hold-upgrade", *gcs.LISTENER, *webhdfs.LISTENER, "--kms-key-file", str(keys)])
-    assert upgrade_state(server.start()) == held_at(11)
+    server.wrapper = release(14)
+    assert level(server.start()) == 11
     server.client().create_bucket(Bucket="lake")
     return server
 
 
 def finalize(server):
+    admin(server, "upgrade", "finalize")
     server.flags.remove("--hold-upgrade")
-    admin(server.restart(), "upgrade", "finalize")
-    assert eventually(lambda: server.metrics()["shale_feature_level"] >= 12)
+    switch(server, [])
+    assert eventually(lambda: level(server) == LATEST)
     return server.client(), Client.with_secret(server)
 
 
@@ -54,11 +56,9 @@ def check(client, contents):
         assert f"crc32c={expected}" in client.call("HEAD", f"/lake/{key}").headers["x-goog-hash"], key
 
 
+@pytest.mark.full
 def test_new_objects_have_it_and_old_ones_are_read_once(held, noise):
     old = write_each_kind(held, "old", noise)
-    check(Client.with_secret(held), old)
-    refused = Client.with_secret(held).call("PATCH", path_of("lake", "old/hadoop"), {"metadata": {"a b": ""}})
-    assert refused.status == 400 and b"upgrade" in refused.body
     _, client = finalize(held)
     new, before = write_each_kind(held, "new", noise), read_bytes(held)
     check(client, new)

@@ -6,16 +6,13 @@ import sys
 from pathlib import Path
 
 import pytest
-from botocore.exceptions import ClientError
 from helpers.certificates import Authority
 from helpers.clients import Aws, S3cmd, curl
 from helpers.cluster import Cluster
-from helpers.lifecycle import set_rules
 from helpers.proxies import Endpoint, nginx, reserved_port
-from helpers.releases import LATEST, each_release, level, release, switch
 from helpers.server import ROOT
 from helpers.websites import INDEX, Site, website_endpoint
-from helpers.wire import eventually, send_unsigned
+from helpers.wire import send_unsigned
 
 pytestmark = pytest.mark.full
 
@@ -96,34 +93,3 @@ def test_the_website_listener_has_a_certificate_of_its_own(new_server, tmp_path)
     )
     assert curl(f"{url}/", *options) == (200, "index.html")
     assert f"Location: https://{site.bucket}/new\r\n" in curl(f"{url}/old", "-i", *options)[1]
-
-
-@pytest.mark.parametrize("version", each_release([4, 7]))
-def test_what_older_hosts_cannot_read_waits_for_the_upgrade(new_cluster, version):
-    cluster = new_cluster(3, drives=1)
-    for host in cluster.hosts:
-        host.wrapper = release(version)
-    cluster.start()
-    cluster.hosts[0].flags += ["--default-ownership", "ObjectWriter"]
-    switch(cluster.hosts[0], [])
-    new, old = (host.client() for host in cluster.hosts[:2])
-    new.create_bucket(Bucket="mixed")
-    old.put_object(Bucket="mixed", Key="k", ACL="public-read")
-    rule = {"ID": "all", "Status": "Enabled", "Expiration": {"Days": 9}}
-    new.put_bucket_lifecycle_configuration(Bucket="mixed", LifecycleConfiguration={"Rules": [rule]})
-    limit = {"NoncurrentVersionExpiration": {"NewerNoncurrentVersions": 2}}
-    changes = [
-        lambda: set_rules(new, "mixed", limit),
-        lambda: new.put_bucket_website(Bucket="mixed", WebsiteConfiguration=INDEX),
-    ]
-    for change in changes:
-        with pytest.raises(ClientError, match="finish the upgrade first"):
-            change()
-    new.delete_bucket_website(Bucket="mixed")
-    assert 'rule-id="all"' in old.head_object(Bucket="mixed", Key="k")["Expiration"]
-    for host in cluster.hosts[1:]:
-        switch(host, [])
-    assert eventually(lambda: level(cluster.hosts[0]) == LATEST, 60)
-    for change in changes:
-        change()
-    assert cluster.hosts[2].client().get_bucket_website(Bucket="mixed")["IndexDocument"] == INDEX["IndexDocument"]

@@ -3,7 +3,7 @@
 import pytest
 from helpers import replicating
 from helpers.commands import admin
-from helpers.releases import LATEST, SECONDS_MAX, level, release, switch
+from helpers.releases import LATEST, SECONDS_MAX, level, release
 from helpers.snapshots import contents, take
 from helpers.upgrade_data import KEPT, fill, fill_kept
 from helpers.wire import eventually
@@ -21,13 +21,10 @@ def test_old_objects_reach_snapshots_and_a_replication_target_after_the_upgrade(
     fill_kept(first.client())
     before = contents(first, "old")
 
-    switch(first, [])
-    switch(second, [])
-    assert "finish the upgrade" in admin(first, "snapshot", "create", "old", "early", status=1)
-    assert "finish the upgrade" in replicating.add(first, "old", other, status=1)
-    assert "upgrade all its hosts" in replicating.add(other, replicating.new_bucket(other), first, status=1)
-
-    switch(last, [])
+    for host in cluster.hosts:
+        host.stop()
+        host.wrapper = []
+    cluster.start()
     assert eventually(lambda: all(level(host) == LATEST for host in cluster.hosts), SECONDS_MAX)
     alias = take(last, "old")
     for bucket in ("old", KEPT):

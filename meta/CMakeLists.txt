@@ -48,7 +48,7 @@ shale_library(meta
             client_access_history.c
             client_cuts.c client_points.c client_retained.c client_setting_put.c
             client_prefix_rename.c client_rename.c client_rename_settle.c rename_task.c
-            client_prefix_across.c iterators.c client_paths.c client_paths_legacy.c
+            client_prefix_across.c iterators.c client_paths.c
             client_bucket_snapshot.c client_replication.c sweep_task.c
     USES meta_group PkgConfig::CRYPTO
     EXPORTS meta_headers)

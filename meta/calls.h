@@ -100,7 +100,8 @@ enum err client_query_unlocked(struct io *io, struct meta_client *client,
 struct key_list_query;
 enum err client_list_in(struct io *io, struct meta_client *client, const struct key_range *range,
                         struct key_list_query *query);
-/* ERR_UNSUPPORTED: the cluster's feature level is lower. */
+/* ERR_UNSUPPORTED: the cluster's feature level is lower. Up to the floor nothing is read, because
+ * every peer supports that. */
 enum err client_require_level(struct io *io, struct meta_client *client, uint32_t required);
 /* The same for a kind of configuration, in a command or query that an older host would refuse. */
 enum err client_require_config(struct io *io, struct meta_client *client,

@@ -2,7 +2,6 @@
 #include "meta/client.h"
 #include "install_calls.h"
 #include "meta/events.h"
-#include "meta/features.h"
 #include "query_access.h"
 #include "query_bucket.h"
 #include "runtime/deadline.h"
@@ -58,7 +57,7 @@ static enum err bucket_finish_create(struct io *io, struct meta_client *client,
     uint64_t id = row->bucket.id;
     struct command open = {.type = COMMAND_BUCKET_OPEN, .bucket = {.name = bucket->name, .id = id}};
     TRY(client_command_installed(io, client, &open, id));
-    /* COMMAND_BUCKET_TAKE has not recorded the settings, but its owner's retry has them again. */
+    /* Before format 12 the row did not record the settings, but its owner's retry has them. */
     bool configures = row->attempt != BUCKET_ATTEMPT_CONFIGURED &&
                       slice_equal_text(bucket->owner, row->bucket.owner);
     for (unsigned kind = 1; configures && kind <= INITIAL_CONFIG_KIND_MAX; kind++) {
@@ -72,13 +71,7 @@ static enum err bucket_finish_create(struct io *io, struct meta_client *client,
 static enum err bucket_take_name(struct io *io, struct meta_client *client,
                                  const struct new_bucket *bucket, struct result *out_result)
 {
-    uint32_t level = 0;
-    TRY(meta_feature_level(io, client, &level));
     struct command command = {.type = COMMAND_BUCKET_CREATE, .new_bucket = *bucket};
-    if (!level_has(level, FEATURE_INITIAL_SETTINGS))
-        command = (struct command){
-            .type = COMMAND_BUCKET_TAKE,
-            .bucket = {bucket->name, bucket->owner, bucket->region, .group = META_ROOT_GROUP}};
     for (unsigned i = 0; i < BUCKET_ATTEMPTS; i++) {
         enum err err = client_propose(io, client, &command, out_result);
         /* Only a refusal is repeated, so the call cannot meet its own row (I311). */
@@ -124,10 +117,6 @@ enum err meta_bucket_finish_creations(struct io *io, struct meta_client *client)
 {
     enum { BUCKETS_MAX = 256, WAIT_MS = 5000 }; /* a range may be down */
     struct bucket_list_query query = {.max = BUCKETS_MAX};
-    uint32_t level = 0;
-    TRY(meta_feature_level(io, client, &level));
-    if (!level_has(level, FEATURE_SITE_CUTS))
-        return OK;
     TRY(client_query(io, client, &unfinished_buckets_query, &query));
     AUTO(bucket_page) page = query.page;
     for (uint32_t i = 0; i < page->count; i++) {
@@ -159,7 +148,6 @@ enum err meta_bucket_class_put(struct io *io, struct meta_client *client, uint64
                                uint8_t storage_class)
 {
     assert(storage_class < STORAGE_CLASS_COUNT);
-    TRY(client_require_level(io, client, FEATURE_STORAGE_CLASSES));
     struct slice value = slice_of(&storage_class, storage_class == STORAGE_CLASS_STANDARD ? 0 : 1);
     return meta_bucket_config_put(io, client, bucket_id, BUCKET_CONFIG_CLASS, value);
 }
@@ -168,10 +156,8 @@ enum err meta_bucket_splits_find(struct io *io, struct meta_client *client, uint
                                  enum bucket_splits *out_splits)
 {
     AUTO_VALUE(bytes) value = {.max = META_BUCKET_CONFIG_BYTES_MAX};
-    enum err err = client_require_level(io, client, FEATURE_RENAME);
-    if (err == OK)
-        err = meta_bucket_config_find(io, client, bucket_id, BUCKET_CONFIG_SPLITS, &value);
-    if (err != ERR_UNSUPPORTED && err != ERR_NOT_FOUND)
+    enum err err = meta_bucket_config_find(io, client, bucket_id, BUCKET_CONFIG_SPLITS, &value);
+    if (err != ERR_NOT_FOUND)
         TRY(err);
     *out_splits = value.bytes > 0 ? (enum bucket_splits)value.data[0] : SPLITS_BY_DEFAULT;
     return OK;
@@ -181,7 +167,6 @@ enum err meta_bucket_splits_put(struct io *io, struct meta_client *client, uint6
                                 enum bucket_splits splits)
 {
     uint8_t value = (uint8_t)splits;
-    TRY(client_require_level(io, client, FEATURE_RENAME));
     return meta_bucket_config_put(io, client, bucket_id, BUCKET_CONFIG_SPLITS,
                                   slice_of(&value, splits != SPLITS_BY_DEFAULT));
 }

@@ -3,7 +3,6 @@
 #include "base/encode.h"
 #include "base/hmac.h"
 #include "calls.h"
-#include "meta/features.h"
 #include "meta/key_options.h"
 #include "meta/secrets.h"
 #include "query_access.h"
@@ -42,11 +41,8 @@ enum err meta_access_put(struct io *io, struct meta_client *client, enum access_
 static enum err replace(struct io *io, struct meta_client *client, enum access_kind kind,
                         struct slice name, struct slice expected, struct slice value)
 {
-    uint32_t level = 0;
-    TRY(meta_feature_level(io, client, &level));
     struct command command = {
-        .type = level_has(level, FEATURE_CONDITIONAL_ACCESS) ? COMMAND_ACCESS_REPLACE
-                                                             : COMMAND_ACCESS_PUT,
+        .type = COMMAND_ACCESS_REPLACE,
         .access = {.kind = kind, .name = name, .value = value, .expected = expected},
     };
     return client_command(io, client, &command);
@@ -105,8 +101,6 @@ enum err meta_key_replace(struct io *io, struct meta_client *client, const struc
                           struct slice options, struct slice expected)
 {
     AUTO_VALUE(bytes) value = {.max = META_ACCESS_VALUE_BYTES_MAX};
-    if (options.bytes > 0)
-        TRY(client_require_level(io, client, FEATURE_KEY_OPTIONS));
     TRY(encode_key(io, client, key, options, &value));
     return replace(io, client, ACCESS_KEY, slice_of_text(key->access_key), expected,
                    bytes_slice(&value));

@@ -2,7 +2,6 @@
 #include "client_backup.h"
 
 #include "calls.h"
-#include "meta/features.h"
 #include "meta/recovery.h"
 #include "query_cluster.h"
 #include "runtime/deadline.h"
@@ -86,11 +85,7 @@ enum err meta_holds_give_up(struct io *io, struct meta_client *client)
 enum err meta_catalog_read(struct io *io, struct meta_client *client, uint64_t known_index,
                            bool always, struct meta_catalog *catalog)
 {
-    uint32_t level = 0;
-    if (always)
-        TRY(meta_feature_level(io, client, &level));
-    struct catalog_query query = {.known_index = known_index,
-                                  .always = level_has(level, FEATURE_BACKUPS)};
+    struct catalog_query query = {.known_index = known_index, .always = always};
     TRY(client_query(io, client, &catalog_query, &query));
     memcpy(query.catalog.cluster_id, catalog->cluster_id, sizeof catalog->cluster_id);
     meta_catalog_deinit(catalog);

@@ -8,14 +8,12 @@
 
 #define ALL_KINDS (BUCKET_CONFIG_BIT(BUCKET_CONFIG_KIND_MAX + 1) - BUCKET_CONFIG_BIT(1))
 
-/* The callers check the level of earlier kinds, and only when they set them. */
-enum { FIRST_CHECKED_KIND = BUCKET_CONFIG_SNAPSHOTS };
+/* Earlier kinds are within the floor. */
+enum { FIRST_CHECKED_KIND = BUCKET_CONFIG_LIMITS + 1 };
 
 enum err client_require_config(struct io *io, struct meta_client *client,
                                enum bucket_config_kind kind)
 {
-    if ((int)kind < FIRST_CHECKED_KIND)
-        return OK;
     return client_require_level(io, client, bucket_setting_of(kind)->level);
 }
 

@@ -3,7 +3,6 @@
 
 #include "install_calls.h"
 #include "meta/catalog.h"
-#include "meta/features.h"
 #include "meta/recovery_points.h"
 #include "query_bucket.h"
 #include "query_snapshot.h"
@@ -226,11 +225,7 @@ enum err meta_snapshot_buckets(struct io *io, struct meta_client *client, struct
 {
     assert(max > 0 && max <= BUCKET_LIST_MAX);
     struct bucket_list_query query = {.after = after, .max = max};
-    enum err err = client_require_level(io, client, FEATURE_SNAPSHOTS);
-    if (err == ERR_UNSUPPORTED)
-        query.page = mem_new(struct bucket_page);
-    else
-        TRY(err == OK ? client_query(io, client, &snapshot_buckets_query, &query) : err);
+    TRY(client_query(io, client, &snapshot_buckets_query, &query));
     *out_page = query.page;
     return OK;
 }
@@ -288,7 +283,6 @@ enum err meta_snapshot_usage(struct io *io, struct meta_client *client, uint64_t
 {
     AUTO(snapshot_usage) usage = mem_alloc(sizeof *usage + list->count * sizeof usage->of[0]);
     struct usage_sweep sweep = {.bucket_id = bucket_id, .list = list, .usage = usage};
-    TRY(client_require_level(io, client, FEATURE_SNAPSHOTS));
     TRY(client_sweep_available(io, client, scope_start(bucket_id), scope_end(bucket_id), add_range,
                                skip_range, &sweep));
     *out_usage = TAKE(usage);

@@ -2,7 +2,6 @@
 #include "client_core.h"
 
 #include "meta/bucket_snapshots.h"
-#include "meta/features.h"
 #include "query_bounded.h"
 #include "query_cut.h"
 
@@ -98,34 +97,22 @@ static enum err note_response(struct meta_client *client, enum err err, bool che
     return err;
 }
 
-/* The level is not read for this: a host learns of an upgrade within moments, and until then an
- * event only lacks its origin. */
 static enum err encode_command(struct bytes *out, struct meta_client *client, uint64_t group,
                                const struct command *command, uint64_t site_generation)
 {
     struct command wrapped = *command;
     struct key_position position;
     wrapped.site_generation = site_generation;
-    if (client->has_origin && level_has(atomic_load(client_known_level(client)), FEATURE_EVENTS)) {
+    if (client->has_origin) {
         wrapped.has_origin = true;
         wrapped.origin = client->origin;
     }
     if (client->generation > command->generation && command_position(command, &position) &&
         position.bucket_id == client->generation_bucket_id)
-        wrapped.generation = client->generation; /* which proves its own level */
+        wrapped.generation = client->generation;
     if (group == META_ROOT_GROUP && wrapped.generation == 0)
-        wrapped.site_token = client->site_token; /* likewise */
+        wrapped.site_token = client->site_token;
     return command_encode(out, &wrapped);
-}
-
-/* I30. A split proves its own level, so a key range stays writable while the root is down. */
-static enum err check_level(struct io *io, struct meta_client *client, uint64_t group,
-                            const struct command *command)
-{
-    bool is_split = group != META_ROOT_GROUP || client_is_split(client);
-    uint32_t proven = is_split ? (uint32_t)FEATURE_RANGES : (uint32_t)FEATURE_LEVEL_4;
-    uint32_t required = command_level(command);
-    return required <= proven ? OK : client_require_level(io, client, required);
 }
 
 static enum err propose_once(struct io *io, struct meta_client *client, uint64_t group,
@@ -135,7 +122,7 @@ static enum err propose_once(struct io *io, struct meta_client *client, uint64_t
     AUTO_VALUE(bytes) encoded = {.max = ENTRY_BYTES_MAX};
     AUTO_VALUE(bytes) answer = {.max = RESULT_BYTES_MAX};
     struct meta_group *handle = NULL;
-    TRY(check_level(io, client, group, command));
+    TRY(client_require_level(io, client, command_level(command))); /* I30 */
     TRY(encode_command(&encoded, client, group, command, site_generation));
     TRY(client_reach(io, client, group, &handle));
     TRY(client_note_call(io, client, group,

@@ -40,12 +40,6 @@ static void merge_deinit(struct merge *merge)
     mem_free(merge->bucket_ids);
 }
 
-static enum err read_current(struct io *io, struct merge *merge)
-{
-    TRY(client_require_level(io, merge->batch.client, FEATURE_CATALOG_MERGE));
-    return meta_catalog_read(io, merge->batch.client, 0, true, &merge->current);
-}
-
 static struct catalog_diff compare(const struct merge *merge, struct row_key prefix)
 {
     return catalog_diff_of(&merge->current, merge->lost, prefix);
@@ -67,7 +61,7 @@ enum err meta_catalog_merge_layout(struct io *io, struct meta_client *client,
                                    const struct meta_catalog *catalog, bool *conflict)
 {
     AUTO_VALUE(merge) merge = merge_of(client, catalog, COMMAND_CATALOG_MERGE);
-    TRY(read_current(io, &merge));
+    TRY(meta_catalog_read(io, client, 0, true, &merge.current));
     TRY(add_new_rows(io, &merge, row_key_1(TABLE_SETTING, SETTING_CLASS_NAMES)));
     TRY(add_new_rows(io, &merge, row_key_1(TABLE_SETTING, SETTING_PROFILE)));
     TRY(add_new_rows(io, &merge, row_key_table(TABLE_VOLUME)));
@@ -159,7 +153,7 @@ enum err meta_catalog_merge_buckets(struct io *io, struct meta_client *client,
                                     const struct meta_catalog *catalog)
 {
     AUTO_VALUE(merge) merge = merge_of(client, catalog, COMMAND_CATALOG_MERGE);
-    TRY(read_current(io, &merge));
+    TRY(meta_catalog_read(io, client, 0, true, &merge.current));
     /* An older catalog may have brought a bucket back already. */
     TRY(add_new_rows(io, &merge, row_key_table(TABLE_BUCKET_CONFIG)));
     TRY(row_batch_finish(io, &merge.batch));
@@ -183,7 +177,7 @@ enum err meta_catalog_merge_unnamed(struct io *io, struct meta_client *client,
                                     const struct meta_catalog *catalog)
 {
     AUTO_VALUE(merge) merge = merge_of(client, catalog, COMMAND_CATALOG_MERGE);
-    TRY(read_current(io, &merge));
+    TRY(meta_catalog_read(io, client, 0, true, &merge.current));
     TRY(list_buckets(&merge, &merge.current));
     struct row_key prefix = row_key_table(TABLE_BUCKET);
     struct slice rows = bytes_slice(&catalog->rows);
@@ -258,7 +252,7 @@ static enum err merge_access(struct io *io, struct merge *merge, meta_user_check
 {
     /* From here on, no older catalog changes a row that the comparison finds equal. */
     TRY(row_batch_propose(io, &merge->batch));
-    TRY(read_current(io, merge));
+    TRY(meta_catalog_read(io, merge->batch.client, 0, true, &merge->current));
     TRY(list_buckets(merge, merge->lost));
     struct catalog_diff diff = compare(merge, row_key_table(TABLE_ACCESS));
     while (catalog_diff_next(&diff)) {
@@ -281,7 +275,6 @@ enum err meta_catalog_merge_access(struct io *io, struct meta_client *client,
     if (!level_has(meta_catalog_level(catalog), FEATURE_CATALOG_MERGE))
         return OK;
     AUTO_VALUE(merge) merge = merge_of(client, catalog, COMMAND_ACCESS_MERGE);
-    TRY(client_require_level(io, client, FEATURE_CATALOG_MERGE));
     enum err err = merge_access(io, &merge, check_user);
     return err == ERR_STALE ? OK : err;
 }
@@ -316,7 +309,6 @@ enum err meta_catalog_visit_ranges(struct io *io, struct meta_client *client,
                                    meta_catalog_visit_fn *visit, void *context, bool *out_skipped)
 {
     struct range_visit sweep = {.visit = visit, .context = context};
-    TRY(client_require_level(io, client, FEATURE_CATALOG_MERGE));
     TRY(client_sweep_available(io, client, KEY_POSITION_FIRST, KEY_POSITION_END, visit_range,
                                skip_range, &sweep));
     *out_skipped = sweep.has_skipped;

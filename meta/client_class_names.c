@@ -2,7 +2,6 @@
 #include "meta/class_names.h"
 
 #include "client_core.h"
-#include "meta/features.h"
 #include "meta/settings.h"
 
 enum { NAMES_VERSION = 1, CUSTOM_MAX = STORAGE_CLASS_COUNT - STORAGE_CLASS_CUSTOM_MIN };
@@ -103,7 +102,6 @@ enum err meta_class_add(struct io *io, struct meta_client *client, struct slice 
         return OK;
     if (!class_name_is_valid(name))
         return FAIL(ERR_INVALID, "invalid storage class name");
-    TRY(client_require_level(io, client, FEATURE_STORAGE_CLASSES));
     /* Each round ends with one more name, ours or a rival's, so the loop ends. */
     for (;;) {
         AUTO_VALUE(bytes) stored = {.max = META_SETTING_BYTES_MAX};

@@ -2,7 +2,6 @@
 #include "meta/cuts.h"
 
 #include "install_calls.h"
-#include "meta/features.h"
 #include "query_cut.h"
 #include "runtime/deadline.h"
 
@@ -25,8 +24,6 @@ static void skip_range(const struct key_range *range, void *context)
 static enum err sweep_ranges(struct io *io, struct meta_client *client, uint64_t scope,
                              client_visit_fn *visit, struct cut_sweep *sweep)
 {
-    bool is_early = sweep->weighs || sweep->command.early_bytes != 0;
-    TRY(client_require_level(io, client, is_early ? FEATURE_EARLY_CHANGES : FEATURE_SITE_CUTS));
     return client_sweep_available(io, client, scope_start(scope), scope_end(scope), visit,
                                   skip_range, sweep);
 }
@@ -205,8 +202,6 @@ enum err meta_undo_run(struct io *io, struct meta_client *client,
                        const struct undo_request *request)
 {
     struct undo_request copy = *request;
-    if (copy.cancels)
-        TRY(client_require_level(io, client, FEATURE_DRILLS));
     return client_sweep(io, client, scope_start(copy.bucket_id), scope_end(copy.bucket_id),
                         undo_range, &copy);
 }
@@ -230,7 +225,6 @@ enum err meta_undo_count(struct io *io, struct meta_client *client,
                          struct undo_count *out_count)
 {
     struct undo_count_query sum = {.request = *request, .records_max = records_max};
-    TRY(client_require_level(io, client, request->cancels ? FEATURE_DRILLS : FEATURE_SITE_CUTS));
     TRY(client_sweep(io, client, scope_start(request->bucket_id), scope_end(request->bucket_id),
                      count_range, &sum));
     *out_count = sum.count;
@@ -244,7 +238,6 @@ enum err meta_undo_find(struct io *io, struct meta_client *client,
     if (client_check_key(version->key) != OK || version->stamp == 0 ||
         stamp_is_preserved(version->stamp))
         return ERR_NOT_FOUND;
-    TRY(client_require_level(io, client, FEATURE_SITE_CUTS));
     TRY(client_query(io, client, &undo_find_query, &query));
     *out_record = query.record;
     return OK;
@@ -260,8 +253,7 @@ enum err meta_point_version_find(struct io *io, struct meta_client *client,
     enum err err =
         meta_version_find(io, client, version->bucket_id, version->key, &ref, inline_too, &object);
     TRY(err == ERR_NOT_FOUND ? OK : err);
-    err = meta_undo_find(io, client, version, &ref.stamp);
-    TRY(err == ERR_UNSUPPORTED ? ERR_NOT_FOUND : err);
+    TRY(meta_undo_find(io, client, version, &ref.stamp));
     if (ref.stamp != 0) {
         ref.choice = VERSION_PRESERVED;
         object_free(TAKE(object));

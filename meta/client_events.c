@@ -2,7 +2,6 @@
 #include "meta/events.h"
 
 #include "install_calls.h"
-#include "meta/features.h"
 #include "query_event.h"
 #include "seal.h"
 #include "state_events.h"
@@ -78,8 +77,6 @@ enum err meta_event_target_put(struct io *io, struct meta_client *client,
         target->backlog_max > EVENT_BACKLOG_MAX || target->when_full > EVENT_FULL_DROP ||
         target->type < EVENT_TARGET_WEBHOOK || target->type > EVENT_TARGET_TYPE_MAX)
         return FAIL(ERR_INVALID, "invalid event target");
-    if (target->type >= EVENT_TARGET_KAFKA) /* any host may have to deliver */
-        TRY(client_require_level(io, client, FEATURE_BROKER_TARGETS));
     if (config.bytes > EVENT_TARGET_CONFIG_BYTES_MAX)
         return FAIL(ERR_LIMIT, "event target configuration too large bytes=%zu", config.bytes);
     AUTO_VALUE(bytes) sealed = {.max = EVENT_SEALED_BYTES_MAX};
@@ -265,7 +262,6 @@ enum err meta_event_rules_put(struct io *io, struct meta_client *client, uint64_
                               const struct event_rules *rules)
 {
     AUTO_VALUE(bytes) value = {.max = META_BUCKET_CONFIG_BYTES_MAX};
-    TRY(client_require_level(io, client, FEATURE_EVENTS));
     if (rules->count > 0)
         TRY(event_rules_encode(&value, rules));
     return meta_bucket_config_put(io, client, bucket_id, BUCKET_CONFIG_NOTIFICATION,

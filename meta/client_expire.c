@@ -2,7 +2,6 @@
 #include "meta/expire.h"
 
 #include "calls.h"
-#include "meta/features.h"
 
 #include <assert.h>
 
@@ -11,8 +10,6 @@ enum err meta_expire(struct io *io, struct meta_client *client,
 {
     assert(request->key.bytes > 0); /* it comes from a listing */
     assert(request->newer_min <= EXPIRE_NEWER_MAX);
-    if (request->kind == EXPIRE_IDLE_UPLOAD)
-        TRY(client_require_level(io, client, FEATURE_IDLE_UPLOADS));
     struct command command = {.type = COMMAND_EXPIRE, .expire = *request};
     return client_command(io, client, &command);
 }

@@ -113,40 +113,6 @@ static void note_led_group(void *context, uint64_t group, uint64_t applied, stru
     list->is_due = !list->is_empty;
 }
 
-struct survey {
-    struct free_cursor *cursor; /* NULL, or its lists with work become due */
-    bool has_foreign_rows;
-};
-
-static enum err survey_range(struct io *io, struct meta_client *client,
-                             const struct key_range *range, void *context)
-{
-    struct survey *survey = context;
-    struct collection_query query = {0};
-    TRY(client_query_in(io, client, range, &collection_query, &query));
-    survey->has_foreign_rows |= query.has_foreign_rows;
-    if (query.has_work && survey->cursor != NULL)
-        list_of(survey->cursor, range->group)->is_due = true;
-    return OK;
-}
-
-/* A leader of an earlier release leaves its list to the coordinator. */
-static enum err find_due_lists(struct io *io, struct round *round)
-{
-    struct meta_client *client = round->client;
-    TRY(group_visit_led(io, client->root, note_led_group, round));
-    if (!round->is_coordinator)
-        return OK;
-    enum err err = client_require_level(io, client, FEATURE_INCREMENTAL_GC);
-    if (err != ERR_UNSUPPORTED)
-        return err;
-    bool is_split = false;
-    TRY(ranges_are_split(io, client, &is_split));
-    struct survey survey = {.cursor = round->cursor};
-    return is_split ? ranges_visit_available(io, client, survey_range, &survey, &(bool){false})
-                    : OK;
-}
-
 /* --- reading --- */
 
 static void read_list(struct io *io, uint32_t index, void *context)
@@ -232,6 +198,15 @@ enum err meta_free_batch_done(struct io *io, struct meta_client *client, struct 
 
 /* --- blocks that another group may refer to --- */
 
+static enum err survey_range(struct io *io, struct meta_client *client,
+                             const struct key_range *range, void *has_foreign_rows)
+{
+    struct collection_query query = {0};
+    TRY(client_query_in(io, client, range, &collection_query, &query));
+    *(bool *)has_foreign_rows |= query.has_foreign_rows;
+    return OK;
+}
+
 /* A group gets foreign rows only from a split, which the directory records first. So the groups
  * need not be asked again until that has changed. */
 static enum err find_foreign_rows(struct io *io, const struct round *round, bool *out_has,
@@ -248,12 +223,13 @@ static enum err find_foreign_rows(struct io *io, const struct round *round, bool
         for (uint32_t i = 0; i < directory->count; i++)
             cursor->has_pending_split |= directory->entries[i].pending_child != 0;
     }
-    struct survey survey = {0};
+    bool has_foreign_rows = false;
     bool is_complete = true;
     if (!cursor->is_clean)
-        TRY(ranges_visit_available(io, round->client, survey_range, &survey, &is_complete));
-    *out_has = survey.has_foreign_rows;
-    *out_is_clean = is_complete && !survey.has_foreign_rows;
+        TRY(ranges_visit_available(io, round->client, survey_range, &has_foreign_rows,
+                                   &is_complete));
+    *out_has = has_foreign_rows;
+    *out_is_clean = is_complete && !has_foreign_rows;
     cursor->is_clean = *out_is_clean && !cursor->has_pending_split;
     return OK;
 }
@@ -375,7 +351,7 @@ enum err meta_free_batch_read(struct io *io, struct meta_client *client, struct 
         list->left_count = 0;
     }
     if (which == FREE_ROUND_FIRST)
-        TRY(find_due_lists(io, &round));
+        TRY(group_visit_led(io, client->root, note_led_group, &round));
     for (uint32_t i = 0; i < cursor->count; i++)
         batch->list_count += cursor->lists[i].is_due;
     if (batch->list_count == 0)

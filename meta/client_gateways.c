@@ -3,7 +3,6 @@
 
 #include "base/mem.h"
 #include "calls.h"
-#include "meta/features.h"
 #include "meta/settings.h"
 
 #include <assert.h>
@@ -85,7 +84,6 @@ static enum err swap(struct io *io, struct meta_client *client, uint32_t slot,
         assert(!from->expired || to->expired); /* I81 */
     AUTO_VALUE(bytes) before = {.max = META_SETTING_BYTES_MAX};
     AUTO_VALUE(bytes) after = {.max = META_SETTING_BYTES_MAX};
-    TRY(client_require_level(io, client, FEATURE_GATEWAYS));
     encode(from, &before);
     encode(to, &after);
     struct slice expected = bytes_slice(&before);

@@ -3,7 +3,6 @@
 
 #include "install_calls.h"
 #include "meta/catalog.h"
-#include "meta/features.h"
 #include "query_install.h"
 #include "state_events.h"
 
@@ -226,20 +225,9 @@ enum err client_command_installed(struct io *io, struct meta_client *client,
 
 /* --- for others --- */
 
-/* Hosts below this level know neither the queries nor the commands, and nothing has split. */
-static enum err may_have_split(struct io *io, struct meta_client *client, bool *out_may)
-{
-    uint32_t level = 0;
-    TRY(meta_feature_level(io, client, &level));
-    *out_may = level_has(level, FEATURE_RANGES);
-    return OK;
-}
-
 enum err meta_install_bucket(struct io *io, struct meta_client *client, uint64_t bucket_id)
 {
-    bool may = false;
-    TRY(may_have_split(io, client, &may));
-    return may ? client_install(io, client, bucket_id) : OK;
+    return client_install(io, client, bucket_id);
 }
 
 enum err meta_install_cluster(struct io *io, struct meta_client *client)
@@ -249,10 +237,8 @@ enum err meta_install_cluster(struct io *io, struct meta_client *client)
 
 enum err meta_install_all(struct io *io, struct meta_client *client)
 {
-    bool more = false;
-    TRY(may_have_split(io, client, &more));
     struct command command = {.type = COMMAND_INSTALL_ALL, .scope = {.scope = CLUSTER_SCOPE}};
-    while (more) {
+    for (bool more = true; more;) {
         struct result result;
         TRY(client_propose(io, client, &command, &result));
         more = result.written.stamp > command.scope.scope;
@@ -287,9 +273,7 @@ static enum err resume_scope(struct io *io, struct meta_client *client, uint64_t
 static enum err resume_all(struct io *io, struct meta_client *client, uint32_t *pending)
 {
     AUTO_VALUE(pass) pass = {.is_complete = true};
-    bool more = false;
-    wait_for_root(io);
-    TRY(may_have_split(io, client, &more));
+    bool more = true;
     for (uint64_t first = CLUSTER_SCOPE; more;) {
         struct pending_scopes_query query = {.first = first};
         wait_for_root(io);

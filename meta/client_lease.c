@@ -5,7 +5,6 @@
  * leases at a time, so that they cost each group one entry. */
 #include "all_ranges.h"
 #include "meta/collection.h"
-#include "meta/features.h"
 #include "query_references.h"
 
 enum { STALE_ROUNDS_MAX = 16384 };
@@ -52,16 +51,7 @@ static enum err mark_closing(struct io *io, struct meta_client *client,
                              struct command_leases leases)
 {
     struct command command = {.type = COMMAND_LEASES_CLOSING, .leases = leases};
-    enum err err = client_command(io, client, &command);
-    if (err != ERR_UNSUPPORTED)
-        return err;
-    for (uint32_t i = 0; i < leases.count; i++) {
-        command =
-            (struct command){.type = COMMAND_LEASE_CLOSING,
-                             .lease = {.volume = leases.of[i].volume, .from = leases.of[i].from}};
-        TRY(client_command(io, client, &command));
-    }
-    return OK;
+    return client_command(io, client, &command);
 }
 
 struct refusal {
@@ -91,13 +81,6 @@ static enum err finish_closing(struct io *io, struct meta_client *client,
 /* ERR_MOVED: the root has split, and the leases may still be open. */
 static enum err close_page(struct io *io, struct meta_client *client, struct command_leases leases)
 {
-    enum err err = client_require_level(io, client, FEATURE_RANGES);
-    if (err == ERR_UNSUPPORTED) { /* the commands for many leases came with key ranges */
-        for (uint32_t i = 0; i < leases.count; i++)
-            TRY(lease_close(io, client, leases.of[i].volume, leases.of[i].from));
-        return OK;
-    }
-    TRY(err);
     bool is_split = false;
     TRY(ranges_are_split(io, client, &is_split));
     if (is_split)
@@ -179,10 +162,7 @@ enum err meta_lease_close_available(struct io *io, struct meta_client *client, u
     if (is_closing)
         err = advance_all(io, client, (struct lease_filter){.volume = volume}, LEASE_CLOSING,
                           &(uint32_t){0});
-    if (out_is_closed == NULL)
-        return err;
-    if (err != OK &&
-        (!is_closing || client_require_level(io, client, FEATURE_REPAIR_WITHOUT_RANGE) != OK))
+    if (out_is_closed == NULL || (err != OK && !is_closing))
         return err;
     *out_is_closed = err == OK;
     return OK;

@@ -8,7 +8,6 @@
 #include "list_prefix.h"
 #include "meta/best_effort_list.h"
 #include "meta/bucket_snapshots.h"
-#include "meta/features.h"
 #include "meta/open_files.h"
 #include "query_bucket.h"
 #include "query_object.h"
@@ -172,7 +171,6 @@ static enum err list_snapshot(struct io *io, struct meta_client *client,
     AUTO(list_page) page = mem_new(struct list_page);
     struct list_query rest = *query;
     struct key_bound after;
-    TRY(client_require_level(io, client, FEATURE_SNAPSHOTS));
     for (bool continues = true; continues;) { /* `after` rises */
         AUTO(list_page) more = NULL;
         AUTO(list_page) before = TAKE(page);
@@ -200,7 +198,6 @@ enum err meta_snapshot_diff(struct io *io, struct meta_client *client,
                             const struct list_query *query, uint64_t compared,
                             struct list_page **out_page)
 {
-    TRY(client_require_level(io, client, FEATURE_SNAPSHOTS));
     struct key_list_query keys = {.subject = LIST_CHANGES, .list = *query, .compared = compared};
     return list_keys(io, client, &keys, NULL, out_page);
 }
@@ -214,7 +211,6 @@ enum err meta_version_list(struct io *io, struct meta_client *client,
 enum err meta_preserved_list(struct io *io, struct meta_client *client,
                              const struct list_query *query, struct list_page **out_page)
 {
-    TRY(client_require_level(io, client, FEATURE_SITE_HISTORY));
     return list(io, client, LIST_PRESERVED, query, NULL, out_page);
 }
 
@@ -227,12 +223,7 @@ enum err meta_upload_list(struct io *io, struct meta_client *client, const struc
 enum err meta_open_file_list(struct io *io, struct meta_client *client,
                              const struct list_query *query, struct list_page **out_page)
 {
-    uint32_t level = 0;
-    TRY(meta_feature_level(io, client, &level));
-    if (level_has(level, FEATURE_OPEN_FILES))
-        return list(io, client, LIST_OPEN_FILES, query, NULL, out_page);
-    *out_page = mem_new(struct list_page);
-    return OK;
+    return list(io, client, LIST_OPEN_FILES, query, NULL, out_page);
 }
 
 enum err meta_version_list_available(struct io *io, struct meta_client *client,
@@ -253,12 +244,8 @@ enum err meta_version_list_range(struct io *io, struct meta_client *client,
                                  const struct list_query *query, bool *skipped,
                                  struct list_page **out_page, struct key_bound *out_next)
 {
-    struct key_list_query keys = {.subject = LIST_VERSIONS, .list = *query};
-    uint32_t level = 0;
-    if (query->with_preserved)
-        TRY(meta_feature_level(io, client, &level));
-    if (level_has(level, FEATURE_SNAPSHOTS))
-        keys.subject = LIST_STORED;
+    struct key_list_query keys = {.subject = query->with_preserved ? LIST_STORED : LIST_VERSIONS,
+                                  .list = *query};
     struct key_bound end;
     set_first(out_next, query);
     set_behind_prefix(&end, query->bucket_id, query->prefix);

@@ -4,7 +4,6 @@
 #include "meta/append.h"
 #include "meta/bucket_lookup.h"
 #include "meta/chunks.h"
-#include "meta/features.h"
 #include "meta/prefix_crc.h"
 #include "query_object.h"
 #include <assert.h>
@@ -42,20 +41,14 @@ static enum err check_sums(const struct object_etag *etag, const struct object_c
 
 /* An ETag of more parts than can exist is no version's: the condition cannot hold, and the entry
  * could not carry it. */
-static enum err check_conditions(struct io *io, struct meta_client *client,
-                                 const struct write_conditions *conditions)
+static enum err check_conditions(const struct write_conditions *conditions)
 {
-    if (conditions->kind == CONDITION_IMPORT)
-        return client_require_level(
-            io, client, conditions->import.is_repair ? FEATURE_IMPORT_REPAIR : FEATURE_IMPORTS);
-    if (conditions->kind == CONDITION_UNCHANGED)
-        return client_require_level(io, client, FEATURE_MUTABLE_ATTRIBUTES);
     if (conditions->kind == CONDITION_ETAG && conditions->etag.part_count > META_PARTS_MAX)
         return FAIL(ERR_PRECONDITION, "ETag has too many parts to match");
     return OK;
 }
 
-static enum err check_put(struct io *io, struct meta_client *client, const struct object_put *put)
+static enum err check_put(const struct object_put *put)
 {
     TRY(client_check_key(put->key));
     TRY(check_attributes(put->attributes, put->tags));
@@ -70,8 +63,6 @@ static enum err check_put(struct io *io, struct meta_client *client, const struc
     for (uint32_t i = 0; i < put->block_count; i++) {
         if (put->leases[i].volume != put->blocks[i].id.volume)
             return FAIL(ERR_INVALID, "lease belongs to another placement group");
-        if (put->blocks[i].framed)
-            TRY(client_require_level(io, client, FEATURE_COMPRESSION));
     }
     return OK;
 }
@@ -152,7 +143,7 @@ enum err client_describe_put(struct io *io, struct meta_client *client,
                              const struct object_put *put, struct command *command,
                              struct command_put *out_put)
 {
-    TRY(check_put(io, client, put));
+    TRY(check_put(put));
     if (put->encryption.bytes > META_ENCRYPTION_BYTES_MAX)
         return FAIL(ERR_LIMIT, "envelope too large bytes=%zu", put->encryption.bytes);
     *out_put = put_command(command->type, put).put;
@@ -168,8 +159,8 @@ enum err client_describe_put(struct io *io, struct meta_client *client,
 enum err meta_object_put(struct io *io, struct meta_client *client, const struct object_put *put,
                          struct object_written *out_written)
 {
-    TRY(check_conditions(io, client, &put->conditions));
-    TRY(check_put(io, client, put));
+    TRY(check_conditions(&put->conditions));
+    TRY(check_put(put));
     bool is_protected = object_is_protected(&put->protection);
     struct command command =
         put_command(is_protected ? COMMAND_OBJECT_PUT_PROTECTED : COMMAND_OBJECT_PUT, put);
@@ -187,7 +178,7 @@ enum err meta_object_append(struct io *io, struct meta_client *client,
                             const struct object_append *append, struct object_written *out_written)
 {
     assert(append->part_number <= META_PARTS_MAX);
-    TRY(check_conditions(io, client, &append->put.conditions));
+    TRY(check_conditions(&append->put.conditions));
     TRY(check_sums(&append->etag, &append->checksum));
     AUTO_VALUE(command)
     command = {.type = COMMAND_APPEND,
@@ -209,7 +200,7 @@ enum err meta_object_copy(struct io *io, struct meta_client *client, const struc
     TRY(check_attributes(copy->attributes, copy->tags));
     TRY(check_acl(copy->protection.acl));
     TRY(check_sums(&copy->etag, &copy->checksum));
-    TRY(check_conditions(io, client, &copy->conditions));
+    TRY(check_conditions(&copy->conditions));
     if (client_separates(client, (struct key_position){copy->bucket_id, copy->key},
                          (struct key_position){copy->source_bucket_id, copy->source_key}))
         return ERR_MOVED;
@@ -220,6 +211,7 @@ enum err meta_object_copy(struct io *io, struct meta_client *client, const struc
         .copy = {.source_bucket_id = copy->source_bucket_id,
                  .source_key = copy->source_key,
                  .source_stamp = copy->source_stamp,
+                 .source_serial = copy->source_serial,
                  .bucket_id = copy->bucket_id,
                  .key = copy->key,
                  .conditions = copy->conditions,
@@ -231,11 +223,6 @@ enum err meta_object_copy(struct io *io, struct meta_client *client, const struc
                  .etag = copy->etag,
                  .protection = copy->protection},
     };
-    uint32_t level = 0;
-    if (copy->source_serial != 0)
-        TRY(meta_feature_level(io, client, &level));
-    if (level_has(level, FEATURE_IMPORT_REPAIR))
-        command.copy.source_serial = copy->source_serial;
     set_class(copy->storage_class, COMMAND_OBJECT_COPY_CLASS, &command,
               &command.copy.storage_class);
     return propose_written(io, client, &command, out_written);
@@ -278,17 +265,12 @@ enum err meta_object_attributes_put(struct io *io, struct meta_client *client, u
 {
     TRY(client_check_key(key));
     TRY(check_attributes(attributes, slice_of(NULL, 0)));
-    TRY(check_conditions(io, client, conditions));
+    TRY(check_conditions(conditions));
     struct command command = {
         .type = COMMAND_OBJECT_ATTRIBUTES,
         .attributes = {bucket_id, key, *conditions, attributes},
     };
     return client_command(io, client, &command);
-}
-
-bool meta_stores_prefix_crc(struct meta_client *client)
-{
-    return level_has(atomic_load(client_known_level(client)), FEATURE_PREFIX_CRC);
 }
 
 enum err meta_version_extend_crc(struct io *io, struct meta_client *client,
@@ -326,7 +308,7 @@ enum err meta_version_delete(struct io *io, struct meta_client *client, uint64_t
                              struct version_deleted *out_deleted)
 {
     TRY(client_check_key(key));
-    TRY(check_conditions(io, client, conditions));
+    TRY(check_conditions(conditions));
     struct command command = {
         .type = ref->choice == VERSION_CURRENT ? COMMAND_OBJECT_DELETE : COMMAND_VERSION_DELETE,
         .delete = {.bucket_id = bucket_id, .key = key, .conditions = *conditions, .ref = *ref},
@@ -435,7 +417,7 @@ enum err meta_upload_create(struct io *io, struct meta_client *client,
     TRY(client_check_key(create->key));
     TRY(check_attributes(create->attributes, create->tags));
     TRY(check_acl(create->protection.acl));
-    TRY(check_conditions(io, client, &create->conditions));
+    TRY(check_conditions(&create->conditions));
     bool is_protected = object_is_protected(&create->protection);
     struct command command = {
         .type = is_protected ? COMMAND_UPLOAD_CREATE_PROTECTED : COMMAND_UPLOAD_CREATE,
@@ -473,34 +455,23 @@ enum err meta_part_put(struct io *io, struct meta_client *client, uint64_t uploa
                        uint32_t part_number, const struct object_put *put,
                        struct object_written *out_written)
 {
-    TRY(check_put(io, client, put));
+    TRY(check_put(put));
     if ((part_number == 0 && put->encryption.bytes == 0) || part_number > META_PARTS_MAX)
         return FAIL(ERR_INVALID, "invalid part number=%u", part_number);
     struct command command = put_command(COMMAND_PART_PUT, put);
     command.put.upload_id = upload_id;
     command.put.part_number = part_number;
-    if (put->conditions.kind == CONDITION_ABSENT) {
-        TRY(client_require_level(io, client, FEATURE_CONDITIONAL_PARTS));
+    if (put->conditions.kind == CONDITION_ABSENT)
         command.put.conditions.kind = CONDITION_ABSENT;
-    }
     TRY(set_encryption(put->encryption, COMMAND_PART_PUT_ENCRYPTED, &command,
                        &command.put.encryption));
     return propose_put(io, client, &command, put, out_written);
 }
 
-static bool is_across_ranges(struct meta_client *client, const struct part_copy *copy)
+bool meta_part_copy_is_possible(struct meta_client *client, const struct part_copy *copy)
 {
-    return client_separates(client, (struct key_position){copy->bucket_id, copy->key},
-                            (struct key_position){copy->source_bucket_id, copy->source_key});
-}
-
-enum err meta_part_copy_is_possible(struct io *io, struct meta_client *client,
-                                    const struct part_copy *copy, bool *out_possible)
-{
-    uint32_t level = 0;
-    TRY(meta_feature_level(io, client, &level));
-    *out_possible = level_has(level, FEATURE_SHARED_PARTS) && !is_across_ranges(client, copy);
-    return OK;
+    return !client_separates(client, (struct key_position){copy->bucket_id, copy->key},
+                             (struct key_position){copy->source_bucket_id, copy->source_key});
 }
 
 enum err meta_part_copy(struct io *io, struct meta_client *client, const struct part_copy *copy,
@@ -510,7 +481,7 @@ enum err meta_part_copy(struct io *io, struct meta_client *client, const struct 
     TRY(client_check_key(copy->source_key));
     TRY(client_check_key(copy->key));
     TRY(check_sums(&copy->etag, &copy->checksum));
-    if (is_across_ranges(client, copy))
+    if (!meta_part_copy_is_possible(client, copy))
         return ERR_MOVED;
     struct command command = {.type = COMMAND_PART_COPY, .part_copy = *copy};
     return propose_written(io, client, &command, out_written);
@@ -535,7 +506,7 @@ enum err meta_upload_complete(struct io *io, struct meta_client *client,
 {
     TRY(client_check_key(complete->key));
     TRY(check_sums(&complete->etag, &complete->checksum));
-    TRY(check_conditions(io, client, &complete->conditions));
+    TRY(check_conditions(&complete->conditions));
     if (complete->part_count == 0 || complete->part_count > META_PARTS_MAX)
         return FAIL(ERR_INVALID, "invalid completion parts=%u", complete->part_count);
     struct command command = {

@@ -20,7 +20,6 @@ static enum err build_in_range(struct io *io, struct meta_client *client,
 
 enum err meta_pack_queue_build(struct io *io, struct meta_client *client)
 {
-    TRY(client_require_level(io, client, FEATURE_PACKS));
     bool has_stepped = false;
     bool is_complete = false;
     TRY(ranges_visit_available(io, client, build_in_range, &has_stepped, &is_complete));

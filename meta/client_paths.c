@@ -3,7 +3,6 @@
 
 #include "client_core.h"
 #include "install_calls.h"
-#include "meta/features.h"
 #include "query_paths.h"
 
 enum { READINGS_MAX = 16, CLAIMS_MAX = 64, CLAIM_PAUSE_MS = 4 };
@@ -74,13 +73,6 @@ static enum err await_lock(struct io *io, struct meta_client *client, uint64_t g
 
 static enum err read_unlocked(struct io *io, struct meta_client *client, struct path_survey *survey)
 {
-    uint32_t level = 0;
-    TRY(meta_feature_level(io, client, &level));
-    if (!level_has(level, FEATURE_PATHS)) {
-        for (uint32_t i = 0; i < survey->count; i++)
-            TRY(client_find_path_by_lookups(io, client, survey->bucket_id, &survey->paths[i]));
-        return OK;
-    }
     for (unsigned attempts = 0;;) {
         uint64_t group = 0;
         TRY(read_stable(io, client, survey, &group));
@@ -215,12 +207,7 @@ enum err client_propose_guarded(struct io *io, struct meta_client *client, uint6
                                 const struct command *command, struct result *out_result)
 {
     struct key_position position;
-    if (command_takes_guard(command) && command_position(command, &position)) {
-        uint32_t level = 0;
-        TRY(meta_feature_level(io, client, &level));
-        if (level_has(level, FEATURE_PATHS))
-            return propose_with_guard(io, client, group, position.bucket_id, *command, out_result);
-        TRY(client_check_guard(io, client, position.bucket_id));
-    }
+    if (command_takes_guard(command) && command_position(command, &position))
+        return propose_with_guard(io, client, group, position.bucket_id, *command, out_result);
     return client_propose_to(io, client, group, command, out_result);
 }

@@ -3,7 +3,6 @@
 
 #include "client_core.h"
 #include "install_calls.h"
-#include "meta/features.h"
 #include "meta/iterators.h"
 #include "path_calls.h"
 #include "query_prefix_rename.h"
@@ -199,14 +198,11 @@ enum err meta_prefix_stage(struct io *io, struct meta_client *client, uint64_t l
 {
     AUTO_VALUE(command)
     command = {.type = COMMAND_PREFIX_STAGE,
-               .across = {.intent = copy->intent,
+               .across = {.request.source_stamp = copy->source_stamp,
+                          .intent = copy->intent,
                           .modified_ms = copy->modified_ms,
                           .has_parts = copy->has_parts,
                           .prefix_lock = lock}};
-    uint32_t level = 0;
-    TRY(meta_feature_level(io, client, &level));
-    if (level_has(level, FEATURE_REPLICA_REPAIR))
-        command.across.request.source_stamp = copy->source_stamp;
     TRY(client_describe_put(io, client, &copy->put, &command, &command.across.put));
     return client_command(io, client, &command);
 }
@@ -374,7 +370,6 @@ enum err meta_prefix_rename_across(struct io *io, struct meta_client *client,
 {
     if (!prefix_rename_is_valid(request) || prefix_is_deleted(request))
         return FAIL(ERR_INVALID, "invalid rename of a prefix");
-    TRY(client_require_level(io, client, FEATURE_RENAME));
     return client_prefix_across(io, client, request, examine, copy, context, &(uint64_t){0});
 }
 

@@ -2,7 +2,6 @@
 #include "meta/prefix_rename.h"
 
 #include "client_core.h"
-#include "meta/features.h"
 #include "meta/iterators.h"
 #include "meta/open_files.h"
 #include "path_calls.h"
@@ -208,7 +207,6 @@ enum err meta_prefix_rename(struct io *io, struct meta_client *client,
 {
     if (!prefix_rename_is_valid(request) || prefix_is_deleted(request))
         return FAIL(ERR_INVALID, "invalid rename of a prefix");
-    TRY(client_require_level(io, client, FEATURE_RENAME));
     return run(io, client, request, examine, context, &(uint64_t){0});
 }
 
@@ -218,7 +216,6 @@ enum err meta_prefix_delete(struct io *io, struct meta_client *client,
 {
     if (!prefix_rename_is_valid(request) || !prefix_is_deleted(request))
         return FAIL(ERR_INVALID, "invalid deletion of a prefix");
-    TRY(client_require_level(io, client, FEATURE_PATHS));
     enum err err = run(io, client, request, examine, context, out_count);
     return err == ERR_MOVED
                ? client_prefix_across(io, client, request, examine, NULL, context, out_count)

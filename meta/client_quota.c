@@ -2,7 +2,6 @@
 #include "meta/quota.h"
 
 #include "install_calls.h"
-#include "meta/features.h"
 #include "query_bucket.h"
 #include "query_install.h"
 
@@ -172,7 +171,6 @@ enum err meta_bucket_usage_list(struct io *io, struct meta_client *client, struc
 enum err meta_bucket_usage_count(struct io *io, struct meta_client *client, bool *out_done)
 {
     struct usage_counted_query query = {0};
-    TRY(client_require_level(io, client, FEATURE_USAGE));
     TRY(client_query(io, client, &usage_counted_query, &query));
     if (!query.done) {
         TRY(client_command(io, client, &(struct command){.type = COMMAND_USAGE_COUNT}));

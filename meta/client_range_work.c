@@ -4,7 +4,6 @@
 #include "base/array.h"
 #include "base/compare.h"
 #include "calls.h"
-#include "meta/features.h"
 #include "query_object.h"
 #include "query_range_work.h"
 #include "runtime/sync.h"
@@ -102,11 +101,6 @@ void range_buckets_deinit(struct range_buckets *buckets)
     mem_free(TAKE(buckets->of));
 }
 
-static void make_room(struct range_buckets *buckets, uint32_t count)
-{
-    ARRAY_RESIZE(buckets->of, buckets->count + count + 1);
-}
-
 static enum err ask_group(struct io *io, struct meta_client *client, uint64_t group,
                           enum range_work work, struct range_buckets *buckets)
 {
@@ -114,35 +108,13 @@ static enum err ask_group(struct io *io, struct meta_client *client, uint64_t gr
         struct range_buckets_query query = {.work = work, .from = from};
         TRY(client_query_at(io, client, group, &range_buckets_query, &query));
         buckets->range = query.range;
-        make_room(buckets, query.count);
+        ARRAY_RESIZE(buckets->of, buckets->count + query.count + 1);
         for (uint32_t i = 0; i < query.count; i++)
             buckets->of[buckets->count++] = query.of[i];
         if (query.next <= from)
             return OK;
         from = query.next;
     }
-}
-
-/* Hosts of an earlier release do not know the query. */
-static enum err ask_root(struct io *io, struct meta_client *client, uint64_t group,
-                         struct range_buckets *buckets)
-{
-    AUTO(range_directory) directory = NULL;
-    AUTO(bucket_names) all = bucket_names_new();
-    TRY(meta_ranges_list(io, client, &directory));
-    for (uint32_t i = 0; i < directory->count; i++) {
-        if (directory->entries[i].range.group == group)
-            buckets->range = directory->entries[i].range;
-    }
-    if (buckets->range.group != group)
-        return ERR_MOVED;
-    TRY(load_names(io, client, all));
-    make_room(buckets, all->count);
-    for (uint32_t i = 0; i < all->count; i++) {
-        if (key_range_meets_scope(&buckets->range, all->of[i].id))
-            buckets->of[buckets->count++] = (struct range_bucket){.id = all->of[i].id};
-    }
-    return OK;
 }
 
 static int compare_turns(const void *first, const void *second)
@@ -157,10 +129,6 @@ enum err meta_range_buckets(struct io *io, struct meta_client *client, uint64_t 
                             enum range_work work, struct range_buckets *buckets)
 {
     assert(work != RANGE_WORK_EVENTS && work != RANGE_WORK_RENAMES);
-    enum err err = client_require_level(io, client, FEATURE_RANGE_TASKS);
-    if (err == ERR_UNSUPPORTED)
-        return ask_root(io, client, group, buckets);
-    TRY(err);
     TRY(ask_group(io, client, group, work, buckets));
     qsort(buckets->of, buckets->count, sizeof *buckets->of, compare_turns);
     return OK;

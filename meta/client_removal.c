@@ -2,7 +2,6 @@
 #include "meta/removal.h"
 
 #include "calls.h"
-#include "meta/features.h"
 #include "meta/iterators.h"
 #include "meta/settings.h"
 #include "query_cluster.h"
@@ -21,7 +20,6 @@ enum err meta_removals_replace(struct io *io, struct meta_client *client,
                                const struct host_removals *expected,
                                const struct host_removals *wanted)
 {
-    TRY(client_require_level(io, client, FEATURE_HOST_REMOVAL));
     AUTO_VALUE(bytes) before = {.max = META_SETTING_BYTES_MAX};
     AUTO_VALUE(bytes) after = {.max = META_SETTING_BYTES_MAX};
     struct host_removals next = *wanted;

@@ -3,7 +3,6 @@
 
 #include "client_core.h"
 #include "install_calls.h"
-#include "meta/features.h"
 #include "query_rename.h"
 
 static enum err check_request(const struct rename_request *request)
@@ -99,7 +98,6 @@ enum err meta_rename_check_token(struct io *io, struct meta_client *client,
     if (!request->token.is_set)
         return OK;
     TRY(check_request(request));
-    TRY(client_require_level(io, client, FEATURE_RENAME));
     TRY(judge_token_at(io, client, (struct key_position){request->bucket_id, request->key},
                        &request->token, out_written));
     if (!needs_claim(client, request))

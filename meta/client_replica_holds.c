@@ -6,7 +6,6 @@
 #include "group_core.h"
 #include "group_holds.h"
 #include "install_calls.h"
-#include "meta/features.h"
 #include "meta/iterators.h"
 #include "meta/settings.h"
 #include "state_backup.h"
@@ -142,7 +141,6 @@ enum err meta_replica_holds_step(struct io *io, struct meta_client *client,
 enum err meta_replica_holds_give_up(struct io *io, struct meta_client *client)
 {
     AUTO(range_directory) ranges = NULL;
-    TRY(client_require_level(io, client, FEATURE_REPLICA_HOLDS));
     TRY(client_ranges(io, client, &ranges));
     enum err failure = OK;
     for (uint32_t i = 0; i < ranges->count; i++) {

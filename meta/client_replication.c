@@ -3,7 +3,6 @@
 
 #include "client_core.h"
 #include "install_calls.h"
-#include "meta/features.h"
 #include "query_replication.h"
 
 enum err meta_bucket_read_only_put(struct io *io, struct meta_client *client, uint64_t bucket_id,
@@ -19,7 +18,6 @@ enum err meta_replication_of_range(struct io *io, struct meta_client *client, ui
                                    uint64_t bucket_id, struct range_replication *replication)
 {
     struct links_query query = {.bucket_id = bucket_id, .now_ms = io_wall_ms(io)};
-    TRY(client_require_level(io, client, FEATURE_REPLICATION));
     TRY(client_query_at(io, client, group, &own_links_query, &query));
     range_replication_deinit(replication);
     *replication = query.replication;
@@ -40,7 +38,6 @@ enum err meta_replication_queue(struct io *io, struct meta_client *client, uint6
     assert(query->max <= REPLICATION_PAGE_MAX);
     struct queue_page_query asked = {.queue = *query};
     uint64_t read_ms = io_wall_ms(io); /* first: rule 7 of tests/models/replication.h */
-    TRY(client_require_level(io, client, FEATURE_REPLICATION));
     TRY(client_query_at(io, client, group, &own_queue_query, &asked));
     asked.page->read_ms = read_ms;
     *out_page = asked.page;
@@ -208,7 +205,6 @@ enum err meta_replication_failures(struct io *io, struct meta_client *client, ui
     struct failure_sweep sweep = {
         .queue = {.bucket_id = bucket_id, .link_id = link_id, .has_failed = true, .max = max},
         .page = page};
-    TRY(client_require_level(io, client, FEATURE_REPLICATION));
     TRY(client_sweep_available(io, client, scope_start(bucket_id), scope_end(bucket_id),
                                add_failures, skip_failures, &sweep));
     TRY(replication_page_decode(page));

@@ -1,6 +1,5 @@
 /* See meta/retained.h. The listing is in client_list.c. */
 #include "install_calls.h"
-#include "meta/features.h"
 #include "meta/settings.h"
 #include "meta/site_fence.h"
 #include "query_snapshot.h"
@@ -45,7 +44,6 @@ static void skip_range(const struct key_range *range, void *context)
 static enum err sweep_ranges(struct io *io, struct meta_client *client, client_visit_fn *visit,
                              struct retained_sweep *sweep)
 {
-    TRY(client_require_level(io, client, FEATURE_SITE_HISTORY));
     return client_sweep_available(io, client, scope_start(sweep->bucket_id),
                                   scope_end(sweep->bucket_id), visit, skip_range, sweep);
 }
@@ -134,7 +132,6 @@ enum err meta_point_settings_replace(struct io *io, struct meta_client *client,
     AUTO_VALUE(bytes) stored = {.max = META_SETTING_BYTES_MAX};
     AUTO_VALUE(bytes) value = {.max = META_SETTING_BYTES_MAX};
     struct slice expected = encode_settings(&stored, before);
-    TRY(client_require_level(io, client, FEATURE_SITE_HISTORY));
     return meta_setting_put(io, client, SETTING_SITE, SITE_ROW_POINTS, &expected,
                             encode_settings(&value, after));
 }

@@ -4,7 +4,6 @@
 #include "base/mem.h"
 #include "calls.h"
 #include "install_calls.h"
-#include "meta/features.h"
 #include "query_object.h"
 #include "state_rewrap.h"
 
@@ -20,13 +19,10 @@ enum err meta_envelopes_scan(struct io *io, struct meta_client *client, struct s
     enum err err = client_query_owner(io, client, envelope_cursor_position(cursor),
                                       &envelope_scan_query, &query, &range);
     if (err == ERR_TIMEOUT && range.group != META_ROOT_GROUP) {
-        uint32_t level = 0;
-        TRY(meta_feature_level(io, client, &level));
         query.page = mem_new(struct envelope_page);
         query.page->has_skipped = true;
         query.page->cursor.max = META_REWRAP_CURSOR_BYTES_MAX;
-        envelope_cursor_leave(cursor, &range, level_has(level, FEATURE_SNAPSHOTS),
-                              &query.page->cursor);
+        envelope_cursor_leave(cursor, &range, true, &query.page->cursor);
     } else {
         TRY(err);
     }
@@ -69,7 +65,6 @@ enum err meta_envelopes_replace(struct io *io, struct meta_client *client,
 {
     assert(count >= 1);
     assert(count <= META_REWRAP_MAX);
-    TRY(client_require_level(io, client, FEATURE_ENCRYPTION));
     for (uint32_t i = 0; i < count;) {
         struct replacement replacement = {.rest = {.envelopes = envelopes + i, .count = count - i}};
         struct key_range range;

@@ -5,7 +5,6 @@
 #include "client_core.h"
 
 #include "group_of_range.h"
-#include "meta/features.h"
 #include "meta/range_outage.h"
 #include "query_split.h"
 
@@ -61,17 +60,11 @@ bool client_separates(struct meta_client *client, struct key_position a, struct 
     return !key_range_contains(&range, b);
 }
 
-/* Hosts of an earlier release do not know the query, and nothing can have split among them. */
 enum err meta_ranges_list(struct io *io, struct meta_client *client,
                           struct range_directory **out_directory)
 {
-    uint32_t level = 0;
-    TRY(meta_feature_level(io, client, &level));
     struct directory_query query = {.known_version = 0};
-    if (level_has(level, FEATURE_RANGES))
-        TRY(client_query(io, client, &directory_query, &query));
-    else
-        query.directory = range_directory_whole();
+    TRY(client_query(io, client, &directory_query, &query));
     /* Once a host has listed the successor of a recovered range, its calls go there too. */
     range_cache_load(client->ranges, query.directory);
     *out_directory = query.directory;
@@ -182,12 +175,6 @@ enum err client_follow(struct io *io, struct meta_client *client, uint64_t group
 static enum err confirm(struct io *io, struct meta_client *client, struct key_range *range,
                         bool *out_changed)
 {
-    *out_changed = false;
-    if (key_range_is_whole(range)) { /* an older host would not understand the question */
-        enum err err = client_require_level(io, client, FEATURE_RANGES);
-        if (err != OK)
-            return err == ERR_UNSUPPORTED ? OK : err;
-    }
     uint64_t next_group = range->next_group;
     TRY(read_bounds(io, client, range->group, range));
     *out_changed = range->next_group != next_group;

@@ -2,7 +2,6 @@
 #include "meta/lifecycle_schedule.h"
 
 #include "calls.h"
-#include "meta/features.h"
 #include "query_range_work.h"
 
 enum err meta_schedule_find(struct io *io, struct meta_client *client, uint64_t group,
@@ -11,10 +10,8 @@ enum err meta_schedule_find(struct io *io, struct meta_client *client, uint64_t 
 {
     assert(work <= RANGE_WORK_TRANSITION);
     struct schedule_query query = {.bucket_id = bucket_id, .work = work};
-    enum err err = client_require_level(io, client, FEATURE_RANGE_TASKS);
-    if (err == OK)
-        err = client_query_at(io, client, group, &schedule_query, &query);
-    if (err != ERR_UNSUPPORTED && err != ERR_NOT_FOUND)
+    enum err err = client_query_at(io, client, group, &schedule_query, &query);
+    if (err != ERR_NOT_FOUND)
         TRY(err);
     *out_schedule = query.schedule;
     out_schedule->cursor.bucket_id = bucket_id;
@@ -26,9 +23,8 @@ enum err meta_schedule_store(struct io *io, struct meta_client *client, uint64_t
                              struct lifecycle_schedule *schedule)
 {
     assert(work <= RANGE_WORK_TRANSITION);
-    /* A pass that began below the level has no record of the changes since then. */
     if (action != SCHEDULE_BEGIN && schedule->revision == 0)
-        return OK;
+        return OK; /* none is stored */
     AUTO_VALUE(bytes) row = {.max = SCHEDULE_BYTES_MAX};
     lifecycle_schedule_encode(&row, schedule);
     struct command command = {
@@ -38,5 +34,5 @@ enum err meta_schedule_store(struct io *io, struct meta_client *client, uint64_t
     enum err err = client_propose_to(io, client, group, &command, &result);
     if (err == OK)
         schedule->revision = result.written.stamp;
-    return err == ERR_UNSUPPORTED ? OK : err;
+    return err;
 }

@@ -2,6 +2,7 @@
 #include "meta/features.h"
 #include "meta/settings.h"
 
+#include "base/compare.h"
 #include "calls.h"
 #include "query_cluster.h"
 
@@ -47,7 +48,7 @@ enum err meta_feature_level(struct io *io, struct meta_client *client, uint32_t 
 
 enum err client_require_level(struct io *io, struct meta_client *client, uint32_t required)
 {
-    uint32_t level = atomic_load(client_known_level(client));
+    uint32_t level = MAX(atomic_load(client_known_level(client)), (uint32_t)FEATURE_LEVEL_FLOOR);
     if (level < required)
         TRY(meta_feature_level(io, client, &level));
     if (level < required)

@@ -3,7 +3,6 @@
 #include "calls.h"
 #include "install_calls.h"
 #include "meta/catalog.h"
-#include "meta/features.h"
 #include "query_split.h"
 
 #include <inttypes.h>
@@ -11,7 +10,6 @@
 static enum err find_entry(struct io *io, struct meta_client *client, uint64_t group,
                            struct range_entry *out_entry)
 {
-    TRY(client_require_level(io, client, FEATURE_RANGES));
     AUTO(range_directory) directory = NULL;
     TRY(meta_ranges_list(io, client, &directory));
     for (uint32_t i = 0; i < directory->count; i++) {

@@ -5,7 +5,6 @@
 #include "base/text_list.h"
 #include "calls.h"
 #include "group_survey.h"
-#include "meta/features.h"
 #include "replica_path.h"
 
 #include <stdio.h>
@@ -47,7 +46,6 @@ enum err meta_superseded_report(struct io *io, struct meta_client *client, const
     AUTO_VALUE(bytes) stored = {.max = META_SETTING_BYTES_MAX};
     AUTO_VALUE(bytes) value = {.max = META_SETTING_BYTES_MAX};
     uint64_t id = load_u64(drive->bytes);
-    TRY(client_require_level(io, client, FEATURE_ADOPTION));
     TRY(list_drive(io, directory, &row));
     struct codec codec = codec_writer(&value);
     if (row.count > 0)

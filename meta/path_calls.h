@@ -18,7 +18,3 @@ enum err client_examine_open_files(struct io *io, struct meta_client *client,
 enum err client_prefix_across(struct io *io, struct meta_client *client,
                               const struct prefix_rename *request, prefix_examine_fn *examine,
                               prefix_copy_fn *copy, void *context, uint64_t *out_count);
-
-/* client_paths_legacy.c: the facts of one path below FEATURE_PATHS. */
-enum err client_find_path_by_lookups(struct io *io, struct meta_client *client, uint64_t bucket_id,
-                                     struct path_status *path);

@@ -59,19 +59,17 @@ static enum s3_error compute(struct io *io, struct context *context, void *argum
     enum s3_error error = read_rest(io, context, object, &encryption, computation);
     struct prefix_crc stored =
         encryption_convert_checksum(&encryption, &object->etag, &computation->checksum).crc32c;
-    if (stored.bytes > object->checksum.crc32c.bytes && meta_stores_prefix_crc(meta)) {
+    if (stored.bytes > object->checksum.crc32c.bytes) {
         SCOPED_DETACHED_TIMEOUT(io, STEP_NS_MAX);
         (void)meta_version_extend_crc(io, meta, object, stored); /* or it is computed again */
     }
     return error;
 }
 
-/* A result that cannot be stored would be computed again for every page and range. */
 static bool admit_incidental(struct gcs_call *call, const struct object *object)
 {
     uint64_t bytes = object->bytes - object->checksum.crc32c.bytes;
-    if (!meta_stores_prefix_crc(call->context->gateway->options.meta) ||
-        bytes > INCIDENTAL_BYTES_MAX - call->crc_read_bytes)
+    if (bytes > INCIDENTAL_BYTES_MAX - call->crc_read_bytes)
         return false;
     call->crc_read_bytes += bytes;
     return true;

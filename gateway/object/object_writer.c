@@ -354,8 +354,7 @@ enum s3_error object_writer_finish(struct io *io, struct object_writer *writer,
 
 struct prefix_crc object_writer_crc(const struct object_writer *writer)
 {
-    return meta_stores_prefix_crc(writer->context->gateway->options.meta) ? writer->crc
-                                                                          : (struct prefix_crc){0};
+    return writer->crc;
 }
 
 void object_writer_digests(struct io *io, const struct object_writer *writer, const uint8_t *md5,

@@ -113,11 +113,8 @@ enum s3_error part_share(struct io *io, struct context *context, const struct pa
                              .upload_id = upload->id,
                              .part_number = number,
                              .bytes = source->range.bytes};
-    bool is_possible = false;
     *out_outcome = SHARE_IMPOSSIBLE;
-    if (is_compatible(source, upload))
-        TRY(s3_error_from(meta_part_copy_is_possible(io, meta, &copy, &is_possible), "part copy"));
-    if (!is_possible)
+    if (!is_compatible(source, upload) || !meta_part_copy_is_possible(meta, &copy))
         return S3_OK;
     struct part part = {0};
     enum err err = find_part(io, meta, source, &part);

@@ -167,11 +167,8 @@ const struct query_type span_remains_query = {
 
 static enum err collection_run(struct lane *lane, struct state *state, void *argument)
 {
+    (void)lane;
     struct collection_query *query = argument;
-    AUTO(free_page) page = NULL;
-    TRY(state_has_jobs(lane, state, &query->has_work));
-    TRY(state_freed_list(lane, state, 0, 1, &page));
-    query->has_work |= page->count > 0;
     query->has_foreign_rows = state_bounds(state)->is_cleaning;
     return OK;
 }
@@ -179,7 +176,7 @@ static enum err collection_run(struct lane *lane, struct state *state, void *arg
 static void collection_results(struct codec *codec, void *argument)
 {
     struct collection_query *query = argument;
-    CODEC_NUMBER(codec, query->has_work, 1);
+    codec_number(codec, &(uint64_t){0}, 1); /* unused */
     CODEC_NUMBER(codec, query->has_foreign_rows, 1);
 }
 

@@ -1,4 +1,4 @@
-/* The queries of state_references.h, from feature level 10 on. */
+/* The queries of state_references.h. */
 #pragma once
 #include "query_block.h"
 #include "state_references.h"
@@ -44,9 +44,9 @@ struct span_remains_query {
 };
 extern const struct query_type span_remains_query;
 
-/* Whether a group has freed blocks or jobs, and whether it is cleaning up after a split. */
+/* Whether a group is cleaning up after a split. */
 struct collection_query {
-    bool has_work, has_foreign_rows;
+    bool has_foreign_rows;
 };
 extern const struct query_type collection_query;
 

@@ -141,7 +141,8 @@ uint32_t range_directory_count_of_bucket(const struct range_directory *directory
     return count;
 }
 
-struct range_directory *range_directory_whole(void)
+/* That of a root that has never split. */
+static struct range_directory *range_directory_whole(void)
 {
     struct range_directory *directory = mem_new(struct range_directory);
     directory->entries = mem_new(struct range_entry);

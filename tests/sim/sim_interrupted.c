@@ -5,7 +5,6 @@
  * sim_interrupted [FIRST_SEED [SEEDS [STORY]]] */
 #include "base/mem.h"
 #include "base/text.h"
-#include "meta/features.h"
 #include "server_calls.h"
 #include "sim_admin_call.h"
 #include "sim_story_ranges.h"
@@ -18,12 +17,9 @@ static struct {
     struct fiber *fiber;   /* of the request */
     unsigned commits_left; /* after which it stops; 0: before the first */
     bool has_stopped;
-    bool is_upgrading;    /* requests see feature level 11 */
-    struct fiber *latest; /* of the last request, while it runs */
 } trap;
 
 __typeof__(meta_group_propose) __real_meta_group_propose, __wrap_meta_group_propose;
-__typeof__(meta_feature_level) __real_meta_feature_level, __wrap_meta_feature_level;
 
 /* Until the power is cut, or the story clears trap.fiber. */
 static enum err stop_if_due(struct io *io)
@@ -42,14 +38,6 @@ enum err __wrap_meta_group_propose(struct io *io, struct meta_group *group, stru
     TRY(__real_meta_group_propose(io, group, command, out_result));
     trap.commits_left -= io_self(io) == trap.fiber;
     return stop_if_due(io);
-}
-
-enum err __wrap_meta_feature_level(struct io *io, struct meta_client *client, uint32_t *out_level)
-{
-    TRY(__real_meta_feature_level(io, client, out_level));
-    if (trap.is_upgrading && io_self(io) == trap.latest)
-        *out_level = FEATURE_LEVEL_11;
-    return OK;
 }
 
 /* --- requests --- */
@@ -121,9 +109,7 @@ static enum err perform(struct io *io, struct host *host, void *argument)
     struct call *call = argument;
     if (call->is_trapped)
         trap.fiber = io_self(io);
-    trap.latest = io_self(io);
     AUTO_STRING response = send_step(io, host, call);
-    trap.latest = NULL;
     AUTO_STRING shown = expand(call->step->shows, call->trial);
     if (call->is_trapped)
         trap.fiber = NULL;
@@ -294,10 +280,7 @@ static const struct operation OPERATIONS[] = {
      .probes = {HAS_KEY, S3(DELETE, "/b@"), S3(PUT, "/b@")}, "011", "100 000"},
 };
 /* clang-format on */
-enum {
-    OPERATION_COUNT = sizeof OPERATIONS / sizeof OPERATIONS[0],
-    CREATION_COUNT = 2 /* the first */
-};
+enum { OPERATION_COUNT = sizeof OPERATIONS / sizeof OPERATIONS[0] };
 
 static void expect_state(struct host *host, const struct operation *operation, unsigned trial,
                          unsigned commits, const char *other_states)
@@ -312,10 +295,10 @@ static void expect_state(struct host *host, const struct operation *operation, u
           __LINE__);
 }
 
-static void interrupt_all(struct world *world, size_t operation_count)
+static void interrupt_all(struct world *world)
 {
     unsigned trial = 0;
-    for (const struct operation *operation = OPERATIONS; operation < OPERATIONS + operation_count;
+    for (const struct operation *operation = OPERATIONS; operation < OPERATIONS + OPERATION_COUNT;
          operation++) {
         bool was_interrupted = true;
         for (unsigned commits = 1; was_interrupted; commits++, trial++) {
@@ -333,27 +316,20 @@ static void interrupt_all(struct world *world, size_t operation_count)
             expect_state(host, operation, trial, commits, "");
         }
     }
-    printf("%zu power cuts; ", trial - operation_count);
+    printf("%zu power cuts; ", trial - OPERATION_COUNT);
 }
 
 /* --- stories --- */
 
 static void one_host_loses_power(struct world *world)
 {
-    interrupt_all(world, OPERATION_COUNT);
-}
-
-static void one_host_loses_power_during_an_upgrade(struct world *world)
-{
-    trap.is_upgrading = true;
-    interrupt_all(world, CREATION_COUNT);
-    trap.is_upgrading = false;
+    interrupt_all(world);
 }
 
 static void hosts_of_a_split_cluster_lose_power(struct world *world)
 {
     split_at(&world->hosts[0], "m");
-    interrupt_all(world, OPERATION_COUNT);
+    interrupt_all(world);
 }
 
 /* I312 */
@@ -452,7 +428,6 @@ int main(int argc, char **argv)
 {
     static const struct story stories[] = {
         STORY(one_host_loses_power, 1, 1),
-        STORY(one_host_loses_power_during_an_upgrade, 1, 1),
         STORY(hosts_of_a_split_cluster_lose_power, 3, 1),
         STORY(a_slow_lookup_spares_the_next_bucket_of_the_name, 3, 1),
         STORY(no_request_conflicts_with_itself, 1, 1),

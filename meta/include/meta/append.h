@@ -1,5 +1,5 @@
 /* Appending to the current version of a key, in a bucket that has never had versioning. Errors:
- * meta/client.h, and ERR_UNSUPPORTED below FEATURE_APPEND.
+ * meta/client.h.
  *
  * An append replaces the version by one with a new stamp and time, and with the same attributes,
  * tags, ACL, storage class and data key. The new bytes become its next part; the blocks of an

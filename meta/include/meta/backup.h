@@ -46,8 +46,8 @@ struct meta_holds {
  * `released_through` still wait for a step of meta_holds_release. */
 enum err meta_holds_find(struct io *io, struct meta_client *client, uint64_t group,
                          struct meta_holds *out_holds, bool *out_releasing);
-/* Hold freed blocks from now on, if that is not so already. *out_index is the index of the entry.
- * ERR_UNSUPPORTED: the cluster is below FEATURE_LEVEL_7; likewise for the next two. */
+/* Hold freed blocks from now on, if that is not so already. *out_index is the index of the
+ * entry. */
 enum err meta_holds_enable(struct io *io, struct meta_client *client, uint64_t *out_index);
 /* Stop holding blocks, and begin to release all of them. */
 enum err meta_holds_disable(struct io *io, struct meta_client *client);
@@ -128,8 +128,8 @@ struct meta_catalog {
 void meta_catalog_deinit(struct meta_catalog *catalog);
 
 /* Read the catalog at a linearizable point; the caller sets its cluster id. ERR_NOT_FOUND: backups
- * were never enabled, and the cluster is below FEATURE_LEVEL_11; with `always`, only below
- * FEATURE_LEVEL_7. ERR_EXISTS: nothing has changed since the entry `known_index`. */
+ * were never enabled, the level is below 11, and `always` is not set. ERR_EXISTS: nothing has
+ * changed since the entry `known_index`. */
 enum err meta_catalog_read(struct io *io, struct meta_client *client, uint64_t known_index,
                            bool always, struct meta_catalog *catalog);
 /* Append the contents of a catalog file. */

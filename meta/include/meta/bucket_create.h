@@ -11,13 +11,12 @@ struct new_bucket {
     uint8_t slash_rule; /* the value of BUCKET_CONFIG_SLASHES; 0: not set */
 };
 
-/* One entry stores the name and the settings. If the root has split, or below
- * FEATURE_INITIAL_SETTINGS, the bucket becomes visible only with a later entry, and the next
- * creation of that name completes one that was interrupted.
+/* One entry stores the name and the settings. If the root has split, the bucket becomes visible
+ * only with a later entry, and the next creation of that name completes one that was interrupted.
  * ERR_EXISTS   another call has taken the name, for *out_bucket (I311).
  * ERR_INVALID  a text or a setting is not valid. */
 enum err meta_bucket_create_with(struct io *io, struct meta_client *client,
                                  const struct new_bucket *bucket, struct bucket *out_bucket);
-/* Complete the creations that were interrupted, so that no bucket of theirs appears later. It does
- * nothing below FEATURE_SITE_CUTS. ERR_BUSY: more remain. */
+/* Complete the creations that were interrupted, so that no bucket of theirs appears later.
+ * ERR_BUSY: more remain. */
 enum err meta_bucket_finish_creations(struct io *io, struct meta_client *client);

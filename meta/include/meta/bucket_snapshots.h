@@ -1,5 +1,5 @@
 /* Snapshots of buckets: read-only views of the objects that were current at one point. Errors:
- * meta/client.h, and ERR_UNSUPPORTED below FEATURE_SNAPSHOTS.
+ * meta/client.h.
  *
  * Taking a snapshot begins a new generation of its bucket, whose number identifies the snapshot. It
  * has the rows that were written in an earlier generation and were not replaced in one. A key range
@@ -99,14 +99,13 @@ uint64_t meta_snapshot_change_mark(const struct meta_group *root);
 
 /* --- reading --- */
 
-/* Incomplete ones too. The list is empty below FEATURE_SNAPSHOTS, and for an unknown bucket. */
+/* Incomplete ones too. The list is empty for an unknown bucket. */
 enum err meta_snapshot_list(struct io *io, struct meta_client *client, uint64_t bucket_id,
                             struct snapshot_list **out_list);
 /* The complete snapshot with this alias, and its bucket. ERR_NOT_FOUND. */
 enum err meta_snapshot_resolve(struct io *io, struct meta_client *client, struct slice alias,
                                struct bucket *out_bucket, struct bucket_snapshot *out_snapshot);
-/* As meta_bucket_list, but only the buckets that have a schedule or have ever had a snapshot. There
- * are none below FEATURE_SNAPSHOTS. */
+/* As meta_bucket_list, but only the buckets that have a schedule or have ever had a snapshot. */
 enum err meta_snapshot_buckets(struct io *io, struct meta_client *client, struct slice after,
                                uint32_t max, struct bucket_page **out_page);
 

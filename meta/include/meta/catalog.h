@@ -1,5 +1,5 @@
 /* Keeping the catalog (meta/backup.h) ahead of the key ranges, and merging catalogs of a lost
- * history into a recovered or restored root. From FEATURE_LEVEL_11.
+ * history into a recovered or restored root.
  *
  * A merge only adds to what the root knows, or takes the later of two values. Catalogs can
  * therefore be merged in any order, in part and repeatedly (I119). Errors beside those named:

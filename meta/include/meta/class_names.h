@@ -10,7 +10,7 @@ struct class_names {
     uint32_t custom_count;
 };
 
-/* All custom names, in one read of a single row. Works at every feature level. */
+/* All custom names, in one read of a single row. */
 enum err meta_class_names(struct io *io, struct meta_client *client, struct class_names *out_names);
 
 /* The same, but names that were added after that of `id` may be missing, which usually spares the
@@ -33,6 +33,6 @@ enum err meta_class_find(struct io *io, struct meta_client *client, struct slice
                          uint8_t *out_id);
 
 /* The same, but an unknown name is added. ERR_INVALID: not a valid name. ERR_LIMIT: all ids are
- * used. ERR_UNSUPPORTED: the cluster is below FEATURE_LEVEL_7. */
+ * used. */
 enum err meta_class_add(struct io *io, struct meta_client *client, struct slice name,
                         uint8_t *out_id);

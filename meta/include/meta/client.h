@@ -46,8 +46,7 @@ enum err meta_bucket_delete(struct io *io, struct meta_client *client, struct sl
  * as the end of the bucket does. ERR_NOT_FOUND: the bucket is gone. */
 enum err meta_bucket_config_put(struct io *io, struct meta_client *client, uint64_t bucket_id,
                                 enum bucket_config_kind kind, struct slice value);
-/* The same, but only while the value is `expected` (empty: not set). ERR_PRECONDITION.
- * ERR_UNSUPPORTED below feature level 11. */
+/* The same, but only while the value is `expected` (empty: not set). ERR_PRECONDITION. */
 enum err meta_bucket_config_replace(struct io *io, struct meta_client *client, uint64_t bucket_id,
                                     enum bucket_config_kind kind, struct slice expected,
                                     struct slice value);
@@ -56,8 +55,8 @@ enum err meta_bucket_config_replace(struct io *io, struct meta_client *client, u
 enum err meta_bucket_config_find(struct io *io, struct meta_client *client, uint64_t bucket_id,
                                  enum bucket_config_kind kind, struct bytes *out_value);
 
-/* Set the storage class of objects that are written without one. ERR_NOT_FOUND: the bucket is gone.
- * ERR_UNSUPPORTED: the cluster is below FEATURE_LEVEL_7. */
+/* Set the storage class of objects that are written without one. ERR_NOT_FOUND: the bucket is
+ * gone. */
 enum err meta_bucket_class_put(struct io *io, struct meta_client *client, uint64_t bucket_id,
                                uint8_t storage_class);
 
@@ -73,9 +72,9 @@ struct object_put {
     struct slice attributes;
     struct slice tags;
     struct object_protection protection;
-    uint8_t storage_class; /* other than 0: ERR_UNSUPPORTED below FEATURE_LEVEL_7 */
-    /* As in struct object. If set, the stored bytes below add up to chunks_stored_bytes(bytes);
-     * ERR_UNSUPPORTED below FEATURE_LEVEL_8. For a part, it only tells that it is encrypted. */
+    uint8_t storage_class;
+    /* As in struct object. If set, the stored bytes below add up to chunks_stored_bytes(bytes).
+     * For a part, it only tells that it is encrypted. */
     struct slice encryption;
     /* Either the bytes themselves (bytes <= META_INLINE_BYTES_MAX, block_count 0) ... */
     struct slice inline_bytes;
@@ -145,7 +144,7 @@ enum err meta_object_tag(struct io *io, struct meta_client *client, uint64_t buc
 enum err meta_version_acl(struct io *io, struct meta_client *client, uint64_t bucket_id,
                           struct slice key, const struct version_ref *ref, struct slice acl);
 /* Replace the attributes of the current version, which keeps its stamp and time. ERR_NOT_FOUND,
- * ERR_PRECONDITION; ERR_LOCKED: object lock protects it; ERR_UNSUPPORTED below feature level 11. */
+ * ERR_PRECONDITION; ERR_LOCKED: object lock protects it. */
 enum err meta_object_attributes_put(struct io *io, struct meta_client *client, uint64_t bucket_id,
                                     struct slice key, const struct write_conditions *conditions,
                                     struct slice attributes);
@@ -228,9 +227,9 @@ enum err meta_upload_find(struct io *io, struct meta_client *client, uint64_t bu
 enum err meta_upload_list(struct io *io, struct meta_client *client, const struct list_query *query,
                           struct list_page **out_page);
 /* The attributes of the put are ignored; a part is made of blocks, or empty: ERR_INVALID with
- * inline bytes. Replaces an earlier part of that number, unless the put has CONDITION_ABSENT
- * (feature level 11): ERR_PRECONDITION. Other conditions are ignored. The number 0 stores part 1
- * from bytes that were encrypted as an object without parts.
+ * inline bytes. Replaces an earlier part of that number, unless the put has CONDITION_ABSENT:
+ * ERR_PRECONDITION. Other conditions are ignored. The number 0 stores part 1 from bytes that were
+ * encrypted as an object without parts.
  * ERR_NOT_FOUND: no such upload. */
 enum err meta_part_put(struct io *io, struct meta_client *client, uint64_t upload_id,
                        uint32_t part_number, const struct object_put *put,
@@ -298,11 +297,10 @@ enum err meta_identity_root(struct io *io, struct meta_client *client,
 enum err meta_access_put(struct io *io, struct meta_client *client, enum access_kind kind,
                          struct slice name, struct slice value);
 /* Set a user, group or policy if its record still is `expected` (empty: there is none), otherwise
- * ERR_PRECONDITION. Below feature level 5 the condition cannot be checked and is not. */
+ * ERR_PRECONDITION. */
 enum err meta_access_replace(struct io *io, struct meta_client *client, enum access_kind kind,
                              struct slice name, struct slice expected, struct slice value);
-/* A user's key, its secret sealed as those of identities are. Ids other than 0 require feature
- * level 5. */
+/* A user's key, its secret sealed as those of identities are. */
 enum err meta_access_key_put(struct io *io, struct meta_client *client,
                              const struct identity *identity);
 /* Appended to *out_value, which has room for META_ACCESS_VALUE_BYTES_MAX. ERR_NOT_FOUND. */

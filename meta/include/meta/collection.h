@@ -47,8 +47,7 @@ enum err meta_volume_leases(struct io *io, struct meta_client *client, uint64_t 
 typedef void meta_block_visit_fn(void *context, struct block_id logical);
 /* Visit the blocks that an intent, an unfinished deletion, or a hold for a backup or a lagging
  * replica keeps live. A version may refer to them too, and a block can be visited more than once.
- * *out_is_complete: every group was available. ERR_UNSUPPORTED: a host is below format version 14.
- */
+ * *out_is_complete: every group was available. */
 enum err meta_temporary_blocks_visit(struct io *io, struct meta_client *client,
                                      meta_block_visit_fn *visit, void *context,
                                      bool *out_is_complete);
@@ -78,7 +77,7 @@ enum free_round {
     FREE_ROUND_NEXT,  /* those that went on after the last batch */
 };
 /* Blocks that no group refers to, from this host's lists. The root's list is the coordinator's.
- * From feature level 11, lists that have not changed since they were empty cost no query.
+ * Lists that have not changed since they were empty cost no query.
  * `batch` starts zeroed, and needs free_batch_deinit after a failure too. A range that is down is
  * no failure. */
 enum err meta_free_batch_read(struct io *io, struct meta_client *client, struct free_cursor *cursor,
@@ -90,12 +89,12 @@ enum err meta_free_batch_done(struct io *io, struct meta_client *client, struct 
 
 /* --- repair, which goes on while a group is unavailable --- */
 
-/* meta_lease_close_volume. From feature level 11, and unless `out_is_closed` is NULL, it also
- * succeeds if leases remain closing because a group has not refused them. */
+/* meta_lease_close_volume. Unless `out_is_closed` is NULL, it also succeeds if leases remain
+ * closing because a group has not refused them. */
 enum err meta_lease_close_available(struct io *io, struct meta_client *client, uint64_t volume,
                                     bool *out_is_closed);
 /* meta_repair_done despite closing leases. The caller has copied every block that was stored under
- * them, live or not (I111). Feature level 11. */
+ * them, live or not (I111). */
 enum err meta_repair_done_closing(struct io *io, struct meta_client *client, uint64_t volume,
                                   uint64_t repair, struct volume *out_volume);
 /* Linearizable. ERR_STALE_EPOCH: the root has split, and the block's lease is not open. */

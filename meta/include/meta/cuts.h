@@ -1,6 +1,5 @@
 /* Consistent cuts of a primary site, and the undo records of recovery points
- * (docs/internals/site-cuts.md). Errors: meta/client.h, and ERR_UNSUPPORTED below
- * FEATURE_SITE_CUTS.
+ * (docs/internals/site-cuts.md). Errors: meta/client.h.
  *
  * Cut N consists of the changes of all generations below N, in every range and bucket. No change
  * has a lower generation than one that it can depend on (I465). While the cut is open, each marked
@@ -30,7 +29,7 @@ enum err meta_cut_enter(struct io *io, struct meta_client *client, uint64_t buck
 enum err meta_cut_open(struct io *io, struct meta_client *client, uint64_t cut, bool *out_is_whole);
 
 /* Send the later changes that are smaller than `bytes` beside the open cut. Its survey must have
- * found every range, and no rename. Needs FEATURE_EARLY_CHANGES. ERR_STALE: the cut has ended. */
+ * found every range, and no rename. ERR_STALE: the cut has ended. */
 enum err meta_cut_allow_early(struct io *io, struct meta_client *client, uint64_t cut,
                               uint64_t bytes);
 
@@ -62,7 +61,7 @@ struct cut_survey {
  * SITE_GENERATION_MAX, `is_renaming` covers all renames. */
 enum err meta_cut_survey(struct io *io, struct meta_client *client, uint64_t cut,
                          struct cut_survey *out_survey);
-/* The same with `weight`. Needs FEATURE_EARLY_CHANGES. */
+/* The same with `weight`. */
 enum err meta_cut_weigh(struct io *io, struct meta_client *client, uint64_t cut,
                         struct cut_survey *out_survey);
 /* The next page of `sending`, whose ids ascend. The other fields are incomplete. */
@@ -90,7 +89,7 @@ struct undo_request {
     bool drops_acls;   /* UNDO_RETURN: of the versions that it brings back */
     bool keeps_writes; /* UNDO_RETURN: it undoes only deletions and delete markers */
     /* UNDO_RETURN: it also undoes locks, which then last only in the new records (I469). For
-     * meta_undo_count: report those. Needs FEATURE_DRILLS. */
+     * meta_undo_count: report those. */
     bool cancels;
     uint64_t done; /* for meta_undo_run: it skips the generations up to this one */
 };

@@ -5,8 +5,7 @@
  * acknowledged or an administrator discards it. A queue never grows beyond the limit of its
  * target. A target cannot be removed while a rule names it, so rules never dangle.
  *
- * Calls that write fail with ERR_UNSUPPORTED below FEATURE_LEVEL_8. Errors beside those named:
- * meta/client.h. */
+ * Errors beside those named: meta/client.h. */
 #pragma once
 #include "meta/client.h"
 
@@ -101,7 +100,7 @@ const char *meta_client_full_target(const struct meta_client *client);
 enum event_target_type {
     EVENT_TARGET_WEBHOOK = 1,
     EVENT_TARGET_NATS = 2,
-    EVENT_TARGET_KAFKA = 3, /* this and the next need FEATURE_BROKER_TARGETS */
+    EVENT_TARGET_KAFKA = 3,
     EVENT_TARGET_AMQP = 4,
 };
 #define EVENT_TARGET_TYPE_MAX EVENT_TARGET_AMQP
@@ -166,7 +165,7 @@ struct event_target_list {
 /* Accepts NULL. */
 void event_target_list_free(struct event_target_list *list);
 DEFINE_AUTO(event_target_list, event_target_list_free)
-/* All targets, ordered by name. Works at every feature level. */
+/* All targets, ordered by name. */
 enum err meta_event_target_list(struct io *io, struct meta_client *client,
                                 struct event_target_list **out_list);
 /* Up to `max` of the buckets that have a rule for the target, ordered by name. */
@@ -189,8 +188,8 @@ struct event_ack {
     uint32_t failures;
     struct slice error; /* of a failure, at most EVENT_ERROR_BYTES_MAX */
 };
-/* Queue the event of a read, which has no entry of its own. A queue that is half full drops it;
- * below FEATURE_LEVEL_11, only a full one. ERR_NOT_FOUND: the bucket is gone. */
+/* Queue the event of a read, which has no entry of its own. A queue that is half full drops it.
+ * ERR_NOT_FOUND: the bucket is gone. */
 enum err meta_event_report_access(struct io *io, struct meta_client *client,
                                   const struct event *event);
 

@@ -12,7 +12,7 @@ enum expire_kind {
     EXPIRE_NONCURRENT = 2,  /* permanently */
     EXPIRE_MARKER = 3,      /* a delete marker that is the only version of its key */
     EXPIRE_UPLOAD = 4,      /* abort a multipart upload */
-    EXPIRE_IDLE_UPLOAD = 5, /* the same for inactivity; needs FEATURE_IDLE_UPLOADS */
+    EXPIRE_IDLE_UPLOAD = 5, /* the same for inactivity */
 };
 
 /* The largest NewerNoncurrentVersions that S3 allows; it bounds the work of one log entry. */
@@ -39,12 +39,10 @@ struct expire_request {
 /* ERR_STALE         the bucket's lifecycle configuration has changed
  * ERR_NOT_FOUND     the version, upload or bucket is gone
  * ERR_PRECONDITION  another fact no longer holds
- * ERR_LOCKED        object lock protects the version
- * ERR_UNSUPPORTED   the cluster is below FEATURE_LEVEL_5 */
+ * ERR_LOCKED        object lock protects the version */
 enum err meta_expire(struct io *io, struct meta_client *client,
                      const struct expire_request *request);
 
-/* The upload counts as active now, or until `until_ms` if that is later. ERR_NOT_FOUND.
- * ERR_UNSUPPORTED: the cluster is below FEATURE_IDLE_UPLOADS. */
+/* The upload counts as active now, or until `until_ms` if that is later. ERR_NOT_FOUND. */
 enum err meta_upload_renew(struct io *io, struct meta_client *client, uint64_t bucket_id,
                            struct slice key, uint64_t upload_id, uint64_t until_ms);

@@ -3,7 +3,7 @@
  * A gateway registers before it reads or writes anything, and renews its record regularly. Every
  * change is a compare-and-swap, so a renewal and an expiry never both succeed, whichever hosts
  * propose them (I81). The rows are META_GATEWAYS_MAX numbered slots, which bounds their number.
- * Changes need FEATURE_LEVEL_9: ERR_UNSUPPORTED. Other errors: meta/client.h. */
+ * Errors: meta/client.h. */
 #pragma once
 #include "base/codec.h"
 #include "base/mem.h"
@@ -44,8 +44,8 @@ static inline const struct gateway_record *gateway_list_find(const struct gatewa
     return NULL;
 }
 
-/* All records, expired ones included. A gateway that is registered throughout the call is listed.
- * Works at every feature level. */
+/* All records, expired ones included. A gateway that is registered throughout the call is
+ * listed. */
 enum err meta_gateways_list(struct io *io, struct meta_client *client,
                             struct gateway_list **out_list);
 

@@ -1,4 +1,4 @@
-/* Copies of named encryption keys in the key ranges. From FEATURE_LEVEL_11.
+/* Copies of named encryption keys in the key ranges.
  *
  * The root stores the keys (SETTING_KMS_MASTER, SETTING_KMS_KEY and SETTING_KMS_KEY_VERSION), but a
  * replica of another range can outlive it. A range therefore refuses an envelope until it has a

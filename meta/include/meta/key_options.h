@@ -1,5 +1,5 @@
-/* The options of a user's access key, stored in the key's record from feature level 8 on. Their
- * encoding is the gateway's (gateway/key_options.h). */
+/* The options of a user's access key, stored in the key's record. Their encoding is the gateway's
+ * (gateway/key_options.h). */
 #pragma once
 #include "meta/client.h"
 
@@ -11,7 +11,6 @@ enum err meta_key_options_find(struct io *io, struct meta_client *client,
                                const struct identity *key, struct bytes *out_record,
                                struct slice *out_options);
 /* Store a user's key with `options`, which can be empty, if its record still is `expected` (empty:
- * there is none). Below feature level 5 the condition is not checked.
- * ERR_PRECONDITION: the record differs. ERR_UNSUPPORTED: options below feature level 8. */
+ * there is none). ERR_PRECONDITION: the record differs. */
 enum err meta_key_replace(struct io *io, struct meta_client *client, const struct identity *key,
                           struct slice options, struct slice expected);

@@ -28,7 +28,7 @@ struct lifecycle_schedule {
 };
 
 /* `work` is RANGE_WORK_EXPIRATION or RANGE_WORK_TRANSITION. A bucket without a schedule gets a
- * zeroed one, as does every bucket below FEATURE_RANGE_TASKS. */
+ * zeroed one. */
 enum err meta_schedule_find(struct io *io, struct meta_client *client, uint64_t group,
                             uint64_t bucket_id, enum range_work work,
                             struct lifecycle_schedule *out_schedule);
@@ -39,9 +39,8 @@ enum schedule_action {
     SCHEDULE_ADVANCE = 1,
     SCHEDULE_REMOVE = 2,
 };
-/* Replace the schedule that has this revision, and update the revision. Does nothing below
- * FEATURE_RANGE_TASKS. ERR_STALE: another host was faster. ERR_MOVED: the bucket has left the
- * range. */
+/* Replace the schedule that has this revision, and update the revision. ERR_STALE: another host was
+ * faster. ERR_MOVED: the bucket has left the range. */
 enum err meta_schedule_store(struct io *io, struct meta_client *client, uint64_t group,
                              enum range_work work, enum schedule_action action,
                              struct lifecycle_schedule *schedule);

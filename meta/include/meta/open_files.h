@@ -6,11 +6,11 @@
 #pragma once
 #include "meta/client.h"
 
-/* ERR_UNSUPPORTED: the cluster is below FEATURE_OPEN_FILES. ERR_BUSY: too many intents. */
+/* ERR_BUSY: too many intents. */
 enum err meta_file_open(struct io *io, struct meta_client *client, uint64_t bucket_id,
                         struct slice key, uint64_t *out_intent);
 
 /* By key, and then in the order of opening. An entry has the intent as its stamp, and the time of
- * opening. The page is empty below FEATURE_OPEN_FILES. */
+ * opening. */
 enum err meta_open_file_list(struct io *io, struct meta_client *client,
                              const struct list_query *query, struct list_page **out_page);

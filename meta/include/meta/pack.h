@@ -3,14 +3,13 @@
  * A small version is written inline, and waits in the pack queue of its bucket. The packer
  * (node/packer.c) writes queued versions into a block, stages the block under an intent, switches
  * the versions to it in batches and drops the intent. Each version is then a referrer of the block.
- * When less than half of a pack is live, its versions enter a second queue, to be repacked. From
- * FEATURE_RANGE_TASKS, small packs of one bucket are merged by treating them as sparse together.
+ * When less than half of a pack is live, its versions enter a second queue, to be repacked. Small
+ * packs of one bucket are merged by treating them as sparse together.
  * A purge does the same to every stale pack: one that holds bytes of a version that has left it.
  *
  *     inline, queued --> packed --(pack is sparse)--> packed, queued --> packed elsewhere
  *
- * Packing changes nothing but the location of a version's bytes (I84). All of this needs
- * FEATURE_LEVEL_9; below it the commands return ERR_UNSUPPORTED. */
+ * Packing changes nothing but the location of a version's bytes (I84). */
 #pragma once
 #include "meta/client.h"
 

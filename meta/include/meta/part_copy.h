@@ -19,9 +19,8 @@ struct part_copy {
     struct object_checksum checksum;
 };
 
-/* False below feature level 13, and if the two keys are known to be in different key ranges. */
-enum err meta_part_copy_is_possible(struct io *io, struct meta_client *client,
-                                    const struct part_copy *copy, bool *out_possible);
+/* False if the two keys are known to be in different key ranges. */
+bool meta_part_copy_is_possible(struct meta_client *client, const struct part_copy *copy);
 
 /* Replaces an earlier part of that number, and counts toward the quota like meta_part_put.
  * ERR_NOT_FOUND  no such upload.

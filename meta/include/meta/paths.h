@@ -4,9 +4,7 @@
  * in another key range, the client first claims the paths in the range of the write, with a prefix
  * lock that it never commits. It then checks the guard in all ranges, and the write succeeds only
  * while the claim exists. Of two guarded writes that conflict, each has a fact about a key of the
- * other, so at least one meets the other's claim or result.
- *
- * Below FEATURE_PATHS, facts come from separate lookups, and guards are checked beforehand. */
+ * other, so at least one meets the other's claim or result. */
 #pragma once
 #include "meta/client.h"
 

@@ -24,9 +24,6 @@ static inline void prefix_crc_add_part(struct prefix_crc *crc, uint64_t offset,
     crc->bytes += part.bytes;
 }
 
-/* Whether the client has seen FEATURE_PREFIX_CRC. It reads nothing, so it may lag. */
-bool meta_stores_prefix_crc(struct meta_client *client);
-
 /* Store `crc` in the version, unless that has a longer one. This is no change to locks, events,
  * snapshots or replication. ERR_NOT_FOUND; ERR_STALE: its content has been replaced. */
 enum err meta_version_extend_crc(struct io *io, struct meta_client *client,

@@ -1,5 +1,5 @@
-/* Renaming or deleting all current objects under a prefix, atomically (I203, I204, I384). From
- * FEATURE_PATHS on, the open files under it end with them.
+/* Renaming or deleting all current objects under a prefix, atomically (I203, I204, I384). The open
+ * files under it end with them.
  *
  * Within one key range, the caller examines the objects page by page, and an entry confirms that
  * each page is still what it saw. If the first page is the only one and no file is open,
@@ -45,7 +45,7 @@ typedef enum err prefix_examine_fn(struct io *io, const struct object *object, b
  * ERR_EXISTS: the destination has one, whose key is the prefix. ERR_NOT_EMPTY: it has others.
  * ERR_LIMIT: a key would be too long.
  * ERR_MOVED: no single range owns both prefixes; see meta_prefix_rename_across.
- * ERR_QUOTA, and ERR_UNSUPPORTED below FEATURE_RENAME. Other errors: meta/client.h. */
+ * ERR_QUOTA. Other errors: meta/client.h. */
 enum err meta_prefix_rename(struct io *io, struct meta_client *client,
                             const struct prefix_rename *request, prefix_examine_fn *examine,
                             void *context);
@@ -88,8 +88,7 @@ enum err meta_prefix_stage(struct io *io, struct meta_client *client, uint64_t l
 /* --- both kinds --- */
 
 /* Delete each object as by meta_object_delete, within a range or between ranges. `examine` can rely
- * only on the key. Open files alone are enough. Errors as for meta_prefix_rename; ERR_UNSUPPORTED
- * below FEATURE_PATHS. */
+ * only on the key. Open files alone are enough. Errors as for meta_prefix_rename. */
 enum err meta_prefix_delete(struct io *io, struct meta_client *client,
                             const struct prefix_rename *request, prefix_examine_fn *examine,
                             void *context, uint64_t *out_count);

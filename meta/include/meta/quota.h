@@ -68,8 +68,7 @@ enum err meta_bucket_usage_list(struct io *io, struct meta_client *client, struc
                                 struct bucket_report_page **out_page);
 
 /* Count a bounded number of rows of the buckets that have not been counted. Any host may call this
- * at any time. *out_done: all buckets are counted, and so is every future one.
- * ERR_UNSUPPORTED: the cluster is below FEATURE_LEVEL_6. */
+ * at any time. *out_done: all buckets are counted, and so is every future one. */
 enum err meta_bucket_usage_count(struct io *io, struct meta_client *client, bool *out_done);
 
 struct quota_change {
@@ -79,7 +78,6 @@ struct quota_change {
 };
 
 /* A limit may be below the current usage.
- * ERR_UNSUPPORTED   the cluster is below FEATURE_LEVEL_6
  * ERR_PRECONDITION  the bucket has not been counted yet
  * ERR_NOT_FOUND     the bucket has been deleted */
 enum err meta_quota_put(struct io *io, struct meta_client *client,

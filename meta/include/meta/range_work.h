@@ -13,7 +13,7 @@ enum range_work {
     RANGE_WORK_RENAMES = 4,
     RANGE_WORK_SNAPSHOTS = 5,
     RANGE_WORK_REPLICATION = 6,
-    RANGE_WORK_UPLOADS = 7, /* needs FEATURE_IDLE_UPLOADS */
+    RANGE_WORK_UPLOADS = 7,
 };
 enum { RANGE_WORK_KINDS = RANGE_WORK_UPLOADS + 1 };
 
@@ -29,10 +29,9 @@ struct range_buckets {
 void range_buckets_deinit(struct range_buckets *buckets);
 
 /* The bounds of a group, and its buckets that have lifecycle rules or a schedule, versions in a
- * pack queue, preserved rows to sweep, replication, or uploads. Below FEATURE_RANGE_TASKS, all its
- * buckets. Those whose last pass is oldest come first, so that restarts starve none. `buckets`
- * starts zeroed, and needs range_buckets_deinit after a failure too. ERR_MOVED: the bounds have
- * just changed. */
+ * pack queue, preserved rows to sweep, replication, or uploads. Those whose last pass is oldest
+ * come first, so that restarts starve none. `buckets` starts zeroed, and needs range_buckets_deinit
+ * after a failure too. ERR_MOVED: the bounds have just changed. */
 enum err meta_range_buckets(struct io *io, struct meta_client *client, uint64_t group,
                             enum range_work work, struct range_buckets *buckets);
 

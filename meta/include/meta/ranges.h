@@ -6,8 +6,7 @@
  *     clean    each side drops the rows of the other, in bounded steps
  *
  * Every step can be repeated by anyone, and a recorded split is never abandoned.
- * tests/models/split.h specifies the protocol. Calls that write need FEATURE_LEVEL_10
- * (ERR_UNSUPPORTED). Other errors: meta/client.h. */
+ * tests/models/split.h specifies the protocol. Errors: meta/client.h. */
 #pragma once
 #include "meta/client.h"
 #include "meta/key_range.h"
@@ -32,8 +31,6 @@ struct range_directory {
     struct range_entry *entries; /* in key order, so the root comes first */
     uint32_t count;              /* at least 1 */
 };
-/* That of a root that has never split. */
-struct range_directory *range_directory_whole(void);
 /* Accepts NULL. */
 void range_directory_free(struct range_directory *directory);
 DEFINE_AUTO(range_directory, range_directory_free)
@@ -42,7 +39,7 @@ DEFINE_AUTO(range_directory, range_directory_free)
 uint32_t range_directory_count_of_bucket(const struct range_directory *directory,
                                          uint64_t bucket_id);
 
-/* Linearizable, and available at every feature level. */
+/* Linearizable. */
 enum err meta_ranges_list(struct io *io, struct meta_client *client,
                           struct range_directory **out_directory);
 /* ERR_NOT_FOUND: no such group. */
@@ -55,10 +52,9 @@ enum bucket_splits {
     SPLITS_FORBIDDEN = 1,
     SPLITS_ALLOWED = 2,
 };
-/* Available at every feature level. */
 enum err meta_bucket_splits_find(struct io *io, struct meta_client *client, uint64_t bucket_id,
                                  enum bucket_splits *out_splits);
-/* Splits that are recorded already take place. ERR_UNSUPPORTED below FEATURE_RENAME. */
+/* Splits that are recorded already take place. */
 enum err meta_bucket_splits_put(struct io *io, struct meta_client *client, uint64_t bucket_id,
                                 enum bucket_splits splits);
 

@@ -14,10 +14,10 @@
  * ended cannot complete another one (I53). A block that the worker cannot read is *stranded*: it
  * stays in the source, where what remains of it is still served, repaired and moved.
  *
- * From feature level 11, a source whose range is used up can have a *retry* job. It copies stranded
- * blocks to a volume with an empty range, where they are stranded in turn, but with all shards.
+ * A source whose range is used up can have a *retry* job. It copies stranded blocks to a volume
+ * with an empty range, where they are stranded in turn, but with all shards.
  *
- * The commands need feature level 7 (ERR_UNSUPPORTED). Other errors: meta/client.h. */
+ * Errors: meta/client.h. */
 #pragma once
 #include "meta/client.h"
 
@@ -40,8 +40,8 @@ struct reencode_request {
 
 /* Start a job; *out_filling is its volume, of the source's storage class.
  * ERR_NOT_FOUND: no such source. ERR_STALE: it is not sealed, or `end` is outside its range.
- * ERR_NOT_EMPTY: it has leases (open ones, in a split root of level 11). ERR_BUSY: it has another
- * job. ERR_INVALID: an invalid profile, or a drive that is named twice or is not in service. */
+ * ERR_NOT_EMPTY: it has leases (open ones, in a split root). ERR_BUSY: it has another job.
+ * ERR_INVALID: an invalid profile, or a drive that is named twice or is not in service. */
 enum err meta_reencode_start(struct io *io, struct meta_client *client,
                              const struct reencode_request *request, struct volume *out_filling);
 
@@ -64,6 +64,6 @@ enum err meta_reencode_cancel(struct io *io, struct meta_client *client, uint64_
                               struct volume *out_volume);
 
 /* The physical id of a block, live or not; the logical id itself if no volume holds its sequence.
- * Linearizable, and available at every feature level. */
+ * Linearizable. */
 enum err meta_block_locate(struct io *io, struct meta_client *client, struct block_id logical,
                            struct block_id *out_physical);

@@ -23,7 +23,6 @@ struct relocation {
  * ERR_NOT_FOUND     the version or bucket is gone
  * ERR_PRECONDITION  the version is not in `from_class`, or another fact no longer holds
  * ERR_STALE_EPOCH   the intent is gone
- * ERR_INVALID       a copy is missing, or differs from its original in length or hash
- * ERR_UNSUPPORTED   the cluster is below FEATURE_LEVEL_7 */
+ * ERR_INVALID       a copy is missing, or differs from its original in length or hash */
 enum err meta_relocate(struct io *io, struct meta_client *client,
                        const struct relocation *relocation);

@@ -1,4 +1,4 @@
-/* The removal of hosts from a cluster, from feature level 7 on. A host passes through three stages:
+/* The removal of hosts from a cluster. A host passes through three stages:
  *
  *     draining   meta_drive_list reports its drives as DRIVE_DRAINING; can be cancelled
  *     stopping   it holds no slot and no vote, and can get no slot; it ends its requests and exits
@@ -36,12 +36,12 @@ struct host_removals {
 /* NULL: the host is not leaving. */
 const struct leaving_host *host_removals_find(const struct host_removals *removals, uint64_t host);
 
-/* All zeros if no removal was ever begun. Works at every feature level. */
+/* All zeros if no removal was ever begun. */
 enum err meta_removals_find(struct io *io, struct meta_client *client,
                             struct host_removals *out_removals);
 
 /* Begin or cancel removals: replace `expected` by `wanted`, whose generation is set here.
- * ERR_PRECONDITION: the row has changed. ERR_UNSUPPORTED: the feature level is below 7. */
+ * ERR_PRECONDITION: the row has changed. */
 enum err meta_removals_replace(struct io *io, struct meta_client *client,
                                const struct host_removals *expected,
                                const struct host_removals *wanted);

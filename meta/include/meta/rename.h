@@ -1,5 +1,4 @@
-/* Renaming the current version of a key within its bucket. Errors: meta/client.h, and
- * ERR_UNSUPPORTED below FEATURE_RENAME.
+/* Renaming the current version of a key within its bucket. Errors: meta/client.h.
  *
  * The effect is that of a copy followed by a deletion, but atomic (I200): the new version has no
  * ACL and only the bucket's default retention, and a bucket with versions keeps the source behind a

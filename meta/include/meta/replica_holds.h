@@ -1,4 +1,4 @@
-/* Holds for lagging replicas, from FEATURE_LEVEL_11.
+/* Holds for lagging replicas.
  *
  * Repacking and transitions give a version other blocks. A replica that lacks that entry still
  * names the old ones, and may be the only one to survive. The old blocks therefore stay live until

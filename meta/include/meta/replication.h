@@ -1,6 +1,6 @@
 /* Replication of a bucket to other sites: its configuration, and the sending side. The receiving
  * side is meta/replication_receive.h, and tests/models/replication.h specifies the protocol.
- * Errors: meta/client.h, and ERR_UNSUPPORTED below FEATURE_REPLICATION.
+ * Errors: meta/client.h.
  *
  * A link leads from a bucket to one target. The entry that changes a version also marks it pending
  * on each link that selects it (I260), so a write never waits for a target. A worker on the leader
@@ -252,7 +252,7 @@ enum err meta_replication_failures(struct io *io, struct meta_client *client, ui
                                    struct replication_page **out_page);
 
 /* With this bit, `read_ms` is when a send that still runs should end. Such a result confirms
- * nothing, and needs FEATURE_EARLY_CHANGES. */
+ * nothing. */
 #define RESULT_ESTIMATE (UINT64_C(1) << 60)
 struct replication_result {
     struct slice key;

@@ -25,13 +25,12 @@ struct received_change {
     bool is_from_site;
     /* A deletion or delete marker that a former primary has made. It is undone at the sender
      * instead of being applied (I276). Any other void version is refused if there is no trace of it
-     * here (I288). Needs FEATURE_SITE_HISTORY. */
+     * here (I288). */
     bool is_void;
-    /* If the version has this serial here, its data is lost, and the contents replace it (I268). 0
-     * below FEATURE_REPLICA_REPAIR. */
+    /* If the version has this serial here, its data is lost, and the contents replace it (I268). */
     uint64_t lost_serial;
     /* A version of this bucket whose stored bytes are shared as the start of the contents. These
-     * then have only the later parts, if any. Zero below FEATURE_REPLICA_REPAIR. */
+     * then have only the later parts, if any. */
     struct received_base {
         struct slice key;
         uint64_t stamp, serial;

@@ -1,5 +1,5 @@
 /* Retained copies: what a key range keeps whenever the other site of a pair removes, hides or
- * replaces a version (I278). Errors: meta/client.h, and ERR_UNSUPPORTED below FEATURE_SITE_HISTORY.
+ * replaces a version (I278). Errors: meta/client.h.
  *
  * They are preserved rows, like those of snapshots, but are dated by this site's clock. Every
  * moment is therefore a *recovery point*: a key has there the first copy of its current version

@@ -36,7 +36,6 @@ enum err meta_envelopes_scan(struct io *io, struct meta_client *client, struct s
                              struct envelope_page **out_page);
 
 /* Store each replacement where the version or upload still has that envelope, and skip the others.
- * Nothing else changes, and object lock does not apply. `count` is 1..META_REWRAP_MAX.
- * ERR_UNSUPPORTED: the cluster is below FEATURE_LEVEL_8. */
+ * Nothing else changes, and object lock does not apply. `count` is 1..META_REWRAP_MAX. */
 enum err meta_envelopes_replace(struct io *io, struct meta_client *client,
                                 struct stored_envelope *envelopes, uint32_t count);

@@ -66,12 +66,12 @@ enum {
 
 /* Set a value; an empty one removes the setting. If `expected` is not NULL, the change applies only
  * while the setting has that value (empty: is not set), otherwise ERR_PRECONDITION.
- * ERR_UNSUPPORTED: the cluster is below FEATURE_LEVEL_5. ERR_LIMIT: the value is too long. */
+ * ERR_LIMIT: the value is too long. */
 enum err meta_setting_put(struct io *io, struct meta_client *client, enum setting_kind kind,
                           uint64_t id, const struct slice *expected, struct slice value);
 
-/* The value replaces the contents of *out_value, which has room for META_SETTING_BYTES_MAX. Works
- * at every feature level. ERR_NOT_FOUND. */
+/* The value replaces the contents of *out_value, which has room for META_SETTING_BYTES_MAX.
+ * ERR_NOT_FOUND. */
 enum err meta_setting_find(struct io *io, struct meta_client *client, enum setting_kind kind,
                            uint64_t id, struct bytes *out_value);
 
@@ -87,7 +87,6 @@ struct setting_page {
 void setting_page_free(struct setting_page *page);
 DEFINE_AUTO(setting_page, setting_page_free)
 
-/* The settings of one kind with an id of at least `from`, in ascending order. Works at every
- * feature level. */
+/* The settings of one kind with an id of at least `from`, in ascending order. */
 enum err meta_setting_list(struct io *io, struct meta_client *client, enum setting_kind kind,
                            uint64_t from, struct setting_page **out_page);

@@ -13,7 +13,6 @@ struct superseded_ranges {
 /* In both directions. Safe on any bytes. */
 void superseded_ranges_walk(struct codec *codec, struct superseded_ranges *row);
 
-/* Update the setting of the drive whose root replica would be in `directory` (DIR/meta).
- * ERR_UNSUPPORTED below FEATURE_LEVEL_11. */
+/* Update the setting of the drive whose root replica would be in `directory` (DIR/meta). */
 enum err meta_superseded_report(struct io *io, struct meta_client *client, const char *directory,
                                 const struct drive_id *drive, uint64_t host);

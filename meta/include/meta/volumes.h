@@ -2,14 +2,13 @@
  *
  *     open --seal--> sealed --retire--> retired --remove--> tombstone
  *
- * Commands return ERR_UNSUPPORTED below FEATURE_LEVEL_7; reads work at every level. Other errors:
- * meta/client.h. */
+ * Errors: meta/client.h. */
 #pragma once
 #include "meta/client.h"
 
 enum { META_VOLUME_PAGE_MAX = 1024 };
 
-/* meta_volume_create for a storage class. Class 0 works at every feature level. */
+/* meta_volume_create for a storage class. */
 enum err meta_volume_create_in_class(struct io *io, struct meta_client *client,
                                      uint8_t storage_class, uint8_t data_shards,
                                      uint8_t parity_shards, const struct drive_id *drives,

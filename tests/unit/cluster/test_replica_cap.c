@@ -325,8 +325,9 @@ STORY(a_host_serves_while_it_copies_the_state_and_catches_up, 6)
     spare->is_deaf = true;
     find_host(world, true)->offline = true;
     for (uint32_t left = 30; left > 0; left -= has_replica(spare)) {
-        CHECK(world, world->buckets < PATIENCE_S * 10);
-        CHECK(world, create_bucket(io, spare, world->buckets++) == OK);
+        CHECK(world, world->buckets < PATIENCE_S * 30);
+        for (unsigned i = 0; i < 3; i++) /* so that the copy lags by more than GROUP_LAG_MAX */
+            CHECK(world, create_bucket(io, spare, world->buckets++) == OK);
         (void)io_set_deadline(io, io_now_ns(io) + IO_NS_PER_S);
         CHECK(world, meta_group_probe(io, spare->group) == OK);
         (void)io_set_deadline(io, UINT64_MAX);

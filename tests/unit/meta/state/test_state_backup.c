@@ -10,7 +10,6 @@ static uint64_t begin(struct world *world)
 {
     uint64_t index = 0;
     world_init_at(world, FEATURE_LEVEL_4);
-    assert_int_equal(meta_holds_enable(NULL, world->client, &index), ERR_UNSUPPORTED);
     assert_int_equal(meta_feature_level_raise(NULL, world->client, FEATURE_LEVEL_7), OK);
     assert_int_equal(meta_holds_enable(NULL, world->client, &index), OK);
     assert_int_equal(index, world->server->log_count);

@@ -507,25 +507,6 @@ static void the_feed_shows_no_event_before_its_rows(void **state)
     assert_int_equal(read_feed(watch, false), 1);
 }
 
-static void nothing_new_is_written_while_an_older_host_is_a_member(void **state)
-{
-    (void)state;
-    struct world world;
-    world_init_at(&world, FEATURE_LEVEL_4);
-    assert_int_equal(meta_feature_level_raise(NULL, world.client, FEATURE_LEVEL_7), OK);
-    assert_int_equal(put_target(&world, (struct event_target){.name = "hook", .backlog_max = 1}),
-                     ERR_UNSUPPORTED);
-    assert_int_equal(put_rules(&world, NULL, 0), ERR_UNSUPPORTED);
-    AUTO(meta_client) client = meta_client_with_origin(world.client, &(struct event_origin){0});
-    assert_int_equal(try_put(&world, client, KEY, NULL), OK);
-    const struct recorded *entry = &world.server->log[world.server->log_count - 1];
-    struct entry_header header;
-    struct slice command;
-    assert_int_equal(entry_decode(slice_of(entry->data, entry->bytes), &header, &command), OK);
-    assert_int_equal(command.data[1], COMMAND_OBJECT_PUT);
-    world_deinit(&world);
-}
-
 #define WITH_RULE(test) cmocka_unit_test_setup_teardown(test, set_up, tear_down)
 
 int main(void)
@@ -547,7 +528,6 @@ int main(void)
         WITH_RULE(a_reopened_state_still_queues_events),
         WITH_RULE(the_feed_needs_no_rules_and_reports_gaps),
         WITH_RULE(the_feed_shows_no_event_before_its_rows),
-        cmocka_unit_test(nothing_new_is_written_while_an_older_host_is_a_member),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

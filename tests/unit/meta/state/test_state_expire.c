@@ -254,7 +254,6 @@ static void only_an_upload_that_is_still_idle_is_aborted(void **state)
     struct upload_create create = {.bucket_id = world->bucket_id, .key = KEY};
     configure(world, BUCKET_CONFIG_LIFECYCLE, slice_of(NULL, 0));
     assert_int_equal(meta_upload_create(NULL, world->client, &create, &upload), OK);
-    assert_int_equal(abort_if_idle(world, upload, *now_ms), ERR_UNSUPPORTED);
     assert_int_equal(meta_feature_level_raise(NULL, world->client, FEATURE_IDLE_UPLOADS), OK);
     assert_int_equal(abort_if_idle(world, upload, since_ms), ERR_PRECONDITION);
 
@@ -296,19 +295,6 @@ static void a_legal_hold_placed_meanwhile_saves_a_version(void **state)
                                        &(struct object_lock){.hold = true}, true, false),
                      OK);
     assert_int_equal(expire(world, noncurrent(ref.stamp, successor, 0)), ERR_LOCKED);
-}
-
-static void nothing_is_proposed_while_an_older_host_is_a_member(void **state)
-{
-    (void)state;
-    struct world world;
-    world_init_at(&world, FEATURE_LEVEL_4);
-    configure(&world, BUCKET_CONFIG_LIFECYCLE, RULES);
-    struct expire_request request = {.kind = EXPIRE_CURRENT, .stamp = put(&world)};
-    uint32_t entries = world.server->log_count;
-    assert_int_equal(expire(&world, request), ERR_UNSUPPORTED);
-    assert_int_equal(world.server->log_count, entries);
-    world_deinit(&world);
 }
 
 /* --- schedules (I170) --- */
@@ -399,16 +385,6 @@ static void a_schedule_is_found_until_it_is_removed(void **state)
     assert_int_equal(buckets_with_work(world), 1);
 }
 
-static void a_pass_that_began_before_the_upgrade_stores_nothing(void **state)
-{
-    struct world *world = *state;
-    struct lifecycle_schedule schedule = schedule_of(world);
-    assert_int_equal(store(world, SCHEDULE_BEGIN, &schedule), OK);
-    assert_int_equal(meta_feature_level_raise(NULL, world->client, FEATURE_RANGE_TASKS), OK);
-    assert_int_equal(store(world, SCHEDULE_ADVANCE, &schedule), OK);
-    assert_int_equal(schedule_of(world).revision, 0);
-}
-
 #define VERSIONED(test) cmocka_unit_test_setup_teardown(test, set_up, tear_down)
 
 int main(void)
@@ -427,8 +403,6 @@ int main(void)
         VERSIONED(a_schedule_records_every_change_that_can_make_something_due),
         VERSIONED(a_deposed_leader_cannot_end_the_pass_of_its_successor),
         VERSIONED(a_schedule_is_found_until_it_is_removed),
-        VERSIONED(a_pass_that_began_before_the_upgrade_stores_nothing),
-        cmocka_unit_test(nothing_is_proposed_while_an_older_host_is_a_member),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

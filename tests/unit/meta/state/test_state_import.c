@@ -137,7 +137,6 @@ static void a_repair_changes_only_the_data_of_the_expected_version(void **state)
     assert_int_equal(mark(&world, (struct import_request){.after = ID(first)}, &marker), OK);
     const struct import_request right = {
         .is_repair = true, .after = ID(first), .after_ms = 2000, .after_etag = {.md5 = {1}}};
-    assert_int_equal(put(&world, right, &other), ERR_UNSUPPORTED);
     assert_int_equal(meta_feature_level_raise(NULL, world.client, FEATURE_LEVEL_12), OK);
     assert_int_equal(mark(&world, right, &other), ERR_INVALID);
 

@@ -184,9 +184,7 @@ static void framed_blocks_cover_whole_blocks_of_plaintext(void **unused)
     const uint64_t block = META_BLOCK_BYTES_MAX;
     const struct slice none = {0};
     struct world world;
-    world_init_at(&world, FEATURE_LEVEL_4);
-    assert_int_equal(put_framed(&world, block + 101, none), ERR_UNSUPPORTED);
-    assert_int_equal(meta_feature_level_raise(NULL, world.client, FEATURE_COMPRESSION), OK);
+    world_init(&world);
     assert_int_equal(put_framed(&world, block, none), ERR_INVALID);
     assert_int_equal(put_framed(&world, block + 100, none), ERR_INVALID);
     assert_int_equal(put_framed(&world, 2 * block + 1, none), ERR_INVALID);

@@ -574,20 +574,6 @@ static void queues_and_live_bytes_equal_a_recount(void **unused)
     }
 }
 
-static void nothing_is_packed_below_level_9(void **unused)
-{
-    (void)unused;
-    struct world world;
-    world_init_at(&world, FEATURE_LEVEL_4);
-    EXPECT_OK(meta_feature_level_raise(NULL, world.client, FEATURE_LEVEL_8));
-    (void)put(&world, A, BYTES);
-    assert_int_equal(meta_pack_queue_build(NULL, world.client), ERR_UNSUPPORTED);
-    assert_int_equal(meta_pack_commit(NULL, world.client, &(struct pack_commit){0}),
-                     ERR_UNSUPPORTED);
-    assert_int_equal(rows_of(&world, TABLE_PACK_BUILD) + rows_of(&world, TABLE_PACK_QUEUE), 0);
-    world_deinit(&world);
-}
-
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
@@ -603,7 +589,6 @@ int main(void)
         TEST(the_queue_finds_versions_that_move_while_it_is_built),
         TEST(small_packs_are_merged_with_few_rewrites),
         TEST(small_packs_of_an_earlier_release_are_merged_after_the_upgrade),
-        cmocka_unit_test(nothing_is_packed_below_level_9),
         cmocka_unit_test(queues_and_live_bytes_equal_a_recount),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

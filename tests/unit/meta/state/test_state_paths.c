@@ -42,7 +42,7 @@ static void finish_locks(void)
     assert_int_equal(total_rows(TABLE_PREFIX_LOCK), 0);
 }
 
-static void facts_depend_on_neither_the_bounds_nor_the_feature_level(void **state)
+static void facts_do_not_depend_on_the_bounds(void **state)
 {
     (void)state;
     enum { AMONG = PATH_PARENT | PATH_SIBLINGS, STORED = PATH_OBJECTS_BELOW | PATH_DIRECTORY };
@@ -73,8 +73,6 @@ static void facts_depend_on_neither_the_bounds_nor_the_feature_level(void **stat
         for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
             struct path_status path = {.key = TEXT(cases[i].key), .asked = PATH_FACTS};
             EXPECT_OK(meta_paths_find(NULL, the.client, the.bucket.id, &path, 1));
-            assert_int_equal(path.found, cases[i].facts);
-            EXPECT_OK(client_find_path_by_lookups(NULL, the.client, the.bucket.id, &path));
             assert_int_equal(path.found, cases[i].facts);
         }
         close_world();
@@ -306,7 +304,7 @@ static void a_deletion_needs_no_quota_and_little_room_for_events(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(facts_depend_on_neither_the_bounds_nor_the_feature_level),
+        cmocka_unit_test(facts_do_not_depend_on_the_bounds),
         cmocka_unit_test(of_two_conflicting_writes_exactly_one_succeeds),
         cmocka_unit_test(an_open_file_is_closed_once),
         cmocka_unit_test(after_a_refusal_or_a_crash_all_or_nothing_is_deleted),

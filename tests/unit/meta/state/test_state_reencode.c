@@ -58,14 +58,12 @@ static uint64_t prepare(struct world *world)
     return ref.id.sequence;
 }
 
-static void a_job_needs_the_level_and_a_sealed_source_without_leases(void **unused)
+static void a_job_needs_a_sealed_source_without_leases(void **unused)
 {
     (void)unused;
     struct world world;
     struct volume job;
-    world_init_at(&world, FEATURE_LEVEL_4);
-    assert_int_equal(start(&world, request_for(&world), &job), ERR_UNSUPPORTED);
-    assert_int_equal(meta_feature_level_raise(NULL, world.client, FEATURE_LEVEL_7), OK);
+    world_init(&world);
     assert_int_equal(start(&world, request_for(&world), &job), ERR_STALE);
     assert_int_equal(meta_volume_seal(NULL, world.client, world.volume.id, &job), OK);
     assert_int_equal(start(&world, request_for(&world), &job), ERR_NOT_EMPTY);
@@ -227,7 +225,7 @@ static void a_recovery_holds_the_records_of_earlier_jobs(void **unused)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_job_needs_the_level_and_a_sealed_source_without_leases),
+        cmocka_unit_test(a_job_needs_a_sealed_source_without_leases),
         cmocka_unit_test(a_job_needs_a_range_a_profile_and_drives_in_service),
         cmocka_unit_test(a_job_ends_once),
         cmocka_unit_test(a_job_that_ends_early_leaves_the_rest_in_its_source),

@@ -355,21 +355,13 @@ static void wrong_or_missing_copies_are_refused(void **state)
     assert_int_equal(meta_relocate(NULL, world->client, &move.command), ERR_INVALID);
 }
 
-static void classes_need_level_7_and_are_stored_with_any_protection(void **unused)
+static void classes_are_stored_with_any_protection(void **unused)
 {
     (void)unused;
     struct world world;
-    world_init_at(&world, FEATURE_LEVEL_4);
+    world_init(&world);
     uint64_t id = 0;
-    struct object_put put = {.bucket_id = world.bucket_id, .key = KEY, .storage_class = COLD};
     struct upload_create create = {.bucket_id = world.bucket_id, .key = KEY, .storage_class = COLD};
-    assert_int_equal(meta_object_put(NULL, world.client, &put, &(struct object_written){0}),
-                     ERR_UNSUPPORTED);
-    assert_int_equal(copy(&world, 1, COLD), ERR_UNSUPPORTED);
-    assert_int_equal(meta_upload_create(NULL, world.client, &create, &id), ERR_UNSUPPORTED);
-    assert_int_equal(meta_bucket_class_put(NULL, world.client, world.bucket_id, COLD),
-                     ERR_UNSUPPORTED);
-    EXPECT_OK(meta_feature_level_raise(NULL, world.client, FEATURE_LEVEL_7));
     for (unsigned i = 0; i < 8; i++) {
         AUTO(upload) upload = NULL;
         create.storage_class = i & 1 ? COLD : STORAGE_CLASS_STANDARD;
@@ -396,7 +388,7 @@ int main(void)
         TEST(a_move_that_loses_a_race_leaves_nothing),
         TEST(the_parts_of_an_interrupted_move_are_freed),
         TEST(wrong_or_missing_copies_are_refused),
-        cmocka_unit_test(classes_need_level_7_and_are_stored_with_any_protection),
+        cmocka_unit_test(classes_are_stored_with_any_protection),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -59,7 +59,6 @@ static enum err finish(struct world *world)
 static void set_up(struct world *world)
 {
     world_init_at(world, FEATURE_LEVEL_4);
-    assert_int_equal(begin(world, removals_of(world), LEAVES), ERR_UNSUPPORTED);
     assert_int_equal(meta_feature_level_raise(NULL, world->client, FEATURE_LEVEL_7), OK);
     assert_int_equal(register_drive(world, LEAVING_DRIVE, LEAVES), OK);
     assert_int_equal(register_drive(world, SPARE_DRIVE, OTHER), OK);

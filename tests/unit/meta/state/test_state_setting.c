@@ -33,44 +33,20 @@ static uint32_t level_of(struct meta_client *client)
     return level;
 }
 
-static void nothing_new_enters_the_log_below_level_5(void **state)
-{
-    (void)state;
-    struct world world;
-    world_init_at(&world, FEATURE_LEVEL_4);
-    uint32_t entries = world.server->log_count;
-    assert_int_equal(level_of(world.client), FEATURE_LEVEL_4);
-    assert_int_equal(put(&world, 1, NULL, "a"), ERR_UNSUPPORTED);
-    assert_int_equal(meta_feature_level_raise(NULL, world.client, FEATURE_LEVEL_4), OK);
-    assert_value(&world, 1, NULL);
-    assert_int_equal(world.server->log_count, entries);
-    world_deinit(&world);
-}
-
-/* The levels are those of docs/internals/formats.md. */
 static void a_command_enters_the_log_only_from_its_level(void **state)
 {
     (void)state;
-    const struct command commands[] = {
-        [5] = {.type = COMMAND_ACCESS_REPLACE,
-               .access = {.kind = ACCESS_USER, .name = SLICE_LITERAL("u")}},
-        [6] = {.type = COMMAND_USAGE_COUNT},
-        [7] = {.type = COMMAND_VOLUME_SEAL},
-        [8] = {.type = COMMAND_EVENT_DISCARD},
-        [9] = {.type = COMMAND_PACK_QUEUE_BUILD},
-        [10] = {.type = COMMAND_CLEANUP},
-        [11] = {.type = COMMAND_USAGE_RECOUNT},
-    };
     struct world world;
-    world_init_at(&world, FEATURE_LEVEL_4);
-    for (uint32_t level = FEATURE_LEVEL_5; level <= FEATURE_LEVEL_11; level++) {
-        uint32_t entries = world.server->log_count;
-        assert_int_equal(client_command(NULL, world.client, &commands[level]), ERR_UNSUPPORTED);
-        assert_int_equal(world.server->log_count, entries);
-        assert_int_equal(meta_feature_level_raise(NULL, world.client, level), OK);
-        assert_int_not_equal(client_command(NULL, world.client, &commands[level]), ERR_UNSUPPORTED);
-        assert_int_equal(world.server->log_count, entries + 2);
-    }
+    world_init_at(&world, FEATURE_LEVEL_FLOOR);
+    struct upload_create create = {.bucket_id = world.bucket_id,
+                                   .key = SLICE_LITERAL("key"),
+                                   .conditions.kind = CONDITION_ABSENT};
+    uint32_t entries = world.server->log_count;
+    uint64_t id = 0;
+    assert_int_equal(meta_upload_create(NULL, world.client, &create, &id), ERR_UNSUPPORTED);
+    assert_int_equal(world.server->log_count, entries);
+    assert_int_equal(meta_feature_level_raise(NULL, world.client, FEATURE_UPLOAD_CONDITIONS), OK);
+    assert_int_equal(meta_upload_create(NULL, world.client, &create, &id), OK);
     world_deinit(&world);
 }
 
@@ -139,7 +115,6 @@ static void a_list_pages_through_one_kind_in_order(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(nothing_new_enters_the_log_below_level_5),
         cmocka_unit_test(a_command_enters_the_log_only_from_its_level),
         cmocka_unit_test(the_level_rises_for_every_client_and_never_falls),
         cmocka_unit_test(a_conditional_put_applies_only_to_the_expected_value),

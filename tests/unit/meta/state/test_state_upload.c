@@ -308,12 +308,10 @@ static void an_encrypted_upload_counts_plaintext_and_takes_only_encrypted_parts(
 {
     (void)unused;
     struct world world;
-    world_init_at(&world, FEATURE_LEVEL_4);
+    world_init(&world);
     uint64_t upload = 0;
     struct upload_create create = {
         .bucket_id = world.bucket_id, .key = KEY, .encryption = SLICE_LITERAL("envelope")};
-    assert_int_equal(meta_upload_create(NULL, world.client, &create, &upload), ERR_UNSUPPORTED);
-    assert_int_equal(meta_feature_level_raise(NULL, world.client, FEATURE_LEVEL_8), OK);
     assert_int_equal(meta_upload_create(NULL, world.client, &create, &upload), OK);
     struct block_ref refs[2] = {block_next(&world, 2 * CHUNK_BYTES)};
     refs[1] = block_next(&world, 1 + CHUNK_TRAILER_BYTES);

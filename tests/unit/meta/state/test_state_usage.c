@@ -230,13 +230,8 @@ static void nothing_is_stored_below_level_6(void **state)
 {
     struct world *world = *state;
     uint64_t random = 1;
-    bool done = false;
     assert_int_equal(meta_feature_level_raise(NULL, world->client, FEATURE_LEVEL_5), OK);
     change_keys(world, &random, 5, 200);
-    uint32_t entries = world->server->log_count;
-    assert_int_equal(meta_bucket_usage_count(NULL, world->client, &done), ERR_UNSUPPORTED);
-    assert_int_equal(set_quota(world, 1, 1), ERR_UNSUPPORTED);
-    assert_int_equal(world->server->log_count, entries);
     assert_int_equal(report_of(world).state, BUCKET_USAGE_UPGRADE_PENDING);
     create_bucket(world, "other");
     assert_int_equal(usage_row_count(world), 0);

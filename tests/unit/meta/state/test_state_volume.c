@@ -82,25 +82,6 @@ static void dispose(struct world *world, uint64_t id)
     MUST(meta_volume_remove, id);
 }
 
-static void nothing_is_written_below_level_7(void **unused)
-{
-    (void)unused;
-    struct world old;
-    struct world *world = &old;
-    world_init_at(world, FEATURE_LEVEL_4);
-    MUST(meta_feature_level_raise, FEATURE_LEVEL_6);
-    uint32_t entries = world->server->log_count;
-    struct volume volume;
-    uint8_t id;
-    assert_int_equal(CALL(meta_volume_seal, old.volume.id, &volume), ERR_UNSUPPORTED);
-    assert_int_equal(CALL(meta_volume_count, volume_range(&old.volume)), ERR_UNSUPPORTED);
-    assert_int_equal(CALL(meta_volume_create_in_class, 1, 1, 1, old.volume.slots, &volume),
-                     ERR_UNSUPPORTED);
-    assert_int_equal(CALL(meta_class_add, SLICE_LITERAL("COLD"), &id), ERR_UNSUPPORTED);
-    assert_int_equal(world->server->log_count, entries);
-    world_deinit(world);
-}
-
 static void a_sealed_volume_grants_no_lease_but_accepts_writes_in_progress(void **state)
 {
     struct world *world = *state;
@@ -406,7 +387,6 @@ static void custom_class_names_keep_their_ids(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(nothing_is_written_below_level_7),
         TEST(a_sealed_volume_grants_no_lease_but_accepts_writes_in_progress),
         TEST(a_volume_sealed_during_a_repair_does_not_reopen),
         TEST(a_volume_retires_only_when_nothing_needs_it),

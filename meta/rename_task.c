@@ -13,8 +13,6 @@ struct finisher {
 static enum err step(struct io *io, struct task *task)
 {
     struct finisher *finisher = range_task_begin(task);
-    if (range_task_must_poll(&finisher->range)) /* the cluster is below FEATURE_RENAME */
-        return task_idle(task);
     finisher->is_due |= range_task_take_change(&finisher->range);
     if (!finisher->is_due)
         return OK;

@@ -27,8 +27,6 @@ static enum err sweep_bucket(struct io *io, const struct range_task *range, uint
 static enum err step(struct io *io, struct task *task)
 {
     struct sweeper *sweeper = range_task_begin(task);
-    if (range_task_must_poll(&sweeper->range)) /* the cluster is below FEATURE_SNAPSHOTS */
-        return task_idle(task);
     sweeper->is_due |= range_task_take_change(&sweeper->range);
     if (!sweeper->is_due)
         return OK;

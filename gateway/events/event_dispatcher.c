@@ -8,8 +8,7 @@
 
 enum {
     IDLE_MS = 3600 * 1000, /* a task is woken when a queue gets its first event */
-    POLL_MS = 200,         /* while range_task_must_poll */
-    POLL_UNUSED_MS = 2000, /* likewise, without targets */
+    RETRY_MS = 200,
     RETRY_MS_MAX = 5000,
     LIST_TIMEOUT_MS = 5000,
 };
@@ -78,13 +77,11 @@ static enum err dispatch(struct io *io, struct task *task)
         enum err err = hand_over(io, dispatcher, own->group, &list->targets[i]);
         result = result != OK ? result : err;
     }
-    if (range_task_must_poll(own))
-        task->pause_ms = list->count > 0 ? POLL_MS : POLL_UNUSED_MS;
     return result;
 }
 
 static const struct task_type DISPATCH_TASK =
-    TASK("event-dispatch", dispatch, IDLE_MS, .retry_ms = POLL_MS, .retry_ms_max = RETRY_MS_MAX,
+    TASK("event-dispatch", dispatch, IDLE_MS, .retry_ms = RETRY_MS, .retry_ms_max = RETRY_MS_MAX,
          .timeout_ms = LIST_TIMEOUT_MS);
 
 struct event_dispatcher *event_dispatcher_start(struct range_tasks *tasks,

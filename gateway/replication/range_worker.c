@@ -6,7 +6,6 @@
 
 enum {
     IDLE_MS = 3600 * 1000, /* the task is woken when its range gets work */
-    POLL_MS = 1000,        /* while range_task_must_poll */
     RETRY_MS_MIN = 200,
     RETRY_MS_MAX = 5000,
     METADATA_TIMEOUT_MS = 5000,
@@ -235,10 +234,6 @@ static enum err replicate(struct io *io, struct task *task)
     worker->has_begun = true;
     worker->next_ns = 0;
     note_changes(io, worker);
-    if (range_task_must_poll(&worker->task)) { /* there are no links before the upgrade */
-        task->pause_ms = POLL_MS;
-        return task_idle(task);
-    }
     enum err err = OK;
     bool reads = worker->rest_ns <= io_now_ns(io);
     if (reads && worker->must_list)

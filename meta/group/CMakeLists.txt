@@ -7,7 +7,7 @@ shale_module(meta_group
             group_query.c group_query_serve.c group_holds.c group_aside.c group_purge.c
             group_reconcile.c group_recover.c group_remote.c group_restore.c group_settle.c
             group_remake.c group_snapshot.c group_space.c group_survey.c group_voters.c group_led.c
-            group_heartbeat.c group_level.c group_preference.c group_view.c group_clone.c
+            group_heartbeat.c group_preference.c group_view.c group_clone.c
             group_replace.c group_retire.c group_sources.c group_successor.c group_tasks.c
             group_envelope.c group_load.c group_ranges.c group_report.c group_split.c
             group_dispatch.c group_reactor.c group_state.c group_slow.c group_survivor.c

@@ -31,8 +31,7 @@
  *    change was appended in between, so the cache outlives a gap between two such leases.
  *
  * No change is thus even in a log while an old copy is in use, whoever proposed it and whatever
- * becomes of the proposer. A revocation stores nothing, and granting resumes by itself. Leases are
- * granted only from FEATURE_BUCKET_LEASES on, when no earlier release can lead any more. */
+ * becomes of the proposer. A revocation stores nothing, and granting resumes by itself. */
 #pragma once
 #include "group_remote.h"
 
@@ -57,8 +56,7 @@ void bucket_generation_walk(struct codec *codec, struct bucket_generation *gener
  * nothing waits. */
 
 struct bucket_grants *bucket_grants_new(void);
-/* For REMOTE_BUCKET_LEASE. ERR_BUSY: a change is in progress. ERR_UNSUPPORTED: the feature level is
- * too low. ERR_NOT_LEADER. */
+/* For REMOTE_BUCKET_LEASE. ERR_BUSY: a change is in progress. ERR_NOT_LEADER. */
 remote_serve_fn bucket_grants_serve;
 /* The leader here may have begun a new term. */
 void bucket_grants_note_term(struct meta_group *group);

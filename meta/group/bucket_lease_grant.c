@@ -3,7 +3,6 @@
 
 #include "base/mem.h"
 #include "bucket_changes.h"
-#include "meta/features.h"
 #include "meta/gateways.h"
 #include "server_core.h"
 
@@ -146,8 +145,6 @@ static enum err check_open(struct io *io, struct meta_group *group)
     const struct bucket_grants *grants = group->grants;
     if (!group_leads(group) || grants->has_stopped)
         return ERR_NOT_LEADER;
-    if (!level_has(group->feature_level, FEATURE_BUCKET_LEASES))
-        return ERR_UNSUPPORTED;
     bucket_grants_note_term(group);
     bool has_applied = group->leader->applied >= grants->generation.index; /* I160 */
     return has_applied && io_now_ns(io) >= grants->closed_until_ns ? OK : ERR_BUSY;

@@ -11,7 +11,6 @@ enum {
     /* Lookups within BUCKET_LEASE_RENEW_NS that are worth a lease. A renewal costs about one. */
     DEMAND_MIN = 4,
     RETRY_MS = 250,
-    UPGRADE_RETRY_MS = 5000,
     FIELDS_BYTES_MAX = 32,
 };
 
@@ -104,10 +103,8 @@ static void holder_fiber(struct io *io, void *argument)
     struct meta_group *group = argument;
     struct bucket_holder *holder = group->holder;
     holder->fiber = io_self(io);
-    enum err err = hold_and_release(io, group);
-    if (err != OK)
-        (void)io_sleep_ms(io,
-                          err == ERR_UNSUPPORTED ? UPGRADE_RETRY_MS : RETRY_MS); /* or it ends */
+    if (hold_and_release(io, group) != OK)
+        (void)io_sleep_ms(io, RETRY_MS); /* or it ends */
     holder->fiber = NULL;
     atomic_store(&holder->is_running, false);
 }

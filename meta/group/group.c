@@ -7,7 +7,6 @@
 #include "group_core.h"
 #include "group_fence.h"
 #include "group_hosts.h"
-#include "group_level.h"
 #include "group_load.h"
 #include "group_preference.h"
 #include "group_ranges.h"
@@ -355,7 +354,6 @@ enum err group_run(struct io *io, struct reconciler *r)
     TRY(fiber_group_spawn(io, &r->fibers, group_reconcile_fiber, r));
     if (r->group->hosts == NULL)
         return OK;
-    TRY(fiber_group_spawn(io, &r->fibers, group_level_fiber, r));
     TRY(fiber_group_spawn(io, &r->group->hosts->fibers, group_heartbeat_fiber, r->group));
     return fiber_group_spawn(io, &r->fibers, group_compare_fiber, r);
 }

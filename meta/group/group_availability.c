@@ -38,8 +38,3 @@ uint64_t meta_group_full_log_refusals(const struct meta_group *group)
 {
     return group->full_log_refusals;
 }
-
-void meta_group_note_feature_level(struct meta_group *root, uint32_t level)
-{
-    root->feature_level = level;
-}

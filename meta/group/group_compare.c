@@ -162,7 +162,7 @@ static void ask_fiber(struct io *io, void *argument)
     enum err err = ask_host(io, question.round, question.host, &ballot);
     if (err == OK && ballot.count > 0)
         add_ballot(question.round, &ballot);
-    else if (err != ERR_UNSUPPORTED)
+    else
         question.round->all_voted = false;
 }
 
@@ -172,11 +172,11 @@ static void collect_votes(struct io *io, struct round *round)
     struct fiber_group asking;
     uint32_t asked = 0;
     fiber_group_init(&asking);
-    round->all_voted = !group->hosts->capped || group_knows_voter_hosts(group);
+    round->all_voted = group_knows_voter_hosts(group);
     for (uint32_t i = 0; i < group->hosts->used; i++) {
         const struct group_host *host = &group->hosts->of[i];
         struct question question = {.round = round, .host = host->id};
-        if (host->id == 0 || (group->hosts->capped && host->word.replica_count == 0))
+        if (host->id == 0 || host->word.replica_count == 0)
             continue;
         if (!group_host_is_here(group, host) || ++asked >= BALLOTS_MAX ||
             fiber_group_spawn(io, &asking, ask_fiber, &question) != OK)

@@ -3,8 +3,7 @@
  * The hash of a state covers everything applied so far, so any index that two replicas have both
  * applied tells whether they ever diverged. Every host regularly asks the others for their hashes
  * at its own applied index, and judges only its own replicas. A replica that is outvoted stops at
- * once, is kept as `<directory>.diverged-<id>`, and is replaced by a copy. Hosts of format
- * version 4 do not answer and have no say. */
+ * once, is kept as `<directory>.diverged-<id>`, and is replaced by a copy. */
 #pragma once
 #include "group_remote.h"
 #include "hash_history.h"

@@ -90,7 +90,6 @@ struct group_port {
 
 /* Calls on their way to the host that leads. */
 struct group_forward {
-    uint64_t old_leader_term; /* whose leader refuses fields in REMOTE_READ_INDEX, as 0.11 does */
     struct list asking; /* reads: an index or a result was asked for in the round of their ticket */
     uint64_t round;
     struct list errands;                             /* fibers that ask and wait */
@@ -201,7 +200,6 @@ struct meta_group {
 
     enum replica_space quorum_space; /* of the followers that the leader here needs to commit */
     uint64_t full_log_refusals;
-    _Atomic uint32_t feature_level; /* in the root: the cluster has at least this one */
     _Atomic uint64_t avoided_hosts[META_AVOIDED_HOSTS_MAX]; /* in the root */
     _Atomic uint32_t host_warnings;                         /* likewise */
     struct {

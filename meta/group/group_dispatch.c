@@ -159,7 +159,6 @@ static enum err serve_read_index(struct io *io, struct meta_group *group, struct
 static remote_serve_fn *const kinds[] = {
     [REMOTE_READ_INDEX] = serve_read_index,
     [REMOTE_PROPOSE] = group_serve_proposals,
-    [REMOTE_WORD] = group_take_word,
     [REMOTE_LEND] = group_serve_lend,
     [REMOTE_LEND_NEXT] = group_serve_lend_next,
     [REMOTE_LEND_END] = group_serve_lend_end,

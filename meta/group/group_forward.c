@@ -145,20 +145,17 @@ static void end_round(struct meta_group *group, uint64_t round, uint64_t index)
 }
 
 /* Spares the leader its round if the two replicas form a quorum. Call it after begin_round, because
- * the term must be as recent as the reads (I7). Returns the term, or 0 if nothing is confirmed. */
-static uint64_t confirm_leader(const struct meta_group *group, struct bytes *out_fields)
+ * the term must be as recent as the reads (I7). */
+static void confirm_leader(const struct meta_group *group, struct bytes *out_fields)
 {
     const struct meta_server *server = group_reader(group);
     if (server == NULL || !group_replica_runs(server) || server->reads_only)
-        return 0;
+        return;
     struct raft_status status;
     raft_status_get(server->raft, &status);
-    if (status.term == group->forward.old_leader_term)
-        return 0;
     encode_varint(out_fields, server->options.replica_id);
     encode_varint(out_fields, status.term);
     encode_varint(out_fields, status.leader);
-    return status.term;
 }
 
 static void round_fiber(struct io *io, void *argument)
@@ -172,10 +169,8 @@ static void round_fiber(struct io *io, void *argument)
         uint64_t round = begin_round(group);
         group->forward.leader_responds = false;
         AUTO_VALUE(bytes) fields = {.max = 32};
-        uint64_t term = confirm_leader(group, &fields);
+        confirm_leader(group, &fields);
         enum err err = ask(io, &errand, REMOTE_READ_INDEX, bytes_slice(&fields), &answer);
-        if (err == OK && answer.verdict == ERR_INVALID)
-            group->forward.old_leader_term = term;
         group->forward.leader_responds = err == OK;
         struct decoder decoder = decoder_of(bytes_slice(&answer.fields));
         if (err == OK && answer.verdict == OK)

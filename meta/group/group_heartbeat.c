@@ -9,7 +9,6 @@
 #include "group_remote.h"
 #include "group_space.h"
 #include "group_voters.h"
-#include "meta/features.h"
 #include "server_core.h"
 
 #include <assert.h>
@@ -24,7 +23,7 @@ enum {
 
 /* --- encoding --- */
 
-void host_word_walk(struct codec *codec, struct host_word *word)
+static void host_word_walk(struct codec *codec, struct host_word *word)
 {
     codec_u64(codec, &word->host);
     codec_number(codec, &word->term, UINT64_MAX);
@@ -75,29 +74,14 @@ void heartbeat_walk(struct codec *codec, struct heartbeat *heartbeat)
     voters_walk(codec, &heartbeat->voters);
 }
 
-static void walk(struct codec *codec, enum remote_kind kind, struct heartbeat *heartbeat)
-{
-    if (kind == REMOTE_HEARTBEAT)
-        heartbeat_walk(codec, heartbeat);
-    else
-        host_word_walk(codec, &heartbeat->word);
-}
-
-static enum err decode(enum remote_kind kind, struct slice fields, struct heartbeat *out)
+static enum err decode(struct slice fields, struct heartbeat *out)
 {
     struct codec codec = codec_reader(fields);
-    walk(&codec, kind, out);
+    heartbeat_walk(&codec, out);
     return codec_finish(&codec, "heartbeat");
 }
 
 /* --- what this host says --- */
-
-/* Earlier releases reject a message that says how full a replica is. */
-static bool reports_space(const struct meta_group *group)
-{
-    const struct meta_group *root = group->range != NULL ? group->range->ranges->root : group;
-    return level_has(root->feature_level, FEATURE_FULL_VOTERS);
-}
 
 static void describe_replicas(const struct meta_group *group, struct host_word *word)
 {
@@ -109,37 +93,34 @@ static void describe_replicas(const struct meta_group *group, struct host_word *
         uint64_t term = server_leader_term_min(server);
         word->term = term > word->term ? term : word->term;
         uint64_t id = server->options.replica_id;
-        word->replicas[word->replica_count++] = (struct host_replica){
-            .id = id,
-            .full = group_replica_is_full(group, server),
-            .space = reports_space(group) ? group_replica_space(group, id) : SPACE_FOR_ALL,
-            .hangs = reports_space(group) && r->drives[i]->hangs};
+        word->replicas[word->replica_count++] =
+            (struct host_replica){.id = id,
+                                  .full = group_replica_is_full(group, server),
+                                  .space = group_replica_space(group, id),
+                                  .hangs = r->drives[i]->hangs};
     }
 }
 
 static uint16_t own_flags(const struct meta_group *group)
 {
     const struct reconciler *r = group->reconciler;
-    return (group->hosts->capped ? HEARTBEAT_CAPPED : 0) |
-           (r->options.replicaless ? HEARTBEAT_REPLICALESS : 0) |
+    return HEARTBEAT_CAPPED | (r->options.replicaless ? HEARTBEAT_REPLICALESS : 0) |
            (group_offers_room(group->home, r) ? HEARTBEAT_HAS_ROOM : 0) |
            (r->copying ? HEARTBEAT_COPYING : 0) |
-           (reports_space(group) && group_lacks_drive(group) ? HEARTBEAT_LACKS_DRIVE : 0);
+           (group_lacks_drive(group) ? HEARTBEAT_LACKS_DRIVE : 0);
 }
 
-static void prepare_for_others(const struct meta_group *group, struct meta_voter_set *set)
+static void name_own_host(const struct meta_group *group, struct meta_voter_set *set)
 {
-    for (uint32_t i = 0; i < set->count; i++) {
+    for (uint32_t i = 0; i < set->count; i++)
         set->of[i].host = set->of[i].host == 0 ? group->peers.own_host : set->of[i].host;
-        set->of[i].is_full &= reports_space(group);
-    }
 }
 
 void group_named_voters(const struct meta_group *group, struct meta_voters *out_voters)
 {
     meta_group_voters(group, out_voters);
-    prepare_for_others(group, &out_voters->current);
-    prepare_for_others(group, &out_voters->former);
+    name_own_host(group, &out_voters->current);
+    name_own_host(group, &out_voters->former);
 }
 
 static void add_orders(const struct meta_group *group, struct group_host *receiver,
@@ -153,8 +134,7 @@ static void add_orders(const struct meta_group *group, struct group_host *receiv
 }
 
 /* `receiver` NULL: it is no member. */
-static void encode(const struct meta_group *group, enum remote_kind kind,
-                   struct group_host *receiver, struct bytes *out)
+static void encode(const struct meta_group *group, struct group_host *receiver, struct bytes *out)
 {
     struct heartbeat heartbeat = {.word = {.host = group->peers.own_host},
                                   .flags = own_flags(group)};
@@ -170,7 +150,7 @@ static void encode(const struct meta_group *group, enum remote_kind kind,
             add_orders(group, receiver, &heartbeat);
     }
     struct codec codec = codec_writer(out);
-    walk(&codec, kind, &heartbeat);
+    heartbeat_walk(&codec, &heartbeat);
     assert(!out->overflow);
 }
 
@@ -220,7 +200,6 @@ static void take(struct io *io, struct meta_group *group, struct group_host *sen
         sender->orders.unwanted = 0;
         sender->orders.retired = false;
     }
-    group->hosts->capped |= (heartbeat->flags & HEARTBEAT_CAPPED) != 0;
     take_voters(group, sender, heartbeat);
     if (news) {
         group_update(group);
@@ -228,65 +207,48 @@ static void take(struct io *io, struct meta_group *group, struct group_host *sen
     }
 }
 
-static enum err serve(struct io *io, struct meta_group *group, enum remote_kind kind,
-                      struct slice fields, struct bytes *out_fields)
+enum err group_serve_heartbeat(struct io *io, struct meta_group *group, struct slice fields,
+                               struct bytes *out_fields)
 {
     struct heartbeat heartbeat = {0};
     /* A replica that is still being opened would be taken for lost. */
     if (group->hosts == NULL || group->hosts->pacer == NULL || group->hosts->stopping)
         return ERR_CLOSED;
-    TRY(decode(kind, fields, &heartbeat));
+    TRY(decode(fields, &heartbeat));
     struct group_host *sender = group_host_find(group, heartbeat.word.host);
-    if (sender == NULL && (kind == REMOTE_WORD || heartbeat.word.replica_count > 0))
+    if (sender == NULL && heartbeat.word.replica_count > 0)
         return FAIL(ERR_NOT_FOUND, "heartbeat from an unexpected host=%016" PRIx64,
                     heartbeat.word.host);
-    if (sender != NULL) {
-        sender->is_legacy &= kind == REMOTE_WORD;
+    if (sender != NULL)
         take(io, group, sender, &heartbeat);
-    }
-    encode(group, kind, sender, out_fields);
+    encode(group, sender, out_fields);
     return OK;
-}
-
-enum err group_serve_heartbeat(struct io *io, struct meta_group *group, struct slice fields,
-                               struct bytes *out_fields)
-{
-    return serve(io, group, REMOTE_HEARTBEAT, fields, out_fields);
-}
-
-enum err group_take_word(struct io *io, struct meta_group *group, struct slice fields,
-                         struct bytes *out_fields)
-{
-    return serve(io, group, REMOTE_WORD, fields, out_fields);
 }
 
 /* --- one call --- */
 
-static enum err exchange(struct io *io, struct group_host *host, enum remote_kind kind)
+static enum err exchange(struct io *io, struct group_host *host)
 {
     struct meta_group *group = host->hosts->group;
     AUTO_VALUE(bytes) fields = {.max = HEARTBEAT_BYTES_MAX};
     AUTO_VALUE(remote_answer) answer = {0};
     struct heartbeat reply = {0};
-    encode(group, kind, host, &fields);
-    TRY(group_ask(io, group, host->id, kind, bytes_slice(&fields), &answer));
+    encode(group, host, &fields);
+    TRY(group_ask(io, group, host->id, REMOTE_HEARTBEAT, bytes_slice(&fields), &answer));
     TRY(answer.verdict);
-    TRY(decode(kind, bytes_slice(&answer.fields), &reply));
+    TRY(decode(bytes_slice(&answer.fields), &reply));
     if (reply.word.host != host->id)
         return FAIL(ERR_MISMATCH, "heartbeat from an unexpected host=%016" PRIx64, reply.word.host);
     take(io, group, host, &reply);
     return OK;
 }
 
-/* After a failure the new form is tried again, since the host may be restarting for an upgrade. */
 static void call_fiber(struct io *io, void *argument)
 {
     struct group_host *host = argument;
     host->caller = io_self(io);
     (void)io_set_deadline(io, io_now_ns(io) + HOST_SILENT_NS);
-    bool is_legacy = host->is_legacy && !host->hosts->capped;
-    if (is_legacy || exchange(io, host, REMOTE_HEARTBEAT) == ERR_UNSUPPORTED)
-        host->is_legacy = exchange(io, host, REMOTE_WORD) == OK;
+    (void)exchange(io, host); /* the host stays unheard */
     host->caller = NULL;
 }
 
@@ -310,8 +272,6 @@ static enum audience choose_audience(const struct meta_group *group)
 {
     bool has_replica = group_reader(group) != NULL;
     bool is_led = is_punctual(group, group_leading_host(group));
-    if (!group->hosts->capped && (has_replica || !group->reconciler->options.replicaless))
-        return AUDIENCE_ALL;
     if (group_leads(group))
         return AUDIENCE_REPLICAS_AND_UNINFORMED;
     if (is_led)

@@ -1,8 +1,6 @@
 /* Heartbeats between the groups of the hosts: twice a second, and when something changes. A request
  * and its reply have the same form, so one call informs both sides.
  *
- * Below feature level 9 every host calls every other. From then on:
- *
  *     a host with a replica     calls the others that have one
  *     a host without a replica  calls the leader, or the voters while the leader is overdue
  *     the leader                also calls members that it does not hear or has new orders for
@@ -18,11 +16,10 @@ enum { HEARTBEAT_MS = 500 };
 
 struct host_replica {
     uint64_t id;
-    bool full;                /* its drive is */
-    enum replica_space space; /* reported from feature level 11 */
-    bool hangs;               /* its drive does; likewise */
+    bool full; /* its drive is */
+    enum replica_space space;
+    bool hangs; /* its drive does */
 };
-/* The part of a heartbeat that every release understands. */
 struct host_word {
     uint64_t host; /* who speaks */
     uint64_t term;
@@ -34,11 +31,10 @@ struct host_word {
     uint32_t replica_count;
     struct host_replica replicas[GROUP_REPLICAS_MAX]; /* that run */
 };
-void host_word_walk(struct codec *codec, struct host_word *word);
 
 enum heartbeat_flag {
     /* About the sender. */
-    HEARTBEAT_CAPPED = 1 << 0,      /* it knows that the feature level is at least 9 */
+    HEARTBEAT_CAPPED = 1 << 0,      /* always set; 0.14.0 reads remotely only once it has seen it */
     HEARTBEAT_REPLICALESS = 1 << 1, /* it never makes a replica */
     HEARTBEAT_HAS_ROOM = 1 << 2,    /* it could make one now */
     HEARTBEAT_COPYING = 1 << 3,     /* it is making one */
@@ -47,7 +43,7 @@ enum heartbeat_flag {
     HEARTBEAT_LISTED = 1 << 5,   /* the receiver is known to be a member */
     HEARTBEAT_INVITED = 1 << 6,  /* the receiver is to make a replica */
     HEARTBEAT_RETIRED = 1 << 7,  /* `unwanted` is not in the committed membership: delete it */
-    /* About the sender, from feature level 11. */
+    /* About the sender. */
     HEARTBEAT_LACKS_DRIVE = 1 << 8, /* group_lacks_drive */
 };
 
@@ -65,8 +61,6 @@ void heartbeat_walk(struct codec *codec, struct heartbeat *heartbeat);
 
 /* Sends heartbeats until group_hosts_stop. `argument` is the group. */
 void group_heartbeat_fiber(struct io *io, void *argument);
-/* For REMOTE_HEARTBEAT, and for REMOTE_WORD, which hosts before format version 9 send instead. */
+/* For REMOTE_HEARTBEAT. */
 enum err group_serve_heartbeat(struct io *io, struct meta_group *group, struct slice fields,
                                struct bytes *out_fields);
-enum err group_take_word(struct io *io, struct meta_group *group, struct slice fields,
-                         struct bytes *out_fields);

@@ -101,7 +101,7 @@ bool group_knows_voter_hosts(const struct meta_group *group)
 
 bool group_reads_remotely(const struct meta_group *group)
 {
-    return group->hosts != NULL && (group->hosts->capped || group->reconciler->options.replicaless);
+    return group->hosts != NULL;
 }
 
 /* --- orders --- */

@@ -25,7 +25,6 @@ struct group_host {
     struct group_hosts *hosts;
     uint64_t id;            /* 0: this place is free */
     bool listed;            /* else it is to be forgotten */
-    bool is_legacy;         /* it does not know REMOTE_HEARTBEAT */
     uint16_t flags;         /* enum heartbeat_flag */
     uint64_t since_ns;      /* it is known */
     uint64_t heard_ns;      /* its last heartbeat; 0: never */
@@ -37,10 +36,7 @@ struct group_host {
 struct group_hosts {
     struct meta_group *group;
     struct group_host of[META_HOSTS_MAX];
-    uint32_t used; /* all places from here on are free */
-    /* The feature level is at least 9, so only the hosts that the leader chooses have replicas. */
-    bool capped;
-    uint64_t uncapped_term;    /* in this term the leader here found the level to be lower */
+    uint32_t used;             /* all places from here on are free */
     struct meta_voters voters; /* as another host reported them; no host is 0 */
     uint64_t voters_term;
     struct fiber *pacer; /* sends the heartbeats; NULL until the replicas are open */

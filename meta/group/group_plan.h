@@ -59,7 +59,6 @@ struct plan_view {
     uint32_t drives_able;     /* that have a replica, or could */
     bool place;               /* one of them takes a new replica now */
     bool shrinks;             /* plan_status.shrinks was true for RECONCILE_SHRINK_NS */
-    bool capped;              /* only PLAN_REPLICA_HOSTS_MAX hosts are to have a replica */
     struct range_hints hints; /* followed where nothing else speaks against them */
     uint32_t spare_count;
     struct plan_spare spares[META_HOSTS_MAX];
@@ -80,7 +79,7 @@ static inline bool plan_spans_hosts(const struct plan_view *view)
 /* Whether the cap leaves some hosts without a replica. */
 static inline bool plan_is_capped(const struct plan_view *view)
 {
-    return view->capped && plan_hosts_remaining(view) > PLAN_REPLICA_HOSTS_MAX;
+    return plan_hosts_remaining(view) > PLAN_REPLICA_HOSTS_MAX;
 }
 
 /* --- which replicas there are to be --- */

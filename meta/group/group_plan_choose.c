@@ -352,8 +352,6 @@ static struct holders list_holders(const struct plan_view *view, bool counts_joi
 /* Whether the cap leaves a replica that is no voter a use as a learner. */
 static bool fits_under_cap(const struct plan_view *view, const struct plan_replica *replica)
 {
-    if (!view->capped)
-        return true;
     /* Its host ignores this leader, so it would neither serve nor delete the replica. As a learner
      * it rejects the leader's entries, which starts an election for a later term. */
     if (replica->ahead)

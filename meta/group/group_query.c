@@ -175,13 +175,11 @@ void group_query_batch_fill(struct meta_group *group, bool scans, struct query_b
         bytes_deinit(&requests[i]);
 }
 
-/* ERR_CLOSED: send the batch again. ERR_NOT_LEADER: that would not help. */
+/* ERR_CLOSED: send the batch again. */
 static enum err decode_results(const struct query_batch *batch, enum err err,
                                const struct remote_answer *answer,
                                struct remote_query_results *results)
 {
-    if (err == OK && answer->verdict == ERR_UNSUPPORTED)
-        return FAIL(ERR_NOT_LEADER, "no local replica yet, and the leader predates queries");
     if (err != OK || answer->verdict != OK)
         return ERR_CLOSED;
     struct codec codec = codec_reader(bytes_slice(&answer->fields));
@@ -222,8 +220,6 @@ bool group_query_batch_settle(struct meta_group *group, const struct query_batch
         /* ERR_CANCELED is about the fiber that ran the query, not about the caller's. */
         if (err == OK && result->err != ERR_CANCELED) {
             deliver(group, batch, call, result);
-        } else if (err == ERR_NOT_LEADER && group_reader(group) == NULL) {
-            group_answer(group, call, err);
         } else if (call->deadline_ns <= io_now_ns(group->home)) {
             group_answer(group, call, ERR_TIMEOUT);
         } else {

@@ -296,8 +296,6 @@ static void inherit(struct meta_group *group, const struct meta_group *root)
                            source->options.hosts_min);
     group->reconciler->abandon_ns = source->abandon_ns;
     atomic_store(&group->encodes_queries, atomic_load(&root->encodes_queries));
-    if (group->hosts != NULL)
-        group->hosts->capped = true; /* ranges need a higher feature level than the cap */
 
     group->proposals_total = root->proposals_total;
     group->refused_total = root->refused_total;

@@ -451,16 +451,6 @@ static void obey(struct io *io, struct reconciler *r, const struct group_host *l
     group_hosts_tell(r->group);
 }
 
-/* A leader before format version 9 sends no invitations, and expects a replica of every host. */
-static bool is_invited(const struct reconciler *r, const struct group_host *leader, bool has_none)
-{
-    if (r->options.replicaless)
-        return false;
-    if (leader->is_legacy && !r->group->hosts->capped)
-        return has_none || r->options.hosts_min >= 3;
-    return (leader->flags & HEARTBEAT_INVITED) != 0;
-}
-
 static bool postpones_copy(struct io *io, const struct meta_group *group)
 {
     return group->range != NULL &&
@@ -498,8 +488,8 @@ static bool follow_leader(struct io *io, struct reconciler *r)
     obey(io, r, host, running);
     /* The leader replaces a replica on a full drive once there is a second one. */
     bool moves = running == 1 && full == 1;
-    bool makes = (running == 0 || moves) && is_invited(r, host, running == 0) &&
-                 !postpones_copy(io, r->group);
+    bool is_invited = !r->options.replicaless && (host->flags & HEARTBEAT_INVITED) != 0;
+    bool makes = (running == 0 || moves) && is_invited && !postpones_copy(io, r->group);
     if (makes && coming == 0)
         make(io, r);
     bool is_spared = meta_group_is_spared(r->group);

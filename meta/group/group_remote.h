@@ -18,7 +18,7 @@ enum remote_kind {
      * that covers whatever was acknowledged before the question. */
     REMOTE_READ_INDEX = 1,
     REMOTE_PROPOSE = 2, /* struct remote_proposals -> struct remote_results */
-    REMOTE_WORD = 3,    /* struct host_word -> struct host_word */
+    /* 3 is retired. */
     /* A copy of the leader's state, one request after the other (group_lend.c). */
     REMOTE_LEND = 4,      /* nothing -> struct lent_seed */
     REMOTE_LEND_NEXT = 5, /* id, number of the batch -> whether it is the last one, rows */
@@ -27,7 +27,7 @@ enum remote_kind {
     /* Reads of a host without a replica (group_query.h). */
     REMOTE_QUERY = 8,      /* struct remote_queries -> struct remote_query_results */
     REMOTE_QUERY_PAGE = 9, /* id, offset -> the next bytes of that result; a short page ends it */
-    /* Replaces REMOTE_WORD (group_heartbeat.h). */
+    /* group_heartbeat.h */
     REMOTE_HEARTBEAT = 12, /* struct heartbeat -> struct heartbeat */
     /* To the root (group_envelope.h). */
     REMOTE_RANGE_HEARTBEATS = 16, /* struct range_heartbeats -> struct range_heartbeats */

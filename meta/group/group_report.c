@@ -217,8 +217,7 @@ enum err group_report(struct io *io, struct meta_group *group, struct group_repo
 enum err group_report_voters(struct io *io, struct meta_group *group,
                              struct group_report *out_report)
 {
-    enum err err = inquire(io, group, REMOTE_VOTERS, out_report);
-    return err == ERR_UNSUPPORTED ? group_report(io, group, out_report) : err;
+    return inquire(io, group, REMOTE_VOTERS, out_report);
 }
 
 static enum err ask_load(struct io *io, const struct inquiry *inquiry, uint64_t host,

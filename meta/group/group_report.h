@@ -22,7 +22,7 @@ void group_report_walk(struct codec *codec, struct group_report *report);
 
 /* The leader confirms its term first. ERR_NOT_LEADER, ERR_TIMEOUT: none responded in time. */
 enum err group_report(struct io *io, struct meta_group *group, struct group_report *out_report);
-/* The same by REMOTE_VOTERS, if the leader knows it. */
+/* The same by REMOTE_VOTERS. */
 enum err group_report_voters(struct io *io, struct meta_group *group,
                              struct group_report *out_report);
 /* The load of each host of the report; zeros for one that does not respond within a second. */

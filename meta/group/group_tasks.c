@@ -4,7 +4,6 @@
 #include "bucket_cache.h"
 #include "group_ranges.h"
 #include "meta/bucket_snapshots.h"
-#include "meta/features.h"
 #include "meta/range_tasks.h"
 #include "server_core.h"
 #include "state_range_work.h"
@@ -26,20 +25,15 @@ struct range_tasks {
 
 /* --- who runs the tasks of a group --- */
 
-static bool runs_on_leaders(const struct range_tasks *tasks)
-{
-    return level_has(tasks->root->feature_level, FEATURE_RANGE_TASKS);
-}
-
 /* A host that is alone keeps its tasks through an election among its drives. */
 static bool leads(const struct meta_group *group)
 {
     return group->peers.call == NULL || meta_group_leading_host(group) == group->peers.own_host;
 }
 
-static bool serves(const struct range_tasks *tasks, const struct meta_group *group)
+static bool serves(const struct meta_group *group)
 {
-    return group_is_in_use(group) && leads(runs_on_leaders(tasks) ? group : tasks->root);
+    return group_is_in_use(group) && leads(group);
 }
 
 static bool may_run(const struct range_job *job)
@@ -49,15 +43,15 @@ static bool may_run(const struct range_job *job)
 
 bool range_task_is_ours(const struct range_task *task)
 {
-    return serves(task->tasks, group_at(task->tasks->root, task->position)) && may_run(task->job);
+    return serves(group_at(task->tasks->root, task->position)) && may_run(task->job);
 }
 
 bool range_tasks_serve(const struct range_tasks *tasks, uint64_t group)
 {
     if (group == META_ROOT_GROUP)
-        return serves(tasks, tasks->root);
+        return serves(tasks->root);
     const struct range_group *range = group_ranges_find(tasks->root->ranges, group);
-    return range != NULL && serves(tasks, range->group);
+    return range != NULL && serves(range->group);
 }
 
 uint32_t range_task_host_count(const struct range_task *task)
@@ -65,7 +59,7 @@ uint32_t range_task_host_count(const struct range_task *task)
     const struct range_tasks *tasks = task->tasks;
     uint64_t hosts[META_HOSTS_MAX];
     uint32_t count = 0;
-    for (uint32_t i = 0; runs_on_leaders(tasks) && i <= group_range_count(tasks->root); i++) {
+    for (uint32_t i = 0; i <= group_range_count(tasks->root); i++) {
         uint64_t host = meta_group_leading_host(group_at(tasks->root, i));
         uint32_t at = 0;
         while (at < count && hosts[at] != host)
@@ -96,11 +90,6 @@ static bool versions_differ(struct range_version a, struct range_version b)
     return a.term != b.term || a.index != b.index;
 }
 
-bool range_task_must_poll(const struct range_task *task)
-{
-    return !runs_on_leaders(task->tasks);
-}
-
 bool range_task_bucket_has_changed(const struct range_task *task, uint64_t bucket_id)
 {
     const struct meta_server *leader = group_at(task->tasks->root, task->position)->leading;
@@ -114,7 +103,7 @@ bool range_task_take_change(struct range_task *task)
     task->was_watching = task->is_watching;
     task->seen_before = task->seen;
     task->seen = version_of(task); /* only once: the group may be applying on another reactor */
-    task->is_watching = !range_task_must_poll(task);
+    task->is_watching = true;
     return !task->was_watching || versions_differ(task->seen, task->seen_before);
 }
 
@@ -171,14 +160,14 @@ static void supervise_job(struct io *io, struct range_tasks *tasks, const struct
         if (own == NULL)
             continue;
         tasks->is_running[own->position] = true; /* a successor waits for its end */
-        if (!is_fit || !serves(tasks, group_at(tasks->root, own->position)))
+        if (!is_fit || !serves(group_at(tasks->root, own->position)))
             task_cancel(io, job->type, own);
         else if ((job->work == RANGE_WORK_EVENTS || job->work == RANGE_WORK_REPLICATION) &&
                  versions_differ(version_of(own), own->seen))
             task_wake(io, job->type, own);
     }
     for (uint32_t i = 0; is_fit && i < count; i++) {
-        if (!tasks->is_running[i] && serves(tasks, group_at(tasks->root, i)))
+        if (!tasks->is_running[i] && serves(group_at(tasks->root, i)))
             start_task(io, tasks, job, i);
     }
 }

@@ -20,11 +20,11 @@ static void add_replica(const struct meta_group *group, struct group_host *host,
                               .host = host->id,
                               .runs = silent_ns < HOST_OUT_NS,
                               .silent = silent,
-                              .overdue = view->capped && silent && silent_ns >= replace_ns,
+                              .overdue = silent && silent_ns >= replace_ns,
                               .ready = group_keeps_up(group->leader, id),
                               .full = full,
                               .ahead = !silent && host->word.term > group->leader->term,
-                              .retiring = view->capped && group_host_orders(group, host)->retired};
+                              .retiring = group_host_orders(group, host)->retired};
 }
 
 static bool is_known(const struct plan_view *view, uint64_t id)
@@ -82,7 +82,6 @@ void group_look_at_hosts(const struct meta_group *group, struct plan_view *view)
     uint32_t unheard = 0;
     if (hosts == NULL)
         return;
-    view->capped = hosts->capped;
     for (uint32_t i = 0; i < hosts->used; i++) {
         struct group_host *host = &hosts->of[i];
         if (host->id == 0)
@@ -106,8 +105,6 @@ static bool is_invited(const struct meta_group *group, const struct plan_view *v
     /* A replica on a full drive is replaced once its host has a second one. */
     if (host->word.replica_count > 0)
         return plan_moves_within_host(view, host->id);
-    if (!view->capped)
-        return group->hosts->uncapped_term == group->leader->term;
     if (!plan_is_capped(view))
         return !group_host_is_excluded(group, host);
     for (uint32_t i = 0; i < chosen->count; i++) {

@@ -78,8 +78,7 @@ static uint32_t count_wanted(const struct meta_group *group, const struct meta_v
     const struct reconciler *r = group->reconciler;
     uint32_t hosts = meta_group_eligible_hosts(group);
     /* Only the leader hears every host, and so knows all that are replicaless. */
-    if (hosts >= 3 && group_leading_host(group) != NULL && group->hosts->capped &&
-        group->hosts->voters.wanted > 0)
+    if (hosts >= 3 && group_leading_host(group) != NULL && group->hosts->voters.wanted > 0)
         return group->hosts->voters.wanted;
     if (hosts >= 3)
         return plan_voters_on_hosts(hosts);

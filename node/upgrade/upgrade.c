@@ -3,7 +3,6 @@
 
 #include "base/log.h"
 #include "base/mem.h"
-#include "meta/availability.h"
 #include "meta/features.h"
 #include "meta/gateways.h"
 #include "meta/quota.h"
@@ -180,7 +179,6 @@ static enum err ask_members(struct io *io, struct upgrade *upgrade, uint8_t prep
 static void note_level(struct upgrade *upgrade, uint32_t level)
 {
     gauge_set(upgrade->level_gauge, level);
-    meta_group_note_feature_level(upgrade->root, level);
     if (upgrade->cluster != NULL)
         cluster_advance_starts(upgrade->cluster);
 }

@@ -469,7 +469,7 @@ MUTANTS = (
     Mutant("lagging-copy-is-kept", "meta/group/group_plan.c", "plan_find(view, view->lagging) != NULL", "false",
            ("test_group_plan",)),
     Mutant("uninvited-host-makes-a-replica", "meta/group/group_reconcile.c",
-           "return (leader->flags & HEARTBEAT_INVITED) != 0;", "return true;", ("test_replica_cap",)),
+           "(host->flags & HEARTBEAT_INVITED) != 0;", "true;", ("test_replica_cap",)),
     Mutant("late-order-deletes-a-voter", "meta/group/group_reconcile.c",
            "leader->word.term < server_leader_term_min(drive->server)", "false", ("test_replica_cap",)),
     Mutant("unstored-term-hides-the-leader", "meta/replica/server.c", "server->term : server->durable_term",

@@ -21,7 +21,3 @@ bool meta_group_leader_sees_all_hosts(const struct meta_group *group);
 /* How often the leader on this host had no space even for a command that frees some. From the home
  * reactor. */
 uint64_t meta_group_full_log_refusals(const struct meta_group *group);
-
-/* The cluster has reached this level, so its hosts understand the heartbeats of that level. From
- * the home reactor. */
-void meta_group_note_feature_level(struct meta_group *root, uint32_t level);

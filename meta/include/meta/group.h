@@ -4,7 +4,7 @@
  * fiber keeps as many as the drives allow: 1 drive: 1 voter; 2: 1 voter and a learner; 3: 3 voters;
  * 4: 4 voters; 5 and more: 5 voters. With other hosts (struct meta_peers) a host has at most one:
  * 2 hosts: 1 voter and a learner; 3: 3 voters; 4: 3 and a learner; 5 and more: 5 voters. Further
- * hosts have none, or a learner below feature level 9. Only hosts that may keep a replica count.
+ * hosts have none. Only hosts that may keep a replica count.
  * Every host takes every call: writes are carried out by the leader's, reads by its own replica,
  * once that has what was acknowledged when they began, or else by another host's.
  * A replica whose log or store fails stops alone, the others go

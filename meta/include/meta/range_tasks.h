@@ -2,8 +2,7 @@
  *
  * A supervisor starts a job's task when the host becomes the leader of a range, and cancels it
  * when that ends. The tasks of two hosts can overlap for a moment, so the state machine has to
- * check what they propose. Below FEATURE_RANGE_TASKS the host that leads the root runs the tasks of
- * all ranges, because hosts of earlier releases rely on that. All on the home reactor. */
+ * check what they propose. All on the home reactor. */
 #pragma once
 #include "meta/range_work.h"
 #include "runtime/task.h"
@@ -55,12 +54,10 @@ bool range_task_is_ours(const struct range_task *task);
 /* The same for any task of this group, whatever its job requires. */
 bool range_tasks_serve(const struct range_tasks *tasks, uint64_t group);
 /* Whether an entry may have given the task new work since its last call. Always true for the first
- * call, and while range_task_must_poll. */
+ * call. */
 bool range_task_take_change(struct range_task *task);
 /* For replication: whether the last such call has covered work in this bucket, or with 0 a bucket
  * that meta_range_buckets has not listed. It can be true without cause. */
 bool range_task_bucket_has_changed(const struct range_task *task, uint64_t bucket_id);
-/* Below FEATURE_RANGE_TASKS, a change can go unnoticed. */
-bool range_task_must_poll(const struct range_task *task);
 /* The number of hosts that run range tasks, at least 1. They share limits on rates. */
 uint32_t range_task_host_count(const struct range_task *task);

@@ -70,7 +70,7 @@ foreach(story a_rebuild_reads_and_writes_in_long_runs
 endforeach()
 
 shale_sim_test(bucket_revocation test sim_costs 1 1 a_bucket_change_revokes)
-foreach(story the_root_does_no_work only_busy_hosts no_bucket_lease a_bucket_change_outwaits
+foreach(story the_root_does_no_work only_busy_hosts a_bucket_change_outwaits
         a_new_leader_outwaits leases_return commit_notices)
     shale_sim_test(${story} check sim_costs 1 1 ${story})
 endforeach()

@@ -5,7 +5,6 @@
 #include "meta/availability.h"
 #include "meta/bucket_lookup.h"
 #include "meta/class_names.h"
-#include "meta/features.h"
 #include "stories.h"
 
 #include <inttypes.h>
@@ -177,25 +176,6 @@ void only_busy_hosts_hold_bucket_leases(struct world *world)
     /* These share one round between the bucket and the object, so a lease would save nothing. */
     send_requests(follower, (struct requests){"GET", 0, SAMPLE, SMALL, 1});
     CHECK(world, total_of(world, GRANTS) == grants);
-}
-
-static enum err note_level(struct io *io, struct host *host, void *level)
-{
-    (void)io;
-    meta_group_note_feature_level(node_meta(host->node), *(const uint32_t *)level);
-    return OK;
-}
-
-void no_bucket_lease_is_granted_during_an_upgrade(struct world *world)
-{
-    uint64_t grants = total_of(world, GRANTS);
-    CHECK(world, on(from_leader(world, 0), note_level, &(uint32_t){FEATURE_LEVEL_10}) == OK);
-    send_requests(from_leader(world, 1), (struct requests){"PUT", 0, SAMPLE, SMALL, 1});
-    CHECK(world, total_of(world, GRANTS) == grants);
-    CHECK(world, on(from_leader(world, 0), note_level, &(uint32_t){FEATURE_LEVEL_11}) == OK);
-    pass_time(world, 5 * SECOND_NS);
-    send_requests(from_leader(world, 1), (struct requests){"PUT", 0, SAMPLE, SMALL, 1});
-    CHECK(world, total_of(world, GRANTS) > grants);
 }
 
 /* --- revocation: hosts read the policy of /watched continuously, and check each result --- */

@@ -33,7 +33,6 @@ int main(int argc, char **argv)
         STORY(the_root_does_no_work_for_keys_of_other_ranges, 6, 1),
         STORY(the_root_is_not_asked_about_each_range, 3, 1),
         STORY(only_busy_hosts_hold_bucket_leases, 3, 1),
-        STORY(no_bucket_lease_is_granted_during_an_upgrade, 3, 1),
         STORY(a_bucket_change_revokes_leases_in_a_round_trip, 3, 1),
         STORY(a_bucket_change_outwaits_an_unreachable_holder, 3, 1),
         STORY(a_new_leader_outwaits_the_leases_of_its_predecessor, 3, 1),

@@ -54,7 +54,6 @@ void drives_that_may_sleep_are_left_alone(struct world *world);
 void the_root_does_no_work_for_keys_of_other_ranges(struct world *world);
 void the_root_is_not_asked_about_each_range(struct world *world);
 void only_busy_hosts_hold_bucket_leases(struct world *world);
-void no_bucket_lease_is_granted_during_an_upgrade(struct world *world);
 void a_bucket_change_revokes_leases_in_a_round_trip(struct world *world);
 void a_bucket_change_outwaits_an_unreachable_holder(struct world *world);
 void a_new_leader_outwaits_the_leases_of_its_predecessor(struct world *world);

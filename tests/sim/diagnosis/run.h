@@ -61,9 +61,9 @@ struct fault {
     bool is_lasting;                   /* its problem outlasts faults_end */
     bool is_untimed;                   /* beyond what the bound on requests covers */
     bool times_writes;                 /* although untimed, unless the sick host has led */
-    bool is_of_old_leader; /* the sick host leads and, like 0.12, neither measures nor reacts */
-    bool is_under_load;    /* the sick host uploads as fast as it can */
-    bool is_loaded_later;  /* it writes large objects once it is named, which must not excuse it */
+    bool is_of_old_leader;             /* the sick host leads and neither measures nor reacts */
+    bool is_under_load;                /* the sick host uploads as fast as it can */
+    bool is_loaded_later; /* it writes large objects once it is named, which must not excuse it */
 };
 extern const struct fault faults[FAULT_COUNT];
 

@@ -67,7 +67,6 @@ static void send_message(struct io *io, void *context, uint64_t to_host, struct 
         meta_group_receive(to->attached, message);
 }
 
-/* A request begins with a version and its kind, a response with a version and a verdict. */
 static enum err call(struct io *io, void *context, uint64_t to_host, struct slice request,
                      struct bytes *out_reply)
 {
@@ -84,10 +83,6 @@ static enum err call(struct io *io, void *context, uint64_t to_host, struct slic
         (is_of_ranges && own->world->loses_ranges))
         return ERR_CLOSED;
     to->heartbeats_taken += is_heartbeat;
-    if (is_heartbeat && (to->is_format_8 || own->is_format_8)) {
-        bytes_append(out_reply, slice_of((const uint8_t[]){request.data[0], ERR_UNSUPPORTED}, 2));
-        return OK;
-    }
     fiber_group_enter(&to->serving);
     enum err err = meta_group_serve(io, to->attached, request, out_reply);
     fiber_group_leave(io, &to->serving);

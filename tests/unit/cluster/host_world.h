@@ -15,7 +15,6 @@ struct host {
     char drive[16], directory[24];
     bool replicaless, is_gateway, offline, full;
     bool is_alone;          /* it starts without peers */
-    bool is_format_8;       /* it knows only REMOTE_WORD */
     bool is_deaf;           /* Raft messages to it are lost */
     bool is_deaf_to_root;   /* only those of the root group are */
     bool is_deaf_to_ranges; /* only those of the other groups are */

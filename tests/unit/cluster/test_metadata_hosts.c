@@ -55,8 +55,8 @@ struct host {
     bool running;  /* its fiber */
     bool stopping; /* in order */
     bool serves;
-    bool is_format_4; /* it does not tell its hashes */
-    bool slow;        /* the start takes as long as others need */
+    bool withholds_hashes;
+    bool slow; /* the start takes as long as others need */
 };
 
 struct key {
@@ -198,12 +198,12 @@ static enum err (*real_call)(struct io *io, void *context, uint64_t to_host, str
 static const struct world *current_world;
 
 /* A request begins with a version and its kind, a response with a version and a verdict. */
-static enum err call_with_releases(struct io *io, void *context, uint64_t to_host,
-                                   struct slice request, struct bytes *out_reply)
+static enum err call_unless_withheld(struct io *io, void *context, uint64_t to_host,
+                                     struct slice request, struct bytes *out_reply)
 {
-    if (request.data[1] != REMOTE_HASHES || !current_world->hosts[to_host - 1].is_format_4)
+    if (request.data[1] != REMOTE_HASHES || !current_world->hosts[to_host - 1].withholds_hashes)
         return real_call(io, context, to_host, request, out_reply);
-    bytes_append(out_reply, slice_of((const uint8_t[]){request.data[0], ERR_UNSUPPORTED}, 2));
+    bytes_append(out_reply, slice_of((const uint8_t[]){request.data[0], ERR_BUSY}, 2));
     return OK;
 }
 
@@ -225,7 +225,7 @@ static void host_fiber(struct io *io, void *argument)
         struct meta_peers seam = metadata_peers_seam(peers, host->id);
         real_call = seam.call;
         current_world = world;
-        seam.call = call_with_releases;
+        seam.call = call_unless_withheld;
         connections_follow(io, connections, &world->members, host->id);
         serve(io, host, &seam, metrics);
         rpc_stop(io, rpc);
@@ -917,13 +917,13 @@ static void nobody_yields_until_a_majority_has_voted(void **state)
     run_until(world, is_whole, 100, "the hosts do not become whole");
     struct host *faulty = host_after_leader(world, 0);
     struct host *sound = host_after_leader(world, 1);
-    struct host *old = host_after_leader(world, 2);
-    old->is_format_4 = true;
+    struct host *mute = host_after_leader(world, 2);
+    mute->withholds_hashes = true;
     check(world, sim_spawn(faulty->machine, 0, diverge_fiber, faulty) == OK, "no fiber");
     pass_seconds(world, 8);
     assert_int_equal(count_diverged(world, faulty), 0);
     assert_true(disputed(faulty) == 1 && disputed(sound) == 1);
-    old->is_format_4 = false;
+    mute->withholds_hashes = false;
     end_divergence(world, faulty);
 }
 

@@ -180,20 +180,6 @@ STORY(a_short_absence_or_a_restart_of_all_hosts_moves_nothing, 7)
     }
 }
 
-STORY(an_upgrade_removes_the_learners, 8)
-{
-    world->hosts[1].is_format_8 = world->hosts[4].is_format_8 = true;
-    found(io, world, FEATURE_LEVEL_8);
-    await_shape(io, world, 5, 3);
-    check_service(io, world);
-    world->hosts[1].is_format_8 = world->hosts[4].is_format_8 = false;
-    await_shape(io, world, 5, 3);
-    CHECK(world, meta_feature_level_raise(io, world->hosts[2].client, FEATURE_LEVEL_9) == OK);
-    await_shape(io, world, 5, 0);
-    check_service(io, world);
-    CHECK(world, !has_files(io, find_host(world, false)));
-}
-
 STORY(voters_move_one_at_a_time_to_other_zones_and_off_a_full_drive, 12)
 {
     uint32_t in_zone[4] = {0};
@@ -444,7 +430,6 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(two_hosts_can_be_lost_and_then_two_more),
         cmocka_unit_test(a_short_absence_or_a_restart_of_all_hosts_moves_nothing),
-        cmocka_unit_test(an_upgrade_removes_the_learners),
         cmocka_unit_test(voters_move_one_at_a_time_to_other_zones_and_off_a_full_drive),
         cmocka_unit_test(all_voters_can_leave_at_once),
         cmocka_unit_test(only_hosts_that_may_keep_a_replica_count),

@@ -67,9 +67,9 @@ static uint32_t voters_that_run(const struct plan_view *view)
 
 static void each_host_has_a_member_and_some_have_voters(void **state)
 {
-    static const uint32_t voters[15] = {0, 0, 1, 3, 3, 5, 5, 5, 5, 5, 5, 5, 5, 5, 5};
+    static const uint32_t voters[] = {0, 0, 1, 3, 3, 5};
     (void)state;
-    for (uint32_t hosts = 2; hosts <= 14; hosts++) {
+    for (uint32_t hosts = 2; hosts <= PLAN_REPLICA_HOSTS_MAX; hosts++) {
         struct plan_view view = begin(hosts);
         carry_out(&view);
         assert_int_equal(view.membership.voter_count, voters[hosts]);
@@ -106,7 +106,7 @@ static void lose_host(uint32_t hosts, uint32_t lost)
 static void any_host_can_be_lost_and_replaced(void **state)
 {
     (void)state;
-    for (uint32_t hosts = 3; hosts <= 14; hosts++)
+    for (uint32_t hosts = 3; hosts <= PLAN_REPLICA_HOSTS_MAX; hosts++)
         for (uint32_t lost = 0; lost < hosts; lost++)
             lose_host(hosts, lost);
 }
@@ -115,7 +115,7 @@ static void any_host_can_be_lost_and_replaced(void **state)
 static void voters_are_never_an_even_number(void **state)
 {
     (void)state;
-    for (uint32_t hosts = 3; hosts <= 14; hosts++) {
+    for (uint32_t hosts = 3; hosts <= PLAN_REPLICA_HOSTS_MAX; hosts++) {
         for (uint32_t ready = 1; ready <= hosts; ready++) {
             struct plan_view view = begin(hosts);
             for (uint32_t i = ready; i < hosts; i++)
@@ -158,7 +158,7 @@ static void assert_one_change_then_deletion(struct plan_view *view, uint64_t del
 static void a_full_replica_is_replaced_only_by_one_that_has_caught_up(void **state)
 {
     (void)state;
-    for (uint32_t hosts = 3; hosts <= 13; hosts++) {
+    for (uint32_t hosts = 3; hosts <= PLAN_REPLICA_HOSTS_MAX; hosts++) {
         for (uint32_t host = 1; host < hosts; host++) {
             struct plan_view view = begin_move(hosts, host);
             view.replicas[hosts].ready = true;
@@ -176,7 +176,7 @@ static void a_full_replica_is_replaced_only_by_one_that_has_caught_up(void **sta
 static void a_copy_that_lags_is_made_anew(void **state)
 {
     (void)state;
-    for (uint32_t hosts = 2; hosts <= 14; hosts++) {
+    for (uint32_t hosts = 2; hosts <= PLAN_REPLICA_HOSTS_MAX; hosts++) {
         struct plan_view view = begin(hosts);
         carry_out(&view);
         view.lagging = 10 + hosts - 1;
@@ -245,6 +245,12 @@ static void carry_out_removal(struct plan_view *view)
             view->own_host = host_of(view, step.replica);
             continue;
         }
+        if (step.kind == PLAN_DELETE) {
+            assert_true(replica_of(view, step.replica)->leaving);
+            assert_false(raft_membership_has(&view->membership, step.replica));
+            replica_of(view, step.replica)->runs = false;
+            continue;
+        }
         assert_int_equal(step.kind, PLAN_CHANGE);
         assert_true(raft_membership_is_voter(&step.target, view->leader));
         uint32_t online = 0;
@@ -272,7 +278,7 @@ static void check_removal(uint32_t hosts, uint32_t leaving, uint32_t dead)
     for (uint32_t i = 0; i < hosts; i++) {
         const struct plan_replica *replica = &view.replicas[i];
         assert_false(replica->leaving && raft_membership_is_voter(&view.membership, replica->id));
-        assert_true(replica->silent || raft_membership_has(&view.membership, replica->id));
+        assert_true(replica->leaving || raft_membership_has(&view.membership, replica->id));
     }
     assert_true(plan_assess(&view).complete);
 }
@@ -280,7 +286,7 @@ static void check_removal(uint32_t hosts, uint32_t leaving, uint32_t dead)
 static void votes_move_off_every_set_of_leaving_hosts(void **state)
 {
     (void)state;
-    for (uint32_t hosts = 2; hosts <= 7; hosts++) {
+    for (uint32_t hosts = 2; hosts <= PLAN_REPLICA_HOSTS_MAX; hosts++) {
         for (uint32_t leaving = 1; leaving < (1u << hosts) - 1; leaving++) {
             for (uint32_t dead = 1; dead <= hosts; dead++)
                 check_removal(hosts, leaving, dead);
@@ -359,7 +365,7 @@ static void look(struct world *world)
         const struct host *host = host_by_id(world, replica->host);
         memcpy(replica->domains, host->domains, sizeof host->domains);
         replica->silent = host->silent;
-        replica->overdue = host->silent && view->capped;
+        replica->overdue = host->silent;
         replica->leaving = host->leaving;
         replica->joins &= !raft_membership_has(&view->membership, replica->id);
     }
@@ -383,12 +389,11 @@ static void look(struct world *world)
     view->place = own->free > 0;
 }
 
-static struct world found_group(uint32_t hosts, uint32_t drives, bool capped)
+static struct world found_group(uint32_t hosts, uint32_t drives)
 {
     struct world world = {.view = {.membership = {.voters = {1}, .voter_count = 1},
                                    .leader = 1,
                                    .hosts = hosts,
-                                   .capped = capped,
                                    .shrinks = true}};
     for (uint32_t i = 0; i < hosts; i++)
         world.hosts[i] = (struct host){.drives = drives, .free = drives};
@@ -511,8 +516,14 @@ static void voters_are_as_spread_as_an_exhaustive_search_finds(void **state)
     static const uint8_t racks[4][2] = {{1, 1}, {1, 2}, {2, 3}, {3, 4}};
     (void)state;
     for (uint32_t hosts = 3; hosts <= 7; hosts++) {
-        for (unsigned capped = 0; capped < 2; capped++) {
-            struct world unlabeled = found_group(hosts, 1, capped);
+        for (unsigned is_old = 0; is_old < 2; is_old++) {
+            struct world unlabeled = found_group(hosts, 1);
+            struct raft_membership *members = &unlabeled.view.membership;
+            /* Before format 9, every host had a replica. */
+            for (uint64_t host = 2; is_old && host <= hosts; host++) {
+                assert_true(make_replica(&unlabeled, host));
+                members->learners[members->learner_count++] = unlabeled.last_id;
+            }
             settle(&unlabeled);
             for (uint32_t labels = 0; labels < 1U << 2 * hosts; labels++) {
                 struct world world = unlabeled;
@@ -520,7 +531,7 @@ static void voters_are_as_spread_as_an_exhaustive_search_finds(void **state)
                     memcpy(world.hosts[i].domains, racks[labels >> 2 * i & 3], sizeof racks[0]);
                 settle(&world);
                 check_spread(&world);
-                assert_int_equal(world.view.replica_count, capped && hosts > 5 ? 5 : hosts);
+                assert_int_equal(world.view.replica_count, hosts > 5 ? 5 : hosts);
             }
         }
     }
@@ -532,7 +543,7 @@ static void the_drives_of_one_host_decide_below_three_hosts(void **state)
     (void)state;
     for (uint32_t hosts = 1; hosts <= 2; hosts++) {
         for (uint32_t drives = 1; drives <= 6; drives++) {
-            struct world world = found_group(hosts, drives, true);
+            struct world world = found_group(hosts, drives);
             settle(&world);
             const struct raft_membership *m = &world.view.membership;
             assert_int_equal(m->voter_count, voters[drives]);
@@ -549,7 +560,7 @@ static void the_votes_of_a_single_host_spread_over_hosts_that_join(void **state)
     (void)state;
     for (uint32_t hosts = 3; hosts <= 7; hosts++) {
         for (uint32_t drives = 1; drives <= 6; drives++) {
-            struct world world = found_group(hosts, drives, true);
+            struct world world = found_group(hosts, drives);
             world.view.hosts = 1;
             settle(&world);
             world.view.hosts = hosts;
@@ -602,8 +613,8 @@ static void check_second_faults(struct world world)
 static void every_plan_ends_safely_after_any_two_faults(void **state)
 {
     (void)state;
-    for (uint32_t layout = 0; layout < 7 * 6 * 2; layout++) {
-        struct world healthy = found_group(1 + layout % 7, 1 + layout / 7 % 6, layout >= 7 * 6);
+    for (uint32_t layout = 0; layout < 7 * 6; layout++) {
+        struct world healthy = found_group(1 + layout % 7, 1 + layout / 7 % 6);
         settle(&healthy);
         for (uint32_t choice = 0; choice < healthy.view.replica_count * FAULT_COUNT; choice++) {
             struct world world = healthy;

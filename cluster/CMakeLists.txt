@@ -3,7 +3,7 @@ shale_library(cluster
             member_merge.c probe.c sightings.c start_count.c diagnosis.c link_meter.c sensors.c
             reentry.c
             cluster.c connections.c founding.c hello.c host_file.c host_list.c kept.c members.c
-            key_wrap.c key_wrap_legacy.c monitor_wire.c monitors.c no_secret.c tombstones.c
+            key_wrap.c monitor_wire.c monitors.c no_secret.c tombstones.c
     HEADERS cluster/clock.h cluster/clock_agreement.h cluster/endpoints.h cluster/diagnosis.h
             cluster/cluster.h cluster/connections.h cluster/founding.h cluster/host_list.h
             cluster/host_file.h cluster/members.h cluster/no_secret.h cluster/tombstones.h

@@ -165,9 +165,7 @@ static void ask_ruling(struct io *io, const struct witness *witness, struct rpc_
     AUTO_VALUE(rpc_answer) answer = {0};
     enum err err = send_claim(io, poll, peer, KIND_RETURN, &answer);
     uint8_t ruling = err == OK && answer.head.bytes == 1 ? answer.head.data[0] : RETURN_NEEDLESS;
-    /* An earlier release checks only that the replacement does not run. */
-    poll->may_return |=
-        ruling == RETURN_ADMITTED || (err == ERR_UNSUPPORTED && poll->rival[0] == '\0');
+    poll->may_return |= ruling == RETURN_ADMITTED;
     bool is_replacement = strcmp(witness->address, poll->claim.address) == 0;
     if (ruling == RETURN_DENIED && (poll->denier == NULL || !is_replacement)) /* for the message */
         poll->denier = witness->address;
@@ -179,7 +177,7 @@ static void ask_verdict(struct io *io, const struct witness *witness, struct rpc
     AUTO_VALUE(rpc_answer) answer = {0};
     struct verdict verdict = {0};
     if (send_claim(io, poll, peer, KIND_CLAIM, &answer) != OK)
-        return; /* as from a release before format version 13 */
+        return;
     struct codec codec = codec_reader(bytes_slice(&answer.head));
     walk_verdict(&codec, &verdict);
     if (codec_finish(&codec, "verdict on a claim") != OK)

@@ -43,7 +43,6 @@ struct cluster_clock {
 struct poll {
     struct cluster_clock *clock;
     struct clock_readings readings;
-    bool has_older_host;
     bool has_borrowed;
     int64_t borrowed_epoch_ms;
 };
@@ -138,7 +137,7 @@ static void decide(struct io *io, struct poll *poll, enum clock_quorum quorum)
     const struct clock_readings *readings = &poll->readings;
     bool is_enough = clock_has_majority(readings) || quorum != CLOCK_QUORUM_NONE;
     int64_t epoch_ms = 0;
-    atomic_store(&clock->needs_peer, readings->members > 1 && !poll->has_older_host);
+    atomic_store(&clock->needs_peer, readings->members > 1);
     atomic_store(&clock->sees_outlier, has_outlier(readings));
     if (readings->count >= 2 && is_enough && clock_agree(readings, &epoch_ms)) {
         set_time(io, clock, CLOCK_AGREED, epoch_ms);
@@ -146,7 +145,7 @@ static void decide(struct io *io, struct poll *poll, enum clock_quorum quorum)
         publish_offset(io, clock);
     } else if (poll->has_borrowed) {
         set_time(io, clock, CLOCK_AGREED, poll->borrowed_epoch_ms);
-    } else if (readings->count == 1 && (quorum == CLOCK_QUORUM_LOCAL || poll->has_older_host)) {
+    } else if (readings->count == 1 && quorum == CLOCK_QUORUM_LOCAL) {
         set_time(io, clock, CLOCK_LOCAL, readings->epochs_ms[0]);
     } else if (readings->count >= 2) {
         atomic_store(&clock->state, CLOCK_UNSET);
@@ -188,10 +187,7 @@ static void ask_fiber(struct io *io, void *argument)
 {
     const struct question *question = argument;
     struct poll *poll = question->poll;
-    if (ask(io, poll, question->node_id) == ERR_UNSUPPORTED) {
-        poll->has_older_host = true;
-        poll->readings.members--;
-    }
+    (void)ask(io, poll, question->node_id); /* its reading is missing */
     decide_early(io, poll);
 }
 

@@ -560,19 +560,6 @@ static enum err learn_members(struct io *io, struct cluster *cluster)
     return OK;
 }
 
-static enum err check_growth(struct io *io, struct cluster *cluster)
-{
-    enum err err =
-        cluster->check_growth != NULL ? cluster->check_growth(io, cluster->context) : ERR_LIMIT;
-    if (err == OK)
-        cluster_allow_growth(cluster);
-    if (err == ERR_LIMIT)
-        log_error("cluster: cannot add a host: more than %d need format version 9; first run this "
-                  "release on every host, until shale_feature_level is 9",
-                  CLUSTER_HOSTS_FORMAT_8_MAX);
-    return err;
-}
-
 static enum err add_own(struct io *io, struct cluster *cluster)
 {
     assert(!cluster->is_gateway); /* I82 */
@@ -589,10 +576,6 @@ static enum err add_own(struct io *io, struct cluster *cluster)
         members_seat(&cluster->members, &own, io_wall_ms(io));
     cluster->has_taken_seat = !cluster->was_member && own.seat != own.node_id;
     enum err err = cluster_put_member(cluster, &own);
-    if (err == ERR_LIMIT && cluster_members_max(cluster) < CLUSTER_HOSTS_MAX) {
-        TRY(check_growth(io, cluster));
-        err = cluster_put_member(cluster, &own);
-    }
     if (err == ERR_LIMIT)
         log_error("cluster: cannot add a host: the cluster already has the maximum of %d",
                   CLUSTER_HOSTS_MAX);
@@ -677,12 +660,12 @@ struct slice cluster_seal_request(void)
     return key_wrap_request();
 }
 
-void cluster_seal(struct io *io, const struct cluster *cluster, struct slice request,
-                  const uint8_t key[32], struct bytes *out)
+void cluster_seal(struct io *io, const struct cluster *cluster, const uint8_t key[32],
+                  struct bytes *out)
 {
-    uint8_t random[KEY_WRAP_RANDOM_BYTES];
-    io_random(io, random, sizeof random);
-    key_wrap(cluster_secret(cluster), request, random, key, out);
+    uint8_t nonce[AEAD_NONCE_BYTES];
+    io_random(io, nonce, sizeof nonce);
+    key_wrap(cluster_secret(cluster), nonce, key, out);
 }
 
 enum err cluster_unseal(const struct cluster *cluster, struct slice sealed, uint8_t out_key[32])
@@ -824,7 +807,6 @@ enum err cluster_open(struct io *io, const struct cluster_options *options,
                                 .keep_replaced = options->keep_replaced,
                                 .discard_votes = options->discard_votes,
                                 .saved_endpoints.max = ENDPOINTS_SAVED_BYTES_MAX,
-                                .check_growth = options->check_growth,
                                 .context = options->context,
                                 .admit = options->admit,
                                 .admit_context = options->admit_context,

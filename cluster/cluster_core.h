@@ -34,7 +34,6 @@ struct cluster {
     struct io *home;
     struct host_list list;
     cluster_keep_fn *keep;
-    enum err (*check_growth)(struct io *io, void *context);
     cluster_keep_fn *keep_replaced;
     cluster_keep_fn *keep_starts;
     enum err (*discard_votes)(struct io *io, void *context);
@@ -94,7 +93,6 @@ struct cluster {
     uint64_t refreshes_asked, refreshes_done;
     bool has_met; /* the others are asked nothing more about founding */
     bool table_changed;
-    bool allows_growth;
     bool stopping;
     uint64_t witness_due_ns; /* until when a doubtful entry needs a third host's word */
     uint64_t said_ns;        /* in the log, for whom it waits */
@@ -119,7 +117,7 @@ enum err cluster_open_rpc(struct io *io, struct cluster *cluster, const char *li
                           const struct hello *shown, rpc_judge_fn *judge, struct rpc **out_rpc);
 /* Log which hosts of the list are unreachable, unless that was done recently. */
 void cluster_complain(struct io *io, struct cluster *cluster, const char *what);
-/* Sets `was_removed`. Without a response, as from an earlier release, nothing is learned. */
+/* Sets `was_removed`. Without a response, nothing is learned. */
 void cluster_ask_if_removed(struct io *io, struct cluster *cluster, struct rpc_peer *peer);
 /* New connections get `cluster->hello` as it is now. */
 void cluster_show_hello(struct cluster *cluster);
@@ -178,11 +176,9 @@ bool cluster_is_refused_as_copy(const struct cluster *cluster, struct rpc_peer *
 
 /* --- member_merge.c --- */
 
-/* How many members the table may have. */
-uint32_t cluster_members_max(const struct cluster *cluster);
 /* The latest entry of a member or of a replaced host. NULL: there is none. */
 const struct member *cluster_last_start(struct cluster *cluster, uint64_t node_id);
-/* As members_put_within, and remember the host that loses its seat. */
+/* As members_put, and remember the host that loses its seat. */
 enum err cluster_put_member(struct cluster *cluster, const struct member *member);
 /* Continue as an additional host. `own` is this host's entry in the table. */
 void cluster_leave_seat(struct cluster *cluster, struct member *own);

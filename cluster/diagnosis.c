@@ -76,7 +76,7 @@ void diagnosis_set_symptoms(struct diagnosis *diagnosis, uint64_t node_id,
         diagnosis->gateways[at] = (struct gateway_diagnosis){node_id, *symptoms};
 }
 
-/* I530: a host of an earlier release reports nothing about itself. Behind a proxy, which accepts
+/* I530: a host that is not heard reports nothing about itself. Behind a proxy, which accepts
  * connections at once, a host that fills its own links would look slow too. */
 static void mark_slow_hosts(struct diagnosis *diagnosis)
 {
@@ -113,7 +113,7 @@ static void add_link(struct diagnosis *diagnosis, uint32_t from, struct link_sym
     diagnosis->hosts[to].bad_links++;
 }
 
-/* The report of one end suffices: the other may run an earlier release, or not be heard. */
+/* The report of one end suffices: the other may not be heard. */
 static void list_links(struct diagnosis *diagnosis, enum link_health state)
 {
     for (uint32_t i = 0; i < diagnosis->host_count; i++) {

@@ -156,7 +156,6 @@ static enum err handle_call(struct io *io, void *context, const struct rpc_arriv
 
 /* --- calls to other hosts --- */
 
-/* Releases without this call answer ERR_UNSUPPORTED, and are found by DNS alone. */
 static enum err call_host(struct io *io, struct endpoints *endpoints, uint64_t node_id,
                           struct table *out_table)
 {

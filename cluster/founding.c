@@ -13,7 +13,7 @@ enum {
     MUTANT_TELLS_TOO_SOON = 4, /* of a cluster that is on no drive yet */
 };
 
-/* Encodes FOUNDING_EMPTY of a host that abstains. Earlier releases refuse it and wait. */
+/* Encodes FOUNDING_EMPTY of a host that abstains. */
 enum { STATE_ABSTAINING = FOUNDING_MEMBER + 1 };
 
 static void start_round(struct founding *founding, bool claims)

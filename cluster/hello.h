@@ -10,8 +10,7 @@ struct hello {
     uint64_t node_id;                     /* 0: none yet */
     uint64_t life;                        /* random, another one at each start */
     uint64_t starts;                      /* counted on its drives */
-    /* Of the metadata, encoded; borrowed. Empty: never recovered, and the hello has the layout that
-     * releases of format version 4 read. */
+    /* Of the metadata, encoded; borrowed. Empty: never recovered, and the hello has version 1. */
     struct slice incarnation;
     uint8_t proof[HELLO_PROOF_BYTES]; /* by the secret, for its key */
 };

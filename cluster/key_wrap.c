@@ -1,10 +1,6 @@
 /* See key_wrap.h. */
 #include "key_wrap.h"
 
-#include "base/aead.h"
-#include "base/log.h"
-#include "key_wrap_legacy.h"
-
 #include <assert.h>
 #include <openssl/crypto.h>
 #include <openssl/evp.h>
@@ -19,7 +15,6 @@ struct wrapped {
     uint8_t sealed[KEY_WRAP_KEY_BYTES + AEAD_TAG_BYTES]; /* with `format` as associated data */
 };
 static_assert(sizeof(struct wrapped) == 61, "it is sent as it is");
-static_assert(sizeof(struct wrapped) != KEY_WRAP_LEGACY_BYTES, "the length tells them apart");
 
 /* The secret is text, and also authenticates handshakes, so it is not used as the key itself. */
 static void derive_key(struct slice secret, uint8_t out[AEAD_KEY_BYTES])
@@ -42,18 +37,12 @@ struct slice key_wrap_request(void)
     return slice_of(&newest, sizeof newest);
 }
 
-void key_wrap(struct slice secret, struct slice request,
-              const uint8_t random[KEY_WRAP_RANDOM_BYTES], const uint8_t key[KEY_WRAP_KEY_BYTES],
-              struct bytes *out)
+void key_wrap(struct slice secret, const uint8_t nonce[AEAD_NONCE_BYTES],
+              const uint8_t key[KEY_WRAP_KEY_BYTES], struct bytes *out)
 {
-    if (request.bytes == 0) {
-        log_info("cluster: sending a key in the legacy format to a host of an earlier release");
-        key_wrap_legacy(secret, random, key, out);
-        return;
-    }
     struct wrapped wrapped = {.format = FORMAT_AES_GCM};
     uint8_t wrapping_key[AEAD_KEY_BYTES];
-    memcpy(wrapped.nonce, random, AEAD_NONCE_BYTES);
+    memcpy(wrapped.nonce, nonce, AEAD_NONCE_BYTES);
     derive_key(secret, wrapping_key);
     aead_seal(AEAD_AES_GCM, wrapping_key, wrapped.nonce, slice_of(&wrapped.format, 1),
               slice_of(key, KEY_WRAP_KEY_BYTES), wrapped.sealed);
@@ -66,11 +55,6 @@ enum err key_unwrap(struct slice secret, struct slice response, uint8_t out_key[
     struct wrapped wrapped;
     uint8_t key[KEY_WRAP_KEY_BYTES];
     uint8_t wrapping_key[AEAD_KEY_BYTES];
-    if (response.bytes == KEY_WRAP_LEGACY_BYTES) {
-        TRY(key_unwrap_legacy(secret, response.data, out_key));
-        log_info("cluster: received a key in the legacy format from a host of an earlier release");
-        return OK;
-    }
     if (response.bytes != sizeof wrapped || response.data[0] != FORMAT_AES_GCM)
         return FAIL(ERR_CORRUPT, "wrapped key has an unknown format bytes=%zu", response.bytes);
     memcpy(&wrapped, response.data, sizeof wrapped);

@@ -4,19 +4,6 @@
 #include "cluster_core.h"
 #include "runtime/task.h"
 
-/* Earlier releases cannot decode a longer table, so one that exists proves that they are gone. */
-uint32_t cluster_members_max(const struct cluster *cluster)
-{
-    return cluster->allows_growth || cluster->members.count > CLUSTER_HOSTS_FORMAT_8_MAX
-               ? CLUSTER_HOSTS_MAX
-               : CLUSTER_HOSTS_FORMAT_8_MAX;
-}
-
-void cluster_allow_growth(struct cluster *cluster)
-{
-    cluster->allows_growth = true;
-}
-
 void cluster_leave_seat(struct cluster *cluster, struct member *own)
 {
     assert(own->node_id == cluster->hello.node_id);
@@ -41,7 +28,7 @@ enum err cluster_put_member(struct cluster *cluster, const struct member *member
     bool changed = false;
     if (incumbent != NULL && incumbent->node_id != member->node_id)
         members_remember(&cluster->replaced, incumbent);
-    TRY(members_put_within(&cluster->members, member, cluster_members_max(cluster), &changed));
+    TRY(members_put(&cluster->members, member, &changed));
     cluster->table_changed |= changed;
     return OK;
 }
@@ -160,7 +147,7 @@ static void inquire(struct io *io, struct cluster *cluster, const struct members
     }
 }
 
-/* Each member checks a return itself: an earlier release takes its seat back without asking. */
+/* Each member checks a return itself. */
 static bool may_supersede(struct io *io, struct cluster *cluster, const struct member *member,
                           const struct member *incumbent)
 {
@@ -202,8 +189,6 @@ static enum err merge(struct io *io, struct cluster *cluster, struct members *me
     if (cluster->is_entry_pending)
         return ERR_BUSY;
     bool is_deferred = false;
-    if (members->count > CLUSTER_HOSTS_FORMAT_8_MAX)
-        cluster_allow_growth(cluster);
     report_copy(cluster, members);
     for (uint32_t i = 0; i < members->count; i++) {
         const struct member *member = &members->of[i];

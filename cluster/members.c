@@ -165,19 +165,12 @@ void members_remember(struct members *history, const struct member *member)
 
 enum err members_put(struct members *members, const struct member *member, bool *out_changed)
 {
-    return members_put_within(members, member, CLUSTER_HOSTS_MAX, out_changed);
-}
-
-enum err members_put_within(struct members *members, const struct member *member,
-                            uint32_t count_max, bool *out_changed)
-{
-    assert(count_max <= CLUSTER_HOSTS_MAX);
     *out_changed = false;
     if (!is_news(members, member))
         return OK;
     struct member *place = members_find_superseded(members, member);
-    if (place == NULL && members->count >= count_max)
-        return FAIL(ERR_LIMIT, "more than %u hosts", count_max);
+    if (place == NULL && members->count >= CLUSTER_HOSTS_MAX)
+        return FAIL(ERR_LIMIT, "more than %d hosts", CLUSTER_HOSTS_MAX);
     if (place == NULL)
         place = &members->of[members->count++];
     *place = *member;

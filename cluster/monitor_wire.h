@@ -39,7 +39,7 @@ struct monitor_view {
 };
 void monitor_view_walk(struct codec *codec, struct monitor_view *view);
 
-/* From format version 13, a heartbeat and its reply each begin with this. */
+/* A heartbeat and its reply each begin with this. */
 struct symptom_exchange {
     struct symptoms own;
     uint64_t list_hash; /* of the monitor's list, as far as the sender knows; 0: it is empty */

@@ -7,14 +7,13 @@
 
 #include <assert.h>
 
-enum { KIND_HEARTBEAT_11 = 0x022, KIND_HEARTBEAT = 0x023, RECEIVED_MAX = 2 * CLUSTER_HOSTS_MAX };
+enum { KIND_HEARTBEAT = 0x023, RECEIVED_MAX = 2 * CLUSTER_HOSTS_MAX }; /* 0x022 is retired */
 static_assert(SYMPTOM_LIST_BYTES_MAX + MONITOR_VIEW_BYTES_MAX + 1024 <= RPC_HEAD_BYTES_MAX);
 #define HEARTBEAT_NS (500 * IO_NS_PER_MS)
 #define REPORT_NS (3 * HEARTBEAT_NS)    /* a report is recent for this long */
 #define VIEW_NS (4 * HEARTBEAT_NS)      /* a view is current for this long */
 #define SERVING_NS (10 * HEARTBEAT_NS)  /* a host stays a monitor for this long */
 #define SYMPTOMS_NS (20 * HEARTBEAT_NS) /* they last longer, because a sick host reports rarely */
-#define OLD_HOST_NS (10 * HEARTBEAT_NS) /* between heartbeats to an earlier release */
 
 /* One of this host's monitors. */
 struct source {
@@ -27,7 +26,6 @@ struct source {
     uint64_t view_hash;  /* 0: `view` is not valid */
     struct monitor_view view;
     struct bytes symptom_list;
-    uint64_t legacy_until_ns; /* it gets KIND_HEARTBEAT_11 */
 };
 
 /* The last report of a process, from a heartbeat or a reply. */
@@ -237,7 +235,6 @@ struct arrival {
     struct monitors *monitors;
     uint64_t node_id, source;
     struct monitor_heartbeat heartbeat;
-    bool is_legacy;
     struct symptom_exchange exchange;
     struct bytes *out_reply;
 };
@@ -255,42 +252,27 @@ static void receive_at_home(struct io *io, void *argument)
                                         .list_hash = hash_of_list(&monitors->symptom_list)};
     if (arrival->exchange.list_hash != exchange.list_hash)
         exchange.list = bytes_slice(&monitors->symptom_list);
-    if (!arrival->is_legacy)
-        symptom_exchange_walk(&codec, &exchange);
+    symptom_exchange_walk(&codec, &exchange);
     host_report_walk(&codec, &own);
     if (arrival->heartbeat.view_hash != monitors->view_hash)
         bytes_append(arrival->out_reply, bytes_slice(&monitors->view));
 }
 
-static enum err serve(struct io *io, struct monitors *monitors, bool is_legacy,
-                      const struct rpc_arrival *request, struct rpc_answer *answer)
+static enum err handle_heartbeat(struct io *io, void *monitors, const struct rpc_arrival *request,
+                                 struct rpc_answer *answer)
 {
     struct arrival arrival = {.monitors = monitors,
-                              .is_legacy = is_legacy,
                               .node_id = request->peer->id,
                               .source = hash64_of(slice_of_text(request->peer->address)),
                               .out_reply = &answer->head};
     if (request->peer->id == 0)
         return FAIL(ERR_MISMATCH, "heartbeat from a non-member address=%s", request->peer->address);
     struct codec codec = codec_reader(request->head);
-    if (!is_legacy)
-        symptom_exchange_walk(&codec, &arrival.exchange);
+    symptom_exchange_walk(&codec, &arrival.exchange);
     monitor_heartbeat_walk(&codec, &arrival.heartbeat);
     TRY(codec_finish(&codec, "heartbeat"));
     io_call(io, arrival.monitors->home, receive_at_home, &arrival);
     return OK;
-}
-
-static enum err handle_heartbeat(struct io *io, void *monitors, const struct rpc_arrival *request,
-                                 struct rpc_answer *answer)
-{
-    return serve(io, monitors, false, request, answer);
-}
-
-static enum err handle_heartbeat_11(struct io *io, void *monitors,
-                                    const struct rpc_arrival *request, struct rpc_answer *answer)
-{
-    return serve(io, monitors, true, request, answer);
 }
 
 void monitors_publish(struct io *io, struct monitors *monitors, struct monitor_view *view)
@@ -319,8 +301,7 @@ bool monitors_is_serving(struct io *io, const struct monitors *monitors)
 
 /* --- sending heartbeats --- */
 
-static enum err call(struct io *io, const struct source *source, bool is_legacy,
-                     struct rpc_answer *answer)
+static enum err call(struct io *io, const struct source *source, struct rpc_answer *answer)
 {
     struct rpc_peer *peer = connections_find(io, source->monitors->connections, source->node_id);
     if (peer == NULL)
@@ -331,22 +312,19 @@ static enum err call(struct io *io, const struct source *source, bool is_legacy,
                                         .list_hash = hash_of_list(&source->symptom_list)};
     AUTO_VALUE(bytes) head = {.max = 2 * sizeof heartbeat + sizeof exchange};
     struct codec codec = codec_writer(&head);
-    if (!is_legacy)
-        symptom_exchange_walk(&codec, &exchange);
+    symptom_exchange_walk(&codec, &exchange);
     monitor_heartbeat_walk(&codec, &heartbeat);
-    struct rpc_request request = {.kind = is_legacy ? KIND_HEARTBEAT_11 : KIND_HEARTBEAT,
-                                  .head = bytes_slice(&head)};
+    struct rpc_request request = {.kind = KIND_HEARTBEAT, .head = bytes_slice(&head)};
     (void)io_set_deadline(io, io_now_ns(io) + VIEW_NS);
     return rpc_call(io, peer, &request, answer);
 }
 
-static enum err take_reply(struct io *io, struct source *source, bool is_legacy, struct slice reply)
+static enum err take_reply(struct io *io, struct source *source, struct slice reply)
 {
     struct host_report report = {0};
     struct codec codec = codec_reader(reply);
     struct symptom_exchange exchange = {0};
-    if (!is_legacy)
-        symptom_exchange_walk(&codec, &exchange);
+    symptom_exchange_walk(&codec, &exchange);
     host_report_walk(&codec, &report);
     struct slice view = codec.in.rest;
     if (view.bytes > 0 || source->view_hash == 0) {
@@ -371,21 +349,13 @@ static void send_fiber(struct io *io, void *argument)
     uint64_t node_id = source->node_id;
     AUTO_VALUE(rpc_answer) answer = {0};
     source->is_calling = true;
-    bool is_legacy = io_now_ns(io) < source->legacy_until_ns;
-    enum err err = call(io, source, is_legacy, &answer);
-    if (err == ERR_UNSUPPORTED && !is_legacy && source->node_id == node_id) {
-        is_legacy = true;
-        source->legacy_until_ns = io_now_ns(io) + OLD_HOST_NS;
-        err = call(io, source, is_legacy, &answer);
-    }
+    enum err err = call(io, source, &answer);
     source->is_calling = false;
     if (source->node_id != node_id)
         return; /* it was replaced during the call */
     if (err == OK)
-        err = take_reply(io, source, is_legacy, bytes_slice(&answer.head));
+        err = take_reply(io, source, bytes_slice(&answer.head));
     source->replied_ns = err == OK ? io_now_ns(io) : 0;
-    if (err == ERR_UNSUPPORTED)
-        source->due_ns = io_now_ns(io) + OLD_HOST_NS;
 }
 
 void monitors_send(struct io *io, struct monitors *monitors, const uint64_t *node_ids,
@@ -515,7 +485,6 @@ struct monitors *monitors_new(struct io *io, struct rpc *rpc, const struct conne
     fiber_group_init(&monitors->senders);
     monitors_publish(io, monitors, &(struct monitor_view){.count = 0});
     rpc_handle(rpc, KIND_HEARTBEAT, handle_heartbeat, monitors);
-    rpc_handle(rpc, KIND_HEARTBEAT_11, handle_heartbeat_11, monitors);
     return monitors;
 }
 

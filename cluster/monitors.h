@@ -6,8 +6,7 @@
  * replies also carry its view of them whenever that has changed. There is no election, so this
  * works without a Raft leader, and hosts may disagree on who the monitors are.
  *
- * A host that is covered by no report, such as one of an earlier release, is observed and asked
- * directly.
+ * A host that is covered by no report is observed and asked directly.
  *
  * Part of cluster/connections.h. All functions are called on its home reactor. */
 #pragma once

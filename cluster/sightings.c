@@ -210,7 +210,6 @@ static void add_recipient(struct delivery *delivery, const char address[HOST_ADD
     memcpy(delivery->recipients[delivery->count++].address, address, HOST_ADDRESS_BYTES_MAX);
 }
 
-/* Earlier releases respond with ERR_UNSUPPORTED. */
 static void deliver_fiber(struct io *io, void *argument)
 {
     const struct recipient *recipient = argument;

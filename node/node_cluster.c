@@ -172,7 +172,6 @@ static bool has_marker(struct io *io, const struct node_options *options, const 
 
 struct key_question {
     const struct node_cluster *cluster;
-    struct slice request;
     struct rpc_answer *answer;
     enum err result;
 };
@@ -185,14 +184,13 @@ static void say_key(struct io *io, void *argument)
         question->result = cluster->had_seal_key ? ERR_BUSY : ERR_NOT_FOUND;
         return;
     }
-    cluster_seal(io, cluster->cluster, question->request, cluster->seal_key,
-                 &question->answer->head);
+    cluster_seal(io, cluster->cluster, cluster->seal_key, &question->answer->head);
 }
 
 static enum err handle_key(struct io *io, void *context, const struct rpc_arrival *arrival,
                            struct rpc_answer *answer)
 {
-    struct key_question question = {.cluster = context, .request = arrival->head, .answer = answer};
+    struct key_question question = {.cluster = context, .answer = answer};
     if (arrival->peer->id == 0)
         return FAIL(ERR_MISMATCH, "key requested by a non-member address=%s",
                     arrival->peer->address);
@@ -352,8 +350,6 @@ static enum err open_from_drives(struct io *io, const struct node_options *optio
     with.starts_min = cluster->fence->own.number << 32;
     enum err err = cluster_open(io, &with, &cluster->cluster);
     OPENSSL_cleanse(kept.data, kept.bytes);
-    if (err == OK)
-        cluster_allow_growth(cluster->cluster);
     return err;
 }
 

@@ -230,7 +230,7 @@ void recover_request_seal(struct io *io, const struct cluster *cluster,
     AUTO_VALUE(bytes) wrapped = {.max = WRAPPED_KEY_BYTES_MAX};
     uint8_t key[BACKUP_KEY_BYTES];
     io_random(io, key, sizeof key);
-    cluster_seal(io, cluster, cluster_seal_request(), key, &wrapped);
+    cluster_seal(io, cluster, key, &wrapped);
     struct codec codec = codec_writer(&plain);
     recover_request_walk(&codec, request);
     encode_u8(out, (uint8_t)wrapped.bytes);

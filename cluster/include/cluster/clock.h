@@ -5,8 +5,8 @@
  * A poll skips the hosts whose status reports (cluster/connections.h) confirm this host's time. In
  * a large cluster, a host that is no monitor polls only when its time differs from its monitors'.
  * While the reachable clocks disagree, a host keeps the last agreed time running on its monotonic
- * clock; a host that has just started borrows that from another one. Hosts of a release without
- * cluster time have no say. Functions are called on the home reactor unless they say otherwise. */
+ * clock; a host that has just started borrows that from another one. Functions are called on the
+ * home reactor unless they say otherwise. */
 #pragma once
 #include "cluster/connections.h"
 

@@ -78,9 +78,6 @@ struct cluster_options {
     enum err (*leave_own_cluster)(struct io *io, void *context);
     /* Whether the metadata has a leader, as far as this host knows. NULL: it has none. */
     bool (*has_quorum)(void *context);
-    /* Called before this host joins as one of more than CLUSTER_HOSTS_FORMAT_8_MAX. OK: every
-     * member has format version 9. ERR_LIMIT: not yet. NULL: the same as ERR_LIMIT. */
-    enum err (*check_growth)(struct io *io, void *context);
     void *context;
     struct slice incarnation; /* of the metadata, opaque here; empty: never recovered */
     uint64_t starts_min;      /* the count of starts continues from here at least */
@@ -109,17 +106,15 @@ bool cluster_founds(const struct cluster *cluster);
 /* Zeros: the founder's drives are to make one up. */
 const uint8_t *cluster_id_of(const struct cluster *cluster);
 /* The drives are made. Waits for the first of the others, unless this host founds or knows them.
- * ERR_LIMIT: the cluster has as many hosts as its format version allows. */
+ * ERR_LIMIT: the cluster has CLUSTER_HOSTS_MAX hosts. */
 enum err cluster_join(struct io *io, struct cluster *cluster,
                       const uint8_t cluster_id[CLUSTER_ID_BYTES], uint64_t node_id);
 void cluster_settle(struct cluster *cluster);
 /* Exchange the member table with the others now, and connect to the members that it adds.
  * ERR_TIMEOUT: that has not finished by `until_ns`. ERR_CANCELED. */
 enum err cluster_refresh(struct io *io, struct cluster *cluster, uint64_t until_ns);
-/* Every member has format version 9: accept more than CLUSTER_HOSTS_FORMAT_8_MAX of them. */
-void cluster_allow_growth(struct cluster *cluster);
-/* Every member has format version 13: from now on, and in cluster_rest, advance the count of starts
- * so that earlier copies of the drives become outdated. */
+/* From now on, and in cluster_rest, advance the count of starts so that earlier copies of the
+ * drives become outdated. */
 void cluster_advance_starts(struct cluster *cluster);
 /* The others run on restored copies. As cluster_rest, but forget their starts, so that their
  * originals are admitted. */
@@ -155,9 +150,9 @@ uint64_t cluster_find_objector(struct io *io, struct cluster *cluster);
 
 /* What a host sends to ask for a sealed key: it names the formats that the host can read. */
 struct slice cluster_seal_request(void);
-/* Append `key`, encrypted with the cluster secret in a format that the sender of `request` can
- * read. The result is safe to send over a plain connection. */
-void cluster_seal(struct io *io, const struct cluster *cluster, struct slice request,
-                  const uint8_t key[32], struct bytes *out);
+/* Append `key`, encrypted with the cluster secret. The result is safe to send over a plain
+ * connection. */
+void cluster_seal(struct io *io, const struct cluster *cluster, const uint8_t key[32],
+                  struct bytes *out);
 /* ERR_CORRUPT: `sealed` is malformed, was modified, or was made with another secret. */
 enum err cluster_unseal(const struct cluster *cluster, struct slice sealed, uint8_t out_key[32]);

@@ -15,7 +15,7 @@ struct connections;
 
 enum {
     /* A cluster is large if a host has this many others. */
-    CONNECTIONS_LARGE_MIN = CLUSTER_HOSTS_FORMAT_8_MAX,
+    CONNECTIONS_LARGE_MIN = 14,
     MONITORS_MAX = 3, /* of a large cluster */
 };
 
@@ -78,7 +78,7 @@ enum host_problem {
     HOST_FAILING_SCHEDULES = 16, /* of snapshots; or overdue ones */
 };
 
-/* What a process says about itself. Hosts before format version 11 send none. */
+/* What a process says about itself. */
 struct host_report {
     uint64_t digest;    /* of its drives; 0: none */
     uint64_t system_ms; /* its own clock; 0: not reported */

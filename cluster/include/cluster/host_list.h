@@ -11,8 +11,7 @@
 
 enum {
     CLUSTER_HOSTS_MAX = 128,
-    CLUSTER_HOSTS_FORMAT_8_MAX = 14, /* the most that releases before format version 9 can list */
-    HOST_NAME_BYTES_MAX = 253,       /* RFC 1035 §2.3.4, as text */
+    HOST_NAME_BYTES_MAX = 253,                            /* RFC 1035 §2.3.4, as text */
     HOST_ADDRESS_BYTES_MAX = HOST_NAME_BYTES_MAX + 6 + 1, /* with ":PORT" and its NUL */
     HOST_REASON_BYTES = 512,
     HOST_OUTSIDE = UINT32_MAX,

@@ -77,9 +77,6 @@ void members_reseat(struct members *members, struct member *host);
 /* Take what is newer about a host, and let it have its seat. `out_changed`: the table did.
  * ERR_LIMIT: there are CLUSTER_HOSTS_MAX others. */
 enum err members_put(struct members *members, const struct member *member, bool *out_changed);
-/* The same, but ERR_LIMIT if a new seat would make more than `count_max` members. */
-enum err members_put_within(struct members *members, const struct member *member,
-                            uint32_t count_max, bool *out_changed);
 /* The entry that members_put would overwrite. NULL: none. */
 struct member *members_find_superseded(struct members *members, const struct member *member);
 /* Record the entry in a list that has the latest of each node id, whatever their seats. A full list

@@ -49,7 +49,7 @@ struct world {
     struct host hosts[HOSTS_MAX];
     uint32_t count;
     uint64_t seed;
-    bool plain, has_format_9;
+    bool plain;
 };
 
 static enum err keep(struct io *io, void *context, struct slice text)
@@ -68,12 +68,6 @@ static enum err keep_replaced(struct io *io, void *context, struct slice text)
 {
     (void)context, (void)text;
     return io_sleep_ms(io, 1);
-}
-
-static enum err check_growth(struct io *io, void *context)
-{
-    (void)io;
-    return ((const struct host *)context)->world->has_format_9 ? OK : ERR_LIMIT;
 }
 
 static bool is_set(const uint8_t *id)
@@ -107,8 +101,6 @@ static enum err take_part(struct io *io, struct host *host)
     if (err != OK)
         return err;
     drives->settled = true;
-    if (host->world->has_format_9)
-        cluster_allow_growth(host->cluster);
     cluster_settle(host->cluster);
     while (!host->stopping && err == OK)
         err = io_sleep_ms(io, 10);
@@ -132,7 +124,6 @@ static void host_fiber(struct io *io, void *argument)
         .metrics = metrics,
         .keep = keep,
         .keep_replaced = keep_replaced,
-        .check_growth = check_growth,
         .context = host,
         .plain = host->world->plain != host->differs,
     };
@@ -300,25 +291,12 @@ static void more_hosts_join_by_the_same_list(void **state)
     for (uint32_t i = 0; i < 3; i++)
         start(&world->hosts[i]);
     run_until(world, is_whole, 60);
-    while (world->count < CLUSTER_HOSTS_FORMAT_8_MAX) {
+    while (world->count <= CONNECTIONS_LARGE_MIN) {
         world_add(world);
         start(&world->hosts[world->count - 1]);
     }
     run_until(world, is_whole, 60);
     check_one_cluster(world);
-    world_add(world); /* one too many for earlier releases */
-    struct host *last = &world->hosts[world->count - 1];
-    start(last);
-    run_for(world, 20 * IO_NS_PER_S);
-    assert_false(last->running);
-    assert_int_equal(last->result, ERR_LIMIT);
-    world->count--;
-    assert_true(is_whole(world));
-    world->count++;
-    world->has_format_9 = true;
-    start(last);
-    run_for(world, 5 * IO_NS_PER_S);
-    assert_true(is_whole(world));
     world_free(world);
 }
 
@@ -327,7 +305,7 @@ static void more_hosts_join_by_the_same_list(void **state)
 static struct world *large_world_new(uint64_t seed, uint32_t count)
 {
     struct world *world = world_new(seed, 3);
-    world->plain = world->has_format_9 = true;
+    world->plain = true;
     while (world->count < count)
         world_add(world);
     for (uint32_t i = 0; i < count; i++)
@@ -817,8 +795,8 @@ static void keys_go_under_the_secret(void **state)
     struct io *io = sim_machine_io(host->machine, 0);
     AUTO_VALUE(bytes) sealed = {.max = 128};
     AUTO_VALUE(bytes) again = {.max = 128};
-    cluster_seal(io, host->cluster, cluster_seal_request(), key, &sealed);
-    cluster_seal(io, host->cluster, cluster_seal_request(), key, &again);
+    cluster_seal(io, host->cluster, key, &sealed);
+    cluster_seal(io, host->cluster, key, &again);
     assert_false(slice_equal(bytes_slice(&sealed), bytes_slice(&again))); /* a fresh nonce */
     assert_int_equal(cluster_unseal(host->cluster, bytes_slice(&sealed), opened), OK);
     assert_memory_equal(key, opened, sizeof key);

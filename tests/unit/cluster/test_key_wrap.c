@@ -16,8 +16,6 @@
 
 static const char aes_gcm[] = "01000102030405060708090a0b00e754dce9b9cbeee8ec5e5ca4beadca37d988"
                               "2fdcf2af52245df29463e9766765e459cd91bea02e2b7d6778362b9f4c";
-static const char legacy[] = "000102030405060708090a0b0c0d0e0f4971b651d5b5664fdd59e88b2b5fcd95"
-                             "8c7076208c96601508edfff44545fff90d15fcc2511d842e924033d0b7a30169";
 
 static void count_up(uint8_t *out, size_t bytes, uint8_t first)
 {
@@ -25,57 +23,47 @@ static void count_up(uint8_t *out, size_t bytes, uint8_t first)
         out[i] = (uint8_t)(first + i);
 }
 
-static void assert_response(struct slice request, const char *expected_hex)
+static void a_key_is_wrapped_as_documented(void **state)
 {
-    uint8_t random[KEY_WRAP_RANDOM_BYTES], key[KEY_WRAP_KEY_BYTES], unwrapped[sizeof key];
+    (void)state;
+    uint8_t nonce[AEAD_NONCE_BYTES], key[KEY_WRAP_KEY_BYTES], unwrapped[sizeof key];
     uint8_t expected[64];
-    size_t bytes = strlen(expected_hex) / 2;
+    size_t bytes = strlen(aes_gcm) / 2;
     AUTO_VALUE(bytes) response = {.max = sizeof expected};
-    count_up(random, sizeof random, 0);
+    count_up(nonce, sizeof nonce, 0);
     count_up(key, sizeof key, 100);
-    assert_int_equal(text_parse_hex(slice_of_text(expected_hex), expected, bytes), OK);
-    key_wrap(SECRET, request, random, key, &response);
+    assert_int_equal(text_parse_hex(slice_of_text(aes_gcm), expected, bytes), OK);
+    key_wrap(SECRET, nonce, key, &response);
     assert_int_equal(response.bytes, bytes);
     assert_memory_equal(response.data, expected, bytes);
     assert_int_equal(key_unwrap(SECRET, bytes_slice(&response), unwrapped), OK);
     assert_memory_equal(unwrapped, key, sizeof key);
 }
 
-static void only_an_empty_request_gets_the_legacy_format(void **state)
-{
-    (void)state;
-    assert_response(key_wrap_request(), aes_gcm);
-    assert_response(SLICE_LITERAL("\x02 from a later release"), aes_gcm);
-    assert_response(slice_of(NULL, 0), legacy);
-}
-
 static void a_changed_response_or_secret_yields_no_key(void **state)
 {
     (void)state;
-    const char *const responses[] = {aes_gcm, legacy};
     const uint8_t untouched[KEY_WRAP_KEY_BYTES] = {0};
-    for (size_t i = 0; i < 2; i++) {
-        uint8_t data[80] = {0}, key[KEY_WRAP_KEY_BYTES] = {0};
-        struct slice response = slice_of(data, strlen(responses[i]) / 2);
-        assert_int_equal(text_parse_hex(slice_of_text(responses[i]), data, response.bytes), OK);
-        assert_int_equal(key_unwrap(slice_skip(SECRET, 1), response, key), ERR_CORRUPT);
-        for (size_t at = 0; at < response.bytes; at++) {
-            data[at] ^= 1;
-            assert_int_equal(key_unwrap(SECRET, response, key), ERR_CORRUPT);
-            data[at] ^= 1;
-        }
-        for (size_t bytes = 0; bytes <= sizeof data; bytes++) {
-            if (bytes != response.bytes)
-                assert_int_equal(key_unwrap(SECRET, slice_of(data, bytes), key), ERR_CORRUPT);
-        }
-        assert_memory_equal(key, untouched, sizeof key);
+    uint8_t data[80] = {0}, key[KEY_WRAP_KEY_BYTES] = {0};
+    struct slice response = slice_of(data, strlen(aes_gcm) / 2);
+    assert_int_equal(text_parse_hex(slice_of_text(aes_gcm), data, response.bytes), OK);
+    assert_int_equal(key_unwrap(slice_skip(SECRET, 1), response, key), ERR_CORRUPT);
+    for (size_t at = 0; at < response.bytes; at++) {
+        data[at] ^= 1;
+        assert_int_equal(key_unwrap(SECRET, response, key), ERR_CORRUPT);
+        data[at] ^= 1;
     }
+    for (size_t bytes = 0; bytes <= sizeof data; bytes++) {
+        if (bytes != response.bytes)
+            assert_int_equal(key_unwrap(SECRET, slice_of(data, bytes), key), ERR_CORRUPT);
+    }
+    assert_memory_equal(key, untouched, sizeof key);
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(only_an_empty_request_gets_the_legacy_format),
+        cmocka_unit_test(a_key_is_wrapped_as_documented),
         cmocka_unit_test(a_changed_response_or_secret_yields_no_key),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -42,7 +42,7 @@ enum err storage_host_has_records(struct io *io, struct storage *storage, uint64
                                    page);
         *out_has = err == OK && (page->count > 0 || page->next.volume != 0);
     }
-    return err == ERR_UNSUPPORTED ? OK : err; /* such a release leaves no records behind */
+    return err;
 }
 
 enum err storage_give_up_offline_drives(struct io *io, struct storage *storage, uint64_t host)

@@ -14,7 +14,6 @@
 #include "hosts.h"
 #include "jobs.h"
 #include "leases.h"
-#include "meta/features.h"
 #include "peer_inventory.h"
 #include "placement.h"
 #include "prefetch.h"
@@ -304,11 +303,10 @@ static bool is_scarce(const struct buf *buf)
 }
 
 /* Queued parts shrink the window, so they stay well below the share of the pool at which a
- * connection is no longer read. A host that can still be rolled back grants none (I345). */
-static uint32_t window_bytes(const struct storage *storage, const struct buf *body)
+ * connection is no longer read. */
+static uint32_t window_bytes(const struct buf *body)
 {
-    if (body == NULL || body->pool == NULL ||
-        !level_has(storage->format_version, FEATURE_WRITE_WINDOWS))
+    if (body == NULL || body->pool == NULL)
         return 0;
     size_t share = buf_pool_budget_bytes(body->pool) / WINDOW_POOL_SHARE;
     size_t used = buf_pool_used_bytes(body->pool);
@@ -369,8 +367,7 @@ static enum err serve_write(const struct request *request)
     writer->has_last = write.last;
     enum err err = take_part(request, &write, writer);
     if (err == OK && !write.last)
-        encode_u32(&request->answer->head,
-                   window_bytes(request->storage, request->arrival->body.buf));
+        encode_u32(&request->answer->head, window_bytes(request->arrival->body.buf));
     if (writer->err == OK)
         writer->err = err;
     writer->ended++;
@@ -500,21 +497,6 @@ static enum err punch(struct io *io, const struct request *request)
 static enum err serve_punch(const struct request *request)
 {
     return at_home(request, punch);
-}
-
-/* An epoch of 0 asks for that of now; the answer to another one is 0 when its readers ended. */
-static enum err look_at_guards(struct io *io, const struct request *request)
-{
-    struct decoder decoder = decoder_of(request->arrival->head);
-    uint64_t epoch = decode_u64(&decoder);
-    TRY(decode_finish(&decoder, "reader epoch"));
-    encode_u64(&request->answer->head, readers_answer_guards(io, request->storage, epoch));
-    return OK;
-}
-
-static enum err serve_guards(const struct request *request)
-{
-    return at_home(request, look_at_guards);
 }
 
 static enum err look_at_pins(struct io *io, const struct request *request)
@@ -721,7 +703,6 @@ HANDLER(read)
 HANDLER(write)
 HANDLER(drives)
 HANDLER(punch)
-HANDLER(guards)
 HANDLER(pins)
 HANDLER(drain)
 HANDLER(report)
@@ -759,7 +740,6 @@ struct storage_service *storage_service_new(struct io *io, struct rpc *rpc)
     rpc_handle(rpc, WIRE_WRITE, handle_write, service);
     rpc_handle(rpc, WIRE_DRIVES, handle_drives, service);
     rpc_handle(rpc, WIRE_PUNCH, handle_punch, service);
-    rpc_handle(rpc, WIRE_GUARDS, handle_guards, service);
     rpc_handle(rpc, WIRE_PINS, handle_pins, service);
     rpc_handle(rpc, WIRE_DRAIN, handle_drain, service);
     rpc_handle(rpc, WIRE_REPORT, handle_report, service);

@@ -6,7 +6,6 @@
 #include "base/mem.h"
 #include "base/text_list.h"
 #include "catalog_writer.h"
-#include "meta/features.h"
 #include "meta/recovery.h"
 #include "meta/settings.h"
 #include "runtime/deadline.h"
@@ -153,45 +152,6 @@ enum err catalog_report(struct io *io, struct meta_client *meta, uint64_t host,
     encode_varint(&value, position.term);
     encode_varint(&value, position.index);
     return meta_setting_put(io, meta, SETTING_NEWER_CATALOG, host, NULL, bytes_slice(&value));
-}
-
-static enum err report_if_newer(struct io *io, struct storage *storage,
-                                const struct meta_restored *restored)
-{
-    const char *directories[STORAGE_DRIVES_LIFE_MAX];
-    uint32_t count = atomic_load(&storage->drive_count);
-    for (uint32_t i = 0; i < count; i++)
-        directories[i] = storage->drives[i]->directory;
-    AUTO_VALUE(meta_catalog) own = {0};
-    enum err err = catalog_load(io, directories, count, storage->identity.cluster_id, &own);
-    if (err != OK)
-        return err == ERR_NOT_FOUND || err == ERR_CORRUPT ? OK : err;
-    if (!meta_position_before(restored->map_position, own.position) ||
-        own.position.term >= restored->first_term || own.map_hash == restored->map_hash)
-        return OK;
-    TRY(catalog_report(io, storage->meta, storage->identity.node_id, own.position));
-    log_error("catalog: this host has a newer catalog than the restore used, so data that was "
-              "moved may be unreadable; repeat the restore on this host term=%" PRIu64
-              " index=%" PRIu64,
-              own.position.term, own.position.index);
-    return OK;
-}
-
-/* During a hold. ERR_PRECONDITION: the feature level allows no second catalog. */
-static enum err check_level(struct io *io, struct storage *storage)
-{
-    uint32_t level = 0;
-    TRY(meta_feature_level(io, storage->meta, &level));
-    if (level_has(level, FEATURE_CATALOG_MERGE))
-        return OK;
-    struct meta_restored restored;
-    enum err err = meta_restored_find(io, storage->meta, &restored);
-    if (err != OK)
-        return err == ERR_NOT_FOUND ? ERR_PRECONDITION : err;
-    if (!storage->catalog.compared)
-        TRY(report_if_newer(io, storage, &restored));
-    storage->catalog.compared = true;
-    return ERR_PRECONDITION;
 }
 
 /* --- keeping up --- */
@@ -351,8 +311,8 @@ static enum err refresh(struct io *io, struct storage *storage, const struct dri
         TRY(err);
     struct meta_recovery recovery;
     TRY(meta_recovery_find(io, storage->meta, &recovery));
-    if (recovery.holds)
-        TRY(only != NULL ? ERR_PRECONDITION : check_level(io, storage));
+    if (recovery.holds && only != NULL)
+        return ERR_PRECONDITION;
     if (err == ERR_EXISTS)
         return OK;
     progress->rest_until_ns = io_now_ns(io) + catalog.rows.bytes / BYTES_PER_MS * IO_NS_PER_MS;
@@ -454,11 +414,8 @@ static bool is_stored(const struct awaited *awaited)
 static enum err await_drive(struct io *io, const struct awaited *awaited)
 {
     struct catalog_progress *progress = &awaited->storage->catalog;
-    uint32_t level = 0;
-    TRY(meta_feature_level(io, awaited->storage->meta, &level));
     /* In the first round, the drive may still be busy with an earlier catalog. */
-    for (unsigned round = 0; level_has(level, FEATURE_CATALOG_MERGE) && !is_stored(awaited);
-         round++) {
+    for (unsigned round = 0; !is_stored(awaited); round++) {
         if (round == 2)
             return FAIL(ERR_IO, "the drive does not take the catalog");
         TRY(catalog_catch_up(io, awaited->storage));
@@ -494,8 +451,7 @@ enum err catalog_await(struct io *io, struct storage *storage, const struct driv
 
 static enum err refresh_step(struct io *io, struct task *task)
 {
-    enum err err = rest_and_refresh(io, task->owner, NULL);
-    return err == ERR_PRECONDITION ? task_idle(task) : err;
+    return rest_and_refresh(io, task->owner, NULL);
 }
 
 const struct task_type CATALOG_TASK =

@@ -2,7 +2,6 @@
 #include "storaged/catalog.h"
 
 #include "catalog_writer.h"
-#include "meta/features.h"
 #include "peer.h"
 #include "runtime/deadline.h"
 
@@ -118,10 +117,7 @@ static void flush_at_home(struct io *io, void *argument)
 
 enum err catalog_flush(struct io *io, void *storage, uint64_t host)
 {
-    uint32_t level = 0;
     struct flush flush = {.storage = storage, .only = host};
-    TRY(meta_feature_level(io, flush.storage->meta, &level));
-    if (level_has(level, FEATURE_CATALOG_MERGE))
-        io_call(io, flush.storage->home, flush_at_home, &flush);
+    io_call(io, flush.storage->home, flush_at_home, &flush);
     return flush.err;
 }

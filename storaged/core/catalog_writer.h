@@ -2,7 +2,7 @@
 #pragma once
 #include "storage.h"
 
-enum { WIRE_CATALOG = 0x058 }; /* nothing -> nothing, after catalog_catch_up; feature level 11 */
+enum { WIRE_CATALOG = 0x058 }; /* nothing -> nothing, after catalog_catch_up */
 
 /* Wait until this host has stored the current catalog. Concurrent calls share one write.
  * ERR_NO_SPACE: none of its drives can take it. ERR_LIMIT: it is too large. Other errors pass. */

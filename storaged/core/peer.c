@@ -30,11 +30,10 @@ static enum err find_peer(struct io *io, const struct storage *storage, uint64_t
     return FAIL(ERR_FENCED, "unknown cluster host");
 }
 
-static enum err map_result(const struct storage *storage, uint64_t host, uint16_t kind,
+static enum err map_result(const struct storage *storage, uint64_t host,
                            const struct rpc_answer *answer, enum err err)
 {
-    /* Every release knows the kinds up to WIRE_PLACE, unless its storage is not running. */
-    bool no_storage = err == ERR_UNSUPPORTED && !answer->handled && kind <= WIRE_PLACE;
+    bool no_storage = err == ERR_UNSUPPORTED && !answer->handled;
     if (err != ERR_CLOSED && !no_storage)
         return err;
     hosts_note_lost(storage, host);
@@ -51,7 +50,7 @@ enum err peer_ask(struct io *io, const struct storage *storage, uint64_t host,
     }
     struct rpc_peer *peer = NULL;
     TRY(find_peer(io, storage, host, &peer));
-    return map_result(storage, host, request->kind, answer, rpc_call(io, peer, request, answer));
+    return map_result(storage, host, answer, rpc_call(io, peer, request, answer));
 }
 
 static enum err ask(struct io *io, const struct target *target, const struct rpc_request *request,
@@ -208,7 +207,7 @@ static enum err await_oldest(struct io *io, struct peer_writer *writer)
     drop_oldest(writer);
     if (err != OK) {
         atomic_store(&target->window_bytes, 0);
-        return map_result(target->storage, target->host, WIRE_WRITE, &answer, err);
+        return map_result(target->storage, target->host, &answer, err);
     }
     struct decoder decoder = decoder_of(bytes_slice(&answer.head));
     if (writer->write.last && unanswered(writer) == 0)

@@ -30,7 +30,6 @@ bool peer_is_congested(struct io *io, const struct storage *storage, uint64_t ho
 /* Delete what the drive has of these shards. */
 enum err peer_punch(struct io *io, struct target *target, const struct shard_key *keys,
                     uint32_t count);
-/* Ask a host; until the fiber's deadline. ERR_FENCED: it is not reached. ERR_UNSUPPORTED: it runs
- * a release that does not know the kind. */
+/* Ask a host; until the fiber's deadline. ERR_FENCED: it is not reached, or is starting. */
 enum err peer_ask(struct io *io, const struct storage *storage, uint64_t host,
                   const struct rpc_request *request, struct rpc_answer *answer);

@@ -38,7 +38,7 @@ static size_t find_id(struct slice ids, const struct drive_id *id)
     return ids.bytes;
 }
 
-/* Not through peer_ask: a host of an older release does not know the request, and is not lost. */
+/* Not through peer_ask: this request must not change the state of any drive. */
 enum err inventory_ask(struct io *io, const struct storage *storage, uint64_t host)
 {
     struct rpc_peer *peer = storage->peers.find(io, storage->peers.context, host);
@@ -49,9 +49,8 @@ enum err inventory_ask(struct io *io, const struct storage *storage, uint64_t ho
     uint64_t former_ns = io_set_deadline(io, io_now_ns(io) + ASK_TIMEOUT_S * IO_NS_PER_S);
     enum err err = rpc_call(io, peer, &request, &answer);
     (void)io_set_deadline(io, former_ns);
-    if (err != OK && err != ERR_UNSUPPORTED)
-        return err;
-    struct slice ids = err == OK ? bytes_slice(&answer.head) : slice_of(NULL, 0);
+    TRY(err);
+    struct slice ids = bytes_slice(&answer.head);
     size_t separator = find_id(ids, &SEPARATOR);
     struct slice unverified = slice_skip(ids, separator);
     for (uint32_t i = 0; i < atomic_load(&storage->target_count); i++) {

@@ -3,7 +3,7 @@
 #include "storage.h"
 
 /* The RPC kind: no arguments, returns the ids of the host's drives that lack shards. If any are
- * unverified, an id of zeros and theirs follow. To release 0.12.0, those lack shards too. */
+ * unverified, an id of zeros and theirs follow. */
 enum { WIRE_LACKING = 0x221 };
 
 /* Append the response to WIRE_LACKING. */

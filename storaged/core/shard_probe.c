@@ -70,11 +70,13 @@ static void ask(struct io *io, void *argument)
     struct question question = *(struct question *)argument; /* valid until the first wait */
     struct target *target = question.probes[0].target;
     SCOPED_DETACHED_TIMEOUT(io, ASK_NS);
-    if (target->host == 0 || ask_peer(io, &question) == ERR_UNSUPPORTED) {
-        for (uint32_t i = 0; i < question.count; i++)
-            *question.probes[i].out_presence =
-                (uint8_t)find(io, question.probes[i].target, &question.probes[i].wanted);
+    if (target->host != 0) {
+        (void)ask_peer(io, &question); /* the presences stay unknown */
+        return;
     }
+    for (uint32_t i = 0; i < question.count; i++)
+        *question.probes[i].out_presence =
+            (uint8_t)find(io, question.probes[i].target, &question.probes[i].wanted);
 }
 
 static int compare_drives(const void *left, const void *right)

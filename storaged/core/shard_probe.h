@@ -2,8 +2,7 @@
 #pragma once
 #include "storage.h"
 
-/* The RPC kind: a count and so many wire_shard, returns one enum shard_presence for each. Unknown
- * to hosts below format version 11. */
+/* The RPC kind: a count and so many wire_shard, returns one enum shard_presence for each. */
 enum { WIRE_PROBE = 0x244 };
 
 enum shard_presence { SHARD_UNKNOWN, SHARD_PRESENT, SHARD_ABSENT };

@@ -119,7 +119,6 @@ struct catalog_progress {
     uint64_t writing_since_ns[STORAGE_DRIVES_LIFE_MAX]; /* 0: no write is running */
     uint64_t rest_until_ns; /* a large catalog is not read again before */
     bool has_backups;
-    bool compared;              /* with the map of a restore */
     uint64_t requested, served; /* calls of catalog_catch_up */
     enum err outcome;           /* of the last that was served */
     struct signal caught_up;    /* also when a write ends */

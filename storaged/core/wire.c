@@ -2,9 +2,7 @@
 #include "wire.h"
 
 enum { WIRE_VERSION = 1 };
-/* A host below format version 13 takes this flag for an epoch, and so finds no record. */
 #define EPOCH_UNMAPPED (UINT64_C(1) << 63)
-/* A host below format version 14 refuses this flag as too large an ordinal. */
 #define ORDINAL_FRAMED (UINT64_C(1) << 32)
 
 static void walk_drive(struct codec *codec, struct drive_id *id)

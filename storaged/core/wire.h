@@ -15,12 +15,11 @@ enum wire_kind {
     WIRE_WRITE = 0x204,    /* wire_write, body -> window u32, or finally the payload hash */
     WIRE_DRIVES = 0x205,   /* nothing, or one byte for just the failed ones -> wire_drives */
     WIRE_PUNCH = 0x206,    /* wire_keys -> nothing */
-    WIRE_GUARDS = 0x207,   /* nothing -> nothing, when the readers of now have ended */
-    WIRE_DRAIN = 0x208,    /* volume u64 -> nothing, when no block is written there any more */
-    WIRE_REPORT = 0x209,   /* wire_report -> nothing */
-    WIRE_PLACE = 0x20a,    /* nothing -> nothing, when there are volumes for new blocks */
-    /* Kinds from here on are unknown to hosts of format version 4. */
-    WIRE_PINS = 0x210, /* wire_pins -> wire_pinned */
+    /* 0x207 is retired. */
+    WIRE_DRAIN = 0x208,  /* volume u64 -> nothing, when no block is written there any more */
+    WIRE_REPORT = 0x209, /* wire_report -> nothing */
+    WIRE_PLACE = 0x20a,  /* nothing -> nothing, when there are volumes for new blocks */
+    WIRE_PINS = 0x210,   /* wire_pins -> wire_pinned */
 };
 
 struct wire_shard {
@@ -69,7 +68,7 @@ struct wire_drives {
 };
 void wire_drives_walk(struct codec *codec, struct wire_drives *drives);
 /* A request with any head asks for the failed drives instead. With this one, a byte with the enum
- * drive_state of each follows the report, unless the host has an earlier release. */
+ * drive_state of each follows the report. */
 #define WIRE_WANTS_STATES SLICE_LITERAL("\2")
 
 enum { WIRE_KEYS_MAX = 1024 };

@@ -6,7 +6,6 @@
 #include "drives.h"
 #include "drives_table.h"
 #include "drives_watch.h"
-#include "meta/features.h"
 #include "placement.h"
 #include "room.h"
 #include "runtime/deadline.h"
@@ -119,8 +118,6 @@ static enum err check_label(const struct adding *adding)
     if (is_other)
         return refuse(adding, adding->fast ? "it is not a fast drive; omit --fast" RELABELING
                                            : "it is a fast drive; add --fast" RELABELING);
-    if (adding->fast && !level_has(storage->format_version, FEATURE_FAST_DRIVES))
-        return refuse(adding, LEVEL_REFUSAL("fast drives need", "14")); /* I650 */
     return OK;
 }
 

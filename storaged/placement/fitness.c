@@ -23,9 +23,6 @@ static bool admits_degraded_block(const struct storage *storage, const struct vo
         return false;
     if (storage->peers.find == NULL)
         return true;
-    /* A coordinator of the previous release may not create a volume with the default parity. */
-    if (!atomic_load(&storage->topology->is_shared) && storage->options.redundancy.data_shards == 0)
-        return true;
     return volume->parity_shards - absent >= parity_floor_of(storage, volume);
 }
 
@@ -38,9 +35,7 @@ enum fitness fitness_judge(struct storage *storage, const struct volume_entry *e
     if (entry->volume.state != VOLUME_OPEN || atomic_load(&entry->drained) ||
         entry->volume.parity_shards < parity_floor_of(storage, &entry->volume))
         return BROKEN;
-    /* A coordinator of the previous release may not create any better volume. */
-    if (entry->misplaced &&
-        (storage->peers.find == NULL || atomic_load(&storage->topology->is_shared)))
+    if (entry->misplaced)
         return BROKEN;
     const struct class_placement *placement = &storage->classes[entry->volume.storage_class];
     uint64_t tight_bytes = atomic_load(&placement->tight_bytes);
@@ -67,8 +62,7 @@ enum fitness fitness_judge(struct storage *storage, const struct volume_entry *e
     if (full > 0)
         return FULL;
     uint32_t rung = atomic_load(&placement->rung);
-    if (storage->peers.find != NULL &&
-        (entry->misplaced || entry->volume.parity_shards < (rung & 0xff)))
+    if (storage->peers.find != NULL && entry->volume.parity_shards < (rung & 0xff))
         return FITS_WEAKER;
     if (unsure > 0)
         return FITS_UNSURE;

@@ -4,7 +4,6 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "hosts.h"
-#include "meta/features.h"
 #include "peer.h"
 #include "placement.h"
 #include "runtime/task.h"
@@ -20,7 +19,6 @@ enum {
 };
 
 struct host_load {
-    bool is_enabled;                 /* the cluster has reached feature level 9 */
     bool is_coordinator;             /* `saturation` is in use */
     struct saturation saturation;    /* of the coordinator */
     struct load_penalties penalties; /* as decided here, or heard last */
@@ -200,12 +198,7 @@ static enum err tick(struct io *io, struct task *task)
     struct storage *storage = task->owner;
     bool polls = task->steps % IDLE_TICKS == 1;
     struct host_load *load = storage->load;
-    uint32_t level = 0;
-    if (!load->is_enabled && polls && meta_feature_level(io, storage->meta, &level) == OK)
-        load->is_enabled = level_has(level, FEATURE_LOAD_REPORTS);
     collect_samples(storage, &load->report);
-    if (!load->is_enabled)
-        return task_idle(task);
     struct load_penalties before = load->penalties;
     update_penalties(io, storage, polls);
     (void)io_set_deadline(io, io_now_ns(io) + RECONCILE_S * IO_NS_PER_S);

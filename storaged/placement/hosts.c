@@ -208,7 +208,7 @@ uint64_t hosts_digest_term(const struct target *target)
     encode_u8(&state, atomic_load(&health->space->full));
     encode_u8(&state, (uint8_t)(atomic_load(&health->lacks_shards) +
                                 2 * atomic_load(&health->is_unverified)));
-    if (atomic_load(&target->writes_slowly)) /* otherwise the digest is that of 0.11.0 */
+    if (atomic_load(&target->writes_slowly))
         encode_u8(&state, 1);
     return hash64_of(bytes_slice(&state)) << 1; /* even, so that a digest is never 0 */
 }
@@ -387,20 +387,6 @@ enum err hosts_start(struct io *io, struct storage *storage)
 
 /* --- readers --- */
 
-static enum err ask_guards(struct io *io, const struct storage *storage, uint64_t host,
-                           uint64_t *epoch)
-{
-    AUTO_VALUE(bytes) head = {.max = sizeof *epoch};
-    AUTO_VALUE(rpc_answer) answer = {0};
-    encode_u64(&head, *epoch);
-    TRY(ask(io, storage, host, WIRE_GUARDS, bytes_slice(&head), &answer));
-    struct decoder decoder = decoder_of(bytes_slice(&answer.head));
-    uint64_t left = decode_u64(&decoder);
-    TRY(decode_finish(&decoder, "reader epoch"));
-    *epoch = left;
-    return OK;
-}
-
 static uint64_t silent_ns(struct io *io, const struct storage *storage, uint64_t host)
 {
     uint64_t heard_ns = 0;
@@ -447,14 +433,7 @@ enum err hosts_ask_pins(struct io *io, const struct storage *storage, uint64_t h
     AUTO_VALUE(rpc_answer) answer = {0};
     struct codec codec = codec_writer(&head);
     wire_pins_walk(&codec, question);
-    enum err err = ask(io, storage, host, WIRE_PINS, bytes_slice(&head), &answer);
-    if (err == ERR_UNSUPPORTED) {
-        uint64_t epoch = question->epoch;
-        TRY(ask_guards(io, storage, host, &epoch));
-        *out_answer = (struct wire_pinned){.epoch = epoch, .searching = epoch != 0};
-        return OK;
-    }
-    TRY(err);
+    TRY(ask(io, storage, host, WIRE_PINS, bytes_slice(&head), &answer));
     codec = codec_reader(bytes_slice(&answer.head));
     wire_pinned_walk(&codec, out_answer);
     return codec_finish(&codec, "pinned blocks");

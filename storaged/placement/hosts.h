@@ -38,8 +38,7 @@ uint32_t hosts_list_others(const struct storage *storage, uint64_t out_hosts[MET
  * or are not known here yet. */
 uint32_t hosts_list_serving(struct io *io, const struct storage *storage,
                             uint64_t out_hosts[META_HOSTS_MAX]);
-/* Ask a host about its readers. For a host of an earlier release, which cannot tell what they read,
- * the answer is `searching` until they have ended. */
+/* Ask a host about its readers. */
 enum err hosts_ask_pins(struct io *io, const struct storage *storage, uint64_t host,
                         struct wire_pins *question, struct wire_pinned *out_answer);
 /* It has been silent for so long that it cannot be reading shards of other hosts. */

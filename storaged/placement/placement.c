@@ -7,7 +7,6 @@
 #include "drives_table.h"
 #include "fitness.h"
 #include "hosts.h"
-#include "meta/features.h"
 #include "network_fault.h"
 #include "open_set.h"
 #include "overflow.h"
@@ -221,7 +220,7 @@ static enum err take(struct io *io, struct storage *storage, struct volume_entry
 static bool better_is_coming(const struct storage *storage, const struct choice *choice)
 {
     return choice->fitness >= FITS_WEAKER && !choice->full &&
-           atomic_load(&choice->placement->rung) != 0 && atomic_load(&storage->topology->is_shared);
+           atomic_load(&choice->placement->rung) != 0;
 }
 
 struct wish {
@@ -381,11 +380,6 @@ static enum err check_cluster_size(struct io *io, struct storage *storage)
 
 static enum err register_drive(struct io *io, struct storage *storage, struct target *target)
 {
-    uint32_t level = FEATURE_LEVEL_LATEST;
-    if (target->is_metadata_drive || target->fast)
-        TRY(meta_feature_level(io, storage->meta, &level));
-    if (!level_has(level, target->fast ? FEATURE_FAST_DRIVES : FEATURE_METADATA_DRIVES))
-        return OK; /* later: an older host would take it for an ordinary drive */
     /* A capacity of 0 marks a metadata drive, but some file systems report no size. */
     uint64_t total_bytes = atomic_load(&target->health->space->total_bytes);
     total_bytes = total_bytes > 0 ? total_bytes : 1;
@@ -573,10 +567,7 @@ enum err placement_reconcile(struct io *io, struct storage *storage)
 /* *out_changed: a volume has become full. */
 static enum err keep_up(struct io *io, struct storage *storage, uint64_t tick, bool *out_changed)
 {
-    uint32_t level = 0;
-    if (storage_is_steward(storage))
-        TRY(meta_feature_level(io, storage->meta, &level));
-    if (!level_has(level, FEATURE_SEALED_VOLUMES))
+    if (!storage_is_steward(storage))
         return OK;
     TRY(upkeep_sweep(io, storage, tick));
     return upkeep_measure(io, storage, out_changed);

@@ -11,7 +11,7 @@
 enum { HOST_FLAGS_VERSION = 1, HOST_FLAGS_VERSION_ROLES, HOST_FLAGS_VERSION_TIERS };
 enum { DOMAINS_MIN = 3 };
 
-/* The oldest version that can express the flags, so that older releases read them if they can. */
+/* The oldest version that can express the flags. */
 static uint8_t version_of(const struct host_flags *flags)
 {
     if (flags->tiers != HOST_ORDINARY)

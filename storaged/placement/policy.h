@@ -39,7 +39,6 @@ struct layout {
     /* The class uses the fast drives. Never class 0, and only a class with its own profile. */
     bool fast[STORAGE_CLASS_COUNT];
     uint8_t compression[STORAGE_CLASS_COUNT]; /* of enum compression */
-    bool can_compress;                        /* the cluster has FEATURE_COMPRESSION */
     bool predates_compression;                /* storage_keep_uncompressed */
 };
 

@@ -5,7 +5,6 @@
 #include "base/text.h"
 #include "drives.h"
 #include "hosts.h"
-#include "meta/features.h"
 #include "meta/settings.h"
 #include "placement.h"
 #include "storaged/profiles.h"
@@ -83,10 +82,6 @@ static void log_overridden_flag(const struct storage *storage, enum compression 
 enum err profile_settings_load(struct io *io, const struct storage *storage, struct layout *layout)
 {
     static_assert((int)ROW_PREDATES_COMPRESSION < (int)META_SETTING_LIST_MAX);
-    /* The level comes first, because an upgrade writes its row before it raises the level. */
-    uint32_t level = 0;
-    TRY(meta_feature_level(io, storage->meta, &level));
-    layout->can_compress = level_has(level, FEATURE_COMPRESSION);
     AUTO(setting_page) page = NULL;
     TRY(meta_setting_list(io, storage->meta, SETTING_PROFILE, 0, &page));
     for (uint32_t i = 0; i < page->count; i++) {
@@ -164,7 +159,6 @@ bool storage_class_compresses(const struct storage *storage, uint8_t storage_cla
         choice = storage->options.compression;
     bool is_on =
         choice == COMPRESSION_AUTO ? !layout->predates_compression : choice == COMPRESSION_ON;
-    is_on = is_on && layout->can_compress;
     pthread_mutex_unlock(storage->mutex);
     return is_on;
 }
@@ -190,8 +184,6 @@ static enum err store(struct io *io, struct storage *storage, uint8_t storage_cl
                       struct class_setting former, struct class_setting setting,
                       bool allows_lower_parity)
 {
-    TRY(meta_feature_require(io, storage->meta,
-                             has_properties(setting) ? FEATURE_COMPRESSION : FEATURE_PROFILES));
     AUTO_VALUE(bytes) stored = encode(former);
     AUTO_VALUE(bytes) value = encode(setting);
     struct slice expected = bytes_slice(&stored);

@@ -6,7 +6,6 @@
 #include "drives.h"
 #include "fitness.h"
 #include "hosts.h"
-#include "meta/features.h"
 #include "meta/volumes.h"
 #include "open_set.h"
 #include "room.h"
@@ -387,15 +386,12 @@ static enum err provision_class(struct io *io, struct pass *pass, bool seals)
 
 enum err provision_volumes(struct io *io, struct storage *storage)
 {
-    uint32_t level = 0;
-    TRY(meta_feature_level(io, storage->meta, &level));
-    bool seals = level_has(level, FEATURE_SEALED_VOLUMES) && storage_is_steward(storage);
+    bool seals = storage_is_steward(storage);
     uint64_t classes = open_classes(storage) | 1;
     AUTO_FREE struct pass *pass = mem_new(struct pass);
     pass->storage = storage;
     enum err err = OK;
-    for (unsigned id = 0;
-         id < (level_has(level, FEATURE_STORAGE_CLASSES) ? STORAGE_CLASS_COUNT : 1); id++) {
+    for (unsigned id = 0; id < STORAGE_CLASS_COUNT; id++) {
         if ((classes >> id & 1) == 0 && !atomic_load(&storage->classes[id].is_wanted))
             continue;
         pass->storage_class = (uint8_t)id;

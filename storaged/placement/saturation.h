@@ -12,7 +12,7 @@
 #include "base/codec.h"
 #include "meta/types.h"
 
-enum { WIRE_LOAD_REPORT = 0x238 }; /* load_report -> load_penalties; from feature level 9 on */
+enum { WIRE_LOAD_REPORT = 0x238 }; /* load_report -> load_penalties */
 enum { PENALTY_MAX = 4 };
 
 /* --- writers --- */

@@ -5,7 +5,6 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "drives.h"
-#include "meta/features.h"
 #include "meta/removal.h"
 #include "meta/settings.h"
 #include "profile_settings.h"
@@ -96,21 +95,10 @@ enum err topology_publish(struct io *io, struct storage *storage)
         topology->published = true;
         return OK;
     }
-    uint32_t level = 0;
-    TRY(meta_feature_level(io, storage->meta, &level));
-    /* The start has checked that every member supports the level, so it is about to rise. */
-    if (!level_has(level, FEATURE_ROLES) && !host_roles_are_all(storage->options.roles))
-        return FAIL(ERR_BUSY, "separate roles need feature level 9 level=%u", level);
-    if (!level_has(level, FEATURE_HOST_LABELS))
-        return OK;
-    /* Fast drives register only at their level, and a host without others joins the layout then. */
-    bool is_early = !level_has(level, FEATURE_FAST_DRIVES);
-    if (!is_member(storage) || (is_early && (flags.tiers == HOST_FAST || topology->published))) {
+    if (!is_member(storage)) {
         topology->published = true;
         return OK;
     }
-    if (is_early)
-        flags.tiers = HOST_ORDINARY;
     if (!host_roles_include(storage->options.roles, HOST_ROLE_STORAGE))
         TRY(check_holds_no_shards(io, storage));
     AUTO_VALUE(bytes) value = {.max = META_SETTING_BYTES_MAX};
@@ -294,20 +282,6 @@ static const char *domain_name(enum failure_domain domain)
     return domain == DOMAIN_ZONE ? "zone" : domain == DOMAIN_RACK ? "rack" : "host";
 }
 
-static void explain(const struct storage *storage, const struct layout *layout,
-                    struct storage_policy policy, char out_text[STORAGE_POLICY_WARNING_BYTES])
-{
-    out_text[0] = '\0';
-    if (is_incomplete(storage, layout))
-        return;
-    if (!storage->topology->published && has_labels(storage))
-        (void)snprintf(out_text, STORAGE_POLICY_WARNING_BYTES, /* it fits */
-                       "cannot apply --zone and --rack: some hosts run an older release; finish "
-                       "the upgrade");
-    else
-        policy_explain(layout, policy, out_text);
-}
-
 static void log_changes(struct topology *old, struct storage_policy policy, const char *warning)
 {
     if (!old->logged || policy.host_failures != old->policy.host_failures ||
@@ -377,9 +351,10 @@ enum err topology_refresh(struct io *io, struct storage *storage, const struct d
             layout.profiles[i].data_shards > 0 ? policy_derive_class(&layout, (uint8_t)i) : policy;
     enum failure_domain metadata_domain = policy_metadata_domain(&layout, policy);
     char warning[STORAGE_POLICY_WARNING_BYTES] = "";
-    explain(storage, &layout, policy, warning);
-    if (!is_incomplete(storage, &layout))
+    if (!is_incomplete(storage, &layout)) {
+        policy_explain(&layout, policy, warning);
         log_changes(topology, policy, warning);
+    }
 
     pthread_mutex_lock(storage->mutex);
     topology->layout = layout;
@@ -388,7 +363,6 @@ enum err topology_refresh(struct io *io, struct storage *storage, const struct d
     memcpy(topology->class_policies, class_policies, sizeof class_policies);
     memcpy(topology->warning, warning, sizeof warning);
     pthread_mutex_unlock(storage->mutex);
-    atomic_store(&topology->is_shared, topology->published);
     if (is_incomplete(storage, &layout) || !is_member(storage))
         return OK;
     return record_parity(io, storage, policy.profile.parity_shards);

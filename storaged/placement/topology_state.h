@@ -11,17 +11,15 @@ struct topology {
     struct storage_policy class_policies[STORAGE_CLASS_COUNT]; /* [0] equals `policy` */
     enum failure_domain metadata_domain;
     char warning[STORAGE_POLICY_WARNING_BYTES];
-    _Atomic bool is_shared; /* feature level 5: all hosts derive the policy from the same rows */
-    bool published;         /* this host's flags, since it started */
+    bool published; /* this host's flags, since it started */
     enum host_tiers published_tiers;
     bool logged; /* the policy, at least once */
 
     struct expected_drives expected; /* only on the home reactor */
 };
 
-/* Publish this host's flags, once per start and when its tiers change, as soon as the feature level
- * allows it. Call it before registering drives, so that nobody places shards on a host without
- * knowing its zone. On the home reactor. */
+/* Publish this host's flags, once per start and when its tiers change. Call it before registering
+ * drives, so that nobody places shards on a host without knowing its zone. On the home reactor. */
 enum err topology_publish(struct io *io, struct storage *storage);
 
 /* Load the layout, derive the policy and keep the cluster's committed parity up to date. On the

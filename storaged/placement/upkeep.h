@@ -1,6 +1,6 @@
-/* The coordinator's periodic work on volumes, from feature level 7 on: it measures the open ones,
- * retires empty ones, removes retired ones, and has large ones counted. Each step handles a bounded
- * number of volumes, and sealed ones take turns. On the home reactor. */
+/* The coordinator's periodic work on volumes: it measures the open ones, retires empty ones,
+ * removes retired ones, and has large ones counted. Each step handles a bounded number of volumes,
+ * and sealed ones take turns. On the home reactor. */
 #pragma once
 #include "storage.h"
 

@@ -32,8 +32,6 @@ static bool must_cancel(struct planner *planner, const struct plan_job *job)
         return true;
     if (job->action == PLAN_MOVE)
         return lost != 0 && (lost & job->slots) == 0;
-    if (reencoding_awaits_range(cluster) && job->reason == WORK_REBUILD)
-        return true; /* only a move can finish */
     if (job->stalled && lost != 0 && !volume->is_restorable &&
         planner->diagnoses[job->volume].spare >= 0 &&
         planner_fits(planner, planner_rule(planner, volume), volume->placement.profile))
@@ -56,8 +54,7 @@ static void review_running(struct planner *planner)
         }
         struct diagnosis *diagnosis = &planner->diagnoses[job.volume];
         job.reason = diagnosis->reason;
-        job.stalled = job.stalled || diagnosis->spare < 0 ||
-                      (reencoding_awaits_range(planner->cluster) && job.action == PLAN_REENCODE);
+        job.stalled = job.stalled || diagnosis->spare < 0;
         if (job.reason == WORK_BALANCE) {
             plan->remaining[WORK_BALANCE].volumes++;
             plan->remaining[WORK_BALANCE].bytes += shard_bytes(job.bytes, job.placement.profile) *
@@ -182,18 +179,16 @@ static void plan_tier(const struct plan_cluster *cluster, bool fast, const struc
         planner_reserve(planner, &earlier->jobs[i]);
     review_running(planner);
     bool proceeds = false;
-    /* Below feature level 7, relocations and drains go on during a hold, as they always have. */
-    bool is_held = cluster->is_held && cluster->scope == PLAN_EVERYTHING;
-    enum work_reason last = is_held ? WORK_SPREAD : WORK_DRAIN;
+    enum work_reason last = cluster->is_held ? WORK_SPREAD : WORK_DRAIN;
     for (enum work_reason reason = WORK_REBUILD; reason <= last; reason++) {
         if (out_plan->remaining[reason].volumes > 0)
             proceeds |= plan_reason(planner, reason);
     }
-    if (is_held)
+    if (cluster->is_held)
         report_waiting(planner, WORK_DRAIN, OBSTACLE_HELD);
     else if (cluster->lacks_range)
         report_waiting(planner, WORK_PROFILE, OBSTACLE_RANGE);
-    if (is_held || cluster->lacks_range || cluster->scope != PLAN_EVERYTHING)
+    if (cluster->is_held || cluster->lacks_range)
         return;
     if (out_plan->remaining[WORK_PROFILE].volumes > 0) {
         out_plan->awaits_stability = !cluster->is_stable;

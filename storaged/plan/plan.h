@@ -93,12 +93,6 @@ struct plan_job {
     bool stalled;                    /* running, but without progress: it occupies no drive */
 };
 
-enum plan_scope {
-    PLAN_EVERYTHING,
-    PLAN_MOVES,        /* below feature level 7: one move at a time, and no balancing */
-    PLAN_REPLACEMENTS, /* below feature level 5: only for lost and draining drives */
-};
-
 /* How far balancing has had to go. Each stage writes more for the same gain than the one before. */
 enum plan_stage {
     BALANCE_IDLE,
@@ -113,7 +107,6 @@ struct plan_cluster {
     const struct plan_job *running;    /* at most one for each volume */
     uint32_t drive_count, volume_count, running_count;
     struct plan_target targets[STORAGE_CLASS_COUNT];
-    enum plan_scope scope;
     bool is_stable; /* the drives have not changed for --rebalance-delay */
     /* A recovery is not accepted yet. Vacated shards are not freed, or are needed by the metadata
      * that was set aside, so only work that adds redundancy is done (I36). */
@@ -121,7 +114,6 @@ struct plan_cluster {
     /* A key range is unavailable. Sizes lack its share, so a volume with blocks but no bytes may be
      * empty. Work that waits for stability waits for the range too. */
     bool lacks_range;
-    bool presumes_blocks; /* feature level 11: a re-encoding can finish without that range */
     enum plan_stage stages[TIER_COUNT]; /* the result of the previous round */
     uint64_t slot_bytes_min; /* positive; slots are not made smaller unless space is short */
     uint64_t seed;

@@ -207,8 +207,6 @@ static uint32_t find_move(struct task *task, struct demand demand,
     *out_placement = task->volume->placement;
     uint32_t lost = planner_slots(planner, out_placement, DRIVE_LOST);
     uint32_t draining = planner_slots(planner, out_placement, DRIVE_DRAINING);
-    if (planner->cluster->scope != PLAN_EVERYTHING && (lost | draining) != 0)
-        return replace_each(task, demand, lost | draining, out_placement);
     if (lost != 0)
         return replace_each(task, demand, lost, out_placement);
     /* A re-encoding takes the whole volume to its tier. */
@@ -349,8 +347,7 @@ static struct redundancy choose_profile(const struct task *task)
     struct redundancy old = volume->placement.profile;
     struct redundancy goal = planner_goal(task->planner, volume->storage_class)->profile;
     struct redundancy none = {0, 0};
-    if (task->planner->cluster->scope != PLAN_EVERYTHING || volume->bytes == 0 ||
-        volume->blocks == 0 || volume->cannot_reencode)
+    if (volume->bytes == 0 || volume->blocks == 0 || volume->cannot_reencode)
         return none;
     if (task->diagnosis.spare < 0)
         return volume->is_restorable ? goal : none;
@@ -365,7 +362,7 @@ bool jobs_can_reencode(struct planner *planner, uint32_t volume)
 {
     struct task task = task_of(planner, volume, NULL);
     struct plan_placement placement = {.profile = choose_profile(&task)};
-    if (placement.profile.data_shards == 0 || reencoding_awaits_range(planner->cluster))
+    if (placement.profile.data_shards == 0)
         return false;
     struct demand demand = {
         .rule = task.target->rule,
@@ -380,11 +377,6 @@ static enum attempt try_reencode(struct task *task)
     struct redundancy goal = choose_profile(task);
     if (goal.data_shards == 0)
         return ATTEMPT_BLOCKED;
-    if (reencoding_awaits_range(task->planner->cluster)) {
-        if (task->diagnosis.reencodes && task->obstacle->kind == OBSTACLE_NONE)
-            task->obstacle->kind = OBSTACLE_RANGE;
-        return ATTEMPT_BLOCKED;
-    }
     enum attempt attempt = try_profile(task, goal);
     /* Data that lacks parity gets it now on the drives that there are, and is widened later. */
     while (attempt == ATTEMPT_BLOCKED && old.parity_shards < goal.parity_shards &&
@@ -406,8 +398,7 @@ static bool awaits_drives(const struct task *task)
 {
     const struct plan_cluster *cluster = task->planner->cluster;
     const struct plan_placement *placement = &task->volume->placement;
-    if (task->diagnosis.spare >= 0 ||
-        (task->volume->blocks == 0 && cluster->scope == PLAN_EVERYTHING))
+    if (task->diagnosis.spare >= 0 || task->volume->blocks == 0)
         return false;
     for (unsigned slot = 0; slot < plan_width(placement->profile); slot++) {
         const struct plan_drive *drive = &cluster->drives[placement->drives[slot]];
@@ -443,9 +434,9 @@ static void explain_lack_of_drives(struct task *task)
     struct plan_obstacle *obstacle = task->obstacle;
     struct redundancy old = task->volume->placement.profile;
     struct redundancy goal = planner_goal(task->planner, task->volume->storage_class)->profile;
-    bool only_narrower =
-        !task->diagnosis.reencodes && goal.data_shards > 0 && goal.data_shards < old.data_shards &&
-        goal.parity_shards >= old.parity_shards && task->planner->cluster->scope == PLAN_EVERYTHING;
+    bool only_narrower = !task->diagnosis.reencodes && goal.data_shards > 0 &&
+                         goal.data_shards < old.data_shards &&
+                         goal.parity_shards >= old.parity_shards;
     if (task->volume->cannot_reencode) {
         obstacle->kind = OBSTACLE_STRANDED;
         return;
@@ -486,8 +477,7 @@ enum attempt jobs_plan(struct planner *planner, uint32_t volume, struct plan_obs
     if (attempt == ATTEMPT_BLOCKED && task.volume->blocks > 0 &&
         planner_may_borrow(planner, task.volume))
         attempt = try_borrow(&task);
-    bool retires =
-        attempt == ATTEMPT_BLOCKED && task.volume->blocks == 0 && cluster->scope == PLAN_EVERYTHING;
+    bool retires = attempt == ATTEMPT_BLOCKED && task.volume->blocks == 0;
     if (retires && cluster->is_held) { /* the commit would refuse it (I51) */
         out_obstacle->kind = OBSTACLE_HELD;
         return ATTEMPT_BLOCKED;

@@ -139,8 +139,8 @@ static bool should_reencode(struct planner *planner, const struct plan_volume *v
     const struct plan_target *target = &planner->cluster->targets[volume->storage_class];
     struct redundancy now = volume->placement.profile;
     struct redundancy goal = planner_goal(planner, volume->storage_class)->profile;
-    if (planner->cluster->scope != PLAN_EVERYTHING || !has_known_blocks(planner, volume) ||
-        volume->cannot_reencode || goal.data_shards == 0 || profile_equal(now, goal))
+    if (!has_known_blocks(planner, volume) || volume->cannot_reencode || goal.data_shards == 0 ||
+        profile_equal(now, goal))
         return false;
     /* Lost drives can lower the profile of new blocks. Stored blocks do not follow. */
     return (goal.parity_shards >= now.parity_shards || goal.parity_shards >= target->parity_min) &&
@@ -153,7 +153,7 @@ static bool drains_offline(const struct planner *planner, const struct plan_plac
     for (unsigned slot = 0; slot < plan_width(placement->profile); slot++) {
         const struct plan_drive *drive = &planner->whole->drives[placement->drives[slot]];
         if (drive->standing == DRIVE_DRAINING && !drive->online)
-            return planner->cluster->scope == PLAN_EVERYTHING;
+            return true;
     }
     return false;
 }
@@ -169,13 +169,10 @@ static enum work_reason find_reason(struct planner *planner, const struct plan_v
                          planner_goal(planner, volume->storage_class)->profile.parity_shards)
         return WORK_TOLERANCE;
     bool drains = planner_slots(planner, placement, DRIVE_DRAINING) != 0;
-    if (planner->cluster->scope != PLAN_EVERYTHING && drains)
-        return WORK_DRAIN;
     struct spread_rule rule = planner_rule(planner, volume);
     /* An empty volume puts nothing at risk, and during a hold it cannot be retired. */
     bool is_idle = planner->cluster->is_held && volume->blocks == 0;
-    if (planner->cluster->scope != PLAN_REPLACEMENTS && !is_idle &&
-        !survival_satisfies(survives, rule))
+    if (!is_idle && !survival_satisfies(survives, rule))
         return reencodes && !planner_fits(planner, rule, placement->profile) ? WORK_TOLERANCE
                                                                              : WORK_SPREAD;
     if (!drains && volume->cannot_reencode && has_known_blocks(planner, volume))
@@ -410,10 +407,6 @@ bool planner_is_busy(const struct planner *planner, const struct plan_job *job)
          planner->unreadable_jobs >= UNREADABLE_JOBS_MAX))
         return true;
     /* The coordinator of an older cluster runs every job itself. */
-    for (unsigned i = 0; planner->cluster->scope != PLAN_EVERYTHING && i < WORK_REASONS; i++) {
-        if (planner->jobs[i] > 0 && (i == WORK_REBUILD || job->reason != WORK_REBUILD))
-            return true;
-    }
     uint16_t drives[2 * META_SHARDS_MAX];
     unsigned count = list_occupied(planner, job, drives);
     for (unsigned i = 0; i < count; i++) {

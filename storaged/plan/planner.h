@@ -88,11 +88,6 @@ static inline uint64_t shard_bytes(uint64_t bytes, struct redundancy profile)
     return (bytes + profile.data_shards - 1) / profile.data_shards;
 }
 
-static inline bool reencoding_awaits_range(const struct plan_cluster *cluster)
-{
-    return cluster->lacks_range && !cluster->presumes_blocks;
-}
-
 static inline bool drive_is_usable(const struct plan_drive *drive)
 {
     return drive->standing == DRIVE_IN_SERVICE && drive->online && drive->capacity_bytes > 0;

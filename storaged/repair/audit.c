@@ -34,7 +34,6 @@ struct audit {
     struct tolerance_layout layout;
     struct tolerance target;
     struct damage_list damage;
-    bool unlisted_loss;   /* a coordinator of an older release counts unreadable blocks */
     bool has_more_losses; /* are stored than `damage` lists */
     bool has_old_losses;  /* that this coordinator and release have not verified yet */
 };
@@ -114,12 +113,7 @@ enum err audit_open(struct io *io, struct storage *storage, struct audit **out_a
             add_drive(audit, drive->node_id);
     }
     audit->target = find_target(storage, STORAGE_CLASS_STANDARD);
-    enum err err = damage_fetch(io, storage, &audit->damage);
-    struct storage_health health;
-    if (err == ERR_UNSUPPORTED && storage_health(io, storage, &health))
-        audit->unlisted_loss = health.unreadable_blocks > 0;
-    else if (err != OK)
-        return err;
+    TRY(damage_fetch(io, storage, &audit->damage));
     TRY(add_stored_losses(io, audit));
     *out_audit = TAKE(audit);
     return OK;
@@ -407,7 +401,7 @@ enum err audit_list_damaged(struct io *io, const struct audit *audit, struct usa
 
 bool audit_has_unlisted_losses(const struct audit *audit)
 {
-    return audit->unlisted_loss || audit->has_more_losses;
+    return audit->has_more_losses;
 }
 
 static enum err add_damaged(struct io *io, const struct audit *audit,
@@ -525,10 +519,6 @@ static struct tolerance fast_target(const struct storage *storage)
 static struct assessment add_doubts(const struct audit *audit, bool is_unverified,
                                     struct assessment worst)
 {
-    if (audit->unlisted_loss) {
-        struct assessment loss = assessment_lost(audit->target);
-        assessment_merge(&worst, &loss);
-    }
     if (assessment_state(&worst) == REDUNDANCY_UNAVAILABLE) {
         worst.shortfalls |= audit->has_old_losses ? SHORTFALL_UNVERIFIED : 0;
         return worst;
@@ -646,8 +636,7 @@ struct audit_counts audit_count(struct io *io, const struct audit *audit)
         if (i + 1 == usage->count || usage->classes[i + 1].volume != class.volume)
             err = count_volume(io, audit, class.volume, class.missing != 0, &tally);
     }
-    tally.counts.exact = err == OK && is_complete && !audit->unlisted_loss &&
-                         !audit->has_more_losses &&
+    tally.counts.exact = err == OK && is_complete && !audit->has_more_losses &&
                          inventory_find_unverified(audit->storage) == NULL;
     return tally.counts;
 }

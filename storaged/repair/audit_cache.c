@@ -74,7 +74,6 @@ enum err audit_cache_serve(struct io *io, const struct storage *storage, struct 
         return ERR_PRECONDITION;
     codec = codec_writer(out_reply);
     assessment_walk(&codec, &cache->published);
-    /* No host of an older release runs once a class is fast. */
     bool has_tiers = storage_fast_classes(storage) != 0;
     for (unsigned tier = 0; has_tiers && tier < TIER_COUNT; tier++)
         assessment_walk(&codec, &cache->published_tiers[tier]);

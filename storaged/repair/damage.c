@@ -72,7 +72,7 @@ uint32_t damage_of(const struct damage_list *list, struct block_id block)
     return at == list->count ? 0 : list->of[at].slots;
 }
 
-/* Not through peer_ask, which takes a host that does not know a request for lost. */
+/* Not through peer_ask: this request must not change the state of any drive. */
 static enum err ask_coordinator(struct io *io, const struct storage_peers *peers,
                                 struct damage_list *list)
 {

@@ -30,7 +30,6 @@ void damage_add(struct damage_list *list, struct block_id block, uint32_t slots)
 /* Bad slots of a block; 0 if it is not listed. */
 uint32_t damage_of(const struct damage_list *list, struct block_id block);
 
-/* Fill the empty list with what the coordinator and this host know. On the home reactor.
- * ERR_UNSUPPORTED: the coordinator runs a release that cannot tell; the list has this host's part.
- * Any other error: the coordinator is unreachable. */
+/* Fill the empty list with what the coordinator and this host know. On the home reactor. Fails if
+ * the coordinator is unreachable. */
 enum err damage_fetch(struct io *io, const struct storage *storage, struct damage_list *list);

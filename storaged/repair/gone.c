@@ -55,7 +55,7 @@ bool gone_drive(struct io *io, const struct storage *storage, const struct drive
 enum err gone_slots(struct io *io, struct storage *storage, const struct volume *volume,
                     uint32_t *out_slots)
 {
-    bool asks = storage->peers.find != NULL && storage->repair->has_workers;
+    bool asks = storage->peers.find != NULL;
     AUTO(drive_page) drives = NULL;
     if (asks)
         TRY(meta_drive_list(io, storage->meta, &drives));

@@ -15,8 +15,7 @@ enum err gone_slots(struct io *io, struct storage *storage, const struct volume 
 bool gone_drive(struct io *io, const struct storage *storage, const struct drive_page *drives,
                 const struct drive_id *id);
 
-/* What a host knows about one of its drives that is offline. Release 0.12.0 takes every value but
- * DRIVE_IS_GONE for DRIVE_MAY_RETURN. */
+/* What a host knows about one of its drives that is offline. */
 enum drive_prospect { DRIVE_MAY_RETURN = 0, DRIVE_IS_GONE = 1, DRIVE_IS_INDEXING = 2 };
 enum drive_prospect gone_prospect_here(const struct storage *storage, const struct drive_id *id);
 /* Asks the drive's host. DRIVE_MAY_RETURN also if that does not respond. */

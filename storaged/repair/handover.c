@@ -3,7 +3,6 @@
 
 #include "base/log.h"
 #include "base/mem.h"
-#include "meta/features.h"
 #include "rebuild.h"
 #include "repair.h"
 #include "shard_probe.h"
@@ -96,16 +95,11 @@ static enum err copy_shard(struct io *io, struct storage *storage, struct drive 
 enum err handover_run(struct io *io, struct storage *storage, struct drive *drive,
                       struct index_record *records, uint32_t count, uint32_t *out_redundant)
 {
-    uint32_t level = 0;
-    if (count > 0)
-        TRY(meta_feature_level(io, storage->meta, &level));
-    if (!level_has(level, FEATURE_DEFERRED_SHARDS)) {
-        *out_redundant = count;
+    *out_redundant = 0;
+    if (count == 0)
         return OK;
-    }
     struct old_shard *shards = mem_alloc_array(count, sizeof *shards);
     enum err err = probe_present_drives(io, storage, drive, records, count, shards);
-    *out_redundant = 0;
     for (uint32_t i = 0; i < count; i++) {
         struct index_record record = records[i];
         if (err == OK && shards[i].presence == SHARD_ABSENT)

@@ -29,7 +29,7 @@ void job_news_send(struct io *io, struct storage *storage, uint64_t host)
         return;
     if (host == storage->identity.node_id)
         worker_refresh(io, storage);
-    else if (storage->repair->has_workers)
+    else
         (void)fiber_group_spawn(io, &storage->background, send_fiber, &news); /* only a hint */
 }
 

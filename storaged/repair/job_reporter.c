@@ -71,8 +71,7 @@ static enum err deliver(struct io *io, struct storage *storage, struct job_repor
     if (storage_is_steward(storage))
         return jobs_take_report(io, storage, storage->identity.node_id, report, out_reply);
     uint64_t coordinator = storage->peers.steward(storage->peers.context);
-    if (coordinator == 0 || coordinator == storage->identity.node_id ||
-        !storage->repair->has_workers)
+    if (coordinator == 0 || coordinator == storage->identity.node_id)
         return ERR_NOT_LEADER;
     AUTO_VALUE(bytes) head = {.max = RPC_HEAD_BYTES_MAX};
     AUTO_VALUE(rpc_answer) answer = {0};
@@ -141,9 +140,7 @@ void job_reporter_wake(struct io *io, struct storage *storage)
 
 static enum err report_step(struct io *io, struct task *task)
 {
-    struct storage *storage = task->owner;
-    task->is_idle = !storage->repair->has_workers;
-    return send_report(io, storage);
+    return send_report(io, task->owner);
 }
 
 const struct task_type JOB_REPORT_TASK =

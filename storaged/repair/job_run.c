@@ -3,7 +3,6 @@
 
 #include "job_reporter.h"
 #include "jobs.h"
-#include "meta/features.h"
 #include "repair.h"
 #include "volumes.h"
 #include <inttypes.h>
@@ -42,12 +41,9 @@ enum err job_run_check(struct io *io, struct job_run *run)
     return err;
 }
 
-bool job_run_may_defer(struct io *io, const struct job_run *run)
+bool job_run_may_defer(const struct job_run *run)
 {
-    uint32_t level = 0;
-    return run->failures >= DEFER_AFTER_FAILURES &&
-           meta_feature_level(io, run->storage->meta, &level) == OK &&
-           level_has(level, FEATURE_DEFERRED_SHARDS);
+    return run->failures >= DEFER_AFTER_FAILURES;
 }
 
 void job_run_count(struct job_run *run, uint64_t bytes)

@@ -38,8 +38,8 @@ bool job_run_targets_serve(const struct job_run *run);
 /* ERR_STALE: the metadata no longer holds this job, so what the run has seen may mean nothing. */
 enum err job_run_check(struct io *io, struct job_run *run);
 /* True if the job has waited long enough for offline drives, and may commit without the blocks that
- * need them. Never below feature level 11, where nothing would return to those blocks. */
-bool job_run_may_defer(struct io *io, const struct job_run *run);
+ * need them. */
+bool job_run_may_defer(const struct job_run *run);
 
 /* Count shards that were written. */
 void job_run_count(struct job_run *run, uint64_t bytes);

@@ -1,5 +1,4 @@
-/* The messages between workers and the coordinator. Pure; decoders are safe on any bytes. Hosts
- * below feature level 7 send none of them. */
+/* The messages between workers and the coordinator. Pure; decoders are safe on any bytes. */
 #pragma once
 #include "base/codec.h"
 #include "storaged/rebalance.h"
@@ -9,7 +8,7 @@ enum {
     WIRE_JOB_NEWS = 0x223,         /* nothing -> nothing; see job_news.h */
     WIRE_DRIVE_GONE = 0x224,       /* drive id -> u8: enum drive_prospect (gone.h) */
     WIRE_REBALANCE_STATUS = 0x225, /* u8 fresh -> rebalance_status */
-    WIRE_PREFETCH = 0x260,         /* prefetch -> nothing; from format version 12 */
+    WIRE_PREFETCH = 0x260,         /* prefetch -> nothing */
 };
 
 enum {

@@ -86,8 +86,6 @@ uint64_t job_worker(const struct storage *storage, const struct volume *volume)
     uint64_t own = storage->identity.node_id;
     if (storage->peers.find == NULL)
         return own;
-    if (!storage->repair->has_workers)
-        return storage->peers.steward(storage->peers.context);
     uint32_t slots = job_slots(volume);
     if (slots == 0)
         return 0;

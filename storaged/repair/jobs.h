@@ -27,8 +27,8 @@ uint64_t job_id(const struct volume *volume);
 uint32_t job_slots(const struct volume *volume);
 /* The drive that one of those slots is written to. */
 const struct drive_id *job_destination(const struct volume *volume, unsigned slot);
-/* The host that runs the job: that of one of its destination drives, chosen by the job's id. Below
- * feature level 7 it is the coordinator. 0: not known to this host. */
+/* The host that runs the job: that of one of its destination drives, chosen by the job's id. 0: not
+ * known to this host. */
 uint64_t job_worker(const struct storage *storage, const struct volume *volume);
 
 /* After committing the start or the cancellation of a job, with the row that the command returned

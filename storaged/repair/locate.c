@@ -100,7 +100,6 @@ static void add_failed(struct listing *listing, uint64_t host, const struct wire
     drive->is_unreachable = false;
 }
 
-/* Earlier releases ignore the head of the request, and name the drives that they have opened. */
 static void ask_for_failed(struct io *io, void *argument)
 {
     struct listing *listing = argument;
@@ -115,7 +114,7 @@ static void ask_for_failed(struct io *io, void *argument)
     struct codec codec = codec_reader(bytes_slice(&answer.head));
     wire_drives_walk(&codec, drives);
     uint8_t states[STORAGE_DRIVES_MAX] = {0};
-    for (uint32_t i = 0; i < drives->count && codec.in.rest.bytes > 0; i++)
+    for (uint32_t i = 0; i < drives->count; i++)
         states[i] = decode_u8(&codec.in);
     bool is_valid = codec_finish(&codec, "drive report") == OK;
     listing->unknown_hosts -= is_valid;

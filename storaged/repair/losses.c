@@ -116,9 +116,7 @@ static enum err set_overflow(struct io *io, const struct storage *storage, struc
 
 enum err losses_store_block(struct io *io, const struct storage *storage, struct block_id block)
 {
-    uint32_t level = 0;
-    TRY(meta_feature_level(io, storage->meta, &level));
-    return level_has(level, FEATURE_LOSS_OVERFLOW) ? set_overflow(io, storage, block, true) : OK;
+    return set_overflow(io, storage, block, true);
 }
 
 /* --- keeping it true --- */
@@ -221,11 +219,7 @@ static enum err update_overflow(struct io *io, struct storage *storage, const st
                                 struct losses *page)
 {
     struct repair *repair = storage->repair;
-    uint32_t level = 0;
     bool truncated = false;
-    TRY(meta_feature_level(io, storage->meta, &level));
-    if (!level_has(level, FEATURE_LOSS_OVERFLOW))
-        return OK;
     while (repair->overflow_count > 0) {
         TRY(set_overflow(io, storage, repair->overflow[0], true));
         repair->overflow[0] = repair->overflow[--repair->overflow_count];

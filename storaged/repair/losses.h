@@ -1,9 +1,9 @@
 /* The stored list of unreadable blocks.
  *
  * A repair can end without blocks that are lost for good, and nothing else in the metadata says so.
- * The list outlives restarts and changes of coordinator, so that status keeps reporting them. It is
- * written from feature level 5 on, and holds as many blocks as repair remembers. From level 11 on,
- * each further block has an overflow row, whose id is a hash of the block id. */
+ * The list outlives restarts and changes of coordinator, so that status keeps reporting them. It
+ * holds as many blocks as repair remembers. Each further block has an overflow row, whose id is a
+ * hash of the block id. */
 #pragma once
 #include "repair.h"
 

@@ -4,7 +4,6 @@
 #include "base/array.h"
 #include "base/encode.h"
 #include "base/mem.h"
-#include "meta/features.h"
 #include "meta/settings.h"
 
 /* The value is random, so that a delayed removal cannot hit a later mark. */
@@ -84,10 +83,7 @@ static enum err remove_forgotten(struct io *io, struct storage *storage, const s
 enum err missed_frees_mark(struct io *io, struct storage *storage, const struct drive_id *drives,
                            uint32_t count)
 {
-    uint32_t level = 0;
-    if (count > 0)
-        TRY(meta_feature_level(io, storage->meta, &level));
-    if (!level_has(level, FEATURE_INCREMENTAL_GC))
+    if (count == 0)
         return OK;
     AUTO_VALUE(marks) marks = {0};
     bool has_added = false;

@@ -7,8 +7,7 @@
 #pragma once
 #include "storage.h"
 
-/* Make sure that each of the drives has a mark. Does nothing below feature level 11, where all
- * drives are searched periodically. */
+/* Make sure that each of the drives has a mark. */
 enum err missed_frees_mark(struct io *io, struct storage *storage, const struct drive_id *drives,
                            uint32_t count);
 

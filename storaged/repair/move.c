@@ -139,8 +139,7 @@ static bool can_defer(struct io *io, const struct pass *pass, const struct rebui
 {
     const struct volume *volume = pass->volume;
     AUTO(drive_page) drives = NULL;
-    if (!job_run_may_defer(io, pass->run) ||
-        meta_drive_list(io, pass->storage->meta, &drives) != OK)
+    if (!job_run_may_defer(pass->run) || meta_drive_list(io, pass->storage->meta, &drives) != OK)
         return false;
     for (uint32_t slots = rebuild->wanted; slots != 0; slots &= slots - 1) {
         uint8_t slot = (uint8_t)__builtin_ctz(slots);

@@ -5,7 +5,6 @@
 #include "base/mem.h"
 #include "gone.h"
 #include "meta/collection.h"
-#include "meta/features.h"
 #include "meta/recovery.h"
 #include "storaged/drive_records.h"
 #include "volumes.h"
@@ -135,12 +134,9 @@ static enum err add_presumed(struct io *io, struct storage *storage, const struc
 static enum err must_presume(struct io *io, struct storage *storage, bool is_final, bool *out_must)
 {
     struct meta_recovery recovery = {0};
-    uint32_t level = 0;
     if (is_final)
         TRY(meta_recovery_find(io, storage->meta, &recovery));
-    if (!is_final || recovery.holds)
-        TRY(meta_feature_level(io, storage->meta, &level));
-    *out_must = level_has(level, FEATURE_REPAIR_WITHOUT_RANGE);
+    *out_must = !is_final || recovery.holds;
     return OK;
 }
 

@@ -1,8 +1,8 @@
 /* The blocks that repair must protect (I110).
  *
  * Normally these are the live blocks. While a key range is unavailable or a recovery holds blocks,
- * the metadata cannot list all that matter. From feature level 11, every block that has a record on
- * the volume's online drives is then presumed live, unless the collector may reclaim it.
+ * the metadata cannot list all that matter. Every block that has a record on the volume's online
+ * drives is then presumed live, unless the collector may reclaim it.
  *
  * A presumed block has a zero hash, and `missing` names the slots in which no intact record was
  * seen. It can be the remainder of a failed write or of a deletion. On the home reactor. */

@@ -7,7 +7,6 @@
 #include "collector.h"
 #include "former_layouts.h"
 #include "meta/collection.h"
-#include "meta/features.h"
 #include "meta/install.h"
 #include "meta/recovery.h"
 #include "meta/settings.h"
@@ -24,8 +23,6 @@ enum {
     LEASES_S = 30,           /* between looks at the leases of new records */
     RETRY_DOUBLINGS_MAX = 5, /* of the second after which deferred records are judged again */
     REST_FACTOR = 9,         /* work that is repeated takes at most a tenth of the time */
-    PERIODIC_S = 600,        /* below feature level 11 */
-    UPGRADE_S = 60,          /* until the key ranges have that level too */
     NOTE_POSITION = 3,
     NOTE_BYTES = 16,
 };
@@ -48,7 +45,6 @@ struct orphan_search {
     uint64_t poll_ns, leases_ns, retry_ns;               /* when each is due */
     unsigned retries;
     uint64_t recovery_digest;
-    uint64_t periodic_ns, periodic_until_ns; /* the last such pass; one must follow the second */
 };
 
 struct orphan_search *orphan_search_new(void)
@@ -99,9 +95,7 @@ static enum err read_recovery_digest(struct io *io, struct storage *storage, uin
 static enum err poll_metadata(struct io *io, struct storage *storage)
 {
     struct orphan_search *search = storage->orphans;
-    uint32_t level = 0;
     uint64_t digest = 0;
-    TRY(meta_feature_level(io, storage->meta, &level));
     TRY(read_recovery_digest(io, storage, &digest));
     TRY(missed_frees_take(io, storage, search->was_marked));
     for (uint32_t i = 0; i < STORAGE_DRIVES_LIFE_MAX; i++) {
@@ -109,22 +103,14 @@ static enum err poll_metadata(struct io *io, struct storage *storage)
         search->was_marked[i] = false;
     }
     uint64_t now_ns = io_now_ns(io);
-    if (search->poll_ns == 0)
-        search->periodic_ns = now_ns;
-    if (!level_has(level, FEATURE_INCREMENTAL_GC))
-        search->periodic_until_ns = now_ns + UPGRADE_S * IO_NS_PER_S;
-    bool is_periodic = search->periodic_ns < search->periodic_until_ns &&
-                       now_ns >= search->periodic_ns + PERIODIC_S * IO_NS_PER_S;
-    if (is_periodic)
-        search->periodic_ns = now_ns;
     /* A key range keeps blocks off its free list until it has learned that a hold has ended. */
     bool has_changed =
         digest != search->recovery_digest &&
         WITH_TIMEOUT(io, INSTALL_S * IO_NS_PER_S, meta_install_cluster(io, storage->meta)) == OK;
-    if (is_periodic || has_changed)
+    if (has_changed) {
         request_all(storage);
-    if (has_changed)
         search->recovery_digest = digest;
+    }
     search->poll_ns = now_ns + POLL_S * IO_NS_PER_S;
     return OK;
 }

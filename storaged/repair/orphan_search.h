@@ -7,8 +7,7 @@
  *
  * All of this is in memory, since the pass after a start finds whatever a crash has interrupted. A
  * pass is circular and keeps its position on the drive, so frequent restarts starve no part of it.
- * Below feature level 11, nothing reports missed entries or released shared blocks, and a pass runs
- * every ten minutes. Home reactor only. */
+ * Home reactor only. */
 #pragma once
 #include "runtime/task.h"
 #include "storage.h"

@@ -143,7 +143,7 @@ enum err rebalance_status(struct io *io, struct storage *storage, bool fresh,
     AUTO_VALUE(rpc_answer) answer = {0};
     TRY(WITH_DETACHED_TIMEOUT(io, patience_ns(fresh) + IO_NS_PER_S,
                               peer_ask(io, storage, coordinator, &request, &answer)));
-    /* The response has the format of release 0.11.0, which lacks the repair share. */
+    /* The response lacks the repair share. */
     TRY(WITH_DETACHED_TIMEOUT(io, patience_ns(false),
                               rebalance_settings_read(io, storage->meta, &out->settings)));
     struct codec codec = codec_reader(bytes_slice(&answer.head));

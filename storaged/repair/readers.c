@@ -24,7 +24,6 @@ struct inspection {
     struct asked_block *blocks; /* sorted by sequence */
     uint32_t count;
     struct wire_pinned *answer;
-    bool unexpired; /* a guard younger than READ_GUARD_S_MAX protects something */
 };
 
 static int compare_blocks(const void *left, const void *right)
@@ -71,7 +70,6 @@ static void inspect_reactor(struct io *io, void *argument)
         bool expired = guard->begun_ns + READ_GUARD_S_MAX * IO_NS_PER_S <= now_ns;
         answer->searching |= !guard->narrowed && !expired;
         answer->pinning |= guard->extent_count > 0;
-        inspection->unexpired |= !expired && (!guard->narrowed || guard->extent_count > 0);
         for (uint32_t i = 0; inspection->count > 0 && i < guard->extent_count; i++)
             mark_block(inspection, guard->extents[i].ref.id);
     }
@@ -106,14 +104,6 @@ void readers_answer(struct io *io, struct storage *storage, const struct wire_pi
     qsort(inspection.blocks, question->count, sizeof(struct asked_block), compare_blocks);
     inspect(io, question->epoch, &inspection);
     mem_free(inspection.blocks);
-}
-
-uint64_t readers_answer_guards(struct io *io, struct storage *storage, uint64_t epoch)
-{
-    struct wire_pinned answer;
-    struct inspection inspection = {.storage = storage, .answer = &answer};
-    inspect(io, epoch, &inspection);
-    return inspection.unexpired ? answer.epoch : 0;
 }
 
 struct range_question {

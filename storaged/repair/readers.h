@@ -31,8 +31,7 @@ struct readers {
 };
 
 /* Wait until every guard held now has been narrowed, has ended or has expired, or its host has been
- * offline for too long to read. A host of a release without WIRE_PINS cannot narrow its guards, so
- * they must end. ERR_CANCELED: the storage stops. Other errors: meta/client.h. */
+ * offline for too long to read. ERR_CANCELED: the storage stops. Other errors: meta/client.h. */
 enum err readers_await(struct io *io, struct storage *storage, struct readers *out_readers);
 /* After readers_await: set out_pinned[i] to whether one of these readers may still read the records
  * with the physical id blocks[i]. count is at most WIRE_KEYS_MAX. While a host with readers does
@@ -47,6 +46,3 @@ bool readers_need_range(struct io *io, struct storage *storage, uint64_t epoch,
 /* Answer WIRE_PINS for the guards of this host. */
 void readers_answer(struct io *io, struct storage *storage, const struct wire_pins *question,
                     struct wire_pinned *out_answer);
-/* Answer WIRE_GUARDS, which is all that a coordinator of an earlier release asks: 0 when no guard
- * from before `epoch` (0: now) protects a block, else the epoch to ask about again. */
-uint64_t readers_answer_guards(struct io *io, struct storage *storage, uint64_t epoch);

@@ -4,7 +4,6 @@
 
 #include "hosts.h"
 #include "job_news.h"
-#include "meta/features.h"
 #include "meta/settings.h"
 #include "repair.h"
 #include <assert.h>
@@ -50,12 +49,6 @@ enum err rebalance_settings_load(struct io *io, struct storage *storage)
 static enum err store(struct io *io, struct storage *storage, uint64_t row, uint64_t value)
 {
     assert(io == storage->home);
-    uint32_t level = 0;
-    TRY(meta_feature_level(io, storage->meta, &level));
-    if (!level_has(level, FEATURE_REBALANCING))
-        return FAIL(ERR_UNSUPPORTED, "rebalance settings need feature level 7");
-    if (row == ROW_REPAIR_SHARE && !level_has(level, FEATURE_REPAIR_SHARE))
-        return FAIL(ERR_UNSUPPORTED, "the repair share needs feature level 12");
     AUTO_VALUE(bytes) encoded = {.max = META_SETTING_BYTES_MAX};
     struct codec codec = codec_writer(&encoded);
     if (value != 0)

@@ -172,7 +172,7 @@ static enum err may_be_live(struct io *io, const struct job *job, const struct r
 /* Stranded blocks are slower to find, so a job whose whole source is offline goes on waiting. */
 static enum err stop_waiting(struct io *io, struct job *job)
 {
-    job->defers = (job->has_complete || job->run->spare >= 0) && job_run_may_defer(io, job->run);
+    job->defers = (job->has_complete || job->run->spare >= 0) && job_run_may_defer(job->run);
     if (job->defers)
         return OK;
     return FAIL(ERR_FENCED,

@@ -73,7 +73,6 @@ struct repair {
     uint64_t blocks_then;       /* repair_blocks_done in that moment */
     struct gauge *degraded_gauge, *unreadable_gauge, *volumes_gauge, *queue_gauge;
 
-    bool has_workers; /* feature level 7: every host runs jobs, not only the coordinator */
     struct rebalance_settings settings; /* as last read */
     struct coordinator *coordinator;
     struct jobs *jobs;

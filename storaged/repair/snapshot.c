@@ -3,7 +3,6 @@
 
 #include "base/mem.h"
 #include "jobs.h"
-#include "meta/features.h"
 #include "meta/recovery.h"
 #include "open_set.h"
 #include "reencode.h"
@@ -241,18 +240,11 @@ enum err snapshot_take(struct io *io, struct storage *storage, struct drive_page
     if (records->count >= PLAN_DRIVES_MAX)
         return FAIL(ERR_LIMIT, "cannot plan for %u drives: the limit is %d", records->count,
                     PLAN_DRIVES_MAX - 1);
-    uint32_t level = 0;
-    TRY(meta_feature_level(io, storage->meta, &level));
-    /* Before level 5 the labels are unknown, and older hosts do not follow a move of many slots. */
-    bool knows_labels = storage->peers.find == NULL || atomic_load(&storage->topology->is_shared);
-    snapshot->cluster.scope = !knows_labels                            ? PLAN_REPLACEMENTS
-                              : !level_has(level, FEATURE_REBALANCING) ? PLAN_MOVES
-                                                                       : PLAN_EVERYTHING;
-    snapshot->cluster.presumes_blocks = level_has(level, FEATURE_REPAIR_WITHOUT_RANGE);
+    if (storage->peers.find != NULL && storage->topology->layout.host_count == 0)
+        return FAIL(ERR_BUSY, "the layout of the cluster is not loaded yet");
     snapshot->cluster.slot_bytes_min =
         storage->options.seal_bytes_min > 0 ? storage->options.seal_bytes_min : SEAL_SLOT_BYTES_MIN;
-    if (level_has(level, FEATURE_SEALED_VOLUMES))
-        TRY(find_hold(io, storage, &snapshot->cluster.is_held));
+    TRY(find_hold(io, storage, &snapshot->cluster.is_held));
     snapshot->layout = storage->topology->layout;
     if (storage->peers.find == NULL) {
         snapshot->layout.hosts[0] = (struct layout_host){.id = storage->identity.node_id};

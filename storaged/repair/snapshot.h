@@ -50,7 +50,7 @@ void snapshot_targets(const struct storage *storage, const struct snapshot *snap
 
 /* --- snapshot_unreadable.c --- */
 
-/* On the coordinator, from feature level 11: mark the volumes that have unreadable blocks, those
- * that an earlier volume can restore, and those whose stranded blocks are worth another job. */
+/* On the coordinator: mark the volumes that have unreadable blocks, those that an earlier volume
+ * can restore, and those whose stranded blocks are worth another job. */
 enum err snapshot_note_unreadable(struct io *io, struct storage *storage,
                                   struct snapshot *snapshot);

@@ -4,7 +4,6 @@
 #include "base/mem.h"
 #include "block_reader.h"
 #include "meta/collection.h"
-#include "meta/features.h"
 #include "meta/recovery.h"
 #include "placement.h"
 #include "repair.h"
@@ -126,10 +125,6 @@ static enum err note_restorable(struct io *io, struct storage *storage, struct s
 
 enum err snapshot_note_unreadable(struct io *io, struct storage *storage, struct snapshot *snapshot)
 {
-    uint32_t level = 0;
-    TRY(meta_feature_level(io, storage->meta, &level));
-    if (!level_has(level, FEATURE_STRANDED_RETRIES))
-        return OK;
     note_listed(storage->repair, snapshot);
     return note_restorable(io, storage, snapshot);
 }

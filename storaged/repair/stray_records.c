@@ -242,8 +242,7 @@ static enum err search(struct io *io, struct stray_records *strays)
     for (uint32_t i = 0; err == OK && !strays->is_incomplete && i < count; i++)
         err = search_drive(io, strays, &drives[i], page);
     mem_free(drives);
-    strays->is_incomplete |= err == ERR_UNSUPPORTED;
-    return err == ERR_UNSUPPORTED ? OK : err;
+    return err;
 }
 
 static bool has_rewritten_copy(const struct stray_records *strays, const struct object *object,

@@ -5,7 +5,6 @@
 #include "base/mem.h"
 #include "job_news.h"
 #include "jobs.h"
-#include "meta/features.h"
 #include "move.h"
 #include "placement.h"
 #include "rebalance_settings.h"
@@ -286,9 +285,6 @@ static enum err run_round(struct io *io, struct storage *storage)
 {
     struct repair *repair = storage->repair;
     struct worker *worker = repair->worker;
-    uint32_t level = 0;
-    TRY(meta_feature_level(io, storage->meta, &level));
-    repair->has_workers = level_has(level, FEATURE_REBALANCING);
     /* An idle worker relies on news, and on the periodic refresh if news is lost. */
     bool refreshes = worker->stale || worker->task_count > 0;
     worker->stale = false;
@@ -299,7 +295,7 @@ static enum err run_round(struct io *io, struct storage *storage)
     take_jobs(io, storage, jobs);
     if (worker->task_count == 0)
         buf_pool_trim(repair->pool);
-    if (repair->has_workers && (worker->task_count > 0 || storage_is_steward(storage)))
+    if (worker->task_count > 0 || storage_is_steward(storage))
         TRY(rebalance_settings_load(io, storage));
     AUTO(drive_page) drives = NULL;
     for (uint32_t i = 0; i < worker->task_count; i++)

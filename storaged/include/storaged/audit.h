@@ -67,8 +67,8 @@ uint64_t audit_drives_digest(const struct audit *audit);
 /* On the coordinator: so many blocks are unreadable that reports of more may have been dropped. */
 bool audit_may_miss_losses(const struct storage *storage);
 
-/* On the coordinator, bring the stored list of unreadable blocks up to date; elsewhere do nothing.
- * ERR_UNSUPPORTED below feature level 5. */
+/* On the coordinator, bring the stored list of unreadable blocks up to date; elsewhere do
+ * nothing. */
 enum err audit_record_losses(struct io *io, struct storage *storage);
 
 /* Names the host's zone for struct fragment, or its rack where racks are the level that the policy

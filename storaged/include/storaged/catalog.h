@@ -3,10 +3,8 @@
  * Every drive has the file `catalog`. It follows the metadata within seconds, and is brought up to
  * date before the drive confirms a shard of a new layout (I118) and before it gives up records that
  * the map has superseded (I63). During a recovery hold it stays as it is, to be merged
- * (meta/catalog.h), and the current catalog is written to `catalog-ID`, named after the recovery.
- *
- * Below FEATURE_LEVEL_11 it follows the metadata only once backups have been enabled, and not
- * during a hold. A newer catalog is then reported in SETTING_NEWER_CATALOG instead of merged. */
+ * (meta/catalog.h), and the current catalog is written to `catalog-ID`, named after the
+ * recovery. */
 #pragma once
 #include "meta/backup.h"
 

@@ -52,7 +52,7 @@ struct block_hint {
     uint32_t ordinal;         /* of the block in the object or part, from 0 */
     uint64_t upload_id;
     uint32_t part_number;
-    bool is_framed;        /* storaged/frames.h; hosts below format version 14 refuse it */
+    bool is_framed;        /* storaged/frames.h */
     uint8_t storage_class; /* selects the volume and is not stored; meta/storage_class.h */
     bool is_frugal;        /* write one stripe at a time, to save memory; not stored either */
     enum block_overflow overflow; /* likewise */

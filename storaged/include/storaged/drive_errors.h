@@ -13,11 +13,11 @@ struct drive_errors {
 };
 
 /* Fills up to `max`, and returns how many. Asks the online hosts, which can take a second. Drives
- * that were not opened, and hosts that do not respond or have an earlier release, are left out. */
+ * that were not opened, and hosts that do not respond, are left out. */
 uint32_t storage_drive_errors(struct io *io, struct storage *storage, struct drive_errors *out,
                               uint32_t max);
 
 /* Durably acknowledge the errors so far of a drive on any host. ERR_NOT_FOUND. ERR_FENCED: it is
- * offline. ERR_UNSUPPORTED: its host has an earlier release. */
+ * offline. */
 enum err storage_acknowledge_errors(struct io *io, struct storage *storage,
                                     const struct drive_id *id);

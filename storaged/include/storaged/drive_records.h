@@ -26,7 +26,7 @@ struct record_page {
 };
 /* The index of a drive from the block `from` on, without records that are known to be damaged.
  * max  more than META_SHARDS_MAX, up to RECORD_PAGE_MAX.
- * ERR_FENCED: the drive is offline. ERR_UNSUPPORTED: its host is below format version 11. */
+ * ERR_FENCED: the drive is offline. */
 enum err storage_list_records(struct io *io, struct storage *storage, const struct drive_id *drive,
                               struct block_id from, uint32_t max, struct record_page *out_page);
 /* Read the header of a listed record. The texts live in *out_memory, which the caller frees. */

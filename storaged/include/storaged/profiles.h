@@ -29,21 +29,20 @@ bool storage_class_is_fast(const struct storage *storage, uint8_t storage_class)
 /* A bit for each such class. */
 uint64_t storage_fast_classes(const struct storage *storage);
 
-/* Whether new blocks of the class are compressed; false below FEATURE_COMPRESSION. The first of
- * these that is set decides: the class, class 0, and storage_options.compression. Otherwise they
- * are, unless the store is older than compression. */
+/* Whether new blocks of the class are compressed. The first of these that is set decides: the
+ * class, class 0, and storage_options.compression. Otherwise they are, unless the store is older
+ * than compression. */
 bool storage_class_compresses(const struct storage *storage, uint8_t storage_class);
 bool storage_client_compresses(const struct storage_client *client, uint8_t storage_class);
 
 /* Replace the setting of a class. The caller has checked a change of the profile or the tier with
  * storage_estimate. For class 0, `allows_lower_parity` also releases the cluster from the parity
  * that it has committed to. On reactor 0.
- * ERR_PRECONDITION: the stored setting is no longer `former`.
- * ERR_UNSUPPORTED: the cluster is below the feature level that the setting needs. */
+ * ERR_PRECONDITION: the stored setting is no longer `former`. */
 enum err storage_class_set(struct io *io, struct storage *storage, uint8_t storage_class,
                            struct class_setting former, struct class_setting setting,
                            bool allows_lower_parity);
 
 /* Record that the store is older than compression, before its level rises to FEATURE_COMPRESSION
- * (I631). Older releases ignore the row. */
+ * (I631). */
 enum err storage_keep_uncompressed(struct io *io, struct meta_client *meta);

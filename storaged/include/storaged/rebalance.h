@@ -63,7 +63,7 @@ const char *job_state_name(enum job_state state);
 
 /* Ask the coordinator. With `fresh`, REBALANCE_IDLE comes from a planning round that began after
  * this call, so it reflects every change committed before.
- * ERR_UNSUPPORTED: the coordinator runs an earlier release. Other errors: it is unreachable. */
+ * Fails if the coordinator is unreachable. */
 enum err rebalance_status(struct io *io, struct storage *storage, bool fresh,
                           struct rebalance_status *out);
 
@@ -71,9 +71,9 @@ enum err rebalance_status(struct io *io, struct storage *storage, bool fresh,
  * meta/client.h, and ERR_CORRUPT. */
 enum err rebalance_settings_read(struct io *io, struct meta_client *meta,
                                  struct rebalance_settings *out_settings);
-/* Store whether data movement is paused. ERR_UNSUPPORTED: the cluster is below feature level 7. */
+/* Store whether data movement is paused. */
 enum err rebalance_set_paused(struct io *io, struct storage *storage, bool paused);
-/* Store the rate limit; 0 removes it. Errors as above. */
+/* Store the rate limit; 0 removes it. */
 enum err rebalance_set_limit(struct io *io, struct storage *storage, uint64_t bytes_per_s);
-/* Store repair's least share, 0..100. ERR_UNSUPPORTED: the cluster is below feature level 12. */
+/* Store repair's least share, 0..100. */
 enum err rebalance_set_repair_share(struct io *io, struct storage *storage, uint8_t percent);

@@ -1,8 +1,7 @@
 /* Where the hosts of a cluster are, and the redundancy policy that follows from it.
  *
  * Every host publishes its roles, --zone, --rack and --redundancy in the metadata, so all hosts
- * derive the same policy, also while some are offline. Below feature level 5 nothing is
- * published and a host knows only its own flags. Functions can be called from any reactor. */
+ * derive the same policy, also while some are offline. Functions can be called from any reactor. */
 #pragma once
 #include "storaged/server.h"
 

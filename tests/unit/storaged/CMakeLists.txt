@@ -49,7 +49,6 @@ shale_unit_test(compaction LONG SEEDED USES fake_meta base erasure storaged TIME
 shale_unit_test(audit_cache USES fake_meta base erasure PRIVATE storaged)
 target_link_options(test_audit_cache PRIVATE LINKER:--wrap=meta_usage_list,--wrap=usage_page_free)
 shale_unit_test(handover USES fake_meta base erasure PRIVATE storaged)
-target_link_options(test_handover PRIVATE LINKER:--wrap=meta_feature_level)
 shale_unit_test(cluster_size USES fake_meta base erasure PRIVATE storaged)
 shale_unit_test(audit_sample USES fake_meta base erasure PRIVATE storaged)
 shale_unit_test(collector USES fake_meta base erasure PRIVATE storaged)

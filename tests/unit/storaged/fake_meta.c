@@ -24,6 +24,12 @@ struct fake_lease {
     bool closed;
 };
 
+struct fake_setting {
+    enum setting_kind kind;
+    uint64_t id;
+    struct bytes value; /* empty: not set */
+};
+
 struct meta_group {
     pthread_mutex_t mutex; /* callers may be on several threads */
     struct drive_record drives[FAKE_DRIVES_MAX];
@@ -40,6 +46,8 @@ struct meta_group {
     uint32_t freed_count;
     uint64_t next_position;
     uint64_t searched_count;
+    struct fake_setting settings[FAKE_MAX]; /* by kind and id */
+    uint32_t setting_count;
     uint64_t catalog_index; /* 0: backups were never enabled */
     bool is_range_down, has_foreign_rows, is_full, takes_no_drives;
 };
@@ -59,6 +67,8 @@ struct meta_group *fake_meta_new(void)
 
 void fake_meta_free(struct meta_group *server)
 {
+    for (uint32_t i = 0; i < server->setting_count; i++)
+        bytes_deinit(&server->settings[i].value);
     pthread_mutex_destroy(&server->mutex);
     mem_free(server);
 }
@@ -283,7 +293,7 @@ enum err meta_volume_is_removed(struct io *io, struct meta_client *client, uint6
     return think(io);
 }
 
-/* The commands of feature level 7 are refused, as by any cluster at this level. */
+/* Tests of other classes link state_meta.c. */
 
 enum err meta_volume_create_in_class(struct io *io, struct meta_client *client,
                                      uint8_t storage_class, uint8_t data_shards,
@@ -298,27 +308,34 @@ enum err meta_volume_create_in_class(struct io *io, struct meta_client *client,
 enum err meta_volume_seal(struct io *io, struct meta_client *client, uint64_t volume,
                           struct volume *out_volume)
 {
-    (void)io, (void)client, (void)volume, (void)out_volume;
-    return ERR_UNSUPPORTED;
+    TRY(think(io));
+    LOCKED(client->server);
+    struct volume *known = &client->server->volumes[volume - 1];
+    known->sealed = true;
+    if (known->state == VOLUME_OPEN)
+        known->state = VOLUME_SEALED;
+    *out_volume = *known;
+    return OK;
 }
 
+/* Volumes stay for ever, so that tests find them by their ids. */
 enum err meta_volume_retire(struct io *io, struct meta_client *client, uint64_t volume,
                             struct volume *out_volume)
 {
     (void)io, (void)client, (void)volume, (void)out_volume;
-    return ERR_UNSUPPORTED;
+    return ERR_NOT_EMPTY;
 }
 
 enum err meta_volume_remove(struct io *io, struct meta_client *client, uint64_t volume)
 {
     (void)io, (void)client, (void)volume;
-    return ERR_UNSUPPORTED;
+    return ERR_PRECONDITION;
 }
 
 enum err meta_volume_count(struct io *io, struct meta_client *client, struct volume_range range)
 {
     (void)io, (void)client, (void)range;
-    return ERR_UNSUPPORTED;
+    return OK;
 }
 
 void fake_meta_set_hold(struct meta_group *server, bool holds)
@@ -470,7 +487,7 @@ enum err meta_repair_done(struct io *io, struct meta_client *client, uint64_t id
         volume->slot_epochs[slot] = volume->repair.epoch;
     }
     volume->repair = (struct volume_repair){.id = 0};
-    volume->state = VOLUME_OPEN;
+    volume->state = volume->sealed ? VOLUME_SEALED : VOLUME_OPEN;
     volume->epoch++;
     *out_volume = *volume;
     return OK;
@@ -485,7 +502,7 @@ enum err meta_repair_cancel(struct io *io, struct meta_client *client, uint64_t 
     if (volume->repair.id != repair)
         return ERR_STALE;
     volume->repair = (struct volume_repair){.id = 0};
-    volume->state = VOLUME_OPEN;
+    volume->state = volume->sealed ? VOLUME_SEALED : VOLUME_OPEN;
     volume->epoch++;
     *out_volume = *volume;
     return OK;
@@ -692,7 +709,7 @@ enum drive_standing fake_meta_standing(struct meta_group *server, const struct d
     return known == NULL ? 0 : known->standing;
 }
 
-/* --- re-encoding needs a higher feature level; its tests link state_meta.c --- */
+/* --- the tests of re-encoding link state_meta.c --- */
 
 enum err meta_block_locate(struct io *io, struct meta_client *client, struct block_id logical,
                            struct block_id *out_physical)
@@ -736,20 +753,50 @@ void usage_page_free(struct usage_page *page)
     assert(page == NULL);
 }
 
-/* --- settings: only the hosts of a cluster use them --- */
+/* --- settings --- */
 
 enum err meta_feature_level(struct io *io, struct meta_client *client, uint32_t *out_level)
 {
     (void)io, (void)client;
-    *out_level = FEATURE_LEVEL_4;
+    *out_level = FEATURE_LEVEL_LATEST;
     return OK;
+}
+
+/* The position of the first setting from this one on. */
+static uint32_t seek_setting(const struct meta_group *server, enum setting_kind kind, uint64_t id)
+{
+    uint32_t at = 0;
+    while (at < server->setting_count &&
+           (server->settings[at].kind != kind ? server->settings[at].kind < kind
+                                              : server->settings[at].id < id))
+        at++;
+    return at;
+}
+
+/* Added if necessary. */
+static struct bytes *setting_value(struct meta_group *server, enum setting_kind kind, uint64_t id)
+{
+    uint32_t at = seek_setting(server, kind, id);
+    struct fake_setting *setting = &server->settings[at];
+    if (at == server->setting_count || setting->kind != kind || setting->id != id) {
+        assert(server->setting_count < FAKE_MAX);
+        memmove(setting + 1, setting, (server->setting_count++ - at) * sizeof *setting);
+        *setting = (struct fake_setting){kind, id, {.max = META_SETTING_BYTES_MAX}};
+    }
+    return &setting->value;
 }
 
 enum err meta_setting_put(struct io *io, struct meta_client *client, enum setting_kind kind,
                           uint64_t id, const struct slice *expected, struct slice value)
 {
-    (void)io, (void)client, (void)kind, (void)id, (void)expected, (void)value;
-    return ERR_UNSUPPORTED;
+    TRY(think(io));
+    LOCKED(client->server);
+    struct bytes *stored = setting_value(client->server, kind, id);
+    if (expected != NULL && !slice_equal(*expected, bytes_slice(stored)))
+        return ERR_PRECONDITION;
+    bytes_clear(stored);
+    bytes_append(stored, value);
+    return OK;
 }
 
 void fake_meta_set_catalog(struct meta_group *server, uint64_t index)
@@ -771,25 +818,36 @@ enum err meta_catalog_read(struct io *io, struct meta_client *client, uint64_t k
     return OK;
 }
 
-enum err meta_restored_find(struct io *io, struct meta_client *client,
-                            struct meta_restored *out_restored)
-{
-    (void)io, (void)client, (void)out_restored;
-    return ERR_NOT_FOUND;
-}
-
 enum err meta_setting_find(struct io *io, struct meta_client *client, enum setting_kind kind,
                            uint64_t id, struct bytes *out_value)
 {
-    (void)io, (void)client, (void)kind, (void)id, (void)out_value;
-    return ERR_NOT_FOUND;
+    (void)io;
+    LOCKED(client->server);
+    const struct bytes *stored = setting_value(client->server, kind, id);
+    if (stored->bytes == 0)
+        return ERR_NOT_FOUND;
+    bytes_clear(out_value);
+    bytes_append(out_value, bytes_slice(stored));
+    return OK;
 }
 
 enum err meta_setting_list(struct io *io, struct meta_client *client, enum setting_kind kind,
                            uint64_t from, struct setting_page **out_page)
 {
-    (void)io, (void)client, (void)kind, (void)from;
-    *out_page = mem_new(struct setting_page);
+    (void)io;
+    struct meta_group *server = client->server;
+    LOCKED(server);
+    struct setting_page *page = mem_new(struct setting_page);
+    for (uint32_t i = seek_setting(server, kind, from);
+         i < server->setting_count && server->settings[i].kind == kind && !page->truncated; i++) {
+        const struct fake_setting *stored = &server->settings[i];
+        page->truncated = stored->value.bytes > 0 && page->count == META_SETTING_LIST_MAX;
+        if (stored->value.bytes == 0 || page->truncated)
+            continue;
+        page->settings[page->count] = (struct setting){stored->id, {.max = META_SETTING_BYTES_MAX}};
+        bytes_append(&page->settings[page->count++].value, bytes_slice(&stored->value));
+    }
+    *out_page = page;
     return OK;
 }
 
@@ -803,6 +861,8 @@ enum err meta_gateways_list(struct io *io, struct meta_client *client,
 
 void setting_page_free(struct setting_page *page)
 {
+    for (uint32_t i = 0; page != NULL && i < page->count; i++)
+        bytes_deinit(&page->settings[i].value);
     mem_free(page);
 }
 

@@ -22,7 +22,6 @@ struct peers {
     struct sim *sim;
     struct meta_group *meta;
     uint32_t count;
-    bool may_roll_back;  /* the drives keep their first format version */
     bool passes_digests; /* as the monitors of a large cluster do */
     struct peer_host hosts[PEERS_MAX];
 };
@@ -107,8 +106,7 @@ static inline void peer_serve(struct io *io, struct peer_host *host,
     node->meta = meta_client_new(node->server);
     node->client = storage_client_new(node->storage);
     assert_int_equal(storage_start(io, node->storage, node->meta), OK);
-    if (!host->peers->may_roll_back)
-        assert_int_equal(storage_raise_format_version(io, node->storage, FEATURE_LEVEL_LATEST), OK);
+    assert_int_equal(storage_raise_format_version(io, node->storage, FEATURE_LEVEL_LATEST), OK);
     host->ready = true;
     while (!host->stopping && io_sleep_ms(io, 10) == OK)
         ;
@@ -194,15 +192,13 @@ static inline void peer_crash(struct peer_host *host, bool power)
 }
 
 /* Started, and all know each other. */
-static inline struct peers *peers_begin(uint64_t seed, uint32_t count, uint32_t drives,
-                                        bool may_roll_back)
+static inline struct peers *peers_new(uint64_t seed, uint32_t count, uint32_t drives)
 {
     struct peers *peers = mem_new(struct peers);
     log_set_sink(drop_line, NULL);
     peers->sim = sim_new(&(struct sim_options){.seed = seed, .net_window_bytes = 1 << 20});
     peers->meta = fake_meta_new();
     peers->count = count;
-    peers->may_roll_back = may_roll_back;
     for (uint32_t i = 0; i < count; i++) {
         struct peer_host *host = &peers->hosts[i];
         *host = (struct peer_host){.node = {.sim = peers->sim,
@@ -221,11 +217,6 @@ static inline struct peers *peers_begin(uint64_t seed, uint32_t count, uint32_t 
         peer_start(&peers->hosts[i]);
     peers_pass(peers, 12000);
     return peers;
-}
-
-static inline struct peers *peers_new(uint64_t seed, uint32_t count, uint32_t drives)
-{
-    return peers_begin(seed, count, drives, false);
 }
 
 static inline void peers_free(struct peers *peers)

@@ -164,23 +164,20 @@ static void the_shards_of_a_stalled_upload_do_not_wait_in_memory(void **state)
     peers_free(peers);
 }
 
-/* I345: the previous release rejects a part that arrives before the last one was answered. */
-static void a_host_that_can_be_rolled_back_gets_one_part_at_a_time(void **state)
+/* I345 */
+static void the_parts_of_a_shard_share_round_trips(void **state)
 {
     (void)state;
     const uint64_t round_trip_ns = 100 * IO_NS_PER_MS;
-    for (unsigned may_roll_back = 0; may_roll_back <= 1; may_roll_back++) {
-        struct peers *peers = peers_begin(1, 3, 1, may_roll_back);
-        struct call call = {.bytes = 8 * MIB, .piece_bytes = MIB, .is_declared = true};
-        (void)run_on(&peers->hosts[0], write_and_commit, &call);
-        sim_set_network_model(peers->sim,
-                              (struct sim_network_model){.round_trip_ns = round_trip_ns});
-        uint64_t start_ns = sim_now_ns(peers->sim);
-        (void)run_on(&peers->hosts[0], write_and_commit, &call);
-        uint64_t round_trips = (sim_now_ns(peers->sim) - start_ns) / round_trip_ns;
-        assert_true(may_roll_back ? round_trips >= 16 : round_trips <= 2);
-        peers_free(peers);
-    }
+    struct peers *peers = peers_new(1, 3, 1);
+    struct call call = {.bytes = 8 * MIB, .piece_bytes = MIB, .is_declared = true};
+    (void)run_on(&peers->hosts[0], write_and_commit, &call);
+    sim_set_network_model(peers->sim, (struct sim_network_model){.round_trip_ns = round_trip_ns});
+    uint64_t start_ns = sim_now_ns(peers->sim);
+    (void)run_on(&peers->hosts[0], write_and_commit, &call);
+    uint64_t round_trips = (sim_now_ns(peers->sim) - start_ns) / round_trip_ns;
+    assert_true(round_trips <= 2);
+    peers_free(peers);
 }
 
 /* No later sync can cover for a missing one here. */
@@ -253,7 +250,7 @@ int main(void)
         cmocka_unit_test(a_host_fetches_no_more_than_it_lacks),
         cmocka_unit_test(any_pieces_can_be_read_back_after_a_power_cut),
         cmocka_unit_test(the_shards_of_a_stalled_upload_do_not_wait_in_memory),
-        cmocka_unit_test(a_host_that_can_be_rolled_back_gets_one_part_at_a_time),
+        cmocka_unit_test(the_parts_of_a_shard_share_round_trips),
         cmocka_unit_test(a_stream_is_durable_when_it_is_acknowledged),
         cmocka_unit_test(unsynced_bytes_are_bounded),
         cmocka_unit_test(a_hung_drive_holds_one_window_and_not_for_long),

@@ -282,7 +282,7 @@ static void a_lost_slot_goes_to_the_safest_drive_there_is(void **state)
             model_add_hosts(model, 1, DRIVES, TIB,
                             cases[i].zones != NULL ? cases[i].zones[host] : 0);
         model_write(model, 1, GIB, false);
-        model->cluster.scope = PLAN_MOVES;
+        model->volumes[0].cannot_reencode = true;
         for (uint32_t drive = 0; drive < HOSTS * DRIVES; drive++)
             model->drives[drive].online =
                 drive % DRIVES == DRIVES - 1 &&
@@ -396,7 +396,7 @@ static void a_stalled_reencoding_gives_way_to_a_rebuild(void **state)
     assert_int_equal(model->running[0].action, PLAN_MOVE);
 }
 
-static void reencodings_give_way_to_rebuilds_while_a_range_is_down(void **state)
+static void rebuilds_finish_and_new_profiles_wait_while_a_range_is_down(void **state)
 {
     (void)state;
     AUTO(model) model = settled_cluster(1, 4, 20, 16 * MIB);
@@ -407,7 +407,6 @@ static void reencodings_give_way_to_rebuilds_while_a_range_is_down(void **state)
     model_set_host(model, 1, DRIVE_LOST, false);
     model_run(model);
     assert_int_equal(model_host_bytes(model, 1), 0);
-    assert_int_equal(model_written(model), model->written[WORK_REBUILD]);
     assert_blocked(model, "shale admin ranges");
     model->cluster.lacks_range = false;
     model_run(model);
@@ -424,7 +423,6 @@ static struct model *uneven_cluster(void)
     model_write(model, 30, 16 * MIB, true);
     model_run(model);
     model_reset_counts(model);
-    model->cluster.presumes_blocks = true;
     return model;
 }
 
@@ -687,22 +685,6 @@ static void random_histories_end_at_the_target_or_name_an_obstacle(void **state)
     }
 }
 
-static void an_older_cluster_only_moves_slots_one_job_at_a_time(void **state)
-{
-    (void)state;
-    AUTO(model) model = settled_cluster(1, 3, 10, GIB);
-    model->cluster.scope = PLAN_MOVES;
-    model_add_hosts(model, 3, 1, 16 * TIB, 0);
-    model_run(model);
-    assert_int_equal(model->jobs, 0);
-    model_set_host(model, 1, DRIVE_LOST, false);
-    model_round(model);
-    assert_int_equal(model->plan.job_count, 1);
-    model_run(model);
-    assert_all_have(model, 2, 1);
-    assert_int_equal(model_host_bytes(model, 1), 0);
-}
-
 static void a_round_over_100000_volumes_starts_a_bounded_number_of_jobs(void **state)
 {
     (void)state;
@@ -885,7 +867,7 @@ int main(void)
         cmocka_unit_test(stranded_blocks_are_reported_and_hold_up_nothing_else),
         cmocka_unit_test(unreadable_volumes_wait_for_their_host_or_get_few_jobs),
         cmocka_unit_test(a_stalled_reencoding_gives_way_to_a_rebuild),
-        cmocka_unit_test(reencodings_give_way_to_rebuilds_while_a_range_is_down),
+        cmocka_unit_test(rebuilds_finish_and_new_profiles_wait_while_a_range_is_down),
         cmocka_unit_test(a_removal_reencodes_the_known_data_while_a_range_is_down),
         cmocka_unit_test(a_move_that_an_unreadable_block_stalls_gives_way_to_a_reencoding),
         cmocka_unit_test(only_redundancy_is_restored_until_a_recovery_is_accepted),
@@ -899,7 +881,6 @@ int main(void)
         cmocka_unit_test(drives_that_other_files_have_filled_are_relieved),
         cmocka_unit_test(a_cluster_without_space_says_what_it_needs),
         cmocka_unit_test(random_histories_end_at_the_target_or_name_an_obstacle),
-        cmocka_unit_test(an_older_cluster_only_moves_slots_one_job_at_a_time),
         cmocka_unit_test(a_round_over_100000_volumes_starts_a_bounded_number_of_jobs),
         cmocka_unit_test(the_estimate_of_a_removal_comes_true),
         cmocka_unit_test(a_removal_is_refused_with_the_arithmetic),

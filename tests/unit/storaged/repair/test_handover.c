@@ -1,18 +1,7 @@
 /* A record whose slot has left its drive is reclaimed only if the block can do without it. */
 #include "drives_test.h"
 #include "handover.h"
-#include "meta/features.h"
 #include "volumes.h"
-
-static struct fiber *tester;
-
-/* The fake metadata service lacks what the background tasks would use at the latest level. */
-enum err __wrap_meta_feature_level(struct io *io, struct meta_client *client, uint32_t *out_level)
-{
-    (void)client;
-    *out_level = io_self(io) == tester ? FEATURE_LEVEL_LATEST : FEATURE_LEVEL_4;
-    return OK;
-}
 
 /* Hand over the record of slot 0, which `holder` has. */
 static bool is_redundant(struct io *io, struct node *node, struct target *holder,
@@ -20,9 +9,7 @@ static bool is_redundant(struct io *io, struct node *node, struct target *holder
 {
     struct index_record record = {.key = {.block = block}};
     uint32_t redundant = 0;
-    tester = io_self(io);
     assert_int_equal(handover_run(io, node->storage, holder->drive, &record, 1, &redundant), OK);
-    tester = NULL;
     return redundant == 1;
 }
 

@@ -175,30 +175,6 @@ static void a_changed_digest_is_followed_by_a_poll(void **state)
     peers_free(peers);
 }
 
-/* It knows only WIRE_GUARDS, and punches everything once the answer is 0. */
-static void ask_as_an_earlier_coordinator(struct io *io, struct node *node)
-{
-    assert_int_equal(node_start(io, node), OK);
-    begin_guard(io, node);
-    uint64_t epoch = readers_answer_guards(io, node->storage, 0);
-    assert_true(epoch != 0);
-    read_guard_narrow(&guard, extents, 1);
-    assert_int_equal(readers_answer_guards(io, node->storage, epoch), epoch);
-    end_guard(io, node);
-    begin_guard(io, node);
-    assert_int_equal(readers_answer_guards(io, node->storage, epoch), 0);
-    end_guard(io, node);
-    node_stop(io, node);
-}
-
-static void an_earlier_coordinator_waits_for_pins(void **state)
-{
-    (void)state;
-    struct many *many = many_new(1, 1);
-    node_run(&many->node, ask_as_an_earlier_coordinator);
-    many_free(many);
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -207,7 +183,6 @@ int main(void)
         cmocka_unit_test(pins_hold_on_a_host_whose_drives_are_declared_lost),
         cmocka_unit_test(a_host_that_is_not_polled_does_not_count_as_cut_off),
         cmocka_unit_test(a_changed_digest_is_followed_by_a_poll),
-        cmocka_unit_test(an_earlier_coordinator_waits_for_pins),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

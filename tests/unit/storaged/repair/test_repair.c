@@ -300,24 +300,50 @@ static void drain_without_a_range(struct io *io, struct node *node)
     assert_int_equal(node_start(io, node), OK);
     write_blocks(io, node);
     struct drive_id id = status_at(io, node, "/d1").id;
-    uint32_t slots = status_at(io, node, "/d1").slots;
     fake_meta_set_range_down(node->server, true);
     assert_int_equal(storage_drain(io, node->storage, &id, true), OK);
     assert_int_equal(io_sleep_ms(io, 120000), OK);
-    assert_true(counter_value(node->storage->repair->blocks) > 0);
-    assert_int_equal(status_at(io, node, "/d1").slots, slots);
+    assert_int_equal(status_at(io, node, "/d1").slots, 0);
     fake_meta_set_range_down(node->server, false);
     require_whole(io, node);
-    assert_int_equal(status_at(io, node, "/d1").slots, 0);
     read_blocks(io, node);
     node_stop(io, node);
 }
 
-static void a_move_copies_but_does_not_finish_while_a_range_is_down(void **state)
+/* Two of three copies are a write quorum, so they can have blocks that nothing else lists. */
+static void drain_beside_offline_copies(struct io *io, struct node *node)
+{
+    struct known_block block;
+    struct lease lease;
+    assert_int_equal(node_start(io, node), OK);
+    assert_int_equal(write_one(io, node, 1, 100000, &block, &lease), OK);
+    AUTO(volume_entry) entry = volumes_peek(node->storage, lease.volume);
+    const struct volume *volume = fake_meta_volume(node->server, lease.volume);
+    struct drive_id id = volume->slots[0];
+    fake_meta_set_range_down(node->server, true);
+    drive_fence(entry->targets[1]->drive, "test", ERR_IO);
+    drive_fence(entry->targets[2]->drive, "test", ERR_IO);
+    assert_int_equal(storage_drain(io, node->storage, &id, true), OK);
+    assert_int_equal(io_sleep_ms(io, 30000), OK);
+    assert_int_equal(volume->state, VOLUME_REPAIRING);
+    assert_true(drive_id_equal(&volume->slots[0], &id));
+    fake_meta_set_range_down(node->server, false);
+    assert_int_equal(io_sleep_ms(io, 60000), OK);
+    assert_false(drive_id_equal(&volume->slots[0], &id));
+    volume_unref(TAKE(entry));
+    node_stop(io, node);
+}
+
+static void a_move_finishes_without_a_range_only_if_the_drives_list_every_block(void **state)
 {
     (void)state;
     struct many *many = many_new(21, 8);
     node_run(&many->node, drain_without_a_range);
+    many_free(many);
+    many = many_new(22, 8);
+    many->node.data_shards = 1;
+    many->node.parity_shards = 2;
+    node_run(&many->node, drain_beside_offline_copies);
     many_free(many);
 }
 
@@ -966,7 +992,7 @@ int main(void)
         cmocka_unit_test(a_rebuilt_drive_does_not_count_as_lost_at_the_next_start),
         cmocka_unit_test(a_block_of_an_unreadable_volume_is_counted_once),
         cmocka_unit_test(a_drained_drive_is_empty_in_the_end),
-        cmocka_unit_test(a_move_copies_but_does_not_finish_while_a_range_is_down),
+        cmocka_unit_test(a_move_finishes_without_a_range_only_if_the_drives_list_every_block),
         cmocka_unit_test(a_freed_block_stays_while_another_range_lists_it),
         cmocka_unit_test(a_drive_that_returns_after_its_rebuild_is_cleaned),
         cmocka_unit_test(a_drive_that_returns_in_time_costs_nothing),

@@ -192,7 +192,7 @@ static int set_up(void **state)
 {
     (void)state;
     peers = peers_new(1, HOSTS, 2);
-    act(0, raise_level, FEATURE_LEVEL_7);
+    act(0, raise_level, FEATURE_LEVEL_FLOOR);
     peers_pass(peers, 12000);
     act(1, write_objects, 0);
     (void)settle();
@@ -339,21 +339,28 @@ static void a_pause_outlasts_the_coordinator_and_stops_all_but_rebuilds(void **s
     require_readable(2);
 }
 
-/* Removes the first shard of the first block, and waits until it is back on the same drive. */
+/* Removes a shard that is being moved, and waits until it is back on the same drive. */
 static void lose_a_shard(struct io *io, struct node *node)
 {
-    AUTO(volume_entry) entry = volumes_peek_block(node->storage, blocks[0].ref.id);
-    struct block_ref ref = blocks[0].ref;
+    AUTO(volume_entry) entry = NULL;
+    struct block_ref ref;
+    for (unsigned i = 0; entry == NULL || entry->volume.repair.slots == 0; i++) {
+        assert_true(i < COUNT);
+        if (entry != NULL)
+            volume_unref(entry);
+        ref = blocks[i].ref;
+        entry = volumes_peek_block(node->storage, ref.id);
+    }
+    uint8_t slot = (uint8_t)__builtin_ctz(entry->volume.repair.slots);
+    struct target *target = entry->targets[slot];
     ref.id.volume = entry->volume.id;
-    struct shard_wanted wanted = volume_wants(&entry->volume, &ref, 0);
+    struct shard_wanted wanted = volume_wants(&entry->volume, &ref, slot);
     struct shard_state shard;
-    assert_int_equal(entry->volume.repair.slots & 1, 1);
-    assert_int_equal(collector_punch_keys(io, node->storage, entry->targets[0], &wanted.key, 1),
-                     OK);
-    assert_int_equal(target_check(io, entry->targets[0], &wanted, &shard), ERR_NOT_FOUND);
-    storage_report_bad(node->storage, &ref, 0);
+    assert_int_equal(collector_punch_keys(io, node->storage, target, &wanted.key, 1), OK);
+    assert_int_equal(target_check(io, target, &wanted, &shard), ERR_NOT_FOUND);
+    storage_report_bad(node->storage, &ref, slot);
     assert_int_equal(io_sleep_ms(io, 5000), OK);
-    assert_int_equal(target_check(io, entry->targets[0], &wanted, &shard), OK);
+    assert_int_equal(target_check(io, target, &wanted, &shard), OK);
 }
 
 static void a_paused_move_does_not_delay_the_repair_of_a_shard(void **state)
@@ -454,15 +461,16 @@ static void no_move_deletes_a_damaged_shard_that_reads_still_use(void **state)
     for (uint32_t host = 0; host < HOSTS; host++)
         act(host, damage_own_shards, 0);
     act(0, move_first_slot, 0);
-    for (int drains = 0; drains <= 1; drains++) {
-        act(0, set_draining, drains);
-        peers_pass(peers, 12000);
-        AUTO(volume_entry) entry = volumes_peek_block(storage_of(0), large.ref.id);
-        assert_true(drive_id_equal(&entry->volume.slots[0], &drive));
-    }
+    peers_pass(peers, 12000);
+    AUTO(volume_entry) entry = volumes_peek_block(storage_of(0), large.ref.id);
+    assert_true(drive_id_equal(&entry->volume.slots[0], &drive));
     act(2, read_large, 0);
-    act(2, read_status, 0);
-    assert_int_equal(status.state, REBALANCE_BLOCKED);
+
+    act(0, set_draining, true); /* a re-encoding reads the intact cells, as a client does */
+    peers_pass(peers, 12000);
+    AUTO(volume_entry) rewritten = volumes_peek_block(storage_of(0), large.ref.id);
+    assert_int_not_equal(rewritten->volume.id, entry->volume.id);
+    act(2, read_large, 0);
 }
 
 /* --- drives that are offline --- */
@@ -578,7 +586,6 @@ static void require_deletion_advice(struct io *io, struct node *node)
 static void deletion_is_advised_only_after_a_stored_loss_is_verified(void **state)
 {
     (void)state;
-    act(0, raise_level, FEATURE_LEVEL_11);
     peer_stop(&peers->hosts[3]);
     act(0, depend_on_the_stopped_host, 0);
     peers_pass(peers, 60000);
@@ -598,7 +605,6 @@ static void deletion_is_advised_only_after_a_stored_loss_is_verified(void **stat
 static void an_unreadable_block_delays_no_rebuild_and_returns_with_its_drive(void **state)
 {
     (void)state;
-    act(0, raise_level, FEATURE_LEVEL_11);
     peer_stop(&peers->hosts[3]);
     act(0, depend_on_the_stopped_host, 0);
     peers_pass(peers, 60000);
@@ -623,7 +629,6 @@ static void an_unreadable_block_delays_no_rebuild_and_returns_with_its_drive(voi
 static void a_move_that_a_damaged_shard_stalls_yields_to_a_rebuild(void **state)
 {
     (void)state;
-    act(0, raise_level, FEATURE_LEVEL_11);
     act(1, write_large, 0);
     for (uint32_t host = 0; host < HOSTS; host++)
         act(host, damage_own_shards, 0);
@@ -668,12 +673,9 @@ static void set_repair_share(struct io *io, struct node *node)
     number = rebalance_set_repair_share(io, node->storage, (uint8_t)number);
 }
 
-static void the_repair_share_waits_for_the_upgrade_and_shows_on_every_host(void **state)
+static void the_repair_share_shows_on_every_host(void **state)
 {
     (void)state;
-    act(1, set_repair_share, 80);
-    assert_int_equal(number, ERR_UNSUPPORTED);
-    act(0, raise_level, FEATURE_LEVEL_12);
     act(1, set_repair_share, 80);
     assert_int_equal(number, OK);
     for (uint32_t host = 0; host < HOSTS; host++) {
@@ -1026,7 +1028,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(a_drain_ends_promptly_and_frees_the_drive),
         TEST(a_job_survives_its_worker_or_coordinator_failing_at_any_time),
-        TEST(the_repair_share_waits_for_the_upgrade_and_shows_on_every_host),
+        TEST(the_repair_share_shows_on_every_host),
         TEST(a_silent_worker_is_replaced_and_stops),
         TEST(the_limit_holds_for_the_whole_cluster),
         TEST(a_pause_outlasts_the_coordinator_and_stops_all_but_rebuilds),

@@ -79,7 +79,7 @@ static enum err call(struct io *io, void *context, uint64_t to_host, struct slic
     AUTO_VALUE(rpc_answer) answer = {0};
     enum err result = rpc_call(io, peer, &request, &answer);
     request_release(&request);
-    TRY(result);
+    TRY(result == ERR_STARTING ? ERR_CLOSED : result);
     struct slice reply = payload_of(bytes_slice(&answer.head), &answer.body);
     if (reply.bytes > META_REQUEST_BYTES_MAX)
         return FAIL(ERR_CORRUPT, "reply from another host is too large bytes=%zu", reply.bytes);

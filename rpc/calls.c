@@ -111,7 +111,10 @@ enum err calls_read_answer(struct io *io, struct calls *calls, struct receiver *
         *call->answer = answer;
         answer = (struct rpc_answer){0};
     }
-    end(io, calls, call, trouble != OK ? trouble : (enum err)frame->result);
+    enum err result = (enum err)frame->result;
+    if (frame->type == FRAME_REJECTION && result == FRAME_NO_HANDLER)
+        result = ERR_STARTING;
+    end(io, calls, call, trouble != OK ? trouble : result);
     return OK;
 }
 

@@ -14,8 +14,11 @@ enum {
      * other side the format version of this release. 1 stands for 4, 2 for 5, and so on. */
     FRAME_VERSION_MIN = 1,
     FRAME_VERSION_MAX = 12,
-    FRAME_VERSION_CAUSES = 10, /* earlier releases close the connection at a FRAME_CAUSE */
 };
+
+/* The result for a kind that has no handler, which callers get as ERR_STARTING. Every peer knows
+ * the kinds that it is sent, so this says nothing about its release. */
+#define FRAME_NO_HANDLER ERR_UNSUPPORTED
 
 enum frame_type {
     FRAME_HELLO = 1,

@@ -9,7 +9,6 @@
 enum {
     PREFIX_BYTES = 3,
     TLS_HANDSHAKE_BYTE = 0x16, /* what a connection with TLS begins with */
-    MIXED_VERSION_MIN = 8,     /* of frames: the release accepts that a host turns TLS on or off */
 };
 #define REFUSAL_NS IO_NS_PER_S
 /* Part of the protocol: callers recognize it. */
@@ -110,19 +109,13 @@ static enum err read_hello(struct io *io, struct receiver *receiver, const struc
     return OK;
 }
 
-static enum err judge(struct io *io, struct rpc *rpc, const struct link *link,
-                      struct greeting *greeting, struct bytes *out_reason)
+static enum err judge(struct io *io, struct rpc *rpc, struct greeting *greeting,
+                      struct bytes *out_reason)
 {
     const uint8_t *versions = greeting->hello.data;
     if (versions[0] > FRAME_VERSION_MAX || versions[1] < FRAME_VERSION_MIN) {
         bytes_append_format(out_reason, "the releases share no frame protocol version");
         return ERR_UNSUPPORTED;
-    }
-    /* It would learn that this host has no key, and refuse it for good if the flag were removed. */
-    if (rpc->prefers_plain && link_is_secure(link) && versions[1] < MIXED_VERSION_MIN) {
-        bytes_append_text(out_reason, "only one host has --cluster-plain, and the other runs an "
-                                      "earlier release; upgrade all hosts before changing it");
-        return ERR_MISMATCH;
     }
     if ((unsigned)greeting->class >= RPC_CLASS_COUNT) {
         bytes_append_format(out_reason, "unknown connection class");
@@ -139,7 +132,7 @@ static enum err admit(struct io *io, struct rpc *rpc, struct link *link, struct 
                       struct bytes *out_reason)
 {
     assert(link_is_secure(link) || rpc->identity == NULL || rpc->prefers_plain); /* I147 */
-    enum err result = judge(io, rpc, link, greeting, out_reason);
+    enum err result = judge(io, rpc, greeting, out_reason);
     if (result != OK && result != ERR_CANCELED)
         refuse(io, link, bytes_slice(out_reason));
     return result;

@@ -56,7 +56,7 @@ static enum err echo(struct io *io, struct channel *channel, size_t bytes, uint6
     SCOPED_DETACHED_TIMEOUT(io, timeout_ns);
     struct rpc_request request = {.kind = KIND_ECHO, .head = slice_of(zeros, bytes)};
     enum err err = channel_call(io, channel, &request, NULL);
-    return err == ERR_UNSUPPORTED ? OK : err;
+    return err == ERR_STARTING ? OK : err; /* it has read the message */
 }
 
 /* A starved process runs in short turns, in which it responds promptly. Each echo therefore waits

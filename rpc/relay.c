@@ -2,6 +2,7 @@
 #include "rpc/relay.h"
 
 #include "base/mem.h"
+#include "frame.h"
 #include "host.h"
 #include "relay_message.h"
 #include "runtime/task.h"
@@ -193,7 +194,7 @@ static enum err ask_hub(struct io *io, struct rpc_peer *hub, uint16_t kind,
         relay_message_encode(message, &head);
     struct rpc_request request = {.kind = kind, .class = RPC_CONSENSUS, .head = bytes_slice(&head)};
     enum err err = rpc_call(io, hub, &request, out_answer);
-    return err == ERR_UNSUPPORTED ? ERR_CLOSED : err; /* the hub is still starting */
+    return err == ERR_STARTING ? ERR_CLOSED : err; /* of the hub, not of the callee */
 }
 
 static enum err deliver_through(struct io *io, struct rpc_peer *hub, struct call *call)
@@ -224,8 +225,8 @@ enum err rpc_relay_call(struct io *io, struct rpc_relay *relay, uint64_t id,
         return ERR_TIMEOUT;
     TRY(relay->options.find_hub(io, relay->options.context, &hub));
     TRY(hub == NULL ? deliver(io, relay, &call) : deliver_through(io, hub, &call));
-    out_answer->handled = true;
-    return call.result;
+    out_answer->handled = call.result != FRAME_NO_HANDLER;
+    return out_answer->handled ? call.result : ERR_STARTING;
 }
 
 /* --- the callee --- */
@@ -248,7 +249,7 @@ static enum err run_handler(struct io *io, struct rpc *rpc, const struct relay_m
 {
     const struct handler *handler = atomic_load(&rpc->handlers[request->kind]);
     if (handler == NULL)
-        return ERR_UNSUPPORTED;
+        return FRAME_NO_HANDLER;
     /* Handlers refuse the id 0, and the hub does not know its own. */
     struct rpc_identity caller = {.id = request->process != 0 ? request->process : UINT64_MAX,
                                   .address = "relay"};

@@ -77,8 +77,7 @@ static void send_cause(struct io *io, struct served *served, uint64_t call_id, e
 {
     struct cause_text cause = cause_of(result);
     struct frame frame = {.type = FRAME_CAUSE, .call_id = call_id};
-    if (served->greeting.identity.version_max >= FRAME_VERSION_CAUSES &&
-        strcmp(cause.text, err_text(result)) != 0)
+    if (strcmp(cause.text, err_text(result)) != 0)
         sender_put(io, &served->sender,
                    outgoing_new(&frame, slice_of_text(cause.text), (struct io_part){0}));
 }
@@ -109,6 +108,8 @@ static void handle(struct io *io, void *argument)
                                         .receive_ns = request->receive_ns};
     AUTO_VALUE(rpc_answer) reply = {.head.max = RPC_HEAD_BYTES_MAX};
     enum err result = request->handler->fn(io, request->handler->context, &arrival, &reply);
+    if (result == ERR_STARTING) /* of a host that the handler has called, not of this one */
+        result = ERR_BUSY;
     if (reply.head.overflow || reply.body.bytes > RPC_BODY_BYTES_MAX)
         result = FAIL(ERR_LIMIT, "response is too long kind=%u", request->frame.kind);
     else
@@ -159,7 +160,7 @@ static enum err get_body(struct io *io, struct request *request)
 static enum err admit(struct io *io, struct request *request)
 {
     if (request->handler == NULL)
-        return ERR_UNSUPPORTED;
+        return FRAME_NO_HANDLER;
     /* Responses may have filled the connection while its reader waited for this frame. */
     if (request->served->greeting.class != RPC_CONSENSUS)
         TRY(wait_for_room(io, request->served));

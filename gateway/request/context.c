@@ -33,6 +33,7 @@ enum s3_error s3_error_from(enum err err, const char *what)
     case ERR_QUOTA:
         return S3_FAIL(S3_QUOTA_EXCEEDED, "%s", what);
     case ERR_FENCED:
+    case ERR_STARTING:
         return failure_raise(S3_SERVICE_UNAVAILABLE, what, err);
     case ERR_PRECONDITION:
         return S3_FAIL(S3_PRECONDITION_FAILED, "%s", what);

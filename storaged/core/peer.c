@@ -30,11 +30,9 @@ static enum err find_peer(struct io *io, const struct storage *storage, uint64_t
     return FAIL(ERR_FENCED, "unknown cluster host");
 }
 
-static enum err map_result(const struct storage *storage, uint64_t host,
-                           const struct rpc_answer *answer, enum err err)
+static enum err map_result(const struct storage *storage, uint64_t host, enum err err)
 {
-    bool no_storage = err == ERR_UNSUPPORTED && !answer->handled;
-    if (err != ERR_CLOSED && !no_storage)
+    if (err != ERR_CLOSED && err != ERR_STARTING)
         return err;
     hosts_note_lost(storage, host);
     return ERR_FENCED;
@@ -46,11 +44,11 @@ enum err peer_ask(struct io *io, const struct storage *storage, uint64_t host,
     const struct storage_peers *peers = &storage->peers;
     if (node_id_is_gateway(host)) {
         enum err err = peers->call_gateway(io, peers->context, host, request, answer);
-        return err == ERR_CLOSED || err == ERR_UNSUPPORTED ? ERR_FENCED : err;
+        return err == ERR_CLOSED || err == ERR_STARTING ? ERR_FENCED : err;
     }
     struct rpc_peer *peer = NULL;
     TRY(find_peer(io, storage, host, &peer));
-    return map_result(storage, host, answer, rpc_call(io, peer, request, answer));
+    return map_result(storage, host, rpc_call(io, peer, request, answer));
 }
 
 static enum err ask(struct io *io, const struct target *target, const struct rpc_request *request,
@@ -207,7 +205,7 @@ static enum err await_oldest(struct io *io, struct peer_writer *writer)
     drop_oldest(writer);
     if (err != OK) {
         atomic_store(&target->window_bytes, 0);
-        return map_result(target->storage, target->host, &answer, err);
+        return map_result(target->storage, target->host, err);
     }
     struct decoder decoder = decoder_of(bytes_slice(&answer.head));
     if (writer->write.last && unanswered(writer) == 0)

@@ -35,7 +35,8 @@
     X(ERR_LOCKED, 22, "in use by another process")                                                 \
     X(ERR_MISMATCH, 23, "belongs to another cluster, drive or generation")                         \
     X(ERR_STALE, 24, "stale request")                                                              \
-    X(ERR_QUOTA, 25, "bucket quota exceeded")
+    X(ERR_QUOTA, 25, "bucket quota exceeded")                                                      \
+    X(ERR_STARTING, 26, "host has not started the service")
 
 /* Release 14 of the formatter takes the attribute for the enum's name. */
 /* clang-format off */

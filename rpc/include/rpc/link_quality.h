@@ -32,7 +32,7 @@ struct rpc_link_test_options {
 };
 /* Have the peer echo a small and a large message. The test has a connection of its own, because a
  * packet that is always dropped blocks its connection, and because it must not queue behind shards.
- * It does not change the peer's state. Earlier releases read the messages but do not echo them.
+ * It does not change the peer's state.
  * One test of a peer at a time. */
 struct rpc_link_test rpc_peer_test_link(struct io *io, struct rpc_peer *peer,
                                         struct rpc_link_test_options options);

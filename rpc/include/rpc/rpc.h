@@ -123,8 +123,7 @@ struct rpc_options {
     struct buf_pool *pool;
 };
 
-/* Listens on OK, and answers ERR_UNSUPPORTED to kinds that have no handler yet. Errors as
- * stream_listen. */
+/* Listens on OK, and rejects the kinds that have no handler yet. Errors as stream_listen. */
 enum err rpc_new(struct io *io, const struct rpc_options *options, struct rpc **out_rpc);
 /* As bound; NULL when it does not listen. */
 const char *rpc_address(const struct rpc *rpc);
@@ -159,7 +158,8 @@ void rpc_peer_connect(struct io *io, struct rpc_peer *peer, enum rpc_class class
  * ERR_TIMEOUT, ERR_CANCELED
  * ERR_BUSY         too many calls at the peer or to it: not carried out. Or no memory for the
  *                  answer's body, which `into` avoids
- * ERR_UNSUPPORTED  the peer does not know the kind: not carried out
+ * ERR_STARTING     the peer has no handler for the kind yet: not carried out. A new kind is sent
+ *                  only at its feature level, so the peer knows it
  * ERR_LIMIT        the answer's body is longer than `into` */
 enum err rpc_call(struct io *io, struct rpc_peer *peer, const struct rpc_request *request,
                   struct rpc_answer *out_answer);

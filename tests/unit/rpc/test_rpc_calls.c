@@ -98,7 +98,7 @@ static void errors(struct io *io, void *argument)
     assert_true(slice_equal_text(bytes_slice(&answer.head), "why"));
     AUTO_VALUE(rpc_answer) none = {0};
     request = request_of(KIND_UNKNOWN, "");
-    assert_int_equal(rpc_call(io, pair->peer, &request, &none), ERR_UNSUPPORTED);
+    assert_int_equal(rpc_call(io, pair->peer, &request, &none), ERR_STARTING);
     assert_false(none.handled);
     AUTO(buf) body = pattern_of(5000);
     request = (struct rpc_request){.kind = KIND_ECHO,

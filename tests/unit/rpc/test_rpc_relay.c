@@ -69,7 +69,7 @@ static enum err call(struct io *io, struct party *from, uint64_t id, uint16_t ki
     uint64_t former_ns = io_set_deadline(io, io_now_ns(io) + 4 * IO_NS_PER_S);
     enum err err = rpc_relay_call(io, from->relay, id, &request, &answer);
     (void)io_set_deadline(io, former_ns);
-    if (answer.handled && kind != KIND_UNKNOWN)
+    if (answer.handled)
         assert_true(slice_equal(bytes_slice(&answer.head), request.head));
     *out_handled = answer.handled;
     return err;
@@ -86,7 +86,8 @@ static void call_from_everywhere(struct io *io, void *argument)
         assert_int_equal(call(io, from, CALLEE_ID, KIND_ECHO, &handled), OK);
         assert_int_equal(call(io, from, CALLEE_ID, KIND_FAIL, &handled), ERR_NO_SPACE);
         assert_true(handled);
-        assert_int_equal(call(io, from, CALLEE_ID, KIND_UNKNOWN, &handled), ERR_UNSUPPORTED);
+        assert_int_equal(call(io, from, CALLEE_ID, KIND_UNKNOWN, &handled), ERR_STARTING);
+        assert_false(handled);
     }
     stage_close(io, stage);
 }

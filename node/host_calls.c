@@ -159,5 +159,5 @@ void host_calls_run(struct io *io, struct node *node, struct callees *callees,
 const char *host_call_failure(enum err result)
 {
     assert(result != OK);
-    return result == ERR_UNSUPPORTED ? "starting, or of an earlier release" : "no response";
+    return result == ERR_STARTING ? "starting" : "no response";
 }

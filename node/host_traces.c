@@ -129,5 +129,5 @@ enum err host_traces_check_outdated(struct io *io, const struct node_options *op
     AUTO_VALUE(rpc_answer) answer = {0};
     enum err err = WITH_DETACHED_TIMEOUT(io, CALL_NS, rpc_call(io, member, &request, &answer));
     *out_is_outdated = err == OK && answer.head.bytes == 1 && answer.head.data[0] == 1;
-    return err == ERR_UNSUPPORTED ? OK : err;
+    return err;
 }

@@ -170,7 +170,7 @@ static void ask_steady(struct io *io, uint32_t index, void *context)
     AUTO_VALUE(rpc_answer) answer = {0};
     SCOPED_TIMEOUT(io, ASK_NS);
     enum err err = peer != NULL ? rpc_call(io, peer, &request, &answer) : ERR_CLOSED;
-    if (err != OK && err != ERR_UNSUPPORTED) /* an earlier release cannot tell */
+    if (err != OK)
         note_unsteady(round->check, host);
     else
         note_broken_links(round->check, index, bytes_slice(&answer.head));

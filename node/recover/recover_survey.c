@@ -88,8 +88,8 @@ static void survey_host(struct io *io, struct recover_session *session, uint32_t
                                       .wants_catalog = session->printed == NULL};
     struct recover_response *survey = &session->hosts[host];
     (void)context;
-    /* A host has no handler while it takes the register over, nor has an earlier release. */
-    if (recover_call(io, session, host, &request, survey) == ERR_UNSUPPORTED)
+    /* A host has no handler while it takes the register over. */
+    if (recover_call(io, session, host, &request, survey) == ERR_STARTING)
         survey->phase = HOST_OPENING;
     session->is_expected[host] |= survey->phase != HOST_UNREACHABLE;
     for (uint32_t i = 0; i < survey->member_count; i++)
@@ -167,10 +167,8 @@ enum err recover_hosts_are_open(struct io *io, struct recover_session *session,
             continue;
         if (first == NULL)
             first = host;
-        if (host->err == ERR_UNSUPPORTED)
-            bytes_append_format(awaited,
-                                "%s, which is fencing the old metadata or runs an earlier release",
-                                address);
+        if (host->err == ERR_STARTING)
+            bytes_append_format(awaited, "%s, which is fencing the old metadata", address);
         else if (host->phase < HOST_WAITING)
             bytes_append_format(awaited, "%s to join the cluster and open its drives", address);
         else if (memcmp(host->cluster_id, first->cluster_id, sizeof host->cluster_id) != 0)

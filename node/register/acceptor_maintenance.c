@@ -116,7 +116,7 @@ static void probe_fiber(struct io *io, void *argument)
     enum err err = host->is_online
                        ? acceptor_service_ask_id(io, probe.service, host->id, &probe.origin, &id)
                        : ERR_CLOSED;
-    host->was_reached = err != ERR_CLOSED && err != ERR_UNSUPPORTED; /* or is still starting */
+    host->was_reached = err != ERR_CLOSED && err != ERR_STARTING;
     host->acceptor = id;
     host->last_failed_ns = id == 0 ? io_now_ns(io) : 0;
     if (id != 0 || host->first_failed_ns == 0)

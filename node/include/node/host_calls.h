@@ -29,7 +29,7 @@ struct callee {
     uint64_t id;
     char name[GATEWAY_NAME_BYTES];
     bool is_offline;
-    enum err result; /* of the last call; ERR_UNSUPPORTED: an earlier release, or still starting */
+    enum err result; /* of the last call, as of rpc_call */
 };
 
 struct callees {

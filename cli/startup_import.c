@@ -134,7 +134,7 @@ static enum err add_parity_notice(struct io *io, const struct server_options *op
                              IMPORT_OUTCOME_UNCHECKED);
 }
 
-/* The record tells more than the search of node/import_search.h: one drive was never misread. */
+/* 0.11.0 misread some objects of erasure sets, but none of a single drive. */
 static enum err add_notices(struct io *io, struct startup_import *startup, struct node *node)
 {
     struct meta_client *meta = node_meta_client(node);
@@ -146,8 +146,8 @@ static enum err add_notices(struct io *io, struct startup_import *startup, struc
     TRY(import_notice_put(io, meta, SLICE_LITERAL(IMPORT_SUBJECT_POLICIES),
                           IMPORT_OUTCOME_UNCHECKED));
     TRY(add_parity_notice(io, options, node));
-    TRY(had_set ? import_notice_add_earlier(io, meta, IMPORT_OUTCOME_UNCHECKED)
-                : import_notice_put(io, meta, slice_of(NULL, 0), IMPORT_OUTCOME_COMPLETE));
+    if (had_set)
+        TRY(import_notice_put(io, meta, slice_of(NULL, 0), IMPORT_OUTCOME_UNCHECKED));
     startup->record.lacks_notice = false;
     return OK;
 }
@@ -417,7 +417,7 @@ static enum err run_stage(struct io *io, struct startup_import *startup, struct 
 enum err startup_import_begin(struct io *io, struct startup_import *startup, struct admin *admin,
                               const struct http_options *s3_options)
 {
-    if (startup->record.lacks_notice) /* the next start tries again, and the search still runs */
+    if (startup->record.lacks_notice) /* the next start tries again */
         (void)add_notices(io, startup, admin->node);
     if (!startup->is_due)
         return keep_record(io, startup);

@@ -3,7 +3,6 @@
 
 #include "authorize.h"
 #include "base/mem.h"
-#include "imported.h"
 #include "minio_names.h"
 #include "operations.h"
 #include "read_only.h"
@@ -178,12 +177,11 @@ enum s3_error dispatch_admit(struct io *io, struct context *context)
     if (operation->run == NULL)
         return S3_FAIL_SAY(&context->failure, S3_NOT_IMPLEMENTED, "%s is not implemented.",
                            s3_operation_name(s3_request_operation(context->request)));
-    bool writes = operation->writes && !imported_is_repair(context);
     if (operation->configures)
         TRY(read_only_check_site(io, context));
-    else if (!writes)
+    else if (!operation->writes)
         TRY(read_only_check_read(io, context));
-    if (writes) { /* the bucket and key of a form are found later, by its handler */
+    if (operation->writes) { /* the bucket and key of a form are found later, by its handler */
         TRY(read_only_check(io, context));
         TRY(minio_names_check_write(io, context, s3_request_key(context->request)));
     }

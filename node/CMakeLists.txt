@@ -11,7 +11,7 @@ add_subdirectory(upgrade)
 # All roles of one host, assembled.
 shale_library(node
     SOURCES activity.c audit.c gateway_registry.c gateway_start.c host_calls.c host_traces.c
-            import_search.c node.c node_cluster.c node_fence.c node_health.c node_kms.c
+            node.c node_cluster.c node_fence.c node_health.c node_kms.c
             node_metadata.c node_purge.c node_ranges.c node_register.c node_state.c
             outdated_host.c readiness.c trace.c traffic.c
     HEADERS node/recover.h node/host_calls.h node/trace.h

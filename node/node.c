@@ -12,7 +12,6 @@
 #include "gateway/directory_keys.h"
 #include "gateway/replicator.h"
 #include "gateway_start.h"
-#include "import_search.h"
 #include "lost_found_task.h"
 #include "lost_versions.h"
 #include "meta/bucket_lookup.h"
@@ -480,10 +479,8 @@ static enum err services_start(struct io *io, const struct node_options *options
     readiness_end_start(io, node->readiness, node->storage, metadata->group);
     if (!node->reads_only)
         TRY(start_backups(io, node));
-    if (!node->reads_only && options->roles != HOST_ROLE_GATEWAY) {
+    if (!node->reads_only && options->roles != HOST_ROLE_GATEWAY)
         TRY(lost_found_start(io, node, options->kv));
-        TRY(import_search_start(io, node));
-    }
     TRY(maintenance_start(io, node));
     TRY(checker_start(io, node, &node->checker));
     TRY(start_range_tasks(io, options, node));
@@ -722,7 +719,6 @@ void node_stop(struct io *io, struct node *node)
     site_stop(io, TAKE(node->site));
     backup_runner_stop(io, TAKE(node->backup));
     task_stop(io, &ACTIVITY_TASK, node);
-    task_stop(io, &IMPORT_SEARCH_TASK, node);
     task_stop(io, &LOST_FOUND_TASK, node);
     task_stop(io, &DIRECTORY_KEYS_TASK, node->gateway);
     task_stop(io, &SNAPSHOT_SCHEDULER_TASK, node);

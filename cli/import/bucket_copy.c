@@ -19,8 +19,6 @@ struct scan {
     bool has_failed;
     struct key_walk *walk; /* of drives, until it has ended */
     bool was_empty;        /* the destination, when that walk began */
-    key_visit_fn *visit;   /* NULL: the keys are imported */
-    bool omits_source, omits_destination;
 };
 
 static bool must_stop(const struct import *import)
@@ -90,17 +88,6 @@ static void sync_drive_key(struct io *io, struct worker *worker, const struct sc
                  "cannot list its versions: %s", worker->cause);
 }
 
-static void visit_key(struct io *io, struct worker *worker, const struct scan *scan,
-                      const char *key, struct history *copies)
-{
-    enum err err = scan->visit(io, worker, key, copies);
-    if (err == ERR_NOT_FOUND && !scan->omits_destination &&
-        key_list(io, worker, &worker->destination, key, copies) == OK)
-        err = scan->visit(io, worker, key, copies);
-    if (err != OK)
-        JOB_NOTE(worker->job, FINDING_FAILED, key, "%s", worker->cause);
-}
-
 static void work(struct io *io, void *argument)
 {
     struct worker *worker = argument;
@@ -124,9 +111,7 @@ static void work(struct io *io, void *argument)
         fiber_mutex_unlock(io, &scan->mutex);
         if (key == NULL || scan->has_failed)
             return;
-        if (scan->visit != NULL)
-            visit_key(io, worker, scan, key, &destination);
-        else if (drives_of(worker->source.service) != NULL)
+        if (drives_of(worker->source.service) != NULL)
             sync_drive_key(io, worker, scan, key, is_walked, &destination);
         else
             key_sync(io, worker, key, &source, &destination);
@@ -139,17 +124,13 @@ static void copy_objects(struct io *io, struct scan *scan)
     struct import *import = job->import;
     struct fiber_group group;
     const struct drive_source *drives = drives_of(&import->source);
-    scan->walk = drives != NULL && !scan->omits_source
-                     ? key_walk_new(&drives->deployment, job->name, "")
-                     : NULL;
-    scan->source =
-        (struct listing){.remote = &import->main.source,
-                         .bucket = drives == NULL && !scan->omits_source ? job->name : NULL,
-                         .versioned = job->versioned};
-    scan->destination =
-        (struct listing){.remote = &import->main.destination,
-                         .bucket = job->exists && !scan->omits_destination ? job->name : NULL,
-                         .versioned = true};
+    scan->walk = drives != NULL ? key_walk_new(&drives->deployment, job->name, "") : NULL;
+    scan->source = (struct listing){.remote = &import->main.source,
+                                    .bucket = drives == NULL ? job->name : NULL,
+                                    .versioned = job->versioned};
+    scan->destination = (struct listing){.remote = &import->main.destination,
+                                         .bucket = job->exists ? job->name : NULL,
+                                         .versioned = true};
     fiber_mutex_init(&scan->mutex);
     fiber_group_init(&group);
     for (uint32_t i = 0; i < import->worker_count; i++) {
@@ -170,13 +151,11 @@ static enum err abort_upload(struct io *io, struct worker *main, const xmlNode *
     AUTO_STRING key = NULL;
     AUTO_STRING query = s3_call_parameter("uploadId", s3_reply_text(upload, "UploadId"));
     TRY(listing_decode_key(s3_reply_text(upload, "Key"), true, &key));
-    const char *headers = main->job->import->repair ? IMPORT_ORIGIN
-                              ": abort\r\n" ORIGIN_REPAIR_HEADER
-                                                    : IMPORT_ORIGIN ": abort\r\n";
-    enum err err = worker_call(
-        io, main, &main->destination,
-        (struct remote_request){
-            .method = "DELETE", .key = key, .query = query, .headers = slice_of_text(headers)});
+    struct slice headers = SLICE_LITERAL(IMPORT_ORIGIN ": abort\r\n");
+    enum err err =
+        worker_call(io, main, &main->destination,
+                    (struct remote_request){
+                        .method = "DELETE", .key = key, .query = query, .headers = headers});
     return err == ERR_PRECONDITION || err == ERR_NOT_FOUND ? OK : err;
 }
 
@@ -247,23 +226,6 @@ void bucket_copy(struct io *io, struct import *import, const char *name)
     if (job->deferred_acls > 0)
         copy_deferred_acls(io, &scan);
     import->report.buckets_done++;
-}
-
-void bucket_visit_keys(struct io *io, struct import *import, const char *name,
-                       const struct service *side, key_visit_fn *visit)
-{
-    struct scan scan = {.job = {.import = import, .name = name, .exists = true},
-                        .visit = visit,
-                        .omits_source = side != &import->source,
-                        .omits_destination = side != &import->destination};
-    import->main.job = &scan.job;
-    copy_objects(io, &scan);
-    if (must_stop(import))
-        JOB_NOTE(&scan.job, FINDING_FAILED, NULL, "cannot go on: the destination keeps failing");
-    else if (!scan.omits_destination && !import->dry_run && abort_uploads(io, &import->main) != OK)
-        JOB_NOTE(&scan.job, FINDING_FAILED, NULL, "cannot abort unfinished uploads: %s",
-                 import->main.cause);
-    import->main.job = NULL;
 }
 
 void bucket_copy_empty(struct io *io, struct import *import, const char *name)

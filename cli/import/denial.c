@@ -38,45 +38,17 @@ static char *remedy_of(const struct remote *remote, const struct remote_request 
                       action);
 }
 
-/* Not another import, which would bring back what clients have deleted since. */
-static char *remedy_of_repair(const struct remote *remote, const struct remote_request *request,
-                              const char *action)
-{
-    if (request->bucket == NULL)
-        return NULL;
-    if (strcmp(remote->code, "QuotaExceeded") == 0)
-        return mem_format(
-            "; lift it with `shale admin quota clear %s`, repeat the repair, and set it again",
-            request->bucket);
-    if (action == NULL || !lacks_permission(remote))
-        return NULL;
-    return mem_format("; lift the bucket policy's Deny of %s, repeat the repair, and set it again",
-                      action);
-}
-
-static enum err explain(struct remote *remote, const struct remote_request *request,
-                        const char *reason, typeof(remedy_of) *find_remedy)
+enum err denial_explain(struct remote *remote, const struct remote_request *request,
+                        const char *reason)
 {
     enum s3_operation operation = remote_request_operation(request);
     bool is_admin = request->admin_operation != NULL;
     AUTO_STRING admin_action = is_admin ? mem_format("admin:%s", request->admin_operation) : NULL;
-    AUTO_STRING remedy = find_remedy(
+    AUTO_STRING remedy = remedy_of(
         remote, request, is_admin ? admin_action : action_of(remote->service, request, operation));
     return remote_fail(remote, ERR_INVALID, "the %s responded 403 to %s%s%s%s%s",
                        remote->service->role,
                        is_admin ? request->admin_operation : s3_operation_name(operation),
                        reason[0] != '\0' ? " (" : "", reason, reason[0] != '\0' ? ")" : "",
                        remedy != NULL ? remedy : "");
-}
-
-enum err denial_explain(struct remote *remote, const struct remote_request *request,
-                        const char *reason)
-{
-    return explain(remote, request, reason, remedy_of);
-}
-
-enum err denial_explain_repair(struct remote *remote, const struct remote_request *request,
-                               const char *reason)
-{
-    return explain(remote, request, reason, remedy_of_repair);
 }

@@ -6,6 +6,3 @@
  * be empty, and a remedy if a permission is missing. Returns ERR_INVALID. */
 enum err denial_explain(struct remote *remote, const struct remote_request *request,
                         const char *reason);
-/* The same for the destination of a repair. */
-enum err denial_explain_repair(struct remote *remote, const struct remote_request *request,
-                               const char *reason);

@@ -39,11 +39,6 @@ enum err drive_session_system_file(struct remote *remote, const char *path);
 /* Respond to GetObject, HeadObject or GetObjectTagging of a version. */
 enum err drive_object_respond(struct remote *remote, const struct remote_request *request);
 
-/* --- drive_misread.c --- */
-
-/* See drive_source_misread. */
-enum err drive_misread(struct remote *remote, size_t index, struct misreading *out_misreading);
-
 /* --- drive_settings.c --- */
 
 /* Respond to a request for a setting of `bucket`, such as "policy", or for MinIO's "quota". */

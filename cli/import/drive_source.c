@@ -78,8 +78,6 @@ struct job {
     struct key_walk *walk;
     struct history *history;
     json_t *names, **out_file;
-    size_t index;
-    struct misreading *misreading;
     enum err err;
 };
 
@@ -200,19 +198,6 @@ enum err drive_source_history(struct io *io, struct remote *remote, const char *
 {
     struct job job = {
         .run = list_versions, .remote = remote, .bucket = bucket, .key = key, .history = history};
-    return on_lane(io, &job);
-}
-
-static enum err misread(struct job *job)
-{
-    return drive_misread(job->remote, job->index, job->misreading);
-}
-
-enum err drive_source_misread(struct io *io, struct remote *remote, size_t index,
-                              struct misreading *out_misreading)
-{
-    struct job job = {
-        .run = misread, .remote = remote, .index = index, .misreading = out_misreading};
     return on_lane(io, &job);
 }
 

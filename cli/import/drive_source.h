@@ -49,14 +49,6 @@ enum err drive_source_history(struct io *io, struct remote *remote, const char *
                               const char *key, struct history *history);
 /* The number of remnants that the last drive_source_history has left out. */
 size_t drive_source_remnants(const struct remote *remote);
-/* What 0.11.0 made of a version. All zero if it read it correctly. */
-struct misreading {
-    bool was_refused;               /* a checksum or a cipher stopped it */
-    struct etag of_parts, of_whole; /* the ETags of the wrong data */
-};
-/* `index` is that of a version in the last drive_source_history. */
-enum err drive_source_misread(struct io *io, struct remote *remote, size_t index,
-                              struct misreading *out_misreading);
 /* About the version that `remote`, which can also be a server, has just read to its end. */
 struct drive_evidence drive_source_evidence(const struct remote *remote);
 /* Read the configuration file `path` below .minio.sys, and decrypt it with the master key or the

@@ -503,13 +503,12 @@ static enum err choose_dialect(struct copy *copy)
     struct import *import = copy->import;
     if (import->dialect == IMPORT_TO_MINIO || json_object_get(copy->existing, "dialect") != NULL)
         return OK;
-    copy->is_new = import->dialect == IMPORT_TO_AWS &&
-                   json_array_size(json_object_get(copy->existing, "users")) == 0 &&
+    copy->is_new = json_array_size(json_object_get(copy->existing, "users")) == 0 &&
                    json_array_size(json_object_get(copy->existing, "groups")) == 0;
     if (!copy->is_new) {
         note(copy, ERR_INVALID, "IAM", "dialect",
              "the destination reads later policies and built-in names as AWS does, which can grant "
-             "more than MinIO; choose with `shale admin policy dialect` in release 0.12 or later");
+             "more than MinIO; choose with `shale admin policy dialect`");
         return OK;
     }
     if (!import->dry_run)

@@ -8,14 +8,13 @@
 #include "expand.h"
 #include "import_run.h"
 
-#include <errno.h>
 #include <strings.h>
 
 enum { PARALLEL_MAX = 64, RETRIES_MAX = 1000, ADMIN_PORT = 9001 };
 
 struct settings {
     struct import import;
-    const char *to, *region, *source_ca, *iam_path, *log_path, *master_key;
+    const char *to, *region, *source_ca, *iam_path, *master_key;
     bool iam_only, from_drives;
     struct drive_source drives;
     char *paths[DEPLOYMENT_DRIVES_MAX];
@@ -76,18 +75,6 @@ static const struct flag flags[] = {
      .default_value = "8",
      .help = "Number of times to repeat a request after a network or server error. The delay "
              "doubles from 0.25 to 16 seconds."},
-    {.heading = "Repair"},
-    {.name = "repair",
-     FIELD(import.repair),
-     .help = "Import nothing. Find the versions that 0.11.0 has misread from MinIO's drives, and "
-             "replace their data. The operands are those drives; without any, damaged versions are "
-             "only listed."},
-    {.name = "import-log",
-     .value = "FILE",
-     FIELD(log_path),
-     .needs = "repair",
-     .help = "The log or report of the import by 0.11.0. It identifies the damaged versions when "
-             "the drives are gone."},
     {.heading = "Source"},
     {.name = "minio-drives",
      FIELD(from_drives),
@@ -161,7 +148,6 @@ static void settings_deinit(struct settings *settings)
     http_trust_free(import->source.trust);
     http_trust_free(import->destination.trust);
     admin_disconnect(&import->admin);
-    known_etags_deinit(&import->etags);
     drive_source_deinit(&settings->drives);
     for (uint32_t i = 0; i < settings->path_count; i++)
         mem_free(settings->paths[i]);
@@ -262,8 +248,6 @@ static enum err set_destination(struct settings *settings, char **out_access_key
                                     .writable = !import->dry_run,
                                     .retries = import->source.retries};
     TRY(set_endpoint(destination, settings->to, settings->admin.ca_path));
-    if (import->repair)
-        destination->explain_denial = denial_explain_repair;
     if (strcasecmp(destination->address, import->source.address) == 0)
         return command_refuse(&import_command, "cannot import %s into itself; name Shale with --to",
                               destination->address);
@@ -293,11 +277,11 @@ static enum err set_destination(struct settings *settings, char **out_access_key
 
 static enum err check_selection(const struct settings *settings, const struct command_line *line)
 {
-    if (line->operand_count == 0 && !settings->import.repair)
+    if (line->operand_count == 0)
         return command_refuse(&import_command, "missing operand; usage: shale import %s",
                               settings->from_drives ? "--minio-drives DIR..."
                                                     : "ENDPOINT [BUCKET...]");
-    if (settings->from_drives || settings->import.repair)
+    if (settings->from_drives)
         return OK;
     if (settings->iam_only && line->operand_count > 1)
         return command_refuse(&import_command, "cannot combine --iam-only with buckets");
@@ -305,31 +289,6 @@ static enum err check_selection(const struct settings *settings, const struct co
         if (line->operands[i][0] == '\0' || strchr(line->operands[i], '/') != NULL)
             return command_refuse_operand(&import_command, line->operands[i], "a bucket name");
     }
-    return OK;
-}
-
-static enum err set_repair(struct settings *settings, const struct command_line *line)
-{
-    static const char *const excluded[] = {"final", "verify",  "delete",        "replace-settings",
-                                           "iam",   "kms-key", "source-region", "source-ca"};
-    struct import *import = &settings->import;
-    for (size_t i = 0; i < sizeof excluded / sizeof excluded[0]; i++) {
-        if (command_line_has(line, excluded[i]))
-            return command_refuse(&import_command, "cannot combine --repair with --%s",
-                                  excluded[i]);
-    }
-    settings->from_drives = true;
-    import->report.has_heading = true;
-    if (settings->log_path != NULL &&
-        known_etags_read_log(&import->etags, settings->log_path) != OK)
-        return command_refuse(&import_command, "cannot read %s: %s", settings->log_path,
-                              strerror(errno));
-    if (settings->log_path != NULL && import->etags.misread == NULL)
-        fprintf(stderr, "shale: %s names no misread version\n", settings->log_path);
-    if (line->operand_count > 0)
-        return set_drives(settings, line);
-    import->source.address = mem_format("%s", "");
-    import->source.transport = &HTTP_TRANSPORT; /* it gets no request */
     return OK;
 }
 
@@ -343,9 +302,8 @@ static int import_main(int argc, char **argv)
     if (!command_parse(&import_command, argc, argv, &settings, &line))
         return line.status;
     if (check_selection(&settings, &line) != OK ||
-        (settings.import.repair ? set_repair(&settings, &line)
-         : settings.from_drives ? set_drives(&settings, &line)
-                                : set_source(&settings, line.operands[0])) != OK ||
+        (settings.from_drives ? set_drives(&settings, &line)
+                              : set_source(&settings, line.operands[0])) != OK ||
         set_destination(&settings, &access_key) != OK)
         return IMPORT_USAGE;
     if (settings.iam_path != NULL && iam_export_read(settings.iam_path, &export, &cause) != OK) {
@@ -368,8 +326,7 @@ static const struct exit_status statuses[] = {
      "Some versions are missing or damaged, or a request failed. The report lists them."},
     {IMPORT_USAGE, "The import could not start, or usage error."},
     {IMPORT_DIFFERENT, "All versions were copied, but the report lists settings, users or "
-                       "properties that differ, are deferred or become public. With --repair, some "
-                       "versions could not be judged."},
+                       "properties that differ, are deferred or become public."},
     {0},
 };
 
@@ -386,8 +343,7 @@ const struct command import_command = {
         "Run the command again to resume after an interruption, or to catch up with a source that "
         "is in use. Add `--final` once the applications have stopped writing to the source.\n"
         "`shale import --minio-drives DIR...` reads the drives of a stopped MinIO instead, and "
-        "never changes them. `shale import --repair [DIR...]` checks what 0.11.0 has imported that "
-        "way.",
+        "never changes them.",
     .flags = flags,
     .statuses = statuses,
     .usage_status = IMPORT_USAGE,

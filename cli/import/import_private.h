@@ -9,7 +9,6 @@
 #include "gateway/remote.h"
 #include "history.h"
 #include "import_report.h"
-#include "known_etags.h"
 #include "s3/checksum.h"
 
 /* The connections and buffers of one fiber. */
@@ -19,19 +18,15 @@ struct worker {
     struct bytes piece, copy_piece; /* object data of the source and of the destination */
     struct digest_methods *digests;
     struct bucket_job *job;
-    const char *source_bucket; /* NULL: the job's */
-    const char *cause;         /* of the last failure: one of the remotes' */
+    const char *cause; /* of the last failure: one of the remotes' */
 };
 
 /* How the destination reads a policy. */
-enum import_dialect { IMPORT_TO_V11, IMPORT_TO_AWS, IMPORT_TO_MINIO };
+enum import_dialect { IMPORT_TO_AWS, IMPORT_TO_MINIO };
 
 struct import {
     bool dry_run, final, verify, delete, replace_settings, opaque_etags;
-    bool repair;
-    struct known_etags etags; /* of a repair */
-    const char *snapshot_of;  /* while a repair checks a snapshot: its bucket */
-    const char *kms_key;      /* replaces the key of every SSE-KMS object, or NULL */
+    const char *kms_key; /* replaces the key of every SSE-KMS object, or NULL */
     enum import_dialect dialect;
     bool limits_legal_holds; /* some imported policy of a user or key does */
     struct service source, destination;
@@ -70,8 +65,7 @@ struct bucket_job {
 static inline enum err worker_call(struct io *io, struct worker *worker, struct remote *remote,
                                    struct remote_request request)
 {
-    bool is_elsewhere = remote == &worker->source && worker->source_bucket != NULL;
-    request.bucket = is_elsewhere ? worker->source_bucket : worker->job->name;
+    request.bucket = worker->job->name;
     enum err err = remote_call(io, remote, &request);
     if (err != OK && request.stream == NULL)
         worker->cause = remote->cause;
@@ -89,14 +83,6 @@ void bucket_copy(struct io *io, struct import *import, const char *name);
 /* Do only what comes before its objects, in a destination that has served no client, and remove its
  * policy there. A failure is left for bucket_copy to report. */
 void bucket_copy_empty(struct io *io, struct import *import, const char *name);
-
-/* Have the workers visit each key that `side`, the drives or the destination, has in the bucket.
- * `copies` are its versions at the destination, oldest first; none for the drives. ERR_NOT_FOUND
- * lists them again, and any other error becomes a finding. */
-typedef enum err key_visit_fn(struct io *io, struct worker *worker, const char *key,
-                              struct history *copies);
-void bucket_visit_keys(struct io *io, struct import *import, const char *name,
-                       const struct service *side, key_visit_fn *visit);
 
 /* --- bucket_settings.c --- */
 

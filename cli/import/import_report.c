@@ -45,8 +45,7 @@ static void append_printable(struct bytes *out, const char *text)
 void import_report_note(struct import_report *report, enum finding kind, const char *subject,
                         const char *key, const char *format, ...)
 {
-    static const char *const labels[FINDING_KINDS] = {"failed ", "skipped", "differs", "public ",
-                                                      "damaged", "unsure ", "repaired"};
+    static const char *const labels[FINDING_KINDS] = {"failed ", "skipped", "differs", "public "};
     char text[TEXT_BYTES_MAX];
     va_list arguments;
     va_start(arguments, format);
@@ -189,28 +188,4 @@ int import_report_finish(struct import_report *report, bool dry_run, bool final,
         printf("All listed versions are at the destination%s.\n",
                different > 0 ? ", with the differences above" : "");
     return flush(status);
-}
-
-int import_report_finish_repair(struct import_report *report)
-{
-    const uint64_t *findings = report->findings;
-    bool is_incomplete = import_report_missing(report) + findings[FINDING_DAMAGED] > 0;
-    bool is_uncertain = findings[FINDING_UNSURE] + report->plausible > 0;
-    print_findings(report);
-    bytes_deinit(&report->lines);
-    clear_line();
-    puts("Summary of the versions that earlier releases have imported:");
-    printf("  intact:                          %" PRIu64 "\n", report->verified);
-    printf("  repaired:                        %" PRIu64 "\n", findings[FINDING_REPAIRED]);
-    printf("  damaged:                         %" PRIu64 "\n", findings[FINDING_DAMAGED]);
-    printf("  intact by their looks only:      %" PRIu64 "\n", report->plausible);
-    printf("  unsure:                          %" PRIu64 "\n", findings[FINDING_UNSURE]);
-    printf("  failed or skipped:               %" PRIu64 "\n", import_report_missing(report));
-    if (findings[FINDING_REPAIRED] + findings[FINDING_DAMAGED] > 0)
-        puts("Snapshots keep the damaged data. Run the repair on each standby site and replica "
-             "too.");
-    if (is_incomplete || is_uncertain)
-        puts("Keep what remains of MinIO's files. To accept this result, see `shale admin "
-             "imports`.");
-    return flush(is_incomplete ? IMPORT_INCOMPLETE : is_uncertain ? IMPORT_DIFFERENT : 0);
 }

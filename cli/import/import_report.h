@@ -14,9 +14,6 @@ enum finding {
     FINDING_SKIPPED, /* object data that another run will not copy either */
     FINDING_DIFFERS, /* anything else that is not as at the source */
     FINDING_PUBLIC,  /* open to everyone here, and perhaps not at the source */
-    FINDING_DAMAGED, /* this and the next two: of a repair */
-    FINDING_UNSURE,
-    FINDING_REPAIRED,
     FINDING_KINDS,
 };
 
@@ -37,11 +34,10 @@ struct import_report {
     uint64_t updated;           /* versions whose tags, locks or ACL were brought up to date */
     uint64_t deleted, verified; /* versions */
     uint64_t parity_only, unconfirmed; /* versions that were read; see enum verdict */
-    uint64_t plausible;                /* of a repair: versions whose content looks right */
     uint64_t settings, accounts;       /* written; accounts are users, groups, policies and keys */
     uint64_t findings[FINDING_KINDS];
     struct bytes lines; /* of the findings that are not yet printed */
-    bool has_heading;   /* set from the start by a repair, whose findings need none */
+    bool has_heading;
 };
 
 /* Record something that was not carried over. `key` can be NULL. */
@@ -58,5 +54,3 @@ uint64_t import_report_missing(const struct import_report *report);
 struct service;
 int import_report_finish(struct import_report *report, bool dry_run, bool final,
                          const struct service *source);
-/* The same for a repair. */
-int import_report_finish_repair(struct import_report *report);

@@ -8,7 +8,6 @@
 #include "drive_source.h"
 #include "iam_copy.h"
 #include "origin.h"
-#include "repair.h"
 #include "runtime/runtime.h"
 #include "runtime/sync.h"
 #include "s3/policy_dialect.h"
@@ -79,20 +78,12 @@ static enum err check_destination(struct io *io, struct import *import)
     struct remote_request request = {.method = "GET",
                                      .query = "max-buckets=1",
                                      .headers = SLICE_LITERAL("x-amz-shale-import: probe\r\n")};
-    bool repairs = import->repair && !import->dry_run;
-    if (repairs)
-        request.headers = SLICE_LITERAL(IMPORT_ORIGIN ": probe\r\n" ORIGIN_REPAIR_HEADER);
     if (first_call(io, remote, request) != OK)
         return complain("import", remote->cause, "check --to and Shale's root credentials");
     if (!slice_equal_text(remote_header(remote, "x-amz-shale-import"), "probe"))
-        return complain("import", "the destination is not a release of Shale that supports imports",
-                        "check --to, or finish the upgrade first");
-    if (repairs && remote_header(remote, IMPORT_ORIGIN "-repair").bytes == 0)
-        return complain("repair", "the destination runs a release before 0.12.0",
-                        "upgrade it first");
-    struct slice dialect = remote_header(remote, S3_POLICY_DIALECT_HEADER);
-    if (dialect.bytes > 0)
-        import->dialect = slice_equal_text(dialect, "minio") ? IMPORT_TO_MINIO : IMPORT_TO_AWS;
+        return complain("import", "the destination is not Shale", "check --to");
+    bool is_minios = slice_equal_text(remote_header(remote, S3_POLICY_DIALECT_HEADER), "minio");
+    import->dialect = is_minios ? IMPORT_TO_MINIO : IMPORT_TO_AWS;
     import->owner =
         mem_format("%s", s3_reply_text(s3_reply_child(remote->reply.root, "Owner"), "ID"));
     return OK;
@@ -124,7 +115,7 @@ static enum err select_buckets(struct io *io, struct run *run)
     static const char remedy[] = "check the endpoint, its region and the source's credentials";
     const struct import_selection *selection = run->selection;
     struct remote *remote = &run->import->main.source;
-    if (selection->iam_only || (run->import->repair && drives_of(remote->service) == NULL))
+    if (selection->iam_only)
         return OK;
     if (drives_of(remote->service) != NULL)
         return drive_source_buckets(io, remote, run->buckets) == OK
@@ -150,7 +141,6 @@ static enum err select_buckets(struct io *io, struct run *run)
 
 /* --- the destination's status (gateway/import_notices.h) --- */
 
-/* `subject` is NULL for a repair. */
 static enum err send_outcome(struct io *io, struct import *import, const char *subject,
                              const char *outcome)
 {
@@ -159,9 +149,8 @@ static enum err send_outcome(struct io *io, struct import *import, const char *s
     AUTO_VALUE(bytes) headers = {.max = REMOTE_HEADERS_BYTES_MAX};
     bytes_append_format(&headers, IMPORT_ORIGIN ": probe\r\n" IMPORT_ORIGIN "-outcome: %s\r\n",
                         outcome);
-    if (subject != NULL)
-        bytes_append_format(&headers, IMPORT_ORIGIN "-subject: %.*s\r\n",
-                            (int)strcspn(subject, "\r\n"), subject);
+    bytes_append_format(&headers, IMPORT_ORIGIN "-subject: %.*s\r\n", (int)strcspn(subject, "\r\n"),
+                        subject);
     struct remote_request request = {
         .method = "GET", .query = "max-buckets=1", .headers = bytes_slice(&headers)};
     return remote_call(io, &import->main.destination, &request);
@@ -284,46 +273,13 @@ static void copy_all(struct io *io, struct run *run)
         import_report_finish(&import->report, import->dry_run, import->final, &import->source);
 }
 
-static void repair_all(struct io *io, struct run *run)
-{
-    struct import *import = run->import;
-    struct remote *destination = &import->main.destination;
-    json_auto_t *buckets = json_array();
-    if (list_buckets(io, destination, buckets) != OK)
-        import_report_note(&import->report, FINDING_FAILED, "Shale", NULL,
-                           "cannot list the buckets: %s", destination->cause);
-    import->report.buckets = json_array_size(buckets);
-    for (size_t i = 0; i < json_array_size(run->buckets); i++)
-        repair_survey_bucket(io, import, json_string_value(json_array_get(run->buckets, i)));
-    for (size_t i = 0; i < json_array_size(buckets); i++)
-        repair_bucket(io, import, json_string_value(json_array_get(buckets, i)));
-    for (size_t i = 0; i < json_array_size(buckets); i++)
-        repair_sweep_bucket(io, import, json_string_value(json_array_get(buckets, i)));
-    repair_check_snapshots(io, import);
-    if (import->etags.lacks_misread)
-        import_report_note(&import->report, FINDING_UNSURE, "MinIO", NULL,
-                           "too many versions were misread to find all later copies of them");
-    if (drives_of(&import->source) != NULL)
-        drive_config_compare_parity(io, import);
-    run->status = import_report_finish_repair(&import->report);
-    bool is_decided = run->status == 0 || import->report.findings[FINDING_DAMAGED] > 0;
-    if (is_decided &&
-        send_outcome(io, import, NULL, run->status == 0 ? "complete" : "unchecked") != OK) {
-        (void)complain("record the result", destination->cause, "run the repair again");
-        run->status = IMPORT_INCOMPLETE;
-    }
-}
-
 static void run_with_progress(struct io *io, struct run *run)
 {
     struct fiber_group display;
     fiber_group_init(&display);
     signal_init(&run->ended);
     (void)fiber_group_spawn(io, &display, show_progress, run); /* it is the second fiber */
-    if (run->import->repair)
-        repair_all(io, run);
-    else
-        copy_all(io, run);
+    copy_all(io, run);
     run->is_over = true;
     signal_wake_all(io, &run->ended);
     fiber_group_wait(io, &display);

@@ -60,16 +60,11 @@ enum err origin_read(struct io *io, struct worker *worker, struct listed *copy)
     return OK;
 }
 
-bool origin_is_own(const struct listed *copy)
-{
-    return import_origin_is_own(slice_of_text(copy->origin), copy->modified_ms);
-}
-
 bool origin_is_ours(const struct import *import, const struct listed *copy)
 {
     AUTO_STRING service = mem_format("%08" PRIx32, service_hash(import));
     return slice_starts_with(slice_of_text(copy->origin), slice_of_text(service)) &&
-           origin_is_own(copy);
+           import_origin_is_own(slice_of_text(copy->origin), copy->modified_ms);
 }
 
 bool origin_names(const struct listed *copy, const struct listed *version)

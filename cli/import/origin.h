@@ -4,9 +4,6 @@
 #include "import_private.h"
 #include "s3/import_origin.h"
 
-/* The header line that each request of a repair has. */
-#define ORIGIN_REPAIR_HEADER IMPORT_ORIGIN "-repair: 1\r\n"
-
 /* Append the headers that import `version` on top of `latest`, the newest version of the key at
  * the destination. `latest` is NULL if the key has no version there. */
 void origin_headers(const struct import *import, const struct listed *version,
@@ -15,7 +12,5 @@ void origin_headers(const struct import *import, const struct listed *version,
 enum err origin_read(struct io *io, struct worker *worker, struct listed *copy);
 /* Whether `copy`, whose origin has been read, was imported from this import's source. */
 bool origin_is_ours(const struct import *import, const struct listed *copy);
-/* Whether it was imported from any source, and is not a later copy of such a version. */
-bool origin_is_own(const struct listed *copy);
 /* Whether it was imported from `version`, through any address of the source. */
 bool origin_names(const struct listed *copy, const struct listed *version);

@@ -6,9 +6,7 @@
 json_t *policy_copy_form(enum import_dialect dialect, json_t *policy, enum minio_policy_kind kind,
                          json_t *notes)
 {
-    json_auto_t *translation = dialect == IMPORT_TO_V11
-                                   ? minio_policy_translate_v11(policy, kind, notes)
-                                   : minio_policy_translate(policy, kind, notes, NULL);
+    json_auto_t *translation = minio_policy_translate(policy, kind, notes, NULL);
     return json_incref(translation != NULL && dialect == IMPORT_TO_MINIO ? policy : translation);
 }
 

@@ -20,7 +20,6 @@ enum {
 struct transfer {
     struct worker *worker;
     const struct listed *version, *latest;
-    bool replaces_data; /* of `latest`, which then can have any age */
     struct properties properties;
     bool is_loaded;       /* worker->piece holds all of the data */
     uint64_t *part_sizes; /* NULL: the version is written by one PUT */
@@ -43,9 +42,9 @@ static void transfer_deinit(struct transfer *transfer)
 
 /* --- reading --- */
 
-enum err version_read_range(struct io *io, struct worker *worker, struct remote *remote,
-                            const struct listed *version, uint64_t offset, uint64_t bytes,
-                            struct bytes *out)
+static enum err read_range(struct io *io, struct worker *worker, struct remote *remote,
+                           const struct listed *version, uint64_t offset, uint64_t bytes,
+                           struct bytes *out)
 {
     bytes_clear(out);
     if (bytes == 0)
@@ -143,8 +142,8 @@ static enum err load_piece(struct io *io, struct transfer *transfer, uint64_t of
     struct worker *worker = transfer->worker;
     uint64_t bytes = piece_bytes(transfer->bytes - offset);
     if (!transfer->is_loaded || worker->piece.bytes != bytes)
-        TRY(version_read_range(io, worker, &worker->source, transfer->version,
-                               transfer->start + offset, bytes, &worker->piece));
+        TRY(read_range(io, worker, &worker->source, transfer->version, transfer->start + offset,
+                       bytes, &worker->piece));
     transfer->is_loaded = false;
     if (offset == 0)
         witness_begin_part(&transfer->witness);
@@ -245,23 +244,16 @@ static enum err choose_layout(struct io *io, struct transfer *transfer)
 
 /* --- writing --- */
 
-/* A repair also finds copies under other keys. */
 static enum err send_request(struct io *io, void *context, struct remote_request request)
 {
     struct transfer *transfer = context;
-    request.key = transfer->latest != NULL ? transfer->latest->key : transfer->version->key;
+    request.key = transfer->version->key;
     return worker_call(io, transfer->worker, &transfer->worker->destination, request);
-}
-
-static struct slice repair_header(const struct transfer *transfer)
-{
-    return slice_of_text(transfer->replaces_data ? ORIGIN_REPAIR_HEADER : "");
 }
 
 static void append_origin(const struct transfer *transfer, struct bytes *headers)
 {
     origin_headers(transfer->worker->job->import, transfer->version, transfer->latest, headers);
-    bytes_append(headers, repair_header(transfer));
 }
 
 static enum err send_range(struct io *io, struct transfer *transfer, struct remote_upload *upload,
@@ -287,7 +279,7 @@ static enum err send_parts(struct io *io, struct transfer *transfer, struct remo
     transfer->start = 0;
     for (uint32_t i = 0; i < transfer->part_count; i++) {
         transfer->bytes = transfer->part_sizes[i];
-        TRY(send_range(io, transfer, upload, repair_header(transfer)));
+        TRY(send_range(io, transfer, upload, slice_of(NULL, 0)));
         transfer->start += transfer->bytes;
         witness_end_part(&transfer->witness);
     }
@@ -395,28 +387,6 @@ enum err version_copy(struct io *io, struct worker *worker, const struct listed 
     return OK;
 }
 
-enum err version_repair(struct io *io, struct worker *worker, const struct listed *version,
-                        const struct listed *copy, enum repair_place place)
-{
-    assert(version->bytes == copy->bytes);
-    AUTO_VALUE(transfer)
-    transfer = {.worker = worker,
-                .version = version,
-                .latest = copy,
-                .replaces_data = place == REPAIR_IN_PLACE};
-    struct properties *properties = &transfer.properties;
-    TRY(properties_read_head(io, worker, &worker->source, version, properties));
-    TRY(choose_layout(io, &transfer));
-    struct checksum checksum = properties->checksum;
-    properties_deinit(properties);
-    TRY(properties_read(io, worker, &worker->destination, copy, NULL, properties));
-    properties->checksum = checksum;
-    if (properties->storage_class[0] == '\0') /* the bucket's default may be another */
-        memcpy(properties->storage_class, "STANDARD", sizeof "STANDARD");
-    enum err err = send_version(io, &transfer);
-    return err == ERR_CORRUPT ? send_version(io, &transfer) : err;
-}
-
 /* --- comparing --- */
 
 static enum err compare_part(struct io *io, struct transfer *transfer, const struct listed *copy,
@@ -426,18 +396,16 @@ static enum err compare_part(struct io *io, struct transfer *transfer, const str
     witness_begin_part(&transfer->witness);
     for (uint64_t end = transfer->start + part_bytes; transfer->start < end;) {
         uint64_t offset = transfer->start, bytes = piece_bytes(end - offset);
-        TRY(version_read_range(io, worker, &worker->source, transfer->version, offset, bytes,
-                               &worker->piece));
-        TRY(version_read_range(io, worker, &worker->destination, copy, offset, bytes,
-                               &worker->copy_piece));
+        TRY(read_range(io, worker, &worker->source, transfer->version, offset, bytes,
+                       &worker->piece));
+        TRY(read_range(io, worker, &worker->destination, copy, offset, bytes, &worker->copy_piece));
         worker->cause = worker->destination.cause;
         if (!slice_equal(bytes_slice(&worker->piece), bytes_slice(&worker->copy_piece)))
             return remote_fail(
                 &worker->destination, ERR_MISMATCH,
-                "the data of version %s differs from the source's; %s", copy->id,
-                drives_of(worker->source.service) != NULL
-                    ? "run `shale import --repair`"
-                    : "delete the key's versions at the destination and import again");
+                "the data of version %s differs from the source's; delete the key's versions at "
+                "the destination and import again",
+                copy->id);
         TRY(digest_piece(io, transfer));
         transfer->start += bytes;
     }

@@ -9,17 +9,6 @@
 enum err version_copy(struct io *io, struct worker *worker, const struct listed *version,
                       const struct listed *latest, struct listed *out_copy);
 
-/* Write the data of `version` with the properties of `copy`: in place of the copy's data, or as a
- * new version on top of it. Errors as above. */
-enum repair_place { REPAIR_IN_PLACE, REPAIR_ON_TOP };
-enum err version_repair(struct io *io, struct worker *worker, const struct listed *version,
-                        const struct listed *copy, enum repair_place place);
-
-/* Replace the content of `out` by a range of a version at one of the worker's remotes. */
-enum err version_read_range(struct io *io, struct worker *worker, struct remote *remote,
-                            const struct listed *version, uint64_t offset, uint64_t bytes,
-                            struct bytes *out);
-
 /* Read both versions, compare every byte, and judge the data. ERR_MISMATCH: they differ.
  * ERR_CORRUPT: a witness contradicts both. ERR_LOCKED as above. */
 enum err version_compare(struct io *io, struct worker *worker, const struct listed *version,

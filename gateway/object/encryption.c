@@ -4,7 +4,6 @@
 #include "authorize_kms.h"
 #include "caller.h"
 #include "gateway/chunk_cipher.h"
-#include "imported.h"
 #include "kms/kms.h"
 #include "sse_envelope.h"
 
@@ -111,8 +110,6 @@ enum s3_error encryption_requested(struct io *io, struct context *context,
     TRY(encryption_find_rule(io, context, &context->bucket, &encryption->bucket_rule, &rule));
     if (rule.mode == SSE_NONE && context->gateway->options.s3.encrypts_by_default)
         rule.mode = SSE_S3;
-    if (imported_is_repair(context))
-        rule = (struct sse_bucket_rule){.mode = SSE_NONE};
     struct sse_headers headers = {
         .algorithm = header(context, SSE_HEADER),
         .key_id = header(context, SSE_KEY_ID_HEADER),

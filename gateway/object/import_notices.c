@@ -1,9 +1,7 @@
 /* See gateway/import_notices.h. A row is the outcome as one byte, and then the subject. */
 #include "gateway/import_notices.h"
 
-#include "attributes.h"
 #include "base/hash.h"
-#include "s3/import_origin.h"
 
 enum { EARLIER_ID = 0, NOTICES_MAX = 200 };
 static_assert((int)NOTICES_MAX < (int)META_SETTING_LIST_MAX);
@@ -31,23 +29,21 @@ enum err import_notices_list(struct io *io, struct meta_client *meta,
     TRY(meta_setting_list(io, meta, SETTING_IMPORT_NOTICE, 0, out_page));
     struct setting_page *page = *out_page;
     if (page->count > 0 && import_notice_of(page->settings).outcome == IMPORT_OUTCOME_COMPLETE) {
-        bytes_deinit(&page->settings[0].value); /* the row of EARLIER_ID */
+        bytes_deinit(&page->settings[0].value); /* earlier releases kept the row of EARLIER_ID */
         page->settings[0] = page->settings[--page->count];
     }
     return OK;
 }
 
-static enum err store(struct io *io, struct meta_client *meta, struct import_notice notice,
-                      const struct slice *expected)
+static enum err store(struct io *io, struct meta_client *meta, struct import_notice notice)
 {
     AUTO_VALUE(bytes) value = {.max = 1 + IMPORT_SUBJECT_BYTES_MAX};
-    if (notice.outcome != IMPORT_OUTCOME_COMPLETE || notice.id == EARLIER_ID) {
+    if (notice.outcome != IMPORT_OUTCOME_COMPLETE) {
         bytes_append_byte(&value, (uint8_t)notice.outcome);
         bytes_append(&value, notice.subject);
     }
     assert(!value.overflow);
-    return meta_setting_put(io, meta, SETTING_IMPORT_NOTICE, notice.id, expected,
-                            bytes_slice(&value));
+    return meta_setting_put(io, meta, SETTING_IMPORT_NOTICE, notice.id, NULL, bytes_slice(&value));
 }
 
 static bool covers(struct slice subject, struct slice other)
@@ -60,7 +56,7 @@ enum err import_notice_put(struct io *io, struct meta_client *meta, struct slice
                            enum import_outcome outcome)
 {
     if (subject.bytes == 0)
-        return store(io, meta, (struct import_notice){.id = EARLIER_ID, .outcome = outcome}, NULL);
+        return store(io, meta, (struct import_notice){.id = EARLIER_ID, .outcome = outcome});
     AUTO(setting_page) page = NULL;
     TRY(import_notices_list(io, meta, &page));
     /* Beyond the limit, one notice that only an operator removes stands for all others. */
@@ -68,10 +64,10 @@ enum err import_notice_put(struct io *io, struct meta_client *meta, struct slice
         subject = SLICE_LITERAL("further imports");
     uint64_t id = 1 + hash64_of(subject) % UINT32_MAX;
     if (outcome != IMPORT_OUTCOME_COMPLETE)
-        return store(io, meta, (struct import_notice){id, outcome, subject}, NULL);
+        return store(io, meta, (struct import_notice){id, outcome, subject});
     for (uint32_t i = 0; i < page->count; i++) {
         if (covers(subject, import_notice_of(&page->settings[i]).subject))
-            TRY(store(io, meta, (struct import_notice){.id = page->settings[i].id}, NULL));
+            TRY(store(io, meta, (struct import_notice){.id = page->settings[i].id}));
     }
     return OK;
 }
@@ -82,27 +78,7 @@ enum err import_notice_acknowledge(struct io *io, struct meta_client *meta, uint
     TRY(import_notices_list(io, meta, &page));
     for (uint32_t i = 0; i < page->count; i++) {
         if (page->settings[i].id == id)
-            return store(io, meta, (struct import_notice){.id = id}, NULL);
+            return store(io, meta, (struct import_notice){.id = id});
     }
     return ERR_NOT_FOUND;
-}
-
-enum err import_notice_find_earlier(struct io *io, struct meta_client *meta)
-{
-    AUTO_VALUE(bytes) value = {.max = META_SETTING_BYTES_MAX};
-    return meta_setting_find(io, meta, SETTING_IMPORT_NOTICE, EARLIER_ID, &value);
-}
-
-enum err import_notice_add_earlier(struct io *io, struct meta_client *meta,
-                                   enum import_outcome outcome)
-{
-    struct slice absent = slice_of(NULL, 0);
-    enum err err =
-        store(io, meta, (struct import_notice){.id = EARLIER_ID, .outcome = outcome}, &absent);
-    return err == ERR_PRECONDITION ? OK : err;
-}
-
-bool import_is_earlier(const struct object *object)
-{
-    return import_origin_is_unjudged(attributes_find(object->attributes, IMPORT_ORIGIN));
 }

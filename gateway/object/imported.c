@@ -4,7 +4,6 @@
 #include "attributes.h"
 #include "gateway/import_notices.h"
 #include "gateway/policy_submit.h"
-#include "meta/features.h"
 #include "s3/date.h"
 #include "s3/import_origin.h"
 #include "s3/sigv4.h"
@@ -23,22 +22,7 @@ bool imported_is_permitted(const struct context *context)
     return context->is_root && context->session.kind == SESSION_NONE;
 }
 
-static bool has_repair_header(const struct context *context)
-{
-    return s3_request_header(context->request, ORIGIN "-repair").data != NULL;
-}
-
-bool imported_is_repair(const struct context *context)
-{
-    enum s3_operation operation = s3_request_operation(context->request);
-    bool uploads = operation == S3_OP_PUT_OBJECT || operation == S3_OP_CREATE_MULTIPART_UPLOAD ||
-                   operation == S3_OP_COMPLETE_MULTIPART_UPLOAD ||
-                   operation == S3_OP_ABORT_MULTIPART_UPLOAD;
-    return imported_is_permitted(context) && has_repair_header(context) &&
-           (operation == S3_OP_UPLOAD_PART || (uploads && imported_is_requested(context)));
-}
-
-static enum s3_error admit(struct io *io, struct context *context)
+static enum s3_error admit(struct context *context)
 {
     if (!imported_is_permitted(context))
         return S3_FAIL_SAY(&context->failure, S3_ACCESS_DENIED,
@@ -50,15 +34,10 @@ static enum s3_error admit(struct io *io, struct context *context)
     if (!is_valid)
         return s3_fail_argument(&context->failure, ORIGIN, origin,
                                 "The origin must be 1 to 64 visible ASCII characters.");
-    uint32_t level = 0;
-    TRY(s3_error_from(meta_feature_level(io, context->gateway->options.meta, &level),
-                      "feature level"));
-    if (!level_has(level, FEATURE_IMPORTS))
+    /* Ignoring it would add a version where the caller means to replace one. */
+    if (s3_request_header(context->request, ORIGIN "-repair").data != NULL)
         return S3_FAIL_SAY(&context->failure, S3_INVALID_REQUEST,
-                           "Imports need format version 8; finish the upgrade first.");
-    if (has_repair_header(context) && !level_has(level, FEATURE_IMPORT_REPAIR))
-        return S3_FAIL_SAY(&context->failure, S3_INVALID_REQUEST,
-                           "Repairs need format version 12; finish the upgrade first.");
+                           "Only a server of 0.12.0 to 0.14.0 can repair an import.");
     return S3_OK;
 }
 
@@ -83,10 +62,8 @@ enum s3_error imported_probe(struct io *io, struct context *context)
 {
     if (!imported_is_requested(context))
         return S3_OK;
-    TRY(admit(io, context));
+    TRY(admit(context));
     TRY(note_outcome(io, context));
-    if (has_repair_header(context))
-        exchange_header_text(context->exchange, ORIGIN "-repair", "1");
     struct policy_rules rules = {0};
     TRY(s3_error_from(policy_rules_find(io, context->gateway->options.meta, &rules),
                       "policy dialect"));
@@ -96,11 +73,11 @@ enum s3_error imported_probe(struct io *io, struct context *context)
     return S3_OK;
 }
 
-enum s3_error imported_add_origin(struct io *io, struct context *context, struct bytes *attributes)
+enum s3_error imported_add_origin(struct context *context, struct bytes *attributes)
 {
     if (!imported_is_requested(context))
         return S3_OK;
-    TRY(admit(io, context));
+    TRY(admit(context));
     return attributes_add(attributes, ORIGIN, s3_request_header(context->request, ORIGIN));
 }
 
@@ -122,7 +99,7 @@ enum s3_error imported_conditions(struct io *io, struct context *context,
 {
     if (!imported_is_requested(context))
         return S3_OK;
-    TRY(admit(io, context));
+    TRY(admit(context));
     if (conditions->kind != CONDITION_NONE || conditions->modified_ms != 0 || conditions->has_bytes)
         return S3_FAIL_SAY(&context->failure, S3_INVALID_REQUEST,
                            "An import cannot have other conditions.");
@@ -138,17 +115,15 @@ enum s3_error imported_conditions(struct io *io, struct context *context,
                                 "The modification time is missing or in the future.");
     TRY(read_predecessor(context, &import));
     import.is_null = is_null == 1;
-    import.is_repair = has_repair_header(context);
     *conditions = (struct write_conditions){.kind = CONDITION_IMPORT, .import = import};
     return S3_OK;
 }
 
-enum s3_error imported_report_origin(struct io *io, struct context *context,
-                                     const struct object *object)
+enum s3_error imported_report_origin(struct context *context, const struct object *object)
 {
     if (!imported_is_requested(context))
         return S3_OK;
-    TRY(admit(io, context));
+    TRY(admit(context));
     struct slice origin = attributes_find(object->attributes, ORIGIN);
     if (origin.bytes > 0 && object->is_marker)
         s3_failure_add(&context->failure, "ImportOrigin", origin);
@@ -157,12 +132,11 @@ enum s3_error imported_report_origin(struct io *io, struct context *context,
     return S3_OK;
 }
 
-enum s3_error imported_check_upload(struct io *io, struct context *context,
-                                    const struct upload *upload)
+enum s3_error imported_check_upload(struct context *context, const struct upload *upload)
 {
     if (!imported_is_requested(context))
         return S3_OK;
-    TRY(admit(io, context));
+    TRY(admit(context));
     if (attributes_find(upload->attributes, ORIGIN).bytes == 0)
         return S3_FAIL(S3_PRECONDITION_FAILED, "the upload was not begun by an import");
     return S3_OK;

@@ -114,7 +114,7 @@ enum s3_error multipart_abort(struct io *io, struct context *context)
     if (imported_is_requested(context) || initiated.data != NULL) {
         AUTO(upload) upload = NULL;
         TRY(multipart_find(io, context, &upload));
-        TRY(imported_check_upload(io, context, upload));
+        TRY(imported_check_upload(context, upload));
         TRY(abort_condition_check(initiated, upload->created_ms, &context->failure));
     }
     uint64_t id;

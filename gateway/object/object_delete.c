@@ -52,7 +52,7 @@ enum s3_error object_delete(struct io *io, struct context *context,
                            "An imported delete marker cannot name a version.");
     AUTO_VALUE(bytes) attributes = {.max = META_ATTRIBUTES_BYTES_MAX};
     TRY(imported_conditions(io, context, &conditions));
-    TRY(imported_add_origin(io, context, &attributes));
+    TRY(imported_add_origin(context, &attributes));
     conditions.import.marker_attributes = bytes_slice(&attributes);
     TRY(minio_names_keep_apart(io, context, deletion->key));
     storage_demand_begin(io, context->gateway->options.storage);

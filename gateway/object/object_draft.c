@@ -66,7 +66,7 @@ enum s3_error object_draft_read(struct io *io, struct context *context, struct o
     TRY(attributes_from_request(context, &draft->attributes));
     if (operation == S3_OP_POST_OBJECT)
         return S3_OK;
-    TRY(imported_add_origin(io, context, &draft->attributes));
+    TRY(imported_add_origin(context, &draft->attributes));
     draft->tags.max = TAGS_BYTES_MAX;
     return tag_set_from_header(context, &draft->tags);
 }

@@ -44,7 +44,7 @@ enum s3_error context_find_object(struct io *io, struct context *context, bool i
         return S3_FAIL(S3_NO_SUCH_KEY, "no such key");
     }
     TRY(s3_error_from(err, "object lookup"));
-    TRY(imported_report_origin(io, context, object));
+    TRY(imported_report_origin(context, object));
     if (object->is_marker)
         return refuse_marker(context, object, &ref);
     TRY(authorize_found(io, context, &ref, object));

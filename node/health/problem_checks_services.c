@@ -238,7 +238,7 @@ void check_imports(struct io *io, struct check *check)
         [IMPORT_OUTCOME_INCOMPLETE] = {"an import has left out data", NULL},
         [IMPORT_OUTCOME_UNCHECKED] =
             {"objects that 0.11.0 imported from MinIO's erasure sets may be damaged",
-             "keep MinIO's files, and run `shale import --repair DIR...`"},
+             "keep MinIO's files, and follow \"Imports by 0.11.0\" in docs/reference/releases.md"},
     };
     AUTO(setting_page) page = NULL;
     enum err err = import_notices_list(io, check->self->of.meta, &page);

@@ -152,8 +152,7 @@ static enum err read_block(struct part_reader *reader, uint32_t bytes)
     TRY(read_units(reader, &block, k));
     if (count_of(block.present) < k)
         return FAIL(ERR_CORRUPT, "only %u of %u shards are intact", count_of(block.present), k);
-    if (!reader->choice->ignores_parity)
-        TRY(check_parity(reader, &block));
+    TRY(check_parity(reader, &block));
     reader->rebuilt_count += count_of(block.present & ((1U << k) - 1)) < k;
     xl_block_reconstruct(k, block.units, block.present, block.unit_bytes);
     for (unsigned shard = 0; shard < k; shard++)

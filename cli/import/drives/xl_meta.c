@@ -93,8 +93,6 @@ static void read_field(struct decoder *in, struct xl_version *version)
         version->data_shards = (uint8_t)read_number(in, 1, XL_SHARDS_MAX);
     else if (slice_equal_text(name, "EcN"))
         version->parity_shards = (uint8_t)read_number(in, 0, XL_SHARDS_MAX);
-    else if (slice_equal_text(name, "EcIndex"))
-        version->index = (uint8_t)(read_number(in, 0, XL_SHARDS_MAX) - 1);
     else if (slice_equal_text(name, "EcDist"))
         read_distribution(in, version->distribution);
     else if (slice_equal_text(name, "EcBSize"))

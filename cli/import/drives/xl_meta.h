@@ -39,7 +39,6 @@ struct xl_version {
     /* The shard of each drive, by its position in the set; data shards come first. The entry's own
      * EcIndex is useless, because a copy in place overwrites it with that position. */
     uint8_t distribution[XL_SHARDS_MAX];
-    uint8_t index; /* EcIndex - 1; only for misread.h */
     uint32_t block_bytes;
     struct slice part_numbers, part_sizes, part_plain_sizes, part_etags;
     struct slice system, user; /* maps of MinIO's own metadata, and of HTTP headers */

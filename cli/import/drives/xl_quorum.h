@@ -23,7 +23,6 @@ struct xl_vote {
 struct xl_choice {
     const struct xl_version *version;
     bool is_lost;
-    bool ignores_parity; /* only for misread.h */
     /* By shard: the drive that has it and that drive's entry, or NULL. */
     const struct xl_vote *votes[XL_SHARDS_MAX];
     const struct xl_version *entries[XL_SHARDS_MAX];

@@ -13,7 +13,7 @@ enum import_outcome {
 enum { IMPORT_OUTCOME_COUNT = 4, IMPORT_SUBJECT_BYTES_MAX = 1024 };
 const char *import_outcome_name(enum import_outcome outcome);
 
-/* Subjects of unchecked imports that no repair settles, so only an operator removes them. */
+/* Subjects of unchecked imports whose remedy is not a comparison of the data. */
 #define IMPORT_SUBJECT_POLICIES "policies imported before 0.12.0"
 #define IMPORT_SUBJECT_PARITY "parity of the import by 0.11.0"
 
@@ -33,12 +33,3 @@ enum err import_notice_put(struct io *io, struct meta_client *meta, struct slice
                            enum import_outcome outcome);
 /* ERR_NOT_FOUND. */
 enum err import_notice_acknowledge(struct io *io, struct meta_client *meta, uint64_t id);
-
-/* The outcome of the empty subject is remembered, so that the search for such imports runs once.
- * ERR_NOT_FOUND: there is none yet. */
-enum err import_notice_find_earlier(struct io *io, struct meta_client *meta);
-/* Set it, unless there is one. */
-enum err import_notice_add_earlier(struct io *io, struct meta_client *meta,
-                                   enum import_outcome outcome);
-/* Whether a release before 0.12.0 has imported the version, or the one that it is a copy of. */
-bool import_is_earlier(const struct object *object);

@@ -8,7 +8,7 @@ from helpers.access_site import Request, allow, deny, running_site
 from helpers.console_client import send
 from helpers.importing import client_of, put_parts, run_import
 from helpers.minio_process import KEYS, error_of, running_minio, statement
-from helpers.minio_swap import read_or_error, start, swap, with_minio
+from helpers.minio_swap import read_or_error, swap, with_minio
 from helpers.names import unique
 from helpers.objects import keys_below, set_versioning
 from helpers.releases import release
@@ -219,7 +219,7 @@ def application(s3, bucket, ids):
 
 
 @with_minio
-@pytest.mark.parametrize("way", ["swap", "swap by 0.11.0", "network"])
+@pytest.mark.parametrize("way", ["swap", "network"])
 def test_an_application_sees_what_it_saw_on_minio(way, new_server, tmp_path):
     with running_minio(tmp_path / "minio") as minio:
         expected = list(application(minio.s3, "control", prepare(minio, "control")))
@@ -232,11 +232,8 @@ def test_an_application_sees_what_it_saw_on_minio(way, new_server, tmp_path):
     assert expected[0][:2] == [b"0", b"1"] and expected[-1] == 4 * [403]
     if way != "network":
         server = new_server(tmp_path / "minio/data")
-    if way == "swap by 0.11.0":
-        server.wrapper = release(11)
-        start(server, "on").stop()
     s3 = server.client() if way == "network" else swap(server)
-    assert eventually(lambda: read_or_error(s3, "app", "/uploads/photo") == b"photo", 60)  # the upgrade is complete
+    assert eventually(lambda: read_or_error(s3, "app", "/uploads/photo") == b"photo", 60)
     assert list(application(s3, "app", ids)) == expected
 
 

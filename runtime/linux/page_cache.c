@@ -4,9 +4,7 @@
 #include "reactor.h"
 #include <errno.h>
 #include <pthread.h>
-#include <sys/prctl.h>
 #include <sys/syscall.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 /* Headers before Linux 6.5 lack it. The distance is the same on every architecture. */
@@ -15,25 +13,10 @@ enum { CACHESTAT = SYS_io_uring_setup + 26 };
 static bool is_available;
 static bool nowait_starts_no_io; /* from Linux 6.12 on, RWF_NOWAIT begins to read missing pages */
 
-static bool has_cachestat(void)
-{
-    return syscall(CACHESTAT, -1, NULL, NULL, 0) != 0 && errno == EBADF;
-}
-
-/* A seccomp filter may kill the caller, as the systemd unit of earlier releases does. */
 static void probe(void)
 {
     nowait_starts_no_io = kernel_is_older_than("6.12");
-    if (prctl(PR_GET_SECCOMP) == 0) {
-        is_available = has_cachestat();
-        return;
-    }
-    pid_t child = fork();
-    if (child == 0)
-        _exit(prctl(PR_SET_DUMPABLE, 0) == 0 && has_cachestat() ? 0 : 1);
-    int status = -1;
-    is_available =
-        child > 0 && TEMP_FAILURE_RETRY(waitpid(child, &status, 0)) == child && status == 0;
+    is_available = syscall(CACHESTAT, -1, NULL, NULL, 0) != 0 && errno == EBADF;
 }
 
 void page_cache_init(void)

@@ -12,10 +12,10 @@ from helpers.wire import request
 
 KIB, MIB = 1 << 10, 1 << 20
 CACHESTAT = 451
-# Load the call's number; kill the process if it is cachestat; allow the rest.
-KILLING_FILTER = f"""
+# Load the call's number; fail with EPERM if it is cachestat; allow the rest.
+REFUSING_FILTER = f"""
 import ctypes, os, struct, sys
-rules = [(0x20, 0, 0, 0), (0x15, 0, 1, {CACHESTAT}), (6, 0, 0, 0x80000000), (6, 0, 0, 0x7FFF0000)]
+rules = [(0x20, 0, 0, 0), (0x15, 0, 1, {CACHESTAT}), (6, 0, 0, 0x50001), (6, 0, 0, 0x7FFF0000)]
 code = ctypes.create_string_buffer(b"".join(struct.pack("HBBI", *rule) for rule in rules))
 prctl = ctypes.CDLL(None).prctl
 assert prctl(38, 1, 0, 0, 0) == 0 and prctl(22, 2, struct.pack("HP", len(rules), ctypes.addressof(code)), 0, 0) == 0
@@ -78,6 +78,6 @@ def test_a_piece_that_lacks_a_few_pages_is_completed(new_server, noise):
 
 def test_a_seccomp_filter_may_forbid_the_question(new_server, noise):
     server = new_server()
-    server.wrapper = [sys.executable, "-c", KILLING_FILTER]
+    server.wrapper = [sys.executable, "-c", REFUSING_FILTER]
     store_uncached(server.start(), noise[:MIB])
     assert request(server, "GET", "bucket", "key").body == noise[:MIB]

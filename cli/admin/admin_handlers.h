@@ -38,7 +38,7 @@ admin_run_fn admin_imports, admin_imports_acknowledge;
 admin_run_fn admin_kms_status, admin_kms_key, admin_kms_rewrap, admin_kms_generate;
 /* The line of `shale admin status` for a response to GET /kms. Prints nothing for NULL, or while
  * encryption is unused. Returns ADMIN_CARE if an operator must act. */
-int admin_kms_summarize(const json_t *answer, FILE *out);
+void admin_kms_summarize(const json_t *answer, FILE *out);
 
 /* --- admin_limits_command.c --- */
 

@@ -54,21 +54,20 @@ static bool has_expiring_token(const json_t *answer)
     return false;
 }
 
-int admin_kms_summarize(const json_t *answer, FILE *out)
+void admin_kms_summarize(const json_t *answer, FILE *out)
 {
     if (has_expiring_token(answer) && !is_in_state(answer, "error")) {
         fputs("keys    a Vault token expires soon; see `shale admin kms status`\n", out);
-        return ADMIN_CARE;
+        return;
     }
     if (answer == NULL || is_in_state(answer, "unused"))
-        return 0;
+        return;
     bool needs_care = is_in_state(answer, "error") || is_in_state(answer, "changing");
     fprintf(out, "keys    %s; %s", explain_state(answer),
             needs_care ? "see `shale admin kms status`" : "master key: ");
     if (!needs_care)
         print_master(json_object_get(answer, "master_key"), out);
     fputc('\n', out);
-    return needs_care ? ADMIN_CARE : 0;
 }
 
 static const char *host_name(const json_t *host)

@@ -26,9 +26,8 @@ static bool is_fast(const json_t *class)
 }
 
 /* `is_full`: with the compression, and the drives if any class uses the fast ones. */
-static int show_classes(const json_t *classes, bool is_full, FILE *out)
+static int show_classes(const json_t *classes, bool shows_compression, FILE *out)
 {
-    bool shows_compression = is_full && json_object_get(json_array_get(classes, 0), "compression");
     bool shows_drives = false;
     for (size_t i = 0; i < json_array_size(classes); i++)
         shows_drives |= is_fast(json_array_get(classes, i));

@@ -190,11 +190,10 @@ int admin_rebalance_repair_share(struct admin_run *run)
     return post(run, target, show_repair_share);
 }
 
-/* Restarts, elections and older hosts behind a load balancer are waited out, but a wrong address
- * or password is not. */
+/* Restarts and elections are waited out, but a wrong address or password is not. */
 static bool may_pass(unsigned http_status, bool was_reached)
 {
-    return http_status == 503 || ((http_status == 0 || http_status == 404) && was_reached);
+    return http_status == 503 || (http_status == 0 && was_reached);
 }
 
 /* Returns 0 once nothing remains to be moved, and ADMIN_CARE after run->timeout_s. */

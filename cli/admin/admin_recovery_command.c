@@ -21,14 +21,11 @@ static void print_replica(FILE *out, const json_t *replica)
     fputs(json_is_true(json_object_get(replica, "accepted")) ? " (loss accepted)\n" : "\n", out);
 }
 
-/* A server of an earlier release does not report it. */
 static void print_fencing(FILE *out, const json_t *fencing)
 {
     const json_t *acceptors = json_object_get(fencing, "acceptors");
     size_t index = 0;
     json_t *acceptor = NULL;
-    if (fencing == NULL)
-        return;
     if (!json_is_true(json_object_get(fencing, "fenced"))) {
         fputs("fencing: only on contact: ", out);
         print_field(out, fencing, "reason");

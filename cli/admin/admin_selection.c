@@ -41,7 +41,7 @@ json_t *admin_select(const struct admin_selection *selection, const char *noun, 
                 (void)json_array_remove(list, k - 1); /* it exists */
         }
         count += json_array_size(list);
-        (void)json_object_set(selected, selection->lists[i], list); /* an older host may lack it */
+        (void)json_object_set(selected, selection->lists[i], list); /* fails for an absent list */
     }
     if (count > 0)
         return json_incref(selected);

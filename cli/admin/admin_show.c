@@ -73,16 +73,10 @@ static size_t count_with_single_role(const json_t *hosts, const char *role)
     return count;
 }
 
-/* Releases before format version 11 report only their format. */
-static void cell_version(struct table *table, const json_t *process)
+static void cell_version(struct table *table, const json_t *version)
 {
-    uint64_t format = number_of(process, "format_version");
-    if (text_of(process, "version")[0] != '\0')
-        table_add(table, "%s", text_of(process, "version"));
-    else if (format > 0)
-        table_add(table, "format %" PRIu64, format);
-    else
-        table_add(table, "unknown");
+    table_add(table, "%s",
+              json_string_length(version) > 0 ? json_string_value(version) : "unknown");
 }
 
 static void cell_duration(struct table *table, const json_t *seconds)
@@ -97,7 +91,7 @@ static void show_gateways(const json_t *gateways, FILE *out)
         {"GATEWAY", "name", cell_text},
         {"UPTIME", "seconds", cell_duration},
         {"ID", "id", cell_text},
-        {"VERSION", NULL, cell_version},
+        {"VERSION", "version", cell_version},
         {0},
     };
     if (json_array_size(gateways) == 0)
@@ -160,7 +154,7 @@ int admin_show_hosts(const json_t *answer, FILE *out)
                                                : "");
         table_add(&table, "%s", text_of(host, "zone"));
         table_add(&table, "%s", text_of(host, "rack"));
-        cell_version(&table, host);
+        cell_version(&table, json_object_get(host, "version"));
         table_add(&table, "%s", text_of(host, "trouble"));
     }
     table_print(&table, out);
@@ -170,7 +164,6 @@ int admin_show_hosts(const json_t *answer, FILE *out)
                : status;
 }
 
-/* NULL if the server is of a release that does not assess redundancy. */
 static const json_t *assessment_in(const json_t *answer, const char *subject)
 {
     return json_object_get(json_object_get(answer, "redundancy"), subject);
@@ -231,8 +224,6 @@ int admin_show_repair(const json_t *answer, FILE *out)
 static int show_assessments(const json_t *answer, bool with_data, FILE *out)
 {
     int status = 0;
-    if (assessment_in(answer, "metadata") == NULL)
-        return 0;
     const json_t *tiers = assessment_in(answer, "tiers");
     if (with_data && tiers == NULL) {
         fprintf(out, "data    ");
@@ -354,25 +345,18 @@ static void fill_drives(const json_t *answer, struct table *table, struct drives
     add_drives(json_object_get(answer, "others"), NULL, table, sum);
 }
 
-static int show_unknown_drives(const json_t *answer, FILE *out)
-{
-    uint64_t hosts = number_of(answer, "unknown_hosts");
-    if (hosts > 0)
-        fprintf(out,
-                "unknown whether drives have failed on %" PRIu64 " host%s that did not respond\n",
-                hosts, hosts == 1 ? "" : "s");
-    return hosts > 0;
-}
-
 int admin_show_drives(const json_t *answer, FILE *out)
 {
     AUTO_VALUE(table) table = {.columns = DRIVE_COLUMNS};
     struct drives_sum sum = {0};
     fill_drives(answer, &table, &sum);
     table_print(&table, out);
-    if (show_unknown_drives(answer, out) != 0)
-        return 1;
-    return sum.ok == sum.count ? 0 : 1;
+    uint64_t hosts = number_of(answer, "unknown_hosts");
+    if (hosts > 0)
+        fprintf(out,
+                "unknown whether drives have failed on %" PRIu64 " host%s that did not respond\n",
+                hosts, plural(hosts));
+    return hosts == 0 && sum.ok == sum.count ? 0 : 1;
 }
 
 /* --- all in short --- */
@@ -517,25 +501,6 @@ int admin_show_problems(const json_t *answer, FILE *out)
     return show_problems(answer, NULL, out);
 }
 
-/* A server of 0.11 or earlier has no list of problems. Returns whether it needs attention. */
-static bool show_legacy_problems(const json_t *answer, FILE *out)
-{
-    const json_t *cluster = json_object_get(answer, "cluster");
-    const json_t *actions = json_object_get(cluster, "actions");
-    const json_t *hosts = json_object_get(cluster, "hosts");
-    show_line("warning", text_of(cluster, "warning"), out);
-    for (size_t i = 0; i < json_array_size(actions); i++)
-        show_line("action", json_string_value(json_array_get(actions, i)), out);
-    show_rebalance_step(cluster, json_object_get(answer, "rebalance"), out);
-    show_next_steps(cluster, out);
-    for (size_t i = 0; i < json_array_size(hosts); i++) {
-        if (!is_here(json_array_get(hosts, i)))
-            return true;
-    }
-    return json_array_size(actions) > 0 ||
-           number_of(json_object_get(cluster, "data"), "degraded_blocks") > 0;
-}
-
 /* The offline hosts of which no drive is listed. */
 static size_t count_unlisted_hosts(const json_t *cluster, const json_t *drives)
 {
@@ -607,17 +572,7 @@ static bool is_repair_idle(const json_t *cluster)
            number_of(data, "repairing_volumes") == 0;
 }
 
-static void show_writes(const json_t *cluster, FILE *out)
-{
-    const json_t *writes = json_object_get(cluster, "write_state");
-    if (writes == NULL) /* 0.12 or earlier */
-        show_line("writes", text_of(cluster, "writes"), out);
-    else if (!has_text(writes, "state", "ok"))
-        show_line("writes", text_of(writes, "message"), out);
-}
-
-/* Returns the exit status for a server that has no list of problems. */
-static int show_summary(const json_t *answer, FILE *out)
+static void show_summary(const json_t *answer, FILE *out)
 {
     const json_t *cluster = json_object_get(answer, "cluster");
     const json_t *drives = json_object_get(answer, "drives");
@@ -629,41 +584,34 @@ static int show_summary(const json_t *answer, FILE *out)
         show_hosts_in_short(cluster, out);
     fill_drives(drives, &table, &sum);
     show_drives_in_short(&sum, unlisted_hosts, out);
-    int legacy_status = sum.ok != sum.count;
-    if (json_object_get(cluster, "health") == NULL)
-        legacy_status |= show_unknown_drives(drives, out);
     if (json_object_get(answer, "capacity") == NULL && may_lack_metadata(cluster))
         show_line("space", "UNKNOWN", out);
     show_capacity(json_object_get(answer, "capacity"), unlisted_hosts > 0 || sum.lacks_size, out);
-    legacy_status |= show_assessments(cluster, true, out);
+    (void)show_assessments(cluster, true, out); /* the problems decide the exit status */
     const char *moves = text_of(rebalance, "state");
     if (!is_repair_idle(cluster)) {
         fputs("repair  ", out);
-        int repair = show_repair(
-            cluster, strcmp(moves, "paused") == 0 || strcmp(moves, "blocked") == 0, out);
-        legacy_status |= assessment_in(cluster, "data") == NULL ? repair : 0;
+        (void)show_repair(cluster, strcmp(moves, "paused") == 0 || strcmp(moves, "blocked") == 0,
+                          out);
     }
     if (strcmp(moves, "blocked") != 0 || !may_lack_metadata(cluster)) /* it names a remedy too */
         admin_rebalance_summarize(rebalance, out);
     admin_targets_summarize(cluster, out);
     admin_upgrade_summarize(json_object_get(answer, "upgrade"), out);
-    legacy_status |= admin_kms_summarize(json_object_get(answer, "kms"), out);
+    admin_kms_summarize(json_object_get(answer, "kms"), out);
     show_saturated(json_object_get(drives, "drives"), "this host", out);
     show_saturated(json_object_get(drives, "others"), NULL, out);
-    show_writes(cluster, out);
-    return legacy_status;
+    const json_t *writes = json_object_get(cluster, "write_state");
+    if (!has_text(writes, "state", "ok"))
+        show_line("writes", text_of(writes, "message"), out);
 }
 
 int admin_show_status(const json_t *answer, FILE *out)
 {
     const json_t *cluster = json_object_get(answer, "cluster");
-    if (json_object_get(cluster, "health") == NULL) {
-        int status = show_summary(answer, out);
-        return show_legacy_problems(answer, out) ? ADMIN_CARE : status;
-    }
     int status = show_problems(cluster, json_object_get(answer, "rebalance"), out);
     fputs(has_text(cluster, "health", "ok") ? "status  healthy\n" : "\n", out);
-    (void)show_summary(answer, out); /* the problems decide */
+    show_summary(answer, out);
     return status;
 }
 

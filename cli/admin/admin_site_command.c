@@ -251,7 +251,7 @@ int admin_site_switch(struct admin_run *run)
 {
     if (run->dry_run)
         return admin_get(run, "/site/unshared", show_switch_plan);
-    /* An older server has no such list, and the switch explains any other refusal. */
+    /* If the list is refused, the switch explains why. */
     json_auto_t *unshared = admin_try_get(run, "/site/unshared", &(unsigned){0});
     if (json_array_size(json_object_get(unshared, "buckets")) > 0)
         show_unshared(unshared, stderr);
@@ -299,16 +299,13 @@ static void warn_of_promotion(const struct admin_run *run, const json_t *site, F
 
 static void show_cancel_obstacle(const json_t *site, FILE *out)
 {
-    const json_t *obstacle = json_object_get(site, "cancel_obstacle");
-    if (json_is_null(obstacle))
+    if (json_is_null(json_object_get(site, "cancel_obstacle")))
         fputs("`site cancel` can undo this promotion until the sites have contact.\n", out);
     else
-        fprintf(out, "This promotion cannot be cancelled: %s.\n",
-                obstacle != NULL ? text_of(site, "cancel_obstacle")
-                                 : "this host runs release 0.13.0 or an earlier one");
+        fprintf(out, "This promotion cannot be cancelled: %s.\n", text_of(site, "cancel_obstacle"));
 }
 
-/* A plain promotion must not depend on the preview, which an older server lacks. */
+/* A plain promotion must not depend on the preview. */
 static int preview_promotion(struct admin_run *run, const json_t *site, json_t **out_points)
 {
     FILE *out = run->dry_run && !run->json ? stdout : stderr;
@@ -352,10 +349,8 @@ int admin_site_promote(struct admin_run *run)
                   "dry_run", admin_switch(run->dry_run));
     if (!run->dry_run)
         return change(run, target, "primary");
-    /* A server of 0.13.0 lacks this field, and cannot tell whether it would refuse. */
     json_auto_t *unchanged = NULL;
-    if (json_object_get(site, "can_cancel_promotion") != NULL || has_role(site, "none"))
-        TRY(admin_ask(run, "POST", target, &unchanged));
+    TRY(admin_ask(run, "POST", target, &unchanged));
     return admin_show(run, TAKE(points), show_dry_run);
 }
 

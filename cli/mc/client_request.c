@@ -17,13 +17,6 @@ enum err client_try(struct io *io, struct client *client, struct remote_request 
     for (unsigned attempt = 1;; attempt++) {
         AUTO_STRING region = mem_format("%s", client->service.region);
         enum err err = remote_call(io, remote, &request);
-        if (err == ERR_INVALID && remote->status == 400 && strcmp(request.method, "HEAD") == 0) {
-            /* Release 0.12.0 names its region only in a response with a body. */
-            struct remote_request probe = {
-                .method = "GET", .bucket = request.bucket, .query = "max-keys=0"};
-            (void)remote_call(io, remote, &probe); /* the next request reports any error */
-            err = remote_call(io, remote, &request);
-        }
         if (err != ERR_IO || attempt == ATTEMPTS_MAX)
             return err;
         if (remote->status == 503)

@@ -104,15 +104,14 @@ export interface TierCapacity extends Space {
 
 /** Of the ordinary drives. */
 export interface Capacity extends Space {
-  /** Of all blocks, without parity. A host of 0.13 does not send them. */
-  stored_bytes?: number;
-  saved_bytes?: number;
+  /** Of all blocks, without parity. */
+  stored_bytes: number;
+  saved_bytes: number;
   /** Only with fast drives. */
   tiers?: Record<Tier, TierCapacity>;
 }
 
-/** During an upgrade, a host of 0.11 may respond, which lists no problems. */
-export interface Cluster extends Partial<Problems> {
+export interface Cluster extends Problems {
   /** The first is the one that responded, unless a gateway did. */
   hosts: Host[];
   gateways?: { id: string; name: string; self: boolean }[] | null;
@@ -122,8 +121,7 @@ export interface Cluster extends Partial<Problems> {
     repairing_volumes: number;
     seconds_left: number | null;
   } | null;
-  /** A host of 0.12 does not send it. */
-  write_state?: { state: "ok" | "degraded" | "refused"; message: string; profile: string | null };
+  write_state: { state: "ok" | "degraded" | "refused"; message: string; profile: string | null };
   network?: Network;
   redundancy: Redundancy;
 }

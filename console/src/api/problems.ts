@@ -10,7 +10,7 @@ export interface Problem {
   message: string;
   /** null for a check that could not run because of the other problems. */
   remedy: string | null;
-  /** What clients notice. A host of 0.12 sends neither this nor the cause. */
+  /** What clients notice. */
   effect?: string | null;
   /** The code of the problem at its root. Roots come first. */
   caused_by?: string | null;

@@ -12,10 +12,9 @@ export interface ClassProfile {
   /** What an operator has set. */
   setting: string | null;
   host_failures: number;
-  /** A host of 0.13 does not send these three. */
-  drives?: Tier;
-  compression?: boolean;
-  compression_setting?: "on" | "off" | null;
+  drives: Tier;
+  compression: boolean;
+  compression_setting: "on" | "off" | null;
 }
 
 export interface ClassSetting {

@@ -102,7 +102,7 @@ export function ClusterPage({ route }: { route: Route }) {
         <div class="stack" hidden={error !== undefined}>
           <ProblemList
             key={tab.href}
-            of={{ health: cluster.health ?? "unknown", problems: cluster.problems ?? [] }}
+            of={cluster}
             open={tab.Content === Overview}
           />
           <tab.Content cluster={cluster} route={route} reload={reload} />

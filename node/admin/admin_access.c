@@ -10,7 +10,6 @@
 #include "gateway/external_identity.h"
 #include "gateway/permissions.h"
 #include "gateway/policy_submit.h"
-#include "meta/features.h"
 #include "meta/iterators.h"
 #include "node/credentials.h"
 #include "s3/web_token.h"
@@ -169,9 +168,6 @@ struct admin_result admin_set_dialect(struct io *io, const struct admin_call *ca
     enum err err = cluster_dialect_set(
         io, call->meta, slice_equal_text(admin_query_text(call->query, "dialect"), "minio"));
     gateway_forget_access(editor.gateway);
-    if (err == ERR_UNSUPPORTED)
-        return admin_failure(409, "set the dialect",
-                             FEATURE_REFUSAL("this needs", FEATURE_TENANCY));
     return result_of(&editor, err, NULL);
 }
 

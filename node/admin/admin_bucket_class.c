@@ -3,7 +3,6 @@
 
 #include "admin_json.h"
 #include "meta/class_names.h"
-#include "meta/features.h"
 
 /* ERR_NOT_FOUND: no such bucket. ERR_INVALID: no such class. */
 static enum err access_bucket(struct io *io, struct meta_client *meta,
@@ -38,9 +37,6 @@ static struct admin_result serve(struct io *io, const struct admin_call *call, c
             400, action,
             "no such class; use one of Amazon's names, such as STANDARD_IA, or add the class "
             "with `shale admin classes set`");
-    if (err == ERR_UNSUPPORTED)
-        return admin_failure(409, action,
-                             FEATURE_REFUSAL("storage classes need", FEATURE_STORAGE_CLASSES));
     return admin_failure_of(action, err);
 }
 

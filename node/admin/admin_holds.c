@@ -24,7 +24,7 @@ struct admin_result admin_release_holds(struct io *io, const struct admin_call *
 {
     uint64_t bytes = backup_runner_replica_holds(node_backup(call->node)).bytes;
     enum err err = meta_replica_holds_give_up(io, call->meta);
-    if (err != OK && err != ERR_UNSUPPORTED) { /* earlier format versions hold nothing */
+    if (err != OK) {
         return admin_failure(
             503, "release all held space",
             "%s; try again when `shale admin ranges` shows every range as available",

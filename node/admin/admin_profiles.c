@@ -6,7 +6,6 @@
 #include "admin_json.h"
 #include "base/mem.h"
 #include "meta/class_names.h"
-#include "meta/features.h"
 #include "storaged/profiles.h"
 #include "storaged/topology.h"
 
@@ -152,14 +151,6 @@ static enum err check_request(struct io *io, struct meta_client *meta, struct re
         request->compression.data == NULL)
         return reject(request, 400, "nothing to change; give a profile, drives or compression");
     TRY(read_setting(request, &wanted));
-    bool is_new_feature = wanted.fast || wanted.compression != COMPRESSION_AUTO;
-    enum err err =
-        meta_feature_require(io, meta, is_new_feature ? FEATURE_COMPRESSION : FEATURE_PROFILES);
-    if (err == ERR_UNSUPPORTED)
-        return reject(request, 409,
-                      "some hosts run an older release or have not been seen since the upgrade; "
-                      "finish the upgrade first");
-    TRY(err);
     return find_class(io, meta, request, wanted);
 }
 

@@ -22,7 +22,7 @@ static struct admin_result refuse_with(const struct admin_call *call, const char
                                        enum err err)
 {
     const char *obstacle = call->admin->readiness.reason;
-    if (err == ERR_UNSUPPORTED || err == ERR_OUTCOME_UNKNOWN)
+    if (err == ERR_OUTCOME_UNKNOWN)
         return admin_failure_of(action, err);
     return admin_failure(503, action, "the metadata is unavailable; %s",
                          obstacle[0] != '\0' ? obstacle : "try again when the cluster is ready");

@@ -55,7 +55,7 @@ static json_t *describe(struct node *node, const struct rebalance_status *status
 
 static struct admin_result refuse(const char *action, enum err err)
 {
-    if (err == ERR_UNSUPPORTED || err == ERR_OUTCOME_UNKNOWN)
+    if (err == ERR_OUTCOME_UNKNOWN)
         return admin_failure_of(action, err);
     return admin_failure(503, action,
                          "the coordinator does not respond; try again when the cluster is ready");

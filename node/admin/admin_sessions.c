@@ -25,10 +25,6 @@ struct admin_result admin_end_session(struct io *io, struct node *node,
         return admin_error(409,
                            "cannot revoke the session: too many are revoked already; remove the "
                            "key that requested it, or disable its user");
-    if (err == ERR_UNSUPPORTED)
-        return admin_error(409,
-                           "cannot revoke the session: this needs format version 11; finish the "
-                           "upgrade, or remove the key that requested it");
     return admin_error(503, "cannot revoke the session: the metadata is unavailable; retry when "
                             "the cluster has a quorum");
 }

@@ -1,7 +1,6 @@
 /* What the routes of snapshots share; see admin_snapshots.h. */
 #include "admin_snapshots.h"
 
-#include "meta/features.h"
 #include "meta/lost_found_bucket.h"
 
 struct snapshot_request snapshot_request_of(struct io *io, const struct admin_call *call,
@@ -39,7 +38,6 @@ void snapshot_request_fail(struct snapshot_request *request, enum err err)
 
 static enum err load(struct io *io, struct snapshot_request *request)
 {
-    TRY(meta_feature_require(io, request->meta, FEATURE_SNAPSHOTS));
     TRY(meta_bucket_find(io, request->meta, admin_query_text(request->query, "bucket"),
                          &request->bucket));
     return meta_snapshot_list(io, request->meta, request->bucket.id, &request->list);

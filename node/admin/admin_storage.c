@@ -264,8 +264,6 @@ struct admin_result admin_acknowledge_drive(struct io *io, const struct admin_ca
         return admin_error(404, "no attached drive has this ID");
     if (err == ERR_FENCED)
         return admin_failure(409, action, "the drive is offline; see `shale admin status`");
-    if (err == ERR_UNSUPPORTED)
-        return admin_failure(409, action, "the drive's host does not count errors; upgrade it");
     if (err != OK)
         return admin_failure(503, action, "%s; try again", err_text(err));
     return admin_ok(json_pack("{s:b}", "acknowledged", 1));

@@ -3,7 +3,6 @@
 
 #include "admin_json.h"
 #include "base/mem.h"
-#include "meta/features.h"
 #include "tenancy.h"
 
 enum { BODY_BYTES_MAX = 128 << 10, ATTEMPTS_MAX = 8, NAME_BYTES_MAX = 63 };
@@ -43,7 +42,6 @@ static const char *read_texts(const struct admin_query *query, json_t *texts)
 static enum err run(struct tenancy *tenancy, operation_fn *operation,
                     const struct tenancy_request *request, json_t **out_result)
 {
-    TRY(meta_feature_require(tenancy->io, tenancy->meta, FEATURE_TENANCY));
     enum err err = ERR_PRECONDITION;
     for (unsigned attempt = 0; attempt < ATTEMPTS_MAX && err == ERR_PRECONDITION; attempt++) {
         tenancy->reason = NULL;

@@ -144,9 +144,6 @@ static struct admin_result respond_bucket(struct io *io, struct node *node, stru
         return admin_ok(describe(&report, &space,
                                  upload_search_run(io, &search, node_meta_client(node), &report)));
     }
-    if (change != NULL && err == ERR_UNSUPPORTED)
-        return admin_failure(
-            409, action, "quotas need format version 6; upgrade all hosts and bring them online");
     if (change != NULL && err == ERR_PRECONDITION)
         return admin_failure(
             409, action,

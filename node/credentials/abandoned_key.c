@@ -5,7 +5,6 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "meta/events.h"
-#include "meta/features.h"
 #include "meta/iterators.h"
 #include "meta/settings.h"
 #include "runtime/deadline.h"
@@ -19,16 +18,12 @@ enum { TEXT_BYTES_MAX = 16 << 10 };
 enum err abandoned_key_record(struct io *io, struct meta_client *meta)
 {
     AUTO_VALUE(access_iterator) keys = {.client = meta, .kind = ACCESS_KEY};
-    uint32_t level = 0;
     while (access_iterator_next(io, &keys)) {
         if (keys.value.bytes > 0) /* root's has no user */
             log_warn("credentials: an access key is lost with the seal key access_key=%.*s",
                      SLICE_PRINT(keys.name));
     }
     TRY(keys.err);
-    TRY(meta_feature_level(io, meta, &level));
-    if (!level_has(level, FEATURE_ABANDONED_KEY))
-        return OK;
     return meta_setting_put(io, meta, SETTING_ABANDONED_KEY, 0, NULL, SLICE_LITERAL("\1"));
 }
 

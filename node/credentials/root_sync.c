@@ -70,8 +70,7 @@ enum err root_sync_revoke(struct io *io, struct meta_client *meta, const uint8_t
     bool is_full = before.bytes + sizeof fingerprint > META_SETTING_BYTES_MAX;
     bytes_append(&after, slice_skip(bytes_slice(&before), is_full ? sizeof fingerprint : 0));
     bytes_append(&after, slice_of(fingerprint, sizeof fingerprint));
-    err = meta_setting_put(io, meta, SETTING_REVOKED_ROOTS, 0, NULL, bytes_slice(&after));
-    return err == ERR_UNSUPPORTED ? OK : err; /* below feature level 5 there is no record */
+    return meta_setting_put(io, meta, SETTING_REVOKED_ROOTS, 0, NULL, bytes_slice(&after));
 }
 
 /* The variables name revoked credentials, and this host was not configured with the current ones
@@ -121,7 +120,6 @@ enum err root_sync_examine(struct io *io, struct root_sync *sync, const uint8_t 
     return OK;
 }
 
-/* ERR_UNSUPPORTED until the cluster reaches feature level 5. */
 static enum err record_fingerprint(struct io *io, const struct root_sync *sync)
 {
     bool same = false;

@@ -5,7 +5,6 @@
 #include "base/mem.h"
 #include "gateway/delegation.h"
 #include "mc_call.h"
-#include "meta/features.h"
 #include "node/credentials.h"
 #include "s3/date.h"
 
@@ -121,16 +120,6 @@ static void complete_pair(struct io *io, json_t *body)
     OPENSSL_cleanse(&random, sizeof random);
 }
 
-/* A request without settings stays empty, because only that form needs no admin rights. */
-static void mark_service_account(struct mc_call *call, json_t *body)
-{
-    uint32_t level = 0;
-    if (json_object_size(body) > 0 &&
-        mc_found(call, meta_feature_level(call->io, node_meta_client(call->admin->node), &level)) &&
-        level_has(level, FEATURE_DELEGATION))
-        (void)json_object_set_new(body, "service_account", json_true());
-}
-
 json_t *mc_add_key(struct mc_call *call)
 {
     struct settings settings = {0};
@@ -149,7 +138,9 @@ json_t *mc_add_key(struct mc_call *call)
     if (json_is_false(json_object_get(body, "disabled")))
         (void)json_object_del(body, "disabled"); /* the default must not need admin rights */
     complete_pair(call->io, body);
-    mark_service_account(call, body);
+    /* A request without settings stays empty, because only that form needs no admin rights. */
+    if (json_object_size(body) > 0)
+        (void)json_object_set_new(body, "service_account", json_true());
     AUTO_STRING text = json_object_size(body) > 0 ? json_dumps(body, JSON_COMPACT) : NULL;
     AUTO_STRING target = mc_target("/access/key", "user", user, NULL);
     if (!mc_permit(call, "POST", target, slice_of_text(text)) || !mc_permit_secret(call, user, ""))

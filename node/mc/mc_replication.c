@@ -4,7 +4,6 @@
 #include "base/mem.h"
 #include "base/secret_file.h"
 #include "gateway/replication_rules.h"
-#include "meta/features.h"
 #include "s3/json_fields.h"
 
 #define HEALTH_CHECK_OF_MC_NS INT64_C(60000000000)
@@ -40,15 +39,10 @@ static void apply_annotation(const struct replication_target *target, json_t *fi
     }
 }
 
-/* `updated` is NULL for a new target. Returns NULL until an upgrade is complete. */
+/* `updated` is NULL for a new target. */
 static char *make_annotation(struct mc_call *call, const json_t *body,
                              const struct replication_target *updated)
 {
-    uint32_t level = 0;
-    if (!mc_found(call,
-                  meta_feature_level(call->io, node_meta_client(call->admin->node), &level)) ||
-        !level_has(level, FEATURE_TARGET_ANNOTATIONS))
-        return NULL;
     json_auto_t *given =
         json_pack("{s:s, s:s, s:s, s:b, s:I}", "endpoint", mc_text(body, "endpoint"), "region",
                   mc_text(body, "region"), "path", mc_text(body, "path"), "disableProxy",
@@ -243,7 +237,7 @@ static void post_settings(struct mc_call *call, const char *request, const json_
     const json_t *keys = json_object_get(body, "credentials");
     const char *region = mc_text(body, "region");
     AUTO_STRING annotation = make_annotation(call, body, updated);
-    json_auto_t *fields = json_pack("{s:s*}", "annotation", annotation);
+    json_auto_t *fields = json_pack("{s:s}", "annotation", annotation);
     if (updated == NULL || is_given(call, "creds"))
         (void)json_object_update_new(fields, json_pack("{s:s, s:s, s:s*}", "access_key",
                                                        mc_text(keys, "accessKey"), "secret_key",

@@ -1,4 +1,5 @@
 /* `shale admin limits`. */
+#include "admin_columns.h"
 #include "admin_handlers.h"
 
 #include "base/choice.h"
@@ -9,41 +10,38 @@
 #include <inttypes.h>
 #include <string.h>
 
-static void add_row(struct table *table, const json_t *entry)
+static void cell_requests(struct table *table, const json_t *requests)
 {
-    char size[TABLE_SIZE_BYTES];
-    const char *kind = json_string_value(json_object_get(entry, "kind"));
-    const char *name = json_string_value(json_object_get(entry, "name"));
-    uint64_t requests = (uint64_t)json_integer_value(json_object_get(entry, "requests"));
-    uint64_t bytes = (uint64_t)json_integer_value(json_object_get(entry, "bytes"));
-    table_add(table, "%s", kind != NULL ? kind : "-");
-    table_add(table, "%s", name != NULL ? name : "-");
-    if (requests != 0)
-        table_add(table, "%" PRIu64 "/s", requests);
-    else
-        table_add(table, "unlimited");
-    if (bytes != 0)
-        table_add(table, "%s/s", table_size(bytes, size));
+    uint64_t count = (uint64_t)json_integer_value(requests);
+    if (count != 0)
+        table_add(table, "%" PRIu64 "/s", count);
     else
         table_add(table, "unlimited");
 }
 
+static void cell_bandwidth(struct table *table, const json_t *rate)
+{
+    char size[TABLE_SIZE_BYTES];
+    uint64_t bytes = (uint64_t)json_integer_value(rate);
+    table_add(table, "%s%s", bytes != 0 ? table_size(bytes, size) : "unlimited",
+              bytes != 0 ? "/s" : "");
+}
+
 int admin_print_limits(const json_t *answer, FILE *out)
 {
-    static const char *const headings[] = {"KIND", "NAME", "REQUESTS", "BANDWIDTH"};
+    static const struct column columns[] = {
+        {"KIND", "kind", cell_text_or_dash},
+        {"NAME", "name", cell_text_or_dash},
+        {"REQUESTS", "requests", cell_requests},
+        {"BANDWIDTH", "bytes", cell_bandwidth},
+        {0},
+    };
     const json_t *entries = json_object_get(answer, "limits");
     if (entries != NULL && json_array_size(entries) == 0) {
         fputs("no bucket or user has a rate limit\n", out);
         return 0;
     }
-    AUTO_VALUE(table) table = {.columns = sizeof headings / sizeof headings[0]};
-    for (unsigned i = 0; i < table.columns; i++)
-        table_add(&table, "%s", headings[i]);
-    if (entries == NULL)
-        add_row(&table, answer);
-    for (size_t i = 0; i < json_array_size(entries); i++)
-        add_row(&table, json_array_get(entries, i));
-    table_print(&table, out);
+    columns_print(columns, entries != NULL ? entries : answer, out);
     return 0;
 }
 

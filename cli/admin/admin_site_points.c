@@ -1,6 +1,7 @@
 /* The commands for recovery points; see admin_site_command.h. */
 #include "admin_site_command.h"
 
+#include "admin_columns.h"
 #include "base/duration.h"
 #include "base/mem.h"
 #include "s3/json_fields.h"
@@ -166,24 +167,16 @@ static int read_changes(struct admin_run *run, const char *since, json_t *bucket
 
 static int show_changes(const json_t *bucket, FILE *out)
 {
-    static const char *const titles[] = {"UNTIL", "KIND", "SIZE", "VERSION", "ALIAS", "KEY"};
-    const json_t *changes = json_object_get(bucket, "changes");
-    AUTO_VALUE(table) table = {.columns = sizeof titles / sizeof titles[0]};
-    char size[TABLE_SIZE_BYTES];
-    for (unsigned i = 0; i < table.columns; i++)
-        table_add(&table, "%s", titles[i]);
-    for (size_t i = 0; i < json_array_size(changes); i++) {
-        const json_t *change = json_array_get(changes, i);
-        const char *alias = text_of(change, "alias");
-        table_add(&table, "%s", text_of(change, "time"));
-        table_add(&table, "%s", text_of(change, "kind"));
-        table_add(&table, "%s", table_size(number_of(change, "bytes"), size));
-        const char *id = text_of(change, "version_id");
-        table_add(&table, "%s", id[0] != '\0' ? id : "-");
-        table_add(&table, "%s", alias[0] != '\0' ? alias : "-");
-        table_add(&table, "%s", text_of(change, "key"));
-    }
-    table_print(&table, out);
+    static const struct column columns[] = {
+        {"UNTIL", "time", cell_text},
+        {"KIND", "kind", cell_text},
+        {"SIZE", "bytes", cell_size},
+        {"VERSION", "version_id", cell_text_or_dash},
+        {"ALIAS", "alias", cell_text_or_dash},
+        {"KEY", "key", cell_text},
+        {0},
+    };
+    columns_print(columns, json_object_get(bucket, "changes"), out);
     if (json_is_true(json_object_get(bucket, "truncated")))
         fputs("later keys are not listed; name a later time, or use GET /site/changes\n", out);
     return 0;

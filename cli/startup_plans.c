@@ -4,6 +4,7 @@
 #include "base/mem.h"
 #include "base/secret_file.h"
 #include "node/health.h"
+#include "runtime/task.h"
 #include "s3/body.h"
 
 enum { RETRY_MS = 250, LOOKUP_TIMEOUT_S = 10 };
@@ -14,7 +15,7 @@ void startup_plans_deinit(struct startup_plans *plans)
     bucket_directories_deinit(&plans->directories);
     json_decref(plans->minio_document);
     provision_plan_free(plans->plan);
-    postponed_steps_deinit(&plans->run.postponed);
+    postponed_steps_deinit(&plans->postponed);
 }
 
 /* The document refers to no other input. */
@@ -104,7 +105,7 @@ static enum err apply_minio(struct io *io, struct startup_plans *plans, struct a
         TRY(spare_existing_buckets(io, admin->node,
                                    json_object_get(plans->minio_document, "buckets")));
     TRY(plan_of(plans->minio_document, &plan));
-    TRY(startup_provision_apply(io, &plans->minio_run, admin, plan));
+    TRY(startup_provision_apply(io, &plans->postponed, admin, plan));
     json_decref(TAKE(plans->minio_document));
     return OK;
 }
@@ -116,9 +117,9 @@ enum err startup_plans_apply(struct io *io, struct startup_plans *plans, struct 
     if (plans->minio_document != NULL)
         TRY(apply_minio(io, plans, admin));
     if (plans->plan != NULL)
-        TRY(startup_provision_apply(io, &plans->run, admin, plans->plan));
+        TRY(startup_provision_apply(io, &plans->postponed, admin, plans->plan));
     provision_plan_free(TAKE(plans->plan));
-    TRY(postponed_steps_start(io, &plans->run.postponed, admin->node));
+    TRY(postponed_steps_start(io, &plans->postponed, admin->node));
     if (covers_unseen && !node_reads_only(admin->node))
         bucket_directories_record(io, plans->options, &plans->directories);
     return directory_watch_start(io, plans->watch, admin);
@@ -127,6 +128,5 @@ enum err startup_plans_apply(struct io *io, struct startup_plans *plans, struct 
 void startup_plans_stop(struct io *io, struct startup_plans *plans)
 {
     directory_watch_stop(io, plans->watch);
-    startup_provision_stop(io, &plans->minio_run);
-    startup_provision_stop(io, &plans->run);
+    task_stop(io, NULL, &plans->postponed);
 }

@@ -12,7 +12,7 @@ struct startup_plans {
     struct directory_watch *watch; /* or NULL */
     json_t *minio_document;        /* NULL: none, or already applied */
     struct provision_plan *plan;   /* likewise */
-    struct startup_provision minio_run, run;
+    struct postponed_steps postponed;
 };
 void startup_plans_deinit(struct startup_plans *plans);
 

@@ -8,10 +8,9 @@
 #include "node/health.h"
 #include "plan_files.h"
 #include "runtime/metrics.h"
-#include "runtime/task.h"
 #include "s3/body.h"
 
-enum { RETRY_MS = 250, WARNING_INTERVAL_S = 10, RECORD_INTERVAL_MS = 1000 };
+enum { RETRY_MS = 250, WARNING_INTERVAL_S = 10 };
 #define METADATA_TIMEOUT_NS (10 * IO_NS_PER_S)
 
 enum err startup_provision_read(const char *path, const char *buckets,
@@ -49,7 +48,7 @@ static enum err is_established(struct io *io, struct meta_client *meta, bool *ou
     uint32_t level = 0;
     TRY(meta_feature_level(io, meta, &level));
     /* An item that needs the new level must not stop a host that the upgrade waits for. */
-    bool is_upgrading = level_has(level, FEATURE_PROVISIONING) && level < FEATURE_LEVEL_LATEST;
+    bool is_upgrading = level < FEATURE_LEVEL_LATEST;
     *out_established = buckets->count > 0 || users->count > 0 || is_upgrading;
     return OK;
 }
@@ -82,12 +81,10 @@ static enum err apply_until_done(struct io *io, struct admin *admin,
     for (;;) {
         mem_free(TAKE(report->error));
         enum err err = startup_provision_try(io, admin, plan, report);
-        if (err != ERR_BUSY && err != ERR_UNSUPPORTED)
+        if (err != ERR_BUSY)
             return err;
         if (node_must_restart(admin->node) || node_was_removed(admin->node))
             return ERR_FENCED;
-        if (err == ERR_UNSUPPORTED)
-            admin->provisioning = "waiting for all hosts to be upgraded, which --provision needs";
         if (io_now_ns(io) >= warning_ns) {
             log_warn("provision: waiting: %s", report->error);
             warning_ns = io_now_ns(io) + WARNING_INTERVAL_S * IO_NS_PER_S;
@@ -96,20 +93,7 @@ static enum err apply_until_done(struct io *io, struct admin *admin,
     }
 }
 
-/* The last host of an upgrade also starts below the new level, so none can record at its start. */
-static enum err record(struct io *io, struct task *task)
-{
-    struct startup_provision *startup = task->owner;
-    TRY(provision_history_flush(io, node_meta_client(startup->node), &startup->report.history));
-    log_info("provision: recorded the fingerprints of the provisioned secrets");
-    return task_done(task);
-}
-
-static const struct task_type RECORD_TASK =
-    TASK("provision-history", record, RECORD_INTERVAL_MS, .delay_ms = RECORD_INTERVAL_MS,
-         .timeout_ms = METADATA_TIMEOUT_NS / IO_NS_PER_MS);
-
-enum err startup_provision_apply(struct io *io, struct startup_provision *startup,
+enum err startup_provision_apply(struct io *io, struct postponed_steps *postponed,
                                  struct admin *admin, const struct provision_plan *plan)
 {
     /* This lasts until an operator recovers the metadata, and reads must work meanwhile. */
@@ -117,7 +101,7 @@ enum err startup_provision_apply(struct io *io, struct startup_provision *startu
         log_error("provision: not applied: the metadata is read-only; recover it and restart");
         return OK;
     }
-    AUTO_VALUE(provision_report) report = {.postponed = &startup->postponed};
+    AUTO_VALUE(provision_report) report = {.postponed = postponed};
     admin->provisioning = "applying --provision and --buckets";
     enum err err = apply_until_done(io, admin, plan, &report);
     admin->provisioning = NULL;
@@ -126,24 +110,10 @@ enum err startup_provision_apply(struct io *io, struct startup_provision *startu
     TRY(err);
     admin->provision_skipped += (uint32_t)json_object_size(report.skipped);
     gauge_set(node_provision_gauge(admin->metrics), admin->provision_skipped);
-    if (report.change_count == 0 && admin->provision_skipped == 0 &&
-        startup->postponed.plan == NULL)
+    if (report.change_count == 0 && admin->provision_skipped == 0 && postponed->plan == NULL)
         log_info("provision: nothing to change");
     else
         log_info("provision: applied changes=%u skipped=%u", report.change_count,
                  admin->provision_skipped);
-    if (report.history.pending_count == 0)
-        return OK;
-    startup->node = admin->node;
-    startup->report = report;
-    report = (struct provision_report){0};
-    return task_start(io, &RECORD_TASK, startup, NULL);
-}
-
-void startup_provision_stop(struct io *io, struct startup_provision *startup)
-{
-    task_stop(io, NULL, startup);
-    task_stop(io, NULL, &startup->postponed);
-    provision_report_deinit(&startup->report);
-    *startup = (struct startup_provision){.postponed = startup->postponed};
+    return OK;
 }

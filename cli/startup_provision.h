@@ -11,21 +11,13 @@
 enum err startup_provision_read(const char *path, const char *buckets,
                                 struct provision_plan **out_plan);
 
-/* Records the applied secrets and grants once an upgrade allows it. Starts all zero. */
-struct startup_provision {
-    struct node *node;
-    struct provision_report report;
-    struct postponed_steps postponed; /* the owner starts and releases them */
-};
-
-/* Apply the plan, and wait as long as the metadata is unavailable or an upgrade is incomplete. A
+/* Apply the plan, and wait as long as the metadata is unavailable. A
  * cluster that has a bucket or a user must start, so there conflicting items are skipped (I141).
+ * The caller starts and releases the steps that are added to `postponed`.
  * ERR_INVALID, with a log line: the plan cannot be applied to a cluster without either.
  * ERR_FENCED: the node must restart, or was removed from its cluster. */
-enum err startup_provision_apply(struct io *io, struct startup_provision *startup,
+enum err startup_provision_apply(struct io *io, struct postponed_steps *postponed,
                                  struct admin *admin, const struct provision_plan *plan);
 /* One attempt of that, with the errors of provision_apply. */
 enum err startup_provision_try(struct io *io, const struct admin *admin,
                                const struct provision_plan *plan, struct provision_report *report);
-/* Call before the node stops, whether or not a plan was applied. */
-void startup_provision_stop(struct io *io, struct startup_provision *startup);

@@ -4,7 +4,6 @@
 #include "base/host_role.h"
 #include "base/log.h"
 #include "cluster/cluster.h"
-#include "meta/features.h"
 #include "meta/iterators.h"
 #include "meta/settings.h"
 #include "storaged/topology.h"
@@ -109,7 +108,6 @@ enum err pack_agreement_refresh(struct io *io, struct pack_agreement *agreement)
         agreement->agreed = agreement->own;
         return OK;
     }
-    TRY(meta_feature_require(io, agreement->meta, FEATURE_PACKS));
     struct roster roster;
     TRY(read_roster(io, agreement, &roster));
     uint64_t own_id = storage_identity_of(agreement->storage)->node_id;

@@ -20,5 +20,5 @@ struct pack_agreement {
 };
 
 /* Publish this host's flags if they have changed, and read those of the others. A host that is
- * alone does neither. ERR_UNSUPPORTED: the cluster is below FEATURE_LEVEL_9. */
+ * alone does neither. */
 enum err pack_agreement_refresh(struct io *io, struct pack_agreement *agreement);

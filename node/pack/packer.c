@@ -387,7 +387,6 @@ static enum err run_pass(struct io *io, struct pack_task *task)
 {
     struct packer *packer = task->range.owner;
     AUTO_VALUE(range_buckets) buckets = {0};
-    TRY(meta_feature_require(io, packer->meta, FEATURE_PACKS));
     TRY(meta_range_buckets(io, packer->meta, task->range.group, RANGE_WORK_PACKING, &buckets));
     if (buckets.count == 0)
         return OK;
@@ -491,7 +490,7 @@ static enum err range_step(struct io *io, struct task *task)
         own->queued_ms = 0;
     if (err == ERR_MOVED || !range_task_is_ours(&own->range))
         return task_idle(task);
-    if (err != OK && err != ERR_CANCELED && err != ERR_UNSUPPORTED) {
+    if (err != OK && err != ERR_CANCELED) {
         counter_add(packer->failures, 1);
         log_info("pack: pass ended early; the next one continues range=%" PRIu64 " cause=%s",
                  own->range.group, err_text(err));
@@ -579,8 +578,6 @@ static enum err coordinate(struct io *io, struct packer *packer)
 {
     uint32_t level = 0;
     TRY(meta_feature_level(io, packer->meta, &level));
-    if (!level_has(level, FEATURE_PACKS))
-        return OK;
     TRY(decide(io, packer));
     return packer->state == PACKING_ACTIVE ? build_queue(io, packer, level) : OK;
 }
@@ -592,8 +589,6 @@ static enum err host_step(struct io *io, struct task *task)
     struct pack_agreement *agreement = &packer->agreement;
     enum err err = pack_agreement_refresh(io, agreement);
     task->pause_ms = half_delay_ms(agreement->own, err == OK ? REFRESH_MS_MAX : RETRY_MS_MAX);
-    if (err == ERR_UNSUPPORTED) /* the others get an interval in which to publish their flags */
-        packer->since_ns = io_now_ns(io);
     uint64_t interval_ms = half_delay_ms(
         agreement->agreed, packer->has_settled ? PASS_INTERVAL_MS_MAX : REFRESH_MS_MAX);
     bool is_due = io_now_ns(io) - packer->since_ns >= interval_ms * IO_NS_PER_MS;
@@ -601,7 +596,7 @@ static enum err host_step(struct io *io, struct task *task)
     report_state(packer);
     if (!options->is_coordinator(options->context) || !options->may_run(options->context))
         return task_idle(task);
-    if (err != ERR_UNSUPPORTED && !is_due)
+    if (!is_due)
         return task_skip(task);
     TRY(err);
     err = coordinate(io, packer);

@@ -5,7 +5,7 @@
 #include "base/mem.h"
 #include "gateway/bucket.h"
 #include "meta/bucket_lookup.h"
-#include "meta/features.h"
+#include "provision_history.h"
 #include "provision_step.h"
 #include "s3/json_fields.h"
 
@@ -33,7 +33,6 @@ void provision_report_deinit(struct provision_report *report)
     json_decref(report->changes);
     json_decref(report->skipped);
     mem_free(report->error);
-    provision_history_deinit(&report->history);
     provision_ledger_deinit(&report->ledger);
 }
 
@@ -55,9 +54,9 @@ static void add_change(struct provision_report *report, const struct provision_s
     add_line(report, change, pass == PASS_APPLY);
 }
 
-static enum err apply_step(struct step_run *run, struct provision_history *history)
+static enum err apply_step(struct step_run *run)
 {
-    TRY(provision_history_record(run, history)); /* the secrets that are about to be replaced */
+    TRY(provision_history_record(run)); /* the secrets that are about to be replaced */
     return provision_step_apply(run);
 }
 
@@ -79,7 +78,6 @@ static enum err check_unclaimed(struct step_run *run)
 
 static enum err run_step(struct step_run *run, enum pass pass, struct job *job)
 {
-    struct provision_history *history = &job->report->history;
     enum step_state state = STEP_CURRENT;
     TRY(provision_step_examine(run, &state));
     /* Create no user or key, and replace no encryption that works. */
@@ -91,7 +89,7 @@ static enum err run_step(struct step_run *run, enum pass pass, struct job *job)
         (job->initial_kinds & BUCKET_CONFIG_BIT(run->step->config)) != 0)
         add_change(job->report, run->step, STEP_MISSING, pass);
     if (state == STEP_CURRENT)
-        return pass == PASS_APPLY ? provision_history_record(run, history) : OK;
+        return pass == PASS_APPLY ? provision_history_record(run) : OK;
     job->differs = true;
     TRY(provision_history_check(run));
     TRY(provision_ledger_check(run, &job->report->ledger));
@@ -101,13 +99,13 @@ static enum err run_step(struct step_run *run, enum pass pass, struct job *job)
         postponed_steps_add(job->report->postponed, run->step);
         return OK;
     }
-    enum err err = pass == PASS_APPLY ? apply_step(run, history) : OK;
+    enum err err = pass == PASS_APPLY ? apply_step(run) : OK;
     if (err == ERR_EXISTS && run->step->kind == STEP_BUCKET)
         return check_unclaimed(run);
     if (err != OK)
         return err == ERR_EXISTS ? OK : err;
     add_change(job->report, run->step, state, pass);
-    return pass == PASS_APPLY ? provision_history_record(run, history) : OK;
+    return pass == PASS_APPLY ? provision_history_record(run) : OK;
 }
 
 /* Fails as `provision_classify`, and then sets the error of the report. */
@@ -269,27 +267,6 @@ static enum err withdraw(struct io *io, struct node *node, enum provision_mode m
 
 /* --- the plan --- */
 
-/* The plan's values are validated and encoded for the current format only. */
-static enum err check_level(struct io *io, struct node *node, const struct provision_plan *plan,
-                            struct provision_report *report)
-{
-    uint32_t i = 0;
-    while (i < plan->step_count && plan->steps[i].kind == STEP_BUCKET)
-        i++;
-    if (i == plan->step_count)
-        return OK;
-    uint32_t level = 0;
-    uint64_t former_ns = io_set_deadline(io, io_now_ns(io) + STEP_TIMEOUT_NS);
-    enum err err = meta_feature_level(io, node_meta_client(node), &level);
-    (void)io_set_deadline(io, former_ns); /* a value, not a result */
-    if (err == OK && level_has(level, FEATURE_PROVISIONING))
-        return OK;
-    report->error =
-        err != OK ? mem_format("the metadata is unavailable")
-                  : mem_format(FEATURE_REFUSAL("a provisioning file needs", FEATURE_PROVISIONING));
-    return err != OK ? ERR_BUSY : ERR_UNSUPPORTED;
-}
-
 static enum err apply_all(struct io *io, struct node *node, const struct provision_plan *plan,
                           enum provision_mode mode, struct provision_report *report)
 {
@@ -304,7 +281,6 @@ enum err provision_apply(struct io *io, struct node *node, const struct provisio
                          enum provision_mode mode, struct provision_report *report)
 {
     assert(report->error == NULL);
-    TRY(check_level(io, node, plan, report));
     provision_ledger_init(&report->ledger, plan);
     if (mode == PROVISION_EACH)
         TRY(open_ledger(io, node, mode, report));

@@ -8,7 +8,6 @@
 #pragma once
 #include "node/node.h"
 #include "plan.h"
-#include "provision_history.h"
 #include "provision_ledger.h"
 #include "provision_postponed.h"
 
@@ -20,7 +19,6 @@ struct provision_report {
     json_t *changes; /* the first ones, as an array of strings; NULL: none */
     json_t *skipped; /* an object whose keys are the items that were skipped; NULL: none */
     char *error;     /* after a failure: "FILE:LINE: subject: cause" */
-    struct provision_history history;
     struct provision_ledger ledger;
     /* Borrowed, or NULL. If the caller sets it, replication steps that differ are added to it
      * instead of being applied. */
@@ -39,7 +37,6 @@ enum provision_mode {
 
 /* On reactor 0. To try again, clear report->error and pass the same report.
  * ERR_INVALID      the plan conflicts with the state, or a change was refused.
- * ERR_UNSUPPORTED  it has more than bucket names, and the cluster is below FEATURE_LEVEL_8.
  * ERR_BUSY         the metadata is unavailable or was changed concurrently; try again. */
 enum err provision_apply(struct io *io, struct node *node, const struct provision_plan *plan,
                          enum provision_mode mode, struct provision_report *report);

@@ -6,7 +6,6 @@
 #include "base/mem.h"
 #include "base/secret_file.h"
 #include "meta/events.h"
-#include "meta/features.h"
 #include "meta/settings.h"
 #include "provision_replication.h"
 
@@ -155,16 +154,10 @@ static enum err is_recorded(struct io *io, struct meta_client *meta, uint64_t id
 static enum err record(struct io *io, struct meta_client *meta, uint64_t id)
 {
     bool found = false;
-    TRY(meta_feature_require(io, meta, FEATURE_PROVISIONED_SECRETS));
     TRY(is_recorded(io, meta, id, &found));
     return found ? OK
                  : meta_setting_put(io, meta, SETTING_PROVISIONED_SECRET, id, NULL,
                                     SLICE_LITERAL("\1"));
-}
-
-void provision_history_deinit(struct provision_history *history)
-{
-    mem_free(history->pending);
 }
 
 enum err provision_history_check(struct step_run *run)
@@ -196,32 +189,13 @@ enum err provision_history_check(struct step_run *run)
     return OK;
 }
 
-static void add_pending(struct provision_history *history, uint64_t id)
-{
-    size_t count = history->pending_count++;
-    if ((count & (count - 1)) == 0) /* full at each power of two */
-        ARRAY_RESIZE(history->pending, 2 * count + 1);
-    history->pending[count] = id;
-}
-
-enum err provision_history_record(struct step_run *run, struct provision_history *history)
+enum err provision_history_record(struct step_run *run)
 {
     struct fingerprints stored = {0};
     TRY(find_stored_secrets(run, &stored));
     for (size_t i = 0; i < FIELD_COUNT; i++) {
-        enum err err = stored.of[i] != 0 ? record(run->io, run->meta, stored.of[i]) : OK;
-        if (err == ERR_UNSUPPORTED)
-            add_pending(history, stored.of[i]);
-        else
-            TRY(err);
+        if (stored.of[i] != 0)
+            TRY(record(run->io, run->meta, stored.of[i]));
     }
-    return OK;
-}
-
-enum err provision_history_flush(struct io *io, struct meta_client *meta,
-                                 struct provision_history *history)
-{
-    for (; history->pending_count > 0; history->pending_count--)
-        TRY(record(io, meta, history->pending[history->pending_count - 1]));
     return OK;
 }

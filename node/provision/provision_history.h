@@ -7,18 +7,7 @@
 #pragma once
 #include "provision_step.h"
 
-/* Fingerprints that wait for FEATURE_LEVEL_11. Starts all zero. */
-struct provision_history {
-    uint64_t *pending;
-    uint32_t pending_count;
-};
-void provision_history_deinit(struct provision_history *history);
-
 /* ERR_INVALID, with run->cause: the step declares a secret that was rotated. */
 enum err provision_history_check(struct step_run *run);
-/* Record the secrets that are now stored for the step's key or target. Below FEATURE_LEVEL_11, add
- * them to `history` instead. */
-enum err provision_history_record(struct step_run *run, struct provision_history *history);
-/* Record the pending fingerprints. ERR_UNSUPPORTED: the cluster is still below FEATURE_LEVEL_11. */
-enum err provision_history_flush(struct io *io, struct meta_client *meta,
-                                 struct provision_history *history);
+/* Record the secrets that are now stored for the step's key or target. */
+enum err provision_history_record(struct step_run *run);

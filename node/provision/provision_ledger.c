@@ -12,7 +12,6 @@
 #include "base/array.h"
 #include "base/log.h"
 #include "base/mem.h"
-#include "meta/features.h"
 #include "meta/iterators.h"
 #include "policy_terms.h"
 #include "provision_withdraw.h"
@@ -258,11 +257,8 @@ enum err provision_ledger_open(struct io *io, struct node *node, struct provisio
 {
     SCOPED_DETACHED_TIMEOUT(io, GRANT_TIMEOUT_NS);
     AUTO_VALUE(provision_record) state = {0};
-    uint32_t level = 0;
     ledger->is_open = false;
-    if (ledger->declared != NULL)
-        TRY(meta_feature_level(io, node_meta_client(node), &level));
-    if (!level_has(level, FEATURE_TENANCY))
+    if (ledger->declared == NULL)
         return OK;
     struct ledger_run run = run_of(io, node, ledger, is_preview);
     TRY(provision_record_load(io, node, PROVISION_FILE_RECORD, &state));

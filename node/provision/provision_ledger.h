@@ -19,14 +19,14 @@ struct provision_ledger {
     enum version_occasion occasion;
     bool spares_presets; /* as in the plan */
     bool is_of_hosts;    /* it is the file with which they start */
-    bool is_open;        /* the cluster has the feature */
+    bool is_open;        /* provision_ledger_open has succeeded */
     char *cause;         /* of a failure, or NULL */
 };
 /* Does nothing if the plan has no file. */
 void provision_ledger_init(struct provision_ledger *ledger, const struct provision_plan *plan);
 void provision_ledger_deinit(struct provision_ledger *ledger);
 
-/* Record the declared grants, unless it is a preview. Below FEATURE_TENANCY the ledger stays
+/* Record the declared grants, unless it is a preview. Without a file the ledger stays
  * closed, and the next two do nothing. */
 enum err provision_ledger_open(struct io *io, struct node *node, struct provision_ledger *ledger,
                                bool is_preview);

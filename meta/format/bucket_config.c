@@ -8,7 +8,7 @@
 static_assert(BUCKET_CONFIG_KIND_MAX < 31);
 static_assert((1 BUCKET_CONFIGS(AS_BIT)) == (UINT64_C(2) << BUCKET_CONFIG_KIND_MAX) - 1);
 
-#define AS_ROW(name, number, since, subject, ...) {name, since, .properties = __VA_ARGS__},
+#define AS_ROW(name, number, since, ...) {name, since, .properties = __VA_ARGS__},
 const struct bucket_setting BUCKET_SETTINGS[] = {BUCKET_CONFIGS(AS_ROW)};
 
 const struct bucket_setting *bucket_setting_of(enum bucket_config_kind kind)

@@ -18,41 +18,40 @@ enum config_property {
     CONFIG_PERMANENT = 1 << 3 | CONFIG_IN_CATALOG,
 };
 
-/* Every kind, as X(kind, number, level, subject, properties, site_name):
+/* Every kind, as X(kind, number, level, properties, site_name):
  * number      is stored, so it never changes; a new kind takes the next one
  * level       the feature level from which it can be set (I30); 4: always
- * subject     begins the refusal below that level (LEVEL_REFUSAL); "": users never see one
  * properties  of enum config_property
  * site_name   its name in the protocol between sites
  * A standby gets the kinds of the first list from its primary, and applies them in this order. */
 /* clang-format off */
 #define SHARED_BUCKET_CONFIGS(X)                                                                   \
-    X(BUCKET_CONFIG_PUBLIC_ACCESS, 5, 4, "", CONFIG_AUTHORIZES, "public_access")                   \
-    X(BUCKET_CONFIG_POLICY, 4, 4, "", CONFIG_AUTHORIZES, "policy") /* as the client gave it */     \
-    X(BUCKET_CONFIG_OWNERSHIP, 8, 4, "", CONFIG_AUTHORIZES, "ownership")                           \
-    X(BUCKET_CONFIG_ACL, 9, 4, "", CONFIG_AUTHORIZES, "acl") /* of the bucket itself */            \
+    X(BUCKET_CONFIG_PUBLIC_ACCESS, 5, 4, CONFIG_AUTHORIZES, "public_access")                       \
+    X(BUCKET_CONFIG_POLICY, 4, 4, CONFIG_AUTHORIZES, "policy") /* as the client gave it */         \
+    X(BUCKET_CONFIG_OWNERSHIP, 8, 4, CONFIG_AUTHORIZES, "ownership")                               \
+    X(BUCKET_CONFIG_ACL, 9, 4, CONFIG_AUTHORIZES, "acl") /* of the bucket itself */                \
     /* one byte: enum bucket_versioning, never 0 */                                                \
-    X(BUCKET_CONFIG_VERSIONING, 3, 4, "", CONFIG_PERMANENT, "versioning")                          \
-    X(BUCKET_CONFIG_OBJECT_LOCK, 7, 4, "", CONFIG_PERMANENT, "object_lock") /* lock_default */     \
-    X(BUCKET_CONFIG_ENCRYPTION, 11, 8, "Encryption needs", CONFIG_IN_CATALOG, "encryption")        \
-    X(BUCKET_CONFIG_SLASHES, 21, 13, "this needs", CONFIG_RESTRICTS, "slashes") /* slash_rule */   \
-    X(BUCKET_CONFIG_LIMITS, 22, 13, "rate limits need", CONFIG_RESTRICTS, "limits")                \
-    X(BUCKET_CONFIG_TAGS, 1, 4, "", CONFIG_HAS_HISTORY, "tags") /* policies can test them */       \
-    X(BUCKET_CONFIG_CORS, 2, 4, "", CONFIG_RESTRICTS | CONFIG_IN_CATALOG, "cors")                  \
-    X(BUCKET_CONFIG_WEBSITE, 13, 8, "Websites need", CONFIG_IN_CATALOG, "website")                 \
-    X(BUCKET_CONFIG_LIFECYCLE, 6, 4, "", CONFIG_RESTRICTS | CONFIG_IN_CATALOG, "lifecycle")        \
-    X(BUCKET_CONFIG_CLASS, 10, 7, "Storage classes need", 0, "class") /* one byte, never 0 */      \
-    X(BUCKET_CONFIG_NOTIFICATION, 12, 8, "Event notifications need", 0, "notification")
+    X(BUCKET_CONFIG_VERSIONING, 3, 4, CONFIG_PERMANENT, "versioning")                              \
+    X(BUCKET_CONFIG_OBJECT_LOCK, 7, 4, CONFIG_PERMANENT, "object_lock") /* lock_default */         \
+    X(BUCKET_CONFIG_ENCRYPTION, 11, 8, CONFIG_IN_CATALOG, "encryption")                            \
+    X(BUCKET_CONFIG_SLASHES, 21, 13, CONFIG_RESTRICTS, "slashes") /* slash_rule */                 \
+    X(BUCKET_CONFIG_LIMITS, 22, 13, CONFIG_RESTRICTS, "limits")                                    \
+    X(BUCKET_CONFIG_TAGS, 1, 4, CONFIG_HAS_HISTORY, "tags") /* policies can test them */           \
+    X(BUCKET_CONFIG_CORS, 2, 4, CONFIG_RESTRICTS | CONFIG_IN_CATALOG, "cors")                      \
+    X(BUCKET_CONFIG_WEBSITE, 13, 8, CONFIG_IN_CATALOG, "website")                                  \
+    X(BUCKET_CONFIG_LIFECYCLE, 6, 4, CONFIG_RESTRICTS | CONFIG_IN_CATALOG, "lifecycle")            \
+    X(BUCKET_CONFIG_CLASS, 10, 7, 0, "class") /* one byte, never 0 */                              \
+    X(BUCKET_CONFIG_NOTIFICATION, 12, 8, 0, "notification")
 #define LOCAL_BUCKET_CONFIGS(X)                                                                    \
-    X(BUCKET_CONFIG_SPLITS, 14, 11, "this needs", 0) /* one byte: enum bucket_splits, never 0 */   \
+    X(BUCKET_CONFIG_SPLITS, 14, 11, 0) /* one byte: enum bucket_splits, never 0 */                 \
     /* The state machine itself writes the next two (meta/bucket_snapshots.h). */                  \
-    X(BUCKET_CONFIG_SNAPSHOTS, 15, 11, "", CONFIG_IN_CATALOG)                                      \
-    X(BUCKET_CONFIG_GENERATION, 16, 11, "", 0) /* exists while a snapshot is being taken */        \
-    X(BUCKET_CONFIG_SNAPSHOT_SCHEDULE, 17, 11, "snapshots need", CONFIG_IN_CATALOG)                \
-    X(BUCKET_CONFIG_REPLICATION, 18, 11, "", CONFIG_RESTRICTS | CONFIG_IN_CATALOG)                 \
+    X(BUCKET_CONFIG_SNAPSHOTS, 15, 11, CONFIG_IN_CATALOG)                                          \
+    X(BUCKET_CONFIG_GENERATION, 16, 11, 0) /* exists while a snapshot is being taken */            \
+    X(BUCKET_CONFIG_SNAPSHOT_SCHEDULE, 17, 11, CONFIG_IN_CATALOG)                                  \
+    X(BUCKET_CONFIG_REPLICATION, 18, 11, CONFIG_RESTRICTS | CONFIG_IN_CATALOG)                     \
     /* one byte, 1: only replication changes the bucket's objects */                               \
-    X(BUCKET_CONFIG_READ_ONLY, 19, 11, "", CONFIG_RESTRICTS | CONFIG_IN_CATALOG)                   \
-    X(BUCKET_CONFIG_RESTORE, 20, 11, "", 0) /* exists while a snapshot is being restored */
+    X(BUCKET_CONFIG_READ_ONLY, 19, 11, CONFIG_RESTRICTS | CONFIG_IN_CATALOG)                       \
+    X(BUCKET_CONFIG_RESTORE, 20, 11, 0) /* exists while a snapshot is being restored */
 #define BUCKET_CONFIGS(X) SHARED_BUCKET_CONFIGS(X) LOCAL_BUCKET_CONFIGS(X)
 
 #define AS_KIND(kind, number, ...) kind = number,

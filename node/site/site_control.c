@@ -12,6 +12,7 @@
 #include "site_role.h"
 
 enum { ATTEMPTS_MAX = 10, SETTLE_MS_MAX = 3000, OBSTACLE_MS_MAX = 10000, OBSTACLE_POLL_MS = 250 };
+enum { FIRST_POINT_MS_MAX = 5000 };
 
 enum err site_command(struct io *io, struct site *site, site_command_fn *command,
                       const void *argument, char **out_cause)
@@ -28,6 +29,21 @@ enum err site_command(struct io *io, struct site *site, site_command_fn *command
             return err;
     }
     return FAIL(ERR_BUSY, "the record of the site keeps changing");
+}
+
+enum err site_await_first_point(struct io *io, struct site *site)
+{
+    uint64_t until_ns = io_now_ns(io) + FIRST_POINT_MS_MAX * IO_NS_PER_MS;
+    for (;;) {
+        AUTO(site_run) run = NULL;
+        TRY(site_run_new(io, site, &run));
+        const struct site_cuts *cuts = &run->cuts;
+        bool is_due = !site_uses_cuts(run) || cuts->role_ms == 0 ||
+                      (cuts->is_entering && !cuts->former.is_pinned);
+        if (run->own.role != SITE_STANDBY || !is_due || io_now_ns(io) >= until_ns)
+            return OK;
+        TRY(io_sleep_ms(io, OBSTACLE_POLL_MS));
+    }
 }
 
 static enum err require_pair(struct site_run *run)
@@ -196,8 +212,6 @@ static enum err promote(struct site_run *run, const void *argument)
     struct site_record *record = &run->record;
     struct site_report report;
     TRY(require_pair(run));
-    if (run->cuts.role_ms == 0) /* the task has yet to make a point of the state before cuts */
-        TRY(apply_and_settle(run, ON_RENEW, NULL));
     if (site_role(record) == SITE_SWITCHING && !run->own.is_recovered)
         return site_refuse(run, "a switch is in progress; run `shale admin site cancel`");
     bool is_primary = site_role(record) == SITE_PRIMARY && !run->own.is_recovered;
@@ -218,6 +232,7 @@ static enum err promote(struct site_run *run, const void *argument)
 enum err site_promote(struct io *io, struct site *site, struct site_promotion promotion,
                       char **out_cause)
 {
+    TRY(site_await_first_point(io, site));
     return site_command(io, site, promote, &promotion, out_cause);
 }
 

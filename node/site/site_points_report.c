@@ -188,6 +188,7 @@ static enum err list_points(struct site_run *run, const void *argument)
 enum err site_list_points(struct io *io, struct site *site, const struct site_query *query,
                           char **out_cause)
 {
+    TRY(site_await_first_point(io, site));
     return site_command(io, site, list_points, query, out_cause);
 }
 

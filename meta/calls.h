@@ -72,8 +72,7 @@ enum err client_ranges(struct io *io, struct meta_client *client,
 enum err client_check_key(struct slice key);
 /* Check `put`, and fill *out_put, a part of `command`, with all but its conditions and protection.
  * The command then needs command_deinit. */
-enum err client_describe_put(struct io *io, struct meta_client *client,
-                             const struct object_put *put, struct command *command,
+enum err client_describe_put(const struct object_put *put, struct command *command,
                              struct command_put *out_put);
 /* End the rename that has locked this key, if any (meta/rename.h). One that is undecided is either
  * aborted or left alone. In the latter case *out_undecided is the stamp of its version, else 0. */

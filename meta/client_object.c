@@ -139,8 +139,7 @@ static struct command put_command(enum command_type type, const struct object_pu
     };
 }
 
-enum err client_describe_put(struct io *io, struct meta_client *client,
-                             const struct object_put *put, struct command *command,
+enum err client_describe_put(const struct object_put *put, struct command *command,
                              struct command_put *out_put)
 {
     TRY(check_put(put));
@@ -186,7 +185,7 @@ enum err meta_object_append(struct io *io, struct meta_client *client,
                           .offset = append->offset,
                           .etag = append->etag,
                           .checksum = append->checksum}};
-    TRY(client_describe_put(io, client, &append->put, &command, &command.append.put));
+    TRY(client_describe_put(&append->put, &command, &command.append.put));
     command.append.put.conditions = append->put.conditions;
     command.append.put.part_number = append->part_number;
     return propose_written(io, client, &command, out_written);

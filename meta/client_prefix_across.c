@@ -203,7 +203,7 @@ enum err meta_prefix_stage(struct io *io, struct meta_client *client, uint64_t l
                           .modified_ms = copy->modified_ms,
                           .has_parts = copy->has_parts,
                           .prefix_lock = lock}};
-    TRY(client_describe_put(io, client, &copy->put, &command, &command.across.put));
+    TRY(client_describe_put(&copy->put, &command, &command.across.put));
     return client_command(io, client, &command);
 }
 

@@ -124,7 +124,7 @@ enum err meta_rename_part(struct io *io, struct meta_client *client, uint64_t in
 {
     assert(part_number <= META_PARTS_MAX);
     AUTO_VALUE(command) command = {.type = COMMAND_RENAME_PART};
-    TRY(client_describe_put(io, client, put, &command, &command.put));
+    TRY(client_describe_put(put, &command, &command.put));
     command.put.upload_id = intent;
     command.put.part_number = part_number;
     return client_command(io, client, &command);
@@ -142,7 +142,7 @@ static enum err lock_and_commit(struct io *io, struct meta_client *client,
                           .has_parts = copy->has_parts,
                           .source_has_id = copy->source_has_id}};
     command.across.request.token.is_claimed = true; /* by meta_rename_begin */
-    TRY(client_describe_put(io, client, &copy->put, &command, &command.across.put));
+    TRY(client_describe_put(&copy->put, &command, &command.across.put));
     struct result locked;
     enum err err = client_propose(io, client, &command, &locked);
     if (err == ERR_OUTCOME_UNKNOWN)

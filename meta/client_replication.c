@@ -228,7 +228,7 @@ enum err meta_replication_receive(struct io *io, struct meta_client *client,
                .receive = {.change = *change, .has_contents = contents != NULL}};
     if (contents != NULL) {
         struct command_receive *receive = &command.receive;
-        TRY(client_describe_put(io, client, &contents->put, &command, &receive->put));
+        TRY(client_describe_put(&contents->put, &command, &receive->put));
         receive->put.attributes = receive->put.tags = slice_of(NULL, 0); /* `change` has them */
         receive->intent = contents->intent;
         receive->has_parts = contents->has_parts;

@@ -217,7 +217,7 @@ static enum err take(struct io *io, struct storage *storage, struct volume_entry
 
 /* The drives could hold a better volume than the choice: the coordinator creates it as soon as it
  * sees the same outage as this host. */
-static bool better_is_coming(const struct storage *storage, const struct choice *choice)
+static bool better_is_coming(const struct choice *choice)
 {
     return choice->fitness >= FITS_WEAKER && !choice->full &&
            atomic_load(&choice->placement->rung) != 0;
@@ -262,7 +262,7 @@ static enum err choose(struct io *io, struct storage *storage, uint8_t storage_c
         if (entry == NULL ||
             (degraded && (choice.full || atomic_load(&choice.placement->lacks_space))))
             return refuse(io, storage, storage_class, &choice);
-        if (wish.waits && better_is_coming(storage, &choice))
+        if (wish.waits && better_is_coming(&choice))
             return FAIL(ERR_FENCED, "no placement group with full parity yet");
         enum err err = take(io, storage, TAKE(entry), degraded, out);
         if (err != ERR_STALE_EPOCH)

@@ -170,7 +170,7 @@ static enum err may_be_live(struct io *io, const struct job *job, const struct r
 }
 
 /* Stranded blocks are slower to find, so a job whose whole source is offline goes on waiting. */
-static enum err stop_waiting(struct io *io, struct job *job)
+static enum err stop_waiting(struct job *job)
 {
     job->defers = (job->has_complete || job->run->spare >= 0) && job_run_may_defer(job->run);
     if (job->defers)
@@ -300,7 +300,7 @@ static enum err fill(struct io *io, struct job *job)
                                    .has_leases = job->has_leases};
         TRY(job_pass_run(io, job->run, scan, job->end, &copier, job));
         if (job->waiting > 0)
-            TRY(stop_waiting(io, job));
+            TRY(stop_waiting(job));
         else if (job->copied == copied_before)
             return OK;
     }

@@ -1,6 +1,6 @@
 /* Finds misspelled variables of MinIO that would leave the store without encryption, parity or
- * audit records, or with other credentials than were meant. Applications share files of variables with the server and have
- * MINIO_ names of their own, so any other unknown name only draws a warning. */
+ * audit records, or with other credentials than were meant. Applications share files of variables
+ * with the server and have MINIO_ names of their own, so other unknown names draw a warning. */
 #pragma once
 #include "command.h"
 

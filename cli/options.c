@@ -850,9 +850,9 @@ const struct flag server_flags[] = {
      FIELD(certs_directory),
      .default_text = "for `minio server`, `.minio/certs` in `HOME`, or `/certs`",
      .help = "Take --tls-cert, --admin-tls-cert and their keys from `public.crt` and `private.key` "
-             "in this directory. Outgoing connections trust `public.crt` and the "
-             "files in `CAs` besides the system's authorities. Only `minio server` accepts a directory "
-             "with neither."},
+             "in this directory. Outgoing connections trust `public.crt` and the files in `CAs` "
+             "besides the system's authorities. Only `minio server` accepts a directory with "
+             "neither."},
     {.name = "config-dir",
      .letter = 'C',
      .scope = GATEWAY,

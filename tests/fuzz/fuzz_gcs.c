@@ -155,7 +155,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes)
     struct slice text = slice_of(data + 1, bytes - 1);
     struct context context = {0};
     AUTO_VALUE(gcs_call)
-    call = {.context = &context, .is_xml = data[0] % 8 == 1, .feature_level = FEATURE_LEVEL_LATEST};
+    call = {.context = &context, .is_xml = data[0] % 8 == 1};
     AUTO_VALUE(gcs_token) token = {0};
     switch (data[0] % 8) {
     case 0:

@@ -41,7 +41,6 @@ enum { INPUT_BYTES_MAX = 64 << 10 };
 DEFINE_TRY(hello, hello)
 DEFINE_TRY(members, members)
 DEFINE_TRY(founding_word, founding_word)
-DEFINE_TRY(host_word, host_word)
 DEFINE_TRY(heartbeat, heartbeat)
 DEFINE_TRY(remote_proposals, remote_proposals)
 DEFINE_TRY(remote_results, remote_results)
@@ -92,7 +91,6 @@ static try_fn *const kinds[] = {
     try_hello,
     try_members,
     try_founding_word,
-    try_host_word,
     try_remote_proposals,
     try_remote_results,
     try_wire_shard,

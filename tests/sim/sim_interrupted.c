@@ -316,7 +316,7 @@ static void interrupt_all(struct world *world)
             expect_state(host, operation, trial, commits, "");
         }
     }
-    printf("%zu power cuts; ", trial - OPERATION_COUNT);
+    printf("%u power cuts; ", trial - OPERATION_COUNT);
 }
 
 /* --- stories --- */

@@ -36,7 +36,6 @@ static struct probes {
     uint64_t intent_max; /* of those with a staged block */
     uint32_t intents_dropped;
     size_t body_bytes_max;
-    uint32_t level_max; /* 0: no limit */
     int32_t flip_at;
 } probes;
 
@@ -72,11 +71,6 @@ void probes_flip_read(int32_t at)
     probes.flip_at = at;
 }
 
-void probes_limit_feature_level(uint32_t level)
-{
-    probes.level_max = level;
-}
-
 /* Always yields, so that concurrent requests overlap even where the service does not wait. */
 static enum err inject(struct io *io, enum service_call call)
 {
@@ -98,15 +92,6 @@ static enum err inject(struct io *io, enum service_call call)
 }
 
 /* --- metadata --- */
-
-WRAP(meta_feature_level);
-enum err __wrap_meta_feature_level(struct io *io, struct meta_client *client, uint32_t *out_level)
-{
-    TRY(__real_meta_feature_level(io, client, out_level));
-    if (probes.level_max != 0 && *out_level > probes.level_max)
-        *out_level = probes.level_max;
-    return OK;
-}
 
 WRAP(meta_bucket_lookup);
 enum err __wrap_meta_bucket_lookup(struct io *io, struct meta_client *client, struct slice name,

@@ -27,5 +27,3 @@ void probes_flip_read(int32_t at);
 /* The maximum of gateway_body_bytes at any of these calls. */
 size_t probes_body_bytes_max(void);
 uint32_t probes_intents_dropped(void);
-/* meta_feature_level reports at most this. A new node has the latest level. */
-void probes_limit_feature_level(uint32_t level);

@@ -45,9 +45,18 @@ static void apply(struct pair *pair, struct model_site *site, enum site_event ev
     site->record.token = ++pair->now_ms;
 }
 
-static void react(struct pair *pair, unsigned at, struct site_view peer, bool is_response)
+/* As site_announce, before a site tells or hears anything. */
+static struct model_site *announce(struct pair *pair, unsigned at)
 {
     struct model_site *site = &pair->sites[at];
+    if (site_is_unannounced(&site->record))
+        apply(pair, site, ON_ANNOUNCE);
+    return site;
+}
+
+static void react(struct pair *pair, unsigned at, struct site_view peer, bool is_response)
+{
+    struct model_site *site = announce(pair, at);
     struct site_contact contact = {
         .own = view_of(pair, site), .peer = peer, .is_response = is_response, .wins_ties = at == 0};
     bool was_standby = site_role(&site->record) == SITE_STANDBY;
@@ -64,7 +73,7 @@ static void react(struct pair *pair, unsigned at, struct site_view peer, bool is
 
 static void greet(struct pair *pair, unsigned from, bool loses_response)
 {
-    struct model_site *site = &pair->sites[from];
+    struct model_site *site = announce(pair, from);
     struct site_view request = site->sent[draw(pair, DELAYED)] = view_of(pair, site);
     react(pair, !from, request, false);
     struct site_view response = view_of(pair, &pair->sites[!from]);

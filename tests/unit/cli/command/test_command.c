@@ -199,7 +199,7 @@ static void valid_command_lines_fill_the_settings(void **state)
         {&copy, "a -- --", "count=8 <a> <-->", NULL},
         {&copy, "a --", "count=8 <a>", NULL},
         {&copy, "- ''", "count=8 <-> <>", NULL},
-        {&copy, "--name --force a", "name=--force count=8 <a>", NULL},
+        {&copy, "--name=--force a", "name=--force count=8 <a>", NULL},
         {&copy, "--name --help a", "name=--help count=8 <a>", NULL},
         {&copy, "--name -- a --force", "name=-- force count=8 <a>", NULL},
         {&copy, "-o - a", "output=- count=8 <a>", NULL},
@@ -273,6 +273,10 @@ static void invalid_command_lines_are_explained(void **state)
         /* Values. */
         {&copy, "a --count", "--count requires a value: --count N"},
         {&copy, "a -o", "-o requires a value: -o FILE"},
+        {&copy, "--name --force a", "--name requires a value: --name TEXT"},
+        {&copy, "--force no",
+         "--force does not take a value; give it alone or leave it out, and write a directory of "
+         "that name with ./ in front"},
         {&copy, "--force=no a", "--force does not take a value"},
         {&copy, "--count 0 a", "cannot use --count '0': expected an integer from 1 to 64"},
         {&copy, "--count=65 a", "cannot use --count '65': expected an integer from 1 to 64"},

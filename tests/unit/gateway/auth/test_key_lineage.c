@@ -1,7 +1,6 @@
 /* A key has the limits of its makers and ends with them (key_lineage.h, I143). */
 #include "gateway/revocations.h"
 #include "key_lineage.h"
-#include "meta/features.h"
 #include "meta/settings.h"
 #include "service.h"
 
@@ -22,7 +21,6 @@ static void put_key(struct io *io, struct meta_client *meta, uint64_t id)
 
 static json_t *prepare_maker(struct io *io, struct meta_client *meta)
 {
-    probes_limit_feature_level(FEATURE_LEVEL_11);
     put_user(io, meta, "{\"id\":7}");
     put_key(io, meta, 1);
     return json_pack("{s:s, s:i, s:s, s:i}", "user", "ann", "user_id", 7, "access_key", "ann-key",

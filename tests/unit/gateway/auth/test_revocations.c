@@ -1,6 +1,5 @@
 /* The list of revoked sessions, against the promises of gateway/revocations.h. */
 #include "gateway/revocations.h"
-#include "meta/features.h"
 #include "service.h"
 
 enum { HOUR_MS = 3600 * 1000, NAME_BYTES = 32 };
@@ -42,9 +41,6 @@ static void check_bounds(struct io *io, void *service)
     char first[NAME_BYTES];
     unsigned counter = 0;
     struct revocation lasting = {.session = next_session(&counter, first)};
-    probes_limit_feature_level(FEATURE_LEVEL_11 - 1);
-    assert_int_equal(revocation_add(io, meta, &lasting), ERR_UNSUPPORTED);
-    probes_limit_feature_level(FEATURE_LEVEL_11);
     for (unsigned i = 0; i < REVOCATION_SIGN_OUTS_MAX / REVOCATION_SIGN_OUTS_PER_USER_MAX; i++)
         assert_int_equal(fill(io, meta, (char[]){(char)('a' + i), 0}, &counter),
                          REVOCATION_SIGN_OUTS_PER_USER_MAX);

@@ -296,6 +296,8 @@ static void an_object_has_what_its_form_said(void **state)
     struct call call = form_call(&body);
     call.headers[2] = "x-amz-meta-head"; /* nobody signed it */
     call.headers[3] = "1";
+    expect(service, "header", &call, 400, "InvalidArgument");
+    call.headers[2] = "cache-control";
     expect(service, "post", &call, 204, "");
     struct call get = {.method = "GET", .target = "/bucket/dir/a%20b"};
     service_exchange(service, &get, &memory);
@@ -303,7 +305,7 @@ static void an_object_has_what_its_form_said(void **state)
     assert_true(
         slice_equal_text(memory_exchange_answer_header(&memory, "content-type"), "image/png"));
     assert_true(slice_equal_text(memory_exchange_answer_header(&memory, "x-amz-meta-tag"), "1"));
-    assert_null(memory_exchange_answer_header(&memory, "x-amz-meta-head").data);
+    assert_null(memory_exchange_answer_header(&memory, "cache-control").data);
     memory_exchange_deinit(&memory);
 }
 

@@ -302,7 +302,7 @@ static enum s3_error post(struct posted *posted, const char *const *pairs, const
     posted->headers[0] = (struct s3_header){SLICE_LITERAL("Host"), SLICE_LITERAL("s3.test")};
     posted->headers[1] =
         (struct s3_header){SLICE_LITERAL("Content-Type"), SLICE_LITERAL("multipart/form-data")};
-    posted->headers[2] = (struct s3_header){SLICE_LITERAL("x-amz-acl"), SLICE_LITERAL("public")};
+    posted->headers[2] = (struct s3_header){SLICE_LITERAL("Expires"), SLICE_LITERAL("0")};
     posted->head = (struct s3_head){
         .method = SLICE_LITERAL("POST"),
         .target = SLICE_LITERAL("/sigv4examplebucket?versionId=1"),
@@ -376,6 +376,7 @@ static void the_example_of_aws_is_accepted_and_becomes_the_request(void **state)
     assert_true(slice_equal_text(s3_request_header(posted.request, "x-amz-acl"), "public-read"));
     assert_true(slice_equal_text(s3_request_header(posted.request, "host"), "s3.test"));
     assert_null(s3_request_header(posted.request, "x-amz-date").data);
+    assert_null(s3_request_header(posted.request, "expires").data);
     assert_null(s3_request_query(posted.request, "versionId").data);
     assert_int_equal(s3_request_metadata_count(posted.request), 2);
     assert_int_equal(s3_request_payload(posted.request)->mode, S3_PAYLOAD_UNSIGNED);

@@ -171,21 +171,25 @@ static void skip(struct provision_report *report, const char *item)
 static enum err protect(struct io *io, const struct job *skipped)
 {
     json_auto_t *disabling = json_pack("{s:b}", "disabled", true);
+    bool has_bucket = false; /* it exists, and is no tenant's */
     for (uint32_t i = 0; i < skipped->step_count; i++) {
         struct provision_step step = skipped->steps[i];
+        bool is_bucket = step.kind == STEP_BUCKET;
         bool disables = step.kind == STEP_USER && flag_of(step.fields, "disabled");
-        bool encrypts = step.kind == STEP_BUCKET_CONFIG && step.config == BUCKET_CONFIG_ENCRYPTION;
-        if (!disables && !encrypts && step.kind != STEP_KEY)
+        bool encrypts = has_bucket && step.kind == STEP_BUCKET_CONFIG &&
+                        step.config == BUCKET_CONFIG_ENCRYPTION;
+        if (!is_bucket && !disables && !encrypts && step.kind != STEP_KEY)
             continue;
         step.fields = disables ? disabling : step.fields;
         struct job job = {.node = skipped->node,
                           .steps = &step,
                           .step_count = 1,
                           .report = skipped->report,
-                          .only_protects = true};
-        enum err err = run_pass(io, &job, PASS_APPLY);
-        if (err == ERR_BUSY || err == ERR_PRECONDITION)
+                          .only_protects = !is_bucket};
+        enum err err = run_pass(io, &job, is_bucket ? PASS_CHECK : PASS_APPLY);
+        if (err == ERR_BUSY)
             return err;
+        has_bucket |= is_bucket && err == OK && !job.differs;
         mem_free(TAKE(job.report->error)); /* the item's conflict is reported */
     }
     return OK;

@@ -362,14 +362,20 @@ static json_t *subtract_entries(const char *list, const json_t *entries, const j
 }
 
 static enum err trim_list(struct ledger_run *run, json_t *record, const char *list,
-                          const json_t *declared)
+                          const json_t *grant)
 {
+    const json_t *declared = json_object_get(grant, list);
+    bool is_skipped = json_object_get(run->skipped, text_of(grant, "item")) != NULL;
     const json_t *recorded = json_object_get(record, list);
     json_auto_t *kept = json_array();
     json_auto_t *dropped = json_array();
     for (size_t i = 0; i < json_array_size(recorded); i++) {
         const char *entry = statement_text(recorded, i);
-        statement_add(statement_contains(declared, entry) ? kept : dropped, entry);
+        struct effects effects = {0};
+        if (is_skipped) /* a misspelled name must not end a Deny */
+            TRY(withdrawal_find_effects(&run->withdrawal, record, list, entry, &effects));
+        statement_add(statement_contains(declared, entry) || effects.denies ? kept : dropped,
+                      entry);
     }
     json_auto_t *undeclared = subtract_entries(list, dropped, declared);
     json_auto_t *unshared =
@@ -413,7 +419,7 @@ static enum err settle_grant(struct ledger_run *run, struct provision_record *re
     if (is_own && grant == NULL && flag_of(value, "owns"))
         TRY(disable(run, record));
     for (const char *const *list = GRANT_LISTS; is_own && *list != NULL; list++)
-        TRY(trim_list(run, value, *list, json_object_get(grant, *list)));
+        TRY(trim_list(run, value, *list, grant));
     if (is_own && grant_is(grant, "user") && json_object_get(value, "id") == NULL)
         TRY(identify_user(run, value, grant));
     return save_grant(run, record);

@@ -106,37 +106,37 @@ enum err withdrawal_set_disabled(struct withdrawal *run, const json_t *grant, bo
 
 /* --- the lists of users and groups --- */
 
-static enum err policy_only_denies(struct withdrawal *run, const char *name, bool *out_denies)
+static enum err add_policy_effects(struct withdrawal *run, const char *name,
+                                   struct effects *effects)
 {
     AUTO_VALUE(bytes) text = {.max = META_ACCESS_VALUE_BYTES_MAX};
     enum err err =
         permissions_find_policy(run->editor.io, run->editor.meta, slice_of_text(name), &text);
-    json_auto_t *allowing = policy_terms_of(bytes_slice(&text));
-    *out_denies = err == OK && json_array_size(allowing) == 0;
+    json_auto_t *document = statement_document(bytes_slice(&text));
+    const json_t *statements = json_object_get(document, "Statement");
+    for (size_t i = 0; i < json_array_size(statements); i++) {
+        bool denies = statement_denies(json_array_get(statements, i));
+        effects->denies |= denies;
+        effects->allows |= !denies;
+    }
     return err == ERR_NOT_FOUND ? OK : err;
 }
 
-static enum err group_only_denies(struct withdrawal *run, const char *name, bool *out_denies)
+enum err withdrawal_find_effects(struct withdrawal *run, const json_t *grant, const char *list,
+                                 const char *entry, struct effects *out_effects)
 {
     json_auto_t *group = NULL;
-    TRY(access_record_find(&run->editor, ACCESS_GROUP, slice_of_text(name), &group));
-    const json_t *policies = json_object_get(group, "policies");
-    *out_denies = json_array_size(policies) > 0;
-    for (size_t i = 0; i < json_array_size(policies) && *out_denies; i++)
-        TRY(policy_only_denies(run, statement_text(policies, i), out_denies));
-    return OK;
-}
-
-static enum err only_denies(struct withdrawal *run, const json_t *grant, const char *list,
-                            const char *entry, bool *out_denies)
-{
-    *out_denies = false;
-    if (strcmp(list, "subjects") == 0)
+    *out_effects = (struct effects){0};
+    if (strcmp(list, "subjects") == 0 || strcmp(list, "statements") == 0)
         return OK;
     if (strcmp(list, "policies") == 0)
-        return policy_only_denies(run, entry, out_denies);
-    return group_only_denies(run, grant_is(grant, "group") ? text_of(grant, "name") : entry,
-                             out_denies);
+        return add_policy_effects(run, entry, out_effects);
+    const char *name = grant_is(grant, "group") ? text_of(grant, "name") : entry;
+    TRY(access_record_find(&run->editor, ACCESS_GROUP, slice_of_text(name), &group));
+    const json_t *policies = json_object_get(group, "policies");
+    for (size_t i = 0; i < json_array_size(policies); i++)
+        TRY(add_policy_effects(run, statement_text(policies, i), out_effects));
+    return OK;
 }
 
 static enum err remove_entries(struct withdrawal *run, const json_t *grant, const char *list,
@@ -149,10 +149,11 @@ static enum err remove_entries(struct withdrawal *run, const json_t *grant, cons
     const json_t *stored = json_object_get(record, list);
     for (size_t i = 0; i < json_array_size(stored); i++) {
         const char *entry = statement_text(stored, i);
-        bool stays = !statement_contains(entries, entry);
-        if (!stays)
-            TRY(only_denies(run, grant, list, entry, &stays));
-        statement_add(stays ? kept : removed, entry);
+        struct effects effects = {0};
+        bool is_named = statement_contains(entries, entry);
+        if (is_named)
+            TRY(withdrawal_find_effects(run, grant, list, entry, &effects));
+        statement_add(!is_named || (effects.denies && !effects.allows) ? kept : removed, entry);
     }
     if (json_array_size(removed) == 0)
         return OK;

@@ -123,11 +123,13 @@ def test_a_slip_in_an_item_cancels_none_of_its_protections(new_server, tmp_path)
         users:
           app: {policies: [readwrite%s], keys: {access_key: app, secret_key: %s}}
           ann: {policies: [readwrite%s], keys: {access_key: ann, secret_key: long-enough}, disabled: %s}
-        buckets: {plain: {encryption: %s}, sealed: {encryption: %s}}
+        buckets: {plain: {encryption: %s}, sealed: {encryption: %s}%s}
     """
-    assert start_with(server, tmp_path, text % ("", "old-secret", "", "false", "none", "sse-s3")) == []
+    assert start_with(server, tmp_path, text % ("", "old-secret", "", "false", "none", "sse-s3", "")) == []
     typo = "{kms_key: absent}"
-    assert "user app" in start_with(server, tmp_path, text % (", nope", "new-secret", ", nope", "true", typo, typo))
+    slips = ", nope", "new-secret", ", nope", "true", typo, typo, f", fresh: {{encryption: {typo}}}"
+    assert {"user app", "bucket fresh"} < set(start_with(server, tmp_path, text % slips))
+    assert bucket_names(server) == ["plain", "sealed"]
     assert (signs(server, "old-secret"), signs(server, "new-secret")) == (False, True)
     assert status_as(server, "ann", "long-enough", "GET", "/absent/key") == 403
     s3 = server.client()

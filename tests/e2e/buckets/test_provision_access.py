@@ -289,3 +289,30 @@ def test_an_upgrade_adopts_what_the_previous_release_has_provisioned(new_cluster
     for host in (*others, first):
         switch(host, [])
     assert not reads(first) and not reads(first, "late")
+
+
+@pytest.mark.parametrize("slip", ["policy", "group", "group's policy"])
+def test_a_misspelled_name_ends_no_deny(new_server, tmp_path, slip):
+    server = new_server()
+    guard = {
+        "Version": "2012-10-17",
+        "Statement": [
+            {"Effect": "Allow", "Action": "s3:ListBucket", "Resource": "arn:aws:s3:::assets"},
+            {"Effect": "Deny", "Action": "s3:GetObject", "Resource": "arn:aws:s3:::assets/*"},
+        ],
+    }
+
+    def file(name):
+        group = {"policies": [name if slip == "group's policy" else "guard"]}
+        lists = (
+            {"policies": ["readonly", name]} if slip == "policy" else {"groups": [name if slip == "group" else "guard"]}
+        )
+        return (
+            PRIVATE
+            + f"policies: {json.dumps({'guard': guard})}\ngroups: {json.dumps({'guard': group})}\n"
+            + user_file("app", **lists)
+        )
+
+    assert start_with(server, tmp_path, file("guard")) == [] and not reads(server, "app")
+    assert start_with(server, tmp_path, file("gaurd")) != [] and not reads(server, "app")
+    assert start_with(server, tmp_path, PRIVATE + user_file("app")) == [] and reads(server, "app")

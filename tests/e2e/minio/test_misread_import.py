@@ -35,7 +35,7 @@ def test_the_status_warns_until_it_is_acknowledged_and_a_dry_run_lists_the_damag
 
 
 def test_a_request_to_repair_a_version_is_refused(server, bucket):
-    headers = {"x-amz-shale-import": "origin", "x-amz-shale-import-time": "1000"}
+    headers = {"x-amz-shale-import": "origin", "x-amz-shale-import-time": "1000", "x-amz-shale-import-null": "1"}
     refused = request(server, "PUT", bucket, "key", body=b"data", headers=headers | {"x-amz-shale-import-repair": "1"})
     assert refused.status == 400 and b"0.14.0" in refused.body
     assert request(server, "PUT", bucket, "key", body=b"data", headers=headers).status == 200

@@ -3,7 +3,6 @@ cmake_minimum_required(VERSION 3.25...4.4) # Debian 12 builds its package with i
 project(shale VERSION 0.15.0 LANGUAGES C CXX)
 
 set(CMAKE_C_STANDARD 23)
-set(CMAKE_C23_EXTENSION_COMPILE_OPTION -std=gnu2x) # the pinned clang-tidy knows no other name
 set(CMAKE_C_EXTENSIONS ON)
 set(CMAKE_CXX_STANDARD 23)               # for the C++ interfaces of RocksDB and HighwayHash
 set(CMAKE_CXX_SCAN_FOR_MODULES OFF)      # there are none, and ccache cannot cache a scanned source

@@ -9,7 +9,7 @@
  * polynomial. An entry is the sum of those of its bits, and bit i of table t is
  * x^(64 + 8t + 7 - i) mod P: these 64 numbers make the tables constant expressions, with nothing
  * generated and nothing to initialise. */
-#define BIT(byte, i, power) (((byte) >> (i)&1) != 0 ? UINT64_C(power) : 0)
+#define BIT(byte, i, power) (((byte) >> (i) & 1) != 0 ? UINT64_C(power) : 0)
 
 #define ENTRY0(b)                                                                                  \
     (BIT(b, 0, 0x7f6ef0c830358979) ^ BIT(b, 1, 0xfedde190606b12f2) ^                               \
@@ -57,10 +57,7 @@
     ROW4(entry, b), ROW4(entry, (b) + 4), ROW4(entry, (b) + 8), ROW4(entry, (b) + 12)
 #define ROW64(entry, b)                                                                            \
     ROW16(entry, b), ROW16(entry, (b) + 16), ROW16(entry, (b) + 32), ROW16(entry, (b) + 48)
-#define TABLE(entry)                                                                               \
-    {                                                                                              \
-        ROW64(entry, 0), ROW64(entry, 64), ROW64(entry, 128), ROW64(entry, 192)                    \
-    }
+#define TABLE(entry) {ROW64(entry, 0), ROW64(entry, 64), ROW64(entry, 128), ROW64(entry, 192)}
 
 static const uint64_t TABLES[8][256] = {
     TABLE(ENTRY0), TABLE(ENTRY1), TABLE(ENTRY2), TABLE(ENTRY3),

@@ -14,8 +14,8 @@
 #include <fts.h>
 #include <unistd.h>
 
-static const char *const file_names[] = {
-    [IMPORT_BEGUN] = "minio-importing", [IMPORT_COMPLETE] = "minio-imported"};
+static const char *const file_names[] = {[IMPORT_BEGUN] = "minio-importing",
+                                         [IMPORT_COMPLETE] = "minio-imported"};
 
 void import_record_deinit(struct import_record *record)
 {

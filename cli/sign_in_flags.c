@@ -14,10 +14,7 @@
 #define PREFIX "SHALE_WEB_IDENTITY_"
 
 /* No name begins with another, so a variable has one reading. */
-#define SETTING(name, member)                                                                      \
-    {                                                                                              \
-        name, offsetof(struct issuer_options, member)                                              \
-    }
+#define SETTING(name, member) {name, offsetof(struct issuer_options, member)}
 static const struct setting {
     const char *name;
     size_t offset;

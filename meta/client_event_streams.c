@@ -150,7 +150,7 @@ struct event_watch {
         uint64_t group;
         bool is_watched; /* it has owned keys of the scope since the watch was opened */
         struct event_cursor cursor;
-    } * sources; /* every known group; a parent precedes its children */
+    } *sources; /* every known group; a parent precedes its children */
     uint32_t count;
 };
 

@@ -85,7 +85,7 @@ static enum err send_hello(struct io *io, struct rpc *rpc, struct link *link, en
     AUTO_VALUE(bytes) head = {.max = PREFIX_BYTES + RPC_HELLO_BYTES_MAX};
     encode_u8(&head, FRAME_VERSION_MIN);
     encode_u8(&head, FRAME_VERSION_MAX);
-    encode_u8(&head, (uint8_t) class);
+    encode_u8(&head, (uint8_t)class);
     bool is_plain = rpc->prefers_plain && !link_is_secure(link);
     pthread_mutex_lock(&rpc->hello_mutex);
     encode_raw(&head, bytes_slice(is_plain ? &rpc->plain_hello : &rpc->hello));

@@ -316,7 +316,7 @@ static enum err read_space(struct io *io, struct budget *budget)
     if (atomic_exchange(&budget->settled_bytes, granted) < granted)
         budget->unsettled_until_ns = after_s(io, 1);
     budget_update_claims(io, budget);
-    for (enum budget_class class = BUDGET_RECLAMATION; class < BUDGET_DATA; class ++)
+    for (enum budget_class class = BUDGET_RECLAMATION; class < BUDGET_DATA; class++)
         assert(floor_bytes(budget, class) <= floor_bytes(budget, class + 1));
     /* A full drive needs a little more than its reserve, so that its state does not flap. */
     uint64_t more = budget->full ? MIN(budget->reserve_bytes / 16, HYSTERESIS_BYTES_MAX) : 0;

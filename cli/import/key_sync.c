@@ -153,7 +153,7 @@ static enum err append_new(struct round *round, size_t *copied)
 static enum err delete_stale(struct round *round)
 {
     bool is_uncertain = round->worker->job->hides_versioning;
-    bool deletes = round->import->delete &&!is_uncertain;
+    bool deletes = round->import->delete && !is_uncertain;
     const char *advice = is_uncertain ? "it is kept even with --delete, because the source does "
                                         "not respond to GetBucketVersioning"
                                       : "--delete removes it";

@@ -25,14 +25,8 @@ enum {
     /* Part of S3, or of a common extension, that Shale does not implement. */
     UNIMPLEMENTED_NODE = 63,
 };
-#define DESCRIPTION_ELEMENT(parent, name)                                                          \
-    {                                                                                              \
-        (parent), (name), DESCRIPTION_NODE, true, false                                            \
-    }
-#define UNIMPLEMENTED_ELEMENT(parent, name)                                                        \
-    {                                                                                              \
-        (parent), (name), UNIMPLEMENTED_NODE, false, false                                         \
-    }
+#define DESCRIPTION_ELEMENT(parent, name) {(parent), (name), DESCRIPTION_NODE, true, false}
+#define UNIMPLEMENTED_ELEMENT(parent, name) {(parent), (name), UNIMPLEMENTED_NODE, false, false}
 
 struct document {
     const struct element *elements;

@@ -7,9 +7,7 @@
 
 enum { COMPLETE = 1, PART, NUMBER, ETAG, SIZE, CHECKSUM }; /* and on, one for each algorithm */
 #define CHECKSUM_ELEMENT(name, algorithm)                                                          \
-    {                                                                                              \
-        PART, "Checksum" name, CHECKSUM + (algorithm), true, false                                 \
-    }
+    {PART, "Checksum" name, CHECKSUM + (algorithm), true, false}
 static const struct element elements[] = {
     {0, "CompleteMultipartUpload", COMPLETE, false, false},
     {COMPLETE, "Part", PART, false, true},

@@ -2,10 +2,7 @@
 #include "document.h"
 
 enum { CORS = 1, RULE, FIELD }; /* and on, one for each kind of field */
-#define FIELD_ELEMENT(name, kind, repeats)                                                         \
-    {                                                                                              \
-        RULE, (name), FIELD + (kind), true, (repeats)                                              \
-    }
+#define FIELD_ELEMENT(name, kind, repeats) {RULE, (name), FIELD + (kind), true, (repeats)}
 static const struct element elements[] = {
     {0, "CORSConfiguration", CORS, false, false},
     {CORS, "CORSRule", RULE, false, true},

@@ -34,7 +34,7 @@ static void require_payer(struct body_parser *parser, unsigned node)
 
 #define FIXED_SETTING(table)                                                                       \
     DOCUMENT_ELEMENTS(table), .malformed = S3_MALFORMED_XML, .bytes_max = 64 << 10,                \
-                              .text = require_off
+        .text = require_off
 
 const struct document document_logging = {FIXED_SETTING(logging)};
 const struct document document_accelerate = {FIXED_SETTING(accelerate)};

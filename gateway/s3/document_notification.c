@@ -4,11 +4,9 @@
 /* The three kinds of rule differ only in two element names. Each has its own block of nodes. */
 enum { RULE, ID, ARN, EVENT, FILTER, KEY, FILTER_RULE, NAME, VALUE, NODES_PER_KIND };
 enum { ROOT = 1, FIRST_RULE_NODE };
-#define NODE(kind, node) (FIRST_RULE_NODE + (kind)*NODES_PER_KIND + (node))
+#define NODE(kind, node) (FIRST_RULE_NODE + (kind) * NODES_PER_KIND + (node))
 #define CHILD(kind, parent, name, node, text, repeats)                                             \
-    {                                                                                              \
-        NODE(kind, parent), (name), NODE(kind, node), (text), (repeats)                            \
-    }
+    {NODE(kind, parent), (name), NODE(kind, node), (text), (repeats)}
 #define RULE_ELEMENTS(kind, rule_name, arn_name)                                                   \
     {ROOT, (rule_name), NODE(kind, RULE), false, true}, CHILD(kind, RULE, "Id", ID, true, false),  \
         CHILD(kind, RULE, arn_name, ARN, true, false),                                             \

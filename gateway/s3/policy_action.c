@@ -9,10 +9,7 @@ struct action {
 
 static const struct action actions[] = {
     {"s3:ListAllMyBuckets", POLICY_ON_SERVICE},
-#define ON_BUCKET(name)                                                                            \
-    {                                                                                              \
-        "s3:" name, POLICY_ON_BUCKET                                                               \
-    }
+#define ON_BUCKET(name) {"s3:" name, POLICY_ON_BUCKET}
     ON_BUCKET("CreateBucket"),
     ON_BUCKET("DeleteBucket"),
     ON_BUCKET("DeleteBucketPolicy"),
@@ -62,10 +59,7 @@ static const struct action actions[] = {
     ON_BUCKET("PutLifecycleConfiguration"),
     ON_BUCKET("PutMetricsConfiguration"),
     ON_BUCKET("PutReplicationConfiguration"),
-#define ON_OBJECT(name)                                                                            \
-    {                                                                                              \
-        "s3:" name, POLICY_ON_OBJECT                                                               \
-    }
+#define ON_OBJECT(name) {"s3:" name, POLICY_ON_OBJECT}
     ON_OBJECT("AbortMultipartUpload"),
     ON_OBJECT("BypassGovernanceRetention"),
     ON_OBJECT("DeleteObject"),
@@ -98,10 +92,7 @@ static const struct action actions[] = {
     ON_OBJECT("ReplicateObject"),
     ON_OBJECT("ReplicateTags"),
     ON_OBJECT("RestoreObject"),
-#define ON_SERVICE(name)                                                                           \
-    {                                                                                              \
-        "s3:" name, POLICY_ON_SERVICE                                                              \
-    }
+#define ON_SERVICE(name) {"s3:" name, POLICY_ON_SERVICE}
     ON_BUCKET("CreateBucketMetadataTableConfiguration"),
     ON_BUCKET("DeleteBucketMetadataTableConfiguration"),
     ON_BUCKET("GetBucketAbac"),

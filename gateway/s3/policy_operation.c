@@ -17,10 +17,7 @@ enum {
             "s3:PutObjectLegalHold", S3_WHEN_LEGAL_HOLD, false                                     \
         }                                                                                          \
     }
-#define BYPASS                                                                                     \
-    {                                                                                              \
-        "s3:BypassGovernanceRetention", S3_WHEN_BYPASS, false                                      \
-    }
+#define BYPASS {"s3:BypassGovernanceRetention", S3_WHEN_BYPASS, false}
 
 static const struct s3_operation_policy table[S3_OP_END] = {
     [S3_OP_LIST_BUCKETS] = {.action = "s3:ListAllMyBuckets"},

@@ -74,10 +74,13 @@ static void links_results(struct codec *codec, void *argument)
 }
 
 #define LINKS_QUERY(scope)                                                                         \
-    {                                                                                              \
-        .bytes = sizeof(struct links_query), .is_scan = true, .scope = true, .run = links_run,     \
-        .arguments = links_arguments, .results = links_results, .release = links_release           \
-    }
+    {.bytes = sizeof(struct links_query),                                                          \
+     .is_scan = true,                                                                              \
+     .scope = true,                                                                                \
+     .run = links_run,                                                                             \
+     .arguments = links_arguments,                                                                 \
+     .results = links_results,                                                                     \
+     .release = links_release}
 const struct query_type own_links_query = LINKS_QUERY(is_group_local);
 const struct query_type swept_links_query = LINKS_QUERY(is_swept);
 
@@ -149,10 +152,12 @@ static void queue_release(void *argument)
 }
 
 #define QUEUE_QUERY(scope)                                                                         \
-    {                                                                                              \
-        .bytes = sizeof(struct queue_page_query), .is_scan = true, .scope = true,                  \
-        .run = queue_run, .arguments = queue_arguments, .results = queue_results,                  \
-        .release = queue_release                                                                   \
-    }
+    {.bytes = sizeof(struct queue_page_query),                                                     \
+     .is_scan = true,                                                                              \
+     .scope = true,                                                                                \
+     .run = queue_run,                                                                             \
+     .arguments = queue_arguments,                                                                 \
+     .results = queue_results,                                                                     \
+     .release = queue_release}
 const struct query_type own_queue_query = QUEUE_QUERY(is_group_local);
 const struct query_type swept_queue_query = QUEUE_QUERY(is_swept);

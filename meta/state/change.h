@@ -109,7 +109,7 @@ struct change {
         struct event event;
         void *key;           /* owned; the event borrows it */
         uint64_t version_ms; /* when the version was modified */
-    } * events;
+    } *events;
     unsigned event_count, event_capacity;
     const struct event_origin *origin; /* of the events; NULL: that of the command */
     /* Keys that the entry has found locked (state_rename.h); no key: none. */

@@ -23,7 +23,7 @@ struct event_feed {
     struct feed_item {
         uint64_t index;
         struct bytes value;
-    } * ring; /* NULL until the first event is recorded */
+    } *ring; /* NULL until the first event is recorded */
 };
 
 /* `applied` is the index of the last entry in the store. A group that is new records at once,

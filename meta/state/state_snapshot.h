@@ -111,7 +111,7 @@ struct range_snapshots {
     struct range_snapshot {
         struct known_snapshot known;
         struct bucket_quota held;
-    } * of; /* owned, also after a failure */
+    } *of; /* owned, also after a failure */
 };
 enum err state_snapshot_usage(struct lane *lane, struct state *state, uint64_t bucket_id,
                               struct range_snapshots *report);

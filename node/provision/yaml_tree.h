@@ -24,7 +24,7 @@ struct tree_node {
     struct tree_item {
         const struct tree_node *key; /* a scalar; NULL in a list */
         const struct tree_node *value;
-    } * items;
+    } *items;
 
     /* For the parser. */
     char *anchor;

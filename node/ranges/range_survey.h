@@ -7,7 +7,7 @@ struct range_survey {
     struct surveyed_range {
         bool is_available; /* otherwise `report` is zero */
         struct range_report report;
-    } * ranges; /* one for each entry of the directory */
+    } *ranges; /* one for each entry of the directory */
 };
 /* Accepts NULL. */
 void range_survey_free(struct range_survey *survey);

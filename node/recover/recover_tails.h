@@ -10,7 +10,7 @@ struct recover_tails {
     struct range_tail {
         uint64_t group; /* that is to be recovered */
         struct log_tail tail;
-    } * of;
+    } *of;
     uint32_t count;
     uint64_t bytes;
 };

@@ -285,7 +285,7 @@ static struct storage_estimate estimate_tier(struct side *const old[TIER_COUNT],
         .before = outlook_of(old[fast], leading_class(before, change, fast)),
         .after = outlook_of(new, leading_class(after, change, fast)),
         .move_bytes = (uint64_t)(new->planner->move_bytes + balance_forecast(new->planner)),
-        .reencode_bytes = (uint64_t) new->planner->reencode_bytes};
+        .reencode_bytes = (uint64_t)new->planner->reencode_bytes};
 
     for (; classes != 0 && estimate.verdict == ESTIMATE_OK; classes &= classes - 1) {
         uint8_t id = (uint8_t)__builtin_ctzll(classes);

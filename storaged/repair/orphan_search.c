@@ -215,7 +215,7 @@ struct lease_cache {
     struct cached_leases {
         uint64_t volume;
         struct volume_leases leases;
-    } * of;
+    } *of;
     uint32_t count;
 };
 

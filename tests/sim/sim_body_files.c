@@ -270,7 +270,7 @@ static void write_backup(struct file_writer *file)
 
 void body_file_fill(uint8_t *out, uint32_t bytes, enum body_file format, uint64_t seed)
 {
-    static void (*const writers[BODY_FILE_COUNT])(struct file_writer * file) = {
+    static void (*const writers[BODY_FILE_COUNT])(struct file_writer *file) = {
         [BODY_FILE_TAR] = write_tar,           [BODY_FILE_SQLITE] = write_sqlite,
         [BODY_FILE_ZSTD] = write_zstd,         [BODY_FILE_SEGMENT] = write_segment,
         [BODY_FILE_RAFT_LOG] = write_raft_log, [BODY_FILE_BACKUP] = write_backup};

@@ -82,7 +82,7 @@ static struct promised_profile target_of(const struct growth *growth, uint32_t h
 /* Tell the oracle, before the cluster can learn of the change. */
 static void retarget(struct growth *growth)
 {
-    for (unsigned class = 0; class < CLASSES; class ++)
+    for (unsigned class = 0; class < CLASSES; class++)
         layout_oracle_set_target(growth->oracle, class,
                                  target_of(growth, growth->room.members, class));
     growth->parity_committed = growth->oracle->targets[CLASS_STANDARD].parity_shards;
@@ -145,7 +145,7 @@ static bool needs_consent(struct growth *growth, const char *target)
     bool lowers = false;
     memcpy(before, growth->oracle->targets, sizeof before);
     retarget(growth);
-    for (unsigned class = 0; class < CLASSES; class ++) {
+    for (unsigned class = 0; class < CLASSES; class++) {
         struct promised_profile after = growth->oracle->targets[class];
         if (class == CLASS_STANDARD || growth->room.workload.uses_cold_class)
             lowers |= after.parity_shards < before[class].parity_shards ||
@@ -285,7 +285,7 @@ static void restart(struct growth *growth, unsigned host)
 static bool can_shrink_to(const struct growth *growth, uint32_t hosts, unsigned hosts_min)
 {
     bool fits = count_of(hosts) >= hosts_min;
-    for (unsigned class = 0; class < CLASSES; class ++)
+    for (unsigned class = 0; class < CLASSES; class++)
         fits = fits && drives_of(growth, hosts) > growth->settings[class].parity_shards;
     return fits;
 }
@@ -469,7 +469,7 @@ static bool remove_dead_hosts(struct growth *growth)
     uint32_t victims = room->members;
     if (chance(growth, 2) && change_redundancy(growth) && room_await_job(room, NOTICE_MS))
         victims = growth->oracle->last_job.destinations;
-    for (unsigned class = 0; class < CLASSES; class ++) {
+    for (unsigned class = 0; class < CLASSES; class++) {
         unsigned promised = growth->oracle->floors[class].host_failures;
         count = promised < count ? promised : count;
     }

@@ -23,7 +23,7 @@ import sys
 from clang_tidy_cache import CachedClangTidy
 
 # Other releases format and warn differently. packages.sh provides this one.
-CLANG_RELEASE = "14"
+CLANG_RELEASE = "22"
 FINDING = re.compile(r"^(?P<path>[^:\n]+):(?P<line>\d+):\d+: (?P<text>.*)$", re.M)
 CHECK_OF_TIDY = re.compile(r"\[([\w.,-]+?)(,-warnings-as-errors)?\]$")
 

@@ -87,8 +87,8 @@ unpack_from_debian_12() { # FOLDER PACKAGE...
     if [ ! -e "$1/.packages" ]; then
         need debian-archive-keyring
         mkdir -p "$state/lists/partial"
-        echo "deb [signed-by=$keys] http://deb.debian.org/debian bookworm main" \
-            >"$state/sources.list"
+        printf "deb [signed-by=$keys] http://deb.debian.org/%s main\n" "debian bookworm" \
+            "debian-security bookworm-security" >"$state/sources.list"
         apt-get -qq -o APT::Sandbox::User="$(id -un)" "${apt_source[@]}" update
     fi
     unpack "$@"
@@ -104,18 +104,18 @@ install_programs() { # [LIST in tests/e2e]
     cp "tests/e2e/$name.txt" "$stamp"
 }
 
-# Put clang-format and clang-tidy 14 on the PATH. Each release of them formats and warns
-# differently, and Debian 13 no longer has this one.
+# Put clang-format and clang-tidy 22 on the PATH. Each release of them formats and warns
+# differently, so other systems get Debian 12's packages.
 use_pinned_clang_tools() {
-    local programs=/usr/lib/llvm-14/bin
+    local programs=/usr/lib/llvm-22/bin
     has_apt || return 0
-    if grep -qE '^(VERSION|UBUNTU)_CODENAME=(bookworm|noble)$' /etc/os-release; then
-        need clang-format-14 clang-tidy-14
+    if grep -qx VERSION_CODENAME=bookworm /etc/os-release; then
+        need clang-format-22 clang-tidy-22
     else
-        unpack_from_debian_12 build/llvm-14 clang-format-14 clang-tidy-14 libclang-cpp14 \
-            libclang-common-14-dev libllvm14
-        programs=$PWD/build/llvm-14$programs
-        local libraries=("$PWD"/build/llvm-14/usr/lib/*-linux-gnu*)
+        unpack_from_debian_12 build/llvm-22 clang-format-22 clang-tidy-22 libclang-cpp22 \
+            libclang-common-22-dev libllvm22
+        programs=$PWD/build/llvm-22$programs
+        local libraries=("$PWD"/build/llvm-22/usr/lib/*-linux-gnu*)
         export LD_LIBRARY_PATH=${libraries[0]}${LD_LIBRARY_PATH:+:$LD_LIBRARY_PATH}
     fi
     PATH=$programs:$PATH

@@ -165,7 +165,7 @@ stage_analyzer() {
     else
         sources=$(grep -v _avx2 <<<"$sources")
     fi
-    xargs -P "$(nproc)" -n 1 gcc -std=gnu2x -D_GNU_SOURCE -O1 -fanalyzer -Werror \
+    xargs -P "$(nproc)" -n 1 gcc -std=gnu23 -D_GNU_SOURCE -O1 -fanalyzer -Werror \
         "${flags[@]}" -o /dev/null -c <<<"$sources" || status=1
     xargs -P "$(nproc)" -n 4 clang-tidy -p build/clang --quiet --checks='-bugprone-*,-misc-*' \
         <<<"$sources" || status=1

@@ -8,7 +8,7 @@
 #define MAX(a, b) CHOOSE_(a, >, b, __COUNTER__)
 
 #define IS_SIGNED_(x)                                                                              \
-    _Generic(x, signed char : 1, short : 1, int : 1, long : 1, long long : 1, default : 0)
+    _Generic(x, signed char: 1, short: 1, int: 1, long: 1, long long: 1, default: 0)
 #define IS_NEVER_NEGATIVE_(variable, x)                                                            \
     (!IS_SIGNED_(variable) ||                                                                      \
      __builtin_choose_expr(__builtin_constant_p(x), (intmax_t)(x), -1) >= 0)

@@ -361,7 +361,7 @@ DEFINE_AUTO(bucket_page, bucket_page_free)
 struct access_page {
     struct access_record {
         struct slice name, value;
-    } * records;
+    } *records;
     uint32_t count;
     bool truncated;
 };

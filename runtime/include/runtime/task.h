@@ -31,9 +31,7 @@ struct task_type {
 
 /* An initializer; the optional fields follow by name. */
 #define TASK(label, function, interval, ...)                                                       \
-    {                                                                                              \
-        .name = (label), .step = (function), .interval_ms = (interval), __VA_ARGS__                \
-    }
+    {.name = (label), .step = (function), .interval_ms = (interval), __VA_ARGS__}
 
 struct task {
     const struct task_type *type;

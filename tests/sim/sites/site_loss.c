@@ -190,8 +190,8 @@ static enum err split(struct io *io, struct host *host, void *argument)
 
 static void script_fiber(struct io *io, void *argument)
 {
-    static void (*const episodes[])(struct io * io, struct drill * drill,
-                                    struct contents * contents) = {
+    static void (*const episodes[])(struct io *io, struct drill *drill,
+                                    struct contents *contents) = {
         lose_primary, lose_primary, jump_clock, roll_back, lose_shards, switch_sites, undo_mistake};
     struct run *run = argument;
     struct drill drill = {.run = run, .primary = &run->sites[0]};

@@ -475,7 +475,7 @@ static void begin_pair(struct io *io, struct trial *trial)
 
 static void script_fiber(struct io *io, void *argument)
 {
-    static void (*const episodes[])(struct io * io, struct trial * trial) = {
+    static void (*const episodes[])(struct io *io, struct trial *trial) = {
         lose_primary,      lose_primary,   lose_primary,      lose_primary,
         lose_primary,      switch_sites,   roll_standby_back, recover_standby,
         roll_primary_back, let_points_age, return_again};

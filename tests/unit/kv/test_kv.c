@@ -394,7 +394,7 @@ static void history_without_flushes_is_bounded(void **state)
 #define ON_BOTH(test)                                                                              \
     {#test " (rocks)", test, setup_rocks, teardown, NULL},                                         \
     {                                                                                              \
-#test " (memory)", test, setup_memory, teardown, NULL                                      \
+        #test " (memory)", test, setup_memory, teardown, NULL                                      \
     }
 
 int main(void)

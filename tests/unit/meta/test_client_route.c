@@ -371,7 +371,7 @@ static struct slice draw_text(uint64_t *random, unsigned bytes_min, unsigned byt
 {
     unsigned bytes = bytes_min + draw(random, bytes_max - bytes_min + 1);
     for (unsigned i = 0; i < bytes; i++)
-        text[i] = (uint8_t) "/0a\xff"[draw(random, 4)];
+        text[i] = (uint8_t)"/0a\xff"[draw(random, 4)];
     return slice_of(text, bytes);
 }
 

@@ -257,10 +257,7 @@ static bool take_delayed(struct world *world, unsigned at)
            react(world, at, &contact);
 }
 
-#define STEP(function)                                                                             \
-    {                                                                                              \
-#function, function                                                                        \
-    }
+#define STEP(function) {#function, function}
 static const struct {
     const char *name;
     bool (*take)(struct world *world, unsigned at);

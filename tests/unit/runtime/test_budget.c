@@ -83,11 +83,11 @@ static void run(void (*play)(struct io *io, struct scene *scene))
 SCENE(each_class_leaves_space_for_those_before_it)
 {
     leave_free(io, scene, 200 * MIB);
-    for (int class = BUDGET_DATA; class >= BUDGET_RECLAMATION; class --) {
-        uint64_t bytes = budget_available_bytes(scene->first, (enum budget_class) class);
+    for (int class = BUDGET_DATA; class >= BUDGET_RECLAMATION; class--) {
+        uint64_t bytes = budget_available_bytes(scene->first, (enum budget_class)class);
         assert_true(bytes > 0);
-        assert_int_equal(budget_take(io, scene->first, (enum budget_class) class, bytes), OK);
-        assert_int_equal(budget_take(io, scene->first, (enum budget_class) class, 1), ERR_NO_SPACE);
+        assert_int_equal(budget_take(io, scene->first, (enum budget_class)class, bytes), OK);
+        assert_int_equal(budget_take(io, scene->first, (enum budget_class)class, 1), ERR_NO_SPACE);
     }
 }
 

@@ -15,7 +15,7 @@ struct kms_inventory {
         uint64_t created_ms;
         struct kms_master master;
         bool is_stranded; /* see struct kms_key_version */
-    } * versions;         /* by key, then number */
+    } *versions;          /* by key, then number */
     uint32_t version_count;
     /* Former master keys that a recovery could still need, because a host's catalog or a key range
      * may have versions that they wrap. */

@@ -208,8 +208,7 @@
     X(S3_X_AMZ_CONTENT_SHA256_MISMATCH, "XAmzContentSHA256Mismatch", 400,                          \
       "The provided 'x-amz-content-sha256' header does not match what was computed.")
 
-enum [[nodiscard]] s3_error
-{
+enum [[nodiscard]] s3_error {
     S3_OK = 0,
 #define X(name, code, status, message) name,
     S3_ERROR_LIST(X)

@@ -315,7 +315,7 @@ static void build_big(struct bytes *body, size_t tail_bytes)
 {
     service_fill_pattern(big, sizeof big);
     for (size_t i = BIG_BYTES - tail_bytes; i < BIG_BYTES; i++)
-        big[i] = (uint8_t) "\r\n--ab\r\n-"[big[i] % 9];
+        big[i] = (uint8_t)"\r\n--ab\r\n-"[big[i] % 9];
     build(body, BUCKET ANY("key"), NULL, slice_of(big, sizeof big));
 }
 

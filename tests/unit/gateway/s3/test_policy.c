@@ -46,14 +46,8 @@ static enum s3_verdict judge(const char *text, struct slice bucket,
 
 /* --- conditions --- */
 
-#define TRUE_OF(operator, wanted, value)                                                           \
-    {                                                                                              \
-        operator, wanted, {{value}}, true                                                          \
-    }
-#define FALSE_OF(operator, wanted, value)                                                          \
-    {                                                                                              \
-        operator, wanted, {{value}}, false                                                         \
-    }
+#define TRUE_OF(operator, wanted, value) {operator, wanted, {{value}}, true}
+#define FALSE_OF(operator, wanted, value) {operator, wanted, {{value}}, false}
 #define NAME "s3:x-amz-acl="
 #define AGENT "aws:useragent="
 #define TIME "aws:currenttime="

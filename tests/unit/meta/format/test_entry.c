@@ -13,14 +13,8 @@ static struct part_name parts[2] = {{.number = 1, .id = 9}, {.number = 10000, .i
 static uint64_t positions[2] = {5, UINT64_MAX};
 
 #define KEY SLICE_LITERAL("some/key")
-#define PROTECTION                                                                                 \
-    {                                                                                              \
-        .lock = {.mode = LOCK_COMPLIANCE, .until_ms = 5, .hold = true}, .acl = KEY                 \
-    }
-#define ETAG                                                                                       \
-    {                                                                                              \
-        .kind = CONDITION_ETAG, .etag = {.md5 = {1}, .part_count = 2 }                             \
-    }
+#define PROTECTION {.lock = {.mode = LOCK_COMPLIANCE, .until_ms = 5, .hold = true}, .acl = KEY}
+#define ETAG {.kind = CONDITION_ETAG, .etag = {.md5 = {1}, .part_count = 2}}
 
 static const struct {
     const char *name;

@@ -50,7 +50,8 @@ static enum err hold(struct world *world, uint64_t stamp, bool on)
                              &(struct object_lock){.hold = on}, true, false);
 }
 
-static enum err delete (struct world *world, uint64_t stamp, bool bypass) {
+static enum err delete(struct world *world, uint64_t stamp, bool bypass)
+{
     struct version_ref ref = {.choice = VERSION_STAMPED, .stamp = stamp};
     struct version_deleted deleted;
     return meta_version_delete(NULL, world->client, world->bucket_id, KEY, &ref,
@@ -74,18 +75,18 @@ static void compliance_only_grows(void **state)
     uint64_t until_ms = LATER(&world, HOUR_MS);
     assert_int_equal(lock(&world, stamp, LOCK_COMPLIANCE, until_ms, false), OK);
     for (int bypass = 0; bypass < 2; bypass++) {
-        assert_int_equal(delete (&world, stamp, bypass), ERR_LOCKED);
+        assert_int_equal(delete(&world, stamp, bypass), ERR_LOCKED);
         assert_int_equal(lock(&world, stamp, LOCK_COMPLIANCE, until_ms - 1, bypass), ERR_LOCKED);
         assert_int_equal(lock(&world, stamp, LOCK_GOVERNANCE, until_ms + 1, bypass), ERR_LOCKED);
         assert_int_equal(lock(&world, stamp, LOCK_NONE, 0, bypass), ERR_LOCKED);
     }
     assert_int_equal(lock(&world, stamp, LOCK_COMPLIANCE, until_ms + HOUR_MS, false), OK);
     put(&world); /* it is an old version now */
-    assert_int_equal(delete (&world, stamp, true), ERR_LOCKED);
+    assert_int_equal(delete(&world, stamp, true), ERR_LOCKED);
     world.server->wall_ms = until_ms + HOUR_MS - 10;
-    assert_int_equal(delete (&world, stamp, true), ERR_LOCKED);
+    assert_int_equal(delete(&world, stamp, true), ERR_LOCKED);
     world.server->wall_ms = until_ms + HOUR_MS;
-    assert_int_equal(delete (&world, stamp, false), OK);
+    assert_int_equal(delete(&world, stamp, false), OK);
     world_deinit(&world);
 }
 
@@ -97,10 +98,10 @@ static void governance_can_be_bypassed(void **state)
     uint64_t stamp = put(&world);
     uint64_t until_ms = LATER(&world, HOUR_MS);
     assert_int_equal(lock(&world, stamp, LOCK_GOVERNANCE, until_ms, false), OK);
-    assert_int_equal(delete (&world, stamp, false), ERR_LOCKED);
+    assert_int_equal(delete(&world, stamp, false), ERR_LOCKED);
     assert_int_equal(lock(&world, stamp, LOCK_GOVERNANCE, until_ms - 1, false), ERR_LOCKED);
     assert_int_equal(lock(&world, stamp, LOCK_GOVERNANCE, until_ms - 1, true), OK);
-    assert_int_equal(delete (&world, stamp, true), OK);
+    assert_int_equal(delete(&world, stamp, true), OK);
     world_deinit(&world);
 }
 
@@ -112,11 +113,11 @@ static void a_hold_has_no_end(void **state)
     uint64_t stamp = put(&world);
     assert_int_equal(hold(&world, stamp, true), OK);
     world.server->wall_ms += UINT64_C(1000) * 86400000;
-    assert_int_equal(delete (&world, stamp, true), ERR_LOCKED);
+    assert_int_equal(delete(&world, stamp, true), ERR_LOCKED);
     assert_int_equal(lock(&world, stamp, LOCK_GOVERNANCE, LATER(&world, HOUR_MS), false), OK);
     assert_int_equal(hold(&world, stamp, false), OK);
-    assert_int_equal(delete (&world, stamp, false), ERR_LOCKED);
-    assert_int_equal(delete (&world, stamp, true), OK);
+    assert_int_equal(delete(&world, stamp, false), ERR_LOCKED);
+    assert_int_equal(delete(&world, stamp, true), OK);
     world_deinit(&world);
 }
 
@@ -133,8 +134,8 @@ static void the_default_is_that_of_the_moment(void **state)
                      OK);
     assert_int_equal(object->lock.mode, LOCK_COMPLIANCE);
     assert_int_equal(object->lock.until_ms, object->modified_ms + 2 * UINT64_C(86400000));
-    assert_int_equal(delete (&world, before, false), OK);
-    assert_int_equal(delete (&world, stamp, true), ERR_LOCKED);
+    assert_int_equal(delete(&world, before, false), OK);
+    assert_int_equal(delete(&world, stamp, true), ERR_LOCKED);
     world_deinit(&world);
 }
 
@@ -156,8 +157,8 @@ static void a_locked_bucket_stays_one(void **state)
                      OK);
     assert_true(deleted.is_marker);
     assert_int_equal(lock(&world, deleted.stamp, LOCK_GOVERNANCE, 1, false), ERR_NOT_FOUND);
-    assert_int_equal(delete (&world, deleted.stamp, false), OK);
-    assert_int_equal(delete (&world, stamp, true), ERR_LOCKED);
+    assert_int_equal(delete(&world, deleted.stamp, false), OK);
+    assert_int_equal(delete(&world, stamp, true), ERR_LOCKED);
     world_deinit(&world);
 }
 

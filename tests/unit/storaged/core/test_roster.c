@@ -200,12 +200,12 @@ static void check(const struct roster_case *c, struct fixture *f)
     for (uint32_t i = 0; err == OK && i < count; i++) {
         if ("?OF-"[f->roster.actions[i]] != c->actions[i])
             print_error("%s: %s\n", c->name, f->paths[i]);
-        assert_int_equal("?OF-"[f->roster.actions[i]], c -> actions[i]);
+        assert_int_equal("?OF-"[f->roster.actions[i]], c->actions[i]);
     }
     for (uint32_t i = 0; err == OK && c->states[i] != '\0'; i++) {
         if ("?hmnurlx"[f->roster.known[i].state] != c->states[i])
             print_error("%s: drive %u\n", c->name, i + 1);
-        assert_int_equal("?hmnurlx"[f->roster.known[i].state], c -> states[i]);
+        assert_int_equal("?hmnurlx"[f->roster.known[i].state], c->states[i]);
     }
 }
 

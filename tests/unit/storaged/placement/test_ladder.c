@@ -103,8 +103,8 @@ static void tight_drives_are_used_only_to_keep_the_parity(void **state)
         {3, 1, 1, {2, 2}, LADDER_TIGHT}, {1, 1, 1, {1, 1}, LADDER_TIGHT},
     };
     for (unsigned i = 0; i < sizeof cases / sizeof cases[0]; i++) {
-        uint32_t counts[LADDER_AWAY] = {
-            [LADDER_GOOD] = cases[i].good, [LADDER_TIGHT] = cases[i].tight};
+        uint32_t counts[LADDER_AWAY] = {[LADDER_GOOD] = cases[i].good,
+                                        [LADDER_TIGHT] = cases[i].tight};
         struct ladder_choice choice = choose(counts, cases[i].floor);
         assert_int_equal(choice.rung.data_shards, cases[i].rung.data_shards);
         assert_int_equal(choice.rung.parity_shards, cases[i].rung.parity_shards);

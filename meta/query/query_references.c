@@ -176,7 +176,7 @@ static enum err collection_run(struct lane *lane, struct state *state, void *arg
 static void collection_results(struct codec *codec, void *argument)
 {
     struct collection_query *query = argument;
-    codec_number(codec, &(uint64_t){0}, 1); /* unused */
+    codec_number(codec, &query->unused, 1);
     CODEC_NUMBER(codec, query->has_foreign_rows, 1);
 }
 

@@ -46,6 +46,7 @@ extern const struct query_type span_remains_query;
 
 /* Whether a group is cleaning up after a split. */
 struct collection_query {
+    uint64_t unused; /* 0.14.0 sends it, and reads it only below the floor */
     bool has_foreign_rows;
 };
 extern const struct query_type collection_query;

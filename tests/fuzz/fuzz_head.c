@@ -8,6 +8,7 @@
 #include "s3/request.h"
 #include "s3/signer.h"
 #include "s3/sigv4.h"
+#include "s3/uri.h"
 #include <assert.h>
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes);
@@ -107,6 +108,9 @@ static bool is_signable(const struct s3_head *head)
                 return false;
         }
     }
+    AUTO_VALUE(bytes) decoded = {.max = S3_TARGET_BYTES_MAX};
+    if (s3_uri_decode(&decoded, head->target, true) != S3_OK) /* only a read's parser ignores it */
+        return false;
     /* Escapes could spell the names of these; leave all escapes in names out. */
     return s3_head_find(head, "host") != NULL && head->target.bytes > 0 &&
            head->target.data[0] == '/' && !has_parameter(head->target, "amz") &&

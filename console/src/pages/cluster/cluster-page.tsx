@@ -100,11 +100,7 @@ export function ClusterPage({ route }: { route: Route }) {
       {error === undefined && !cluster && <Loading />}
       {cluster && (
         <div class="stack" hidden={error !== undefined}>
-          <ProblemList
-            key={tab.href}
-            of={cluster}
-            open={tab.Content === Overview}
-          />
+          <ProblemList key={tab.href} of={cluster} open={tab.Content === Overview} />
           <tab.Content cluster={cluster} route={route} reload={reload} />
         </div>
       )}

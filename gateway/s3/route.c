@@ -231,8 +231,9 @@ static bool resembles(struct slice name, const char *known)
         known += strspn(known, "-");
         if (name.data[i] == '-' || name.data[i] == '_')
             continue;
-        if (*known == '\0' || tolower(name.data[i]) != tolower((uint8_t)*known++))
+        if (*known == '\0' || tolower(name.data[i]) != tolower((uint8_t)*known))
             return false;
+        known++;
     }
     return *known == '\0';
 }

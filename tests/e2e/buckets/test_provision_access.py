@@ -133,6 +133,8 @@ def test_only_the_files_own_allows_leave_a_bucket_policy(host, tmp_path):
     assert json.loads(s3.get_bucket_policy(Bucket="shared")["Policy"])["Statement"] == [foreign, denied]
 
 
+@pytest.mark.full
+@pytest.mark.apps
 @pytest.mark.parametrize("preset", ["read", "download", "public"])
 def test_a_policy_that_mc_has_rewritten_keeps_only_what_mc_has_granted(host, tmp_path, preset):
     apply(host, tmp_path, f"buckets: {{mc-{preset}: {{anonymous: {preset}}}}}")

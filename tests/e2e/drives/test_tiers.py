@@ -8,6 +8,7 @@ import shutil
 import pytest
 from helpers.commands import admin, try_admin
 from helpers.drives import directories_of, drives_of, fast_flags
+from helpers.packing import resume
 from helpers.placement import BUCKET, assert_readable, block_of, build, profiles, start, with_bucket, write
 from helpers.wire import Connection, eventually, request
 
@@ -65,7 +66,9 @@ def test_small_objects_are_packed_on_the_tier_of_their_bucket(new_server, tmp_pa
     flags = ["--pack", "always", "--pack-delay", "1"]
     server = with_bucket(new_server(disks, [*FLAGS, *flags, *fast_flags([one, two])]))
     make_hot(server, "1+1")
+    admin(server, "rebalance", "pause")  # or a pass can leave over too few objects for a pack
     small = write(server, "small", count=20, size=16000)
+    resume(server)
     assert eventually(lambda: server.metrics()["shale_packed_objects_total"] == len(small), SECONDS)
     assert drives_used(server, small) == fast_ids(server)
     assert_readable(server, small)

@@ -172,13 +172,15 @@ static enum err protect(struct io *io, const struct job *skipped)
 {
     json_auto_t *disabling = json_pack("{s:b}", "disabled", true);
     bool has_bucket = false; /* it exists, and is no tenant's */
+    bool is_refused = false; /* a secret may then be the very slip */
     for (uint32_t i = 0; i < skipped->step_count; i++) {
         struct provision_step step = skipped->steps[i];
         bool is_bucket = step.kind == STEP_BUCKET;
         bool disables = step.kind == STEP_USER && flag_of(step.fields, "disabled");
         bool encrypts = has_bucket && step.kind == STEP_BUCKET_CONFIG &&
                         step.config == BUCKET_CONFIG_ENCRYPTION;
-        if (!is_bucket && !disables && !encrypts && step.kind != STEP_KEY)
+        is_refused |= step.kind == STEP_REFUSED;
+        if (!is_bucket && !disables && !encrypts && (step.kind != STEP_KEY || is_refused))
             continue;
         step.fields = disables ? disabling : step.fields;
         struct job job = {.node = skipped->node,

@@ -59,6 +59,9 @@ static bool resembles(const char *name, const char *known)
 
 static enum err check_name(const struct command *command, const json_t *given, struct slice name)
 {
+    AUTO_STRING typed = slice_to_text(name);
+    if (is_known(typed)) /* the name of a provider can have any letter case */
+        return OK;
     AUTO_STRING upper = slice_to_text(secret_trim(name));
     for (char *c = upper; *c != '\0'; c++)
         *c = (char)toupper((unsigned char)*c);

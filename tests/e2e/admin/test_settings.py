@@ -101,6 +101,10 @@ def test_a_switch_takes_no_value_and_a_flag_is_none():
     assert verdict("server", "--request-log=--encrypt-by-default") == "accepted"
 
 
+def test_the_name_of_a_provider_can_be_in_lower_case():
+    assert verdict(MINIO_IDENTITY_OPENID_DISPLAY_NAME_keycloak="Staff") == "accepted"
+
+
 def test_misspelled_parity_and_audit_are_refused():
     assert "did you mean MINIO_STORAGE_CLASS_STANDARD?" in verdict(MINIO_STORAGECLASS_STANDARD="EC:3")
     assert "unknown variable" in verdict(MINIO_AUDIT_WEBHOOK_ENABLED="on")

@@ -338,7 +338,7 @@ def test_a_destination_that_ignores_the_import_headers_is_refused(server, bucket
         return status, [header for header in headers if "import" not in header[0]], data
 
     with proxy(target.port, older) as to:
-        assert "finish the upgrade first" in run_import(server.url, target, bucket, to=to, status=2)
+        assert "is not Shale" in run_import(server.url, target, bucket, to=to, status=2)
 
 
 @pytest.mark.full

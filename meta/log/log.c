@@ -1,4 +1,4 @@
-/* The owner of the log: batches, writers, segments ahead. */
+/* The owner of the log: batches, writers, reading back and cutting. */
 #include "log.h"
 #include "base/array.h"
 #include "base/compare.h"
@@ -6,6 +6,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "log_files.h"
+#include "log_private.h"
 #include "runtime/sync.h"
 #include "runtime/visit.h"
 #include <assert.h>
@@ -15,18 +16,11 @@ enum {
     BATCH_BYTES_MAX = 1 << 20, /* of records that join a batch; a larger one travels alone */
     STREAM_BYTES_MAX = LOG_BATCH_BLOCKS_MAX * LOG_PAYLOAD_BYTES,
     BUSY_RETRIES_MAX = 10000,
-    ELECTION_BYTES = 4 * LOG_BLOCK_BYTES,
-    AMPLE_SEGMENTS = 16,
     GROWTH_FACTOR = 4,
     QUICK_FILL_S = 60,
 };
-#define FOREVER_NS UINT64_MAX
-#define START_FILLED_BYTES META_LOG_SEGMENT_BYTES_FIRST
-#define START_FILL_DELAY_NS (2 * IO_NS_PER_S)
-#define PREPARE_RETRY_MS 1000
 #define SPACE_RETRY_MS 100
 #define READ_TURN_MS 1000
-#define OPEN_RETRIES_MAX 5 /* of a start that has no place to write to */
 
 /* Records that wait for a batch. */
 struct pending {
@@ -46,38 +40,6 @@ struct flight {
     uint64_t sequence;
     uint64_t ticket;
     bool done;
-};
-
-struct meta_log {
-    struct meta_log_options options;
-    char *directory;
-    struct io *io;
-    struct log_state state;
-    struct log_file *current; /* NULL: the next batch begins a segment */
-    struct log_file *spares[META_LOG_SPARES];
-    uint32_t spare_count;
-    uint64_t number_next, bytes_next; /* of the next spare */
-    uint64_t current_since_ns;
-    struct list pending; /* struct pending */
-    uint64_t pending_bytes;
-    struct list flights;  /* struct flight, by sequence, until durable in order */
-    struct list starting; /* those no writer took yet */
-    uint64_t ticket_last;
-    uint64_t ticket_durable;
-    uint64_t sequence_durable;
-    bool failed;
-    bool closing;
-    bool rolls;       /* the next batch begins a segment */
-    bool preparing;   /* a spare is being made, and has its space already */
-    bool no_space;    /* no further segment could be made */
-    uint32_t starved; /* writes that wait for space */
-    struct signal to_write;
-    struct signal to_fill;
-    struct signal progress;
-    struct fiber_group fibers;
-    struct counter *writes_total, *bytes_total;
-    struct histogram *write_seconds;
-    struct gauge *segments;
 };
 
 /* --- invariants --- */
@@ -146,7 +108,7 @@ static void changed(struct meta_log *log)
         log->options.changed(log->options.context);
 }
 
-static void fail(struct meta_log *log, enum err err)
+void log_fail(struct meta_log *log, enum err err)
 {
     if (log->failed)
         return;
@@ -225,30 +187,10 @@ static void encode_flight(struct meta_log *log, struct flight *flight, const str
     assert(err == OK); /* what is appended follows from what was appended before */
 }
 
-/* What a segment must have left for a start to go on in it: for a vote, a no-op and sessions. Twice
- * that is kept back from urgent writes. */
-static uint64_t start_bytes(const struct log_file *file)
-{
-    return file->bytes / 16;
-}
-
 static bool fits(const struct log_file *file, size_t stream_bytes)
 {
     uint64_t bytes = (uint64_t)log_block_count(stream_bytes) * LOG_BLOCK_BYTES;
     return file->offset + bytes <= file->bytes;
-}
-
-/* Make later segments larger, up to `wanted`. They must not be what fills the drive. */
-static void grow_segments(struct meta_log *log, uint64_t wanted)
-{
-    const struct budget *budget = log->options.budget;
-    for (uint64_t bytes = 2 * log->bytes_next; log->options.segment_bytes == 0 && bytes <= wanted;
-         bytes *= 2) {
-        if (bytes > log->options.segment_bytes_max || bytes > budget_sizes(budget).step_bytes ||
-            2 * (2 + META_LOG_SPARES) * bytes > budget_available_bytes(budget, BUDGET_DATA))
-            return;
-        log->bytes_next = bytes;
-    }
 }
 
 /* Go on in a fresh segment. False: none is ready; the filler was told. */
@@ -260,7 +202,7 @@ static bool next_segment(struct meta_log *log)
     uint64_t now_ns = io_now_ns(log->io);
     if (log->current != NULL && log->current->offset > log->current->bytes / 2 &&
         now_ns - log->current_since_ns < QUICK_FILL_S * IO_NS_PER_S)
-        grow_segments(log, GROWTH_FACTOR * log->current->bytes);
+        log_grow_segments(log, GROWTH_FACTOR * log->current->bytes);
     log->current_since_ns = now_ns;
     log->rolls = false;
     log_file_unref(log->current);
@@ -298,7 +240,7 @@ static bool launch_one(struct meta_log *log)
     return true;
 }
 
-static void launch(struct meta_log *log)
+void log_launch(struct meta_log *log)
 {
     while (!log->failed && !list_empty(&log->pending) && log->flights.count < LOG_IN_FLIGHT_MAX)
         if (!launch_one(log))
@@ -330,7 +272,7 @@ static void land(struct meta_log *log)
         flight_free(first);
         any = true;
     }
-    launch(log);
+    log_launch(log);
     if (any)
         changed(log);
 }
@@ -380,7 +322,7 @@ static void writer_fiber(struct io *io, void *argument)
             if (log->closing || log->failed ||
                 signal_wait(io, &log->to_write, FOREVER_NS) == ERR_CANCELED) {
                 if (!log->closing)
-                    fail(log, ERR_CANCELED);
+                    log_fail(log, ERR_CANCELED);
                 return;
             }
         }
@@ -391,7 +333,7 @@ static void writer_fiber(struct io *io, void *argument)
         uint64_t start_ns = io_now_ns(io);
         enum err err = write_flight(io, log, flight);
         if (err != OK) {
-            fail(log, err);
+            log_fail(log, err);
             return;
         }
         histogram_record_ns(log->write_seconds, io_now_ns(io) - start_ns);
@@ -400,134 +342,6 @@ static void writer_fiber(struct io *io, void *argument)
         flight->done = true;
         if (!log->failed)
             land(log);
-    }
-}
-
-/* --- segments ahead --- */
-
-static uint64_t first_bytes(const struct meta_log *log)
-{
-    return log->options.segment_bytes != 0 ? log->options.segment_bytes
-                                           : META_LOG_SEGMENT_BYTES_FIRST;
-}
-
-static enum log_haste haste(const void *context)
-{
-    const struct meta_log *log = context;
-    if (log->closing || log->failed)
-        return LOG_NO_MORE;
-    if (log->no_space) /* writes are refused until this one is ready */
-        return LOG_AT_ONCE;
-    /* Another one is ready, or will be before the one in use is full. */
-    bool has_time = log->current != NULL &&
-                    (log->spare_count > 0 || log->current->offset < log->current->bytes / 2);
-    return has_time ? LOG_CALMLY : LOG_AT_ONCE;
-}
-
-/* Only a flush frees a segment, and only a compaction the space of that flush, so the log must
- * leave a step for each (I590). A single segment cannot be cut before there is another. */
-static uint64_t margin_bytes(const struct meta_log *log)
-{
-    uint64_t files = (uint64_t)log->state.segment_count + log->spare_count;
-    if (files <= 1 && log->spare_count == 0 && log->bytes_next == first_bytes(log))
-        return 0;
-    struct budget_sizes sizes = budget_sizes(log->options.budget);
-    uint64_t bytes = sizes.cycle_bytes - sizes.step_bytes;
-    /* On a large drive that others have filled, a few small segments make no difference. */
-    uint64_t ample_bytes = AMPLE_SEGMENTS * log->bytes_next;
-    return files <= META_LOG_SPARES && ample_bytes < bytes ? ample_bytes : bytes;
-}
-
-/* A follower that could not flush for a while has more than a step to write. */
-static bool leaves_margin(const struct meta_log *log, uint64_t margin)
-{
-    uint64_t flush_bytes =
-        log->options.flush_bytes != NULL ? log->options.flush_bytes(log->options.context) : 0;
-    return log->options.budget->free_bytes >=
-           log->bytes_next + (flush_bytes > margin ? flush_bytes : margin);
-}
-
-/* Asking first avoids a failing allocation, which holds all free space until it is undone. At a
- * start the segment must leave room for the store, which cannot open without space. */
-static enum err make_spare(struct io *io, struct meta_log *log, bool at_start, uint64_t margin)
-{
-    assert(!log->preparing); /* all are made under the same name */
-    assert(log->spare_count < META_LOG_SPARES);
-    uint64_t bytes = log->bytes_next;
-    if (margin > 0 && budget_poll(io, log->options.budget) == OK && !leaves_margin(log, margin))
-        return FAIL(ERR_NO_SPACE, "a segment would leave too little for a flush");
-    if (budget_acquire(io, log->options.budget, at_start ? BUDGET_RECLAMATION : BUDGET_DELETION,
-                       at_start ? bytes + BUDGET_START_BYTES : bytes) == ERR_NO_SPACE)
-        return ERR_NO_SPACE; /* after any other error, the allocation decides */
-    struct log_file *file = NULL;
-    struct log_making making = {
-        .number = log->number_next,
-        .bytes = bytes,
-        .filled_bytes = at_start ? START_FILLED_BYTES : bytes,
-        .haste = haste,
-        .context = log,
-    };
-    log->preparing = true;
-    enum err err = log_file_prepare(io, log->directory, log->options.id, &making, &file);
-    log->preparing = false;
-    TRY(err);
-    log->no_space = false;
-    log->number_next++;
-    log->spares[log->spare_count++] = file;
-    return OK;
-}
-
-static void note_no_space(struct meta_log *log)
-{
-    if (!log->no_space)
-        log_warn("log: no space for a new segment; only deletes are accepted directory=%s",
-                 log->directory);
-    log->no_space = true;
-}
-
-/* A start has other things to wait for than many zeros. */
-static bool waits_for_start(const struct meta_log *log)
-{
-    const struct log_file *first = log->current != NULL ? log->current : log->spares[0];
-    return first != NULL && first->unfilled && list_empty(&log->pending) && !log->closing &&
-           !log->failed;
-}
-
-static void filler_fiber(struct io *io, void *argument)
-{
-    struct meta_log *log = argument;
-    uint64_t begin_ns = io_now_ns(io) + START_FILL_DELAY_NS;
-    while (waits_for_start(log) && io_now_ns(io) < begin_ns)
-        if (signal_wait(io, &log->to_fill, begin_ns) == ERR_CANCELED)
-            return;
-    while (!log->closing && !log->failed) {
-        if (log->spare_count == META_LOG_SPARES) {
-            if (signal_wait(io, &log->to_fill, FOREVER_NS) == ERR_CANCELED)
-                return;
-            continue;
-        }
-        /* Zeros that were given up could land in a segment that is in use by then. */
-        (void)io_set_deadline(io, io_now_ns(io) + IO_PATIENCE_NS);
-        enum err err = make_spare(io, log, false, margin_bytes(log));
-        if (log->closing)
-            return;
-        if (err == ERR_NO_SPACE && log->bytes_next > first_bytes(log)) {
-            log->bytes_next = first_bytes(log);
-            continue;
-        }
-        if (err == ERR_NO_SPACE || err == ERR_BUSY) {
-            if (err == ERR_NO_SPACE)
-                note_no_space(log);
-            if (signal_wait(io, &log->to_fill, io_now_ns(io) + PREPARE_RETRY_MS * IO_NS_PER_MS) ==
-                ERR_CANCELED)
-                return;
-            continue;
-        }
-        if (err != OK) {
-            fail(log, err);
-            return;
-        }
-        launch(log);
     }
 }
 
@@ -570,41 +384,7 @@ static enum err start_fibers(struct io *io, struct meta_log *log)
 {
     for (unsigned i = 0; i < LOG_IN_FLIGHT_MAX; i++)
         TRY(fiber_group_spawn(io, &log->fibers, writer_fiber, log));
-    return fiber_group_spawn(io, &log->fibers, filler_fiber, log);
-}
-
-/* Something to write into. Without space for a segment that is the rest of the last one, so that a
- * full disk can be started on and deleted from; why this is safe:
- * docs/internals/formats/log.md#continuing-a-segment. */
-static enum err find_place(struct io *io, struct meta_log *log, struct log_file *last)
-{
-    if (log->spare_count > 0)
-        return OK;
-    enum err err = make_spare(io, log, true, margin_bytes(log));
-    if (err != ERR_NO_SPACE)
-        return err;
-    /* A log that can be cut needs room only to elect a leader; replaying it then frees more. */
-    if (last != NULL &&
-        last->offset + (log->state.segment_count > 1 ? ELECTION_BYTES : start_bytes(last)) <=
-            last->bytes) {
-        TRY(log_file_clear_rest(io, last));
-        log->current = log_file_ref(last);
-        note_no_space(log);
-        return OK;
-    }
-    err = make_spare(io, log, true, 0);
-    if (err != ERR_NO_SPACE)
-        return err;
-    budget_note_denied(io, log->options.budget); /* releases the reserve under a quota too */
-    for (unsigned i = 0; last != NULL && err == ERR_NO_SPACE && i < OPEN_RETRIES_MAX; i++) {
-        TRY(io_sleep_ms(io, PREPARE_RETRY_MS));
-        err = make_spare(io, log, true, 0);
-    }
-    if (err == ERR_NO_SPACE)
-        log_error("log: out of space; free at least bytes=%" PRIu64
-                  " on the drive and restart directory=%s",
-                  log->bytes_next + BUDGET_START_BYTES, log->directory);
-    return err;
+    return fiber_group_spawn(io, &log->fibers, log_filler_fiber, log);
 }
 
 static enum err open_log(struct io *io, struct meta_log *log)
@@ -625,9 +405,9 @@ static enum err open_log(struct io *io, struct meta_log *log)
     if (err == OK && log->state.segment_count > META_LOG_SPARES)
         budget_prepare_replay(io, log->options.budget);
     if (err == OK)
-        err = find_place(io, log, found.last);
+        err = log_find_place(io, log, found.last);
     if (found.last != NULL)
-        grow_segments(log, found.last->bytes);
+        log_grow_segments(log, found.last->bytes);
     log_file_unref(found.last);
     TRY(err);
     assert_valid(log);
@@ -647,7 +427,7 @@ enum err meta_log_open(struct io *io, const struct meta_log_options *options,
     log->directory = mem_format("%s", options->directory);
     if (log->options.segment_bytes_max == 0)
         log->options.segment_bytes_max = META_LOG_SEGMENT_BYTES;
-    log->bytes_next = first_bytes(log);
+    log->bytes_next = log_first_bytes(log);
     assert(log->bytes_next >= META_LOG_SEGMENT_BYTES_MIN);
     assert(log->bytes_next % LOG_BLOCK_BYTES == 0);
     list_init(&log->pending);
@@ -720,7 +500,7 @@ enum err meta_log_create_group(struct meta_log *log, uint64_t group, uint64_t in
     log_record_encode(&pending->stream, &first);
     pending_push(log, pending);
     *out_ticket = log->ticket_last;
-    launch(log);
+    log_launch(log);
     return OK;
 }
 
@@ -775,7 +555,7 @@ enum err meta_log_append(struct meta_log *log, const struct meta_log_write *writ
     }
     pending_push(log, pending);
     *out_ticket = log->ticket_last;
-    launch(log);
+    log_launch(log);
     return OK;
 }
 
@@ -825,7 +605,7 @@ bool meta_log_has_space(const struct meta_log *log, size_t bytes, bool urgent)
     assert(last != NULL); /* see find_place */
     /* Batches are padded, and a segment's end may stay unused: half is a safe promise. Later starts
      * need room as well. */
-    return 2 * (log->pending_bytes + bytes + start_bytes(last)) + LOG_BLOCK_BYTES <= free_bytes;
+    return 2 * (log->pending_bytes + bytes + log_start_bytes(last)) + LOG_BLOCK_BYTES <= free_bytes;
 }
 
 bool meta_log_is_starved(const struct meta_log *log)

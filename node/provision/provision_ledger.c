@@ -371,7 +371,7 @@ static enum err trim_list(struct ledger_run *run, json_t *record, const char *li
     json_auto_t *dropped = json_array();
     for (size_t i = 0; i < json_array_size(recorded); i++) {
         const char *entry = statement_text(recorded, i);
-        struct effects effects = {0};
+        struct policy_effects effects = {0};
         if (is_skipped) /* a misspelled name must not end a Deny */
             TRY(withdrawal_find_effects(&run->withdrawal, record, list, entry, &effects));
         statement_add(statement_contains(declared, entry) || effects.denies ? kept : dropped,

@@ -107,7 +107,7 @@ enum err withdrawal_set_disabled(struct withdrawal *run, const json_t *grant, bo
 /* --- the lists of users and groups --- */
 
 static enum err add_policy_effects(struct withdrawal *run, const char *name,
-                                   struct effects *effects)
+                                   struct policy_effects *effects)
 {
     AUTO_VALUE(bytes) text = {.max = META_ACCESS_VALUE_BYTES_MAX};
     enum err err =
@@ -123,10 +123,10 @@ static enum err add_policy_effects(struct withdrawal *run, const char *name,
 }
 
 enum err withdrawal_find_effects(struct withdrawal *run, const json_t *grant, const char *list,
-                                 const char *entry, struct effects *out_effects)
+                                 const char *entry, struct policy_effects *out_effects)
 {
     json_auto_t *group = NULL;
-    *out_effects = (struct effects){0};
+    *out_effects = (struct policy_effects){0};
     if (strcmp(list, "subjects") == 0 || strcmp(list, "statements") == 0)
         return OK;
     if (strcmp(list, "policies") == 0)
@@ -149,7 +149,7 @@ static enum err remove_entries(struct withdrawal *run, const json_t *grant, cons
     const json_t *stored = json_object_get(record, list);
     for (size_t i = 0; i < json_array_size(stored); i++) {
         const char *entry = statement_text(stored, i);
-        struct effects effects = {0};
+        struct policy_effects effects = {0};
         bool is_named = statement_contains(entries, entry);
         if (is_named)
             TRY(withdrawal_find_effects(run, grant, list, entry, &effects));

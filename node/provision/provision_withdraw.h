@@ -25,12 +25,12 @@ enum err withdrawal_find_holder(struct withdrawal *run, const json_t *grant,
                                 struct holder *out_holder);
 enum err withdrawal_set_disabled(struct withdrawal *run, const json_t *grant, bool is_disabled);
 
-struct effects {
+struct policy_effects {
     bool allows, denies;
 };
 /* Of the policies that an entry of the grant's `list` attaches, directly or through a group. */
 enum err withdrawal_find_effects(struct withdrawal *run, const json_t *grant, const char *list,
-                                 const char *entry, struct effects *out_effects);
+                                 const char *entry, struct policy_effects *out_effects);
 
 /* Remove `entries` from what the grant's `list` stands for, as far as they are still there. */
 enum err withdrawal_remove(struct withdrawal *run, const json_t *grant, const char *list,

@@ -281,7 +281,7 @@ enum err http_server_start(struct io *io, const struct http_options *options,
     assert((options->tls_certificate_path == NULL) == (options->tls_key_path == NULL));
     struct http_address address;
     TRY(resolve(io, options->address, &address));
-    TRY(http_address_check_free(&address));
+    TRY(http_address_check_free(&address, 0));
     unsigned reactor_count = options->only_first_reactor ? 1 : io_reactor_count(io);
     struct http_server *server = server_new(io, options, reactor_count);
     server->address = address;

@@ -15,6 +15,7 @@
 enum {
     HOST_BYTES_MAX = 253, /* of a DNS name */
     LISTEN_BACKLOG = 4096,
+    BIND_RETRY_MS = 10,
 };
 
 static bool host_has_ipv6(void)
@@ -146,9 +147,13 @@ static int open_socket(const struct http_address *address, bool share_port)
     return -1;
 }
 
-enum err http_address_check_free(const struct http_address *address)
+enum err http_address_check_free(const struct http_address *address, uint32_t wait_ms)
 {
     int fd = open_socket(address, false);
+    for (uint32_t ms = 0; fd < 0 && errno == EADDRINUSE && ms < wait_ms; ms += BIND_RETRY_MS) {
+        (void)usleep(BIND_RETRY_MS * 1000); /* a shorter pause does no harm */
+        fd = open_socket(address, false);
+    }
     if (fd < 0)
         return bind_failed(address, errno);
     (void)close(fd); /* nothing was written */

@@ -11,6 +11,10 @@
 #include <string.h>
 #include <unistd.h>
 
+/* The kernel closes an io_uring in the background, and the ring's polls keep the listeners of a
+ * killed server open until then: usually for some milliseconds after the process has gone. */
+enum { PORT_RELEASE_MS = 1000 };
+
 /* Up to CERTIFICATE_FILE_BYTES_MAX + 1 bytes; -1 with errno. */
 static ssize_t read_whole(const char *path, uint8_t *out)
 {
@@ -86,7 +90,7 @@ static enum err check_servers(const struct http_options *options, uint32_t count
         }
     }
     for (uint32_t i = 0; i < count; i++) {
-        TRY(http_address_check_free(&addresses[i]));
+        TRY(http_address_check_free(&addresses[i], PORT_RELEASE_MS));
         if (options[i].tls_certificate_path != NULL)
             TRY(check_certificate(&options[i]));
     }

@@ -6,6 +6,7 @@ import re
 import resource
 import socket
 import subprocess
+import threading
 
 import pytest
 from helpers.certificates import openssl
@@ -28,6 +29,15 @@ def test_a_port_in_use(tmp_path, flag, host):
         address = f"{host}:{other.getsockname()[1]}"
         says = refused(tmp_path, tmp_path / "d", flag, address)
     assert f"{address}: in use by another program; stop it or choose another port" in says
+
+
+def test_a_port_that_is_about_to_be_released(new_server):
+    """The listeners of a killed server outlast its process for a moment."""
+    server = new_server()
+    with socket.create_server((server.address, 0)) as former:
+        server.port = port = former.getsockname()[1]
+        threading.Timer(0.5, former.close).start()
+        assert server.start().port == port
 
 
 @pytest.mark.parametrize(

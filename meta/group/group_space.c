@@ -17,6 +17,8 @@
 #define TRANSFER_INTERVAL_NS (2 * IO_NS_PER_S)
 /* For which a command that takes space waits for what a compaction has borrowed. */
 #define LOAN_PATIENCE_NS (5 * IO_NS_PER_S)
+/* For which a deletion waits for a sole voter to continue without a learner that is full. */
+#define LEARNER_PATIENCE_NS (10 * IO_NS_PER_S)
 
 bool group_replica_has_space(const struct meta_server *server)
 {
@@ -106,6 +108,8 @@ void group_assess_quorum_space(const struct meta_server *leader)
     group->quorum_space = space;
     if (space == SPACE_FOR_ALL)
         group->leader->quorum_covered_ns = io_now_ns(group->home);
+    if (space != SPACE_FOR_NOTHING)
+        group->leader->quorum_logged_ns = io_now_ns(group->home);
 }
 
 /* --- admission --- */
@@ -152,9 +156,18 @@ bool group_quorum_leaves_cycle(const struct meta_group *group, struct slice comm
            growth_of(group->leader, command) != GROWTH_CERTAIN;
 }
 
+static bool is_leaving_learner(const struct meta_server *leader)
+{
+    return leader->group->quorum_space == SPACE_FOR_NOTHING &&
+           raft_membership_get(leader->raft, NULL)->voter_count == 1 &&
+           io_now_ns(leader->home) < leader->quorum_logged_ns + LEARNER_PATIENCE_NS;
+}
+
 bool group_awaits_space(const struct meta_server *leader, struct slice command)
 {
     bool is_deletion = command_peek_space_class(command) <= COMMAND_SPACE_DELETE;
+    if (is_deletion && is_leaving_learner(leader))
+        return true;
     bool fits = server_has_space(leader, command.bytes, is_deletion);
     bool quorum_is_full = leader->group->quorum_space == SPACE_IN_LOG_ONLY;
     if (fits && !quorum_is_full && server_covers_cycle(leader) && !server_awaits_flush(leader))

@@ -127,6 +127,7 @@ struct meta_server {
     uint64_t freed_ns;          /* when it last cut the log or took a step */
     uint64_t covered_ns;        /* when the drive last had a cycle free */
     uint64_t quorum_covered_ns; /* for the owner: the same of the followers that a leader needs */
+    uint64_t quorum_logged_ns;  /* likewise, when they could last log a deletion */
     uint64_t held_bytes_max;    /* see server_may_grow */
     bool pressed;               /* a nearly full drive waits for the space that a flush frees */
     bool reclaiming;            /* the space of deleted objects is being freed */

@@ -16,7 +16,7 @@ static enum err refuse_hold(uint32_t version, const char *cause, const char *rem
 {
     log_error("upgrade: cannot start: %s at format version %u, but this release needs version %d; "
               "the data is unchanged. To upgrade, with no way back, %s. To keep a way back, "
-              "upgrade one release at a time",
+              "upgrade one release at a time, and finalize each upgrade",
               cause, version, FEATURE_LEVEL_FLOOR, remedy);
     return ERR_PRECONDITION;
 }

@@ -21,14 +21,26 @@ struct webhdfs_entry tree_entry(const struct path_status *status)
 
 /* --- attempts --- */
 
+/* Two removals of a directory's last entries each give up because the other has locked its entry.
+ * A random pause, of up to two attempts, keeps them from doing that in step for ever. */
+static enum err pause_after(struct io *io, uint64_t began_ns)
+{
+    uint64_t random = 0;
+    uint64_t now_ns = io_now_ns(io);
+    io_random(io, &random, sizeof random);
+    return io_sleep_until(io, now_ns + random % (2 * (now_ns - began_ns) + 1));
+}
+
 enum s3_error tree_retry(struct io *io, struct webhdfs_call *call, webhdfs_operation_fn *attempt)
 {
     for (unsigned i = 0; i < TREE_ATTEMPTS_MAX; i++) {
+        uint64_t began_ns = io_now_ns(io);
         call->is_stale = false;
         enum s3_error error = attempt(io, call);
         if (!call->is_stale)
             return error;
         bytes_clear(&call->json);
+        TRY(s3_error_from(pause_after(io, began_ns), "pause between attempts"));
     }
     return S3_FAIL_SAY(
         &call->context->failure, S3_SLOW_DOWN,

@@ -108,6 +108,26 @@ def test_histories_are_linearizable_between_ranges_and_gateways(new_cluster):
     check_histories([WebHdfs(host) for host in hosts], "/data/t", range(300, 450))
 
 
+@pytest.mark.full
+def test_the_last_two_entries_of_a_directory_are_deleted_at_once(new_cluster):
+    """Each deletion relies on the other entry to keep the directory, and finds it locked."""
+    host = new_cluster(3, 1, [*LISTENER, "--reactors", "1"]).start().hosts[0]
+    fs, paths = WebHdfs(host), ["/data/t/a", "/data/t/b"]
+    host.client().create_bucket(Bucket="data")
+    for count, path in enumerate(paths, 1):
+        settle(host, count)
+        admin(host, "ranges", "split", f"{path[1:]}/m")
+    settle(host, 3)
+    with concurrent.futures.ThreadPoolExecutor(2) as pool:
+        for _ in range(20):
+            for path in paths:
+                fs.create(f"{path}/file", b"x")
+            responses = list(pool.map(lambda path: fs.call("DELETE", path, recursive="true"), paths))
+            assert [one.outcome for one in responses] == [True, True]
+            assert fs.names("/data/t") == []
+            assert fs.call("DELETE", "/data/t").outcome is True
+
+
 @pytest.mark.parametrize("size", [4, 70_000])
 def test_streams_follow_their_file_through_appends_but_not_to_its_successor(fs, bucket, noise, size):
     path, old = f"/{bucket}/log", noise[:size]

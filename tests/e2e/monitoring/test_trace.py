@@ -170,7 +170,8 @@ def test_text_stays_text(hosts, bucket):
         assert not CONTROLS.search(lines.text.replace("\x7f", ""))  # terminals ignore DEL
 
 
-@pytest.mark.parametrize("stalls", ["output", pytest.param("process", marks=pytest.mark.full)])
+# All requests must be done before the server gives up on the stopped process.
+@pytest.mark.parametrize("stalls", ["output", pytest.param("process", marks=[pytest.mark.full, pytest.mark.alone])])
 def test_a_slow_reader_loses_counted_lines_and_blocks_no_request(hosts, bucket, stalls):
     count = 300 if stalls == "output" else 4000  # more than a pipe, or than the sockets and the queue, can hold
     line = admin_line(hosts[0], ["trace", "--json", f"--bucket={bucket}"])

@@ -103,7 +103,8 @@ def await_admission(server, count):
     assert eventually(are_admitted, 25)
 
 
-@pytest.fixture(params=["http", pytest.param("https", marks=pytest.mark.full)])
+# All handshakes must be done before the server gives up on the first client.
+@pytest.fixture(params=["http", pytest.param("https", marks=[pytest.mark.full, pytest.mark.alone])])
 def crowded(request, new_server, tmp_path):
     """A server with 1 GiB, and the TLS context of its clients. They all have one address."""
     descriptors_max = resource.getrlimit(resource.RLIMIT_NOFILE)[1]

@@ -1,5 +1,6 @@
 """One shared server for all tests that do not break it; others make their own by `new_server`."""
 
+import collections
 import gc
 import json
 import os
@@ -39,10 +40,38 @@ LONG_FILES = [
     "test_https.py",
     "test_cluster.py",
     "test_damage.py",
+    "test_site_upgrade.py",
+    "test_site.py",
+    "test_tiers.py",
+    "test_upgrade_hold.py",
+    "test_site_review.py",
+    "test_small_drives.py",
+    "test_webhdfs_races.py",
 ]
 
 
-def pytest_collection_modifyitems(items):
+def pytest_addoption(parser):
+    help_text = "run each test that has a folder or servers of its own with one set of parameters, chosen by SEED"
+    parser.addoption("--one-variant", type=int, metavar="SEED", help=help_text)
+
+
+def other_variants(items, seed):
+    """All but one of the parameter sets of each test with its own folder. Tests of a shared server are cheap."""
+    variants = collections.defaultdict(list)
+    for item in items:
+        if hasattr(item, "callspec") and "tmp_path" in item.fixturenames:
+            variants[item.function].append(item)
+    for group in variants.values():
+        # Tests with the same parameters make the same choice, and so share their fixtures.
+        yield from sorted(group, key=lambda item: random.Random(f"{seed} {item.callspec.id}").random())[1:]
+
+
+@pytest.hookimpl(trylast=True)  # after -m and -k
+def pytest_collection_modifyitems(config, items):
+    if (seed := config.getoption("one_variant")) is not None:
+        omitted = set(other_variants(items, seed))
+        config.hook.pytest_deselected(items=list(omitted))
+        items[:] = [item for item in items if item not in omitted]
     rank = {name: number for number, name in enumerate(LONG_FILES)}
     items.sort(key=lambda item: (rank.get(item.path.name, len(rank)), item.path.name))
 

@@ -3,7 +3,7 @@ add_library(model STATIC model.c)
 target_link_libraries(model PUBLIC seeds cmocka)
 shale_optimize(model)
 
-# `./dev full seeds` also runs NAME_more, which has far more seeds.
+# `./dev soak seeds` also runs NAME_more, which has far more seeds.
 function(shale_model_test name)
     shale_unit_test(${name} SEEDED USES model SOURCES ${ARGN})
     if(NOT SHALE_SANITIZE)

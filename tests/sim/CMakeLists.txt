@@ -55,7 +55,7 @@ function(shale_sim_test name suite program)
     shale_label_test(sim.${name} ${program} sim_${suite})
 endfunction()
 
-# One seed of a randomized simulation. The stages sim-* of `./dev full` run many.
+# One seed of a randomized simulation. The stages sim-* of `./dev full` and `soak` run fresh ones.
 function(shale_sim_seeds name suite base)
     shale_sim_test(${name}_0 ${suite} ${ARGN} --seeds 1 --base ${base})
     if(SHALE_SANITIZE)
@@ -167,7 +167,7 @@ shale_sim_test(scale_50 full sim_scale 1 1 fifty)
 shale_sim_test(one_way_link check sim_scale 1 2 a_link_fails)
 shale_sim_test(skipped_provisioning check sim_scale 1 1 skipped_among)
 shale_sim_test(removal_16 check sim_scale 1 1 removal_of_16)
-if(NOT SHALE_SANITIZE) # for the stage large-cluster of `./dev soak`
+if(NOT SHALE_SANITIZE)
     shale_sim_test(removal_128 soak sim_scale 1 1 removal_of_128)
 endif()
 

@@ -39,25 +39,26 @@ e2e_mount() { # FOLDER
         mount -o loop,discard,noinit_itable "$1/image" "$1"
 }
 
+# A stage may set a wrapper, and a suite the options.
+e2e_wrapper=() e2e_options=()
+
+run_pytest() { "${e2e_wrapper[@]}" build/venv/bin/python -m pytest -q "${e2e_options[@]}" "$@"; }
+
 e2e_parallel() ( # MARKERS [AREA...]
     files=()
     for area in "${@:2}"; do files+=(tests/e2e/*/"test_$area.py"); done
     folder=$(e2e_folder) || exit
     trap 'umount -l "$folder" 2>/dev/null || true; rm -rf "$folder"' EXIT
     e2e_mount "$folder" 2>/dev/null || true
-    "${e2e_wrapper[@]}" build/venv/bin/python -m pytest -q -n $e2e_workers --dist loadfile \
-        --no-loadscope-reorder --basetemp "$folder/tests" -m "$1 and not alone" \
-        "${files[@]:-tests/e2e}"
+    run_pytest -n $e2e_workers --dist loadfile --no-loadscope-reorder --basetemp "$folder/tests" \
+        -m "$1 and not alone" "${files[@]:-tests/e2e}"
 )
 
 # Limits on time and memory are tested with no other test running, and on a real disk.
 e2e_alone() { # MARKERS
     # shellcheck disable=SC2046
-    "${e2e_wrapper[@]}" build/venv/bin/python -m pytest -q -m "$1 and alone" \
-        $(grep -l pytest.mark.alone tests/e2e/*/test_*.py)
+    run_pytest -m "$1 and alone" $(grep -l pytest.mark.alone tests/e2e/*/test_*.py)
 }
-
-e2e_wrapper=()
 
 # --- ./dev test ---
 

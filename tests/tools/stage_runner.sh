@@ -9,6 +9,8 @@ begin_suite() { # SUITE
     revision=$(git describe --always --dirty --exclude '*' 2>/dev/null || echo unknown)
     [[ ${SHALE_SEED_BASE:-1} =~ ^[1-9][0-9]{0,9}$ && ${SHALE_SEED_BASE:-1} -le 4000000000 ]] ||
         { echo "dev: SHALE_SEED_BASE must be a number from 1 to 4000000000" >&2 && exit 2; }
+    [[ ${SHALE_SIM_PERCENT:-1} =~ ^[1-9][0-9]{0,4}$ ]] ||
+        { echo "dev: SHALE_SIM_PERCENT must be a number from 1 to 99999" >&2 && exit 2; }
     mkdir -p "$logs"
 }
 
@@ -155,6 +157,7 @@ run_suite() { # SUITE [--list | --resume | STAGE...]
             { echo "dev: unknown stage '$stage'; see ./dev $suite --list" >&2 && exit 2; }
     done
     [ "$suite" = check ] || choose_seed_base
+    [ "$suite" != full ] || e2e_options=("--one-variant=$seed_base")
     prepare_tests
     need "${clang_packages[@]}"
     need_browser

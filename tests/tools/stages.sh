@@ -2,7 +2,7 @@
 # need, venv, build and configure_and_build; stage_runner.sh runs the stages. Each stage of `full`
 # and `soak` can run alone. A stage that both have does more when $suite is "soak".
 
-# These run in the background, with ten times as many seeds in a soak.
+# These run in the background, with far more seeds in a soak.
 simulation_stages=(
     "sim-node         simulated hosts with one to eight drives"
     "sim-cluster      simulated clusters, checked against the documented fault tolerance"
@@ -16,19 +16,21 @@ simulation_stages=(
     "sim-sites        replication between two simulated clusters"
 )
 
-# The product's behaviour, beyond what every commit must pass. Cheap stages come first.
+# The product's behaviour, beyond what every commit must pass, in an hour on two cores. Cheap stages
+# come first.
 full_stages=(
     "request-counts   instructions, allocations and system calls per request, against 0.14.0"
     "thread-shares    no thread has more than 15 % of a workload; needs an idle machine"
-    "seeds            the seeded tests with fresh seeds; the long simulated scenarios"
+    "seeds            the seeded unit tests and the models with fresh seeds"
     "tsan             the multithreaded modules and a loaded cluster under ThreadSanitizer"
-    "e2e-full         the end-to-end tests that are marked full"
-    "e2e-asan         end-to-end tests of the server under ASan and UBSan"
+    "e2e-asan         the S3 tests and a loaded cluster under ASan and UBSan"
     "e2e-roles        the S3 tests with gateway, storaged and meta apart, and splitting key ranges"
     "e2e-reactors     the tests of I/O, HTTP, durability and a cluster with 32 reactors"
     "no-io-uring      the same tests, and the unit tests of I/O, with io_uring blocked"
     "stalls           each drive, host and log stalls in turn, on ext4 and XFS (needs root)"
-    "guide-histories  three minutes of random steps of the guides on small drives (needs root)"
+    "guide-histories  a minute of random steps of the guides on small drives (needs root)"
+    "e2e-full         the end-to-end tests that are marked full"
+    "sim-scenarios    a fifth of the long simulated scenarios"
     "${simulation_stages[@]}"
 )
 
@@ -57,9 +59,14 @@ soak_stages=(
     "mutants-cluster  deliberate bugs in the cluster code"
     "fuzz             libFuzzer, 60 s per target"
     "scenarios-asan   all simulated scenarios under ASan and UBSan"
-    "scenarios-fresh  the simulated scenarios of ./dev check with fresh seeds"
-    "large-cluster    128 simulated hosts serve, report their status and remove a dead host"
-    "e2e-soak         the end-to-end tests that are marked soak, such as those of a release's files"
+    "scenarios-fresh  the simulated scenarios of ./dev test and check with fresh seeds"
+    "scenarios-long   all long simulated scenarios, with up to 128 hosts (needs 4 GiB of memory)"
+    "seeds            the seeded unit tests, and 200,000 seeds of each model"
+    "e2e-full         the end-to-end tests that are marked full, with all their parameters"
+    "e2e-soak         those marked soak: the longest, and those of old or packaged releases"
+    "e2e-asan         the quick end-to-end tests of most subjects under ASan and UBSan"
+    "e2e-roles        the S3 tests with separate roles, with all their parameters"
+    "stalls           every stall on each file system, with and without io_uring (needs root)"
     "e2e-reactors     all quick end-to-end tests with 32 reactors, as on a large host"
     "no-io-uring      all quick end-to-end tests with io_uring blocked"
     "guide-histories  ten minutes of random steps of the guides on small drives (needs root)"
@@ -87,16 +94,22 @@ stage_google() {
 }
 
 stage_seeds() {
-    local status=0
-    build seeds_programs sim_test_programs sim_full_programs
-    SHALE_SEED_BASE=$seed_base run_ctest release -L '^(seeds|sim_test)$' || status=1
-    SHALE_SEED_BASE=1 run_ctest release -L '^sim_full$' || status=1
-    return $status
+    local omitted=()
+    is_soak || omitted=(-E '^model\..*_more$')
+    build seeds_programs
+    SHALE_SEED_BASE=$seed_base run_ctest release -L '^seeds$' "${omitted[@]}"
+}
+
+# Every fifth, from a first one that changes with the commit. ctest runs in the simulations' folder,
+# so that it shares no log with the stages in the foreground.
+stage_sim_scenarios() {
+    local first=$((1 + $(cksum <<<"$seed_base" | cut -d' ' -f1) % 5))
+    SHALE_SEED_BASE=1 run_ctest release/tests/sim -L '^sim_full$' -I "$first,,5"
 }
 
 stage_scenarios_fresh() {
-    build sim_check_programs
-    SHALE_SEED_BASE=$seed_base run_ctest release -L '^sim_check$'
+    build sim_{test,check}_programs
+    SHALE_SEED_BASE=$seed_base run_ctest release -L '^sim_(test|check)$'
 }
 
 stage_scenarios_asan() {
@@ -104,9 +117,9 @@ stage_scenarios_asan() {
     SHALE_SEED_BASE=1 run_ctest asan -L '^sim_(check|full|soak)$'
 }
 
-stage_large_cluster() {
-    build sim_soak_programs
-    run_ctest release -L '^sim_soak$'
+stage_scenarios_long() {
+    build sim_{full,soak}_programs
+    SHALE_SEED_BASE=1 run_ctest release -L '^sim_(full|soak)$'
 }
 
 # Run end-to-end tests with the server of a sanitizer build. The reports go to files, because a test
@@ -223,7 +236,7 @@ stage_stalls() {
     need xfsprogs strace
     build shale
     venv e2e
-    build/venv/bin/python -m pytest -q -m stalls tests/e2e/clusters/test_stalled_parts.py
+    run_pytest -m stalls tests/e2e/clusters/test_stalled_parts.py
 }
 
 stage_e2e_soak() {
@@ -239,11 +252,11 @@ s3_areas=(acl app_defaults bucket_policy clients listing listing_markers object_
 
 # Tests that limit or measure the server's memory, or preload a library into it, cannot run here.
 stage_e2e_asan() {
-    local status=0
-    e2e_sanitized asan "not full" "${s3_areas[@]}" admin admin_command admin_routes backup cluster \
-        crash encryption hostile https import kms lifecycle notification_targets packing provision \
-        gcs ranges recover_command replication replication_api replication_s3 replication_verify \
-        roles site snapshots webhdfs website || status=1
+    local status=0 areas=("${s3_areas[@]}" cluster hostile)
+    ! is_soak || areas+=(admin admin_command admin_routes backup crash encryption https import kms
+        lifecycle notification_targets packing provision gcs ranges recover_command replication
+        replication_api replication_s3 replication_verify roles site snapshots webhdfs website)
+    e2e_sanitized asan "not full" "${areas[@]}" || status=1
     e2e_sanitized asan full loaded_cluster || status=1
     return $status
 }
@@ -252,8 +265,7 @@ stage_e2e_roles() {
     local area files=()
     for area in "${s3_areas[@]}"; do files+=(tests/e2e/*/"test_$area.py"); done
     build
-    SHALE_E2E_ROLES=1 SHALE_E2E_RANGES=1 \
-        build/venv/bin/python -m pytest -q -n 2 --dist loadfile "${files[@]}"
+    SHALE_E2E_ROLES=1 SHALE_E2E_RANGES=1 run_pytest -n 2 --dist loadfile "${files[@]}"
 }
 
 # The quick tests once more: all in a soak, and otherwise those that depend most on the runtime.
@@ -318,7 +330,7 @@ stage_guide_histories() (
     folder=$(e2e_folder)
     trap 'rm -rf "$folder"' EXIT
     histories() { TMPDIR=$folder build/venv/bin/python tests/e2e/guide_histories.py "$@"; }
-    is_soak || { SHALE_SEED_BASE=$seed_base histories --seconds 180; return; }
+    is_soak || { SHALE_SEED_BASE=$seed_base histories --seconds 60; return; }
     # Release 0.13.0 cannot start after every drive was swapped, so it shows that a run can fail.
     released=$(tests/tools/build_revision.sh ba57838)
     status=0
@@ -415,16 +427,17 @@ stage_fuzz() { fuzz 60; }
 prepare_simulations() {
     local programs=(sim_{node,cluster,diagnosis,disaster,hosts,sites}
         sim_site_{access,loss,points,cancel})
-    build "${programs[@]}"
+    build "${programs[@]}" sim_full_programs
     install -D -t "build/$suite-simulators" "${programs[@]/#/build/release/tests/sim/}"
 }
 
-# Each row is the number of seeds in `./dev full`, a program and its arguments.
+# Each row is a number of seeds, a program and its arguments. SHALE_SIM_PERCENT of those seeds run,
+# and at least one.
 simulate() { # ROW...
-    local status=0 row words
+    local status=0 row words percent=${SHALE_SIM_PERCENT:-$(is_soak && echo 1000 || echo 2)}
     for row in "$@"; do
         read -ra words <<<"$row"
-        ! is_soak || words[0]=$((words[0] * 10))
+        words[0]=$(((words[0] * percent + 99) / 100))
         echo "${words[*]:1}"
         tests/tools/soak.sh "build/$suite-simulators/${words[1]}" "${words[0]}" "$seed_base" \
             "${words[@]:2}" || status=1

@@ -294,6 +294,7 @@ def test_provisioning_creates_a_disabled_user(site, tmp_path):
 
 
 @pytest.mark.full
+@pytest.mark.soak
 def test_each_command_shows_its_own_flags_and_refuses_the_others(site, unchanged):
     commands = json.loads(subprocess.run([BINARY, "__describe"], capture_output=True, check=True).stdout)["children"]
     (actions,) = [command["actions"] for command in commands if command["name"] == "shale admin"]

@@ -80,6 +80,7 @@ def test_the_tab_key(shell, tmp_path):
     assert {line: text.partition("<ran>")[2].partition("</ran>")[0] for line, text in shown.items()} == CASES
 
 
+@pytest.mark.soak
 def test_every_offered_word_and_flag_is_accepted(tmp_path):
     def shale(*words):
         return subprocess.run(

@@ -603,6 +603,7 @@ def test_a_snapshot_under_load_has_no_write_without_the_earlier_ones(new_cluster
 
 
 @pytest.mark.full
+@pytest.mark.soak
 def test_an_emptied_bucket_returns_after_packing_reencoding_a_split_and_a_key_rotation(new_cluster, tmp_path, noise):
     keys = write_keys(tmp_path / "keys", "old")
     flags = ["--redundancy", "2+1", "--rebalance-delay", "0", "--pack-delay", "1", "--kms-key-file", str(keys)]

@@ -81,6 +81,7 @@ def test_an_object_of_several_blocks(client, made_bucket, files, tmp_path):
 
 
 @pytest.mark.full
+@pytest.mark.soak
 def test_a_large_object(client, made_bucket, tmp_path):
     put_and_get(client, made_bucket, make_file(tmp_path / "large", LARGE_BYTES), tmp_path)
 

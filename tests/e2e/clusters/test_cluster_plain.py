@@ -9,6 +9,7 @@ from helpers.wire import eventually
 pytestmark = pytest.mark.full
 
 
+@pytest.mark.soak
 def test_the_flag_changes_host_by_host_while_clients_work(new_cluster):
     cluster = new_cluster(3, 1, ["--reactors", "1"]).start()
     first = cluster.hosts[0]

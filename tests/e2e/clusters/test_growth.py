@@ -198,6 +198,7 @@ def inventory(host):
 
 
 @pytest.mark.full
+@pytest.mark.soak
 def test_one_drive_of_the_release_grows_to_six_hosts_loses_two_and_shrinks_to_four(elastic):
     cluster = elastic(6)
     first, *others = cluster.hosts

@@ -21,6 +21,7 @@ def offline(host):
     return {one["address"] for one in members(host) if one["state"] != "here"}
 
 
+@pytest.mark.soak
 def test_twenty_hosts_serve_through_the_loss_of_two(new_cluster, monkeypatch):
     monkeypatch.setattr(server, "START_SECONDS_MAX", 240)  # they all share this machine
     cluster = new_cluster(HOSTS, drives=1, flags=("--reactors", "1")).start()

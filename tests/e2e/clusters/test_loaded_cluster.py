@@ -51,6 +51,7 @@ def watch(hosts, stopping):
             assert host.admin(path, timeout=SECONDS_MAX)[0] in (200, 503), path
 
 
+@pytest.mark.soak
 def test_all_features_at_once(new_cluster, new_server, tmp_path):
     target = new_server(flags=["--reactors", "1"]).start()
     cluster = new_cluster(3, flags=FLAGS).start()

@@ -98,6 +98,7 @@ def machines(tmp_path):
         made.network.close()
 
 
+@pytest.mark.soak
 def test_an_old_machine_is_reported_and_returns_only_with_its_name(machines):
     first, old, new = machines.first, machines.old, machines.new
     replacement = machines.start_and_replace()

@@ -71,6 +71,7 @@ def test_five_hosts_with_two_drives_survive_any_two_and_keep_their_parity(new_cl
 
 
 @pytest.mark.full
+@pytest.mark.soak
 def test_six_hosts_with_two_drives_survive_every_pair(new_cluster):
     cluster = start(build(new_cluster, [2] * 6))
     objects = write(cluster.hosts[0], "o", 30)
@@ -132,6 +133,7 @@ def test_zones_added_later_move_shards_and_voters(new_cluster):
 
 
 @pytest.mark.full
+@pytest.mark.soak
 @pytest.mark.parametrize("label", ["--zone", "--rack"])
 def test_three_zones_or_racks_survive_each_of_them(new_cluster, label):
     cluster = build(new_cluster, [1] * 7)
@@ -285,6 +287,7 @@ def drive_states(dead, host):
 
 
 @pytest.mark.full
+@pytest.mark.soak
 def test_volumes_are_created_after_a_dead_host_was_rebuilt_elsewhere(new_cluster):
     """Takes a minute, until the dead host is given up."""
     cluster = start(build(new_cluster, [3] * 4, flags=["--redundancy", "2+1"]))

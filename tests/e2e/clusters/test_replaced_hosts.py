@@ -64,6 +64,7 @@ def replace_a_majority(cluster, originals):
     assert eventually(lambda: "stored the list of unreadable blocks" in survivor.log(), 60)
 
 
+@pytest.mark.soak
 def test_a_removal_waits_for_the_shards_that_only_returned_hosts_have(new_cluster):
     cluster, originals = start_hosts(new_cluster, 2)
     survivor = cluster.hosts[0]
@@ -129,6 +130,7 @@ def test_an_original_returns_at_its_address_also_after_its_replacement_is_remove
     check(host, BODIES)
 
 
+@pytest.mark.soak
 def test_a_rolling_start_without_volumes_is_undone_in_the_same_order(new_cluster):
     cluster, spares = start_hosts(new_cluster, 3)
     for host, spare in 2 * list(zip(cluster.hosts, spares, strict=True)):

@@ -21,6 +21,7 @@ def get(host, key):
     return host.client(retries=RETRIES).get_object(Bucket="capped", Key=key)["Body"].read()
 
 
+@pytest.mark.soak
 def test_lost_voters_are_replaced_so_that_two_more_can_be_lost(new_cluster):
     cluster = new_cluster(7, 1, ONE_REACTOR).start()
     voters, spares = wait_for_voters(cluster.hosts, 5)

@@ -95,6 +95,7 @@ def test_meta_hosts_alone_say_what_is_missing(new_role_cluster):
 
 
 @pytest.mark.full
+@pytest.mark.soak
 def test_any_one_process_can_be_killed_under_load(new_role_cluster, noise, tmp_path):
     cluster = new_role_cluster("ssmsmmgg").start(order=[7, 0, 5, 3, 1, 6, 4, 2], pause=0.1)
     gateways, metas, stores = (cluster.having(role) for role in ("gateway", "meta", "storaged"))

@@ -66,6 +66,7 @@ def check_odd_objects(server, noise, count):
             assert connection.request("GET", f"/small/{number}").body == body_of(noise, number), number
 
 
+@pytest.mark.soak
 @pytest.mark.parametrize("shared_extents", [True, False])
 def test_deleting_every_second_object_makes_room(loop_disk, new_server, noise, shared_extents):
     disk, server = start_on_btrfs(loop_disk, new_server, 600)

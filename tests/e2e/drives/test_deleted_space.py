@@ -80,6 +80,7 @@ def fill(server, disk, size):
 
 # In the metadata, with its larger and its smaller values, and in segments.
 @pytest.mark.full
+@pytest.mark.soak
 @pytest.mark.parametrize("size", [IN_BLOB_FILES, 3000, 40000])
 def test_deleted_small_objects_make_room_at_once(loop_disk, new_server, size):
     disk = loop_disk(DISK_MIB)
@@ -144,6 +145,7 @@ def assert_kept(server):
 
 
 @pytest.mark.full
+@pytest.mark.soak
 def test_deleted_rows_are_freed_although_the_rest_exceeds_the_free_space(loop_disk, new_server):
     disk = loop_disk(DISK_MIB)
     server, drive = start_with_tables(disk, new_server)
@@ -156,6 +158,7 @@ def test_deleted_rows_are_freed_although_the_rest_exceeds_the_free_space(loop_di
 
 
 @pytest.mark.full
+@pytest.mark.soak
 def test_rows_whose_compaction_did_not_fit_are_freed_after_more_deletes(loop_disk, new_server):
     disk = loop_disk(LARGE_DISK_MIB)
     server, drive = start_with_tables(disk, new_server)

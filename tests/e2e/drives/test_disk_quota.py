@@ -41,6 +41,7 @@ def fill(connection, body):
 
 
 # At 300 MiB the store's flush is the first to find no space, and at 350 MiB a new segment of the log.
+@pytest.mark.soak
 @pytest.mark.parametrize(("size", "quota"), [(INLINE, "300M"), (INLINE, "350M"), (IN_SEGMENTS, "350M")])
 def test_at_a_quota_the_status_explains_each_507_and_deletes_continue(loop_disk, new_server, size, quota):
     drive = drive_with_quota(loop_disk, quota)
@@ -63,6 +64,7 @@ def test_at_a_quota_the_status_explains_each_507_and_deletes_continue(loop_disk,
             assert connection.request("GET", f"/bucket/{number}").body == body
 
 
+@pytest.mark.soak
 def test_the_status_names_a_drive_at_its_quota_rather_than_a_fuller_one(loop_disk, new_server):
     drives = [drive_with_quota(loop_disk, size) for size in ("none", "400M", "400M")]
     run("fallocate", "--length", "600M", drives[0].parent / "other-data")

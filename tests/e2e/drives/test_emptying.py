@@ -107,6 +107,7 @@ def assert_is_emptied(server, kept="1"):
     server.stop()
 
 
+@pytest.mark.soak
 def test_a_second_drive_does_not_stop_the_deletions_on_a_full_one(loop_disk, new_server):
     """The only voter commits nothing without its copy, so that copy must not fill the new drive."""
     server = new_server(loop_disk(64).mount_point).start()
@@ -175,6 +176,7 @@ def test_small_objects_with_long_keys_are_deleted_in_any_order(loop_disk, new_se
     assert "replica stopped" not in server.log()
 
 
+@pytest.mark.soak
 @pytest.mark.parametrize(("hosts", "drives"), [(1, 1), (1, 2), (3, 1)], ids=["alone", "learner", "cluster"])
 def test_deletions_that_have_outgrown_the_free_space_are_flushed_in_steps(
     loop_disk, new_server, new_cluster, hosts, drives
@@ -221,6 +223,7 @@ def add_markers_until_refused(server):
     pytest.fail("markers were accepted without end")
 
 
+@pytest.mark.soak
 @pytest.mark.parametrize("versioning", ["Enabled", "Suspended"])
 def test_markers_leave_the_space_that_deletions_and_revocations_need(loop_disk, new_server, versioning):
     server = new_server(loop_disk(64).mount_point).start()
@@ -240,6 +243,7 @@ def test_markers_leave_the_space_that_deletions_and_revocations_need(loop_disk, 
     assert_is_emptied(server)
 
 
+@pytest.mark.soak
 def test_a_snapshot_that_preserves_deleted_objects_leaves_that_space_too(loop_disk, new_server):
     server = new_server(loop_disk(64).mount_point).start()
     prepare(server)
@@ -260,6 +264,7 @@ def test_splits_leave_a_small_drive_room_for_objects(loop_disk, new_server):
         assert request(server, "PUT", "bucket", key, body=os.urandom(4 * MIB)).status == 200
 
 
+@pytest.mark.soak
 def test_lifecycle_rules_empty_a_bucket_whose_markers_do_not_all_fit(loop_disk, new_server):
     server = new_server(loop_disk(64).mount_point, ["--lifecycle-day", "2"]).start()
     prepare(server, "Enabled", left_mib=16)
@@ -313,6 +318,7 @@ def starts(server):
     return True
 
 
+@pytest.mark.soak
 @pytest.mark.parametrize("size_mib", [64, 128])
 @pytest.mark.parametrize("versioning", [None, "Enabled"], ids=["log", "markers"])
 def test_a_store_that_release_0_13_has_wedged_comes_back(loop_disk, new_server, monkeypatch, size_mib, versioning):

@@ -76,6 +76,7 @@ def test_it_holds_32_mib_again_after_it_was_filled_and_emptied(small, size):
 
 
 @pytest.mark.full
+@pytest.mark.soak
 @pytest.mark.parametrize("restarts", [False, True])
 def test_a_replica_that_has_outgrown_it_is_copied_anew_beside_larger_drives(loop_disk, new_server, tmp_path, restarts):
     disk = loop_disk(64).mount_point

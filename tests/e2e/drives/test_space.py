@@ -20,6 +20,7 @@ FULL = (507, "InsufficientStorage")
 
 
 @pytest.mark.full
+@pytest.mark.soak
 @pytest.mark.parametrize("kind", ["ext4", "btrfs"])
 def test_a_disk_that_somebody_else_fills(loop_disk, tmp_path, kind):
     disk = loop_disk(2048, kind)

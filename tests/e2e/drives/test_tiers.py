@@ -213,6 +213,7 @@ def test_a_class_with_more_parity_than_standard_does_not_overflow(new_server, lo
 
 
 @pytest.mark.full
+@pytest.mark.soak
 def test_hosts_with_only_ssds_form_a_tier_of_their_own(new_cluster):
     cluster = build(new_cluster, [2] * 5, flags=["--rebalance-delay", "1"])
     first, *_, fourth, fifth = cluster.hosts

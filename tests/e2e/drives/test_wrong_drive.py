@@ -31,7 +31,7 @@ def serves_all(server):
     return all(request(server, "GET", "data", key).body == body for key, body in reversed(OBJECTS.items()))
 
 
-@pytest.mark.parametrize("version", [None, pytest.param(12, marks=pytest.mark.full)])
+@pytest.mark.parametrize("version", [None, pytest.param(12, marks=[pytest.mark.full, pytest.mark.soak])])
 def test_a_healthy_drive_is_swapped_and_put_back(new_server, tmp_path, version):
     server = new_server(directories_of(tmp_path, 6))
     current = server.wrapper

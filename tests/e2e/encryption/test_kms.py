@@ -110,6 +110,7 @@ def test_named_keys_are_created_disabled_and_rotated(new_host, noise):
 
 
 @pytest.mark.full
+@pytest.mark.soak
 def test_a_rotation_continues_after_the_coordinator_fails(new_cluster):
     cluster = new_cluster(3, 1).start()
     s3 = cluster.hosts[0].client()

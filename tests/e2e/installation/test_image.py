@@ -27,6 +27,7 @@ def image(tmp_path_factory):
     return Image(tmp_path_factory.mktemp("image"))
 
 
+@pytest.mark.soak
 def test_it_runs_by_itself_and_its_health_check_tells(image, tmp_path):
     check = image.config["Healthcheck"]["Test"]
     assert check[:2] == ["CMD", *image.config["Entrypoint"]]

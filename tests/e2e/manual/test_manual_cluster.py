@@ -100,6 +100,7 @@ def test_hosts_are_started_replaced_added_and_removed(tmp_path):
     assert "3 of 3 online" in said and "removed s4.lan:" in said
 
 
+@pytest.mark.soak
 def test_the_runbook_needs_no_other_page(tmp_path):
     """The page itself is the first of three drills: two of the three meta hosts are destroyed."""
     page = "docs/operate/recovery.md"

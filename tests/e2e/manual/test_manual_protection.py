@@ -11,6 +11,7 @@ pytestmark = [
 ]
 
 
+@pytest.mark.soak
 def test_the_guides_to_encryption_keys_and_storage_classes(tmp_path):
     pages = ["start/installation", "use/encryption", "operate/keys", "use/storage-classes"]
     output = run_isolated(tmp_path, "".join(examples(f"docs/{page}.md") for page in pages))

@@ -22,11 +22,13 @@ def test_the_readme_stores_an_object(tmp_path):
 
 
 @pytest.mark.full
+@pytest.mark.soak
 def test_the_guides_to_installation_and_clients(tmp_path):
     run_isolated(tmp_path, examples("docs/start/installation.md") + examples("docs/start/clients.md"))
 
 
 @pytest.mark.full
+@pytest.mark.soak
 def test_the_guides_to_versioning_lifecycle_and_object_lock(tmp_path):
     pages = ["start/installation", "use/versioning", "use/lifecycle", "use/object-lock"]
     output = run_isolated(tmp_path, "".join(examples(f"docs/{page}.md") for page in pages))
@@ -48,6 +50,7 @@ def test_a_guide_prints_what_it_shows(tmp_path, page):
 
 
 @pytest.mark.full
+@pytest.mark.soak
 def test_every_example_of_storage_cost(tmp_path):
     run_isolated(tmp_path, examples("docs/start/installation.md") + examples("docs/operate/storage-cost.md"))
 

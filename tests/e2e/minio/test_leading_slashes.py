@@ -329,6 +329,7 @@ def test_the_standby_gets_the_setting(new_server):
 
 
 @pytest.mark.full
+@pytest.mark.soak  # it builds release 0.12.0
 def test_an_upgrade_protects_a_bucket_that_an_upload_has_changed(new_cluster):
     cluster = new_cluster(3, 1)
     for host in cluster.hosts:
@@ -359,6 +360,7 @@ def test_an_upgrade_protects_a_bucket_that_an_upload_has_changed(new_cluster):
 
 
 @pytest.mark.full
+@pytest.mark.soak  # it builds release 0.12.0
 def test_an_upgrade_finds_slashes_in_snapshots_and_uploads(new_server):
     host = new_server()
     host.wrapper = release(12)

@@ -85,7 +85,7 @@ def test_an_ignored_acl_grants_nothing_and_yields_to_explicit_settings(site, buc
     assert statuses == {"form": 403, "header": 403, "query": 403, "public": 200}
 
 
-@pytest.mark.parametrize("version", [None, pytest.param(11, marks=pytest.mark.full)])
+@pytest.mark.parametrize("version", [None, pytest.param(11, marks=[pytest.mark.full, pytest.mark.soak])])
 def test_other_servers_keep_slashes_and_such_keys_stay_reachable(new_server, version):
     server = new_server()
     server.wrapper = release(version) if version else []

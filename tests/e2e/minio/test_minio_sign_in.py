@@ -174,7 +174,8 @@ def test_each_session_and_its_keys_have_the_claims_of_its_token(start, provider)
     assert "guests" not in server.admin("/access")[1]
 
 
-@pytest.mark.full  # it builds the previous release
+@pytest.mark.full
+@pytest.mark.soak  # it builds release 0.11.0
 def test_a_session_without_claims_does_not_escape_a_deny(new_server, provider, authority):
     server = new_server()
     server.wrapper = release(11)

@@ -143,6 +143,7 @@ def test_six_empty_drives_keep_three_parity_shards(drives, new_server, tmp_path)
 
 @pytest.mark.full
 @pytest.mark.parametrize("names", ["a", "abcde", "abcdef"])
+@pytest.mark.soak  # it builds release 0.11.0
 def test_the_status_asks_for_the_manual_steps_after_a_swap_by_the_previous_release(names, drives, new_server, tmp_path):
     server = new_server(empty_set(drives[0], tmp_path, names))
     server.wrapper = release(11)
@@ -322,6 +323,7 @@ def test_a_short_return_is_noticed_in_a_copy_of_plain_files(change, new_server, 
 
 
 @pytest.mark.full
+@pytest.mark.soak  # it builds release 0.11.0
 def test_a_record_of_the_previous_release_is_upgraded(drives, new_server):
     old = new_server(drives)
     old.wrapper = release(11)
@@ -441,6 +443,7 @@ def test_the_right_key_works_after_a_wrong_one(drives, new_server):
 
 
 @pytest.mark.full
+@pytest.mark.soak  # it builds release 0.11.0
 def test_an_import_that_the_previous_release_began_with_a_wrong_key_has_a_remedy(drives, new_server):
     old = new_server(drives)
     old.wrapper = release(11)

@@ -325,6 +325,7 @@ def test_a_standby_gets_the_dialect(new_site):
 
 
 @pytest.mark.full
+@pytest.mark.soak  # it builds release 0.11.0
 def test_an_upgrade_of_a_swapped_server_widens_nothing(new_site, provider, tmp_path):
     site, host = new_site(minio_sample.extract(tmp_path / "minio"))
     host.environment = {"SHALE_IMPORT_MINIO": "on", "MINIO_KMS_SECRET_KEY": KMS_KEY}

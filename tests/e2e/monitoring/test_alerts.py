@@ -35,6 +35,7 @@ def test_every_rule_has_a_test():
 
 
 @pytest.mark.full
+@pytest.mark.soak
 def test_hosts_that_fail(new_cluster, tmp_path):
     cluster = new_cluster(3, 1).start()
     await_healthy(cluster.hosts)

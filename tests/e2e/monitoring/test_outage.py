@@ -29,6 +29,7 @@ def text_of(page):
     return page.run("return document.body.innerText")
 
 
+@pytest.mark.soak
 def test_a_stopped_host_is_counted_and_should_be_started(new_cluster):
     """Takes more than a minute, until repair gives the drives up."""
     cluster = new_cluster(3, 2).start()
@@ -78,6 +79,7 @@ def test_a_stopped_host_is_counted_and_should_be_started(new_cluster):
         expect(host, "6")
 
 
+@pytest.mark.soak
 def test_a_host_that_cannot_know_the_offline_drives_says_so(new_cluster):
     """Takes more than a minute. The drives hold nothing, so the metadata then forgets them."""
     cluster = new_cluster(3, 2).start()

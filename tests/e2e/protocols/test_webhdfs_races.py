@@ -97,6 +97,7 @@ def test_histories_are_linearizable_with_versions(site, fs):
 
 
 @pytest.mark.full
+@pytest.mark.soak
 def test_histories_are_linearizable_between_ranges_and_gateways(new_cluster):
     hosts = new_cluster(3, 1, [*LISTENER, "--reactors", "1"]).start().hosts
     assert eventually(lambda: all(level(host) == LATEST for host in hosts), 60)

@@ -137,6 +137,7 @@ def test_a_small_single_host_keeps_one_range(new_server):
 
 
 @pytest.mark.full
+@pytest.mark.soak
 def test_one_bucket_splits_by_size_and_spreads_over_twelve_hosts(grown):
     cluster = grown(12)
     s3 = cluster.hosts[0].client()
@@ -184,6 +185,7 @@ def test_hosts_that_are_killed_during_splits_keep_their_voters(grown):
 
 
 @pytest.mark.full
+@pytest.mark.soak
 def test_sustained_load_splits_a_range(grown):
     cluster = grown(3)
     s3 = cluster.hosts[0].client()

@@ -273,6 +273,7 @@ def catalog_position(host, source, variables):
 
 
 @pytest.mark.full
+@pytest.mark.soak
 def test_a_cluster_is_restored_after_growing_and_reencoding(new_cluster, destination, tmp_path):
     source, variables = destination
     cluster = build(new_cluster, [1] * 4, flags=["--rebalance-delay", "1"])

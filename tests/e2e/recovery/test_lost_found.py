@@ -250,6 +250,7 @@ def test_a_replica_that_returns_after_accept_keeps_its_ids_locks_and_acls(three,
 
 
 @pytest.mark.full
+@pytest.mark.soak
 def test_every_restore_searches_the_replaced_ranges_and_the_records(three, tmp_path):
     first = three.hosts[0]
     s3 = first.client()

@@ -106,6 +106,7 @@ def test_key_ranges_on_a_full_survivor_wait_for_a_new_drive(new_server, loop_dis
 
 
 @pytest.mark.full
+@pytest.mark.soak
 def test_two_drives_are_below_target_until_both_have_the_metadata(new_server, loop_disk, tmp_path):
     small = loop_disk(64).mount_point
     server = new_server(directories_of(tmp_path, 1), ["--pack-delay", "86400"])

@@ -134,6 +134,7 @@ def test_a_range_without_replicas_is_restored_and_the_old_root_shows_what_was_lo
     )
 
 
+@pytest.mark.soak
 def test_a_range_without_a_majority_is_recovered_and_its_old_replicas_show_what_was_lost(split, tmp_path):
     cluster, bodies = split
     first, _, survivor = cluster.hosts

@@ -45,6 +45,7 @@ def split_cluster(new_cluster, count):
     return cluster
 
 
+@pytest.mark.soak
 def test_an_intact_replica_is_preferred_to_a_corrupt_one(new_cluster):
     cluster = split_cluster(new_cluster, 5)
     *lost, bad, good = cluster.hosts
@@ -79,6 +80,7 @@ def test_the_backup_is_preferred_to_a_corrupt_replica(new_cluster, tmp_path):
     check(bad, BODIES | INLINE)
 
 
+@pytest.mark.soak
 @pytest.mark.parametrize("is_flushed", [False, True])
 def test_damaged_logs_are_combined(new_cluster, is_flushed):
     cluster = split_cluster(new_cluster, 3)

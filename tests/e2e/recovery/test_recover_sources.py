@@ -32,6 +32,7 @@ def miss_a_split(host, stale):
     split_data(host)
 
 
+@pytest.mark.soak
 def test_an_outdated_root_is_the_source_of_a_lost_child(new_cluster):
     cluster = new_cluster(5, 1, ["--reactors", "1"]).start()
     first, *others, stale = cluster.hosts
@@ -74,7 +75,8 @@ def test_what_was_revoked_after_the_backup_stays_revoked(new_role_cluster, tmp_p
     assert gateway.client().get_object_lock_configuration(Bucket="kept")["ObjectLockConfiguration"] == lock
 
 
-@pytest.mark.parametrize("is_old", [False, True])
+@pytest.mark.soak
+@pytest.mark.parametrize("is_old", [False, pytest.param(True, marks=pytest.mark.soak)])
 def test_a_root_adopts_its_child_behind_a_register_and_a_gateway(new_role_cluster, is_old):
     cluster = run_with(new_role_cluster("mmmsssg"), release(10) if is_old else []).start()
     gone, second, stale, *_, gateway = cluster.hosts
@@ -92,6 +94,7 @@ def test_a_root_adopts_its_child_behind_a_register_and_a_gateway(new_role_cluste
     check(gateway, bodies)
 
 
+@pytest.mark.soak  # it builds release 0.10.0
 def test_a_backup_of_an_earlier_release_adopts_a_newer_range(new_cluster, tmp_path):
     cluster = run_with(new_cluster(3, 1, ["--reactors", "1"]), release(10)).start()
     first, bodies = cluster.hosts[0], dict(BODIES)
@@ -105,6 +108,7 @@ def test_a_backup_of_an_earlier_release_adopts_a_newer_range(new_cluster, tmp_pa
     check(first, bodies)
 
 
+@pytest.mark.soak  # it builds release 0.10.0
 def test_the_schedule_of_an_earlier_release_is_found_after_the_upgrade(new_cluster, tmp_path):
     cluster = run_with(new_cluster(3, 1, ["--reactors", "1"]), release(10)).start()
     fill(cluster.hosts[0])

@@ -202,6 +202,7 @@ def test_versions_without_their_master_key_are_reported_until_it_returns(new_ser
 
 
 @pytest.mark.full
+@pytest.mark.soak
 def test_the_number_of_corrupt_blocks_that_are_reported_has_no_limit(new_server):
     server, size = new_server().start(), 17_000
     objects = fill(server, 1400, size)

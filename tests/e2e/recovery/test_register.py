@@ -29,6 +29,7 @@ def tries_to_start(host):
     return True
 
 
+@pytest.mark.soak
 def test_one_of_two_concurrent_recoveries_wins_and_the_other_joins_it(new_cluster, monkeypatch):
     cluster = wait_until_fenced(new_cluster(7, 1, ONE_REACTOR).start())
     (bystander, *rivals), _ = wait_for_voters(cluster.hosts, 5)
@@ -62,6 +63,7 @@ def test_one_of_two_concurrent_recoveries_wins_and_the_other_joins_it(new_cluste
     wait_until_fenced(cluster)
 
 
+@pytest.mark.soak
 def test_a_recovery_without_the_acceptors_says_so_and_continues_after_a_reset(new_cluster):
     cluster = wait_until_fenced(new_cluster(7, 1, ONE_REACTOR).start())
     survivor = wait_for_voters(cluster.hosts, 5)[0][-1]
@@ -86,6 +88,7 @@ def test_a_recovery_without_the_acceptors_says_so_and_continues_after_a_reset(ne
     wait_until_fenced(cluster)
 
 
+@pytest.mark.soak
 def test_the_register_is_retired_when_six_servers_remain(new_cluster, tmp_path):
     cluster = wait_until_fenced(new_cluster(7, 1, ONE_REACTOR).start())
     *staying, leaving = cluster.hosts
@@ -138,6 +141,7 @@ def test_admin_commands_explain_an_outage_of_the_acceptors(new_role_cluster):
     assert all(f"{address_of(acceptor)} (offline)" in text for acceptor in lost), text
 
 
+@pytest.mark.soak
 def test_the_register_is_retired_when_the_parity_outgrows_it(new_role_cluster):
     cluster = wait_until_fenced(new_role_cluster("mmmsss").start())
     host = cluster.hosts[0]

@@ -187,6 +187,7 @@ def test_imports_backups_and_replication_go_through_the_proxy(new_server, tmp_pa
         assert message in output and "hunter" not in output
 
 
+@pytest.mark.soak  # it builds release 0.10.0
 def test_a_schedule_of_an_earlier_release_stays_direct(server, bucket, tmp_path):
     (tmp_path / "drive").mkdir()
     host, location = Server(tmp_path / "drive", tmp_path / "host.log"), f"http://{NAME}:{server.port}/{bucket}"

@@ -50,6 +50,7 @@ def test_skip_lets_deletions_free_a_full_target(two):
     assert contents(b, "data") == NEW
 
 
+@pytest.mark.soak
 def test_a_full_standby_keeps_its_points_until_root_shortens_them(two):
     a, b = two
     fill(a, "data", **OLD)

@@ -196,6 +196,7 @@ def test_a_base_that_was_replaced_is_not_used(pair, noise):
 
 
 @pytest.mark.full
+@pytest.mark.soak
 @pytest.mark.parametrize("flags", [[], ["--encrypt-by-default"]], ids=["plain", "encrypting"])
 def test_a_rename_between_key_ranges_sends_no_data(new_cluster, noise, flags):
     clusters = [new_cluster(3, 1, ["--reactors", "1", *more]).start() for more in (LISTENER, flags)]

@@ -257,6 +257,7 @@ def test_reencoding_and_a_rename_across_key_ranges(new_server, tmp_path):
 
 
 @pytest.mark.full
+@pytest.mark.soak
 @pytest.mark.parametrize("file_system", ["ext4", "btrfs"])
 def test_the_space_that_was_reserved_for_plain_bytes_returns(loop_disk, new_server, file_system):
     """Together, the objects are four times as large as the disk."""

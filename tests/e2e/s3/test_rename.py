@@ -216,6 +216,7 @@ def test_lifecycle_counts_from_the_rename(s3, bucket):
 
 
 @pytest.mark.full
+@pytest.mark.soak
 def test_key_ranges_make_no_difference(new_cluster, noise):
     host = new_cluster(3, 1, [*FLAGS, "--pack", "always", "--pack-delay", "1"]).start().hosts[0]
     s3 = host.client()

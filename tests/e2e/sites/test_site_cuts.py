@@ -216,6 +216,7 @@ def test_points_form_while_an_object_moves_through_short_lived_buckets(two):
 
 
 @pytest.mark.full
+@pytest.mark.soak
 def test_a_long_transfer_ends_on_a_repaired_line_although_other_buckets_keep_changing(two):
     a, b = two
     fill(a, "large")

@@ -175,6 +175,7 @@ def test_the_settings_of_a_drill_do_not_return_with_a_former_copy_of_its_bucket(
 
 
 @pytest.mark.full
+@pytest.mark.soak
 def test_no_host_applies_a_waiting_grant_during_a_cancellation(new_server, new_cluster):
     a, hosts = new_server().start(), new_cluster(3, 1, ["--reactors", "1"]).start().hosts
     fill(a, "photos", secret=b"private")

@@ -320,6 +320,7 @@ def upgrade(host):
 
 
 @pytest.mark.full
+@pytest.mark.soak
 @pytest.mark.parametrize("first", ["primary", "standby"])
 def test_a_pair_of_format_13_upgrades_with_a_backlog_and_a_closed_bucket(new_server, first):
     b, a = old_pair(new_server)

@@ -120,6 +120,7 @@ def test_points_expire_with_their_data(two, ends_pair):
 
 
 @pytest.mark.full
+@pytest.mark.soak
 def test_a_return_survives_splits_packing_encryption_and_a_crash(new_server, new_cluster):
     a = new_server(flags=["--reactors", "2"]).start()
     cluster = new_cluster(3, 1, flags=["--encrypt-by-default"]).start()

@@ -11,6 +11,7 @@ from helpers.server import ROOT
 
 
 @pytest.mark.full
+@pytest.mark.soak
 def test_plain_cmake_is_optimised(tmp_path):
     subprocess.run(["cmake", "-S", ROOT, "-B", tmp_path], check=True, capture_output=True)
     commands = json.loads((tmp_path / "compile_commands.json").read_text())
@@ -53,6 +54,7 @@ def test_without_apt_dev_lists_every_missing_library(tmp_path):
 
 
 @pytest.mark.full
+@pytest.mark.soak
 def test_without_node_cmake_says_how_to_omit_the_console(tmp_path):
     def configure(*options):
         command = ["cmake", "-S", ROOT, "-B", tmp_path, "-DNODE_PROGRAM=", *options]
@@ -76,6 +78,7 @@ def test_without_a_network_the_build_says_how_to_omit_the_console(tmp_path):
 
 
 @pytest.mark.full
+@pytest.mark.soak
 def test_a_call_to_a_higher_layer_does_not_build(tmp_path):
     source, build = tmp_path / "source", tmp_path / "build"
     shutil.copytree(ROOT, source, ignore=shutil.ignore_patterns(".git", "build", "node_modules"))

@@ -8,7 +8,7 @@ from helpers.snapshots import contents, take
 from helpers.upgrade_data import KEPT, fill, fill_kept
 from helpers.wire import eventually
 
-pytestmark = pytest.mark.full  # it builds the earlier release
+pytestmark = [pytest.mark.full, pytest.mark.soak]  # it builds release 0.10.0
 
 
 def test_old_objects_reach_snapshots_and_a_replication_target_after_the_upgrade(new_cluster, new_server):

@@ -1,4 +1,4 @@
-# One component is sick, and the status must name it. Longer runs: ./dev full sim-diagnosis.
+# One component is sick, and the status must name it. Longer runs: ./dev soak sim-diagnosis.
 add_executable(sim_diagnosis clients.c faults.c main.c named_task.c oracle.c)
 set_target_properties(sim_diagnosis PROPERTIES
                       RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/tests/sim)

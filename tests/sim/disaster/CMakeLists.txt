@@ -1,4 +1,4 @@
-# Random disasters under the oracle for recoveries. Longer runs: ./dev full sim-recovery.
+# Random disasters under the oracle for recoveries. Longer runs: ./dev soak sim-recovery.
 add_executable(sim_disaster main.c activity.c damage.c evidence.c history.c operator.c oracle.c
                run.c)
 set_target_properties(sim_disaster PROPERTIES

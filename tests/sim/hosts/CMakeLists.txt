@@ -1,4 +1,4 @@
-# An operator follows the guides, or makes mistakes. Longer runs: ./dev full sim-recovery.
+# An operator follows the guides, or makes mistakes. Longer runs: ./dev soak sim-recovery.
 add_executable(sim_hosts main.c mistakes.c oracle.c procedures.c run.c)
 set_target_properties(sim_hosts PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/tests/sim)
 target_link_libraries(sim_hosts PRIVATE sim_support meta_register raft PkgConfig::JANSSON)

@@ -1,4 +1,4 @@
-# Replication between two simulated clusters. Longer runs: ./dev full sim-sites.
+# Replication between two simulated clusters. Longer runs: ./dev soak sim-sites.
 add_library(sim_two_sites STATIC EXCLUDE_FROM_ALL clients.c contents.c faults.c history.c
             inventory.c network.c operator.c oracle.c pair.c rename_round.c renames.c run.c
             drill.c readers.c s3_calls.c secrets.c sim_site.c site_ending.c snapshots.c)

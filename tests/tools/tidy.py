@@ -165,6 +165,8 @@ def main(arguments):
         check_references(root, path, lines, invariants, complain)
         if path.suffix == ".py":
             check_imports(path, lines, complain)
+            if path.stem in sys.stdlib_module_names:
+                complain(path, 1, "the name hides a module of the standard library from the scripts beside it")
         if path.suffix in C_SUFFIXES:
             check_c(path, lines, complain)
             longest.extend(long_functions(path, lines))

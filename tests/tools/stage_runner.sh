@@ -140,8 +140,8 @@ choose_seed_base() {
 # ./dev check, full and soak. The array SUITE_stages lists the stages with their descriptions.
 run_suite() { # SUITE [--list | --resume | STAGE...]
     local -n described=$1_stages
-    local known=("${described[@]%% *}") wanted=("${@:2}") due=() background=() others=() last=()
-    local stage waiting
+    local known=("${described[@]%% *}") wanted=("${@:2}") due=()
+    local first=() background=() others=() last=() stage waiting
     [ "${wanted[*]}" != --list ] || { printf '%s\n' "${described[@]}" && return; }
     require_python
     begin_suite "$1"
@@ -164,6 +164,7 @@ run_suite() { # SUITE [--list | --resume | STAGE...]
     for stage in "${due[@]}"; do rm -f "$logs/$stage.result"; done
     for stage in "${due[@]}"; do
         case $stage in
+        thread-shares) first+=("$stage") ;; # it needs an idle machine
         sim-* | lint | build-asan) background+=("$stage") ;;
         unit-asan) last+=("$stage") ;; # it needs build-asan, and the wall clock
         *) others+=("$stage") ;;
@@ -174,6 +175,7 @@ run_suite() { # SUITE [--list | --resume | STAGE...]
     elif [ ${#background[@]} -gt 0 ]; then
         prepare_simulations
     fi
+    for stage in "${first[@]}"; do run_stage "$stage"; done
     if [[ ${#background[@]} -gt 0 && ${#others[@]} -gt 0 ]]; then
         in_background "${background[@]}"
         waiting=$!

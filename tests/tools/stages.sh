@@ -20,7 +20,6 @@ simulation_stages=(
 # come first.
 full_stages=(
     "request-counts   instructions, allocations and system calls per request, against 0.14.0"
-    "thread-shares    no thread has more than 15 % of a workload; needs an idle machine"
     "e2e-roles        the S3 tests with gateway, storaged and meta apart, and splitting key ranges"
     "e2e-reactors     the tests of I/O, HTTP, durability and a cluster with 32 reactors"
     "no-io-uring      the same tests, and the unit tests of I/O, with io_uring blocked"
@@ -37,6 +36,7 @@ full_stages=(
 # What precedes a release: compilers, other projects' programs, containers, distributions, mutants,
 # and longer runs of the product.
 soak_stages=(
+    "thread-shares    no thread has more than 15 % of a workload; needs an idle machine"
     "clang            everything compiled with clang, each public header alone; the tests in C"
     "compilers        no warnings from the newest GCC and Clang (needs micromamba)"
     "analyzer         the static analyzers of gcc and clang on the code without I/O"

@@ -1,6 +1,7 @@
 /* See webhdfs_tree.h. */
 #include "webhdfs_tree.h"
 
+#include "base/compare.h"
 #include "context_events.h"
 #include "object_find.h"
 #include "object_put.h"
@@ -21,6 +22,8 @@ struct webhdfs_entry tree_entry(const struct path_status *status)
 
 /* --- attempts --- */
 
+#define PAUSE_NS_MAX IO_NS_PER_S
+
 /* Two removals of a directory's last entries each give up because the other has locked its entry.
  * A random pause, of up to two attempts, keeps them from doing that in step for ever. */
 static enum err pause_after(struct io *io, uint64_t began_ns)
@@ -28,7 +31,8 @@ static enum err pause_after(struct io *io, uint64_t began_ns)
     uint64_t random = 0;
     uint64_t now_ns = io_now_ns(io);
     io_random(io, &random, sizeof random);
-    return io_sleep_until(io, now_ns + random % (2 * (now_ns - began_ns) + 1));
+    uint64_t pause_ns_max = MIN(2 * (now_ns - began_ns), PAUSE_NS_MAX);
+    return io_sleep_until(io, now_ns + random % (pause_ns_max + 1));
 }
 
 enum s3_error tree_retry(struct io *io, struct webhdfs_call *call, webhdfs_operation_fn *attempt)

@@ -17,6 +17,7 @@ enum {
     DISK_BYTES = 64 << 20, /* makes the tables small, so that they fill several levels */
     SPARE_BYTES = 2 << 20,
     STEPS_MAX = 100000,
+    SETTLING_ROUNDS_MAX = 8,
 };
 
 static _Atomic size_t written_bytes;
@@ -183,17 +184,24 @@ static void deleted_and_replaced_values_leave_the_files_even_after_a_restart(voi
     assert_int_equal(count_dead(store), 0);
 }
 
+/* A purge can set off the store's own compactions, which can leave garbage for the next one. */
+static void purge_until_settled(struct store *store)
+{
+    for (unsigned round = 0; round == 0 || written_bytes > 0; round++) {
+        assert_true(round < SETTLING_ROUNDS_MAX);
+        written_bytes = 0;
+        purge(store);
+        for (size_t before = SIZE_MAX; before != written_bytes || kv_is_compacting(store->kv);) {
+            before = written_bytes;
+            (void)usleep(300000);
+        }
+    }
+}
+
 static void only_what_holds_dead_values_is_rewritten(void **state)
 {
     struct store *store = *state;
-    purge(store);
-    /* The store's own compactions settle. */
-    for (size_t before = 0; before != written_bytes || kv_is_compacting(store->kv);) {
-        before = written_bytes;
-        (void)usleep(300000);
-    }
-    purge(store);
-    written_bytes = 0;
+    purge_until_settled(store);
     purge(store);
     assert_int_equal(written_bytes, 0);
     write_row(store, 2, false);

@@ -30,6 +30,7 @@ enum raft_mutant {
     MUTANT_OVERTAKEN_LOAD_AWAITED = 12,
     MUTANT_COMMIT_WITHOUT_LEARNER = 13,
     MUTANT_COMMIT_TOLD_BEFORE_APPLY = 14,
+    MUTANT_COPY_DROPS_LATER_ENTRIES = 15,
 };
 #define MUTANT(name) (RAFT_MUTANT == MUTANT_##name)
 
@@ -43,7 +44,7 @@ struct raft_inflight {
  *   PROBE -> REPLICATE        an append was acknowledged
  *   REPLICATE -> PROBE        an append was refused: a message was lost, or its log
  *   PROBE, REPLICATE -> SNAPSHOT   what it needs was compacted
- *   SNAPSHOT -> REPLICATE, PROBE   it has more than was known, or raft_snapshot_failed */
+ *   SNAPSHOT -> REPLICATE, PROBE   it has more than was known, or has restarted from a copy */
 struct raft_peer {
     uint64_t id;
     enum raft_progress_state state;

@@ -162,6 +162,16 @@ bool raft_learn_commit(struct raft *raft, uint64_t index)
     return true;
 }
 
+bool raft_needs_copy(struct raft *raft, uint64_t index, uint64_t term)
+{
+    /* Entries after a matching one may have counted for a commit, so they must stay. */
+    bool has_entry = raft_log_matches(&raft->log, index, term) && !MUTANT(COPY_DROPS_LATER_ENTRIES);
+    if (index > raft->commit && !has_entry)
+        return true;
+    (void)raft_learn_commit(raft, index); /* the reply to the next heartbeat reports it */
+    return false;
+}
+
 void raft_trim_cache(struct raft *raft)
 {
     struct raft_log *log = &raft->log;

@@ -259,15 +259,6 @@ void raft_entries_loaded(struct raft *raft, uint64_t peer_id, uint64_t first_ind
     raft->output.appends_due = true;
 }
 
-void raft_snapshot_failed(struct raft *raft, uint64_t peer_id)
-{
-    struct raft_peer *peer = raft->role == RAFT_LEADER ? raft_peer_find(raft, peer_id) : NULL;
-    if (peer == NULL || peer->state != RAFT_SNAPSHOT)
-        return;
-    probe_from(raft, peer, peer->next);
-    peer->paused = true; /* until the next heartbeat's answer */
-}
-
 /* ---- commit ---- */
 
 static uint64_t match_of(const void *context, uint64_t id)

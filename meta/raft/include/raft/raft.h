@@ -269,8 +269,11 @@ enum err raft_change_membership(struct raft *raft, const struct raft_membership 
 /* The log was cut: entries up to `index` (<= applied) are gone from disk. */
 void raft_compacted(struct raft *raft, uint64_t index);
 
-/* Probe a follower again that an output's `snapshots` named. */
-void raft_snapshot_failed(struct raft *raft, uint64_t peer);
+/* The entry at `index` with `term` is committed. True: this log lacks it, and so has no committed
+ * entry that a copy of the state there lacks. The replica may stop now and restart from such a
+ * copy, with an empty log and its present term and vote (Raft §7). False: it keeps its log, and
+ * tells the leader that it has the entry. */
+bool raft_needs_copy(struct raft *raft, uint64_t index, uint64_t term);
 
 /* Answer to one of output.loads: entries from first_index on, copied. count 0: could not be read;
  * asked again later. Ignored when no longer wanted. */

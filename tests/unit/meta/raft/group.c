@@ -603,13 +603,9 @@ static void act_news(struct group *group, struct replica *replica, const struct 
                     output->reads_failed_last);
         replica->reads_failed_last = output->reads_failed_last;
     }
-    for (uint32_t i = 0; i < output->snapshot_count; i++) {
+    for (uint32_t i = 0; i < output->snapshot_count; i++)
         group_print(group, "  %" PRIu64 " snapshot wanted by %" PRIu64 "\n", replica->id,
                     output->snapshots[i]);
-        struct replica *peer = group_find(group, output->snapshots[i]);
-        if (peer != NULL)
-            replica->snapshot_wanted[peer - group->replicas] = true;
-    }
 }
 
 void group_drain(struct group *group, struct replica *replica)
@@ -830,7 +826,6 @@ void group_restart(struct group *group, struct replica *replica)
     replica->late = (struct raft_token){0};
     replica->grant = (struct raft_read_grant){0};
     replica->reads_failed_last = 0;
-    memset(replica->snapshot_wanted, 0, sizeof replica->snapshot_wanted);
     group_drain(group, replica);
 }
 
@@ -851,29 +846,29 @@ void group_compact(struct group *group, struct replica *replica, uint64_t index)
 }
 
 void group_install(struct group *group, struct replica *to, const struct store *snapshot,
-                   uint64_t term)
+                   uint64_t term, bool switches)
 {
     if (to->raft == NULL)
         return;
-    while (group_persist(group, to, true))
-        continue;
+    uint64_t index = snapshot->applied;
+    if (!raft_needs_copy(to->raft, index, term)) {
+        group_drain(group, to);
+        return;
+    }
     struct raft_status status;
     raft_status_get(to->raft, &status);
-    uint64_t index = snapshot->applied;
-    if (status.role == RAFT_LEADER || index <= status.commit_index)
-        return;
-    group_crash(group, to, 0);
-    struct disk *disk = &to->disk;
-    bool keeps = index <= disk_last(disk) && disk_holds(disk, index, term);
-    if (keeps) {
-        disk_cut(disk, index);
-    } else {
+    group_crash(group, to, to->write_count / 2);
+    if (switches) {
+        struct disk *disk = &to->disk;
+        struct raft_hard_state kept = {.term = status.term, .vote = status.vote, .commit = index};
+        check_hard_state(group, to, &kept);
         disk_truncate(disk, disk->compacted_index + 1);
+        disk->hard_state = kept;
         disk->compacted_index = index;
         disk->compacted_term = term;
+        disk->base = (struct raft_membership_at){index, snapshot->membership};
+        disk->store = *snapshot;
     }
-    disk->base = (struct raft_membership_at){.index = index, .membership = snapshot->membership};
-    disk->store = *snapshot;
     group_restart(group, to);
 }
 

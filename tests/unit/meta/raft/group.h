@@ -84,7 +84,6 @@ struct replica {
     struct vote_seen *votes;
     uint32_t vote_count;
     uint32_t vote_capacity;
-    bool snapshot_wanted[GROUP_REPLICAS_MAX]; /* by position of the follower */
     struct raft_load loads[GROUP_LOADS_MAX];  /* not answered yet */
     uint32_t load_count;
     uint32_t restarts;
@@ -143,9 +142,10 @@ void group_restart(struct group *group, struct replica *replica);
 void group_flush_store(struct replica *replica);
 /* Cut the log up to `index` (<= the flushed store's applied). */
 void group_compact(struct group *group, struct replica *replica, uint64_t index);
-/* Restart `to` from a copy of the store `snapshot`, taken at (applied, term). */
+/* Restart `to` from a copy of the store `snapshot`, taken at (applied, term), if it needs one.
+ * Unless it `switches`, it crashes after it has stopped and before the copy is in its place. */
 void group_install(struct group *group, struct replica *to, const struct store *snapshot,
-                   uint64_t term);
+                   uint64_t term, bool switches);
 /* Give a crafted message to its receiver. */
 enum err group_inject(struct group *group, const struct raft_message *message);
 

@@ -11,7 +11,7 @@
  *   settle                     deliver, persist and apply until nothing is left
  *   propose ID TEXT [unannounced], announce ID INDEX
  *   read ID, change ID voters=.. learners=.., transfer ID TARGET
- *   crash ID [SURVIVORS], restart ID, compact ID INDEX, snapshot FROM->TO, snapshot-failed ID PEER
+ *   crash ID [SURVIVORS], restart ID, compact ID INDEX, snapshot FROM->TO
  *   apply manual|auto|ID, load manual|auto, load-failed ID PEER FIRST
  *   inject TYPE FROM->TO term=.. index=.. log_term=.. commit=.. round=.. entries=TERM:TEXT,..
  *   status ID, log ID, progress ID, quiet COMMAND..., add ID voters=.. */
@@ -285,14 +285,7 @@ static void run_snapshot(struct group *group, const struct command *command)
     uint64_t term = 0;
     print_result(group, raft_term_get(from->raft, snapshot.applied, &term));
     group_print(group, "  install %" PRIu64 "/%" PRIu64 "\n", snapshot.applied, term);
-    group_install(group, to, &snapshot, term);
-}
-
-static void run_snapshot_failed(struct group *group, const struct command *command)
-{
-    struct replica *replica = target(group, command, 1);
-    raft_snapshot_failed(replica->raft, number(command, 2, 0));
-    group_drain(group, replica);
+    group_install(group, to, &snapshot, term, true);
 }
 
 static void run_apply(struct group *group, const struct command *command)
@@ -417,7 +410,7 @@ static const struct {
     {"read", run_read},           {"change", run_change},
     {"transfer", run_transfer},   {"crash", run_crash},
     {"restart", run_restart},     {"compact", run_compact},
-    {"snapshot", run_snapshot},   {"snapshot-failed", run_snapshot_failed},
+    {"snapshot", run_snapshot},
     {"apply", run_apply},         {"load", run_load},
     {"load-failed", run_loaded},  {"inject", run_inject},
     {"status", run_status},       {"log", run_log},

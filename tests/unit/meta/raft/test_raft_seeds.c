@@ -278,32 +278,34 @@ static void cut_log(struct run *run)
     }
 }
 
+static bool is_stranded(const struct replica *leader, const struct replica *follower)
+{
+    struct raft_progress_status progress;
+    return is_leader(leader) && raft_progress_get(leader->raft, follower->id, &progress) == OK &&
+           progress.state == RAFT_SNAPSHOT;
+}
+
+/* A copy takes time, so its receiver may have got further by the time that it is complete. */
 static void serve_snapshots(struct run *run)
 {
     struct group *group = run->group;
     if (run->delayed.used && chance(run, 20)) {
         run->delayed.used = false;
         group_install(group, group_find(group, run->delayed.to), &run->delayed.store,
-                      run->delayed.term);
+                      run->delayed.term, chance(run, 80));
     }
     struct replica *leader = any_replica(run);
     struct replica *follower = any_replica(run);
-    bool *wanted = &leader->snapshot_wanted[follower - group->replicas];
-    if (!is_leader(leader) || !*wanted)
-        return;
-    *wanted = false;
     uint64_t term = 0;
-    struct store store = leader->store;
-    bool whole = raft_term_get(leader->raft, store.applied, &term) == OK;
-    if (!whole || follower->raft == NULL || chance(run, 20)) {
-        raft_snapshot_failed(leader->raft, follower->id);
-        group_drain(group, leader);
+    if (!is_leader(leader) || leader == follower ||
+        raft_term_get(leader->raft, leader->store.applied, &term) != OK)
         return;
-    }
-    if (chance(run, 30))
+    bool is_needed = is_stranded(leader, follower);
+    if (!run->delayed.used && chance(run, is_needed ? 50 : 10))
         run->delayed = (struct delayed_snapshot){
-            .used = true, .store = store, .term = term, .to = follower->id};
-    group_install(group, follower, &store, term);
+            .used = true, .store = leader->store, .term = term, .to = follower->id};
+    else if (is_needed)
+        group_install(group, follower, &leader->store, term, chance(run, 80));
 }
 
 static bool remove_id(uint64_t *ids, uint32_t *count, uint64_t id)

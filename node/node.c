@@ -677,7 +677,7 @@ enum err node_start(struct io *io, const struct node_options *options, struct no
 {
     assert((options->directory_count == 0) == (options->roles == HOST_ROLE_GATEWAY));
     struct meta_incarnation known = {0};
-    meta_replacement_finish_drives(io, options->directories, options->directory_count);
+    meta_replacement_finish_drives(io, options->kv, options->directories, options->directory_count);
     for (;;) {
         struct node *node = node_new(io, options, &known);
         enum err err = attempt_start(io, options, node);

@@ -15,6 +15,7 @@
 #include "group_start.h"
 #include "group_survivor.h"
 #include "meta/large_host.h"
+#include "meta/replacement.h"
 #include "server_core.h"
 #include <assert.h>
 #include <inttypes.h>
@@ -107,8 +108,10 @@ static enum err survey_drives(struct io *io, const struct reconciler *r,
     const char *directories[META_DRIVES_MAX] = {0};
     /* An unusable drive has no replica as long as it is. */
     for (uint32_t i = 0; i < r->drive_count; i++) {
-        if (r->drives[i]->usable && !had_failed(commits, r->drives[i]))
-            directories[i] = r->drives[i]->directory;
+        if (!r->drives[i]->usable || had_failed(commits, r->drives[i]))
+            continue;
+        directories[i] = r->drives[i]->directory;
+        (void)meta_replacement_finish(io, r->options.kv, directories[i]); /* the survey fails too */
     }
     TRY(group_survey_load(io, directories, r->drive_count, out_survey));
     out_survey->committed = commits != NULL ? &commits->of[0].last : NULL;

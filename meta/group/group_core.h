@@ -237,16 +237,21 @@ void group_assert_home(const struct meta_group *group);
 bool group_replica_runs(const struct meta_server *server);
 /* Such a replica may still send heartbeats, but can acknowledge no entry. */
 bool group_drive_hangs(const struct meta_server *server);
+/* The same, or a write of its log has taken ten seconds. The storage may be unable to say so,
+ * because it has nothing to write or waits for a proposal of its own. */
+bool group_replica_hangs(const struct meta_server *server);
 /* `server` may be NULL. */
 bool group_replica_leads(const struct meta_server *server);
 struct meta_server *group_replica(const struct meta_group *group, uint64_t replica_id);
+/* NULL: no open replica of this host has that id. */
+struct group_drive *group_drive_of(const struct reconciler *reconciler, uint64_t replica_id);
 /* The replica here that reads go to while another host leads; NULL. */
 struct meta_server *group_reader(const struct meta_group *group);
 /* A replica of this process leads. */
 bool group_leads(const struct meta_group *group);
 /* It has also committed an entry, which it never does if too few voters can follow its log. */
 bool group_serves_as_leader(const struct meta_group *group);
-/* Lacks entries that the leader's log no longer has, so it can vote but never helps to commit.
+/* Lacks entries that the leader's log no longer has, so it helps to commit only after a copy.
  * False if `leader` does not lead. */
 bool group_is_stranded(const struct meta_server *leader, uint64_t replica_id);
 /* Has nearly everything that the leader has. */
@@ -375,9 +380,6 @@ void group_foreign_give_up(struct meta_group *group);
 enum err server_start_in(struct io *io, const struct meta_server_options *options,
                          const struct server_seams *seams, struct meta_group *group,
                          struct meta_server **out_server);
-/* The log of a replica that was made as a copy begins with the copy. A replica whose log has what
- * the follower lacks is to lead, if there is one that keeps up. */
-void server_leave_to_longer_log(struct meta_server *server, uint64_t follower);
 
 /* --- group_settle.c --- */
 /* The leader has applied `batch`: answer the proposals in it, and repeat displaced ones. */

@@ -2,6 +2,7 @@
 #include "base/encode.h"
 #include "base/log.h"
 #include "bucket_lease.h"
+#include "group_catch_up.h"
 #include "group_compare.h"
 #include "group_core.h"
 #include "group_envelope.h"
@@ -171,6 +172,7 @@ static remote_serve_fn *const kinds[] = {
     [REMOTE_LOAD] = group_serve_load,
     [REMOTE_VOTERS] = group_serve_voters,
     [REMOTE_REMAKE] = group_serve_remake,
+    [REMOTE_CATCH_UP] = group_serve_catch_up,
     [REMOTE_BUCKET_LEASE] = bucket_grants_serve,
 };
 

@@ -10,6 +10,7 @@
 #include "group_ranges.h"
 #include "group_reconcile.h"
 #include "group_remake.h"
+#include "group_replace.h"
 #include "meta/offline.h"
 #include "offline_log.h"
 #include "server_core.h"
@@ -353,13 +354,16 @@ void group_clear_leftovers(struct io *io, struct reconciler *r, struct group_dri
     AUTO_VALUE(siblings) siblings = {0};
     if (list_siblings(io, drive, &siblings) != OK)
         return;
+    AUTO_STRING unfinished = group_replacement_path(drive->directory);
     TEXT_LIST_EACH (name, &siblings.names) {
+        AUTO_STRING path = mem_format("%s/%s", siblings.parent, name);
+        /* What cannot be removed now is removed after the next start. */
         if (strstr(name, "." ASIDE_REMOVED "-") != NULL)
             group_aside_sweep(io, r->group);
-        if (strncmp(name, siblings.prefix, strlen(siblings.prefix)) != 0)
-            continue;
-        AUTO_STRING path = mem_format("%s/%s", siblings.parent, name);
-        (void)group_aside_remove(io, r->group, drive->directory, path); /* or at the next start */
+        else if (strncmp(name, siblings.prefix, strlen(siblings.prefix)) == 0)
+            (void)group_aside_remove(io, r->group, drive->directory, path);
+        else if (strcmp(path, unfinished) == 0)
+            (void)io_remove_tree(io, path);
     }
     drive->leftovers = false;
     drive->closed_bytes = 0;

@@ -158,8 +158,7 @@ enum err group_fence_drive(struct io *io, struct reconciler *r, struct group_dri
 {
     const char *directory = drive->directory;
     struct meta_incarnation found = {0};
-    if (r->group->range == NULL) /* the drive may have been missing when the host started */
-        (void)meta_replacement_finish(io, directory); /* or it is treated as having no replica */
+    (void)meta_replacement_finish(io, r->options.kv, directory); /* or it counts as having none */
     enum err err = meta_incarnation_load(io, &directory, 1, r->options.cluster_id, &found);
     if (err != OK && (err != ERR_CORRUPT || r->incarnation.number == 0))
         return err;

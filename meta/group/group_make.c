@@ -123,8 +123,8 @@ static enum err make_place(struct io *io, const struct reconciler *r, struct gro
 
 /* A copy must not be what fills the drive; a voter that moves needs a drive that stays roomy. A
  * sole voter commits nothing without its learner, which therefore needs its reserve too (I590). */
-static enum err check_room(struct io *io, const struct group_drive *drive,
-                           const struct group_copy *copy, bool moves)
+enum err group_check_room(struct io *io, const struct group_drive *drive,
+                          const struct group_copy *copy, bool moves)
 {
     AUTO(budget) budget = NULL;
     TRY(budget_share(io, drive->budget, drive->directory, &budget));
@@ -147,19 +147,15 @@ static enum err fill_place(struct io *io, struct reconciler *r, struct group_dri
     seams.seed = &copy->seed;
     seams.directory_is_made = true;
     copy->is_of_sole_voter = copy->seed.membership.voter_count == 1;
-    TRY(check_room(io, drive, copy, r->moves));
+    TRY(group_check_room(io, drive, copy, r->moves));
     return server_start_in(io, &options, &seams, r->group, &drive->server);
 }
 
-/* `source` NULL: on another host. */
-static enum err make_copy(struct io *io, struct reconciler *r, struct group_drive *drive,
-                          struct meta_server *source, struct group_copy *copy)
+static enum err make_from_copy(struct io *io, struct reconciler *r, struct group_drive *drive,
+                               struct group_copy *copy)
 {
     TRY(make_place(io, r, drive));
-    enum err err = source == NULL ? group_copy_begin_remote(io, copy, r->group)
-                                  : group_copy_begin_from(io, copy, source);
-    if (err == OK)
-        err = fill_place(io, r, drive, copy);
+    enum err err = fill_place(io, r, drive, copy);
     if (err != OK && group_drive_is_here(io, r, drive))
         (void)io_remove_tree(io, drive->directory); /* what is left goes with the next try */
     return err;
@@ -174,6 +170,32 @@ static void log_begin(const struct group_drive *drive, const struct meta_server 
                  source->options.replica_id);
 }
 
+enum err group_use_copy(struct io *io, struct reconciler *r, struct group_drive *drive,
+                        group_copy_fn *use, bool *out_has_source_failed)
+{
+    struct meta_server *source = group_leads(r->group) ? choose_source(r->group) : NULL;
+    struct group_copy copy = {.stopping = &r->stopping};
+    log_begin(drive, source);
+    if (source != NULL)
+        group_retain(r->group, source->applied);
+    r->copying = true;
+    group_hosts_tell(r->group);
+    enum err err = source == NULL ? group_copy_begin_remote(io, &copy, r->group)
+                                  : group_copy_begin_from(io, &copy, source);
+    if (err == OK)
+        err = use(io, r, drive, &copy);
+    group_copy_end(io, &copy);
+    r->copying = false;
+    *out_has_source_failed = source == NULL && copy.source_err != OK;
+    if (err == OK)
+        counter_add(r->rebuilt_total, 1);
+    else if (source != NULL)
+        r->group->retain_from = UINT64_MAX;
+    if (source != NULL && (copy.source_err == ERR_CORRUPT || copy.source_err == ERR_IO))
+        server_fail(source, copy.source_err, "state copy");
+    return err;
+}
+
 /* The space may be held by a replica that was given up, which usually stays until the group is
  * complete again. */
 static void retry_when_space_is_free(struct io *io, struct reconciler *r, struct group_drive *drive)
@@ -186,34 +208,23 @@ static void retry_when_space_is_free(struct io *io, struct reconciler *r, struct
 
 void group_make_replica(struct io *io, struct reconciler *r, struct group_drive *drive)
 {
-    struct meta_server *source = group_leads(r->group) ? choose_source(r->group) : NULL;
-    struct group_copy copy = {.stopping = &r->stopping};
-    log_begin(drive, source);
     note_try(io, drive);
-    if (source != NULL)
-        group_retain(r->group, source->applied);
     if (group_reader(r->group) == NULL)
         r->group->forward.replica_is_new = group_reads_remotely(r->group);
-    r->copying = true;
-    group_hosts_tell(r->group);
-    enum err err = make_copy(io, r, drive, source, &copy);
-    group_copy_end(io, &copy);
-    r->copying = false;
+    bool has_source_failed = false;
+    enum err err = group_use_copy(io, r, drive, make_from_copy, &has_source_failed);
     drive->broken = err != OK;
     drive->joins = err == OK;
     if (err == OK) {
         drive->unknown = false; /* a damaged replica that was never opened has gone */
         drive->server->seams.seed = NULL;
         group_hosts_tell(r->group);
-        counter_add(r->rebuilt_total, 1);
         return;
     }
-    if (source != NULL)
-        r->group->retain_from = UINT64_MAX;
     /* A full drive is not a failing one: it gets its replica soon after it has space again. */
     if (err == ERR_NO_SPACE)
         retry_when_space_is_free(io, r, drive);
-    if (err == ERR_NO_SPACE || (source == NULL && copy.source_err != OK))
+    if (err == ERR_NO_SPACE || has_source_failed)
         forget_try(drive);
     drive->absent_until_ns = io_now_ns(io) + RECONCILE_AGAIN_MS * IO_NS_PER_MS;
     if (err != ERR_BUSY) /* the leader would lend to no other host either */
@@ -221,6 +232,4 @@ void group_make_replica(struct io *io, struct reconciler *r, struct group_drive 
     if (err != ERR_CANCELED)
         log_warn("meta: cannot create a replica directory=%s cause=%s%s", drive->directory,
                  err_text(err), given_up(io, drive) ? "; retrying in an hour" : "");
-    if (source != NULL && (copy.source_err == ERR_CORRUPT || copy.source_err == ERR_IO))
-        server_fail(source, copy.source_err, "state copy");
 }

@@ -180,25 +180,6 @@ static uint64_t slowest_index(const struct meta_server *server)
     return group_slowest(server->group);
 }
 
-void server_leave_to_longer_log(struct meta_server *server, uint64_t follower)
-{
-    struct raft_progress_status lacks;
-    if (raft_progress_get(server->raft, follower, &lacks) != OK)
-        return;
-    const struct meta_group *group = server->group;
-    for (uint32_t i = 0; i < group->replica_count; i++) {
-        const struct meta_server *other = group->replicas[i];
-        struct raft_progress_status progress;
-        if (other->failed || other->stopping || other->driver == NULL ||
-            meta_log_group(other->log, other->options.group_id)->compacted_index >= lacks.next ||
-            raft_progress_get(server->raft, other->options.replica_id, &progress) != OK ||
-            progress.state != RAFT_REPLICATE)
-            continue;
-        if (raft_transfer_leader(server->raft, other->options.replica_id) == OK)
-            return;
-    }
-}
-
 static const struct server_owner OWNER = {
     .opened = on_opened,
     .abandoned = on_abandoned,

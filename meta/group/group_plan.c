@@ -102,8 +102,6 @@ struct plan_step plan_next(const struct plan_view *view)
     struct plan_step step = settle_outsider(view);
     if (step.kind != PLAN_NOTHING)
         return step;
-    if (plan_find(view, view->lagging) != NULL)
-        return (struct plan_step){.kind = PLAN_REMAKE, .replica = view->lagging};
     struct plan_choice choice = plan_choose_survivors(view);
     if (choice.why != NULL)
         return change(view, &choice.members, choice.why);

@@ -48,7 +48,6 @@ struct plan_spare {
 struct plan_view {
     struct raft_membership membership; /* committed, not joint */
     uint64_t leader;
-    uint64_t lagging; /* needs entries that were cut; 0: none */
     struct plan_replica
         replicas[PLAN_REPLICAS_MAX]; /* those that run or are known to have failed */
     uint32_t replica_count;
@@ -140,7 +139,6 @@ enum plan_kind {
     PLAN_CHANGE,   /* the membership, to `target` */
     PLAN_MAKE,     /* a replica, on a drive that takes one */
     PLAN_DELETE,   /* `replica`, which is in no membership */
-    PLAN_REMAKE,   /* `replica` is to be given up: the log was cut before it had all */
     PLAN_TRANSFER, /* the leadership, to the voter `replica` */
 };
 struct plan_step {
@@ -149,7 +147,7 @@ struct plan_step {
     struct raft_membership target;
     const char *why; /* for people */
 };
-/* PLAN_DELETE and PLAN_REMAKE may be another host's to carry out. */
+/* PLAN_DELETE may be another host's to carry out. */
 struct plan_step plan_next(const struct plan_view *view);
 /* Before anything else, and while nothing is committed: a sole voter commits nothing without its
  * learners, so it lets go of those that do not run. PLAN_CHANGE or PLAN_NOTHING. */

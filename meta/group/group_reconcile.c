@@ -2,6 +2,7 @@
  * the plan (group_plan.h). */
 #include "group_reconcile.h"
 #include "base/log.h"
+#include "group_catch_up.h"
 #include "group_core.h"
 #include "group_fence.h"
 #include "group_hosts.h"
@@ -28,16 +29,6 @@ static void remove_drive(struct reconciler *r, uint32_t at)
     group_drive_free(r->drives[at]);
     for (r->drive_count--; at < r->drive_count; at++)
         r->drives[at] = r->drives[at + 1];
-}
-
-static struct group_drive *drive_of(const struct reconciler *r, uint64_t replica_id)
-{
-    for (uint32_t i = 0; i < r->drive_count; i++) {
-        struct group_drive *drive = r->drives[i];
-        if (drive->server != NULL && drive->server->options.replica_id == replica_id)
-            return drive;
-    }
-    return NULL;
 }
 
 /* --- opening and closing --- */
@@ -198,7 +189,6 @@ static void look(struct io *io, const struct reconciler *r,
     const struct meta_server *leader = r->group->leader;
     *out = (struct plan_view){.membership = *membership,
                               .leader = leader->options.replica_id,
-                              .lagging = leader->lagging,
                               .hosts = 1,
                               .own_host = r->group->peers.own_host};
     for (uint32_t i = 0; i < r->drive_count; i++)
@@ -239,8 +229,8 @@ static void time_shrinking(struct io *io, struct reconciler *r, struct plan_view
 /* A leader takes writes only while its own log has room, and only as fast as its drive. */
 static bool leads_better(const struct reconciler *r, const struct plan_view *view, uint64_t voter)
 {
-    const struct group_drive *own = drive_of(r, view->leader);
-    const struct group_drive *drive = drive_of(r, voter); /* NULL: on another host */
+    const struct group_drive *own = group_drive_of(r, view->leader);
+    const struct group_drive *drive = group_drive_of(r, voter); /* NULL: on another host */
     if (drive == NULL || group_drive_sheds(drive) || !plan_is_current(view, voter))
         return false;
     return group_drive_sheds(own) ||
@@ -301,7 +291,7 @@ static void make(struct io *io, struct reconciler *r)
 
 static void carry_out(struct io *io, struct reconciler *r, const struct plan_step *step)
 {
-    struct group_drive *drive = drive_of(r, step->replica);
+    struct group_drive *drive = group_drive_of(r, step->replica);
     switch (step->kind) {
     case PLAN_NOTHING:
     case PLAN_WAIT:
@@ -320,15 +310,6 @@ static void carry_out(struct io *io, struct reconciler *r, const struct plan_ste
             (void)group_refuse_replica(r->group, step->replica, true);
         else
             group_delete_replica(io, r, drive);
-        return;
-    case PLAN_REMAKE:
-        if (drive == NULL && !group_refuse_replica(r->group, step->replica, false))
-            return;
-        log_error("meta: a follower needs entries that were compacted from the log; its replica "
-                  "must be rebuilt follower=%016" PRIx64,
-                  step->replica);
-        if (drive != NULL)
-            server_fail(drive->server, ERR_COMPACTED, "it cannot catch up");
         return;
     }
 }
@@ -356,41 +337,6 @@ static bool let_go_of_learners(struct io *io, struct reconciler *r)
     struct plan_step step = plan_let_go(&view);
     carry_out(io, r, &step);
     return step.kind != PLAN_NOTHING;
-}
-
-/* Not at once, because the other voters may only have been slow to respond. */
-static void complain_of_stranded(struct io *io, struct reconciler *r, uint64_t id)
-{
-    enum { INTERVAL_S = 10 };
-    uint64_t intervals = (io_now_ns(io) - r->stranded_ns) / (INTERVAL_S * IO_NS_PER_S);
-    if (intervals == 1 && r->stranded_ns != 0)
-        log_warn("meta: no majority: a voter is too far behind to catch up; bring back another "
-                 "voter, or run `shale recover` replica=%016" PRIx64 "%s",
-                 id, r->group->label);
-    if (intervals > 0)
-        r->stranded_ns = io_now_ns(io);
-}
-
-/* Who lacks entries that were cut from the leader's log is made anew. A voter that is not needed
- * the plan gives up, when no change of members is under way; here are the others. */
-static bool help_lagging(struct io *io, struct reconciler *r)
-{
-    struct meta_server *leader = r->group->leader;
-    uint64_t id = leader == NULL || leader->failed ? 0 : leader->lagging;
-    if (id == 0 || leader->role != RAFT_LEADER)
-        return false;
-    bool votes = raft_membership_is_voter(raft_membership_get(leader->raft, NULL), id);
-    if (votes && raft_has_quorum_without(leader->raft, id))
-        return false;
-    leader->lagging = 0;
-    if (votes) { /* no change of members is committed without it */
-        server_leave_to_longer_log(leader, id);
-        complain_of_stranded(io, r, id);
-    } else {
-        carry_out(io, r, &(struct plan_step){.kind = PLAN_REMAKE, .replica = id});
-    }
-    raft_snapshot_failed(leader->raft, id); /* announces it again */
-    return true;
 }
 
 /* --- the fiber --- */
@@ -440,7 +386,7 @@ static void obey(struct io *io, struct reconciler *r, const struct group_host *l
                  uint32_t running)
 {
     uint64_t unwanted = leader->word.unwanted;
-    struct group_drive *drive = unwanted == 0 ? NULL : drive_of(r, unwanted);
+    struct group_drive *drive = unwanted == 0 ? NULL : group_drive_of(r, unwanted);
     if (drive == NULL || drive->server->failed ||
         leader->word.term < server_leader_term_min(drive->server))
         return;
@@ -536,10 +482,7 @@ static bool follow_plan(struct io *io, struct reconciler *r)
     bool is_held = group_split_forbids(r->group, &view, &step);
     if (is_held)
         step = (struct plan_step){.kind = PLAN_WAIT};
-    bool mine = step.replica == 0 || drive_of(r, step.replica) != NULL;
-    if (step.kind != PLAN_REMAKE && view.lagging != 0)
-        raft_snapshot_failed(r->group->leader->raft, view.lagging); /* announces it again */
-    r->group->leader->lagging = 0;
+    bool mine = step.replica == 0 || group_drive_of(r, step.replica) != NULL;
     carry_out(io, r, &step);
     if (step.kind != PLAN_NOTHING)
         return mine && !is_held;
@@ -574,11 +517,13 @@ static bool reconcile(struct io *io, struct reconciler *r)
     close_lost(io, r);
     if (r->read_only)
         return false; /* nothing may run that could vote */
+    group_help_stranded(io, r);
+    group_catch_up(io, r);
     open_found(io, r);
     note_returning(io, r);
     group_split_look(io, r);
     group_mark_displaced(io, r);
-    return help_lagging(io, r) || changes || follow_plan(io, r);
+    return changes || follow_plan(io, r);
 }
 
 static void begin_range_stop(struct io *io, void *group)

@@ -17,6 +17,8 @@ enum {
 /* A voter whose drive is gone is left out without a successor only after this. */
 #define RECONCILE_SHRINK_NS (60 * IO_NS_PER_S)
 
+struct group_copy;
+
 enum spared_mark { MARK_UNKNOWN, MARK_ABSENT, MARK_PRESENT };
 
 struct group_drive {
@@ -47,6 +49,8 @@ struct group_drive {
     uint64_t no_space_until_ns; /* it counts as full until then */
     uint64_t busy_ns;           /* when it last became `busy` */
     uint64_t closed_bytes;      /* of group_measure_closed; 0: not measured */
+    uint64_t copy_after_ns;     /* group_catch_up has failed, and pauses until then */
+    enum err copy_err;          /* with this, or OK if the source was at fault */
 };
 
 struct reconciler {
@@ -72,7 +76,7 @@ struct reconciler {
     uint64_t remake_next_ns;       /* group_ask_for_remake sends nothing before */
     bool moves;                    /* a voter leaves a full drive */
     uint64_t shrink_since_ns;      /* a voter is to be left out since then; 0: none */
-    uint64_t stranded_ns;          /* about when a needed voter last could not catch up; 0: never */
+    uint64_t complain_after_ns;    /* of a voter that cannot catch up */
     struct counter *rebuilt_total;
     struct gauge *voters, *voters_missing;
     uint64_t leaving[META_HOSTS_MAX]; /* meta_group_set_leaving */
@@ -121,5 +125,14 @@ bool group_offers_room(struct io *io, const struct reconciler *reconciler);
 /* The group is complete without a replica that has failed, so its files go. Until then, it holds
  * back the deletion of old packs (I115). */
 void group_discard_failed(struct io *io, struct reconciler *reconciler, struct group_drive *drive);
+typedef enum err group_copy_fn(struct io *io, struct reconciler *reconciler,
+                               struct group_drive *drive, struct group_copy *copy);
+/* Give `use` a copy of the state, and have the leader keep the entries that follow it.
+ * *out_has_source_failed: the error is that of the leader's host. */
+enum err group_use_copy(struct io *io, struct reconciler *reconciler, struct group_drive *drive,
+                        group_copy_fn *use, bool *out_has_source_failed);
+/* ERR_NO_SPACE: the copy would fill the drive. `moves`: its voter leaves a full drive. */
+enum err group_check_room(struct io *io, const struct group_drive *drive,
+                          const struct group_copy *copy, bool moves);
 /* Make a replica on a drive that takes one. */
 void group_make_replica(struct io *io, struct reconciler *reconciler, struct group_drive *drive);

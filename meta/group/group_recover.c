@@ -61,7 +61,7 @@ static enum err lock_replicas(struct io *io, struct recovery *recovery)
     const struct meta_recover_options *options = recovery->options;
     for (uint32_t i = 0; i < options->count; i++) {
         AUTO_STRING path = mem_format("%s/identity", options->directories[i]);
-        TRY(meta_replacement_finish(io, options->directories[i]));
+        TRY(meta_replacement_finish(io, options->kv, options->directories[i]));
         enum err err = io_open(io, path, FILE_WRITE, &recovery->locks[i]);
         if (err == ERR_NOT_FOUND)
             continue;
@@ -267,7 +267,7 @@ static enum err recover_from_store(struct io *io, struct recovery *recovery,
                                     : (struct meta_position){stored.term, stored.index};
     TRY(group_recovery_begin(io, &recovery->survey, last.term, last.index));
     TRY(append_to_copy(io, &recovery->survey, directory));
-    TRY(group_replace(io, options->kv, replica, id));
+    TRY(group_replace(io, options->kv, replica->directory, group_aside_word(replica)));
     return group_recovery_supersede(io, &recovery->survey);
 }
 

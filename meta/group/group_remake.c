@@ -14,6 +14,7 @@
 
 /* For which a full replica frees nothing before each request to be made anew. */
 #define REMAKE_PATIENCE_NS (5 * IO_NS_PER_S)
+#define WHY_FULL "a follower has too little space to free its drive"
 
 static bool leader_agrees(struct io *io, struct meta_group *group, uint64_t replica,
                           uint64_t bytes_max)
@@ -65,19 +66,16 @@ static enum err check_remake(const struct meta_group *group, uint64_t replica, u
     if (!group_leads(group))
         return ERR_NOT_LEADER;
     const struct meta_server *leader = group->leader;
-    bool is_sole = has_sole_voter(raft_membership_get(leader->raft, NULL));
-    /* A sole voter commits nothing without its learner, so its store cannot shrink first. */
-    if (is_sole && replica != 0) {
-        bool is_blocked = group_replica_space(group, replica) == SPACE_FOR_NOTHING;
-        return is_blocked && server_has_space(leader, 0, true) ? OK : ERR_PRECONDITION;
-    }
-    const struct raft_membership *membership = group_settled_membership(group);
-    if (membership == NULL)
-        return ERR_NOT_LEADER;
+    const struct raft_membership *m = raft_membership_get(leader->raft, NULL);
     bool fits = kv_disk_bytes(leader->kv) + kv_unflushed_bytes(leader->kv) <= bytes_max;
-    /* The files of its former learner are the only other copy, and stay until a new one fits. */
+    /* A sole voter settles nothing while it waits for a learner. */
+    if (group_settled_membership(group) == NULL && (replica == 0 || !has_sole_voter(m)))
+        return ERR_NOT_LEADER;
     bool agrees =
-        is_sole ? fits : (fits || replica == 0) && does_without(leader, membership, replica);
+        fits && (!raft_membership_is_voter(m, replica) || does_without(leader, m, replica));
+    /* The files of a sole voter's former learner are the only other copy. */
+    if (replica == 0 && !has_sole_voter(m))
+        agrees = does_without(leader, m, 0);
     return agrees ? OK : ERR_PRECONDITION;
 }
 
@@ -104,11 +102,19 @@ bool group_does_without_closed(struct io *io, struct meta_group *group, struct g
     return group->replica_count == 0 && leader_agrees(io, group, 0, bytes_max);
 }
 
-static void log_remake(const struct meta_group *group, uint64_t replica)
+enum err group_remake(struct meta_group *group, uint64_t replica, uint64_t bytes_max,
+                      const char *why)
 {
-    log_warn("meta: a follower has too little space to free its drive; its replica is rebuilt "
-             "follower=%016" PRIx64 "%s",
-             replica, group->label);
+    assert(replica != 0);
+    TRY(check_remake(group, replica, bytes_max));
+    struct meta_server *server = group_replica(group, replica);
+    if (server != NULL ? server->failed : !group_refuse_replica(group, replica, false))
+        return OK; /* it knows */
+    log_warn("meta: %s; its replica is rebuilt follower=%016" PRIx64 "%s", why, replica,
+             group->label);
+    if (server != NULL)
+        server_fail(server, ERR_COMPACTED, why);
+    return OK;
 }
 
 /* The follower on this host that has the least space, among those that free none. */
@@ -154,11 +160,8 @@ void group_ask_for_remake(struct io *io, struct meta_group *group)
     }
     /* Beside drives with space, one that stays tight gets no copy, and its vote would be gone. */
     bool stays_tight = budget->free_bytes + server->store_bytes < 2 * budget->reserve_bytes;
-    if ((space == SPACE_FOR_NOTHING || !stays_tight) &&
-        check_remake(group, replica, bytes_max) == OK) {
-        log_remake(group, replica);
-        server_fail(server, ERR_COMPACTED, "its drive is full");
-    }
+    if (space == SPACE_FOR_NOTHING || !stays_tight)
+        (void)group_remake(group, replica, bytes_max, WHY_FULL); /* or after the next pause */
 }
 
 enum err group_serve_remake(struct io *io, struct meta_group *group, struct slice fields,
@@ -169,8 +172,8 @@ enum err group_serve_remake(struct io *io, struct meta_group *group, struct slic
     uint64_t replica = decode_u64(&decoder);
     uint64_t bytes_max = decode_varint(&decoder);
     TRY(decode_finish(&decoder, "remake request"));
-    TRY(group->hosts == NULL ? ERR_NOT_LEADER : check_remake(group, replica, bytes_max));
-    if (replica != 0 && group_refuse_replica(group, replica, false))
-        log_remake(group, replica);
-    return OK;
+    if (group->hosts == NULL)
+        return ERR_NOT_LEADER;
+    return replica != 0 ? group_remake(group, replica, bytes_max, WHY_FULL)
+                        : check_remake(group, 0, bytes_max);
 }

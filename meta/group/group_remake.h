@@ -5,8 +5,12 @@
 
 struct group_drive;
 
-/* Ask the leader for that, which orders it once its own state would fit here and a majority does
- * without the replica. Call it at each look; it may wait. */
+/* At the leader: give the replica up, so that its host makes a new one. Its files stay until that
+ * one exists or needs their space. ERR_PRECONDITION, ERR_NOT_LEADER: not now, because the group
+ * needs its vote or the state is larger than `bytes_max`. */
+enum err group_remake(struct meta_group *group, uint64_t replica, uint64_t bytes_max,
+                      const char *why);
+/* Ask the leader for that if a replica here is stuck. Call it at each look; it may wait. */
 void group_ask_for_remake(struct io *io, struct meta_group *group);
 /* The leader confirms that the closed replicas on `drive` may be deleted before they are replaced:
  * a majority of at least three voters has all that is committed, or a sole voter's store would fit

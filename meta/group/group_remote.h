@@ -35,8 +35,10 @@ enum remote_kind {
     REMOTE_REPORT = 17, /* the leaving hosts -> struct group_report */
     REMOTE_LOAD = 18,   /* whether to include samples -> struct host_load */
     REMOTE_VOTERS = 19, /* as REMOTE_REPORT, but a voter that lags does not count as running */
-    /* group_space.h */
+    /* group_remake.h */
     REMOTE_REMAKE = 20, /* a replica or 0, the size of the largest copy that fits -> nothing */
+    /* From the leader (group_catch_up.h). */
+    REMOTE_CATCH_UP = 21, /* a voter, the term and index after which the log begins -> nothing */
     /* To the root (bucket_lease.h). */
     REMOTE_BUCKET_LEASE = 24, /* struct bucket_lease_request -> struct bucket_generation */
 };

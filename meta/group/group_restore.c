@@ -368,7 +368,7 @@ static enum err restore_replica(struct io *io, const struct meta_restore_options
     uint64_t id = group_new_replica_id(io);
     enum err err = build_all(io, options, survey, built, id);
     if (err == OK)
-        return group_replace(io, options->kv, place, id);
+        return group_replace(io, options->kv, place->directory, group_aside_word(place));
     (void)io_remove_tree(io, built); /* or the next attempt removes it */
     return err;
 }
@@ -392,7 +392,7 @@ enum err meta_restore(struct io *io, const struct meta_restore_options *options,
            meta_position_before(snapshot->position, options->catalog->position));
     AUTO_VALUE(group_survey) survey = {0};
     for (uint32_t i = 0; i < options->count; i++)
-        TRY(meta_replacement_finish(io, options->directories[i]));
+        TRY(meta_replacement_finish(io, options->kv, options->directories[i]));
     TRY(group_survey_load(io, options->directories, options->count, &survey));
     survey.incarnation = snapshot->incarnation;
     TRY(group_survey_load_incarnation(io, &survey, snapshot->cluster_id));

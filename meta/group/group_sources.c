@@ -120,13 +120,6 @@ static enum err inspect(struct lane *lane, struct state *state, void *argument)
     return group_clone_is_unplaced(lane, state, &found->is_unplaced);
 }
 
-/* So that a recovery does not count them toward a majority. */
-static void hide_stranded(const struct meta_server *server, uint64_t *voters, uint32_t count)
-{
-    for (uint32_t i = 0; i < count; i++)
-        voters[i] = group_is_stranded(server, voters[i]) ? 0 : voters[i];
-}
-
 /* False: it cannot be read, or it is what an interrupted recovery or restore has left. */
 static bool describe(struct io *io, struct meta_server *server, struct range_source *source)
 {
@@ -139,8 +132,6 @@ static bool describe(struct io *io, struct meta_server *server, struct range_sou
                                     .old_voter_count = membership->old_voter_count};
     memcpy(source->voters, membership->voters, sizeof membership->voters);
     memcpy(source->old_voters, membership->old_voters, sizeof membership->old_voters);
-    hide_stranded(server, source->voters, source->voter_count);
-    hide_stranded(server, source->old_voters, source->old_voter_count);
     bool is_current = server->applied == source->last.index || meta_group_ready(server->group);
     struct inspection found = {.is_unplaced = false};
     struct fiber_group *readers = &server->readers[io_reactor_index(io)];

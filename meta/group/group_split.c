@@ -43,6 +43,11 @@ static bool is_child_down(const struct meta_group *group)
            io_now_ns(group->home) >= since_ns + group_replace_after_ns(group->reconciler);
 }
 
+bool group_split_keeps_voters(const struct meta_group *group)
+{
+    return server_is_splitting(group->leader) && !is_child_down(group);
+}
+
 /* Such a member may yet create its replica of the child, for which it needs no vote. */
 static bool drops_working_member(const struct plan_view *view, const struct raft_membership *target)
 {
@@ -76,8 +81,6 @@ bool group_split_forbids(const struct meta_group *group, const struct plan_view 
                                     : !has_same_voters(membership, &step->target);
     case PLAN_DELETE:
         return raft_membership_is_voter(membership, step->replica);
-    case PLAN_REMAKE: /* it can receive no further entry */
-        return raft_membership_is_voter(membership, step->replica) && !is_child_down(group);
     }
     assert(false);
     return true;

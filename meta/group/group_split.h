@@ -13,6 +13,8 @@
  * replica that it takes. */
 bool group_split_forbids(const struct meta_group *group, const struct plan_view *view,
                          const struct plan_step *step);
+/* By the same rule, not even a voter that can receive no further entry is given up. */
+bool group_split_keeps_voters(const struct meta_group *group);
 
 /* --- the child --- */
 

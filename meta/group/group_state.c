@@ -7,6 +7,8 @@
 #include "runtime/visit.h"
 #include "server_core.h"
 
+#define HANGS_NS (10 * IO_NS_PER_S)
+
 /* Tests examine a root from outside of all fibers. */
 void group_assert_home(const struct meta_group *group)
 {
@@ -30,6 +32,13 @@ bool group_drive_hangs(const struct meta_server *server)
             return r->drives[i]->hangs;
     }
     return false;
+}
+
+bool group_replica_hangs(const struct meta_server *server)
+{
+    return group_drive_hangs(server) ||
+           (server_log_delay_ns(server, io_now_ns(server->home)) >= HANGS_NS &&
+            !meta_log_is_starved(server->log));
 }
 
 bool group_replica_leads(const struct meta_server *server)
@@ -62,6 +71,16 @@ struct meta_server *group_replica(const struct meta_group *group, uint64_t repli
     for (uint32_t i = 0; i < group->replica_count; i++)
         if (group->replicas[i]->options.replica_id == replica_id)
             return group->replicas[i];
+    return NULL;
+}
+
+struct group_drive *group_drive_of(const struct reconciler *r, uint64_t replica_id)
+{
+    for (uint32_t i = 0; i < r->drive_count; i++) {
+        struct group_drive *drive = r->drives[i];
+        if (drive->server != NULL && drive->server->options.replica_id == replica_id)
+            return drive;
+    }
     return NULL;
 }
 

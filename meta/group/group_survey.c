@@ -370,13 +370,17 @@ enum err group_recovery_append(struct io *io, const struct group_survey *survey,
     return err;
 }
 
+const char *group_aside_word(const struct survey_replica *replica)
+{
+    return replica->diverged ? ASIDE_SUPERSEDED : ASIDE_OLD;
+}
+
 enum err group_put_aside(struct io *io, const struct survey_replica *replica)
 {
     uint64_t id = replica->log.found.replica_id;
     if (id == 0)
         io_random(io, &id, sizeof id); /* its identity cannot be read */
-    AUTO_STRING aside =
-        group_aside_path(replica->directory, replica->diverged ? ASIDE_SUPERSEDED : ASIDE_OLD, id);
+    AUTO_STRING aside = group_aside_path(replica->directory, group_aside_word(replica), id);
     TRY(io_rename(io, replica->directory, aside));
     return io_sync_parent(io, replica->directory);
 }

@@ -74,5 +74,7 @@ enum err group_recovery_end(struct io *io, const struct group_survey *survey);
 enum err group_recovery_supersede(struct io *io, const struct group_survey *survey);
 /* The name of a directory beside a replica's: "<directory>.<word>-<id>". */
 char *group_aside_path(const char *directory, const char *word, uint64_t id);
-/* Rename a replica's directory, durably: to ASIDE_SUPERSEDED if it diverged, else ASIDE_OLD. */
+/* ASIDE_SUPERSEDED if it diverged, else ASIDE_OLD. */
+const char *group_aside_word(const struct survey_replica *replica);
+/* Rename a replica's directory by that word, durably. */
 enum err group_put_aside(struct io *io, const struct survey_replica *replica);

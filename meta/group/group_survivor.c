@@ -16,7 +16,6 @@
 #include <assert.h>
 #include <string.h>
 
-#define HANGS_NS (10 * IO_NS_PER_S)
 #define CLOSES_NS (5 * IO_NS_PER_S)
 
 static_assert(sizeof(struct meta_commits){0}.of / sizeof(struct meta_commit) > RANGE_GROUPS_MAX);
@@ -28,17 +27,9 @@ static bool is_single_host(const struct meta_group *group)
 
 /* --- the replicas --- */
 
-/* The storage may be unable to say so, because it waits for a proposal of its own. */
-static bool is_hung(const struct meta_server *server)
-{
-    return group_drive_hangs(server) ||
-           (server_log_delay_ns(server, io_now_ns(server->home)) >= HANGS_NS &&
-            !meta_log_is_starved(server->log));
-}
-
 static bool works(const struct meta_server *server)
 {
-    return server != NULL && group_replica_runs(server) && !is_hung(server);
+    return server != NULL && group_replica_runs(server) && !group_replica_hangs(server);
 }
 
 /* Reads leave such a replica before its drive is declared to hang. */
@@ -103,7 +94,7 @@ static bool has_hanging_drive(const struct reconciler *r)
         const struct group_drive *drive = r->drives[i];
         bool is_overdue = io_now_ns(r->group->home) - drive->busy_ns >= CLOSES_NS;
         if ((drive->busy && (has_hung || is_overdue)) || (drive->listed && drive->hangs) ||
-            (drive->server != NULL && is_hung(drive->server)))
+            (drive->server != NULL && group_replica_hangs(drive->server)))
             return true;
     }
     return false;

@@ -17,5 +17,3 @@ uint64_t raft_membership_committed(const struct raft_membership *membership,
 bool raft_membership_sole(const struct raft_membership *membership, uint64_t replica);
 bool raft_membership_valid(const struct raft_membership *membership);
 bool raft_membership_same_voters(const struct raft_membership *a, const struct raft_membership *b);
-/* All ids, each once, into ids[RAFT_PEERS_MAX]; their count. */
-uint32_t raft_membership_ids(const struct raft_membership *membership, uint64_t *ids);

@@ -494,16 +494,13 @@ static void register_metrics(struct meta_server *server)
                                       "Size of the leader's Raft log in bytes.");
 }
 
-enum err server_start_replica(struct io *io, const struct meta_server_options *options,
-                              const struct server_seams *seams, const struct server_owner *owner,
-                              struct meta_group *group, struct meta_server **out_server)
+static struct meta_server *server_new(struct io *io, const struct meta_server_options *options,
+                                      const struct server_seams *seams)
 {
     assert(options->replica_id != 0);
     struct meta_server *server = mem_new(struct meta_server);
     server->options = *options;
     server->seams = *seams;
-    server->owner = owner;
-    server->group = group;
     server->home = io;
     server->durable_ns = io_now_ns(io);
     server->directory = mem_format("%s", options->directory);
@@ -512,6 +509,26 @@ enum err server_start_replica(struct io *io, const struct meta_server_options *o
     io_random(io, &server->boot, sizeof server->boot);
     init_parts(io, server);
     register_metrics(server);
+    return server;
+}
+
+enum err server_build_replica(struct io *io, const struct meta_server_options *options,
+                              const struct server_seams *seams)
+{
+    assert(options->create);
+    struct meta_server *server = server_new(io, options, seams);
+    enum err err = server_open(io, server);
+    server_close(io, server);
+    return err;
+}
+
+enum err server_start_replica(struct io *io, const struct meta_server_options *options,
+                              const struct server_seams *seams, const struct server_owner *owner,
+                              struct meta_group *group, struct meta_server **out_server)
+{
+    struct meta_server *server = server_new(io, options, seams);
+    server->owner = owner;
+    server->group = group;
     enum err err = start(io, server);
     if (err != OK) {
         if (err != ERR_CANCELED)

@@ -93,7 +93,7 @@ struct meta_server {
     uint32_t successor; /* which voter is asked next to take over from a log that hangs */
     uint64_t stay_until_ns;    /* no handover before then, while the quorum needs this log */
     uint64_t transfer_next_ns; /* no transfer away from a full disk before */
-    uint64_t lagging; /* of the leader: a follower that needs entries that were cut; 0: none */
+    bool needs_copy;           /* for the owner: it lacks entries that the leader has cut */
     struct raft_entry *scratch;
     uint64_t scratch_capacity;
     uint64_t boot;
@@ -161,6 +161,9 @@ enum err server_open_store(struct lane *lane, struct kv_provider *provider, cons
 enum err server_start_replica(struct io *io, const struct meta_server_options *options,
                               const struct server_seams *seams, const struct server_owner *owner,
                               struct meta_group *group, struct meta_server **out_server);
+/* Make a replica durably from `seams->seed`, and close it again without starting it. */
+enum err server_build_replica(struct io *io, const struct meta_server_options *options,
+                              const struct server_seams *seams);
 void server_wake(struct meta_server *server);
 /* The replica stops: it takes no part in anything any more. ERR_COMPACTED: it is given up in favour
  * of a new copy, and `what` says why. */

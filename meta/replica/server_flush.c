@@ -39,8 +39,7 @@ static void flush_on_lane(struct lane *lane, void *argument)
 }
 
 /* Entries stay for a copy that is made, and within a bound for members that lack them: whoever
- * falls behind the cut has to be made anew, which needs a quorum without it. Deletions do not
- * wait for such a member. */
+ * falls behind the cut needs a copy of the whole state. Deletions do not wait for such a member. */
 uint64_t server_cut_index(const struct meta_server *server, uint64_t flushed)
 {
     uint64_t index = flushed, log_bytes = meta_log_bytes(server->log);

@@ -122,23 +122,10 @@ static void load_fiber(struct io *io, void *argument)
     meta_log_entries_deinit(&loaded);
 }
 
-/* One at a time is made anew; another one is announced again. */
-static void note_lagging(struct meta_server *server, uint64_t follower)
-{
-    if (server->lagging == follower)
-        return;
-    if (server->lagging != 0) {
-        raft_snapshot_failed(server->raft, follower);
-        return;
-    }
-    server->lagging = follower;
-    server->owner->follower_lags(server);
-}
-
 void server_load(struct meta_server *server, const struct raft_output *output)
 {
-    for (uint32_t i = 0; i < output->snapshot_count; i++)
-        note_lagging(server, output->snapshots[i]);
+    if (output->snapshot_count > 0)
+        server->owner->follower_lags(server);
     for (uint32_t i = 0; i < output->load_count; i++) {
         struct load load = {.server = server, .wanted = output->loads[i]};
         if (fiber_group_spawn(server->home, &server->fibers, load_fiber, &load) == OK)

@@ -55,7 +55,7 @@ struct server_owner {
     void (*applied)(struct io *io, struct meta_server *server, const struct applied_batch *batch);
     /* The hash of the state at a multiple of SERVER_HASH_EVERY (I10). */
     void (*hashed)(struct meta_server *server, uint64_t index, uint64_t hash);
-    /* `server->lagging` needs entries that the log no longer has. */
+    /* A follower needs entries that the log no longer has. */
     void (*follower_lags)(struct meta_server *server);
 
     /* The directory `pending` holds a replica of the group `child`, which a Split created

@@ -169,7 +169,7 @@ enum err recover_run_on_drives(struct io *io, const struct recover_options *opti
     struct recover_drives current = current_drives(io, options, drives, directories);
     local->drives = &current;
     (void)recover_add_host(&local->session, "this host"); /* it is the first */
-    meta_replacement_finish_drives(io, current.directories, current.count);
+    meta_replacement_finish_drives(io, current.kv, current.directories, current.count);
     enum err err = check_single_host(io, local);
     if (err == OK)
         err = recover_session_run(io, &local->session);

@@ -659,8 +659,8 @@ static enum err drain_first_drive(struct io *io, struct host *host, void *drains
 }
 
 /* While the third host is away, the first moves its voters to another drive, where their logs begin
- * anew. Then the second is destroyed. The third elects the first, but cannot follow its log. */
-static void elect_a_leader_that_cannot_commit(struct world *world)
+ * anew. Then the second is destroyed. The third elects the first, but needs a copy to follow it. */
+static void elect_a_leader_with_a_short_log(struct world *world)
 {
     struct host *moved = &world->hosts[0], *lost = &world->hosts[1];
     CHECK(world, put(moved, "/bucket/x", 3, SMALL));
@@ -675,53 +675,43 @@ static void elect_a_leader_that_cannot_commit(struct world *world)
     if (world->hosts[2].node == NULL)
         start(&world->hosts[2]);
     isolate(&world->hosts[2], false);
-    pass_time(world, 5 * SECOND_NS);
+    pass_time(world, 15 * SECOND_NS);
+    CHECK(world, call_s3_once(moved, "HEAD", "/bucket/x", 3, SMALL) == 200);
     start(lost);
     pass_time(world, 90 * SECOND_NS);
-    CHECK(world, call_s3_once(moved, "HEAD", "/bucket/x", 0, 0) == 503);
 }
 
-static void recover_without_loss(struct world *world)
+static void expect_service_without_recovery(struct world *world)
 {
-    AUTO_VALUE(command) command = {.options = {.accepts_loss = true}};
-    CHECK(world, run_command(world, &command) == OK);
-    wait_until(world, is_united, world);
-    CHECK(world, has(&world->hosts[2], "/bucket/x", 3, SMALL));
-    CHECK(world, has(&world->hosts[2], "/bucket/large", 2, LARGE));
+    struct host *late = &world->hosts[2];
+    CHECK(world, has(late, "/bucket/x", 3, SMALL) && has(late, "/bucket/large", 2, LARGE));
+    CHECK(world, put(late, "/bucket/y", 4, SMALL));
+    CHECK(world, gauge_of(late, "shale_meta_incarnation") == 0);
 }
 
-static enum err check_unavailable(struct io *io, struct host *host, void *argument)
-{
-    struct assessment metadata = node_metadata_health(io, host->node);
-    (void)argument;
-    return assessment_state(&metadata) == REDUNDANCY_UNAVAILABLE ? OK : ERR_MISMATCH;
-}
-
-/* A host that was only cut off still has its session, and so counts as ready under any leader. */
-static void a_root_whose_leader_cannot_commit_is_recovered(struct world *world)
+static void a_root_whose_leader_has_a_short_log_serves(struct world *world)
 {
     if (world->seed % 2 == 0)
         stop(&world->hosts[2]);
     else
         isolate(&world->hosts[2], true);
-    elect_a_leader_that_cannot_commit(world);
-    CHECK(world, on(&world->hosts[0], check_unavailable, NULL) == OK);
-    recover_without_loss(world);
+    elect_a_leader_with_a_short_log(world);
+    expect_service_without_recovery(world);
 }
 
 /* I95. The split keeps the root's voters where they are, so only the child is affected. */
-static void a_child_whose_leader_cannot_commit_counts_as_down(struct world *world)
+static void a_child_whose_leader_has_a_short_log_serves(struct world *world)
 {
     struct host *late = &world->hosts[2];
     stop(late);
     begin_split_at(&world->hosts[0], "m");
     pass_time(world, 5 * SECOND_NS);
-    elect_a_leader_that_cannot_commit(world);
+    elect_a_leader_with_a_short_log(world);
     stop(late); /* the root survives this only if it has replaced the lost voter */
     CHECK(world, put(&world->hosts[1], "/bucket/a", 4, SMALL));
     start(late);
     wait_until(world, is_united, world);
-    recover_without_loss(world);
+    expect_service_without_recovery(world);
 }
 
 static const struct story stories[] = {
@@ -740,8 +730,8 @@ static const struct story stories[] = {
     STORY(a_superseded_root_returns_with_its_ranges, 3, 1),
     STORY(a_root_that_cannot_adopt_ranges_is_not_recovered_silently, 3, 1),
     STORY(a_register_without_a_majority_is_noticed_during_the_lease, 7, 1),
-    CONFIGURED_STORY(a_root_whose_leader_cannot_commit_is_recovered, 3, 2, 1, mirror),
-    CONFIGURED_STORY(a_child_whose_leader_cannot_commit_counts_as_down, 3, 2, 1, mirror),
+    CONFIGURED_STORY(a_root_whose_leader_has_a_short_log_serves, 3, 2, 1, mirror),
+    CONFIGURED_STORY(a_child_whose_leader_has_a_short_log_serves, 3, 2, 1, mirror),
 };
 
 int main(int argc, char **argv)

@@ -15,6 +15,7 @@ shale_unit_test(metadata_hosts LONG SEEDED TIMEOUT 300
 target_include_directories(test_metadata_hosts PRIVATE ${PROJECT_SOURCE_DIR}/tests/unit/meta)
 shale_test_support(host_world host_world.c meta runtime_sim)
 shale_unit_test(replica_cap SEEDED USES host_world meta raft kv runtime base PRIVATE meta)
+shale_unit_test(redundancy LONG SEEDED USES host_world meta raft kv runtime base PRIVATE meta)
 shale_unit_test(range_groups LONG SEEDED USES host_world meta raft kv runtime base PRIVATE meta)
 shale_unit_test(range_buckets SEEDED USES host_world meta raft kv runtime base PRIVATE meta)
 

@@ -104,10 +104,21 @@ static void host_domains(void *context, uint64_t host, uint8_t out_domains[2])
     out_domains[0] = ((struct host *)context)->world->hosts[host].zone;
 }
 
-struct meta_group_drive drive_of(const struct host *host)
+static uint32_t list_drives(const struct host *host, struct meta_group_drive *out)
 {
-    return (struct meta_group_drive){
-        .directory = host->directory, .drive = {1}, .usable = true, .full = host->full};
+    for (uint32_t i = 0; i < host->drive_count; i++)
+        out[i] = (struct meta_group_drive){.directory = host->drives[i].directory,
+                                           .drive = {(uint8_t)(1 + i)},
+                                           .usable = !host->drives[i].is_absent,
+                                           .full = host->full};
+    return host->is_gateway ? 0 : host->drive_count;
+}
+
+void announce_drives(struct io *io, struct host *host)
+{
+    struct meta_group_drive drives[HOST_DRIVES_MAX];
+    uint32_t count = list_drives(host, drives);
+    CHECK(host->world, meta_group_set_drives(io, host->group, drives, count) == OK);
 }
 
 static void start_fiber(struct io *io, void *argument)
@@ -115,7 +126,8 @@ static void start_fiber(struct io *io, void *argument)
     struct host *host = argument;
     struct world *world = host->world;
     struct meta_peers peers = {host->id, list_peers, send_message, call, attach, host};
-    struct meta_group_drive drive = drive_of(host);
+    struct meta_group_drive drives[HOST_DRIVES_MAX];
+    uint32_t drive_count = list_drives(host, drives);
     uint64_t others[META_HOSTS_MAX];
     host->metrics = metrics_new();
     struct meta_group_options options = {.cluster_id = "replica cap",
@@ -133,9 +145,16 @@ static void start_fiber(struct io *io, void *argument)
     if (host->is_alone)
         options.hosts_min = 0;
     (void)io_set_deadline(io, UINT64_MAX);
-    (void)io_make_directory(io, host->drive); /* it exists after a restart */
-    CHECK(world, io_sync_parent(io, host->drive) == OK);
-    CHECK(world, meta_group_start(io, &options, &drive, !host->is_gateway, &host->group) == OK);
+    for (uint32_t i = 0; i < host->drive_count; i++)
+        (void)io_make_directory(io, host->drives[i].path); /* it exists after a restart */
+    CHECK(world, io_sync_directory(io, "/") == OK);
+    enum err err = meta_group_start(io, &options, drives, drive_count, &host->group);
+    if (err != OK && world->cut_at_event != 0) {
+        metrics_free(TAKE(host->metrics));
+        return;
+    }
+    CHECK(world, err == OK);
+    host->attached = host->group; /* nobody has done that without peers */
     host->client = meta_client_new(host->group);
 }
 
@@ -231,9 +250,13 @@ void run_story_seeds(void (*story)(struct io *io, struct world *world), uint32_t
         fiber_group_init(&world->starting);
         EACH_HOST(world)
         {
-            *host = (struct host){.world = world, .id = (uint64_t)(host - world->hosts)};
-            snprintf(host->drive, sizeof host->drive, "/h%u", (unsigned)host->id);
-            snprintf(host->directory, sizeof host->directory, "%s/meta", host->drive);
+            unsigned id = (unsigned)(host - world->hosts);
+            *host = (struct host){.world = world, .id = id, .drive_count = 1};
+            for (unsigned i = 0; i < HOST_DRIVES_MAX; i++) {
+                typeof(&host->drives[i]) drive = &host->drives[i];
+                snprintf(drive->path, sizeof drive->path, "/h%u-%u", id, i);
+                snprintf(drive->directory, sizeof drive->directory, "/h%u-%u/meta", id, i);
+            }
             fiber_group_init(&host->serving);
         }
         run_lives(world);

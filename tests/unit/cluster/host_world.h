@@ -7,12 +7,16 @@
 #include "runtime/sim.h"
 #include "runtime/sync.h"
 
-enum { HOSTS_MAX = 41, REPLACE_S = 5, PATIENCE_S = 30 };
+enum { HOSTS_MAX = 41, HOST_DRIVES_MAX = 3, REPLACE_S = 5, PATIENCE_S = 30 };
 
 struct host {
     struct world *world;
     uint64_t id;
-    char drive[16], directory[24];
+    struct {
+        char path[16], directory[24];
+        bool is_absent;
+    } drives[HOST_DRIVES_MAX];
+    uint32_t drive_count;
     bool replicaless, is_gateway, offline, full;
     bool is_alone;          /* it starts without peers */
     bool is_deaf;           /* Raft messages to it are lost */
@@ -59,7 +63,8 @@ void check(const struct world *world, bool holds, const char *text, int line);
 
 /* The members other than `context`, which is a host. */
 uint32_t list_hosts(void *context, uint64_t out_hosts[META_HOSTS_MAX]);
-struct meta_group_drive drive_of(const struct host *host);
+/* After a change of `full` or `is_absent`. */
+void announce_drives(struct io *io, struct host *host);
 /* In the background, as part of `starting`. */
 void start(struct io *io, struct host *host);
 void stop(struct io *io, struct host *host);

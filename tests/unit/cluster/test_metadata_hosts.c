@@ -856,8 +856,11 @@ static void diverge_fiber(struct io *io, void *argument)
 {
     struct host *host = argument;
     uint64_t value = 0;
+    /* An entry reads the rows of the last two batches before the store. */
     check(host->world,
           put_value(io, host, SLICE_LITERAL("victim"), 1) == OK &&
+              put_value(io, host, SLICE_LITERAL("padding"), 1) == OK &&
+              put_value(io, host, SLICE_LITERAL("padding"), 2) == OK &&
               get_value(io, host, SLICE_LITERAL("victim"), &value) == OK &&
               lane_run(io, host->group->replicas[0]->apply_lane, lose_row_on_lane, host) == OK &&
               put_value(io, host, SLICE_LITERAL("victim"), 2) == OK,
@@ -1321,5 +1324,6 @@ int main(void)
         cmocka_unit_test(every_host_answers_at_once),
         cmocka_unit_test(no_acknowledged_write_is_lost_on_any_host),
     };
+    cmocka_set_test_filter(getenv("SHALE_TEST")); /* NULL: all */
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -23,7 +23,7 @@
 static bool has_files(struct io *io, const struct host *host)
 {
     struct file_info info;
-    return io_stat(io, host->directory, &info) == OK;
+    return io_stat(io, host->drives[0].directory, &info) == OK;
 }
 
 static bool has_replica(const struct host *host)
@@ -193,8 +193,7 @@ STORY(voters_move_one_at_a_time_to_other_zones_and_off_a_full_drive, 12)
     await_shape(io, world, 5, 0);
     struct host *full = find_host(world, true);
     full->full = true;
-    struct meta_group_drive drive = drive_of(full);
-    CHECK(world, meta_group_set_drives(io, full->group, &drive, 1) == OK);
+    announce_drives(io, full);
     await_shape(io, world, 5, 0);
     EACH_HOST(world)
     {
@@ -390,9 +389,9 @@ STORY(a_candidate_that_cannot_store_its_term_serves_and_is_replaced, 6)
     found(io, world, FEATURE_LEVEL_9);
     await_shape(io, world, 5, 0);
     struct host *voter = find_host(world, true);
-    sim_set_fault(
-        world->machine,
-        &(struct sim_fault){.prefix = voter->directory, .full = true, .copies_on_write = true});
+    sim_set_fault(world->machine, &(struct sim_fault){.prefix = voter->drives[0].directory,
+                                                      .full = true,
+                                                      .copies_on_write = true});
     hand_leadership_to(io, world, voter);
     CHECK(world, create_bucket(io, voter, world->buckets++) == OK);
     await_shape(io, world, 5, 0);

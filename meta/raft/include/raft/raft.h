@@ -71,6 +71,8 @@ enum err raft_membership_decode(struct slice input, struct raft_membership *out_
 bool raft_membership_is_voter(const struct raft_membership *membership, uint64_t replica);
 /* Is `replica` a voter or learner in any part? */
 bool raft_membership_has(const struct raft_membership *membership, uint64_t replica);
+/* All ids, each once, into ids[RAFT_PEERS_MAX]; their count. */
+uint32_t raft_membership_ids(const struct raft_membership *membership, uint64_t *ids);
 
 /* ---- log and messages ---- */
 

@@ -1676,7 +1676,7 @@ static void short_log_story(struct io *io, struct world *world)
     group_stop(io, world);
 }
 
-static void a_voter_that_a_copy_cannot_help_is_helped_by_another(void **state)
+static void a_voter_catches_up_with_a_leader_whose_log_begins_later(void **state)
 {
     (void)state;
     for (uint64_t seed = 1; seed <= 8; seed++)
@@ -1767,7 +1767,7 @@ int main(void)
         cmocka_unit_test(voters_leave_full_drives_one_after_the_other),
         cmocka_unit_test(a_log_damaged_while_stopped_is_made_anew_from_the_others),
         cmocka_unit_test(a_drive_that_comes_back_keeps_its_replica),
-        cmocka_unit_test(a_voter_that_a_copy_cannot_help_is_helped_by_another),
+        cmocka_unit_test(a_voter_catches_up_with_a_leader_whose_log_begins_later),
         cmocka_unit_test(a_replica_that_was_left_out_never_runs_again),
         cmocka_unit_test(a_copied_state_is_durable_before_its_replica_counts),
         cmocka_unit_test(two_of_four_voters_read_and_write_again_after_recovery),

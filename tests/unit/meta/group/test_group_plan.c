@@ -173,19 +173,6 @@ static void a_full_replica_is_replaced_only_by_one_that_has_caught_up(void **sta
     }
 }
 
-static void a_copy_that_lags_is_made_anew(void **state)
-{
-    (void)state;
-    for (uint32_t hosts = 2; hosts <= PLAN_REPLICA_HOSTS_MAX; hosts++) {
-        struct plan_view view = begin(hosts);
-        carry_out(&view);
-        view.lagging = 10 + hosts - 1;
-        struct plan_step step = plan_next(&view);
-        assert_int_equal(step.kind, PLAN_REMAKE);
-        assert_int_equal(step.replica, view.lagging);
-    }
-}
-
 /* A replaced host leaves the layout at once, but seems online until its heartbeat expires. */
 static void an_unknown_location_is_no_reason_to_become_a_voter(void **state)
 {
@@ -461,7 +448,6 @@ static bool advance(struct world *world)
         assert_true(make_replica(world, view->own_host));
         break;
     case PLAN_DELETE:
-    case PLAN_REMAKE:
         assert_false(raft_membership_has(&view->membership, step.replica));
         remove_replica(world, step.replica, true);
         break;
@@ -633,7 +619,6 @@ int main(void)
         cmocka_unit_test(any_host_can_be_lost_and_replaced),
         cmocka_unit_test(voters_are_never_an_even_number),
         cmocka_unit_test(a_full_replica_is_replaced_only_by_one_that_has_caught_up),
-        cmocka_unit_test(a_copy_that_lags_is_made_anew),
         cmocka_unit_test(voters_are_as_spread_as_an_exhaustive_search_finds),
         cmocka_unit_test(the_drives_of_one_host_decide_below_three_hosts),
         cmocka_unit_test(the_votes_of_a_single_host_spread_over_hosts_that_join),

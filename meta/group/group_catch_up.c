@@ -1,0 +1,237 @@
+/* See group_catch_up.h. */
+#include "group_catch_up.h"
+
+#include "base/encode.h"
+#include "base/log.h"
+#include "base/mem.h"
+#include "group_aside.h"
+#include "group_copy.h"
+#include "group_hosts.h"
+#include "group_ranges.h"
+#include "group_remake.h"
+#include "group_replace.h"
+#include "group_split.h"
+#include "runtime/deadline.h"
+#include "server_core.h"
+
+#include <assert.h>
+#include <inttypes.h>
+
+#define COMPLAIN_NS (10 * IO_NS_PER_S)
+#define VOTE_WRITE_NS (30 * IO_NS_PER_S)
+
+/* --- the voter --- */
+
+static bool needs_copy(struct meta_server *server, uint64_t index, uint64_t term)
+{
+    bool lacks_entry = raft_needs_copy(server->raft, index, term);
+    server_wake(server); /* it may have learned of a commit */
+    return lacks_entry;
+}
+
+/* The leader's log begins after `base`. */
+static enum err take_notice(struct reconciler *r, uint64_t replica, struct meta_position base)
+{
+    struct group_drive *drive = group_drive_of(r, replica);
+    if (drive == NULL || !group_replica_runs(drive->server) ||
+        !needs_copy(drive->server, base.index, base.term))
+        return OK;
+    if (io_now_ns(r->group->home) < drive->copy_after_ns)
+        return drive->copy_err;
+    drive->server->needs_copy = true;
+    group_reconcile_wake(r->group);
+    return OK;
+}
+
+enum err group_serve_catch_up(struct io *io, struct meta_group *group, struct slice fields,
+                              struct bytes *out_fields)
+{
+    (void)io, (void)out_fields;
+    struct decoder decoder = decoder_of(fields);
+    uint64_t replica = decode_u64(&decoder);
+    struct meta_position base = {.term = decode_varint(&decoder)};
+    base.index = decode_varint(&decoder);
+    TRY(decode_finish(&decoder, "catch-up request"));
+    return group->reconciler != NULL ? take_notice(group->reconciler, replica, base) : OK;
+}
+
+struct successor {
+    struct server_seed seed;
+    struct reconciler *r;
+    struct group_drive *drive;
+    struct group_copy *copy;
+};
+
+/* Nothing waits between the check and the stop, so the vote is the last that the replica gave.
+ * ERR_STALE: it has caught up from a longer log meanwhile. */
+static enum err stop_predecessor(struct io *io, const struct successor *successor,
+                                 struct raft_hard_state *out_state)
+{
+    struct group_drive *drive = successor->drive;
+    struct meta_server *server = drive->server;
+    if (server->failed || !needs_copy(server, successor->seed.index, successor->seed.term))
+        return ERR_STALE;
+    if (server->has_pending_child || server->is_handing_over) /* that would go with it */
+        return FAIL(ERR_BUSY, "the replica of a child has yet to start");
+    struct raft_status status;
+    raft_status_get(server->raft, &status);
+    *out_state = (struct raft_hard_state){status.term, status.vote, successor->seed.index};
+    drive->unknown = drive->returns = server->group->returning = true; /* calls wait for it */
+    server_fail(server, ERR_CANCELED, "catching up");
+    group_close_replica(io, successor->r, drive);
+    return OK;
+}
+
+static enum err fill(struct io *io, struct server_seed *seed, struct meta_server *server)
+{
+    const struct successor *successor = CONTAINER_OF(seed, struct successor, seed);
+    struct server_seed *rows = &successor->copy->seed;
+    TRY(rows->fill(io, rows, server));
+    struct raft_hard_state hard_state;
+    TRY(stop_predecessor(io, successor, &hard_state));
+    struct meta_log_write write = {.group = server->options.group_id, .hard_state = &hard_state};
+    uint64_t ticket = 0;
+    TRY(meta_log_append(server->log, &write, &ticket));
+    SCOPED_TIMEOUT(io, VOTE_WRITE_NS);
+    return meta_log_wait(io, server->log, ticket);
+}
+
+/* A drive can be unmounted or exchanged at any time, and its path then leads elsewhere. */
+static enum err check_place(struct io *io, const struct successor *successor)
+{
+    const struct group_drive *drive = successor->drive;
+    bool is_here = group_drive_is_here(io, successor->r, drive);
+    return is_here && drive->listed && drive->usable && !drive->reopened ? OK : ERR_STALE;
+}
+
+static enum err build(struct io *io, struct successor *successor, const char *path)
+{
+    struct group_drive *drive = successor->drive;
+    struct meta_server_options options =
+        group_server_options(successor->r, drive, drive->server->options.replica_id, true);
+    struct server_seams seams = group_server_seams(io, successor->r, drive);
+    options.directory = path;
+    seams.seed = &successor->seed;
+    TRY(check_place(io, successor));
+    TRY(io_remove_tree(io, path)); /* of an attempt that was interrupted */
+    TRY(group_check_room(io, drive, successor->copy, false));
+    TRY(server_build_replica(io, &options, &seams));
+    return check_place(io, successor);
+}
+
+static enum err replace_by_copy(struct io *io, struct reconciler *r, struct group_drive *drive,
+                                struct group_copy *copy)
+{
+    AUTO_STRING path = group_replacement_path(drive->directory);
+    struct successor successor = {.seed = copy->seed, .r = r, .drive = drive, .copy = copy};
+    successor.seed.fill = fill;
+    enum err err = build(io, &successor, path);
+    if (err != OK) {
+        (void)io_remove_tree(io, path); /* or the next attempt removes it */
+        return err;
+    }
+    assert(drive->server == NULL);
+    drive->leftovers = true;
+    TRY(group_replace(io, r->options.kv, drive->directory, ASIDE_REMOVED));
+    drive->returns = drive->unknown = !group_open_back(io, r, drive);
+    group_hosts_tell(r->group);
+    group_aside_sweep(io, r->group);
+    return OK;
+}
+
+static void catch_up(struct io *io, struct reconciler *r, struct group_drive *drive)
+{
+    log_info("meta: a voter is too far behind to follow the log, and restarts from a copy "
+             "directory=%s",
+             drive->directory);
+    bool has_source_failed = false;
+    enum err err = group_use_copy(io, r, drive, replace_by_copy, &has_source_failed);
+    if (err == OK || err == ERR_STALE || err == ERR_CANCELED)
+        return;
+    log_warn("meta: cannot copy the state for a voter directory=%s cause=%s", drive->directory,
+             err_text(err));
+    /* The leader keeps its log for a while after each attempt, so they must not be chained. */
+    drive->copy_err = has_source_failed ? OK : err;
+    drive->copy_after_ns =
+        io_now_ns(io) + (has_source_failed ? IO_NS_PER_S : RECONCILE_NO_SPACE_NS);
+}
+
+void group_catch_up(struct io *io, struct reconciler *r)
+{
+    const struct range_group *range = r->group->range;
+    for (uint32_t i = 0; i < r->drive_count && !r->stopping; i++) {
+        struct group_drive *drive = r->drives[i];
+        if (drive->server == NULL || !drive->server->needs_copy)
+            continue;
+        if (group_replica_runs(drive->server) && !group_replica_hangs(drive->server) &&
+            (range == NULL || group_ranges_may_copy(range->ranges)))
+            catch_up(io, r, drive);
+        if (drive->server != NULL)
+            drive->server->needs_copy = false; /* the leader asks again */
+    }
+}
+
+/* --- the leader --- */
+
+/* The reason for which the voter makes no copy; OK if it does, or if its host does not respond. */
+static enum err notify(struct io *io, struct meta_group *group, uint64_t voter)
+{
+    struct raft_status status;
+    raft_status_get(group->leader->raft, &status);
+    struct meta_position base = {.index = status.compacted_index};
+    enum err err = raft_term_get(group->leader->raft, base.index, &base.term);
+    assert(err == OK);
+    if (group_replica(group, voter) != NULL)
+        return take_notice(group->reconciler, voter, base);
+    const struct group_host *host = group_host_of_replica(group, voter);
+    if (host == NULL || !group_host_is_here(group, host))
+        return OK;
+    AUTO_VALUE(bytes) fields = {.max = LOG_BLOCK_BYTES};
+    AUTO_VALUE(remote_answer) answer = {0};
+    encode_u64(&fields, voter);
+    encode_varint(&fields, base.term);
+    encode_varint(&fields, base.index);
+    SCOPED_TIMEOUT(io, HOST_SILENT_NS);
+    err = group_ask(io, group, host->id, REMOTE_CATCH_UP, bytes_slice(&fields), &answer);
+    return err == OK ? answer.verdict : OK;
+}
+
+static enum err remake(struct meta_group *group, uint64_t replica)
+{
+    return group_remake(group, replica, UINT64_MAX,
+                        "a follower needs entries that were compacted from the log");
+}
+
+static void help_voter(struct io *io, struct reconciler *r, uint64_t voter)
+{
+    struct meta_group *group = r->group;
+    enum err cause = notify(io, group, voter);
+    if (cause == OK || !group_leads(group) ||
+        (!group_split_keeps_voters(group) && remake(group, voter) == OK) ||
+        io_now_ns(io) < r->complain_after_ns)
+        return;
+    r->complain_after_ns = io_now_ns(io) + COMPLAIN_NS;
+    log_warn("meta: a voter is too far behind and cannot make a copy, but the group needs it; make "
+             "room on its drive, or bring back another voter replica=%016" PRIx64 "%s cause=%s",
+             voter, group->label, err_text(cause));
+}
+
+void group_help_stranded(struct io *io, struct reconciler *r)
+{
+    struct meta_group *group = r->group;
+    if (!group_leads(group))
+        return;
+    struct raft_membership members = *raft_membership_get(group->leader->raft, NULL);
+    uint64_t ids[RAFT_PEERS_MAX];
+    uint32_t count = raft_membership_ids(&members, ids);
+    for (uint32_t i = 0; i < count && group_leads(group); i++) {
+        struct raft_progress_status progress;
+        if (raft_progress_get(group->leader->raft, ids[i], &progress) != OK ||
+            progress.state != RAFT_SNAPSHOT)
+            continue;
+        if (raft_membership_is_voter(&members, ids[i]))
+            help_voter(io, r, ids[i]);
+        else
+            (void)remake(group, ids[i]); /* or at the next look */
+    }
+}

@@ -212,12 +212,10 @@ static void drop_left_out(struct io *io, struct reconciler *r, struct group_driv
     bool behind = loaded && leader_has_all(r->group->leader, &log.found);
     if (loaded)
         offline_log_deinit(&log);
-    drive->broken = true; /* until it is gone */
+    drive->broken = true; /* its files go once it has a successor, or needs none */
     drive->keeps = !behind;
     if (behind) {
-        log_info("meta: deleting a replica that is no longer a member directory=%s",
-                 drive->directory);
-        drive->broken = group_aside_remove(io, r->group, drive->directory, drive->directory) != OK;
+        log_info("meta: found a replica that is no longer a member directory=%s", drive->directory);
     } else {
         log_error(
             "meta: keeping %s: it is not a member but has entries that the leader lacks. The "

@@ -83,6 +83,18 @@ static enum err decode(struct slice fields, struct heartbeat *out)
 
 /* --- what this host says --- */
 
+struct host_replica group_describe_replica(const struct meta_group *group,
+                                           const struct meta_server *server)
+{
+    uint64_t id = server->options.replica_id;
+    enum replica_space space = group_replica_space(group, id);
+    return (struct host_replica){.id = id,
+                                 .full = group_replica_is_full(group, server),
+                                 .space = space,
+                                 .hangs = space == SPACE_FOR_NOTHING ? group_drive_hangs(server)
+                                                                     : group_replica_hangs(server)};
+}
+
 static void describe_replicas(const struct meta_group *group, struct host_word *word)
 {
     const struct reconciler *r = group->reconciler;
@@ -92,12 +104,7 @@ static void describe_replicas(const struct meta_group *group, struct host_word *
             continue;
         uint64_t term = server_leader_term_min(server);
         word->term = term > word->term ? term : word->term;
-        uint64_t id = server->options.replica_id;
-        word->replicas[word->replica_count++] =
-            (struct host_replica){.id = id,
-                                  .full = group_replica_is_full(group, server),
-                                  .space = group_replica_space(group, id),
-                                  .hangs = r->drives[i]->hangs};
+        word->replicas[word->replica_count++] = group_describe_replica(group, server);
     }
 }
 
@@ -165,7 +172,8 @@ static bool is_news(const struct group_host *host, const struct heartbeat *heart
                 before->replica_count != word->replica_count || host->flags != heartbeat->flags;
     for (uint32_t i = 0; !news && i < word->replica_count; i++)
         news = before->replicas[i].id != word->replicas[i].id ||
-               before->replicas[i].full != word->replicas[i].full;
+               before->replicas[i].full != word->replicas[i].full ||
+               before->replicas[i].hangs != word->replicas[i].hangs;
     return news;
 }
 

@@ -18,8 +18,13 @@ struct host_replica {
     uint64_t id;
     bool full; /* its drive is */
     enum replica_space space;
-    bool hangs; /* its drive does */
+    bool hangs; /* its drive does, or its log for another cause than space */
 };
+
+/* Of a replica that runs on this host. */
+struct host_replica group_describe_replica(const struct meta_group *group,
+                                           const struct meta_server *server);
+
 struct host_word {
     uint64_t host; /* who speaks */
     uint64_t term;

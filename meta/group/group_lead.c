@@ -104,6 +104,8 @@ static void follow(struct meta_group *group, struct meta_server *leader)
         return;
     group->leader = leader;
     group->quorum_space = SPACE_FOR_ALL;
+    if (leader != NULL)
+        leader->quorum_logged_ns = io_now_ns(group->home);
     group->session_opening = false;
     LIST_EACH(struct call, call, &group->outstanding, node)
     proposal_of(call)->uncertain = true;

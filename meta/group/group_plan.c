@@ -39,16 +39,16 @@ static struct plan_step settle_outsider(const struct plan_view *view)
 {
     for (uint32_t i = 0; i < view->replica_count; i++) {
         const struct plan_replica *replica = &view->replicas[i];
-        if (!replica->runs || replica->silent || replica->retiring ||
+        if (!replica->runs || plan_is_absent(replica) || replica->retiring ||
             raft_membership_has(&view->membership, replica->id))
             continue;
         if (!plan_admits(view, replica))
             return (struct plan_step){.kind = PLAN_DELETE, .replica = replica->id};
-        if (view->membership.learner_count == RAFT_LEARNERS_MAX)
+        if (view->membership.learner_count == RAFT_LEARNERS_MAX || plan_postpones(view, replica))
             continue;
         struct raft_membership target = view->membership;
         target.learners[target.learner_count++] = replica->id;
-        return change(view, &target, "a replica was created");
+        return change(view, &target, "a replica joins");
     }
     return (struct plan_step){0};
 }
@@ -124,5 +124,6 @@ struct plan_step plan_let_go(const struct plan_view *view)
     struct plan_choice choice = plan_choose_survivors(view);
     if (choice.why == NULL)
         return (struct plan_step){0};
-    return change(view, &choice.members, "the only voter continues without its missing learner");
+    return change(view, &choice.members,
+                  "the only voter continues without a learner that cannot append");
 }

@@ -26,6 +26,8 @@ struct plan_replica {
     uint64_t host;
     bool runs;
     bool silent;   /* its host is, for a while: runs, as far as is known */
+    bool stalled;  /* its host is online, but it cannot append (I701) */
+    bool unfit;    /* would hold up a sole voter if it became a learner now */
     bool ready;    /* has nearly everything */
     bool full;     /* is to leave its drive: that is full, or see group_preference.h */
     bool joins;    /* was made to become a member */
@@ -36,6 +38,12 @@ struct plan_replica {
     /* The zone and the rack of its host, the one that matters more first. 0: unknown. */
     uint8_t domains[2];
 };
+
+/* It takes no entries now, whatever the cause, but is not lost. */
+static inline bool plan_is_absent(const struct plan_replica *replica)
+{
+    return replica->silent || replica->stalled;
+}
 
 /* An online host that has no replica and can make one. */
 struct plan_spare {
@@ -97,7 +105,7 @@ const struct plan_replica *plan_find(const struct plan_view *view, uint64_t id);
 const struct plan_replica *plan_find_voter_on(const struct plan_view *view, uint64_t host);
 /* The voter that the hints want to move, until it has moved; otherwise NULL. */
 const struct plan_replica *plan_find_hinted_voter(const struct plan_view *view);
-/* It runs, answers, keeps up and is not leaving. */
+/* It runs, is not absent, keeps up and is not leaving. */
 bool plan_is_current(const struct plan_view *view, uint64_t id);
 
 struct plan_status {
@@ -105,6 +113,7 @@ struct plan_status {
     bool misses_voter; /* a voter does not run */
     bool moves;        /* a voter is leaving a full drive for another one of the leader's host */
     bool shrinks;      /* voters are to be left out if this lasts: their drives may come back */
+    bool is_held_up;   /* by a replica that is stalled, or cannot join yet */
     bool makes;        /* the leader's host is to make a replica now */
 };
 struct plan_status plan_assess(const struct plan_view *view);
@@ -121,6 +130,8 @@ struct plan_choice plan_choose(const struct plan_view *view);
 struct plan_choice plan_choose_survivors(const struct plan_view *view);
 /* Whether a running replica outside the membership is to become a learner, or else be deleted. */
 bool plan_admits(const struct plan_view *view, const struct plan_replica *outsider);
+/* Such a replica has to wait, because a sole voter would commit nothing without it. */
+bool plan_postpones(const struct plan_view *view, const struct plan_replica *outsider);
 
 /* The host is to make a second replica, because its only one is on a full drive. */
 bool plan_moves_within_host(const struct plan_view *view, uint64_t host);
@@ -150,5 +161,5 @@ struct plan_step {
 /* PLAN_DELETE may be another host's to carry out. */
 struct plan_step plan_next(const struct plan_view *view);
 /* Before anything else, and while nothing is committed: a sole voter commits nothing without its
- * learners, so it lets go of those that do not run. PLAN_CHANGE or PLAN_NOTHING. */
+ * learners, so it lets go of those that are absent or lost. PLAN_CHANGE or PLAN_NOTHING. */
 struct plan_step plan_let_go(const struct plan_view *view);

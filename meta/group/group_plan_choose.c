@@ -33,7 +33,7 @@ const struct plan_replica *plan_find_hinted_voter(const struct plan_view *view)
 bool plan_is_current(const struct plan_view *view, uint64_t id)
 {
     const struct plan_replica *replica = plan_find(view, id);
-    return replica != NULL && replica->ready && !replica->silent && !replica->leaving;
+    return replica != NULL && replica->ready && !plan_is_absent(replica) && !replica->leaving;
 }
 
 /* The replica's failure domain is its drive, not its host. */
@@ -88,10 +88,11 @@ uint32_t plan_voters_on_hosts(uint32_t hosts)
 struct census {
     struct plan_wanted wanted;
     uint32_t running_voters, current_voters, current_members;
-    uint32_t own_replicas; /* that run and count by drive */
-    uint32_t own_staying;  /* of those: not to leave their drives */
-    bool misplaced;        /* a voter is where none may be */
-    bool moves;            /* see plan_status */
+    uint32_t own_replicas;  /* that run and count by drive */
+    uint32_t own_members;   /* of those */
+    uint32_t own_staying;   /* likewise: not to leave their drives */
+    bool misplaced;         /* a voter is where none may be */
+    bool moves, is_held_up; /* see plan_status */
 };
 
 static struct census take_census(const struct plan_view *view)
@@ -106,12 +107,15 @@ static struct census take_census(const struct plan_view *view)
     for (uint32_t i = 0; i < view->replica_count; i++) {
         const struct plan_replica *replica = &view->replicas[i];
         bool votes = raft_membership_is_voter(m, replica->id);
+        bool is_member = raft_membership_has(m, replica->id);
         bool is_current = plan_is_current(view, replica->id);
         bool is_own = replica->runs && counts_by_drive(view, replica);
         census.running_voters += votes && replica->runs;
         census.current_voters += votes && is_current;
-        census.current_members += is_current && raft_membership_has(m, replica->id);
+        census.current_members += is_current && is_member;
         census.own_replicas += is_own;
+        census.own_members += is_own && is_member;
+        census.is_held_up |= replica->stalled || (!is_member && plan_postpones(view, replica));
         census.own_staying += is_own && !replica->full;
         census.misplaced |= votes && !may_vote(view, replica);
         has_full_voter |= is_own && votes && replica->full;
@@ -160,6 +164,7 @@ struct plan_status plan_assess(const struct plan_view *view)
                     census.current_members >= hosts,
         .misses_voter = census.running_voters < voters,
         .moves = census.moves,
+        .is_held_up = census.is_held_up,
         .shrinks = size_after_shrinking(view, &census) < voters,
         .makes = !plan_spans_hosts(view) && !census.misplaced && view->place &&
                  (census.own_replicas < wanted + census.moves ||
@@ -450,10 +455,23 @@ bool plan_moves_within_host(const struct plan_view *view, uint64_t host)
     return running == 1 && must_move && plan_spans_hosts(view);
 }
 
+/* A sole voter has let go of a learner on its own host, and that has no successor. */
+static bool misses_own_learner(const struct plan_view *view)
+{
+    struct census census = take_census(view);
+    return view->membership.voter_count == 1 &&
+           census.own_members < census.wanted.voters + census.wanted.learners;
+}
+
+bool plan_postpones(const struct plan_view *view, const struct plan_replica *outsider)
+{
+    return outsider->unfit && view->membership.voter_count == 1;
+}
+
 bool plan_admits(const struct plan_view *view, const struct plan_replica *outsider)
 {
     if (counts_by_drive(view, outsider))
-        return outsider->joins;
+        return outsider->joins || misses_own_learner(view);
     const struct plan_replica *neighbor = find_neighbor(view, &view->membership, outsider);
     bool relieves = neighbor != NULL && neighbor->full && !outsider->full && view->hosts >= 3;
     return (neighbor == NULL || relieves) && fits_under_cap(view, outsider);
@@ -463,7 +481,7 @@ static void add_learner(const struct plan_view *view, struct raft_membership *ta
 {
     const struct plan_replica *replica = plan_find(view, id);
     /* A sole voter commits nothing without its learners. */
-    if (replica != NULL && !(replica->silent && target->voter_count == 1) &&
+    if (replica != NULL && !(plan_is_absent(replica) && target->voter_count == 1) &&
         !raft_membership_is_voter(target, id) && target->learner_count < RAFT_LEARNERS_MAX)
         target->learners[target->learner_count++] = id;
 }

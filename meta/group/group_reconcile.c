@@ -33,18 +33,6 @@ static void remove_drive(struct reconciler *r, uint32_t at)
 
 /* --- opening and closing --- */
 
-/* A sole voter commits nothing without its learner, until it has let go of it. */
-static bool blocks_sole_voter(const struct meta_group *group, const struct group_drive *drive)
-{
-    const struct meta_server *leader = group->leader;
-    if (!drive->hangs || group->hosts != NULL || !group_leads(group) || group_drive_hangs(leader))
-        return false;
-    const struct raft_membership *m = raft_membership_get(leader->raft, NULL);
-    return m->voter_count == 1 && m->old_voter_count == 0 &&
-           server_log_hangs(drive->server, io_now_ns(group->home)) &&
-           !server_log_hangs(leader, io_now_ns(group->home));
-}
-
 /* The replicas of drives that are gone take no part any more. */
 static void fail_lost(struct reconciler *r)
 {
@@ -52,11 +40,10 @@ static void fail_lost(struct reconciler *r)
         struct group_drive *drive = r->drives[i];
         if (drive->server == NULL || drive->server->failed)
             continue;
-        bool is_gone = !drive->listed || !drive->usable || drive->reopened;
-        if (!is_gone && !blocks_sole_voter(r->group, drive))
+        if (drive->listed && drive->usable && !drive->reopened)
             continue;
         drive->unknown = drive->left = true;
-        server_fail(drive->server, ERR_FENCED, is_gone ? "drive removal" : "drive hang");
+        server_fail(drive->server, ERR_FENCED, "drive removal");
     }
 }
 
@@ -172,15 +159,12 @@ static void look_at_drive(struct io *io, const struct reconciler *r,
                          (drive->listed && drive->usable && group_drive_in_use(r, drive));
     if (!runs)
         return;
-    uint64_t id = server->options.replica_id;
+    struct host_replica described = group_describe_replica(r->group, server);
+    described.full = group_drive_sheds(drive); /* the other drives may be just as full */
     assert(view->replica_count < PLAN_REPLICAS_MAX);
-    view->replicas[view->replica_count++] =
-        (struct plan_replica){.id = id,
-                              .host = r->group->peers.own_host,
-                              .runs = true,
-                              .ready = group_keeps_up(r->group->leader, id),
-                              .full = group_drive_sheds(drive),
-                              .joins = drive->joins};
+    struct plan_replica *replica = &view->replicas[view->replica_count++];
+    *replica = group_judge_replica(r->group, &view->membership, &described);
+    replica->joins = drive->joins;
 }
 
 static void look(struct io *io, const struct reconciler *r,
@@ -335,6 +319,8 @@ static bool let_go_of_learners(struct io *io, struct reconciler *r)
     struct plan_view view;
     look(io, r, raft_membership_get(leader->raft, NULL), &view);
     struct plan_step step = plan_let_go(&view);
+    if (step.kind != PLAN_NOTHING)
+        group_note_let_go(r, &view);
     carry_out(io, r, &step);
     return step.kind != PLAN_NOTHING;
 }
@@ -349,14 +335,23 @@ static bool has_one_member(const struct meta_group *group)
     return m->voter_count + m->learner_count == 1;
 }
 
+/* While the group has a single member, a former one is the only other copy. It stays until it has a
+ * successor, unless its drive is to have none. */
 static void tidy_drive(struct io *io, struct reconciler *r, struct group_drive *drive)
 {
     group_discard_failed(io, r, drive);
-    if (!drive->leftovers || !drive->usable)
-        return;
-    bool may_be_only_copy = drive->server == NULL && has_one_member(r->group);
-    if (!may_be_only_copy || group_does_without_closed(io, r->group, drive))
+    bool is_kept =
+        drive->server == NULL && drive->rank != DRIVE_RANK_RETIRING && has_one_member(r->group);
+    if (drive->leftovers && drive->usable && !is_kept)
         group_clear_leftovers(io, r, drive);
+}
+
+/* `full` is cleared only some time after the space has returned. */
+static bool is_still_full(struct io *io, const struct group_drive *drive)
+{
+    AUTO(budget) budget = budget_ref(drive->budget);
+    return budget == NULL ||
+           (budget_poll(io, budget) == OK && (budget->full || budget_is_tight(budget)));
 }
 
 /* A full drive takes no copy, and its former replica may hold the space that it lacks. */
@@ -364,9 +359,13 @@ static void tidy_full_drives(struct io *io, struct reconciler *r)
 {
     for (uint32_t i = 0; i < r->drive_count; i++) {
         struct group_drive *drive = r->drives[i];
-        if (drive->full && drive->usable && !drive->hangs && (drive->broken || drive->leftovers) &&
-            group_does_without_closed(io, r->group, drive))
-            tidy_drive(io, r, drive);
+        if (!drive->full || !drive->usable || drive->hangs ||
+            !(drive->broken || drive->leftovers) ||
+            !group_does_without_closed(io, r->group, drive) || !is_still_full(io, drive))
+            continue;
+        group_discard_failed(io, r, drive);
+        if (drive->leftovers)
+            group_clear_leftovers(io, r, drive);
     }
 }
 
@@ -491,7 +490,7 @@ static bool follow_plan(struct io *io, struct reconciler *r)
     if (r->complete && !status.misses_voter && !r->moves)
         tidy_up(io, r);
     signal_wake_all(io, &r->group->changed);
-    return (!r->settled && view.hosts == 1) || r->moves;
+    return (!r->settled && view.hosts == 1 && !status.is_held_up) || r->moves;
 }
 
 static void look_around(struct io *io, struct reconciler *r)

@@ -77,6 +77,9 @@ struct reconciler {
     bool moves;                    /* a voter leaves a full drive */
     uint64_t shrink_since_ns;      /* a voter is to be left out since then; 0: none */
     uint64_t complain_after_ns;    /* of a voter that cannot catch up */
+    struct {
+        uint64_t replica, pause_ns, until_ns;
+    } let_go; /* the last learner that stalled, which is not taken back before then */
     struct counter *rebuilt_total;
     struct gauge *voters, *voters_missing;
     uint64_t leaving[META_HOSTS_MAX]; /* meta_group_set_leaving */

@@ -1,30 +1,90 @@
 /* See group_view.h. */
 #include "group_view.h"
 
+#include "base/compare.h"
 #include "group_hosts.h"
 #include "group_leaving.h"
 #include "group_reconcile.h"
+#include "group_space.h"
 #include "server_core.h"
 
-static void add_replica(const struct meta_group *group, struct group_host *host, uint64_t id,
-                        bool full, struct plan_view *view)
+/* Followers that the leader needs count as stalled when they cannot log for this long. */
+#define FULL_PATIENCE_NS (5 * IO_NS_PER_S)
+#define PAUSE_NS_MIN (30 * IO_NS_PER_S)
+#define PAUSE_NS_MAX (600 * IO_NS_PER_S)
+
+/* --- replicas that cannot append (I701) --- */
+
+/* A full voter keeps its place: without it, no change that a full majority blocks would commit. */
+static bool is_stalled(const struct meta_server *leader, const struct raft_membership *m,
+                       const struct host_replica *replica)
 {
-    uint64_t replace_ns = group_replace_after_ns(group->reconciler);
+    uint64_t now_ns = io_now_ns(leader->home);
+    if (!raft_membership_has(m, replica->id))
+        return replica->hangs;
+    if (replica->id == leader->options.replica_id || server_log_hangs(leader, now_ns) ||
+        !server_has_space(leader, 0, true))
+        return false; /* the others are no worse than the leader */
+    return replica->hangs ||
+           (replica->space == SPACE_FOR_NOTHING && !raft_membership_is_voter(m, replica->id) &&
+            now_ns >= leader->quorum_logged_ns + FULL_PATIENCE_NS);
+}
+
+/* A drive that keeps stalling would hold up a sole voter each time that it is taken back. */
+void group_note_let_go(struct reconciler *r, const struct plan_view *view)
+{
+    uint64_t now_ns = io_now_ns(r->group->home);
+    for (uint32_t i = 0; i < view->membership.learner_count; i++) {
+        const struct plan_replica *learner = plan_find(view, view->membership.learners[i]);
+        if (learner == NULL || !learner->stalled)
+            continue;
+        bool recurs =
+            learner->id == r->let_go.replica && now_ns < r->let_go.until_ns + PAUSE_NS_MAX;
+        r->let_go.replica = learner->id;
+        r->let_go.pause_ns =
+            recurs ? MIN(MAX(2 * r->let_go.pause_ns, PAUSE_NS_MIN), PAUSE_NS_MAX) : 0;
+        r->let_go.until_ns = now_ns + r->let_go.pause_ns;
+    }
+}
+
+static bool is_unfit(const struct meta_group *group, const struct host_replica *replica)
+{
+    const struct reconciler *r = group->reconciler;
+    enum replica_space own = group_replica_space(group, group->leader->options.replica_id);
+    return replica->space > MIN(own, SPACE_FOR_DELETIONS) ||
+           (replica->id == r->let_go.replica && io_now_ns(group->home) < r->let_go.until_ns);
+}
+
+struct plan_replica group_judge_replica(const struct meta_group *group,
+                                        const struct raft_membership *membership,
+                                        const struct host_replica *replica)
+{
+    return (struct plan_replica){.id = replica->id,
+                                 .host = group->peers.own_host,
+                                 .runs = true,
+                                 .stalled = is_stalled(group->leader, membership, replica),
+                                 .unfit = is_unfit(group, replica),
+                                 .ready = group_keeps_up(group->leader, replica->id),
+                                 .full = replica->full};
+}
+
+/* --- other hosts --- */
+
+static void add_replica(const struct meta_group *group, struct group_host *host,
+                        const struct host_replica *reported, struct plan_view *view)
+{
     uint64_t silent_ns =
         io_now_ns(group->home) - (host->heard_ns != 0 ? host->heard_ns : host->since_ns);
-    bool silent = !group_host_is_here(group, host);
     if (view->replica_count == PLAN_REPLICAS_MAX)
         return;
-    view->replicas[view->replica_count++] =
-        (struct plan_replica){.id = id,
-                              .host = host->id,
-                              .runs = silent_ns < HOST_OUT_NS,
-                              .silent = silent,
-                              .overdue = silent && silent_ns >= replace_ns,
-                              .ready = group_keeps_up(group->leader, id),
-                              .full = full,
-                              .ahead = !silent && host->word.term > group->leader->term,
-                              .retiring = group_host_orders(group, host)->retired};
+    struct plan_replica *replica = &view->replicas[view->replica_count++];
+    *replica = group_judge_replica(group, &view->membership, reported);
+    replica->host = host->id;
+    replica->runs = silent_ns < HOST_OUT_NS;
+    replica->silent = !group_host_is_here(group, host);
+    replica->overdue = replica->silent && silent_ns >= group_replace_after_ns(group->reconciler);
+    replica->ahead = !replica->silent && host->word.term > group->leader->term;
+    replica->retiring = group_host_orders(group, host)->retired;
 }
 
 static bool is_known(const struct plan_view *view, uint64_t id)
@@ -49,7 +109,7 @@ static void add_unheard(const struct meta_group *group, const uint64_t *ids, uin
         while (*at < hosts->used && !may_hide_replica(group, &hosts->of[*at]))
             (*at)++;
         if (*at < hosts->used && !is_known(view, ids[i]))
-            add_replica(group, &hosts->of[(*at)++], ids[i], false, view);
+            add_replica(group, &hosts->of[(*at)++], &(struct host_replica){.id = ids[i]}, view);
     }
 }
 
@@ -88,7 +148,7 @@ void group_look_at_hosts(const struct meta_group *group, struct plan_view *view)
             continue;
         view->hosts++;
         for (uint32_t j = 0; j < host->word.replica_count; j++)
-            add_replica(group, host, host->word.replicas[j].id, host->word.replicas[j].full, view);
+            add_replica(group, host, &host->word.replicas[j], view);
         add_spare(group, host, view);
     }
     add_unheard(group, m->voters, m->voter_count, &unheard, view);

@@ -55,7 +55,8 @@ static struct meta_voter locate(const struct meta_group *group, uint64_t replica
 {
     const struct meta_server *server = group_replica(group, replica);
     if (server != NULL)
-        return (struct meta_voter){.runs = !server->failed && !group_drive_hangs(server)};
+        return (struct meta_voter){.runs = !server->failed &&
+                                           !group_describe_replica(group, server).hangs};
     const struct group_host *host = group_host_of_replica(group, replica);
     if (host != NULL)
         return (struct meta_voter){.host = host->id, .runs = runs_there(group, host, replica)};

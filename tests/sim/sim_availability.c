@@ -117,11 +117,34 @@ static void reads_continue_while_both_followers_are_full(struct world *world)
     }
 }
 
-static void reads_continue_while_the_only_learner_is_full(struct world *world)
+static enum err count_learners(struct io *io, struct host *host, void *out_count)
+{
+    struct meta_group_status status;
+    meta_group_status(io, node_meta(host->node), &status);
+    *(uint32_t *)out_count = status.learners;
+    return OK;
+}
+
+static void changes_continue_while_the_only_learner_is_full(struct world *world)
 {
     struct host *gateway = start_gateway(world);
-    sim_set_fault(by_role(world, 1)->machine, &(struct sim_fault){.prefix = "", .full = true});
-    exhaust_followers(world, gateway);
+    struct host *leader = by_role(world, 0), *learner = by_role(world, 1);
+    sim_set_fault(learner->machine, &(struct sim_fault){.prefix = "", .full = true});
+    uint64_t slowest_ns = 0;
+    for (unsigned i = 0; slowest_ns < SECOND_NS; i++) { /* until one waits for the full log */
+        uint64_t begun_ns = sim_now_ns(world->sim);
+        CHECK(world, i < 100000 && on(leader, grow_log, NULL) == OK);
+        slowest_ns = sim_now_ns(world->sim) - begun_ns;
+    }
+    CHECK(world, slowest_ns < 10 * SECOND_NS);
+    CHECK(world, call_s3_once(gateway, "DELETE", "/bucket/large", 0, 0) == 204);
+    CHECK(world, call_s3_once(gateway, "GET", "/bucket/small", 1, SMALL) == 200);
+    CHECK(world, lacks(learner, "/bucket/large"));
+    sim_clear_faults(learner->machine);
+    pass_time(world, 30 * SECOND_NS);
+    uint32_t learners = 0;
+    CHECK(world, on(learner, count_learners, &learners) == OK && learners == 1);
+    CHECK(world, put(gateway, "/bucket/large", 3, LARGE) && gateway->restarts == 0);
 }
 
 /* --- a follower whose state outgrows its drive --- */
@@ -476,7 +499,7 @@ static void a_host_with_a_stuck_root_replica_serves_through_the_leader(struct wo
 static const struct story stories[] = {
     STORY(a_host_with_a_stuck_root_replica_serves_through_the_leader, 3, 1),
     STORY(reads_continue_while_both_followers_are_full, 3, 1),
-    STORY(reads_continue_while_the_only_learner_is_full, 2, 1),
+    STORY(changes_continue_while_the_only_learner_is_full, 2, 1),
     STORY(every_host_lists_a_failed_drive_until_it_is_replaced, 4, 2),
     STORY(hosts_wait_until_one_has_the_seal_key, 3, 1),
     STORY(an_abandoned_seal_key_is_reported_until_its_secrets_are_replaced, 3, 1),

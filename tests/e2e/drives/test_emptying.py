@@ -143,7 +143,7 @@ def test_a_learner_that_cannot_log_does_not_stop_the_deletions(loop_disk, new_se
 
     def is_given_up():
         delete(server, objects[:200])  # fills the log, and hardly shrinks the store
-        return "too little space to free its drive" in server.log()
+        return "continues without a learner" in server.log()
 
     def former_replicas():
         return list(second.glob("meta.gone-*/identity"))
@@ -156,7 +156,7 @@ def test_a_learner_that_cannot_log_does_not_stop_the_deletions(loop_disk, new_se
         assert (former_replicas() or has_replica(second)) and exit_status(server) != 0
         if remedy == "space":  # for one copy, but not for two
             os.truncate(filler.path, filler.path.stat().st_size - 60 * MIB)
-            assert eventually(lambda: server.log().count("learners=1") == 2, 120)
+            assert eventually(lambda: server.log().count("learners=1") >= 2, 120)
         else:
             assert delete(server, objects) == []
             assert eventually(lambda: shutil.disk_usage(second).free > 32 * MIB, 120)

@@ -326,12 +326,6 @@ bool group_may_propose(const struct meta_group *group, const struct proposal *pr
 /* It has left `waiting`. */
 void group_note_outstanding(struct meta_group *group, struct proposal *proposal);
 void group_take_out(struct meta_group *group, struct proposal *proposal);
-/* The leader's log and store take the command. */
-bool group_has_room(const struct meta_server *server, struct slice command);
-/* Enough followers can store the command for the leader here to commit it (I113). */
-bool group_quorum_has_room(const struct meta_group *group, struct slice command);
-/* Count the refusal and return ERR_NO_SPACE. */
-enum err group_refuse_for_space(struct meta_group *group, struct slice command);
 /* The entry of a proposal was applied by the leader with `result`; answered ones go to `done`. */
 void group_settle(struct meta_group *group, struct proposal *proposal, struct slice result,
                   struct list *done);

@@ -54,13 +54,11 @@ static enum err propose(struct meta_server *server, const struct entry_header *h
     /* The sender may have no log of its own to measure it against. */
     if (command.bytes + ENTRY_HEADER_BYTES_MAX > meta_log_entry_bytes_max(server->log))
         return FAIL(ERR_LIMIT, "command too large bytes=%zu", command.bytes);
-    if (group_awaits_space(server, command))
+    enum admission admission = group_admit(server, command);
+    if (admission == ADMISSION_WAIT ||
+        (admission == ADMISSION_ELSEWHERE && group_transfer_to_host_with_space(server)))
         return ERR_NOT_LEADER; /* the sender repeats it */
-    if (!group_has_room(server, command))
-        return group_transfer_to_host_with_space(server)
-                   ? ERR_NOT_LEADER /* the sender repeats it */
-                   : group_refuse_for_space(server->group, command);
-    if (!group_quorum_has_room(server->group, command))
+    if (admission != ADMISSION_ACCEPT)
         return group_refuse_for_space(server->group, command);
     TRY(group_split_admit(server, command));
     return group_append(server, header, command, &foreign->index, &foreign->term);
@@ -108,7 +106,7 @@ static void await_space(struct io *io, const struct meta_group *group,
 {
     uint64_t until_ns = io_now_ns(io) + SPACE_WAIT_MS * IO_NS_PER_MS;
     for (uint32_t i = 0; i < proposals->count && group_leads(group) && !group->draining;) {
-        if (!group_awaits_space(group->leader, proposals->of[i].command))
+        if (group_admit(group->leader, proposals->of[i].command) != ADMISSION_WAIT)
             i++;
         else if (io_now_ns(io) >= until_ns || io_sleep_ms(io, SPACE_POLL_MS) != OK)
             return;

@@ -412,32 +412,6 @@ static bool window_is_full(const struct meta_group *group)
            group->sequence_next - done_below(group) >= GROUP_OUTSTANDING_MAX;
 }
 
-/* Commands that free space, or that a start needs to get so far, go on while the disk is full. */
-static bool frees_space(struct slice command)
-{
-    return command_peek_space_class(command) <= COMMAND_SPACE_DELETE;
-}
-
-/* In its log, and to flush its state. */
-bool group_has_room(const struct meta_server *server, struct slice command)
-{
-    return server_has_space(server, command.bytes, frees_space(command)) &&
-           group_leaves_cycle(server, command);
-}
-
-bool group_quorum_has_room(const struct meta_group *group, struct slice command)
-{
-    return group->quorum_space <=
-               (frees_space(command) ? SPACE_FOR_DELETIONS : SPACE_IN_LOG_ONLY) &&
-           group_quorum_leaves_cycle(group, command);
-}
-
-enum err group_refuse_for_space(struct meta_group *group, struct slice command)
-{
-    group->full_log_refusals += frees_space(command);
-    return FAIL(ERR_NO_SPACE, "too few voters have space bytes=%zu", command.bytes);
-}
-
 /* The leader's drive is full: of the voters with room the one that has most takes over. False:
  * there is none. */
 static bool hand_over_to_room(const struct meta_group *group, struct meta_server *server,
@@ -537,14 +511,13 @@ void group_propose_waiting(struct meta_group *group, struct meta_server *server)
         struct proposal *proposal = proposal_of(call);
         if (!group_may_propose(group, proposal))
             return;
-        if (group_awaits_space(server, proposal->command) ||
-            !bucket_grants_admit(group, proposal->command))
+        enum admission admission = group_admit(server, proposal->command);
+        if (admission == ADMISSION_WAIT || !bucket_grants_admit(group, proposal->command))
             continue; /* the others overtake it */
-        bool fits = group_has_room(server, proposal->command);
-        if (!fits && awaits_successor(group, server, proposal->command))
+        if (admission == ADMISSION_ELSEWHERE && awaits_successor(group, server, proposal->command))
             return; /* it waits for the next leader */
         list_remove(&group->waiting, &call->node);
-        enum err err = fits && group_quorum_has_room(group, proposal->command)
+        enum err err = admission == ADMISSION_ACCEPT
                            ? propose(group, server, proposal)
                            : group_refuse_for_space(group, proposal->command);
         if (err != OK) {

@@ -115,75 +115,105 @@ void group_assess_quorum_space(const struct meta_server *leader)
 /* --- admission --- */
 
 /* What a command does to the size of the store, as far as clients can repeat it at will. */
-enum growth {
-    GROWTH_NONE,     /* it concerns the cluster, or is the work of freeing space */
-    GROWTH_RETURNED, /* tombstones, until they are compacted */
-    GROWTH_POSSIBLE, /* as RESIDUE_POSSIBLE */
-    GROWTH_CERTAIN,
+enum effect {
+    EFFECT_GROWS,
+    EFFECT_MAY_GROW,  /* a deletion with RESIDUE_POSSIBLE */
+    EFFECT_SHRINKS,   /* once its tombstones are compacted */
+    EFFECT_RECLAIMS,  /* the work of freeing space, a revocation, or what a start records */
+    EFFECT_CONFIGURES /* it concerns the cluster */
 };
 
-static enum growth growth_of(const struct meta_server *server, struct slice bytes)
+/* The worst state in which the leader and the followers that it needs accept a command (I113,
+ * I590). In a worse one it waits while space is on its way, and is refused otherwise. */
+static const enum replica_space ACCEPTED_UP_TO[] = {
+    [EFFECT_GROWS] = SPACE_FOR_ALL,          [EFFECT_MAY_GROW] = SPACE_FOR_DELETIONS,
+    [EFFECT_SHRINKS] = SPACE_FOR_DELETIONS,  [EFFECT_RECLAIMS] = SPACE_FOR_DELETIONS,
+    [EFFECT_CONFIGURES] = SPACE_IN_LOG_ONLY,
+};
+
+static bool frees_space(struct slice command)
+{
+    return command_peek_space_class(command) <= COMMAND_SPACE_DELETE;
+}
+
+static enum effect effect_of(const struct meta_server *server, struct slice bytes)
 {
     struct command command;
     if (command_decode(bytes, &command) != OK)
-        return GROWTH_CERTAIN;
+        return EFFECT_GROWS;
     enum command_space space = command_space_class(&command);
     bool is_of_key = command_scope(command.type) == SCOPE_KEY;
     enum deletion_residue residue = state_deletion_residue(server->state, &command);
     command_deinit(&command);
     if (space == COMMAND_SPACE_DATA || (space == COMMAND_SPACE_METADATA && is_of_key) ||
         residue == RESIDUE_MARKER)
-        return GROWTH_CERTAIN;
+        return EFFECT_GROWS;
+    if (!frees_space(bytes))
+        return EFFECT_CONFIGURES;
     if (residue == RESIDUE_POSSIBLE)
-        return GROWTH_POSSIBLE;
-    return space == COMMAND_SPACE_DELETE && is_of_key ? GROWTH_RETURNED : GROWTH_NONE;
+        return EFFECT_MAY_GROW;
+    return space == COMMAND_SPACE_DELETE && is_of_key ? EFFECT_SHRINKS : EFFECT_RECLAIMS;
 }
 
-static bool admits(const struct meta_server *server, enum growth growth)
+/* Unlike group_replica_space, this knows the size of the command. */
+static enum replica_space space_for(const struct meta_server *server, struct slice command)
 {
-    return growth < GROWTH_POSSIBLE || server_covers_cycle(server) ||
-           (growth == GROWTH_POSSIBLE && server_may_grow(server));
+    if (!server_has_space(server, command.bytes, frees_space(command)))
+        return SPACE_FOR_NOTHING;
+    return server_covers_cycle(server) ? SPACE_FOR_ALL : SPACE_IN_LOG_ONLY;
 }
 
-bool group_leaves_cycle(const struct meta_server *server, struct slice command)
+static bool accepts(const struct meta_server *server, enum replica_space space, enum effect effect)
 {
-    return server_covers_cycle(server) || admits(server, growth_of(server, command));
+    return space <= ACCEPTED_UP_TO[effect] &&
+           (space == SPACE_FOR_ALL || effect != EFFECT_MAY_GROW || server_may_grow(server));
 }
 
-bool group_quorum_leaves_cycle(const struct meta_group *group, struct slice command)
+bool group_has_room(const struct meta_server *server, struct slice command)
 {
-    return group->quorum_space == SPACE_FOR_ALL ||
-           growth_of(group->leader, command) != GROWTH_CERTAIN;
+    return accepts(server, space_for(server, command), effect_of(server, command));
 }
 
-static bool is_leaving_learner(const struct meta_server *leader)
+/* Other deletions may keep a full drive busy for as long as they like. */
+static bool awaits_own_space(const struct meta_server *leader, enum effect effect)
 {
-    return leader->group->quorum_space == SPACE_FOR_NOTHING &&
-           raft_membership_get(leader->raft, NULL)->voter_count == 1 &&
-           io_now_ns(leader->home) < leader->quorum_logged_ns + LEARNER_PATIENCE_NS;
+    return server_frees_space(leader) &&
+           (ACCEPTED_UP_TO[effect] == SPACE_FOR_DELETIONS ||
+            io_now_ns(leader->home) < leader->covered_ns + LOAN_PATIENCE_NS);
 }
 
-bool group_awaits_space(const struct meta_server *leader, struct slice command)
+static bool awaits_followers(const struct meta_server *leader, struct slice command)
 {
-    bool is_deletion = command_peek_space_class(command) <= COMMAND_SPACE_DELETE;
-    if (is_deletion && is_leaving_learner(leader))
-        return true;
-    bool fits = server_has_space(leader, command.bytes, is_deletion);
-    bool quorum_is_full = leader->group->quorum_space == SPACE_IN_LOG_ONLY;
-    if (fits && !quorum_is_full && server_covers_cycle(leader) && !server_awaits_flush(leader))
-        return false;
-    enum growth growth = growth_of(leader, command);
     uint64_t now_ns = io_now_ns(leader->home);
-    if (fits && admits(leader, growth)) {
-        if (growth == GROWTH_CERTAIN && quorum_is_full)
-            return now_ns < leader->quorum_covered_ns + LOAN_PATIENCE_NS;
-        return growth != GROWTH_NONE && server_awaits_flush(leader);
-    }
-    /* Other deletions may keep a full drive busy for as long as they like. */
-    bool is_patient =
-        (is_deletion && growth != GROWTH_CERTAIN) || now_ns < leader->covered_ns + LOAN_PATIENCE_NS;
-    return is_patient && server_frees_space(leader);
+    if (leader->group->quorum_space == SPACE_IN_LOG_ONLY)
+        return now_ns < leader->quorum_covered_ns + LOAN_PATIENCE_NS;
+    return leader->group->quorum_space == SPACE_FOR_NOTHING && frees_space(command) &&
+           raft_membership_get(leader->raft, NULL)->voter_count == 1 &&
+           now_ns < leader->quorum_logged_ns + LEARNER_PATIENCE_NS;
 }
+
+enum admission group_admit(const struct meta_server *leader, struct slice command)
+{
+    enum replica_space own = space_for(leader, command);
+    enum replica_space quorum = leader->group->quorum_space;
+    if (own == SPACE_FOR_ALL && quorum == SPACE_FOR_ALL && !server_awaits_flush(leader))
+        return ADMISSION_ACCEPT; /* without decoding the command */
+    enum effect effect = effect_of(leader, command);
+    if (!accepts(leader, own, effect))
+        return awaits_own_space(leader, effect) ? ADMISSION_WAIT : ADMISSION_ELSEWHERE;
+    if (quorum > ACCEPTED_UP_TO[effect])
+        return awaits_followers(leader, command) ? ADMISSION_WAIT : ADMISSION_REFUSE;
+    bool is_paced = effect != EFFECT_RECLAIMS && effect != EFFECT_CONFIGURES;
+    return is_paced && server_awaits_flush(leader) ? ADMISSION_WAIT : ADMISSION_ACCEPT;
+}
+
+enum err group_refuse_for_space(struct meta_group *group, struct slice command)
+{
+    group->full_log_refusals += frees_space(command);
+    return FAIL(ERR_NO_SPACE, "too few voters have space bytes=%zu", command.bytes);
+}
+
+/* --- leaving full drives --- */
 
 bool group_replica_is_full(const struct meta_group *group, const struct meta_server *server)
 {

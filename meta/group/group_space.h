@@ -8,12 +8,17 @@
 /* Of a replica on any host. SPACE_FOR_ALL if it is offline or unknown. */
 enum replica_space group_replica_space(const struct meta_group *group, uint64_t replica);
 
-/* The leader's drive takes the command without losing the space that deletions need (I590). */
-bool group_leaves_cycle(const struct meta_server *server, struct slice command);
-/* The same for the followers that the leader here needs. */
-bool group_quorum_leaves_cycle(const struct meta_group *group, struct slice command);
-/* The command should be neither proposed nor refused yet, because space is on its way. */
-bool group_awaits_space(const struct meta_server *leader, struct slice command);
+enum admission {
+    ADMISSION_ACCEPT,
+    ADMISSION_WAIT,      /* space is on its way */
+    ADMISSION_ELSEWHERE, /* refuse it, unless a voter with more space takes over */
+    ADMISSION_REFUSE,    /* too few followers could store it */
+};
+enum admission group_admit(const struct meta_server *leader, struct slice command);
+/* As a leader, the replica would have the space for the command. */
+bool group_has_room(const struct meta_server *server, struct slice command);
+/* Count the refusal and return ERR_NO_SPACE. */
+enum err group_refuse_for_space(struct meta_group *group, struct slice command);
 
 /* Update `quorum_space` of the leader's group. */
 void group_assess_quorum_space(const struct meta_server *leader);

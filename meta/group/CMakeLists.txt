@@ -1,7 +1,7 @@
 # The replicas of this process as one group: calls, leadership and membership.
 shale_module(meta_group
     SOURCES group.c group_availability.c group_calls.c group_compare.c group_copy.c group_drive.c
-            bucket_lease_grant.c bucket_lease_hold.c group_catch_up.c
+            bucket_lease_grant.c bucket_lease_hold.c group_catch_up.c group_invariants.c
             group_fence.c group_foreign.c group_forward.c group_hosts.c group_lead.c group_leaving.c
             group_lend.c group_make.c group_owner.c group_plan.c group_plan_choose.c
             group_query.c group_query_serve.c group_holds.c group_aside.c group_purge.c

@@ -17,6 +17,7 @@
 #include "group_split.h"
 #include "group_view.h"
 #include "group_voters.h"
+#include "runtime/visit.h"
 #include "server_core.h"
 #include <assert.h>
 #include <inttypes.h>
@@ -560,6 +561,8 @@ static void reconcile_until_end(struct io *io, struct reconciler *r)
         r->is_looking = true;
         bool soon = reconcile(io, r);
         r->is_looking = false;
+        if (io_is_simulated(io))
+            group_assert_valid(r->group);
         if (group_leads(r->group))
             led_ns = io_now_ns(io);
         group_voters_publish(r);

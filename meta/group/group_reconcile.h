@@ -87,6 +87,8 @@ struct reconciler {
 };
 
 void group_reconcile_fiber(struct io *io, void *argument);
+/* Valid between two looks. Too slow for a server. */
+void group_assert_valid(const struct meta_group *group);
 
 /* --- group_drive.c --- */
 /* Open the replica of a drive, which must be there. */
